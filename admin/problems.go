@@ -73,6 +73,7 @@ const (
 	AdviceAddressSilent = "address-silent" // the master has never answered this slave for a floating address
 
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
+	AdviceLeaseShort    = "lease-short"    // a short silence has ended a term
 
 	AdviceJobFailed    = "job-failed"    // the last run of a timer's job has failed
 	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed

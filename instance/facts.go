@@ -97,6 +97,7 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.OpenLoss = strings.Trim(n.loss.Text()+"; "+n.left.Text(), "; ")
 	f.NotifyFailure = n.notifier.Failure()
 	f.StopTimeout = n.history.StopTimeout()
+	f.WorstGap = n.history.WorstGap()
 	f.FailbackWait = n.control.FailbackWait()
 	if advice := n.runsAdvice.Load(); advice != nil {
 		f.WorkflowAdvice = *advice

@@ -44,8 +44,8 @@ time in the term in which the service did not work, and NOBODY the time without
 a master after the term.
 
 Below are the messages that each new master found in flight, and what became of
-them. Last come the orders that people gave, and the starts with another version
-or other settings. All times are by this machine's clock.`,
+them. Last come people's orders, needless restarts, and starts with another
+version or other settings. All times are by this machine's clock.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		from, err := parseSince(cmp.Or(since, "0001-01-01"))
 		if err != nil {

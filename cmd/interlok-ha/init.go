@@ -31,8 +31,10 @@ what the master runs, and start the service of the package. The token that this
 prints contains key and settings, so keep it secret. Nothing that exists is
 overwritten. Without flags, init prints the token again, with the key, the
 settings and the members that this machine has today.`,
-		Example: `  interlok-ha init --cluster web --peers 10.0.0.1,10.0.0.2,10.0.0.3 --unit nginx
-  interlok-ha init --cluster orders --peers a,b,w -- /usr/local/bin/orders`,
+		Example: `  interlok-ha init --cluster web --peers 10.0.0.1,10.0.0.2,10.0.0.3 \
+    --set failover.delay=800ms --unit nginx
+  interlok-ha init --cluster orders --peers a,b,w \
+    --set failover.delay=800ms -- /usr/local/bin/orders`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
 				return cli.UsageError(fmt.Sprintf("%q is neither a flag nor behind two dashes", args[0]),
@@ -85,7 +87,13 @@ settings and the members that this machine has today.`,
 		if err != nil {
 			return err
 		}
-		return a.setUpMachine(cmd, plan, own, *dir)
+		if err := a.setUpMachine(cmd, plan, own, *dir); err != nil {
+			return err
+		}
+		if note := wish.LeaseNote(); note != "" {
+			a.printer.NoteAlways("note: " + note)
+		}
+		return nil
 	}
 	return cmd
 }

@@ -63,6 +63,7 @@ type Facts struct {
 	Edits         string // a sentence about settings that wait for a restart
 	NotifyFailure string // a sentence about the last notification, if that has failed
 	StopTimeout   string // a sentence about a stop that took too long, until an operator has reacted
+	WorstGap      string // a sentence about a short silence that has ended a term
 
 	// KeyEdits is a sentence about a key file that is not loaded.
 	KeyEdits string

@@ -32,6 +32,12 @@ func notifyFailed(f *Facts, l *findings) {
 		f.NotifyFailure)
 }
 
+func adviseLease(f *Facts, l *findings) {
+	l.add(f.WorstGap != "", admin.AdviceLeaseShort, "",
+		"%s; set that on all machines if a slower takeover is acceptable, or run on this instance: "+
+			"interlok-ha acknowledge", f.WorstGap)
+}
+
 // adviseFailback says nothing while the preferred instance is master, because a switchover would lead away from it.
 func adviseFailback(f *Facts, l *findings) {
 	isBack := roles.Followed(f.View).Set == 1

@@ -52,7 +52,7 @@ var ElectionChecks = &Checks{
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
 		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseUnits, adviseReload, adviseWitness,
-		adviseSilentAddress, adviseDropped,
+		adviseSilentAddress, adviseDropped, adviseLease,
 	},
 }
 

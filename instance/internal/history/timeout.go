@@ -24,10 +24,10 @@ func (h *History) StopTimeout() string {
 	return h.TimedOut
 }
 
-// Acknowledge clears the result of StopTimeout.
+// Acknowledge clears the results of StopTimeout and WorstGap.
 func (h *History) Acknowledge() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.TimedOut = ""
+	h.TimedOut, h.Gaps = "", nil
 	h.write()
 }

@@ -178,6 +178,8 @@ func (p Patient) checkInstance(cs *Checks) {
 		switch advice.Code {
 		case admin.AdviceSettingsDiffer:
 			cs.add(Warning, "settings", "", "%s", advice.Text)
+		case admin.AdviceLeaseShort:
+			cs.add(Warning, "lease", "", "%s", advice.Text)
 		case admin.AdviceReloadDue:
 			cs.add(Warning, "key", "", "%s", advice.Text)
 		case admin.AdviceAddressSilent:

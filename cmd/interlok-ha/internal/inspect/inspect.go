@@ -40,7 +40,7 @@ func (in *Inspector) noteCut(cmd *cobra.Command, text string) {
 	if cmd.Flags().Changed("limit") {
 		in.Note(text)
 	} else {
-		in.NoteCut(text)
+		in.NoteAlways(text)
 	}
 }
 

@@ -67,9 +67,9 @@ type listForm struct {
 	write       func(io.Writer, any) error
 }
 
-// NoteCut prints a remark that the default limit has cut a list. Programs need it too, so it is left out only where it
+// NoteAlways prints a remark that also matters to programs, such as that a list is cut. It is left out only where it
 // would end up among their JSON or YAML.
-func (p *Printer) NoteCut(text string) {
+func (p *Printer) NoteAlways(text string) {
 	if p.Format == "table" || IsTerminal(p.Err) || !isSameFile(p.Out, p.Err) {
 		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
 	}

@@ -78,7 +78,7 @@ func TestCutIsNotedUnlessThatWouldSpoilTheData(t *testing.T) {
 		noted          bool
 	}{{"json", "err", true}, {"json", "out", false}, {"yaml", "out", false}, {"table", "out", true}} {
 		p := &Printer{Out: open("out"), Err: open(tt.stderr), Format: tt.format, Getenv: noEnv}
-		p.NoteCut("cut")
+		p.NoteAlways("cut")
 		if info, err := stat(p.Err); err != nil || (info.Size() > 0) != tt.noted {
 			t.Errorf("%+v: %v, %v", tt, info, err)
 		}

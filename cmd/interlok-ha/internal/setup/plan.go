@@ -133,8 +133,8 @@ func (w Wish) Plan() (p Plan, own map[string]string, err error) {
 		keyPort:    fmt.Sprint(w.Port),
 		keyBind:    fmt.Sprint(":", w.Port+1),
 		keyCommit:  "disk",
-		keyDelay:   "200ms",
-		keyRetries: "5",
+		keyDelay:   plainLease.Delay.String(),
+		keyRetries: strconv.Itoa(plainLease.Retries),
 		keyUnit:    strings.Join(split(w.Units...), ";"),
 		keyAddress: strings.Join(split(w.Addresses...), ";"),
 	}

@@ -1,0 +1,35 @@
+package setup
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/pauses"
+)
+
+var (
+	// plainLease is what init writes without a flag. Scripts rely on it.
+	plainLease = pauses.Lease{Delay: 200 * time.Millisecond, Retries: 5, HasQuorum: true}
+	// advisedLease outlasts the snapshot of a virtual machine. The manual passes it to init.
+	advisedLease = pauses.Lease{Delay: 800 * time.Millisecond, Retries: 5, HasQuorum: true}
+)
+
+// LeaseNote says which pause restarts the service, and how to change that. It returns "" if the user has chosen a
+// lease.
+func (w *Wish) LeaseNote() string {
+	if slices.ContainsFunc(w.Sets, isAboutLease) {
+		return ""
+	}
+	return fmt.Sprintf("with this lease, a pause of %.1f s can restart the service, such as the snapshot of a virtual "+
+		"machine causes; to outlast %.0f s, with a takeover of %.0f s, write %s=%v in %s on each machine and restart "+
+		"its instance; for a new cluster, pass --set %[4]s=%[5]v to init",
+		plainLease.Outlasts().Seconds(), advisedLease.Outlasts().Seconds(),
+		advisedLease.Delay.Seconds()*float64(advisedLease.Retries), keyDelay, advisedLease.Delay, SettingsFile)
+}
+
+func isAboutLease(setting string) bool {
+	key, _, _ := strings.Cut(setting, "=")
+	return slices.Contains([]string{keyDelay, keyRetries}, strings.TrimSpace(key))
+}

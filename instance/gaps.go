@@ -1,0 +1,69 @@
+package instance
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/internal/pauses"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+)
+
+// The throttled time is only a total, so it is sampled. The samples reach back to before the start of a gap.
+const (
+	throttleInterval = 5 * time.Second
+	throttleSamples  = 16
+)
+
+// watchGaps adds each silence that has ended a term needlessly to the history, until ctx ends.
+func (n *Node) watchGaps(ctx context.Context) error {
+	type sample struct{ at, throttled time.Duration }
+	var samples []sample // the newest first
+	var recorded pauses.Gap
+	e := n.s.Election
+	lease := pauses.Lease{Delay: e.Delay, Retries: e.Retries, HasQuorum: e.Quorum > 0}
+	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
+		if len(samples) == 0 || now()-samples[0].at >= throttleInterval {
+			samples = slices.Insert(samples[:min(len(samples), throttleSamples)], 0, sample{now(), throttledTime("/")})
+		}
+		if v.Gap == recorded {
+			return
+		}
+		var throttled time.Duration
+		if i := slices.IndexFunc(samples, func(s sample) bool { return s.at <= v.Gap.Since }); i >= 0 {
+			throttled = throttledTime("/") - samples[i].throttled
+		}
+		n.history.RecordGap(v.Gap, throttled, lease)
+		recorded = v.Gap
+	})
+}
+
+// throttledTime returns for how long the CPU limits of this process's cgroup and its parents have held them up in all.
+// It returns 0 if that is unknown. root is the root of the file system.
+func throttledTime(root string) (total time.Duration) {
+	own, _, _ := smallfile.Read(filepath.Join(root, "proc/self/cgroup"))
+	for line := range strings.Lines(string(own)) {
+		// A line is ID:CONTROLLERS:PATH, and names no controllers for version 2 of cgroups.
+		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
+		controllers, path, _ := strings.Cut(line, ":")
+		dir, key, unit := filepath.Join(root, "sys/fs/cgroup"), "\nthrottled_usec ", time.Microsecond
+		if slices.Contains(strings.Split(controllers, ","), "cpu") {
+			dir, key, unit = filepath.Join(dir, "cpu"), "\nthrottled_time ", time.Nanosecond
+		} else if controllers != "" {
+			continue
+		}
+		for name := range strings.SplitSeq(strings.TrimSuffix(path, "/"), "/") {
+			dir = filepath.Join(dir, name)
+			stat, _, _ := smallfile.Read(filepath.Join(dir, "cpu.stat"))
+			_, value, _ := strings.Cut(string(stat), key)
+			var count time.Duration
+			_, _ = fmt.Sscan(value, &count) // the line is missing without a CPU controller
+			total += count * unit
+		}
+	}
+	return total
+}

@@ -1,0 +1,71 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/pauses"
+)
+
+// gapAdviceLasts is how long the status reports a needless restart.
+const gapAdviceLasts = 24 * time.Hour
+
+// storedGap is a needless restart that no operator has acknowledged.
+type storedGap struct {
+	Time   time.Time     `json:"time"`
+	Text   string        `json:"text"`
+	Lease  time.Duration `json:"lease"`  // the lease that was too short
+	Remedy time.Duration `json:"remedy"` // the value of failover.delay that would have been long enough
+}
+
+// RecordGap records a silence that has ended a term needlessly. throttled is how long a CPU limit held this process up
+// at about that time.
+func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pauses.Lease) {
+	var retries string
+	if lease.Retries < pauses.MinRetries {
+		lease.Retries, retries = 5, " with failover.retries=5"
+	}
+	g := storedGap{Time: time.Now(), Lease: h.cfg.Lease, Remedy: lease.DelayFor(gap.Length)}
+	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s; "+
+		"failover.delay=%dms%s would have outlasted it",
+		gap.Length.Round(10*time.Millisecond), gap.Master, h.causeOf(gap, throttled), g.Remedy.Milliseconds(), retries)
+	h.mu.Lock()
+	// An earlier gap matters only while it calls for a longer delay, so the list stays short, with the worst gap first.
+	h.Gaps = slices.DeleteFunc(h.Gaps, func(old storedGap) bool { return !h.isOpen(old) || old.Remedy <= g.Remedy })
+	h.Gaps = append(h.Gaps, g)
+	h.mu.Unlock()
+	h.RecordChange(g.Text)
+}
+
+// causeOf says what this instance knows about the cause of a gap. It names the machines, because the history is also
+// shown on the others.
+func (h *History) causeOf(gap pauses.Gap, throttled time.Duration) string {
+	switch {
+	case gap.Stalled > 0 && throttled >= gap.Length/2:
+		return h.cfg.Name + " was throttled by the CPU limit of its cgroup"
+	case gap.WasPaused():
+		return h.cfg.Name + " was paused or overloaded"
+	case gap.StalledPeer != "":
+		return h.cfg.Name + " kept running, but " + gap.StalledPeer + " was paused or overloaded"
+	case gap.Master == h.cfg.Name:
+		return h.cfg.Name + " kept running, but was cut off from the others"
+	}
+	return h.cfg.Name + " kept running, but was cut off from " + gap.Master
+}
+
+// isOpen reports whether a gap is recent, and the lease has not been raised since.
+func (h *History) isOpen(g storedGap) bool {
+	return time.Since(g.Time) < gapAdviceLasts && h.cfg.Lease <= g.Lease
+}
+
+// WorstGap returns a sentence about the longest gap of the last day. It returns "" if there was none, or if an operator
+// has since acknowledged it or raised the lease.
+func (h *History) WorstGap() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if i := slices.IndexFunc(h.Gaps, h.isOpen); i >= 0 {
+		return "at " + h.Gaps[i].Time.Local().Format(time.DateTime) + " " + h.Gaps[i].Text
+	}
+	return ""
+}
