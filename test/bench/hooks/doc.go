@@ -12,4 +12,6 @@
 // TestMessages measures whole messages in a cluster of three, beside a row for each message in PostgreSQL with a
 // synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR. With -sustain=10m, TestSustained keeps
 // up the full rate for that long. With -archive=10m, TestRemember does so with profiler.Remember.
+//
+// TestNetwork puts a round trip of 1 ms between the copies. It needs root, ping, and netem or wirefilter.
 package hooks

@@ -17,6 +17,7 @@ const (
 	useWrap       = "Wrap"      // with Once and Fence; only the start is committed
 	useCommitted  = "committed" // the same, and the caller waits until the end is committed, as the adapters do
 	useDeliver    = "Deliver"
+	useUndo       = "Undo" // the effects, and one undo
 	useRemember   = "Remember"
 	useMiddleware = "Middleware" // with one effect; the requests do not cross a network
 	useConsume    = "Consume"    // with one effect

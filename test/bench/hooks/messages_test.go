@@ -18,6 +18,8 @@ import (
 
 var (
 	program     = flag.String("program", "", "the interlok-ha to measure; by default it is built")
+	baseline    = flag.String("baseline", "", "another interlok-ha, such as the last release, to take turns with")
+	roundTrip   = flag.Duration("rtt", time.Millisecond, "the round trip of TestNetwork, in whole milliseconds")
 	settings    = flag.String("set", "", "further settings of our instances, with spaces between them")
 	turnsOfEach = flag.Int("turns", 5, "how many turns each contestant has")
 	profile     = flag.String("profile", "", "existing folder for CPU profiles of our programs, as an absolute path")
@@ -89,19 +91,33 @@ type contest struct {
 	contestants []*contestant
 }
 
-func contests(postgres, run, embedded system) []contest {
-	const inRun, inHA = " under `interlok-ha run`", " with package ha"
-	row := func(s system, name, use string, effects int) *contestant {
-		return &contestant{system: s, name: name, use: use, effects: effects, results: map[int][]result{}}
+const inRun, inHA = " under `interlok-ha run`", " with package ha"
+
+func row(s system, name, use string, effects int) *contestant {
+	return &contestant{system: s, name: name, use: use, effects: effects, results: map[int][]result{}}
+}
+
+// oneEffect returns the rows that are measured with and without a network.
+func oneEffect(t *testing.T, postgres, run system, net network) []*contestant {
+	rows := []*contestant{
+		row(postgres, "PostgreSQL: INSERT and UPDATE", useDeliver, 1),
+		row(startPostgres(t, 2, net), "the same with any one of two standbys", useDeliver, 1),
+		row(run, "`Deliver`"+inRun, useDeliver, 1),
 	}
+	if *baseline != "" {
+		other := cluster{role: "bench-command", program: *baseline, network: net}.start(t)
+		rows = append(rows, row(other, "the same with the baseline", useDeliver, 1))
+	}
+	return rows
+}
+
+func contests(t *testing.T, postgres, run, embedded system) []contest {
 	return []contest{
-		{"one-effect", []int{1, 64}, []*contestant{
-			row(postgres, "PostgreSQL: INSERT and UPDATE", useDeliver, 1),
-			row(run, "`Deliver`"+inRun, useDeliver, 1),
+		{"one-effect", []int{1, 64}, append(oneEffect(t, postgres, run, network{}),
 			row(embedded, "`Deliver`"+inHA, useDeliver, 1),
 			row(run, "`Middleware`"+inRun, useMiddleware, 1),
 			row(run, "`Wrap`, end committed,"+inRun, useCommitted, 0),
-		}},
+		)},
 		{"three-effects", []int{1, 64}, []*contestant{
 			row(postgres, "PostgreSQL: INSERT and three UPDATEs", useDeliver, 3),
 			row(run, "`Deliver`"+inRun, useDeliver, 3),
@@ -125,6 +141,33 @@ func contests(postgres, run, embedded system) []contest {
 
 // TestMessages measures the hooks beside an inbox table. It has no goals of speed. Each table is a subtest.
 func TestMessages(t *testing.T) {
+	needDisk(t)
+	run, embedded := cluster{role: "bench-command"}.start(t), cluster{role: "bench-embedded"}.start(t)
+	runContests(t, contests(t, startPostgres(t, 1, network{}), run, embedded))
+}
+
+// TestNetwork measures deliveries whose commits cross a network. With -rtt=20ms, the last table's p50 shows how many
+// round trips a message costs.
+func TestNetwork(t *testing.T) {
+	needDisk(t)
+	if !lab.IsRoot() {
+		t.Skip("needs root for network namespaces")
+	}
+	net := newNetwork(t, *roundTrip)
+	run := cluster{role: "bench-command", network: net}.start(t)
+	runContests(t, []contest{
+		{"network", []int{1, 64}, oneEffect(t, startPostgres(t, 1, net), run, net)},
+		{"round-trips", []int{1}, []*contestant{
+			row(run, "one effect", useDeliver, 1),
+			row(run, "one effect with `Middleware`", useMiddleware, 1),
+			row(run, "three effects", useDeliver, 3),
+			row(run, "one effect and its undo", useUndo, 1),
+		}},
+	})
+}
+
+// needDisk skips the test without -measure, and fails it if syncs would cost nothing.
+func needDisk(t *testing.T) {
 	if !*measure {
 		t.Skip("needs -measure")
 	}
@@ -132,7 +175,10 @@ func TestMessages(t *testing.T) {
 	if err := unix.Statfs(os.TempDir(), &fs); err == nil && fs.Type == unix.TMPFS_MAGIC {
 		t.Fatalf("%s is in memory; set TMPDIR to a directory on a disk", os.TempDir())
 	}
-	for _, c := range contests(startPostgres(t), startOurs(t, "bench-command"), startOurs(t, "bench-embedded")) {
+}
+
+func runContests(t *testing.T, contests []contest) {
+	for _, c := range contests {
 		t.Run(c.name, func(t *testing.T) {
 			c.run(t)
 			c.print()

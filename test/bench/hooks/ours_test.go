@@ -3,6 +3,7 @@
 package hooks
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -85,6 +86,19 @@ func delivered(p *profiler.Profiler, options ...profiler.StepOption) handler {
 	}
 }
 
+// undone is a delivery that undoes its effects.
+func undone(p *profiler.Profiler) handler {
+	orders := p.Workflow("orders")
+	return func(ctx context.Context, o *parcel, l *load) error {
+		return orders.Deliver(ctx, o.id, func(ctx context.Context) error {
+			if err := effects(ctx, o, l.Effects); err != nil {
+				return err
+			}
+			return profiler.Undo(ctx, "recall", "", func(context.Context, string) error { return nil })
+		})
+	}
+}
+
 // requested passes each parcel to httphook.Middleware as a request.
 func requested(p *profiler.Profiler) handler {
 	caller := func(*http.Request) string { return "north" }
@@ -111,7 +125,7 @@ func requested(p *profiler.Profiler) handler {
 
 // turns returns the function that plays a turn with the profiler.
 func turns(p *profiler.Profiler) func(load) result {
-	handlers := map[string]handler{useDeliver: delivered(p), useMiddleware: requested(p)}
+	handlers := map[string]handler{useDeliver: delivered(p), useMiddleware: requested(p), useUndo: undone(p)}
 	handlers[useRemember] = delivered(p, profiler.Remember(72*time.Hour))
 	handlers[useWrap], handlers[useCommitted] = wrapped(p), wrapped(p)
 	s := source{handle: func(ctx context.Context, o *parcel, l *load) error { return handlers[l.Use](ctx, o, l) }}
@@ -195,8 +209,17 @@ func profiled(turn func(load) result, l load) result {
 	return turn(l)
 }
 
-// startOurs starts a cluster of three whose master has the given role, and waits until both slaves are in sync.
-func startOurs(t *testing.T, role string) system {
+// cluster describes a cluster of three.
+type cluster struct {
+	// role is that of the master's program.
+	role string
+	// program is the interlok-ha to run, if it is not the one that is measured.
+	program string
+	network
+}
+
+// start starts the cluster, and waits until both slaves are in sync.
+func (cl cluster) start(t *testing.T) system {
 	c := lab.New(t, slices.Concat(settingsOfInit, strings.Fields(*settings))...)
 	control, err := net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(c.Dir, "loads")})
 	if err != nil {
@@ -205,8 +228,17 @@ func startOurs(t *testing.T, role string) system {
 	defer func() { _ = control.Close() }()
 	var instances []int
 	for _, name := range []string{"a", "b", "c"} {
-		run := lab.Run{Name: name, Command: []string{os.Args[0], role, control.Addr().String()}}
-		if role == "bench-embedded" {
+		run := lab.Run{
+			Name:      name,
+			Program:   []string{cmp.Or(cl.program, lab.Binary()), "run"},
+			Command:   []string{os.Args[0], cl.role, control.Addr().String()},
+			Prefix:    cl.near.prefix(),
+			Interface: cl.near.card,
+		}
+		if name != "a" && cl.far != cl.near {
+			run.Prefix, run.Interface, run.Set = cl.far.prefix(), cl.far.card, []string{"failover.candidate=false"}
+		}
+		if cl.role == "bench-embedded" {
 			run.Program, run.Command = run.Command, nil
 		}
 		instances = append(instances, c.Run(run).PID)

@@ -3,7 +3,9 @@
 package hooks
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,20 +39,29 @@ func inbox(db *pgxpool.Pool) handler {
 	}
 }
 
-// startPostgres starts a primary with a synchronous standby. Its client runs in this process, with a connection for
-// each caller.
-func startPostgres(t *testing.T) system {
-	server := witnesstest.Postgres(t, "")
-	standbyURL := startStandby(t, filepath.Dir(server.Addr))
-	server.Ctl("CREATE TABLE inbox (id text PRIMARY KEY, effects int, done boolean NOT NULL DEFAULT false)")
-	server.Ctl("ALTER SYSTEM SET synchronous_standby_names = '*'")
+// startPostgres starts a primary whose commits wait for any one of its standbys. Its client runs in this process, with
+// a connection to the primary's Unix socket for each caller.
+func startPostgres(t *testing.T, standbys int, net network) system {
+	net.near = net.near.withAddress(t, fmt.Sprint("192.0.2.", 10+standbys)) // All primaries use the same port.
+	server := witnesstest.Postgres(t, net.near.addr, net.near.prefix()...)
+	dir := filepath.Dir(server.Addr)
+	access := "local all,replication all trust\nhost replication all samenet trust\n"
+	if err := os.WriteFile(filepath.Join(dir, "data", "pg_hba.conf"), []byte(access), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	server.Ctl("SELECT pg_reload_conf()")
-	lab.Wait(t, "commits wait for both disks", time.Minute, func() bool {
-		return strings.TrimSpace(server.Ctl(`SELECT sync_state, current_setting('fsync'),
-			current_setting('synchronous_commit') FROM pg_stat_replication`)) == "sync|on|on"
+	server.Ctl("CREATE TABLE inbox (id text PRIMARY KEY, effects int, done boolean NOT NULL DEFAULT false)")
+	primary := connect(t, dir)
+	all := []*pgxpool.Pool{primary}
+	for i := range standbys {
+		all = append(all, startStandby(t, dir, fmt.Sprint("s", i), net))
+	}
+	server.Ctl("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")
+	server.Ctl("SELECT pg_reload_conf()")
+	lab.Wait(t, "commits wait for two disks", time.Minute, func() bool {
+		return strings.Count(server.Ctl(`SELECT sync_state, current_setting('fsync'),
+			current_setting('synchronous_commit') FROM pg_stat_replication`), "quorum|on|on") == standbys
 	})
-	primary, standby := connect(t, server.URL+"&pool_max_conns=64"), connect(t, standbyURL)
-	lab.Wait(t, "the standby answers", time.Minute, func() bool { return standby.Ping(t.Context()) == nil })
 	s := source{handle: inbox(primary)}
 	return system{
 		turn: s.turn,
@@ -66,44 +77,53 @@ func startPostgres(t *testing.T) system {
 			server.Ctl("CHECKPOINT")
 		},
 		processes: func() []int {
-			return slices.Concat(backends(t, primary), backends(t, standby), []int{os.Getpid()})
+			pids := []int{os.Getpid()}
+			for _, db := range all {
+				pids = append(pids, backends(t, db)...)
+			}
+			return pids
 		},
 	}
 }
 
-// startStandby copies the primary whose socket is in dir, starts the copy, and returns its URL.
-func startStandby(t *testing.T, dir string) string {
-	data := filepath.Join(dir, "standby")
-	backup := serverCommand(dir, "pg_basebackup", "-h", dir, "-U", "postgres", "-D", data, "-R", "-c", "fast", "-N")
+// startStandby copies the primary whose socket is in dir, starts the copy, and connects to it.
+func startStandby(t *testing.T, dir, name string, net network) *pgxpool.Pool {
+	data := filepath.Join(dir, name)
+	backup := serverCommand(net.far, dir, "pg_basebackup",
+		"-h", cmp.Or(net.near.addr, dir), "-U", "postgres", "-D", data, "-R", "-c", "fast", "-N")
 	if out, err := backup.CombinedOutput(); err != nil {
 		t.Fatalf("pg_basebackup: %v\n%s", err, out)
 	}
-	cmd := serverCommand(dir, "postgres", "-D", data, "-c", "listen_addresses=", "-k", data)
+	cmd := serverCommand(net.far, dir, "postgres", "-D", data, "-c", "listen_addresses=", "-k", data)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Signal(syscall.SIGQUIT), cmd.Wait() }) // it ends its children too
-	return "postgres://postgres@/postgres?host=" + data
+	db := connect(t, data)
+	lab.Wait(t, "the standby answers", time.Minute, func() bool { return db.Ping(t.Context()) == nil })
+	return db
 }
 
 // serverCommand returns a command of PostgreSQL that runs as the user of witnesstest's servers.
-func serverCommand(dir, name string, args ...string) *exec.Cmd {
+func serverCommand(m machine, dir, name string, args ...string) *exec.Cmd {
 	if initdb, err := exec.LookPath("initdb"); err == nil {
 		initdb, _ = filepath.EvalSymlinks(initdb) // the other programs may have no link
 		name = filepath.Join(filepath.Dir(initdb), name)
 	} else if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
 		name = found[len(found)-1]
 	}
-	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	var user []string
 	if os.Geteuid() == 0 {
-		cmd.SysProcAttr.Credential = &syscall.Credential{Uid: 65534, Gid: 65534}
+		user = []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--pdeathsig=KILL"}
 	}
+	cmd := m.command(slices.Concat(user, []string{name}, args)...)
+	cmd.Dir = dir
 	return cmd
 }
 
-func connect(t *testing.T, url string) *pgxpool.Pool {
-	db, err := pgxpool.New(context.Background(), url)
+// connect returns connections to the server whose socket is in dir.
+func connect(t *testing.T, dir string) *pgxpool.Pool {
+	db, err := pgxpool.New(context.Background(), "postgres://postgres@/postgres?pool_max_conns=64&host="+dir)
 	if err != nil {
 		t.Fatal(err)
 	}

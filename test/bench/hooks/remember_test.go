@@ -19,7 +19,7 @@ func TestRemember(t *testing.T) {
 	if !*measure || *archiveFor == 0 {
 		t.Skip("needs -measure and -archive")
 	}
-	plain, remembering, postgres := startOurs(t, "bench-command"), startOurs(t, "bench-command"), startPostgres(t)
+	plain, remembering, postgres := cluster{role: "bench-command"}.start(t), cluster{role: "bench-command"}.start(t), startPostgres(t, 1, network{})
 	play := func(s system, l load) result {
 		l.Effects, l.Callers = 1, 64
 		before := s.cpu()

@@ -20,7 +20,7 @@ func TestSustained(t *testing.T) {
 	if !*measure || *sustain == 0 {
 		t.Skip("needs -measure and -sustain")
 	}
-	run := startOurs(t, "bench-command")
+	run := cluster{role: "bench-command"}.start(t)
 	fmt.Println("\n| until | messages a second | p99 | CPU for a message | resident MiB of the three instances |")
 	fmt.Println("|---|---|---|---|---|")
 	for part := range time.Duration(10) {
