@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/interlok-ha/interlok-ha/internal/timerslack"
 )
 
 // The starter is a helper process that starts programs for the instance, so that a hanging disk cannot stop
@@ -76,6 +78,7 @@ func startStarter() error {
 	}
 	cmd := &exec.Cmd{Path: ownProgram, Args: []string{argv0, verb, starterWord}, Env: []string{}, ExtraFiles: []*os.File{its}}
 	inherited() // marks the files inherited from systemd close-on-exec, so that no program gets them through the starter
+	defer timerslack.Restore()()
 	err = cmd.Start()
 	if _ = its.Close(); err != nil {
 		_ = own.Close()
@@ -175,6 +178,7 @@ func (c child) fork(fds []int, flags uintptr) (pid int, err error) {
 	for _, fd := range fds {
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
+	defer timerslack.Restore()()
 	return syscall.ForkExec(c.Path, c.Args, attr)
 }
 
