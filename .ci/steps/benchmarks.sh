@@ -6,7 +6,7 @@ step_bench() {
 }
 step_hooks() {
 	need_postgresql
-	need make
+	need make ip:iproute2 ping:iputils-ping wirefilter:vde-wirefilter
 	make bench-hooks
 }
 step_workflows() {
