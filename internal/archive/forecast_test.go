@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"strconv"
 	"testing"
 	"time"
 )
@@ -33,5 +34,41 @@ func TestSmallerWitnessLeavesTheReserve(t *testing.T) {
 	b := Budget{Limit: 700, MapLimit: 700, Reserve: 100, Maps: 700, Others: 700, Archive: 50, Records: 50}
 	if b.Room() != 50 {
 		t.Errorf("beside full maps the archive has %d bytes", b.Room())
+	}
+}
+
+func TestMapsHalveTheRoom(t *testing.T) {
+	b := Budget{Limit: 1000, MapLimit: 800, Reserve: 200}
+	if room, limit := b.Room(), b.limitFor(400); room != 400 || limit != 1000 {
+		t.Errorf("the room is %d, and 400 bytes need the limit %d", room, limit)
+	}
+}
+
+func TestWhoseShortageIsForecast(t *testing.T) {
+	type load struct{ rate, memory int64 }
+	// A delivery in each second takes about 2 MB in a day, and the room is 100 MB.
+	for rule, tt := range map[string]struct {
+		loads []load
+		want  []bool
+	}{
+		"an idle workflow takes room, and gets no advice": {[]load{{0, 60 << 20}, {30, 0}}, []bool{false, true}},
+		"a workflow that shrinks gets no advice":          {[]load{{10, 110 << 20}}, []bool{false}},
+	} {
+		m, b := newMaster(), &Budget{Limit: 100 << 20}
+		m.CountEnded("without a promise", 1, 0)
+		for i, l := range tt.loads {
+			name := strconv.Itoa(i)
+			for now := int64(0); now <= hour; now += 10 * second {
+				_ = m.promise(name, 24*time.Hour, now)
+				m.CountEnded(name, int(10*l.rate), now)
+			}
+			m.workflows[name].memory, m.workflows[name].ids = l.memory, l.memory/usualIDMemory
+			b.Archive += l.memory
+		}
+		for i, s := range m.Status(hour, b) {
+			if (s.Shortage != nil) != tt.want[i] {
+				t.Errorf("%s: the workflow %d has the shortage %+v", rule, i, s.Shortage)
+			}
+		}
 	}
 }

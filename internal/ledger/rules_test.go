@@ -23,7 +23,15 @@ import (
 // is repeated, with 1, 2 and 3 in place of "$".
 //
 // The calls of a program are in rules_calls_test.go, and the other commands in rules_commands_test.go.
-func TestRules(t *testing.T) {
+func TestRules(t *testing.T) { runTables(t, false) }
+
+// TestLongRules runs the rules that repeat a line a thousand times or more. They take most of the time, and as a test
+// of their own they run only for the mutants that the other rules have missed.
+func TestLongRules(t *testing.T) { runTables(t, true) }
+
+var longRule = regexp.MustCompile(`\d{4} times`)
+
+func runTables(t *testing.T, long bool) {
 	files, _ := filepath.Glob("testdata/rules/*.txt")
 	if len(files) == 0 {
 		t.Fatal("there are no tables")
@@ -36,9 +44,11 @@ func TestRules(t *testing.T) {
 		first := 1
 		for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 			lines := strings.Split(paragraph, "\n")
-			t.Run(filepath.Base(file)+":"+strconv.Itoa(first), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { runRule(t, lines) })
-			})
+			if longRule.MatchString(paragraph) == long {
+				t.Run(filepath.Base(file)+":"+strconv.Itoa(first), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { runRule(t, lines) })
+				})
+			}
 			first += len(lines) + 1
 		}
 	}

@@ -1,0 +1,103 @@
+package consumer
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+func TestWhoMayConsume(t *testing.T) {
+	w, m := open(t)
+	if _, err := Open(t.Context(), "test", nil); err == nil {
+		t.Error("a consumer needs no workflow")
+	}
+	m.ledger.ShareWithSlaves()
+	m.ledger.End()
+	if _, err := Open(t.Context(), "test", w.step); !errors.Is(err, errOnSlave) {
+		t.Errorf("a slave got %v", err)
+	}
+	work := context.WithValue(t.Context(), ledger.HandoverKey{}, ledger.ErrStopping)
+	if _, err := Open(work, "test", w.step); err != nil {
+		t.Errorf("the work of a master whose lease has lapsed got %v", err)
+	}
+}
+
+func TestIDIsOneThatDeliverAccepts(t *testing.T) {
+	w, m := open(t)
+	longest := strings.Repeat("x", ledger.MaxID)
+	for id, want := range map[string]string{longest: longest, longest + "x": "sha256:", "\xff": "sha256:"} {
+		if got := ID(w, id, nil, strings.Clone); !strings.HasPrefix(got, want) {
+			t.Errorf("an id of %d bytes became %q", len(id), got)
+		}
+	}
+	if m.log.Len() > 0 {
+		t.Errorf("the log is %s", &m.log)
+	}
+}
+
+func TestOnlyARecordedErrorIsFinalAndNoHandover(t *testing.T) {
+	recorded := profiler.Permanent(ledger.ErrStopping)
+	for err, final := range map[error]bool{recorded: true, errors.Join(recorded, delivery.ErrUnrecorded): false} {
+		if IsFinal(err) != final || IsHandover(err) == final {
+			t.Errorf("%q: IsFinal is %t, and IsHandover %t", err, IsFinal(err), IsHandover(err))
+		}
+	}
+}
+
+func TestExhaustedMessageIsReportedAfterTheContextHasEnded(t *testing.T) {
+	w, m := open(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w.ReportExhausted(ctx, "o-17", ledger.ErrStopping)
+	if ends := m.ledger.LooseEnds(); len(ends) != 1 || ends[0].Key != "o-17" {
+		t.Errorf("the loose ends are %+v", ends)
+	}
+}
+
+func TestWhatAReportLogsAndSends(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, m := open(t)
+		s, refused := w.Source(nil), errors.New("refused")
+		for i, step := range []struct {
+			after        time.Duration
+			err          error
+			logged, sent string
+		}{
+			{0, nil, "", ledger.Reading},
+			{time.Second, nil, "", ""},
+			{CheckInterval, nil, "", ledger.Reading},
+			{0, refused, "WARN", ledger.Failed},
+			{time.Second, refused, "", ledger.Failed},
+			{logInterval, refused, "WARN", ledger.Failed},
+			{0, ErrAbsent, "WARN", ledger.Absent},
+			{0, nil, "INFO", ledger.Reading},
+		} {
+			time.Sleep(step.after)
+			s.Report(t.Context(), step.err)
+			var logged, sent string
+			for _, line := range strings.Split(m.log.String(), "level=")[1:] {
+				logged += strings.Fields(line)[0]
+			}
+			for _, source := range m.ledger.Sources() {
+				sent += source.Mode
+			}
+			if logged != step.logged || sent != step.sent {
+				t.Errorf("report %d has logged %q and sent %q", i, logged, sent)
+			}
+			m.log.Reset()
+			s.Close(t.Context())
+		}
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		if s.Report(ended, ended.Err()); m.log.Len() > 0 {
+			t.Errorf("a consumer that stops has logged %s", &m.log)
+		}
+	})
+}

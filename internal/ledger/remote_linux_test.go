@@ -1,0 +1,129 @@
+package ledger_test
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
+)
+
+// dialScript returns a Remote whose instance expects the calls of a script. Each element is an operation and its
+// answer, which has the milliseconds of the permission, and may have JSON. The instance hangs up at any further call.
+func dialScript(t *testing.T, features string, script ...string) *ledger.Remote {
+	dir := must(os.MkdirTemp("", "ledger")) // the path from t.TempDir can be too long for a socket
+	listener := must(net.Listen("unix", filepath.Join(dir, "s")))
+	accepted, done := make(chan net.Conn, 1), make(chan struct{})
+	go func() {
+		defer close(done)
+		conn := must(listener.Accept())
+		defer conn.Close()
+		accepted <- conn
+		in := bufio.NewReader(conn)
+		must(http.ReadRequest(in))
+		fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\n%s: %s\r\n\r\n", report.FeaturesHeader, features)
+		for _, step := range script {
+			line, _ := in.ReadString('\n')
+			tag, call, _ := strings.Cut(line, "\td\t")
+			op, answer, _ := strings.Cut(step, " ")
+			isTooNew := strings.Contains(call, "eyJyZW1l") && features == report.FeatureDeliveries // {"reme in base64
+			if !strings.HasPrefix(call, op+"\t") || isTooNew {
+				t.Errorf("the instance got %q at the step %q", call, step)
+				return
+			}
+			fmt.Fprintf(conn, "%s\t%s\n", tag, strings.Replace(answer, " ", "\t", 1))
+		}
+		_, _ = in.ReadString('\n')
+	}()
+	t.Cleanup(func() {
+		(<-accepted).Close()
+		<-done
+		listener.Close()
+		os.RemoveAll(dir)
+	})
+	return must(ledger.Dial(listener.Addr().String()))
+}
+
+const allFeatures = report.FeatureDeliveries + ", " + report.FeatureRemember
+
+func (s *scene) callRemote(r *ledger.Remote, command string) (ledger.Answer, error) {
+	return r.Call(s.callOf(parseCommand(command)))
+}
+
+func TestRemotePermissionOnlyGrows(t *testing.T) {
+	s, r := newScene(), dialScript(t, allFeatures, "renew 7200000", "renew 1000")
+	for range 2 {
+		if _, err := s.callRemote(r, "renew"); err != nil || time.Until(r.Until()) < time.Hour {
+			t.Errorf("the permission lasts for %v, and the error is %v", time.Until(r.Until()), err)
+		}
+	}
+}
+
+func TestRemoteRenewsAPermissionThatItsAnswerHasUsedUp(t *testing.T) {
+	for _, op := range []string{"begin", "effect"} {
+		s, r := newScene(), dialScript(t, allFeatures, op+" 0", "renew 7200000")
+		if _, err := s.callRemote(r, op); err != nil || time.Until(r.Until()) < time.Hour {
+			t.Errorf("%s: the permission lasts for %v, and the error is %v", op, time.Until(r.Until()), err)
+		}
+	}
+}
+
+func TestRemoteRenewsUntilTheDeliveryIsInterrupted(t *testing.T) {
+	for want, last := range map[string][]string{
+		"ErrCancelled":                 {`renew 0 {"state":"cancelled"}`},
+		"...has closed the connection": nil,
+	} {
+		script := append([]string{"begin 0", "renew 1", "renew 1"}, last...)
+		s, r := newScene(), dialScript(t, allFeatures, script...)
+		if a, err := s.callRemote(r, "begin"); err != nil || a.Until == nil {
+			t.Fatalf("got %+v, %v", a, err)
+		}
+		if got := <-s.interrupts; !matches(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestRemoteRenewsNothingThatHasNotBegun(t *testing.T) {
+	s := newScene()
+	r := dialScript(t, allFeatures, `begin 0 {"state":"busy"}`, "due 0", "begin 0 {", `begin {"state":"before-signal"}`)
+	if a, err := s.callRemote(r, "begin"); err != nil || a.State != ledger.Busy {
+		t.Errorf("a refusal became %+v, %v", a, err)
+	}
+	must(s.callRemote(r, "due"))
+	if _, err := s.callRemote(r, "begin"); err == nil {
+		t.Error("a damaged answer is accepted")
+	}
+	if _, err := s.callRemote(r, "begin"); !ledger.IsBeforeSignal(err) {
+		t.Errorf("the refusal of a stop became %v", err)
+	}
+}
+
+func TestRemoteKeepsRememberFromRelease050(t *testing.T) {
+	for _, tt := range []struct {
+		features, command string
+		dropped           bool
+	}{
+		{allFeatures, "begin remember=1h", false},
+		{report.FeatureDeliveries, "begin remember=1h", true},
+		{report.FeatureDeliveries, "begin", false},
+	} {
+		a, err := newScene().callRemote(dialScript(t, tt.features, `begin 0 {"state":"busy"}`), tt.command)
+		if err != nil || (a.Ignored != "") != tt.dropped {
+			t.Errorf("%+v: got %+v, %v", tt, a, err)
+		}
+	}
+}
+
+func TestDialNeedsAnInstance(t *testing.T) {
+	if _, err := ledger.Dial(filepath.Join(t.TempDir(), "s")); err == nil {
+		t.Error("there is no error")
+	}
+}
