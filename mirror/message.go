@@ -100,6 +100,8 @@ type Message struct {
 	doubtOf string // the workflow that has left publishes in doubt, if that is not Workflow; see doubt.go
 	dropped bool   // whether the message has failed after it was inherited, and has not completed since
 	journal []byte // the encoded ledger.Journal; nil unless profiler.Step.Deliver has written the message last
+	// story is the encoded ledger.Story of a delivery, or nil.
+	story []byte
 }
 
 // keepNotes copies from an earlier version of the message what is known about its source and its repetitions.
@@ -199,6 +201,8 @@ const (
 	failedTag   = 7 // the byte before the step that has failed
 	partOfTag   = 8 // the byte before the message to which a parcel belongs
 	doubtOfTag  = 9 // the byte before the workflow that has left publishes in doubt
+	// storyTag precedes the story of a delivery.
+	storyTag = 10
 
 	repeatsFlag = 1
 	redoneFlag  = 2
@@ -333,20 +337,18 @@ func (m *Message) fields(c *codec) {
 	c.list(doneByTag, &m.DoneBy, maxDoneBy, MaxName)
 	c.list(repeatedTag, &m.Repeated, maxDoneBy, MaxName)
 	c.source(m)
-	if tag := uint8(journalTag); m.journal != nil || c.more() && c.b[0] == tag {
-		oneByte(c, &tag)
-		text(c, &m.journal, math.MaxInt)
-	}
+	c.optionalBytes(journalTag, &m.journal)
 	c.list(parcelsTag, &m.Parcels, maxParcels, MaxName)
 	c.optionalText(failedTag, &m.FailedStep, MaxName)
 	c.optionalText(partOfTag, &m.PartOf, MaxName)
 	c.optionalText(doubtOfTag, &m.doubtOf, MaxName)
+	c.optionalBytes(storyTag, &m.story)
 }
 
 // hasTagged reports whether m has any of the optional fields that begin with a tag.
 func (m *Message) hasTagged() bool {
 	lists := len(m.Digests) + len(m.DoneBy) + len(m.Repeated) + len(m.Parcels)
-	texts := len(m.journal) + len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf)
+	texts := len(m.journal) + len(m.FailedStep) + len(m.PartOf) + len(m.doubtOf) + len(m.story)
 	return lists+texts > 0 || m.hasSource()
 }
 
@@ -378,6 +380,14 @@ func (c *codec) optionalText(tag uint8, v *string, maxLen int) {
 	if follows := c.more() && c.b[0] == tag; *v != "" || follows {
 		oneByte(c, &tag)
 		text(c, v, maxLen)
+	}
+}
+
+// optionalBytes is like optionalText for bytes, which are left out if they are nil.
+func (c *codec) optionalBytes(tag uint8, v *[]byte) {
+	if follows := c.more() && c.b[0] == tag; *v != nil || follows {
+		oneByte(c, &tag)
+		text(c, v, math.MaxInt)
 	}
 }
 

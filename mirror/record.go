@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -25,6 +26,8 @@ func (m Message) Record() ledger.Record {
 		DoneBy:   m.DoneBy,
 		Diverged: m.Diverged,
 		Stored:   &m,
+		Instance: m.Instance,
+		Began:    m.Started,
 	}
 	switch {
 	case m.State == InFlight:
@@ -37,7 +40,10 @@ func (m Message) Record() ledger.Record {
 		r.State = ledger.StateFailed
 	}
 	if j, err := ledger.ParseJournal(m.journal); err == nil {
-		r.Journal, r.Delivered = j, true
+		r.Journal, r.Delivered, r.EncodedStory = j, true, m.story
+		if steps := m.otherSteps(&j); m.story == nil && steps != nil {
+			r.KeepSteps(steps)
+		}
 		return r
 	}
 	// Another hook has written the message, or a master of 0.4.0 has rewritten it without its journal.
@@ -53,13 +59,27 @@ func (m Message) Record() ledger.Record {
 	return r
 }
 
+// otherSteps returns the steps of a delivery that do not stand for something in its journal.
+func (m *Message) otherSteps(j *ledger.Journal) (steps []ledger.Step) {
+	for _, s := range m.Steps {
+		isEffect := slices.ContainsFunc(j.Effects, func(e ledger.Effect) bool { return e.Name == s.Name })
+		if !isEffect && !slices.Contains(j.Earlier, s.Name) {
+			kind := strings.ToLower(s.Kind.String())
+			steps = append(steps, ledger.Step{Name: s.Name, Kind: kind, Outcome: stepOutcomes[s.Phase]})
+		}
+	}
+	return steps
+}
+
+var stepOutcomes = map[profiler.Phase]string{profiler.Completed: ledger.Completed, profiler.Failed: ledger.Failed}
+
 // setRecord makes m say what r does, as far as its fields can.
 func (m *Message) setRecord(r *ledger.Record, journal []byte) {
 	m.ID, m.Workflow, m.Attempts, m.Step, m.Error = r.Key, r.Workflow, r.Attempts, r.Step, r.Error
 	m.Stamp, m.Repeated, m.FailedStep, m.journal = r.Stamp, r.AllRepeated(), "", journal
 	m.Repeats = r.Source != "" || r.State == ledger.StateInFlight && r.IsLeftover()
 	m.PartOf, m.doubtOf, m.dropped = "", "", false // these describe attempts of the other hooks
-	m.Steps = appendSteps(m.Steps[:0], r)
+	m.Steps, m.story = appendSteps(m.Steps[:0], r), r.EncodedStory
 	switch r.State {
 	case ledger.StateDone:
 		m.State, m.Redone = Done, false

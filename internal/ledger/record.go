@@ -35,6 +35,8 @@ type Record struct {
 	Repeated []string // the names of the effects that may have happened twice
 	Steps    []Step   // of the last attempt: the other steps that run or have failed, and its producers
 	Journal
+	// EncodedStory has the bytes of the [Story], or is nil. They are replaced, and never changed.
+	EncodedStory []byte
 
 	// The store sets the fields below when it loads a record.
 	Delivered bool          // whether Deliver has written it; otherwise it belongs to another hook
@@ -42,6 +44,9 @@ type Record struct {
 	Diverged  bool          // whether a deposed master had the message too
 	Age       time.Duration // since it was last written
 	Stored    any           // what else the store needs to write it again
+	// The last attempt has begun on Instance at the time Began, which is in ms since 1970.
+	Instance string
+	Began    int64
 }
 
 // Journal is the part of a Record for which a stored message has no other field.

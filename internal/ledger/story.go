@@ -1,0 +1,207 @@
+package ledger
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+)
+
+// A story keeps the first attempt and the last three. These limits bound its size.
+const (
+	maxAttempts = 4
+	// maxActs and maxActBytes limit the number of an attempt's acts, and the size of their texts together.
+	maxActs, maxActBytes = 16, 1500
+	// maxStoryError is how many bytes of each error are kept.
+	maxStoryError = 400
+)
+
+// Skipped is the outcome of an effect that an earlier attempt has completed.
+const Skipped = "skipped"
+
+// Story says what the attempts of a message have done. It is only for operators, and no outcome depends on it.
+type Story struct {
+	// Attempts has the attempts that are known, the oldest first. Their numbers show which are missing.
+	Attempts []Attempt
+	// Producers has the last call of each producer outside the effects, also from attempts that are no longer kept.
+	Producers []Act
+}
+
+// Attempt is one delivery of a message.
+type Attempt struct {
+	Number   uint32
+	Instance string
+	// Began and Ended are in ms since 1970, by the clock of Instance. They are 0 if they are not known.
+	Began, Ended int64
+	// Error is empty if the attempt has succeeded, is in progress, or was cut off.
+	Error string
+	// Acts has the acts in the order of their start, and Omitted counts those for which there was no room.
+	Acts    []Act
+	Omitted int
+}
+
+// Act is a try of an effect, a call of a producer, or another step that has not completed.
+type Act struct {
+	Name, ID string
+	// Outcome is Completed, Failed, Permanent or Skipped. It is empty if the act runs, or its outcome is unknown.
+	Outcome string
+	Error   string
+	// IsStep says that it is no effect, and Repeated that it may have happened before.
+	IsStep, Repeated bool
+}
+
+var effectOutcomes = [...]string{EffectFailed: Failed, EffectCompleted: Completed, EffectPermanent: Permanent}
+
+// Story returns the stored story. If that lacks the last attempt, the rest of the record stands in for it.
+func (r *Record) Story() Story {
+	s := parseStory(r.EncodedStory)
+	if r.Attempts == 0 {
+		return s
+	}
+	if len(s.Attempts) == 0 || s.last().Number != r.Attempts {
+		s.begin(r.Attempts)
+		s.infer(r)
+	}
+	last := s.last()
+	last.Instance, last.Began = r.Instance, r.Began
+	if !r.Open && r.State != StateCancelled {
+		last.Error = cmp.Or(last.Error, Cut(r.Error, maxStoryError))
+	}
+	return s
+}
+
+// KeepSteps gives a record without a story one that has these steps of its last attempt. A store calls it when it
+// loads a record, because the next write replaces the steps.
+func (r *Record) KeepSteps(steps []Step) {
+	withSteps := *r
+	withSteps.Steps = steps
+	r.EncodedStory = new(withSteps.Story()).encode()
+}
+
+// infer fills the last attempt from a record. Only after a first attempt is it certain where the effects belong.
+func (s *Story) infer(r *Record) {
+	var acts []Act
+	for _, e := range r.Effects {
+		if r.Attempts == 1 && !e.IsMark() {
+			acts = append(acts, actOf(&e))
+		}
+	}
+	// The order of steps and effects is not stored, but the effects that still run have usually begun last.
+	at := len(acts)
+	for at > 0 && acts[at-1].Outcome == "" {
+		at--
+	}
+	for i, step := range r.Steps {
+		act := Act{Name: step.Name, Outcome: step.Outcome, IsStep: true}
+		if acts = slices.Insert(acts, at+i, act); step.Kind == producer {
+			s.noteProducer(act)
+		}
+	}
+	for _, act := range acts {
+		s.last().add(act)
+	}
+}
+
+func actOf(e *Effect) Act {
+	act := Act{Name: e.Name, ID: e.ID, Outcome: effectOutcomes[e.State], Repeated: e.Tries > 1}
+	if e.State == EffectPermanent {
+		act.Error = Cut(string(e.Result), maxStoryError)
+	}
+	return act
+}
+
+func (s *Story) last() *Attempt { return &s.Attempts[len(s.Attempts)-1] }
+
+func (s *Story) begin(number uint32) {
+	if surplus := len(s.Attempts) + 1 - maxAttempts; surplus > 0 {
+		s.Attempts = slices.Delete(s.Attempts, 1, 1+surplus)
+	}
+	s.Attempts = append(s.Attempts, Attempt{Number: number})
+}
+
+func (s *Story) noteProducer(call Act) {
+	if i := slices.IndexFunc(s.Producers, call.is); i >= 0 {
+		s.Producers[i].Outcome = call.Outcome
+	} else if len(s.Producers) < maxRepeated {
+		s.Producers = append(s.Producers, Act{Name: call.Name, Outcome: call.Outcome, IsStep: true})
+	}
+}
+
+func (a *Attempt) add(act Act) {
+	a.Acts = append(a.Acts, act)
+	a.trim()
+}
+
+// trim omits acts until the attempt is within its limits. The oldest of those with the least worth goes first.
+func (a *Attempt) trim() {
+	for {
+		size, least := 0, 0
+		for i, act := range a.Acts {
+			if size += len(act.Name) + len(act.ID) + len(act.Error); act.worth() < a.Acts[least].worth() {
+				least = i
+			}
+		}
+		if len(a.Acts) <= maxActs && size <= maxActBytes {
+			return
+		}
+		a.Acts, a.Omitted = slices.Delete(a.Acts, least, least+1), a.Omitted+1
+	}
+}
+
+func (a Act) is(b Act) bool { return a.Name == b.Name && a.ID == b.ID && a.IsStep == b.IsStep }
+
+// worth ranks an act by how much it explains. In an errgroup, a cancelled context only follows from another error.
+func (a Act) worth() int {
+	switch {
+	case a.Outcome == Skipped:
+		return 0
+	case a.Outcome == Completed && !a.Repeated:
+		return 1
+	case a.Outcome == Completed, strings.HasSuffix(a.Error, context.Canceled.Error()):
+		return 2
+	case a.Outcome == "":
+		return 3
+	}
+	return 4
+}
+
+// Cause returns the effect or step whose error has made the last attempt fail. Its name is empty if there is none.
+func (r *Record) Cause() (cause Act) {
+	hasFailed := r.State == StateFailed || r.State == StateInFlight
+	if !hasFailed || r.Open || r.Error == "" {
+		return Act{}
+	}
+	undos, best := r.Undos(), 0
+	// An HTTP handler returns no error, and one that undoes has had a reason. Any other may have ignored a failure.
+	hidesCause := r.Fingerprint != "" || len(undos) > 0
+	for _, act := range r.standingFailures() {
+		if strings.Contains(r.Error, act.Error) {
+			return act
+		}
+		rank := act.worth()
+		if slices.ContainsFunc(undos, effectName{act.Name, act.ID}.names) {
+			rank = 1
+		}
+		if rank >= best && (hidesCause || act.Name == r.Step) {
+			cause, best = act, rank
+		}
+	}
+	return cause
+}
+
+// standingFailures returns the permanent errors, and those of the last attempt that no further try has followed.
+func (r *Record) standingFailures() (all []Act) {
+	for _, e := range r.Effects {
+		if e.State == EffectPermanent {
+			all = append(all, actOf(&e))
+		}
+	}
+	if s := r.Story(); len(s.Attempts) > 0 {
+		for _, act := range s.last().Acts {
+			if all = slices.DeleteFunc(all, act.is); act.Error != "" {
+				all = append(all, act)
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,76 @@
+package ledger
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// A Story has these bytes. Numbers and texts are as in a Journal.
+//
+//	attempts     a count, and for each:
+//	  number, began, ended, omitted: numbers
+//	  instance, error: texts
+//	  acts       a count, and for each:
+//	    state    number: 0 no outcome, 1 failed, 2 completed, 3 permanent, 4 skipped; plus 8 for a step, 16 if repeated
+//	    name, id, error: texts
+//	producers    like acts
+//
+// Readers skip further bytes and flags, because later versions may add some.
+const (
+	actOutcomeMask = 7
+	actIsStep      = 8
+	actRepeated    = 16
+)
+
+var actOutcomes = [actOutcomeMask + 1]string{"", Failed, Completed, Permanent, Skipped}
+
+func (s *Story) encode() []byte {
+	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(s.Attempts)))
+	for _, a := range s.Attempts {
+		for _, n := range []int64{int64(a.Number), a.Began, a.Ended, int64(a.Omitted)} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
+		b = appendActs(appendText(appendText(b, a.Instance), a.Error), a.Acts)
+	}
+	return appendActs(b, s.Producers)
+}
+
+func appendActs(b []byte, acts []Act) []byte {
+	b = binary.AppendUvarint(b, uint64(len(acts)))
+	for _, a := range acts {
+		outcome := uint64(slices.Index(actOutcomes[:], a.Outcome))
+		b = binary.AppendUvarint(b, outcome|flagIf(a.IsStep, actIsStep)|flagIf(a.Repeated, actRepeated))
+		b = appendText(appendText(appendText(b, a.Name), a.ID), a.Error)
+	}
+	return b
+}
+
+// parseStory decodes a story. A damaged one counts as empty, because it must not keep its message from running.
+func parseStory(b []byte) (s Story) {
+	r := reader{rest: b}
+	for n := r.count(); n > 0 && !r.damaged; n-- {
+		var a Attempt
+		a.Number, a.Began, a.Ended = uint32(r.number()), int64(r.number()), int64(r.number())
+		a.Omitted, a.Instance, a.Error, a.Acts = int(r.number()), string(r.text()), string(r.text()), r.acts()
+		s.Attempts = append(s.Attempts, a)
+	}
+	if s.Producers = r.acts(); r.damaged {
+		return Story{}
+	}
+	return s
+}
+
+func (r *reader) acts() (all []Act) {
+	for n := r.count(); n > 0 && !r.damaged; n-- {
+		state := r.number()
+		all = append(all, Act{
+			Outcome:  actOutcomes[state&actOutcomeMask],
+			IsStep:   state&actIsStep != 0,
+			Repeated: state&actRepeated != 0,
+			Name:     string(r.text()),
+			ID:       string(r.text()),
+			Error:    string(r.text()),
+		})
+	}
+	return all
+}

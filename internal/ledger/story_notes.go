@@ -1,0 +1,114 @@
+package ledger
+
+import (
+	"slices"
+	"time"
+)
+
+// This file keeps the story of a delivery in progress. The story is written only together with other changes. A first
+// attempt needs none until something fails, and stores none until it has ended without success.
+
+// producer is the kind of a step that publishes the message.
+const producer = "producer"
+
+// noteAttempt is called before the record changes for the next attempt.
+func (r *reservation) noteAttempt() {
+	if r.Attempts == 0 {
+		return
+	}
+	r.story = new(r.Story())
+	r.published = slices.Clone(r.Earlier)
+	for _, p := range r.story.Producers {
+		r.published = append(r.published, p.Name)
+	}
+	r.story.begin(r.Attempts + 1)
+	for _, e := range r.Effects {
+		if e.State == EffectCompleted && !e.IsMark() && !e.Nested {
+			r.story.last().add(Act{Name: e.Name, ID: e.ID, Outcome: Skipped})
+		}
+	}
+	r.EncodedStory = r.story.encode()
+}
+
+// noteBegin adds an act that begins.
+func (r *reservation) noteBegin(act Act) {
+	if r.story != nil && !IsMark(act.Name, act.ID) {
+		r.story.last().add(act)
+		r.storeStory()
+	}
+}
+
+// noteStep adds a step that begins outside the effects. Unlike an effect, a producer runs again in each attempt.
+func (r *reservation) noteStep(name, kind string) {
+	act := Act{Name: name, IsStep: true}
+	if kind == producer {
+		hasFailed := slices.Contains(r.Steps, Step{Name: name, Kind: kind, Outcome: Failed})
+		act.Repeated = hasFailed || r.Diverged || slices.Contains(r.published, name)
+		r.needStory().noteProducer(act)
+	}
+	if act.Repeated && len(r.Repeated) < maxRepeated && !slices.Contains(r.Repeated, name) {
+		r.Repeated = append(slices.Clip(r.Repeated), name)
+	}
+	r.noteBegin(act)
+}
+
+// noteEnd is called before the record changes for the end of an act. An act that is Withdrawn leaves the story.
+func (r *reservation) noteEnd(act Act, outcome, text string) {
+	hasFailed := outcome == Failed || outcome == Permanent
+	if r.story == nil && !hasFailed || IsMark(act.Name, act.ID) {
+		return
+	}
+	a := r.needStory().last()
+	i := slices.IndexFunc(a.Acts, func(begun Act) bool { return begun.is(act) && begun.Outcome == "" })
+	switch {
+	case i >= 0:
+	case act.IsStep: // it has run inside an effect
+		return
+	default: // it was omitted while it ran
+		i, a.Acts, a.Omitted = len(a.Acts), append(a.Acts, act), max(0, a.Omitted-1)
+	}
+	switch ended := &a.Acts[i]; {
+	case hasFailed:
+		ended.Outcome, ended.Error = outcome, Cut(text, maxStoryError)
+	case outcome == Completed:
+		ended.Outcome = outcome
+	case outcome == Withdrawn:
+		a.Acts = slices.Delete(a.Acts, i, i+1)
+	}
+	a.trim()
+	r.storeStory()
+}
+
+// noteStepEnd is like noteEnd for a step. Only a producer or a failure stays in the story.
+func (r *reservation) noteStepEnd(s Step, text string) {
+	act := Act{Name: s.Name, Outcome: s.Outcome, IsStep: true}
+	if s.Kind != producer && s.Outcome == Completed {
+		r.noteEnd(act, Withdrawn, "")
+		return
+	}
+	r.noteEnd(act, s.Outcome, text)
+	if r.story != nil && slices.ContainsFunc(r.story.Producers, act.is) {
+		r.story.noteProducer(act)
+		r.storeStory()
+	}
+}
+
+// noteAttemptFailed adds the error with which the attempt ends.
+func (r *reservation) noteAttemptFailed() {
+	a := r.needStory().last()
+	a.Ended, a.Error = time.Now().UnixMilli(), Cut(r.Error, maxStoryError)
+	r.EncodedStory = r.story.encode()
+}
+
+func (r *reservation) needStory() *Story {
+	if r.story == nil {
+		r.story = new(r.Story())
+	}
+	return r.story
+}
+
+func (r *reservation) storeStory() {
+	if r.Attempts > 1 {
+		r.EncodedStory = r.story.encode()
+	}
+}
