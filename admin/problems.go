@@ -85,6 +85,8 @@ const (
 
 	// AdviceSourceMissing says that a consumer waits for a topic or stream that it has never read.
 	AdviceSourceMissing = "source-missing"
+	// AdviceSourceDiffers says that a consumer has another filter on the server than in the program.
+	AdviceSourceDiffers = "source-differs"
 
 	AdviceMessagesDropped = "messages-dropped" // inherited messages have failed, and no source repeats them
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,8 @@ const (
 	CheckInterval = 5 * time.Second
 	// CheckTimeout limits one check.
 	CheckTimeout = 10 * time.Second
+	// MaxAdvice is how many bytes of advice the status shows.
+	MaxAdvice = ledger.MaxSourceError
 
 	// logInterval is how often a lasting error is logged.
 	logInterval = 30 * time.Second
@@ -43,11 +46,20 @@ type Source struct {
 	since time.Time
 	// sent and logged are the times of the latest call to the instance, and of the latest warning.
 	sent, logged time.Time
+	// advice and redelivery are the arguments of Describe.
+	advice     string
+	redelivery time.Duration
 }
 
 // Source returns the source with the given addresses. The caller closes it when it stops consuming.
 func (w *Workflow) Source(brokers []string) *Source {
 	return &Source{w: w, number: lastSource.Add(1), brokers: shown(strings.Join(brokers, ", "), ledger.MaxName)}
+}
+
+// Describe sets what the following reports add. advice says how the broker's settings differ from the program's.
+// redelivery is how long an unfinished message may wait until the broker delivers it again. Either may be zero.
+func (s *Source) Describe(advice string, redelivery time.Duration) {
+	s.advice, s.redelivery = advice, redelivery
 }
 
 // Report records why the consumer cannot read, or with nil that it can. That state lasts until the next report. Report
@@ -78,7 +90,11 @@ func (s *Source) Report(ctx context.Context, err error) {
 	// An unchanged state is sent again, because the instance forgets it if the program's stream breaks.
 	if err != nil || now.Sub(s.sent) >= CheckInterval {
 		s.sent = now
-		s.send(ctx, ledger.Call{Mode: mode, Text: text, Took: now.Sub(s.since)})
+		if err == nil {
+			text = ledger.Cut(s.advice, MaxAdvice)
+		}
+		redelivery := strconv.FormatInt(int64(s.redelivery/time.Second), 10)
+		s.send(ctx, ledger.Call{Mode: mode, Text: text, Stamp: redelivery, Took: now.Sub(s.since)})
 	}
 }
 

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 )
 
 // This file keeps what the program's consumers report about their brokers. It is neither stored nor replicated.
 
 // OpSource reports whether a consumer can read. Call.Delivery is the number of the consumer, and Call.ID its brokers.
+// Call.Text is the error, or with Reading the advice. Call.Stamp is Source.Redelivery in seconds.
 const OpSource = "source"
 
 // The modes of OpSource are these, Failed, and Withdrawn for a consumer that has ended.
@@ -42,6 +44,10 @@ type Source struct {
 	Mode  string
 	Since time.Time
 	Error string
+	// Advice says how the broker's settings differ from the program's. Only a consumer that can read has any.
+	Advice string
+	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
+	Redelivery time.Duration
 }
 
 type sourceKey struct {
@@ -62,13 +68,20 @@ func (s *Session) noteSource(c *Call) error {
 	case l.sources == nil:
 		l.sources = map[sourceKey]Source{}
 	}
-	l.sources[key] = Source{
-		Workflow: c.Name,
-		Brokers:  c.ID,
-		Mode:     c.Mode,
-		Since:    time.Now().Add(-c.Took),
-		Error:    Cut(c.Text, MaxSourceError),
+	seconds, _ := strconv.ParseUint(c.Stamp, 10, 32) // an adapter of release 0.6.0 sends none
+	source := Source{
+		Workflow:   c.Name,
+		Brokers:    c.ID,
+		Mode:       c.Mode,
+		Since:      time.Now().Add(-c.Took),
+		Redelivery: time.Duration(seconds) * time.Second,
 	}
+	if text := Cut(c.Text, MaxSourceError); c.Mode == Reading {
+		source.Advice = text
+	} else {
+		source.Error = text
+	}
+	l.sources[key] = source
 	return nil
 }
 
@@ -84,4 +97,16 @@ func (l *Ledger) Sources() []Source {
 	return slices.SortedFunc(maps.Values(l.sources), func(a, b Source) int {
 		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), a.Since.Compare(b.Since))
 	})
+}
+
+// Redelivery returns the longest Source.Redelivery among the consumers of a workflow.
+func (l *Ledger) Redelivery(workflow string) (longest time.Duration) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	for _, s := range l.sources {
+		if s.Workflow == workflow {
+			longest = max(longest, s.Redelivery)
+		}
+	}
+	return longest
 }

@@ -33,7 +33,9 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 		{ledger.Failed, time.Hour, 1, 0},
 	} {
 		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: "orders", ID: "k:9092"}
-		sent.Text, sent.Took = "no\n", c.lasts
+		if sent.Took = c.lasts; c.mode != ledger.Reading {
+			sent.Text = "no\n"
+		}
 		call, err := ledger.ParseLine(sent.AppendLine(nil))
 		m.must(err)
 		program.Post(call)
@@ -140,4 +142,38 @@ func (m *master) backdate(key string, by time.Duration) {
 	value := bytes.Replace(f.entry.Value, stored, j.Append(nil), 1)
 	_, err := m.named.Write(m.t.Context(), key, value, f.entry.InFlight)
 	m.must(err)
+}
+
+func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
+	m := newMaster(t)
+	m.cfg.Ledger.NewSession().Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Name: "orders", Text: "a\n"})
+	if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != 1 || !strings.Contains(f.Advice[0].Text, `a\n`) {
+		t.Errorf("the findings are %v", f)
+	}
+}
+
+func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "o-17"})
+	program.Post(ledger.Call{Op: ledger.OpEffect, Name: "charge"})
+	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: "charge"})
+	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed})
+	for _, c := range []struct {
+		workflow, seconds string
+		age               time.Duration
+		advice            int
+	}{
+		{"orders", "", time.Hour, 1},
+		{"orders", "7200", time.Hour, 0},
+		{"orders", "7200", 3 * time.Hour, 1},
+		{"refunds", "7200", time.Hour, 1},
+		{"orders", "172800", 30 * time.Hour, 0},
+	} {
+		program.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Name: c.workflow, Stamp: c.seconds})
+		m.ahead = c.age
+		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
+			t.Errorf("%+v: %v", c, f)
+		}
+	}
 }

@@ -74,7 +74,8 @@ func (s *Sweeper) observe(a *API) (leftovers []leftover, completed []string) {
 			completed = append(completed, f.ID)
 		case v.Leftover && m.OwedUndo() == "":
 			takesMemory := len(f.Payload) > 0 || m.Delivered
-			leftovers = append(leftovers, leftover{f.ID, m.Age, takesMemory, m.Has(ledger.EffectCompleted)})
+			overdue := m.Age - m.Redelivery
+			leftovers = append(leftovers, leftover{f.ID, overdue, takesMemory, m.Has(ledger.EffectCompleted)})
 		}
 	}
 	return leftovers, completed

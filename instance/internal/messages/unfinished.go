@@ -24,6 +24,9 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	case !e.InFlight:
 	case a.cfg.Runs.Leads():
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
+		if known.Delivered && known.IsConsumed() && !known.Runs {
+			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
+		}
 	default: // a slave knows only whether the last attempt began in the present term
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
 	}

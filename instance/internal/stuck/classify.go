@@ -35,6 +35,8 @@ type Message struct {
 	InFlight, Runs bool
 	// InDoubt says that a message of the other hooks may have been published. A delivery has that in its record.
 	InDoubt bool
+	// Redelivery is how long its broker may wait before the next delivery. The consumer reports that to the master.
+	Redelivery time.Duration
 }
 
 // Verdict says what is wrong with a message.
@@ -97,7 +99,8 @@ func (m *Message) stall(now time.Time) (Case, time.Time) {
 	keepsFailing := retried && hasFailed && isOld
 	comesInVain := hasFailed && !m.IsRetried() && m.keepsComing(now)
 	isSlow := m.Age > hangTime || m.Age > StallTime && m.Source == ledger.Ordered
-	rests := !m.Runs && !retried && m.Age > StallTime
+	comesAgain := retried || m.awaitsRedelivery()
+	rests := !m.Runs && !comesAgain && m.Age > StallTime
 	switch {
 	case keepsFailing && m.Source == ledger.Ordered:
 		return blocks, first
@@ -166,6 +169,9 @@ func (m *Message) isBeingRetried() bool {
 	passedOver := m.Source == ledger.Ordered && m.Since == 0 // an operator's retry does not move the offset back
 	return m.IsRetried() && !passedOver && m.Age < 2*ledger.MaxPause
 }
+
+// awaitsRedelivery reports whether the broker's pause after the last try, such as a BackOff of NATS, may still last.
+func (m *Message) awaitsRedelivery() bool { return m.Age < m.Redelivery && m.Loose != ledger.Exhausted }
 
 // keepsComing reports whether a source has delivered a message for StallTime, and has not stopped. Its pauses are not
 // known, so it counts as stopped after twice their mean.

@@ -40,6 +40,8 @@ func (m *Message) outlook(v Verdict) string {
 		return "The service tries it again until it is done, or you cancel it." + skips
 	case m.Open && m.Age < StallTime && len(v.Troubles) == 0:
 		return "Its last attempt was interrupted a moment ago, and it goes on with its next delivery." + skips
+	case m.awaitsRedelivery():
+		return fmt.Sprintf("Its broker delivers it again, after a pause of up to %s.", m.Redelivery) + skips
 	}
 	return "Nobody works on it. Deliver it again, or cancel it." + skips
 }

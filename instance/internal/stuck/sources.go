@@ -9,24 +9,31 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// AddSources adds the consumers that have not been able to read for StallTime. Of the consumers of one workflow, it
-// names the one that has waited longest.
+// AddSources adds the consumers that have advice, or have not been able to read for StallTime. Of the consumers of one
+// workflow, it names the one that has waited longest.
 func (f *Findings) AddSources(sources []ledger.Source, now time.Time) {
 	for _, s := range sources {
+		add := func(list *[]admin.Finding, code, text string) {
+			isSame := func(old admin.Finding) bool { return old.Code == code && old.Of == s.Workflow }
+			if !slices.ContainsFunc(*list, isSame) {
+				*list = append(*list, admin.Finding{Code: code, Of: s.Workflow, Text: text})
+			}
+		}
+		if s.Advice != "" {
+			add(&f.Advice, admin.AdviceSourceDiffers,
+				fmt.Sprintf("the workflow %.64q does not read what its program selects: %q", s.Workflow, s.Advice))
+		}
 		if s.Mode == ledger.Reading || now.Sub(s.Since) < StallTime {
 			continue
 		}
-		list, code := &f.Problems, admin.ProblemSource
-		remedy := "check the broker, and the way to it; if only this machine is cut off, run interlok-ha switchover"
-		if s.Mode != ledger.Failed {
-			list, code, remedy = &f.Advice, admin.AdviceSourceMissing, "create it, or correct its name in the program"
+		text := fmt.Sprintf("the workflow %.64q has not been able to read from %q since %s: %q: ",
+			s.Workflow, s.Brokers, s.Since.UTC().Format(time.RFC3339), s.Error)
+		if s.Mode == ledger.Failed {
+			add(&f.Problems, admin.ProblemSource,
+				text+"check the broker, and the way to it; if only this machine is cut off, run interlok-ha switchover")
+		} else {
+			add(&f.Advice, admin.AdviceSourceMissing,
+				text+"create it, or correct its name in the program; if it exists, check the program's access to it")
 		}
-		isSame := func(old admin.Finding) bool { return old.Code == code && old.Of == s.Workflow }
-		if slices.ContainsFunc(*list, isSame) {
-			continue
-		}
-		text := fmt.Sprintf("the workflow %.64q has not been able to read from %q since %s: %q: %s",
-			s.Workflow, s.Brokers, s.Since.UTC().Format(time.RFC3339), s.Error, remedy)
-		*list = append(*list, admin.Finding{Code: code, Of: s.Workflow, Text: text})
 	}
 }
