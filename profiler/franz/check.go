@@ -33,7 +33,11 @@ func (r *reader) check(ctx context.Context) error {
 	names := slices.AppendSeq(r.client.GetConsumeTopics(), maps.Keys(r.fixed))
 	slices.Sort(names)
 	names = slices.Compact(names)
-	if err := r.lookUp(ctx, names); err != nil {
+	watched := names
+	if r.readsByPattern() { // the client drops a topic to which it has lost access, as if that was deleted
+		watched = r.topics.withRead(names)
+	}
+	if err := r.lookUp(ctx, watched); err != nil {
 		return err
 	}
 	var unassigned error
@@ -42,16 +46,20 @@ func (r *reader) check(ctx context.Context) error {
 	} else {
 		unassigned = r.checkGroup(ctx, names)
 	}
-	lost, awaited := r.checkTopics(names)
-	return cmp.Or(lost, r.checkPartitions(ctx), unassigned, awaited)
+	lost, awaited := r.checkTopics(watched)
+	unread := r.checkPartitions(ctx)
+	r.logHeldPartitions(ctx)
+	return cmp.Or(lost, unread, unassigned, awaited)
 }
+
+func (r *reader) readsByPattern() bool { return r.client.OptValue(kgo.ConsumeRegex) == true }
 
 // checkTopics returns an error for a topic or fixed partition that cannot be read, and one for a missing one that this
 // call has never seen.
 func (r *reader) checkTopics(names []string) (lost, awaited error) {
-	byPattern := r.client.OptValue(kgo.ConsumeRegex) == true
+	byPattern := r.readsByPattern()
 	if byPattern && len(names) == 0 {
-		return nil, consumer.Missing("a topic that matches the pattern", false)
+		return nil, consumer.Missing("a topic that matches the pattern, and to which the client has access,", false)
 	}
 	note := func(err error) {
 		if errors.Is(err, consumer.ErrAwaited) {
@@ -62,7 +70,7 @@ func (r *reader) checkTopics(names []string) (lost, awaited error) {
 	}
 	for _, name := range names {
 		switch t := r.topics.get(name); {
-		case t.isMissing() && byPattern: // such topics come and go
+		case byPattern && t.isMissing(), byPattern && t.isDenied() && !t.wasRead: // such topics come and go
 		case t.isMissing():
 			note(consumer.Missing("the topic "+name, t.partitions > 0))
 		case t.err != nil:
@@ -84,15 +92,7 @@ func (r *reader) checkTopics(names []string) (lost, awaited error) {
 // checkPartitions returns an error unless the leader of each assigned partition answers, and fetches and commits
 // succeed.
 func (r *reader) checkPartitions(ctx context.Context) error {
-	assigned := map[partitionName]int64{}
-	r.mu.Lock()
-	for name := range r.partitions {
-		if r.topics.get(name.topic).has(name.number) {
-			assigned[name] = logStart
-		}
-	}
-	r.mu.Unlock()
-	starts, err := r.listOffsets(ctx, assigned)
+	starts, err := r.listOffsets(ctx, r.assignedAt(logStart))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, p := range r.partitions {
@@ -101,4 +101,17 @@ func (r *reader) checkPartitions(ctx context.Context) error {
 		}
 	}
 	return cmp.Or(err, r.failures.current())
+}
+
+// assignedAt returns the argument of listOffsets for one end of each assigned partition that exists.
+func (r *reader) assignedAt(end int64) map[partitionName]int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	assigned := map[partitionName]int64{}
+	for name := range r.partitions {
+		if r.topics.get(name.topic).has(name.number) {
+			assigned[name] = end
+		}
+	}
+	return assigned
 }

@@ -9,7 +9,6 @@ import (
 	"net"
 	"regexp"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,6 +22,8 @@ func (r *reader) connect(opts []kgo.Opt) (err error) {
 	defaults := []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond)}
 	// Without these, the client would retry in silence when a log is corrupt or a fetch hangs.
 	defaults = append(defaults, kgo.KeepRetryableFetchErrors(), kgo.WithHooks(r.failures))
+	// The marker that ends a transaction takes an offset. A position before it would be out of range once it expires.
+	defaults = append(defaults, kgo.KeepControlRecords())
 	if r.fixed != nil { // startFixed adds the partitions
 		opts = slices.Concat(defaults, slices.DeleteFunc(slices.Clone(opts), is[kgo.GroupOpt]))
 		r.client, err = kgo.NewClient(append(opts, kgo.ConsumePartitions(nil))...)
@@ -34,34 +35,12 @@ func (r *reader) connect(opts []kgo.Opt) (err error) {
 		kgo.DisableAutoCommit(),
 		kgo.BlockRebalanceOnPoll(),
 		kgo.AdjustFetchOffsetsFn(r.assign),
+		kgo.WithHooks(groupErrorHook(r.replaceFormerMember)),
+		kgo.OnPartitionsAssigned(r.noteJoin),
 		kgo.OnPartitionsRevoked(r.releaseBefore(r.revoked, true)),
 		kgo.OnPartitionsLost(r.releaseBefore(r.lost, false)),
 	})...)
 	return err
-}
-
-// members maps the brokers, group and InstanceID of each running Consume to its topics.
-var members sync.Map
-
-// claimMembership refuses the InstanceID of a running Consume that reads other topics. Kafka keeps only one member with
-// that id, so the topics of the other would never be read. The caller calls leave when it stops consuming.
-func (r *reader) claimMembership() (leave func(), _ error) {
-	if r.fixed != nil {
-		return func() {}, nil
-	}
-	id := r.client.OptValue(kgo.InstanceID)
-	member := fmt.Sprintf("%q %q %q", r.client.OptValue(kgo.SeedBrokers), r.group, id)
-	topics, _ := r.client.OptValue(kgo.ConsumeTopics).([]string)
-	topics = slices.Sorted(slices.Values(topics))
-	other, taken := members.LoadOrStore(member, topics)
-	if !taken {
-		return func() { members.Delete(member) }, nil
-	}
-	if others, _ := other.([]string); !slices.Equal(others, topics) {
-		return nil, fmt.Errorf("another call reads %q as the member %q of the group %s; pass all topics to one call, "+
-			"or give each call a kgo.InstanceID of its own", others, id, r.group)
-	}
-	return func() {}, nil
 }
 
 type (
@@ -86,10 +65,12 @@ type settings struct {
 	defaultID string
 	// fixed is nil if the client joins the group.
 	fixed startOffsets
+	// wantsMarkers says that the program has passed kgo.KeepControlRecords, so its handler receives them.
+	wantsMarkers bool
 
 	// These are the program's own callbacks, and may be nil.
-	revoked, lost groupCallback
-	adjust        adjustCallback
+	assigned, revoked, lost groupCallback
+	adjust                  adjustCallback
 }
 
 func (s *settings) setDefaultName(name string) { s.group, s.defaultID = cmp.Or(s.group, name), name }
@@ -114,6 +95,7 @@ func inspect(opts []kgo.Opt) (s settings, _ error) {
 	if group, _ := member.OptValue(kgo.ConsumerGroup).(string); group != noGroup {
 		s.group = group
 	}
+	s.assigned, _ = member.OptValue(kgo.OnPartitionsAssigned).(groupCallback)
 	s.revoked, _ = member.OptValue(kgo.OnPartitionsRevoked).(groupCallback)
 	s.lost, _ = member.OptValue(kgo.OnPartitionsLost).(groupCallback)
 	s.adjust, _ = member.OptValue(kgo.AdjustFetchOffsetsFn).(adjustCallback)
@@ -124,6 +106,7 @@ func inspect(opts []kgo.Opt) (s settings, _ error) {
 		return s, err
 	}
 	s.fixed, _ = fetcher.OptValue(kgo.ConsumePartitions).(startOffsets)
+	s.wantsMarkers = fetcher.OptValue(kgo.KeepControlRecords) == true
 	topics, _ := fetcher.OptValue(kgo.ConsumeTopics).([]string)
 	switch {
 	case fetcher.OptValue(kgo.TransactionalID) != "":

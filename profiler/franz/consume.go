@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -56,6 +57,8 @@ type consumption struct {
 	workflow *consumer.Workflow
 	source   *consumer.Source
 	topics   catalog
+	// hasJoined says that a client of this call has been a member of the group.
+	hasJoined atomic.Bool
 }
 
 // reader is the part of a consumption that lasts as long as one client.
@@ -154,6 +157,9 @@ func (r *reader) poll(ctx context.Context) {
 
 // deliver reports whether the record has ended, or returns false when ctx ends.
 func (c *consumption) deliver(ctx context.Context, r *kgo.Record) bool {
+	if r.Attrs.IsControl() && !c.wantsMarkers {
+		return true
+	}
 	id, log := consumer.ID(c.workflow, r, c.ID, ID), c.workflow.Log
 	handle := func(ctx context.Context) error {
 		own := *r // a handler that produces the record again changes its position

@@ -34,7 +34,7 @@ func (r *reader) checkGroup(ctx context.Context, topics []string) error {
 	isIdle := len(r.partitions) == 0
 	r.mu.Unlock()
 	_, generation := r.client.GroupMetadata()
-	isJoining := generation < 0 || group.State == "PreparingRebalance"
+	isJoining := generation <= 0 || group.State == "PreparingRebalance" // kgo.ServerSideBalancer joins with 0
 	switch {
 	case isIdle && err != nil:
 		return fmt.Errorf("describe the group %s: %w", r.group, err)

@@ -46,8 +46,6 @@ type partition struct {
 	paused bool
 	// fetched is the offset after the last record that has arrived.
 	fetched int64
-	// awaitsMarker says that this record belongs to a transaction, whose marker takes an offset but never arrives.
-	awaitsMarker bool
 	// position is where a successor has to begin. All earlier records have ended.
 	position kgo.EpochOffset
 	// stored is the group's offset as it was last read or written, and storedAt is the time of the last write.
@@ -55,6 +53,7 @@ type partition struct {
 	storedAt time.Time
 	// lacksOffset says that the client does not read the partition, because of kgo.Offset.AtCommitted.
 	lacksOffset bool
+	hold        hold
 }
 
 func newPartition(topic topicState) *partition {
@@ -72,15 +71,10 @@ func (r *reader) noteLogStart(name partitionName, p *partition, start int64) {
 	if p.fetched == unknown || start <= p.fetched {
 		return
 	}
-	switch isMarker := p.awaitsMarker && start == p.fetched+1; {
-	case !isMarker:
-		r.workflow.Log.Error("franz: the broker has removed offsets that were never read; "+
-			"check the topic's retention, unless they were markers or aborted records of transactions",
-			"topic", name.topic, "partition", name.number, "first", p.fetched, "last", start-1)
-	case p.position.Offset == p.fetched: // a successor would find that offset out of range, and might skip to the end
-		p.position = kgo.EpochOffset{Epoch: unknown, Offset: start}
-	}
-	p.fetched, p.awaitsMarker = start, false
+	r.workflow.Log.Error("franz: the broker has removed offsets that were never read; "+
+		"check the topic's retention, unless they were markers or aborted records of transactions",
+		"topic", name.topic, "partition", name.number, "first", p.fetched, "last", start-1)
+	p.fetched = start
 }
 
 // add queues the records of a fetch.
@@ -104,7 +98,6 @@ func (r *reader) add(ctx context.Context, name partitionName, fetch kgo.FetchPar
 	}
 	last := records[len(records)-1]
 	p.fetched, p.lacksOffset = last.Offset+1, false
-	p.awaitsMarker = last.Attrs.IsTransactional() && !last.Attrs.IsControl()
 	p.waiting = append(p.waiting, records...)
 	for _, record := range records {
 		p.bytes += len(record.Key) + len(record.Value)

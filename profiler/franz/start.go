@@ -87,6 +87,7 @@ func (r *reader) assign(ctx context.Context, given startOffsets) (startOffsets, 
 		if r.partitions[name] != nil {
 			continue
 		}
+		r.topics.noteRead(name.topic)
 		p := newPartition(r.topics.get(name.topic))
 		if s, ok := stored[name]; ok {
 			p.stored = s.at

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,9 +30,13 @@ type topicState struct {
 	counted  bool
 	// recreated says that the topic was created anew during the call.
 	recreated bool
+	// wasRead says that the call has been assigned a partition, and that the topic has not been missing since.
+	wasRead bool
 }
 
 func (t topicState) isMissing() bool { return errors.Is(t.err, kerr.UnknownTopicOrPartition) }
+
+func (t topicState) isDenied() bool { return errors.Is(t.err, kerr.TopicAuthorizationFailed) }
 
 func (t topicState) has(partition int32) bool { return !t.isMissing() && partition < t.partitions }
 
@@ -53,6 +58,29 @@ func (c *catalog) get(name string) topicState {
 	return c.byName[name]
 }
 
+func (c *catalog) noteRead(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t, ok := c.byName[name]; ok {
+		t.wasRead = true
+		c.byName[name] = t
+	}
+}
+
+// withRead returns the given names and those of the topics that were read, sorted and without duplicates.
+func (c *catalog) withRead(names []string) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names = slices.Clone(names)
+	for name, t := range c.byName {
+		if t.wasRead {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (before, now topicState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,6 +96,7 @@ func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (bef
 	if !now.counted && (now.err == nil || now.isMissing()) {
 		now.original, now.counted = now.partitions, true
 	}
+	now.wasRead = now.wasRead && !now.isMissing()
 	c.byName[orEmpty(answer.Topic)] = now
 	return before, now
 }
@@ -96,7 +125,7 @@ func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
 		case differ(before.id, now.id):
 			err = createdAnew(orEmpty(answer.Topic))
 			r.restart(err)
-		case before.counted && now.partitions > before.partitions:
+		case before.counted && now.partitions > before.partitions, before.isDenied() && now.err == nil:
 			r.client.ForceMetadataRefresh() // by default the client would take five minutes
 		}
 	}
@@ -111,7 +140,17 @@ const (
 
 // listOffsets returns the offset of each partition at a time, at logStart or at logEnd. The offset is unknown if no
 // record is that late. After an error the result still has the partitions whose leaders have answered.
-func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (_ map[partitionName]int64, err error) {
+func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (map[partitionName]int64, error) {
+	isolation, _ := r.client.OptValue(kgo.FetchIsolationLevel).(int8)
+	return r.listOffsetsWith(ctx, isolation, at)
+}
+
+// readUncommitted is the isolation level at which the end of a partition includes the open transactions.
+const readUncommitted int8 = 0
+
+func (r *reader) listOffsetsWith(
+	ctx context.Context, isolation int8, at map[partitionName]int64,
+) (_ map[partitionName]int64, err error) {
 	found := map[partitionName]int64{}
 	if len(at) == 0 {
 		return found, nil
@@ -123,7 +162,7 @@ func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (_
 		byTopic[name.topic] = append(byTopic[name.topic], p)
 	}
 	request := kmsg.NewPtrListOffsetsRequest()
-	request.IsolationLevel, _ = r.client.OptValue(kgo.FetchIsolationLevel).(int8)
+	request.IsolationLevel = isolation
 	for topic, partitions := range byTopic {
 		request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: partitions})
 	}

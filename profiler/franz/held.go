@@ -1,0 +1,57 @@
+package franz
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// This file logs the partitions that a producer's open transaction holds back. Their fetches succeed and are empty, so
+// no poll returns them.
+
+// holdTime is how long a transaction may hold a partition back before that is logged.
+const holdTime = time.Minute
+
+// hold follows the oldest open transaction of a partition. It is zero while there is none.
+type hold struct {
+	// offset is that of the transaction's first record, and since is when it was first seen.
+	offset   int64
+	since    time.Time
+	isLogged bool
+}
+
+// observe records the last stable offset and the end of a partition. It returns true once for each transaction that
+// lasts for holdTime.
+func (h *hold) observe(stable, end int64, now time.Time) bool {
+	switch {
+	case stable >= end:
+		*h = hold{}
+	case h.since.IsZero() || stable != h.offset:
+		*h = hold{offset: stable, since: now}
+	case !h.isLogged && now.Sub(h.since) >= holdTime:
+		h.isLogged = true
+		return true
+	}
+	return false
+}
+
+// logHeldPartitions ignores a leader that does not answer, because checkPartitions reports it.
+func (r *reader) logHeldPartitions(ctx context.Context) {
+	if r.client.OptValue(kgo.FetchIsolationLevel) == readUncommitted {
+		return
+	}
+	assigned := r.assignedAt(logEnd)
+	ends, _ := r.listOffsetsWith(ctx, readUncommitted, assigned)
+	stables, _ := r.listOffsets(ctx, assigned)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for name, p := range r.partitions {
+		end, hasEnd := ends[name]
+		if stable, ok := stables[name]; ok && hasEnd && p.hold.observe(stable, end, time.Now()) {
+			r.workflow.Log.Warn("franz: an open transaction has held a partition back for a minute; "+
+				"kafka-transactions.sh describe-producers names its producer",
+				"topic", name.topic, "partition", name.number, "offset", stable, "waiting", end-stable)
+		}
+	}
+}
