@@ -2,6 +2,7 @@ package natshook
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,10 +36,14 @@ func (a *answers) check(info *jetstream.ConsumerInfo, isBusy bool) error {
 	defer a.mu.Unlock()
 	limit := info.Config.MaxAckPending
 	holdsBack := info.NumPending > 0 && limit > 0 && info.NumAckPending >= limit
+	isBlocked := holdsBack && !isBusy && time.Since(a.at) > idleTime
 	switch {
 	case a.err != nil && info.NumAckPending > 0:
 		return fmt.Errorf("acknowledge a message of the consumer %s: %w", info.Name, a.err)
-	case holdsBack && !isBusy && time.Since(a.at) > idleTime:
+	case isBlocked && len(info.Config.BackOff) > 0:
+		return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that wait for their "+
+			"BackOff of up to %s, and all later ones wait too", info.Name, limit, slices.Max(info.Config.BackOff))
+	case isBlocked:
 		return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that this program is not "+
 			"handling; they come again after their pause, or the AckWait of %s", info.Name, limit, info.Config.AckWait)
 	}

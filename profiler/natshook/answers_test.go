@@ -1,7 +1,9 @@
 package natshook
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 )
@@ -14,6 +16,10 @@ func TestMessageOfADeadMasterThatHoldsOthersBackIsReported(t *testing.T) {
 	}
 	if err := a.check(info, true); err != nil {
 		t.Errorf("with a slow handler: %v", err)
+	}
+	info.Config.BackOff = []time.Duration{time.Second, time.Hour}
+	if err := a.check(info, false); err == nil || !strings.Contains(err.Error(), "BackOff of up to 1h") {
+		t.Errorf("with a BackOff: %v", err)
 	}
 	a.note(1, nil)
 	if err := a.check(info, false); err != nil {

@@ -24,6 +24,7 @@ const (
 	// its way.
 	pullWait = 500 * time.Millisecond
 	// clientGrace is how much longer the client waits for the server to end a request. It then returns no error.
+	// Its heartbeats would return one, but within pullWait, so that a short delay would use up deliveries.
 	clientGrace = time.Second
 	// maxBatch limits the messages of one request.
 	maxBatch = 256
@@ -50,7 +51,10 @@ type Options struct {
 //
 // c describes a durable pull consumer with explicit acknowledgements. Consume creates it whenever it is missing, and
 // changes neither an existing consumer nor the stream. It waits for the server and the stream, and in warm standby for
-// mastership. Connect with nats.MaxReconnects(-1), because Consume cannot open a connection that has closed.
+// mastership. If the consumer has another filter than c, the master's status has advice.
+//
+// Connect with nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort(), because Consume cannot open a connection that
+// has closed. If the server stops answering, and the connection may change to another, Consume makes it reconnect.
 //
 // When ctx ends, Consume lets the calls of fn finish, and returns nil. It returns an error only if it cannot begin, and
 // logs all others with package slog. If it cannot read for a minute, the master's status has the problem "source".
@@ -72,7 +76,7 @@ type reader struct {
 	workflow *consumer.Workflow
 	retries  retries
 	answers  answers
-	// durable belongs to the goroutine that pulls.
+	// durable is changed only by the goroutine that pulls.
 	durable durable
 
 	// slots has a value for each message that is being requested or handled. No message waits in the client, where its
@@ -114,31 +118,46 @@ func (r *reader) run(ctx context.Context, step *profiler.Step) (err error) {
 	r.slots, r.stopped = make(chan struct{}, max(r.Concurrency, 1)), make(chan struct{})
 	r.durable.log = r.workflow.Log.With("stream", r.durable.stream, "consumer", r.durable.config.Durable)
 	conn := r.durable.js.Conn()
+	if canGiveUp(&conn.Opts) {
+		r.durable.log.Warn("natshook: the connection can give up, which ends consuming; connect with " + lastingOptions)
+	}
 	source := r.workflow.Source(conn.Servers())
 	defer source.Close(ctx)
 	for failures := 0; ctx.Err() == nil; {
 		err := r.pull(ctx)
 		if err == nil {
+			source.Describe(r.durable.advice, r.retries.longestWait(r.durable.info))
 			source.Report(ctx, r.answers.check(r.durable.info, len(r.slots) > 0))
 			failures = 0
 			continue
 		}
 		source.Report(ctx, err)
+		leaveSilentServer(ctx, conn, r.durable.log)
 		failures++
 		r.durable.checked = time.Time{}
 		consumer.Sleep(ctx, min(consumer.Pause(failures), consumer.CheckInterval))
 	}
 	close(r.stopped)
 	r.handlers.Wait()
-	_ = conn.FlushTimeout(ackTimeout) // a message whose answer is lost comes again after AckWait
+	if conn.FlushTimeout(ackTimeout) == nil { // a message whose answer is lost comes again after AckWait
+		r.durable.logLosses(ctx)
+	}
 	return nil
 }
 
-// pull requests as many messages as can be handled now, and starts their handlers.
+// pull checks the consumer if that is due, and fetches once.
 func (r *reader) pull(ctx context.Context) error {
 	if err := r.durable.check(ctx); err != nil {
 		return err
 	}
+	if err := request(r.durable.js.Conn(), r.durable.stream, func() error { return r.fetch(ctx) }); err != nil {
+		return fmt.Errorf("read %s: %w", &r.durable, err)
+	}
+	return nil
+}
+
+// fetch requests as many messages as can be handled now, and starts their handlers.
+func (r *reader) fetch(ctx context.Context) error {
 	config := &r.durable.info.Config
 	free, wait := r.reserve(ctx, atMost(maxBatch, config.MaxRequestBatch)), atMost(pullWait, config.MaxRequestExpires)
 	defer func() {
@@ -152,7 +171,7 @@ func (r *reader) pull(ctx context.Context) error {
 	began, requested := time.Now(), free
 	batch, err := r.durable.consumer.Fetch(free, jetstream.FetchMaxWait(wait))
 	if err != nil {
-		return fmt.Errorf("read %s: %w", &r.durable, err)
+		return err
 	}
 	for m := range batch.Messages() {
 		free--
@@ -161,19 +180,16 @@ func (r *reader) pull(ctx context.Context) error {
 			<-r.slots
 			continue
 		}
-		r.durable.noteDelivery(meta)
+		r.durable.progress.noteDelivery(meta)
 		r.handlers.Go(func() {
 			defer func() { <-r.slots }()
 			r.handle(ctx, message{m, meta, config})
 		})
 	}
-	switch {
-	case batch.Error() != nil:
-		return fmt.Errorf("read %s: %w", &r.durable, batch.Error())
-	case free == requested && time.Since(began) >= wait+clientGrace:
-		return fmt.Errorf("read %s: the server does not answer, or does not permit it", &r.durable)
+	if batch.Error() == nil && free == requested && time.Since(began) >= wait+clientGrace {
+		return errUnanswered
 	}
-	return nil
+	return batch.Error()
 }
 
 // reserve takes up to limit slots, and returns their number. It waits for the first one until the next check is due.

@@ -26,9 +26,12 @@ type durable struct {
 	// checked is when the last check has succeeded.
 	checked time.Time
 	// missed is since when the consumer has been missing, and is zero while it exists.
-	missed time.Time
-	// latest is the position of the newest message that has been delivered.
-	latest jetstream.SequencePair
+	missed   time.Time
+	progress progress
+	// streamErr is the error of the latest request for the stream's state.
+	streamErr error
+	// advice says how the consumer differs from what the program asks for, or is empty.
+	advice string
 }
 
 func (d *durable) String() string {
@@ -40,10 +43,10 @@ func (d *durable) check(ctx context.Context) error {
 	if time.Since(d.checked) < consumer.CheckInterval {
 		return nil
 	}
-	if err := d.checkConnection(); err != nil {
+	if err := checkConnection(d.js.Conn()); err != nil {
 		return err
 	}
-	switch err := d.find(ctx); {
+	switch err := request(d.js.Conn(), d.stream, func() error { return d.find(ctx) }); {
 	case errors.Is(err, jetstream.ErrStreamNotFound) && d.info == nil:
 		return fmt.Errorf("the stream %s %w", d.stream, consumer.ErrAbsent)
 	case errors.Is(err, jetstream.ErrStreamNotFound):
@@ -61,21 +64,6 @@ func (d *durable) check(ctx context.Context) error {
 	return nil
 }
 
-func (d *durable) checkConnection() error {
-	conn := d.js.Conn()
-	if conn.IsConnected() {
-		return nil
-	}
-	text := "the client is not connected"
-	if conn.IsClosed() {
-		text = "the connection is closed for good; restart the service, and let it connect with nats.MaxReconnects(-1)"
-	}
-	if err := conn.LastError(); err != nil {
-		return fmt.Errorf("%s: %w", text, err)
-	}
-	return errors.New(text)
-}
-
 // find reads the state of the consumer, and creates it if it is missing.
 func (d *durable) find(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
@@ -89,10 +77,12 @@ func (d *durable) find(ctx context.Context) error {
 		return err
 	}
 	info := found.CachedInfo()
-	if d.info == nil || !info.Created.Equal(d.info.Created) {
-		d.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
+	if d.info == nil || !haveSameFilter(d.info, info) {
+		d.advice = d.compareFilters(filterOf(&info.Config))
 	}
+	d.progress.noteCheck(d.info, info)
 	d.consumer, d.info, d.missed = found, info, time.Time{}
+	d.logLosses(ctx)
 	return nil
 }
 
@@ -124,25 +114,4 @@ func (d *durable) newConfig(ctx context.Context) jetstream.ConsumerConfig {
 		c.OptStartTime = cmp.Or(old.Config.OptStartTime, &old.Created)
 	}
 	return c
-}
-
-// noteDelivery logs a gap in the stream between two deliveries in a row, unless the consumer's settings explain it.
-func (d *durable) noteDelivery(meta *jetstream.MsgMetadata) {
-	c, before, now := &d.info.Config, d.latest, meta.Sequence
-	inARow := now.Consumer == before.Consumer+1
-	if meta.NumDelivered > 1 {
-		if inARow {
-			d.latest.Consumer++
-		}
-		return
-	}
-	d.latest = now
-	filters := c.FilterSubject != "" || len(c.FilterSubjects) > 0
-	if filters || c.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy {
-		return
-	}
-	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
-		d.log.Error("natshook: the server has removed messages that were never read; check the stream's limits",
-			"first", before.Stream+1, "last", now.Stream-1)
-	}
 }

@@ -23,7 +23,8 @@ func Example() {
 		log.Print(err)
 		return
 	}
-	conn, err := nats.Connect("nats://127.0.0.1:4222", nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true))
+	conn, err := nats.Connect("nats://127.0.0.1:4222",
+		nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true), nats.IgnoreAuthErrorAbort())
 	if err != nil {
 		log.Print(err)
 		return

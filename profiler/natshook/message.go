@@ -66,7 +66,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 	case err == nil:
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
-		err = m.DoubleAck(limited)
+		err = request(r.durable.js.Conn(), m.meta.Stream, func() error { return m.DoubleAck(limited) })
 	case consumer.IsFinal(err):
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()

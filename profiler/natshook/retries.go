@@ -4,6 +4,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 )
 
@@ -14,9 +16,12 @@ const maxPause = 10 * time.Minute
 // with fixed pauses a few messages that fail slowly would take all the time. Each failed try therefore books twice its
 // duration, and its message comes again after the earlier bookings.
 type retries struct {
-	// mu guards booked, which is the end of the last booking.
-	mu     sync.Mutex
+	// mu guards the fields below.
+	mu sync.Mutex
+	// booked is the end of the last booking.
 	booked time.Time
+	// longest is the longest pause so far.
+	longest time.Duration
 }
 
 // pause returns how long a message rests whose try has just failed, after taking so much of the consumer's time.
@@ -25,5 +30,22 @@ func (r *retries) pause(now time.Time, tries int, took time.Duration) time.Durat
 	defer r.mu.Unlock()
 	ahead := min(max(r.booked.Sub(now), -took), maxPause)
 	r.booked = now.Add(ahead + 2*took)
-	return max(ahead, consumer.Pause(tries))
+	pause := max(ahead, consumer.Pause(tries))
+	r.longest = max(r.longest, pause)
+	return pause
+}
+
+// longestWait returns how long a message may wait until the server delivers it again, or zero if none is outstanding.
+// The server adds the consumer's BackOff to a pause.
+func (r *retries) longestWait(info *jetstream.ConsumerInfo) time.Duration {
+	if info.NumAckPending == 0 {
+		return 0
+	}
+	wait := info.Config.AckWait
+	for _, backOff := range info.Config.BackOff {
+		wait = max(wait, backOff)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return wait + r.longest
 }

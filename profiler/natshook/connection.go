@@ -1,0 +1,80 @@
+package natshook
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+// This file checks the connection. It belongs to the program, so its options and callbacks stay as they are.
+
+const (
+	// pingTimeout is long enough that a short pause of a server causes no reconnect.
+	pingTimeout = 5 * time.Second
+	// lastingOptions keep the client from closing a connection for good.
+	lastingOptions = "nats.MaxReconnects(-1) and nats.IgnoreAuthErrorAbort(), and without nats.NoReconnect()"
+)
+
+// errUnanswered is the error of a request for messages that the server has not ended.
+var errUnanswered = errors.New("the server does not answer")
+
+func canGiveUp(o *nats.Options) bool {
+	return !o.AllowReconnect || o.MaxReconnect >= 0 || !o.IgnoreAuthErrorAbort
+}
+
+func canChangeServer(o *nats.Options, servers int) bool {
+	return o.AllowReconnect && o.MaxReconnect != 0 && servers > 1
+}
+
+func checkConnection(conn *nats.Conn) error {
+	if conn.IsConnected() {
+		return nil
+	}
+	text := "the client is not connected"
+	if conn.IsClosed() {
+		text = "the connection is closed for good; restart the service, and let it connect with " + lastingOptions
+	}
+	if err := conn.LastError(); err != nil {
+		return fmt.Errorf("%s: %w", text, err)
+	}
+	return errors.New(text)
+}
+
+// leaveSilentServer reconnects if the server does not answer a ping. With its defaults, the client would stay with a
+// dead or frozen server for four to six minutes.
+func leaveSilentServer(ctx context.Context, conn *nats.Conn, log *slog.Logger) {
+	if !conn.IsConnected() || !canChangeServer(&conn.Opts, len(conn.Servers())) {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	if err := conn.FlushWithContext(limited); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		log.Warn("natshook: the server does not answer, so the client tries another", "server", conn.ConnectedAddr())
+		_ = conn.ForceReconnect() // the next check reports a closed connection
+	}
+}
+
+// request calls send, which makes requests about a stream. If a missing permission has caused a timeout, request
+// returns that cause. The server does not answer such a request, but sends an error to the connection.
+func request(conn *nats.Conn, stream string, send func() error) error {
+	earlier := conn.LastError()
+	err := send()
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errUnanswered) {
+		return err
+	}
+	inbox := cmp.Or(conn.Opts.InboxPrefix, nats.InboxPrefix)
+	switch last := conn.LastError(); {
+	case !errors.Is(last, nats.ErrPermissionViolation):
+	case strings.Contains(last.Error(), `Subscription to "`+inbox): // the client subscribes once for all requests
+		return fmt.Errorf("%w; permit it, and restart the service", last)
+	case !errors.Is(last, earlier) && strings.Contains(last.Error(), "."+stream):
+		return last
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package natshook
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+)
+
+// filter has the subjects that a consumer selects, sorted.
+type filter []string
+
+// everything is the subject that stands for a missing filter.
+const everything = ">"
+
+func filterOf(c *jetstream.ConsumerConfig) filter {
+	switch {
+	case c.FilterSubject != "":
+		return filter{c.FilterSubject}
+	case len(c.FilterSubjects) > 0:
+		return slices.Sorted(slices.Values(c.FilterSubjects))
+	}
+	return filter{everything}
+}
+
+func haveSameFilter(a, b *jetstream.ConsumerInfo) bool {
+	return slices.Equal(filterOf(&a.Config), filterOf(&b.Config))
+}
+
+// covers reports whether one subject of the filter selects all that the given subject matches.
+func (f filter) covers(subject string) bool {
+	tokens := strings.Split(subject, ".")
+	matches := func(own, token string) bool { return own == token || own == "*" && token != everything }
+	return slices.ContainsFunc(f, func(pattern string) bool {
+		own := strings.Split(pattern, ".")
+		if last := len(own) - 1; own[last] == everything && last < len(tokens) {
+			return slices.EqualFunc(own[:last], tokens[:last], matches)
+		}
+		return slices.EqualFunc(own, tokens, matches)
+	})
+}
+
+// coversStream reports whether each sequence number of a stream stands for a message that the filter selects. A mirror
+// with a filter of its own leaves out numbers.
+func (f filter) coversStream(c *jetstream.StreamConfig) bool {
+	switch {
+	case c.Mirror != nil:
+		return c.Mirror.FilterSubject == "" && len(c.Mirror.SubjectTransforms) == 0 && f.covers(everything)
+	case len(c.Sources) > 0, c.SubjectTransform != nil:
+		return f.covers(everything)
+	}
+	return !slices.ContainsFunc(c.Subjects, func(subject string) bool { return !f.covers(subject) })
+}
+
+// compareFilters logs a filter on the server that is not the program's, and returns advice for the status. A program
+// without a filter gets no advice, because it may leave the consumer's settings to an operator.
+func (d *durable) compareFilters(actual filter) (advice string) {
+	wanted := filterOf(&d.config)
+	if slices.Equal(wanted, actual) {
+		return ""
+	}
+	command := "nats consumer edit " + shellWord(d.stream) + " " + shellWord(d.config.Durable)
+	for _, subject := range wanted {
+		command += " --filter " + shellWord(subject)
+	}
+	d.log.Warn("natshook: the consumer's filter on the server applies, and differs from the program's",
+		"server", actual, "program", wanted, "command", command)
+	if d.config.FilterSubject == "" && len(d.config.FilterSubjects) == 0 {
+		return ""
+	}
+	advice = fmt.Sprintf("%s has the filter %v, but the program has %v; correct the program, or run %s",
+		d, actual, wanted, command)
+	// The status cuts and quotes the advice, which must not change the command.
+	if len(advice) <= consumer.MaxAdvice && strconv.Quote(command) == `"`+command+`"` {
+		return advice
+	}
+	advice = d.String() + " has another filter than the program, whose log has both, and the command that edits the " +
+		"consumer"
+	if unread := slices.DeleteFunc(slices.Clone(wanted), actual.covers); len(unread) > 0 {
+		advice += fmt.Sprintf("; it does not read %v", unread)
+	}
+	return advice
+}
+
+var plainWord = regexp.MustCompile(`^[\w.-]+$`)
+
+func shellWord(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

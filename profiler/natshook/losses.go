@@ -1,0 +1,157 @@
+package natshook
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// This file logs the messages that the server has removed unread. The consumer's progress shows where to look, and the
+// stream's state decides, because filters skip sequence numbers too.
+
+// gap is a range of the stream's sequence numbers that the consumer has not received.
+type gap struct {
+	// last is noEnd if no delivery has followed yet.
+	first, last uint64
+	// hadBacklog says that messages which were waiting for the consumer have vanished with this gap.
+	hadBacklog bool
+	// predecessor is the creation time of the consumer whose deletion has left the gap, or else zero.
+	predecessor time.Time
+}
+
+const noEnd = math.MaxUint64
+
+// progress collects the gaps between two checks.
+type progress struct {
+	// latest is the position of the newest message that has been delivered, and backlog is how many waited behind it.
+	latest  jetstream.SequencePair
+	backlog uint64
+	gaps    []gap
+}
+
+// noteDelivery records a gap only between two deliveries in a row, because another client may have had the rest.
+func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
+	before, now := p.latest, meta.Sequence
+	inARow := now.Consumer == before.Consumer+1
+	if meta.NumDelivered > 1 {
+		if inARow {
+			p.latest.Consumer++
+		}
+		return
+	}
+	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
+		hasShrunk := meta.NumPending+1 < p.backlog
+		p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
+	}
+	p.latest, p.backlog = now, meta.NumPending
+}
+
+// noteCheck compares the state of the consumer with that at the check before, which is nil at first.
+func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
+	ahead := gap{first: p.latest.Stream + 1, last: noEnd, hadBacklog: now.NumPending < p.backlog}
+	switch {
+	case old == nil:
+		p.beginAt(now)
+	case !now.Created.Equal(old.Created):
+		ahead.predecessor = old.Created
+		p.gaps = append(p.gaps, ahead)
+		p.beginAt(now)
+	case !haveSameFilter(old, now): // either filter may explain the gaps
+		p.gaps = nil
+		p.beginAt(now)
+	case now.Cluster != nil && now.Cluster.Leader == "": // only the consumer's leader counts its backlog
+	case now.Delivered.Consumer != p.latest.Consumer:
+		p.beginAt(now)
+	default:
+		if p.backlog = now.NumPending; ahead.hadBacklog {
+			p.gaps = append(p.gaps, ahead)
+		}
+	}
+}
+
+func (p *progress) beginAt(info *jetstream.ConsumerInfo) {
+	p.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
+	p.backlog = info.NumPending
+}
+
+const (
+	removedUnread  = "natshook: the server has removed messages that were never read; "
+	lostToLimits   = removedUnread + "check the stream's limits"
+	lostToDeletion = removedUnread + "the consumer was deleted, and the stream has interest retention"
+)
+
+// loss returns the part of a gap that the stream has lost, with the text for the log. The text is empty if the stream's
+// state shows no loss. readsAll says that no filter explains a gap.
+func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text string) {
+	state, wasDeleted := &stream.State, !g.predecessor.IsZero()
+	if wasDeleted && stream.Created.After(g.predecessor) { // a new stream uses the same numbers again
+		g.first = 1
+	}
+	lostInterest := wasDeleted && stream.Config.Retention == jetstream.InterestPolicy
+	// A limit for each subject removes messages from the middle of a stream, and so does interest retention.
+	hasHoles := state.NumDeleted > 0 && stream.Config.Mirror == nil
+	switch {
+	case hasHoles && lostInterest:
+		g.last = state.LastSeq
+	case !hasHoles || g.last == noEnd:
+		g.last = min(g.last, max(state.FirstSeq, 1)-1)
+	}
+	switch {
+	case g.last < g.first:
+	case lostInterest && readsAll && !hasHoles:
+		text = lostToDeletion
+	case lostInterest:
+		text = lostToDeletion + "; this concerns those that match its filter, and that no other consumer has kept"
+	case readsAll, g.hadBacklog:
+		text = lostToLimits
+	}
+	return g, text
+}
+
+// logLosses compares the collected gaps with the stream's state, in one request.
+func (d *durable) logLosses(ctx context.Context) {
+	gaps := d.progress.gaps
+	d.progress.gaps = nil
+	if len(gaps) == 0 || d.info.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy {
+		return
+	}
+	f := filterOf(&d.info.Config)
+	stream, err := d.streamInfo(ctx)
+	if err != nil {
+		isSuspect := func(g gap) bool { return g.hadBacklog || g.last == noEnd || f.covers(everything) }
+		if i := slices.IndexFunc(gaps, isSuspect); i >= 0 {
+			d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
+				"first", gaps[i].first, "error", err)
+		}
+		return
+	}
+	readsAll := f.coversStream(&stream.Config)
+	for _, g := range gaps {
+		if lost, text := g.loss(stream, readsAll); text != "" {
+			d.log.Error(text, "first", lost.first, "last", lost.last)
+			d.progress.latest.Stream = max(d.progress.latest.Stream, lost.last) // so that it is logged once
+		}
+	}
+}
+
+// streamInfo does not repeat a request that was denied, because each one would delay the messages until its timeout.
+func (d *durable) streamInfo(ctx context.Context) (info *jetstream.StreamInfo, _ error) {
+	if errors.Is(d.streamErr, nats.ErrPermissionViolation) {
+		return nil, d.streamErr
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
+	defer cancel()
+	d.streamErr = request(d.js.Conn(), d.stream, func() error {
+		stream, err := d.js.Stream(ctx, d.stream)
+		if err == nil {
+			info = stream.CachedInfo()
+		}
+		return err
+	})
+	return info, d.streamErr
+}
