@@ -10,77 +10,12 @@ import (
 	"testing"
 	"time"
 
-	natsd "github.com/nats-io/nats-server/v2/server"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kversion"
-
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-const partitions = 3
-
-// startKafka starts a broker with the topic "orders", and returns its address.
-func startKafka(t *testing.T) string {
-	if !lab.Full() {
-		version := kfake.MaxVersions(kversion.V3_9_0()) // like the real one, it commits by the name of a topic
-		fake, err := kfake.NewCluster(version, kfake.NumBrokers(1), kfake.SeedTopics(partitions, "orders"))
-		check(t, err)
-		t.Cleanup(fake.Close)
-		return fake.ListenAddrs()[0]
-	}
-	dir := t.TempDir()
-	command(t, exec.Command("mvn", "--quiet", "--batch-mode", "--file", "testdata/kafka/pom.xml",
-		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory="+dir+"/lib"))
-	address, controller := system.FreeAddr(t), system.FreeAddr(t)
-	settings := filepath.Join(dir, "server.properties")
-	check(t, os.WriteFile(settings, fmt.Appendf(nil, `
-process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
-advertised.listeners=PLAINTEXT://%[1]s
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@%[2]s
-log.dirs=%[3]s/data
-offsets.topic.replication.factor=1
-offsets.topic.num.partitions=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-transaction.state.log.num.partitions=1
-`, address, controller, dir), 0o600))
-	java := func(args ...string) *exec.Cmd {
-		options := []string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", dir + "/lib/*"}
-		return exec.Command("java", append(options, args...)...)
-	}
-	command(t, java("kafka.tools.StorageTool", "format", "-t", "aW50ZXJsb2staGEtdGVzdA", "-c", settings))
-	daemon(t, java("kafka.Kafka", settings), address)
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(address))
-	check(t, err)
-	defer admin.Close()
-	_, err = admin.CreateTopic(t.Context(), partitions, 1, nil, "orders")
-	check(t, err)
-	return address
-}
-
-// startNATS starts a server with JetStream in this process, and returns its URL.
-func startNATS(t *testing.T) string {
-	s, err := natsd.NewServer(&natsd.Options{
-		Host:      "127.0.0.1",
-		Port:      natsd.RANDOM_PORT,
-		JetStream: true,
-		StoreDir:  t.TempDir(),
-		NoSigs:    true,
-	})
-	check(t, err)
-	s.Start()
-	t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(patience) {
-		t.Fatal("nats-server does not start")
-	}
-	return s.ClientURL()
-}
+// password is that of all users of the brokers.
+const password = "example"
 
 // startRabbitMQ starts Debian's RabbitMQ with folders and ports of its own, all on loopback, and returns its URL.
 func startRabbitMQ(t *testing.T) string {

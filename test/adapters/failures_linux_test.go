@@ -30,6 +30,10 @@ func TestMain(m *testing.M) {
 		serve(os.Args[2])
 		return
 	}
+	if len(os.Args) == 3 && os.Args[1] == natsWord {
+		serveNATS(os.Args[2])
+		return
+	}
 	os.Exit(lab.Main(m, system.Wanted()))
 }
 

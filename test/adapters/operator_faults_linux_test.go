@@ -25,7 +25,7 @@ func requestsFail(key kmsg.Key, text string, answer func(kmsg.Request) kmsg.Resp
 		fake, err := kfake.NewCluster(kfake.NumBrokers(1))
 		check(s.t, err)
 		s.t.Cleanup(fake.Close)
-		k := newTopic(s, fake.ListenAddrs()[0])
+		k := newTopic(s, &kafkaCluster{addresses: fake.ListenAddrs()})
 		s.broker, k.more = k, []kgo.Opt{kgo.RequestTimeoutOverhead(2 * time.Second)}
 		k.create()
 		var isMended atomic.Bool

@@ -10,37 +10,55 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/franz"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // topic is a topic of Kafka with two partitions.
 type topic struct {
-	s             *trial
-	address, name string
-	admin         *kadm.Client
+	s       *trial
+	cluster *kafkaCluster
+	name    string
+	admin   *kadm.Client
 	// more has further options of the consumer.
 	more []kgo.Opt
 }
 
-func newTopic(s *trial, address string) *topic {
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(address), kgo.MetadataMinAge(10*time.Millisecond))
+func newTopic(s *trial, cluster *kafkaCluster) *topic {
+	admin, err := kadm.NewOptClient(cluster.as("operator", kgo.MetadataMinAge(10*time.Millisecond))...)
 	check(s.t, err)
 	s.t.Cleanup(admin.Close)
-	return &topic{s: s, address: address, name: s.name, admin: admin}
+	k := &topic{s: s, cluster: cluster, name: s.name, admin: admin}
+	if cluster.hasLogins {
+		k.permit()
+	}
+	return k
+}
+
+func mayRead() *kadm.ACLBuilder {
+	acl := kadm.NewACLs().Allow("User:shop").AllowHosts("*")
+	return acl.ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpRead)
+}
+
+// permit gives the consumer the least permissions that the manual lists.
+func (k *topic) permit() {
+	_, err := k.admin.CreateACLs(k.s.t.Context(), mayRead().Topics(k.s.name).Groups(k.s.name))
+	check(k.s.t, err)
 }
 
 // sibling creates another topic, whose consumer has the same group.
 func (k *topic) sibling(suffix string) *topic {
-	other := &topic{s: k.s, address: k.address, name: k.name + suffix, admin: k.admin}
+	other := &topic{s: k.s, cluster: k.cluster, name: k.name + suffix, admin: k.admin}
 	other.create()
 	return other
 }
 
 func (k *topic) create() {
-	_, err := k.admin.CreateTopic(k.s.t.Context(), 2, 1, nil, k.name)
+	_, err := k.admin.CreateTopic(k.s.t.Context(), 2, int16(len(k.cluster.addresses)), nil, k.name)
 	check(k.s.t, err)
 	k.awaitPartitions(2)
 }
@@ -52,16 +70,35 @@ func (k *topic) remove() {
 }
 
 func (k *topic) awaitPartitions(n int) {
-	k.s.await("the broker has applied the change", func() bool {
-		topics, err := k.admin.ListTopics(k.s.t.Context(), k.name)
-		return err == nil && len(topics[k.name].Partitions) == n
-	})
+	client := k.client()
+	defer client.Close()
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics = []kmsg.MetadataRequestTopic{{Topic: &k.name}}
+	for _, broker := range client.SeedBrokers() {
+		k.s.await("each broker has applied the change", func() bool {
+			response, err := request.RequestWith(k.s.t.Context(), broker)
+			return err == nil && len(response.Topics[0].Partitions) == n
+		})
+	}
+}
+
+func (k *topic) client(more ...kgo.Opt) *kgo.Client {
+	more = append(more, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	return must(kgo.NewClient(k.cluster.as("operator", more...)...))
+}
+
+// begin writes an order in a transaction, and returns the function that ends it.
+func (k *topic) begin(order string) (end func(kgo.TransactionEndTry)) {
+	t, client := k.s.t, k.client(kgo.TransactionalID(k.name+order), kgo.TransactionTimeout(10*time.Minute))
+	t.Cleanup(client.Close)
+	check(t, client.BeginTransaction())
+	check(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: k.name, Value: []byte(order)}).FirstErr())
+	return func(how kgo.TransactionEndTry) { check(t, client.EndTransaction(t.Context(), how)) }
 }
 
 // publish uses a new client, because a client cannot write to a topic that was created anew.
 func (k *topic) publish(order string) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(k.address), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	check(k.s.t, err)
+	client := k.client()
 	defer client.Close()
 	record := &kgo.Record{Topic: k.name, Partition: k.s.partition, Value: []byte(order)}
 	check(k.s.t, client.ProduceSync(k.s.t.Context(), record).FirstErr())
@@ -104,15 +141,17 @@ func (k *topic) consume(ctx context.Context, step *profiler.Step) error {
 	}
 	opts := []kgo.Opt{
 		what,
-		kgo.SeedBrokers(k.address),
 		kgo.ConsumerGroup(k.s.name),
 		kgo.ConsumeStartOffset(start),
 		kgo.Dialer(dial),
 		kgo.HeartbeatInterval(500 * time.Millisecond),
 		kgo.MetadataMinAge(500 * time.Millisecond),
 	}
+	if k.s.kind == serverSide {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
 	handle := func(ctx context.Context, r *kgo.Record) error { return k.s.handle(ctx, string(r.Value)) }
-	return franz.Consume(ctx, step, franz.Options{}, handle, append(opts, k.more...)...)
+	return franz.Consume(ctx, step, franz.Options{}, handle, k.cluster.as("shop", append(opts, k.more...)...)...)
 }
 
 // An expiry takes at least a minute, so the operator deletes the offset instead.
@@ -210,26 +249,30 @@ func patternSelectsTopics(s *trial) {
 
 // The marker follows the last record, so the emptied log starts after the offset that follows that record.
 func markerExpires(s *trial) {
-	k, ctx := s.broker.(*topic), s.t.Context()
+	k := s.broker.(*topic)
 	s.atEnd, k.more = true, []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd())}
 	s.startReading()
-	manual := kgo.RecordPartitioner(kgo.ManualPartitioner())
-	client := must(kgo.NewClient(kgo.SeedBrokers(k.address), kgo.TransactionalID(k.name), manual))
-	defer client.Close()
-	check(s.t, client.BeginTransaction())
-	check(s.t, client.ProduceSync(ctx, &kgo.Record{Topic: k.name, Value: []byte("paid")}).FirstErr())
-	check(s.t, client.EndTransaction(ctx, kgo.TryCommit))
+	k.begin("paid")(kgo.TryCommit)
 	s.placed["paid"] = 1
-	s.await("the order is committed", func() bool { return k.committed() == 1 })
-	k.expire(2)
-	isLogged := func() bool { return strings.Contains(s.log(), "topic="+k.name+" partition=0 first=") }
-	s.await("the consumer notices", func() bool { return k.committed() == 2 || isLogged() })
-	if isLogged() {
-		s.t.Error("the marker is logged as a loss")
-	}
+	k.begin("aborted")(kgo.TryAbort)
+	s.await("the offset is past both markers", func() bool { return k.committed() == 4 })
 	s.stop()
+	k.expire(4)
 	s.place("meanwhile")
 	s.start()
+	s.awaitShipment("meanwhile")
+	s.wantLogged("never read", 0)
+}
+
+func transactionStaysOpen(s *trial) {
+	s.start()
+	s.ship("before")
+	end := s.broker.(*topic).begin("aborted")
+	s.place("held back")
+	lab.Wait(s.t, "the log names the transaction", time.Minute+2*patience, func() bool {
+		return s.logged("partition=0 offset=1 waiting=2") > 0
+	})
+	end(kgo.TryAbort)
 }
 
 // offsetIsBeforeLog has a consumer that starts at the end. It skips its backlog only if it also resets to the end.

@@ -2,6 +2,7 @@ package adapters
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -17,21 +19,26 @@ const (
 	member  = "group"
 	fixed   = "fixed"
 	durable = "NATS"
+	// serverSide is a member with the group protocol of Kafka 4. It runs only with -full.
+	serverSide = "server-side"
 )
 
 var (
-	everyKind = []string{member, fixed, durable}
-	kafkaOnly = []string{member, fixed}
+	everyKind = []string{member, serverSide, fixed, durable}
+	kafkaOnly = []string{member, serverSide, fixed}
+	members   = []string{member, serverSide}
 	natsOnly  = []string{durable}
 )
 
-// operations lists what happens to a consumer. After each one, every order that was placed must have been shipped
-// exactly once, and the consumer must report that it can read.
-var operations = []struct {
+type operation struct {
 	name  string
 	kinds []string
 	run   func(*trial)
-}{
+}
+
+// operations lists what happens to a consumer. After each one, every order that was placed must have been shipped
+// exactly once, and the consumer must report that it can read.
+var operations = []operation{
 	{"the handler panics", everyKind, func(s *trial) {
 		s.before("bad", func() error { panic("no customer") })
 		s.start()
@@ -102,9 +109,9 @@ var operations = []struct {
 	{"an offset is reset", []string{fixed}, offsetIsReset},
 	{"each fetch is refused", kafkaOnly, fetchesAreRefused},
 	{"another client has committed", kafkaOnly, otherClientHasCommitted},
-	{"a release adds a topic", []string{member}, releaseAddsTopic},
-	{"partitions are added", []string{member}, partitionsAreAdded},
-	{"a pattern selects the topics", []string{member}, patternSelectsTopics},
+	{"a release adds a topic", members, releaseAddsTopic},
+	{"partitions are added", members, partitionsAreAdded},
+	{"a pattern selects the topics", members, patternSelectsTopics},
 	{"stream and consumer are edited", natsOnly, settingsAreEdited},
 	{"the consumer is deleted", natsOnly, consumerIsDeleted},
 	{"the consumer is paused", natsOnly, consumerIsPaused},
@@ -124,29 +131,64 @@ var operations = []struct {
 	{"the offset is before the log, and resets to the end", kafkaOnly, offsetIsBeforeLog(true)},
 	{"a consumer with a backlog is deleted", natsOnly, backlogIsDeleted("done")},
 	{"a new consumer with a backlog is deleted", natsOnly, backlogIsDeleted()},
+	{"a pattern loses access", members, patternLosesAccess},
+	{"a pattern loses its topic", members, patternLosesTopic},
+	{"a server freezes", natsOnly, serverFreezes},
+	{"the password is wrong for a while", natsOnly, passwordIsWrong},
+	{"the connection gives up", natsOnly, connectionGivesUp},
+	{"fetching is denied", natsOnly, permissionIsMissing("$JS.API.CONSUMER.MSG.NEXT")},
+	{"acknowledging is denied", natsOnly, permissionIsMissing("$JS.ACK")},
+	{"creating the consumer is denied", natsOnly, permissionIsMissing("$JS.API.CONSUMER.CREATE")},
+	{"answers are denied", natsOnly, permissionIsMissing("_INBOX.")},
+	{"the stream's state is denied", natsOnly, streamStateIsDenied},
+	{"a release changes the filter", natsOnly, releaseChangesFilter},
+	{"the only interested consumer is deleted", natsOnly, interestIsLost},
+	{"a filter skips messages", natsOnly, filterSkipsMessages},
+	{"a mirror skips messages", natsOnly, mirrorSkipsMessages},
+	{"orders vanish behind a filter for all subjects", natsOnly, purgeBehindWholeFilter},
+	{"orders vanish behind a filter for one subject", natsOnly, purgeBehindPartialFilter},
+	{"a message waits for its BackOff", natsOnly, messageWaitsForBackOff},
+}
+
+// slowOperations run only with -full.
+var slowOperations = []operation{
+	{"a server is killed", natsOnly, serverIsKilled},
+	{"a transaction stays open", kafkaOnly, transactionStaysOpen},
+	{"two deployments have one InstanceID", []string{serverSide}, deploymentsShareID},
 }
 
 func TestOperator(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
-	kafka, nats, log := startKafka(t), startNATS(t), captureLog(t)
-	var trials sync.WaitGroup // they mostly wait, so they all run at once
-	defer trials.Wait()
-	for i, operation := range operations {
-		for _, kind := range operation.kinds {
-			run := func(t *testing.T) {
-				s := newTrial(t, kind, fmt.Sprintf("%s-%02d", strings.ToLower(kind), i), log)
-				if kind == durable {
-					s.broker = newStream(s, nats)
-				} else {
-					s.broker = newTopic(s, kafka)
-				}
-				s.broker.create()
-				defer func() { s.stop() }()
-				operation.run(s)
-				s.judge()
+	kafka, nats, log := startKafka(t, 3, true), startNATS(t, 3, ""), captureLog(t)
+	run := func(number int, o operation, kind string) {
+		t.Run(o.name+"/"+kind, func(t *testing.T) {
+			s := newTrial(t, kind, fmt.Sprintf("%s-%02d", strings.ToLower(kind), number), log)
+			if kind == durable {
+				s.broker = newStream(s, nats)
+			} else {
+				s.broker = newTopic(s, kafka)
 			}
-			trials.Go(func() { t.Run(operation.name+"/"+kind, run) })
+			s.broker.create()
+			defer func() { s.stop() }()
+			o.run(s)
+			s.judge()
+		})
+	}
+	table := operations
+	if lab.Full() {
+		table = slices.Concat(operations, slowOperations)
+	}
+	var trials sync.WaitGroup // they mostly wait, so they all run at once
+	for i, o := range table {
+		for _, kind := range o.kinds {
+			if kind != serverSide || lab.Full() {
+				trials.Go(func() { run(i, o, kind) })
+			}
 		}
+	}
+	trials.Wait()
+	if lab.Full() {
+		run(len(table), operation{name: "a broker is killed", run: brokerIsKilled}, serverSide)
 	}
 }

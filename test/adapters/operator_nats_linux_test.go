@@ -19,20 +19,19 @@ import (
 // stream is a stream of NATS, with the arguments of its consumer.
 type stream struct {
 	jetstream.Stream
-	s       *trial
-	url     string
-	js      jetstream.JetStream
-	options natshook.Options
-	config  jetstream.ConsumerConfig
+	s        *trial
+	cluster  *natsCluster
+	settings jetstream.StreamConfig
+	js       jetstream.JetStream
+	options  natshook.Options
+	config   jetstream.ConsumerConfig
+	// more has further options of the consumer's connection.
+	more []nats.Option
 }
 
-func newStream(s *trial, url string) *stream {
-	conn, err := nats.Connect(url)
-	check(s.t, err)
-	s.t.Cleanup(conn.Close)
+func newStream(s *trial, cluster *natsCluster) *stream {
 	config := jetstream.ConsumerConfig{Durable: "shop", AckWait: 5 * time.Second}
-	js := must(jetstream.New(conn, jetstream.WithDefaultTimeout(patience)))
-	return &stream{s: s, url: url, js: js, config: config}
+	return &stream{s: s, cluster: cluster, js: cluster.connect(s.t), config: config}
 }
 
 func (n *stream) check(_ any, err error) {
@@ -42,7 +41,8 @@ func (n *stream) check(_ any, err error) {
 
 func (n *stream) create() {
 	var err error
-	n.Stream, err = n.js.CreateStream(n.s.t.Context(), jetstream.StreamConfig{Name: n.s.name})
+	n.settings.Name, n.settings.Replicas = n.s.name, len(n.cluster.pids)
+	n.Stream, err = n.js.CreateStream(n.s.t.Context(), n.settings)
 	check(n.s.t, err)
 }
 
@@ -60,17 +60,29 @@ func (n *stream) expire(count int) {
 
 // info returns the state of the consumer, which is zero if that is missing.
 func (n *stream) info() jetstream.ConsumerInfo {
-	c, err := n.Consumer(n.s.t.Context(), "shop")
+	ctx, cancel := context.WithTimeout(n.s.t.Context(), 5*time.Second) // nobody answers during an election
+	defer cancel()
+	c, err := n.Consumer(ctx, "shop")
 	if err != nil {
 		return jetstream.ConsumerInfo{}
 	}
 	return *c.CachedInfo()
 }
 
-func (n *stream) hasPosition() bool { return n.info().Name != "" }
+// hasPosition waits for a request, because a cluster lists a consumer before that has a leader and a position.
+func (n *stream) hasPosition() bool { return n.info().NumWaiting > 0 }
 
 func (n *stream) consume(ctx context.Context, step *profiler.Step) error {
-	conn, err := nats.Connect(n.url, nats.SetCustomDialer(&n.s.line), nats.RetryOnFailedConnect(true))
+	opts := []nats.Option{
+		nats.UserInfo("shop", password),
+		nats.SetCustomDialer(&n.s.line),
+		nats.MaxReconnects(-1),
+		nats.RetryOnFailedConnect(true),
+		nats.IgnoreAuthErrorAbort(),
+		nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}), // the default prints each refusal
+		nats.ReconnectWait(200 * time.Millisecond),
+	}
+	conn, err := nats.Connect(n.cluster.url, append(opts, n.more...)...)
 	if err != nil {
 		return err
 	}
@@ -108,7 +120,8 @@ func settingsAreEdited(s *trial) {
 	edited := n.config
 	edited.MaxRequestBatch, edited.MaxRequestExpires = 2, 300*time.Millisecond
 	n.check(n.UpdateConsumer(ctx, edited))
-	n.check(n.js.UpdateStream(ctx, jetstream.StreamConfig{Name: s.name, MaxAge: time.Hour}))
+	n.settings.MaxAge = time.Hour
+	n.check(n.js.UpdateStream(ctx, n.settings))
 	s.ship("before")
 	s.stop()
 	s.start()
@@ -151,7 +164,7 @@ func consumerIsPaused(s *trial) {
 	n.check(n.ResumeConsumer(s.t.Context(), "shop"))
 }
 
-func streamIsPurged(s *trial) {
+func purgeBehindSlowOrder(s *trial) {
 	release := s.hold("first")
 	s.place("first")
 	s.broker.publish("purged")
@@ -159,6 +172,10 @@ func streamIsPurged(s *trial) {
 	s.awaitTries("first", 1)
 	s.broker.expire(2)
 	release()
+}
+
+func streamIsPurged(s *trial) {
+	purgeBehindSlowOrder(s)
 	s.ship("next")
 	s.awaitLog("stream=" + s.name + " consumer=shop first=2 last=2")
 }

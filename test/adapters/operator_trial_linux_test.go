@@ -183,9 +183,26 @@ func (s *trial) awaitTries(order string, n int) {
 	s.await(order+" is tried", func() bool { return s.count(s.tries, order) >= n })
 }
 
+// logged returns how many lines of this trial's log contain the text.
+func (s *trial) logged(text string) (n int) {
+	for line := range strings.Lines(s.log()) {
+		if strings.Contains(line, text) && strings.Contains(line, "workflow="+s.name) {
+			n++
+		}
+	}
+	return n
+}
+
 func (s *trial) awaitLog(text string) {
 	s.t.Helper()
-	s.await("the log has "+text, func() bool { return strings.Contains(s.log(), text) })
+	s.await("the log has "+text, func() bool { return s.logged(text) > 0 })
+}
+
+func (s *trial) wantLogged(text string, want int) {
+	s.t.Helper()
+	if got := s.logged(text); got != want {
+		s.t.Errorf("%d lines of the log have %q, want %d", got, text, want)
+	}
 }
 
 func (s *trial) awaitReport(mode, text string) {
@@ -246,6 +263,13 @@ func (l *line) Dial(network, address string) (net.Conn, error) {
 	}
 	l.conns = append(l.conns, conn)
 	return lineConn{conn, l}, nil
+}
+
+// dials returns how many connections were made since the last call of setCut.
+func (l *line) dials() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return len(l.conns)
 }
 
 func (l *line) setCut(cut bool) {

@@ -79,7 +79,7 @@ func middlewareSource(t *testing.T, c *carrier) source {
 }
 
 func natsSource(t *testing.T, _ *carrier) source {
-	url := startNATS(t)
+	url := startNATS(t, 1, "").url
 	conn, err := nats.Connect(url)
 	check(t, err)
 	t.Cleanup(conn.Close)
@@ -159,7 +159,7 @@ func watermillSource(t *testing.T, c *carrier) source {
 func kafkaSource(t *testing.T, _ *carrier) source {
 	program := filepath.Join(t.TempDir(), "kafka")
 	command(t, exec.Command("go", "build", "-C", "../../examples/kafka", "-trimpath", "-o", program))
-	address := startKafka(t)
+	address := startKafka(t, 1, false).addresses[0]
 	client, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.DefaultProduceTopic("orders"))
 	check(t, err)
 	t.Cleanup(client.Close)
