@@ -19,7 +19,7 @@
 // master has completed stays completed.
 //
 // Membership uses gossip (memberlist). Data goes over one long-lived TCP stream per slave, on the same port.
-// PROTOCOL.md §10 describes the wire format.
+// A slave without that stream pulls the log from other members. PROTOCOL.md §10 describes the wire format.
 //
 // With [Config].Dir each instance also keeps its copy on disk, at most a second behind.
 //

@@ -17,7 +17,7 @@ type connKind uint8
 const (
 	// These kinds receive records or entries, and each has a follower.
 	connSlave      connKind = iota // gets the log for as long as this instance is master, and acknowledges it
-	connNewMaster                  // gets the log up to now, before it begins its term
+	connNewMaster                  // gets the log up to now, before it begins its term; so does a slave that pulls
 	connComparison                 // gets the digests of one cache, and then the entries that differ
 	connDisk                       // not a peer: this instance's file, which is written in the same frames
 

@@ -24,6 +24,7 @@ type session struct {
 	lastUsedAt time.Time // when the hello was sent, or the last call was answered
 	welcome    welcome
 	roundTrip  time.Duration
+	pulledTerm Reign // see stream.pulledTerm
 }
 
 // dial connects to a peer and performs the handshake. The timeout applies to each phase of the handshake. If
@@ -31,13 +32,20 @@ type session struct {
 func (c *Cache) dial(
 	ctx context.Context, addr netip.AddrPort, m mode, term Reign, wait time.Duration,
 ) (*session, error) {
+	return c.dialWith(ctx, addr, func() hello { return c.newHello(m, term) }, wait)
+}
+
+// dialWith is dial with any hello. It calls newHello when the connection is open, so that the hello is up to date.
+func (c *Cache) dialWith(
+	ctx context.Context, addr netip.AddrPort, newHello func() hello, wait time.Duration,
+) (*session, error) {
 	began := time.Now()
 	raw, err := c.connect(ctx, addr)
 	connected := time.Since(began)
 	if err != nil {
 		return nil, err // the error names the address already
 	}
-	s := &session{conn: secure.NewConn(raw, true), addr: addr, hello: c.newHello(m, term)}
+	s := &session{conn: secure.NewConn(raw, true), addr: addr, hello: newHello()}
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	if err := c.handshake(s, wait); err != nil {
 		c.guard.Drop(s.conn)
@@ -90,16 +98,16 @@ func (c *Cache) connect(ctx context.Context, addr netip.AddrPort) (net.Conn, err
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if c.cfg.Detour == nil {
-		return c.cfg.Network.Dial(ctx, addr)
+		return c.dialer.Dial(ctx, addr)
 	}
 	first, cancel := context.WithTimeout(ctx, dialTimeout/2)
 	defer cancel()
-	conn, err := c.cfg.Network.Dial(first, addr)
+	conn, err := c.dialer.Dial(first, addr)
 	if err == nil || ctx.Err() != nil {
 		return conn, err
 	}
 	if other := c.cfg.Detour(addr); other.IsValid() && other != addr {
-		if conn, err := c.cfg.Network.Dial(ctx, other); err == nil {
+		if conn, err := c.dialer.Dial(ctx, other); err == nil {
 			return conn, nil
 		}
 	}

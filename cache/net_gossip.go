@@ -14,7 +14,7 @@ func (c *Cache) setUpGossip() {
 		Name:     c.cfg.Name,
 		Peers:    c.cfg.Peers,
 		Port:     c.port,
-		Dial:     c.cfg.Network.Dial,
+		Dial:     c.dialer.Dial,
 		Keys:     c.guard.Keys,
 		Role:     c.gossipRole,
 		State:    c.ownDigest,

@@ -64,7 +64,13 @@ func (c *slave) useCopyAsMaster() {
 
 // Follow makes this instance a slave of the master of the term r, whose cache is at addr. From then on
 // it refuses records from masters of older terms. It does not block.
-func (c *Cache) Follow(r Reign, addr netip.AddrPort) {
+//
+// While the master cannot be reached, the slave pulls its records from the other instances. If addr is not valid, the
+// slave receives nothing.
+func (c *Cache) Follow(r Reign, addr netip.AddrPort) { c.follow(r, addr, false) }
+
+// follow implements Follow. If relayed is true, the master is known only from the reports of peers.
+func (c *Cache) follow(r Reign, addr netip.AddrPort, relayed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Instance == c.cfg.Instance || c.closed {
@@ -79,9 +85,14 @@ func (c *Cache) Follow(r Reign, addr netip.AddrPort) {
 	c.stepDown()
 	if c.masterTerm.Instance != r.Instance {
 		c.stream.confirmedAckAt = 0 // what the previous master has confirmed means nothing to the new one
+	} else if relayed {
+		addr = c.masterAddr // the stream may work although no heartbeats arrive
 	}
 	if c.masterTerm.Instance != r.Instance || c.masterAddr != addr {
 		c.unfollow()
+		if addr.IsValid() || relayed {
+			c.startPulls(pullAfter)
+		}
 	}
 	c.masterTerm, c.masterAddr = r, addr
 	c.masterChanged.notify()

@@ -24,6 +24,7 @@ type slave struct {
 	masterGreeting greeting           // Config.Greeting of the master that this slave has connected to last
 	stream         stream             // the connection on which records arrive
 	cancelStream   context.CancelFunc // ends the stream to the master, or a running call of Barrier
+	pull           pullState          // the pulls from peers, while there is no stream from the master
 
 	copyState   copyState     // whether the local copy needs a snapshot, and why
 	copyRetryAt time.Duration // when a slave in copyTooLarge requests the entries again
@@ -37,10 +38,11 @@ type slave struct {
 	caughtUpWithPeers  []caughtUpMark // peers at the same position as this copy after the last Barrier
 }
 
-// unfollow stops receiving log records: it closes the stream from the master and cancels a running Barrier.
+// unfollow stops receiving log records: it closes the stream from the master, and cancels pulls and a running Barrier.
 func (c *slave) unfollow() {
 	c.masterTerm, c.masterAddr = Reign{}, netip.AddrPort{}
 	c.cancelStream()
+	c.stopPulls()
 	if conn := c.stream.conn; conn != nil { // closed here, so that no further record is applied
 		_ = conn.Close()
 	}
@@ -87,6 +89,10 @@ func (c *Cache) runFollowLoop(ctx context.Context) {
 		began := c.uptime()
 		welcomed, err := c.followMaster(inner, term, addr)
 		cancel()
+		if errors.Is(err, errStaleOffer) {
+			continue
+		}
+		c.masterLost(err)
 		c.cfg.Log.Debug().Err(err).Stringer("addr", addr).Msg("Stream to the master ended")
 		if welcomed {
 			pause = minRetryPause
@@ -119,6 +125,9 @@ func (c *Cache) followMaster(ctx context.Context, term Reign, addr netip.AddrPor
 	if s.welcome.instance != term.Instance {
 		return false, fmt.Errorf("cache: instance %v answered, but instance %v was expected",
 			s.welcome.instance, term.Instance)
+	}
+	if err := c.masterAccepted(ctx, &s.hello); err != nil {
+		return false, err
 	}
 	return true, c.copyFrom(ctx, s)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
@@ -135,6 +136,9 @@ func (c *slave) acceptsFramesFrom(conn *secure.Conn) bool {
 	if s.conn != conn {
 		return false
 	}
+	if s.isFromSlave() {
+		return c.acceptsPulledFrame()
+	}
 	outranked := c.promisedTerm.Instance != s.sender && c.promisedTerm.Outranks(Reign{s.epoch, s.sender})
 	return s.mode == modePull || !outranked
 }
@@ -240,7 +244,8 @@ func (c *slave) noteProgress() {
 		c.promisedTerm = term // a copy that has records of a term refuses masters of older terms
 	}
 	c.checkCatchUpDone()
-	if s := &c.stream; s.followsMaster() && s.state == stateCaughtUp {
+	fromMaster := c.stream.followsMaster() || c.pull.ruleOff == pullrule.NotInSync
+	if s := &c.stream; fromMaster && s.state == stateCaughtUp {
 		c.becomeIntact()
 		if c.local.log.last >= s.masterLastRecord {
 			c.caughtUpWithMaster.until = time.Now()

@@ -45,15 +45,17 @@ const (
 )
 
 // stream is the state of the connection on which this instance receives log records. A slave receives them
-// from the master, and a new master from a peer while it catches up ([Cache.Barrier]). The cache's mutex
-// guards the fields.
+// from the master or pulls them from a peer, and so does a new master while it catches up ([Cache.Barrier]). The
+// cache's mutex guards the fields.
 type stream struct {
 	state  streamState
-	mode   mode         // modeFollow on a slave, modePull in a Barrier, and 0 in stateDisconnected
+	mode   mode         // modeFollow from the master, modePull from a peer, and 0 in stateDisconnected
 	conn   *secure.Conn // only frames from this connection are applied; nil in stateDisconnected
 	sender InstanceID   // the instance at the other end of conn
 	epoch  uint64       // the greatest epoch that the sender has named on this stream
 	acker  *acker       // sends the acks; nil until the sender expects them, and always nil in modePull
+
+	pulledTerm Reign // the term whose log this slave pulls from another one; zero on any other stream
 
 	lastFrameAt       time.Duration // when the last frame arrived
 	masterLastRecord  uint64        // the sender's last record at that time; kept when the stream ends
@@ -76,9 +78,13 @@ type stream struct {
 // followsMaster reports whether the stream is open, and comes from a master that has accepted this slave.
 func (s *stream) followsMaster() bool { return s.mode == modeFollow }
 
+// isFromSlave reports whether the stream is open, and is a pull of a slave that cannot reach its master.
+func (s *stream) isFromSlave() bool { return s.pulledTerm != Reign{} }
+
 // attachStream makes a session the stream on which records arrive.
 func (c *slave) attachStream(s *session) {
 	c.detachStream()
+	confirmedAckAt := c.stream.confirmedAckAt
 	c.stream = stream{
 		state:            stateConnecting,
 		mode:             s.hello.mode,
@@ -87,6 +93,9 @@ func (c *slave) attachStream(s *session) {
 		epoch:            s.welcome.term.Epoch,
 		lastFrameAt:      c.uptime(),
 		masterLastRecord: s.welcome.lastRecord,
+	}
+	if s.pulledTerm != (Reign{}) {
+		c.attachPull(s, confirmedAckAt)
 	}
 	if s.hello.noCopy {
 		c.stream.state = stateNoCopy

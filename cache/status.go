@@ -66,6 +66,8 @@ func (c *Cache) Status() Status {
 			Snapshot:  st.state == stateSnapshot,
 			InStep:    c.isInSync(),
 			NoCopy:    c.keepsNoCopy(),
+			Through:   c.pull.through,
+			Stuck:     c.pull.stuck,
 		}
 		if st.masterLastRecord > c.local.log.last && !c.keepsNoCopy() {
 			s.Following.Behind = st.masterLastRecord - c.local.log.last

@@ -211,6 +211,8 @@ type Following struct {
 	Silent    time.Duration // time since the master last sent anything
 	InStep    bool          // this slave is in sync, so it can take a backup
 	NoCopy    bool          // this slave has no copy, because Config.NoCopy is set or memory is short
+	Through   string        // name of the peer from which this slave pulls the log while it is not connected
+	Stuck     string        // why no peer can update the copy while this slave is not connected, if that is known
 }
 
 // CopyProgress describes how far the transfer of the master's entries to this instance has come.

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachepeers"
 )
 
 // TestCommitModel runs random schedules on caches with Config.Quorum, most of them with Config.Durable. What a
@@ -45,7 +46,7 @@ func TestCommitModel(t *testing.T) {
 	if runtime.GOOS == "linux" {
 		needed = append(needed, "torn sectors")
 	}
-	for _, what := range append(needed, "holds", "ended work", "evicted work") {
+	for _, what := range append(needed, "holds", "ended work", "evicted work", "pulls from peers") {
 		if total[what] == 0 && runs >= 12 {
 			t.Errorf("no schedule had any %s", what)
 		}
@@ -163,7 +164,7 @@ func (m *commitModel) recover() {
 // step brings about one random fault, ends some, or elects a master.
 func (m *commitModel) step() {
 	p := m.members[m.rng.IntN(len(m.members))]
-	switch m.rng.IntN(12) {
+	switch m.rng.IntN(14) {
 	case 0, 1:
 		m.splitOffMaster(p)
 	case 2:
@@ -185,9 +186,36 @@ func (m *commitModel) step() {
 		m.damage(p)
 	case 9, 10:
 		m.blackout()
+	case 11, 12:
+		m.cutFromMaster(p)
 	default:
 		m.crash(false, m.master)
 		m.elect(p)
+	}
+}
+
+// cutFromMaster cuts the link between p and the master, so that p pulls from its peers. Then the master may lose its
+// power, and p or another member may stand for election.
+func (m *commitModel) cutFromMaster(p *member) {
+	if p == m.master || p.cache == nil || !m.leads() {
+		return
+	}
+	m.logf("%s is cut from the master", p.name)
+	m.fabric.sever(p.name, m.master.name)
+	for _, q := range m.near(p) {
+		cachepeers.Of(p.cache).Expect(q.cache.Instance(), q.cache.Addr())
+	}
+	p.depose()
+	cachepeers.Of(p.cache).FollowRelayed(m.term.Epoch, m.term.Instance)
+	if awaitPull(p.cache, m.check) {
+		m.note("pulls from peers")
+	}
+	switch m.rng.IntN(4) {
+	case 0:
+		m.crash(true, m.master)
+		m.elect(p)
+	case 1:
+		m.elect(m.members[m.rng.IntN(len(m.members))])
 	}
 }
 

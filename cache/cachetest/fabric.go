@@ -325,6 +325,20 @@ func (f *Fabric) Reset(a, b string) {
 	}
 }
 
+// sever cuts the link between two hosts, and breaks their streams at once. That saves the wait for a timeout.
+func (f *Fabric) sever(a, b string) {
+	f.Cut(a, b)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	x, y := f.machine(a), f.machine(b)
+	for s := range f.streams {
+		if w := (way{s.m, s.peer.m}); w == (way{x, y}) || w == (way{y, x}) {
+			s.resetAt = time.Now()
+			s.changed.wake()
+		}
+	}
+}
+
 // Corrupt flips a bit in the next data that one host sends to another on a stream.
 func (f *Fabric) Corrupt(from, to string) {
 	f.mu.Lock()

@@ -21,6 +21,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/cachepeers"
 )
 
 // Port is the port of every cache in a [Lab].
@@ -416,6 +417,15 @@ func (l *Lab) reaches(a, b *Instance) bool {
 // Near returns the other instances that an instance can reach.
 func (l *Lab) Near(i *Instance) []*Instance {
 	return slices.DeleteFunc(l.Alive(), func(p *Instance) bool { return p == i || !l.reaches(i, p) })
+}
+
+// introduce makes gossip expect the instances that can reach each other, as their heartbeats would.
+func (l *Lab) introduce() {
+	for _, i := range l.Alive() {
+		for _, p := range l.Near(i) {
+			cachepeers.Of(i.Cache).Expect(p.ID, p.Addr)
+		}
+	}
 }
 
 // Close ends all faults and all instances.

@@ -52,7 +52,7 @@ func TestModel(t *testing.T) {
 	for _, what := range []string{
 		"promotions", "deposed", "forks", "hand-overs", "epochs raised", "orphans expected", "synchronous puts",
 		"cache.snapshot", "orphans dropped", "full stops", "disks torn", "disks zeros", "disks of an earlier day",
-		"starts in vain", "done orders merged",
+		"starts in vain", "done orders merged", "pulls from peers",
 	} {
 		if total[what] == 0 {
 			t.Errorf("no schedule had any %s", what)

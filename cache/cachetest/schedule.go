@@ -41,6 +41,7 @@ func Schedule(seed uint64, disks string, debug bool) *Lab {
 		}
 	}})
 	s := &schedule{Lab: l, rng: rng, big: rng.IntN(3) == 0, secret: secret, slow: rng.IntN(4) == 0, drops: rng.IntN(3) == 0}
+	s.cuts = rand.New(rand.NewPCG(seed, 0xc075))
 	s.run(3+rng.IntN(3), 15+rng.IntN(20))
 	return l
 }
@@ -48,10 +49,11 @@ func Schedule(seed uint64, disks string, debug bool) *Lab {
 type schedule struct {
 	*Lab
 	rng    *rand.Rand
-	big    bool // some values are so large that they fill the ring
-	secret bool // streams are encrypted
-	slow   bool // the links are so slow that a snapshot takes seconds
-	drops  bool // clients drop the orphans that they find
+	cuts   *rand.Rand // decides when a slave is cut from its master
+	big    bool       // some values are so large that they fill the ring
+	secret bool       // streams are encrypted
+	slow   bool       // the links are so slow that a snapshot takes seconds
+	drops  bool       // clients drop the orphans that they find
 	hosts  []string
 	paused atomic.Bool
 	ended  atomic.Bool
@@ -156,6 +158,9 @@ func (s *schedule) step() {
 		s.Blackout(s.rng)
 		return
 	}
+	if m := s.Master(); m != nil && m != i && s.cuts.IntN(20) == 0 {
+		s.cutFromMaster(i, m)
+	}
 	switch n := s.rng.IntN(100); {
 	case n < 10:
 		s.logf("cut %s %s", a, b)
@@ -235,6 +240,30 @@ func (s *schedule) step() {
 	default:
 		s.burst()
 	}
+}
+
+// cutFromMaster cuts the link between a slave and the master, and lets the slave begin to pull from its peers. The next
+// fault then meets the pulls.
+func (s *schedule) cutFromMaster(i, master *Instance) {
+	s.logf("cut %s from the master %s", i.Name, master.Name)
+	s.introduce()
+	s.Fabric.sever(i.Name, master.Name)
+	if awaitPull(i.Cache, s.Check) {
+		s.count("pulls from peers")
+	}
+}
+
+// awaitPull reports whether a slave that has just lost its stream gets records from a peer. It calls check meanwhile.
+func awaitPull(c *cache.Cache, check func()) bool {
+	was := c.Pos()
+	for range 11 {
+		time.Sleep(150 * time.Millisecond)
+		check()
+		if s := c.Status(); s.Pos != was && s.Following.Through != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // deaf returns, in some cases, an instance that i cannot reach and that will not answer its barrier.

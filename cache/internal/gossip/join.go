@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -40,7 +39,12 @@ type target struct {
 	next  time.Time     // when to try the address again
 	wait  time.Duration // the last pause between two tries
 	busy  bool          // a join is under way
+
+	expected ID // the instance that is known to have this address now; zero: any instance will do
 }
+
+// isMetBy reports whether a member at the target's address makes a join needless.
+func (t *target) isMetBy(m Member) bool { return t.expected == ID{} || t.expected == m.Instance }
 
 // dialable reports whether an instance can have this address.
 func dialable(a netip.AddrPort) bool {
@@ -53,6 +57,19 @@ func (g *Gossip) Learn(a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.scheduleJoin(port.Unzoned(a), ID{}, 0)
+}
+
+// Expect is Learn for a known instance. Unless that becomes a member within about a second, gossip joins it, even if an
+// earlier process is still listed at its address. memberlist announces a new member only a few times, and after a
+// rolling restart it sends many of those datagrams to processes that have ended.
+func (g *Gossip) Expect(id ID, a netip.AddrPort) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if a = port.Unzoned(a); !dialable(a) || a == g.cfg.Port.Addr() || g.there[id].gossip == a {
+		return
+	}
+	t := g.addTarget(a, ID{}, 0, timing.Jitter(joinFirst))
+	t.expected, t.wait = id, 0
 }
 
 // Seeks reports whether gossip tries to join the address a.
@@ -68,9 +85,14 @@ func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 	if !dialable(a) || a == g.cfg.Port.Addr() || g.hasMemberAt(a) {
 		return
 	}
+	g.addTarget(a, lost, after, joinHeard)
+}
+
+// addTarget returns the target for address a. A new one is due after the given delay, and a known one within atMost.
+func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duration) *target {
 	now, name := time.Now(), a.String()
 	if t := g.targets[name]; t != nil {
-		if soon := now.Add(joinHeard); t.next.After(soon) {
+		if soon := now.Add(atMost); t.next.After(soon) {
 			t.next = soon
 		}
 	} else {
@@ -85,6 +107,7 @@ func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 		g.targets[name] = &target{lost: lost, next: now.Add(after)}
 	}
 	raise(g.due)
+	return g.targets[name]
 }
 
 // hasMemberAt reports whether a member has this address.
@@ -101,7 +124,7 @@ func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 // and is tried again after joinSettled.
 func (g *Gossip) joined(name string) {
 	if t := g.targets[name]; t != nil && t.fixed {
-		t.wait, t.next = 0, time.Now().Add(timing.Jitter(joinSettled))
+		t.expected, t.wait, t.next = ID{}, 0, time.Now().Add(timing.Jitter(joinSettled))
 	} else {
 		delete(g.targets, name)
 	}
@@ -154,10 +177,8 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	if err != nil {
 		g.cfg.Warn("resolve "+name).Err(err).Str("peer", name).Msg("Cache peer has no address; trying again")
 	}
-	there := g.Members()
 	for _, a := range addrs {
-		member := slices.ContainsFunc(there, func(m Member) bool { return m.gossip == a })
-		if a == g.cfg.Port.Addr() || member || ctx.Err() != nil {
+		if !g.needsJoin(name, a) || ctx.Err() != nil {
 			continue
 		}
 		if _, e := m.Join([]string{a.String()}); e != nil {
@@ -177,6 +198,19 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 		g.joined(name)
 	}
 	raise(g.due)
+}
+
+// needsJoin reports whether the target with the given name still lacks its member at address a.
+func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	t := g.targets[name]
+	for _, m := range g.there {
+		if m.gossip == a && (t == nil || t.isMetBy(m)) {
+			return false
+		}
+	}
+	return a != g.cfg.Port.Addr()
 }
 
 // resolve returns the addresses of a peer, which is given as host:port.

@@ -108,7 +108,9 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 		return
 	}
 	d.there[m.Instance] = m
-	d.joined(m.gossip.String())
+	if t := d.targets[m.gossip.String()]; t != nil && t.isMetBy(m) {
+		d.joined(m.gossip.String())
+	}
 	d.cfg.OnMember(m)
 }
 
@@ -188,6 +190,13 @@ func (g *Gossip) About(id ID) string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.there[id].about
+}
+
+// AddrOf returns the address for streams of a member. It is not valid if there is no such member.
+func (g *Gossip) AddrOf(id ID) netip.AddrPort {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.there[id].Addr
 }
 
 // Outdated returns the members that run release 0.2.0 or an earlier one.

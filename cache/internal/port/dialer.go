@@ -1,0 +1,72 @@
+package port
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// closedAfter is how long the dials to an address have to fail before its port counts as closed.
+	closedAfter = 10 * time.Second
+	// failureMemory is how long a failure counts if no further dial follows.
+	failureMemory = 5 * time.Minute
+)
+
+// Dialer opens the connections to other caches, and remembers the addresses at which that fails. It sends nothing of
+// its own, and the peer's kernel accepts a connection whichever release runs there. It is safe for concurrent use.
+type Dialer struct {
+	dial func(context.Context, netip.AddrPort) (net.Conn, error)
+
+	mu       sync.Mutex // guards failures
+	failures map[netip.AddrPort]failures
+}
+
+// failures has the times of the first and the last of the dials that have failed in a row.
+type failures struct{ first, last time.Time }
+
+// NewDialer returns a Dialer that connects with dial.
+func NewDialer(dial func(context.Context, netip.AddrPort) (net.Conn, error)) *Dialer {
+	return &Dialer{dial: dial, failures: map[netip.AddrPort]failures{}}
+}
+
+// Dial opens a connection.
+func (d *Dialer) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+	conn, err := d.dial(ctx, to)
+	if err == nil {
+		d.Forget(to)
+	} else if !errors.Is(ctx.Err(), context.Canceled) {
+		d.noteFailure(Unzoned(to))
+	}
+	return conn, err
+}
+
+func (d *Dialer) noteFailure(to netip.AddrPort) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.failures, func(_ netip.AddrPort, f failures) bool { return time.Since(f.last) > failureMemory })
+	f, known := d.failures[to]
+	if f.last = time.Now(); !known {
+		f.first = f.last
+	}
+	d.failures[to] = f
+}
+
+// Forget discards the failures at an address, for example because its machine was down and has returned.
+func (d *Dialer) Forget(addr netip.AddrPort) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.failures, Unzoned(addr))
+}
+
+// KeepsFailing reports whether all recent dials to an address have failed, over at least closedAfter.
+func (d *Dialer) KeepsFailing(addr netip.AddrPort) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f := d.failures[Unzoned(addr)]
+	return f.last.Sub(f.first) >= closedAfter && time.Since(f.last) <= failureMemory
+}

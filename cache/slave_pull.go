@@ -1,0 +1,171 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+)
+
+// A slave without a stream pulls its master's log from the other members of gossip, which may have pulled it in the
+// same way. It acknowledges nothing, so these records count for no commit. For an election they are like frames of the
+// master that arrive late. This file decides when a slave may pull, and slave_pull_source.go from whom. See PROTOCOL.md
+// §10.4.
+
+const (
+	pullAfter    = time.Second            // how long the master has to be out of reach before the first pull
+	pullInterval = 500 * time.Millisecond // the pause between two pulls
+)
+
+// These are the values of Following.Stuck.
+const (
+	stuckForSnapshot = "it needs a snapshot, which only the master sends"
+	stuckForMemory   = "it has filled the memory that the cache may use"
+)
+
+// pullState is what runPullLoop shares with the rest of the slave. The cache's mutex guards the fields.
+type pullState struct {
+	wake    signal             // wakes runPullLoop when pulls may have become due
+	cancel  context.CancelFunc // ends the pulls that are running
+	wanted  bool               // there is a master to follow, and it has not accepted this slave
+	dueAt   time.Duration      // no pull begins before this time
+	through string             // see Following.Through
+	stuck   string             // see Following.Stuck
+	ruleOff pullrule.Rule      // the rule that a test has switched off
+}
+
+func init() {
+	pullrule.SwitchOff = func(of any, rule pullrule.Rule) {
+		c, _ := of.(*Cache)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.pull.ruleOff = rule
+	}
+}
+
+// startPulls lets this slave pull from its peers after a delay, unless it may do so already.
+func (c *slave) startPulls(delay time.Duration) {
+	if !c.pull.wanted {
+		c.pull.wanted, c.pull.dueAt = true, c.uptime()+delay
+		c.pull.wake.notify()
+	}
+}
+
+// stopPulls ends the pulls without waiting for the peer. No further record of theirs is applied.
+func (c *slave) stopPulls() {
+	c.pull.cancel()
+	c.pull.wanted, c.pull.through, c.pull.stuck = false, "", ""
+	if c.stream.isFromSlave() {
+		c.detachStream()
+	}
+}
+
+// masterAccepted stops the pulls, because the master has answered the hello h. It returns errStaleOffer if a pull has
+// changed the copy since that hello. The next dial cannot fail in this way, because the pulls stay stopped.
+func (c *slave) masterAccepted(ctx context.Context, h *hello) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ctx.Err() != nil { // the pulls may belong to another master by now
+		return ctx.Err()
+	}
+	c.stopPulls()
+	changed := h.lastRecord != c.local.log.last || h.needsSnapshot != (c.copyState >= copyDamaged)
+	if changed && c.pull.ruleOff != pullrule.FreshHello {
+		return errStaleOffer
+	}
+	return nil
+}
+
+// masterLost starts the pulls after a stream from the master, or a dial, has ended with err.
+func (c *slave) masterLost(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case !c.masterAddr.IsValid(): // this instance has ceased to follow that master
+	case errors.Is(err, os.ErrDeadlineExceeded): // the master has been silent for long enough
+		c.startPulls(0)
+	default:
+		c.startPulls(pullAfter)
+	}
+}
+
+// runPullLoop pulls from the peers whenever this slave has no stream, until ctx ends. It runs beside runFollowLoop, so
+// that a slow peer delays no dial to the master.
+func (c *Cache) runPullLoop(ctx context.Context) {
+	for ctx.Err() == nil {
+		inner, cancel := context.WithCancel(ctx)
+		c.mu.Lock()
+		c.pull.cancel = cancel
+		state := c.pull
+		c.mu.Unlock()
+		if state.wanted {
+			timing.Sleep(inner, nil, state.dueAt-c.uptime())
+			for p := newPuller(c, state.ruleOff); inner.Err() == nil; timing.Sleep(inner, nil, pullInterval) {
+				c.pullOnce(inner, p)
+			}
+		} else {
+			timing.Sleep(ctx, state.wake, time.Hour)
+		}
+		cancel()
+	}
+}
+
+// pullOnce brings the copy up to that of a peer if the rules allow it, and stores the outcome for the status.
+func (c *Cache) pullOnce(ctx context.Context, p *puller) {
+	c.mu.Lock()
+	term := c.masterTerm
+	allowed, stuck := c.mayPull(term)
+	idle := c.stream.conn == nil // an earlier stream may still be applying its last frames
+	c.mu.Unlock()
+	through := ""
+	if allowed && idle {
+		through, stuck = p.pull(ctx, term)
+	}
+	c.mu.Lock()
+	if ctx.Err() != nil {
+		c.mu.Unlock()
+		return
+	}
+	news := stuck != "" && stuck != c.pull.stuck
+	c.pull.through, c.pull.stuck = through, stuck
+	c.mu.Unlock()
+	if news {
+		c.cfg.Log.Warn().Str("reason", stuck).Msg("The master is out of reach, and no peer can update this copy")
+	}
+}
+
+// mayPull reports whether this copy may accept records of the term's log from another slave. If the state of the copy
+// forbids that, stuck says why.
+func (c *slave) mayPull(term Reign) (allowed bool, stuck string) {
+	off := c.pull.ruleOff
+	// The master does not evict for a slave that it cannot see. At twice its limit, the slave would give its copy up.
+	full := c.copyState == copyTooLarge || c.local.totals().memory >= c.cfg.entryMemoryLimit()/2*3
+	switch {
+	case c.promisedTerm != term && off != pullrule.Promise, c.cfg.NoCopy && off != pullrule.Usable:
+		return false, ""
+	case full && off != pullrule.Memory:
+		return false, stuckForMemory
+	case c.copyState != copyUsable && off != pullrule.Usable:
+		return false, stuckForSnapshot
+	}
+	return true, ""
+}
+
+// acceptsPulledFrame reports whether the frame that another slave has just sent may be applied.
+func (c *slave) acceptsPulledFrame() bool {
+	s := &c.stream
+	allowed, _ := c.mayPull(s.pulledTerm)
+	return allowed && (s.epoch <= s.pulledTerm.Epoch || c.pull.ruleOff == pullrule.SameEpoch)
+}
+
+// attachPull marks the new stream as one from another slave. What the master has confirmed before stays true.
+func (c *slave) attachPull(s *session, confirmedAckAt time.Duration) {
+	c.stream.pulledTerm = s.pulledTerm
+	c.pull.through, c.pull.stuck = s.welcome.name, ""
+	if c.pull.ruleOff != pullrule.StaysSure {
+		c.stream.confirmedAckAt = confirmedAckAt
+	}
+}

@@ -1,0 +1,122 @@
+package cache
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
+	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
+)
+
+// sourcePatience is how long the source may have no new records before a slave asks other peers too. A source that
+// pulls as well gets its records only once in each pullInterval.
+const sourcePatience = 3 * pullInterval
+
+// puller finds a peer that has more of the master's log, and pulls from it. It lasts while the slave has no stream, and
+// only runPullLoop uses it.
+type puller struct {
+	c       *Cache
+	ruleOff pullrule.Rule
+
+	source   *gossip.Member // the peer that is asked first; nil: none is known to be useful
+	searchAt time.Duration  // from this time on, other peers are asked too
+	turn     int            // selects the next of those peers
+
+	// declined has the peers that could not continue this copy, and the copy's position at that time. They get no
+	// further request for that position, because they would begin a snapshot for each.
+	declined map[gossip.ID]Pos
+}
+
+func newPuller(c *Cache, ruleOff pullrule.Rule) *puller {
+	return &puller{c: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
+}
+
+// pull asks the source for new records, and one other peer if the source has had none for a while. It returns the
+// values for Following.Through and Following.Stuck.
+func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
+	if p.source != nil {
+		source := *p.source
+		p.source = nil
+		p.ask(ctx, source, term)
+	}
+	others := slices.DeleteFunc(p.c.gossip.Members(), func(m gossip.Member) bool {
+		_, declined := p.declined[m.Instance]
+		isSource := p.source != nil && m.Instance == p.source.Instance
+		return declined || isSource || m.Instance == term.Instance
+	})
+	if len(others) > 0 && (p.source == nil || p.c.uptime() >= p.searchAt) {
+		p.turn++
+		p.ask(ctx, others[p.turn%len(others)], term)
+	}
+	pos := p.c.Pos()
+	maps.DeleteFunc(p.declined, func(_ gossip.ID, at Pos) bool { return at != pos })
+	switch {
+	case len(p.declined) > 0:
+		return "", stuckForSnapshot
+	case p.source != nil:
+		return p.source.Name, ""
+	}
+	return "", ""
+}
+
+// ask pulls the records that a peer has and this copy lacks. The peer becomes the source if it is ahead, or if it is
+// level and there is no source.
+//
+// The first request is only for the peer's position. A peer that is behind would answer a request for records by
+// beginning a snapshot.
+func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
+	s := p.request(ctx, peer, term, false)
+	if s == nil {
+		return
+	}
+	p.c.guard.Drop(s.conn)
+	own := p.c.Pos()
+	if own == s.pos() && p.source == nil {
+		p.source = &peer
+	}
+	if !own.Less(s.pos()) {
+		return
+	}
+	if s = p.request(ctx, peer, term, true); s == nil {
+		return
+	}
+	defer p.c.guard.Drop(s.conn)
+	// A slave's entries can be incomplete while its log is right, so its snapshot is never accepted.
+	if s.welcome.snapshot && p.ruleOff != pullrule.NoSnapshot {
+		p.declined[peer.Instance] = own
+		return
+	}
+	s.pulledTerm = term
+	if err := p.c.copyFrom(ctx, s); err != nil {
+		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("A pull from a peer ended early")
+	}
+	if p.c.Pos() != own {
+		p.source, p.searchAt = &peer, p.c.uptime()+sourcePatience
+	}
+}
+
+// request opens a session with a peer, for its records or only for its position. It returns nil unless the peer
+// answers, and its log ends in the given term.
+func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
+	// A peer serves a pull only if the hello and its term name the same instance. Both name none, because even epoch 0
+	// of an instance would outrank the promise of a peer that has just started.
+	h := p.c.newHello(modePull, Reign{})
+	if h.noCopy = !records; p.ruleOff == pullrule.NoTerm {
+		h.term.Instance = h.instance
+	}
+	h.instance = h.term.Instance
+	s, err := p.c.dialWith(ctx, peer.Addr, func() hello { return h }, dialTimeout)
+	if err != nil {
+		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("Cannot ask a peer which log records it has")
+		return nil
+	}
+	otherTerm := s.welcome.term != term && p.ruleOff != pullrule.SameTerm
+	if otherTerm || s.welcome.instance != peer.Instance { // gossip lists a restarted peer twice for a while
+		p.c.guard.Drop(s.conn)
+		return nil
+	}
+	return s
+}
