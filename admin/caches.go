@@ -231,6 +231,10 @@ type CacheCopy struct {
 	// NoCopy reports that this instance keeps no entries, because failover.cache.copy is false or
 	// because they do not fit into its memory.
 	NoCopy bool `json:"noCopy,omitempty"`
+	// Through is the name of the peer from which this slave pulls the entries while it is not connected.
+	Through string `json:"through,omitempty"`
+	// Stuck says why no peer can update this copy while it is not connected, if that is known.
+	Stuck string `json:"stuck,omitempty"`
 }
 
 // CacheSlave describes the master's replication stream to one slave.

@@ -72,6 +72,8 @@ const (
 
 	AdviceAddressSilent = "address-silent" // the master has never answered this slave for a floating address
 
+	AdvicePortClosed = "port-closed" // the cache of a running peer accepts no connection from this instance
+
 	AdviceFailbackWaits = "failback-waits" // a failback has failed, so the next one waits longer
 	AdviceLeaseShort    = "lease-short"    // a short silence has ended a term
 
@@ -206,7 +208,7 @@ var problemTable = []ProblemEntry{
 	},
 	{
 		Code:    ProblemCacheUnreachable,
-		Meaning: "Nothing is replicated: the port of a cache is closed, or the network to the master is cut.",
+		Meaning: "A slave has no stream from the master: a port is closed, or the network is cut.",
 		Remedy:  "Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.",
 	},
 	{

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"bytes"
+	"net/netip"
 	"os"
 	"runtime"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/cachepeers"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -75,8 +77,12 @@ func (n *Node) facts(v election.View) *diagnose.Facts {
 	f.Packets = n.packets()
 	f.Authenticated = n.keyring.Snapshot().Authenticates()
 	f.About = map[heartbeat.InstanceID]string{}
+	f.ClosedPorts = map[heartbeat.InstanceID]netip.AddrPort{}
 	for _, p := range v.Peers {
 		f.About[p.ID] = n.cache.About(cache.InstanceID(p.ID))
+		if addr, closed := cachepeers.Of(n.cache).ClosedPort(p.ID, p.Cache); closed {
+			f.ClosedPorts[p.ID] = addr
+		}
 	}
 	if n.command != nil {
 		f.UnitProblems = n.command.UnitProblems()

@@ -20,21 +20,31 @@ func knows(i, p *Instance) bool {
 	return addr.IsValid()
 }
 
-// The instances have each other as configured peers, as after init. A busy machine loses some datagrams.
+// withoutDatagrams is the network of a machine that is so busy that it loses all datagrams.
+type withoutDatagrams struct{ cache.Network }
+
+func (n withoutDatagrams) Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
+	listener, packets, err := n.Network.Listen(bind)
+	return listener, mutePackets{packets}, err
+}
+
+type mutePackets struct{ net.PacketConn }
+
+func (mutePackets) WriteTo(b []byte, _ net.Addr) (int, error) { return len(b), nil }
+
+// The datagrams that announce a new process are lost, and its predecessor is still listed at its address.
 func TestGossipKnowsARestartedMemberSoon(t *testing.T) {
 	cfg := LabConfig{Seed: 1, Change: func(c *cache.Config) {
-		c.Peers = []string{"10.0.0.1:7800", "10.0.0.2:7800", "10.0.0.3:7800", "10.0.0.4:7800", "10.0.0.5:7800"}
+		c.Network = withoutDatagrams{c.Network}
+		c.Peers = []string{"10.0.0.1:7800", "10.0.0.2:7800"}
 	}}
 	cfg.Caches = []cache.Spec{{Name: "async", Eternal: true}}
 	lab(t, 5, cfg, func(l *Lab, at []*Instance) {
-		l.Fabric.SetLink(Link{Delay: time.Millisecond, Loss: 0.05})
-		for n := range 40 {
+		for n := range 10 {
 			old := l.On(at[n%5].Name)
-			if n%2 == 0 {
-				old.end() // it says goodbye
-			}
 			l.Kill(old, false)
 			i := l.Start(old.Name)
+			time.Sleep(200 * time.Millisecond) // the heartbeats arrive later than the first join
 			l.introduce()
 			isStranger := func(p *Instance) bool { return !knows(p, i) || !knows(i, p) }
 			if !within(3*time.Second, func() bool { return !slices.ContainsFunc(l.Near(i), isStranger) }) {

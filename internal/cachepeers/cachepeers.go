@@ -9,8 +9,8 @@ type ID = [16]byte
 
 // Peers is a cache's view of the other instances. Its methods do not block.
 type Peers interface {
-	// Expect reports that the heartbeats of an instance have begun to arrive. Gossip joins that instance at addr, even
-	// if it still lists an earlier process there.
+	// Expect reports that an instance has started or returned. Gossip joins it at addr, even if it still lists an
+	// earlier process there. Earlier failures to connect no longer count for ClosedPort.
 	Expect(id ID, addr netip.AddrPort)
 	// FollowRelayed is Cache.Follow for a master that is known only from the reports of peers, and so has no address.
 	// The cache pulls that master's log from the peers.

@@ -17,7 +17,7 @@ func slaveCacheUnreachable(f *Facts, l *findings, p election.PeerView) {
 	})
 	shouldCopy := f.isMaster() && p.Confirmed && !roles.IsMaster(p.State)
 	l.add(shouldCopy && !copies, admin.ProblemCacheUnreachable, p.Name,
-		"nothing is replicated to %s, because it cannot reach %v by TCP and UDP; failover.cache.bind sets a fixed port",
+		"%s is not in sync, because it cannot reach %v by TCP and UDP; failover.cache.bind sets a fixed port",
 		p.Name, f.Cache.Addr)
 }
 
@@ -29,13 +29,38 @@ func masterCacheUnreachable(f *Facts, l *findings) {
 	m := roles.Followed(f.View)
 	indirect := m.ID.IsZero() || !f.isLive(m) || stream.Reign.Instance != cache.InstanceID(m.ID)
 	l.add(indirect, admin.ProblemCacheUnreachable, "",
-		"no heartbeats of the master arrive here, although %s, so its cache is not copied: repair the network "+
-			"between the two machines, open failover.port for UDP, and without multicast name both in failover.peers",
-		f.signOfMaster())
+		"no heartbeats of the master arrive here, although %s, so its cache is not reached: repair the network "+
+			"between the two machines, open failover.port for UDP, and without multicast name both in failover.peers%s",
+		f.signOfMaster(), meanwhile(stream))
 	l.add(!indirect && !stream.Connected, admin.ProblemCacheUnreachable, "",
 		"the master's cache at %v cannot be reached: open this port for TCP and UDP; "+
-			"failover.cache.bind sets a fixed port",
-		stream.Addr)
+			"failover.cache.bind sets a fixed port%s",
+		stream.Addr, meanwhile(stream))
+}
+
+// meanwhile returns the clause that says what becomes of the copy of a slave without a stream, or "".
+func meanwhile(stream cache.Following) string {
+	switch {
+	case stream.Through != "":
+		return "; meanwhile this copy is mirrored through " + stream.Through + ", and counts for no commit"
+	case stream.Stuck != "":
+		return "; no peer can update this copy, because " + stream.Stuck
+	}
+	return ""
+}
+
+// adviseClosedPort names the peers whose heartbeats arrive, but whose cache accepts no connection from here. That is no
+// problem, because the port of a witness may be closed on purpose.
+func adviseClosedPort(f *Facts, l *findings) {
+	masterIsReported := findings(f.Lasting).has(admin.Finding{Code: admin.ProblemCacheUnreachable})
+	for _, p := range f.View.Peers {
+		addr, closed := f.ClosedPorts[p.ID]
+		inContact := f.isLive(p) && p.Confirmed
+		reported := masterIsReported && roles.IsMaster(p.State)
+		l.add(closed && inContact && !reported, admin.AdvicePortClosed, p.Name,
+			"the cache of %s at %v accepts no connection from here, and a takeover may need one: "+
+				"open this port for TCP and UDP", p.Name, addr)
+	}
 }
 
 // signOfMaster says how this slave knows of a master whose heartbeats do not arrive.
@@ -139,8 +164,10 @@ func CopyOf(st cache.Status, known admin.Status) *admin.CacheCopy {
 	c := &admin.CacheCopy{
 		Of: NameOf(known, id), Connected: f.Connected, Behind: f.Behind,
 		LastContactMs: f.Silent.Milliseconds(), InStep: f.InStep, Snapshot: f.Snapshot, NoCopy: f.NoCopy,
+		Through: f.Through, Stuck: f.Stuck,
 	}
-	if c.Of == "" && c.Connected { // the master's name is not known yet, so show a part of its id
+	relayed := known.Master != nil && known.Master.ID == id
+	if c.Of == "" && (c.Connected || relayed) { // the master's name is not known yet, so show a part of its id
 		c.Of = id[:8]
 	}
 	return c

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -13,10 +14,13 @@ import (
 
 // commitsStall finds a master on which writes or fences wait, and nothing is committed.
 func commitsStall(f *Facts, l *findings) {
+	why := "too few voters have a copy that keeps up; look at their disks and at interlok-ha cache stats"
+	if len(f.Cache.Followers) == 0 && slices.ContainsFunc(f.View.Peers, f.isLive) {
+		why = fmt.Sprintf("no slave is connected to the cache at %v; open this port for TCP and UDP", f.Cache.Addr)
+	}
 	l.add(f.Cache.Stalled >= f.Settings.Down(), admin.ProblemCommit, "stalled",
-		"nothing has been committed for %v, so synchronous puts and fences wait: too few voters have a copy that "+
-			"keeps up; look at their disks and at interlok-ha cache stats",
-		f.Cache.Stalled.Round(time.Second))
+		"nothing has been committed for %v, so synchronous puts and fences wait: %s",
+		f.Cache.Stalled.Round(time.Second), why)
 }
 
 // lacksCommitted finds a slave that does not take over, because committed entries may be on another machine only.

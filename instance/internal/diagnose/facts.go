@@ -72,6 +72,9 @@ type Facts struct {
 	// Reports has the settings of this instance and its peers. Only a snapshot for the API's status has them.
 	Reports map[heartbeat.InstanceID]peerinfo.Report
 
+	// ClosedPorts has the address of each peer's cache to which connections keep failing.
+	ClosedPorts map[heartbeat.InstanceID]netip.AddrPort
+
 	WitnessForgot time.Time // when the witness's database was last seen to have forgotten writes
 
 	NotReloaded       []string // the files of keys and token that the last reload could not use

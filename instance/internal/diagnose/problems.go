@@ -52,7 +52,7 @@ var ElectionChecks = &Checks{
 	advice: []check{
 		adviseKey, adviseQuorum, adviseName, adviseFailback, adviseUnconfirmed, adviseGreaterQuorum, adviseID,
 		adviseStop, adviseRetention, adviseRuns, adviseRestart, adviseUnits, adviseReload, adviseWitness,
-		adviseSilentAddress, adviseDropped, adviseLease,
+		adviseSilentAddress, adviseDropped, adviseClosedPort, adviseLease,
 	},
 }
 
@@ -63,7 +63,7 @@ var PositionChecks = &Checks{
 	patience:  func(*config.Settings) time.Duration { return time.Minute },
 	advice: []check{
 		adviseNoKey, adviseJavaNext, adviseRetention, adviseRuns, adviseRestart, adviseUnits, adviseReload,
-		adviseSilentAddress, adviseDropped,
+		adviseSilentAddress, adviseDropped, adviseClosedPort,
 	},
 }
 

@@ -294,7 +294,7 @@ var problemCases = []struct {
 	},
 	{"only the database knows the master", alone, func(f *Facts) {
 		f.View.Follow.Instance, f.Settings.Election.Witness = idC, "postgres://db"
-	}, "cache-unreachable", "database shows that it lives, so its cache is not copied: repair the network"},
+	}, "cache-unreachable", "database shows that it lives, so its cache is not reached: repair the network"},
 	{"the network to a known master is cut", nil, func(f *Facts) {
 		f.View.Peers[0].Age, f.Cache.Following.Connected = lease, false
 	}, "cache-unreachable", "repair the network"},

@@ -139,6 +139,9 @@ func (in *Inspector) printItem(cmd *cobra.Command, item admin.CacheItem, payload
 		return err
 	}
 	if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
+		if item.Copy != nil && !item.Copy.Connected { // the value may be out of date
+			in.Note(source)
+		}
 		_, err = in.Out.Write(value)
 		return err
 	}

@@ -19,7 +19,7 @@ func CopyText(c *admin.CacheCopy) string {
 		return ""
 	}
 	if c.Of == "" {
-		return "a copy, and no master is followed"
+		return "a copy, and no master is followed" + pullText(c)
 	}
 	if c.NoCopy {
 		return "no copy here"
@@ -29,7 +29,7 @@ func CopyText(c *admin.CacheCopy) string {
 	case c.Snapshot:
 		text += "being fetched anew"
 	case !c.Connected:
-		text += "which is not reached"
+		text += "which is not reached" + pullText(c)
 	case c.Behind == 0:
 		text += "complete"
 	default:
@@ -39,6 +39,17 @@ func CopyText(c *admin.CacheCopy) string {
 		text += ", heard " + AgeText(c.LastContactMs) + " ago"
 	}
 	return text
+}
+
+// pullText returns the clause that says what the peers do for a copy without a stream, or "".
+func pullText(c *admin.CacheCopy) string {
+	switch {
+	case c.Through != "":
+		return "; mirrored through " + c.Through
+	case c.Stuck != "":
+		return "; not updated, because " + c.Stuck
+	}
+	return ""
 }
 
 // SizeText formats a number of bytes with a fitting unit.

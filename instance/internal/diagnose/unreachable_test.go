@@ -1,0 +1,74 @@
+package diagnose
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func TestAdviceOnAClosedPort(t *testing.T) {
+	port := netip.MustParseAddrPort("10.0.0.2:2711")
+	for _, c := range []struct {
+		name   string
+		closed heartbeat.InstanceID
+		change func(*Facts)
+		want   string
+	}{
+		{"a slave", idB, func(*Facts) {}, "b at 10.0.0.2:2711"},
+		{"a machine that is down", idB, func(f *Facts) { f.View.Peers[1].Age = lease }, ""},
+		{"a machine that receives nothing", idB, func(f *Facts) { f.View.Peers[1].Confirmed = false }, ""},
+		{"a master whose old stream works", idM, func(*Facts) {}, "m at 10.0.0.2:2711"},
+		{"a master that is a problem already", idM, func(f *Facts) {
+			f.Lasting = []admin.Finding{{Code: admin.ProblemCacheUnreachable}}
+		}, ""},
+	} {
+		f := well()
+		f.ClosedPorts = map[heartbeat.InstanceID]netip.AddrPort{c.closed: port}
+		c.change(f)
+		got := textOfCode(f.Status().Advice, admin.AdvicePortClosed)
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: the advice is %q", c.name, got)
+		}
+	}
+}
+
+func textOfCode(all []admin.Finding, code string) string {
+	if i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Code == code }); i >= 0 {
+		return all[i].Text
+	}
+	return ""
+}
+
+func TestStalledMasterNamesItsPort(t *testing.T) {
+	for _, reached := range []bool{true, false} {
+		f := well()
+		asMaster(f)
+		f.Cache.Addr, f.Cache.Stalled = netip.MustParseAddrPort("10.0.0.2:2711"), lease
+		if !reached {
+			f.Cache.Followers = nil
+		}
+		if got := textOfCode(f.Problems(), admin.ProblemCommit); got == "" || strings.Contains(got, ":2711") == reached {
+			t.Errorf("slaves are connected: %v; the problem is %q", reached, got)
+		}
+	}
+}
+
+func TestSlaveWithoutAStreamDescribesItsCopy(t *testing.T) {
+	for _, c := range []struct{ through, stuck, want string }{
+		{"b", "", "is mirrored through b"},
+		{"", "it needs a snapshot", "because it needs a snapshot"},
+	} {
+		f := well()
+		stream := &f.Cache.Following
+		stream.Connected, stream.Through, stream.Stuck = false, c.through, c.stuck
+		got := textOfCode(f.find(ElectionChecks.transient), admin.ProblemCacheUnreachable)
+		from := f.Status().Cache.Copy
+		if !strings.Contains(got, c.want) || from.Through != c.through || from.Stuck != c.stuck {
+			t.Errorf("the problem is %q, and the copy %+v", got, from)
+		}
+	}
+}
