@@ -29,9 +29,24 @@ type cluster struct {
 	actor string // what it starts in order to act
 	env   []string
 	log   journal
+	// poll and lately are the constants of those names, or longer if many clusters run at once.
+	poll, lately time.Duration
 	// faulty is why it will never be ready.
 	faulty error
 	procs
+}
+
+func (b *bench) newCluster(dir string) *cluster {
+	return &cluster{
+		dir:    dir,
+		self:   b.self,
+		ours:   b.ours,
+		actor:  b.actor,
+		env:    environ(dir),
+		log:    journal{dir: dir},
+		poll:   poll,
+		lately: lately,
+	}
 }
 
 // procs are the processes that were started, and whether they ended.
@@ -81,7 +96,7 @@ func (c *cluster) close() {
 
 // until polls the journals until ok says so.
 func (c *cluster) until(ctx context.Context, what string, within time.Duration, ok func() bool) error {
-	tick := time.NewTicker(poll)
+	tick := time.NewTicker(c.poll)
 	defer tick.Stop()
 	for end := boottime.Now() + within; ; {
 		if err := c.log.read(); err != nil {
@@ -116,7 +131,7 @@ func (c *cluster) alone(lately time.Duration) (int, bool) {
 }
 
 // several reports whether more than one node acts now.
-func (c *cluster) several() bool { return len(c.log.actors(boottime.Now()-lately)) > 1 }
+func (c *cluster) several() bool { return len(c.log.actors(boottime.Now()-c.lately)) > 1 }
 
 // environ is the environment of what is started, without what would steer it.
 func environ(dir string) []string {

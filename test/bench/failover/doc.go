@@ -17,4 +17,7 @@
 // (CLOCK_BOOTTIME) every 5 ms; a take-over lasts from just before the fault to
 // the first line of another node. So what a master starts in order to act
 // counts as well: a process, for interlok-ha.
+//
+// It then counts the needless restarts after short pauses, beside keepalived.
+// -part pauses does only that, in about four minutes.
 package main

@@ -86,7 +86,7 @@ func (j *journal) first(after time.Duration, not int) (who int, at time.Duration
 }
 
 // began is since when a node acts without a pause.
-func (j *journal) began(node int) time.Duration {
+func (j *journal) began(node int, lately time.Duration) time.Duration {
 	acts := j.acts[node]
 	k := len(acts) - 1
 	for k > 0 && acts[k]-acts[k-1] <= lately {

@@ -85,7 +85,7 @@ vrrp_instance bench {
 
 // ready waits for the node with the highest priority, which preempts any other that has won the start.
 func (keepalived) ready(c *cluster) bool {
-	node, ok := c.alone(lately)
+	node, ok := c.alone(c.lately)
 	return ok && node == 1
 }
 

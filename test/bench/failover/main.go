@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -102,7 +103,8 @@ func benchmark(args []string) error {
 	runs := f.Int("runs", 5, "trials of each contender and fault")
 	all := f.Bool("all", false, "measure all settings of each contender")
 	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches")
-	out := f.String("out", "", "folder for failover.md, .csv and .svg; none: print only")
+	part := f.String("part", "", "measure only the takeovers, or only the pauses")
+	out := f.String("out", "", "folder for pauses.md and failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
 	seed := f.Uint64("seed", 1, "of the order of trials")
 	root := f.String("root", "../../..", "folder of the repository")
@@ -112,6 +114,9 @@ func benchmark(args []string) error {
 	match, err := regexp.Compile(*only)
 	if err != nil {
 		return err
+	}
+	if !slices.Contains([]string{"", "takeovers", "pauses"}, *part) {
+		return errors.New("-part is either takeovers or pauses")
 	}
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces need root")
@@ -152,7 +157,23 @@ func benchmark(args []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	h := newHeader(*runs)
+	if *part != "pauses" {
+		err = b.timeTakeovers(ctx, *runs, todo, missing)
+	}
+	wantsPauses := *part == "pauses" || *part == "" && *only == ""
+	if wantsPauses && ctx.Err() == nil {
+		err = errors.Join(err, b.countRestarts(ctx, *runs))
+	}
+	if err == nil && !b.keep {
+		return os.RemoveAll(b.dir)
+	}
+	fmt.Fprintln(os.Stderr, "logs are kept in", b.dir)
+	return err
+}
+
+// timeTakeovers runs the trials, and reports them.
+func (b *bench) timeTakeovers(ctx context.Context, runs int, todo []*trial, missing []string) error {
+	h := newHeader(runs)
 	for i, t := range todo { // clusters that ran at once would delay each other
 		if ctx.Err() != nil {
 			break

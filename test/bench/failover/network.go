@@ -67,15 +67,19 @@ func (w *network) close() {
 	}
 }
 
-// cut lets nothing through to or from a node. It keeps its carrier and gets no
+// cut lets nothing through to or from the nodes. Each keeps its carrier and gets no
 // error when it sends, as behind a broken switch.
-func (w *network) cut(node int) error { return w.port(node, "0") }
+func (w *network) cut(nodes ...int) error { return w.setPorts(nodes, "0") }
 
 // heal undoes it.
-func (w *network) heal(node int) error { return w.port(node, "3") }
+func (w *network) heal(nodes ...int) error { return w.setPorts(nodes, "3") }
 
-func (w *network) port(node int, state string) error {
-	return w.hub.run("", "bridge", "link", "set", "dev", fmt.Sprintf("v%d", node), "state", state)
+func (w *network) setPorts(nodes []int, state string) error {
+	var commands strings.Builder
+	for _, node := range nodes {
+		fmt.Fprintf(&commands, "link set dev v%d state %s\n", node, state)
+	}
+	return w.hub.run(commands.String(), "bridge", "-batch", "-")
 }
 
 // run waits for a command in the namespace.

@@ -57,15 +57,7 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 			faulty = append(faulty, fmt.Errorf("%s, %s, run %d: nobody took over", t.c.slug, t.f.name, t.run))
 		}
 	}
-	faulty = append(faulty, overlaps(m)...)
-	if len(faulty) > 0 {
-		return fmt.Errorf("%w\nlogs are kept in %s", errors.Join(faulty...), b.dir)
-	}
-	if !b.keep {
-		return os.RemoveAll(b.dir)
-	}
-	fmt.Fprintln(os.Stderr, "logs are kept in", b.dir)
-	return nil
+	return errors.Join(append(faulty, overlaps(m)...)...)
 }
 
 // overlaps returns an error for each fault after which two commands ran at once with the default settings.

@@ -52,7 +52,7 @@ func (t *trial) do(ctx context.Context, b *bench) {
 	if t.err = makeRun(dir); t.err != nil {
 		return
 	}
-	c := &cluster{dir: dir, self: b.self, ours: b.ours, actor: b.actor, env: environ(dir), log: journal{dir: dir}}
+	c := b.newCluster(dir)
 	if t.err = t.start(c); t.err == nil {
 		t.err = t.measure(ctx, c)
 	}
@@ -120,13 +120,13 @@ func (t *trial) settle(ctx context.Context, c *cluster) (holder int, err error) 
 	aimed := false
 	err = c.until(ctx, "one that acts, and is known to all", startLimit, func() bool {
 		now := boottime.Now()
-		one, ok := c.alone(lately)
+		one, ok := c.alone(c.lately)
 		switch {
 		case !ok:
 			since = 0
 			return false
 		case since == 0:
-			if now < asked+lately {
+			if now < asked+c.lately {
 				return false // asking is not free
 			}
 			if asked = now; !t.c.peer.ready(c) {
@@ -140,7 +140,7 @@ func (t *trial) settle(ctx context.Context, c *cluster) (holder int, err error) 
 			holder, since = one, now
 			aimed = false
 			// It sent its first heartbeat when it began to act.
-			began := c.log.began(one)
+			began := c.log.began(one, c.lately)
 			quiet := now - began + max(calm, 2*t.c.interval) // for all to have heard of it
 			moment = began + (quiet/t.c.interval+1)*t.c.interval + time.Duration(t.phase*float64(t.c.interval))
 		}

@@ -6,6 +6,7 @@
 package stamp
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // Beat is how often whoever acts as master says so.
 const Beat = 5 * time.Millisecond
+
+// BeatVariable names the environment variable that replaces Beat with another duration.
+const BeatVariable = "STAMP_BEAT"
 
 // Stamper appends times to a file, in nanoseconds of the boot clock, one a
 // line. Not safe for concurrent use; several may write to one file.
@@ -45,7 +49,8 @@ func (s *Stamper) Close() error { return s.f.Close() }
 // Follow stamps each Beat for as long as the last value it was handed is true.
 // It returns when the channel is closed.
 func (s *Stamper) Follow(acting <-chan bool) {
-	tick := time.NewTicker(Beat)
+	beat, _ := time.ParseDuration(os.Getenv(BeatVariable)) // 0 if it is not set
+	tick := time.NewTicker(cmp.Or(beat, Beat))
 	defer tick.Stop()
 	on := false
 	for {

@@ -1,0 +1,192 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/test/bench/failover/stamp"
+)
+
+// This file counts the restarts that short pauses cause. The clusters are idle, so they all run side by side.
+
+// The values of series.victim say what is paused.
+const (
+	theMaster = "master"
+	theOthers = "others"
+	theSwitch = "switch"
+)
+
+var pauseLengths = []time.Duration{
+	250 * time.Millisecond, 500 * time.Millisecond, time.Second, 1500 * time.Millisecond,
+	2 * time.Second, 2500 * time.Millisecond, 3 * time.Second,
+}
+
+const (
+	initDelay = 200 * time.Millisecond
+	// With the README's lease, no pause up to promisedPause may restart the service.
+	readmeDelay   = 800 * time.Millisecond
+	promisedPause = 1500 * time.Millisecond
+	// aftermath is how long a cluster is watched after a pause. It is longer than any interval between heartbeats.
+	aftermath = 1200 * time.Millisecond
+)
+
+// pauseContenders returns the leases of the manual's table, and keepalived with its defaults.
+func pauseContenders() (list []contender) {
+	const ms = time.Millisecond
+	for _, delay := range []time.Duration{100 * ms, initDelay, 600 * ms, readmeDelay, time.Second} {
+		list = append(list, contender{
+			name:     "interlok-ha",
+			slug:     fmt.Sprint("init-", delay),
+			settings: fmt.Sprint(delay.Seconds(), " s × 5"),
+			interval: delay,
+			ours:     true,
+			peer:     interlok{delay: delay, retries: 5, asInit: true},
+		})
+	}
+	isOther := func(c contender) bool { return c.slug != "keepalived-1s-3" }
+	return append(list, slices.DeleteFunc(contenders(), isOther)...)
+}
+
+// victimsOf returns what is paused for a contender. Two cores cannot carry three clusters for each lease, so most
+// leases get only one.
+func victimsOf(c contender) []string {
+	if c.ours && c.interval != initDelay && c.interval != readmeDelay {
+		return []string{theMaster}
+	}
+	return []string{theMaster, theOthers, theSwitch}
+}
+
+// series is all pauses of one victim in one cluster. The cluster's master then dies in the embedded trial, which shows
+// the price of its lease.
+type series struct {
+	trial
+	victim   string
+	restarts map[time.Duration]int // by the length of the pause
+	overrun  time.Duration         // the most by which a pause has lasted too long
+}
+
+// countRestarts runs all series, and reports them.
+func (b *bench) countRestarts(ctx context.Context, runs int) error {
+	h := newHeader(runs)
+	death := faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == "host death" })]
+	var all []*series
+	var missing []string
+	var running sync.WaitGroup
+	for _, c := range pauseContenders() {
+		if why := c.peer.missing(); why != "" {
+			missing = append(missing, why)
+			continue
+		}
+		victims := victimsOf(c)
+		for i, victim := range victims {
+			phase := latest * (float64(i) + 0.5) / float64(len(victims))
+			s := &series{trial: trial{c: c, f: death, phase: phase}, victim: victim, restarts: map[time.Duration]int{}}
+			all = append(all, s)
+			running.Go(func() { s.err = s.count(ctx, b, runs) })
+			time.Sleep(time.Second) // clusters that start at once would hold each other up
+		}
+	}
+	running.Wait()
+	h.loadAfter = load()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return b.reportPauses(h, all, missing)
+}
+
+// count starts a cluster, and makes each pause so many times.
+func (s *series) count(ctx context.Context, b *bench, runs int) error {
+	dir := filepath.Join(b.dir, s.c.slug+"-"+s.victim)
+	c := b.newCluster(dir)
+	defer c.close()
+	c.poll, c.lately, c.env = 100*time.Millisecond, 500*time.Millisecond, append(c.env, stamp.BeatVariable+"=100ms")
+	if err := errors.Join(makeRun(dir), s.start(c)); err != nil {
+		return err
+	}
+	if _, err := s.settle(ctx, c); err != nil {
+		return err
+	}
+	for run := range runs {
+		for _, length := range pauseLengths {
+			if err := s.disturb(ctx, c, length, latest*float64(run+1)/float64(runs)); err != nil {
+				return fmt.Errorf("pause of %v: %w", length, err)
+			}
+		}
+	}
+	return s.measure(ctx, c)
+}
+
+// disturb makes one pause, which begins at the given part of the interval between two heartbeats if that is known.
+// It counts a restart if the service is another process afterwards, or if a second node has acted.
+func (s *series) disturb(ctx context.Context, c *cluster, length time.Duration, phase float64) error {
+	var master int
+	if err := c.until(ctx, "a healthy cluster", startLimit, func() (ok bool) {
+		master, ok = c.alone(c.lately)
+		return ok && boottime.Now()-c.log.began(master, c.lately) >= time.Second && s.c.peer.ready(c)
+	}); err != nil {
+		return err
+	}
+	c.log.acts = [nodes + 1][]time.Duration{} // old lines would only slow each reading down
+	service := c.servicePIDs(master)
+	begin, end := c.pauser(s.victim, master)
+	wait := rand.N(s.c.interval)
+	if p, can := s.c.peer.(beater); can {
+		if last, ok := p.beat(c, master); ok {
+			wait = (last + time.Duration((2+phase)*float64(s.c.interval)) - boottime.Now()) % s.c.interval
+		}
+	}
+	time.Sleep(wait)
+
+	if err := begin(); err != nil {
+		return err
+	}
+	began := boottime.Now()
+	time.Sleep(length)
+	if err := end(); err != nil {
+		return err
+	}
+	s.overrun = max(s.overrun, boottime.Now()-began-length)
+
+	time.Sleep(aftermath)
+	if err := c.log.read(); err != nil {
+		return err
+	}
+	if _, _, moved := c.log.first(began, master); moved || !slices.Equal(service, c.servicePIDs(master)) {
+		s.restarts[length]++
+	}
+	return ctx.Err()
+}
+
+// pauser returns the functions that begin and end a pause of the victim.
+func (c *cluster) pauser(victim string, master int) (begin, end func() error) {
+	if victim == theSwitch {
+		return func() error { return c.net.cut(1, 2, 3) }, func() error { return c.net.heal(1, 2, 3) }
+	}
+	paused := pids(c.net.space[master])
+	if victim == theOthers {
+		paused = pids(slices.Concat(c.net.space[1:master], c.net.space[master+1:])...)
+	}
+	signal := func(sig syscall.Signal) func() error {
+		return func() error { tell(paused, sig); return nil }
+	}
+	return signal(syscall.SIGSTOP), signal(syscall.SIGCONT)
+}
+
+// servicePIDs returns the processes that interlok-ha has started on a node as its service.
+func (c *cluster) servicePIDs(node int) []int {
+	return slices.DeleteFunc(pids(c.net.space[node]), func(pid int) bool {
+		program, _ := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+		return filepath.Base(program) != filepath.Base(c.actor)
+	})
+}

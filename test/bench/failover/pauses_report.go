@@ -1,0 +1,93 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+)
+
+// reportPauses prints the table of restarts, and writes pauses.md. It fails if a series is incomplete, or if the
+// README's lease has not outlasted the promised pause.
+func (b *bench) reportPauses(h header, all []*series, missing []string) error {
+	page := pausesPage(h, all, missing)
+	fmt.Println(page)
+	var faulty []error
+	if b.out != "" {
+		file := filepath.Join(b.out, "pauses.md")
+		faulty = append(faulty, os.MkdirAll(b.out, 0o755), os.WriteFile(file, []byte(page), 0o644))
+	}
+	for _, s := range all {
+		if err := s.verdict(); err != nil {
+			faulty = append(faulty, fmt.Errorf("%s, pauses of the %s: %w", s.c.slug, s.victim, err))
+		}
+	}
+	return errors.Join(faulty...)
+}
+
+func (s *series) verdict() error {
+	hasPromise := s.c.ours && s.c.interval == readmeDelay
+	for _, length := range pauseLengths {
+		if hasPromise && length <= promisedPause && s.restarts[length] > 0 {
+			return fmt.Errorf("a pause of %v has restarted the service", length)
+		}
+	}
+	if s.never {
+		return errors.New("nobody took over")
+	}
+	return s.err
+}
+
+func pausesPage(h header, all []*series, missing []string) string {
+	var page strings.Builder
+	p := func(format string, args ...any) { fmt.Fprintf(&page, format, args...) }
+	var overrun time.Duration
+	for _, s := range all {
+		overrun = max(overrun, s.overrun)
+	}
+	p("# Needless restarts\n\n")
+	p("Written by `make bench-failover` on %s: %d cores, load %s before and %s after; %d clusters side by side. "+
+		"No pause lasted more than %d ms too long.\n\n", h.began.UTC().Format(time.DateOnly), runtime.NumCPU(),
+		h.loadBefore, h.loadAfter, len(all), overrun.Milliseconds()+1)
+	p("A cell counts the restarts in %d pauses each of the master/the others/the switch, or of the master alone. "+
+		"In each cluster the master's machine then dies, and the last column has the median.\n\n| |", h.runs)
+	for _, length := range pauseLengths {
+		p(" %v s |", length.Seconds())
+	}
+	p(" takeover |\n|%s\n", strings.Repeat("---|", len(pauseLengths)+2))
+	for len(all) > 0 {
+		row := all[:len(victimsOf(all[0].c))]
+		all = all[len(row):]
+		p("| %s, %s | %s |\n", row[0].c.name, row[0].c.settings, strings.Join(pauseCells(row), " | "))
+	}
+	for _, tool := range missing {
+		p("\nNot installed: %s.\n", tool)
+	}
+	return page.String()
+}
+
+// pauseCells returns the cells for the series of one contender.
+func pauseCells(row []*series) (cells []string) {
+	var took []time.Duration
+	for _, s := range row {
+		if s.err != nil || s.never {
+			return slices.Repeat([]string{"not measured"}, len(pauseLengths)+1)
+		}
+		took = append(took, s.took)
+	}
+	for _, length := range pauseLengths {
+		var counts []string
+		for _, s := range row {
+			counts = append(counts, fmt.Sprint(s.restarts[length]))
+		}
+		cells = append(cells, strings.Join(counts, "/"))
+	}
+	slices.Sort(took)
+	return append(cells, fmt.Sprintf("%.1f s", took[len(took)/2].Seconds()))
+}
