@@ -38,7 +38,8 @@
 // TestRandomPrograms builds testdata/programs/random against the release and against today's code. That program draws
 // its handlers and its history from a seed. Thousands of seeds run with package profilertest. A few run on real
 // instances with a cache of 100 entries, and meet kills and planned stops during a long list. Both builds have to print
-// the same; of an error they print what errors.Is and IsPermanent find, but not its text.
+// the same; of an error they print what errors.Is and IsPermanent find, but not its text. The real instances also
+// change their version with each term, so that each version reads the journals, undos and archive of the other.
 //
 // A failure shows the seed, the first line that differs, and the command that repeats it. If the difference is
 // intended, add a rule to random_intended_test.go. With -between OLD..NEW the test compares two commits.

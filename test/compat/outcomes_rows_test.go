@@ -28,6 +28,7 @@ func TestRowsAreReadAcrossReleases(t *testing.T) {
 	sources := map[string]string{
 		release040: sourceOf(t, release040),
 		release050: sourceOf(t, release050),
+		release060: sourceOf(t, release060),
 		today:      "../..",
 	}
 	run := func(version string, args ...string) string {
@@ -36,6 +37,8 @@ func TestRowsAreReadAcrossReleases(t *testing.T) {
 	}
 	for _, tt := range []struct{ writer, reader, want string }{
 		{today, today, "draft None []; unloaded 1 warns []; loaded 2 raises; "},
+		{today, release060, "draft None []; unloaded 1 warns []; loaded 2 raises; "},
+		{release060, today, "draft None []; unloaded 1 warns []; loaded 2 raises; "},
 		{today, release050, "draft None []; unloaded 1 []; loaded 2 raises; "},
 		{today, release040, "draft None []; unloaded 1 []; loaded 2 []; "},
 		{release050, today, "draft None warns []; unloaded 1 raises; loaded 2 raises; "},

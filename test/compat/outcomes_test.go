@@ -109,8 +109,11 @@ func (p userProgram) interpreter(t *testing.T) string {
 	if len(p.packages) == 0 {
 		return "python3"
 	}
-	venv := t.TempDir()
+	venv := lab.Binary() + "-venv-" + p.name // The tests share it, and lab removes it.
 	python := filepath.Join(venv, "bin", "python")
+	if _, err := os.Stat(python); err == nil {
+		return python
+	}
 	lab.Do(t, ".", "python3", "-m", "venv", venv)
 	lab.Do(t, ".", python, append([]string{"-m", "pip", "install", "-q", "--no-compile"}, p.packages...)...)
 	return python

@@ -34,38 +34,43 @@ func TestRandomPrograms(t *testing.T) {
 		pairs = []string{*between}
 	}
 	for _, pair := range pairs {
-		t.Run(pair, func(t *testing.T) {
-			release, later, _ := strings.Cut(pair, "..")
-			was, is := buildRandom(t, release, release), buildRandom(t, later, release)
-			c := &comparison{release: release, rules: intended}
-			report := func(t *testing.T, found []difference, counts string) {
-				if len(found) > 0 {
-					d := found[0]
-					t.Errorf("%v\n%d stories differ; repeat this one with: SYSTEM_TESTS=1 go test ./test/compat "+
-						"-run TestRandomPrograms -between %s -seed %s %s", d, len(found), pair, d.seed(), counts)
-				}
-			}
-			for done := 0; done < *seeds && !t.Failed(); done += dailySeeds {
-				first, n := *firstSeed+done, min(dailySeeds, *seeds-done)
-				report(t, c.compare(was.inMemory(t, first, n), is.inMemory(t, first, n)), "-seeds 1 -instances 0")
-			}
-			t.Run("instances", func(t *testing.T) {
-				for seed := *firstSeed; seed < *firstSeed+*instances; seed++ {
-					t.Run(fmt.Sprint(seed), func(t *testing.T) {
-						t.Parallel()
-						if old, now := onInstances(t, seed, was, is); !t.Failed() {
-							report(t, c.compare(old, now), "-seeds 0 -instances 1")
-						}
-					})
+		t.Run(pair, func(t *testing.T) { compareRandomPrograms(t, pair) })
+	}
+}
+
+// compareRandomPrograms compares the two versions that pair names in the form of the flag -between.
+func compareRandomPrograms(t *testing.T, pair string) {
+	release, later, _ := strings.Cut(pair, "..")
+	was, is := buildRandom(t, release, release), buildRandom(t, later, release)
+	c, began := &comparison{release: release, rules: intended}, time.Now()
+	expectEqual := func(t *testing.T, old, now, where, flags string) {
+		if found := c.compare(old, now); len(found) > 0 {
+			t.Errorf("%d stories differ %s; repeat one with: SYSTEM_TESTS=1 go test ./test/compat "+
+				"-run TestRandomPrograms -between %s -seed %s %s\n%v",
+				len(found), where, pair, found[0].seed(), flags, found[0])
+		}
+	}
+	for done := 0; done < *seeds && !t.Failed(); done += dailySeeds {
+		first, n := *firstSeed+done, min(dailySeeds, *seeds-done)
+		expectEqual(t, was.inMemory(t, first, n), is.inMemory(t, first, n), "in memory", "-seeds 1 -instances 0")
+	}
+	t.Run("instances", func(t *testing.T) {
+		for seed := *firstSeed; seed < *firstSeed+*instances; seed++ {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				t.Parallel()
+				if old, now, mixed := playSeed(t, seed, was, is); !t.Failed() {
+					expectEqual(t, old, now, "on real instances", "-seeds 0 -instances 1")
+					expectEqual(t, old, mixed, "when the versions take turns", "-seeds 0 -instances 1")
 				}
 			})
-			t.Logf("%d lines were equal; the rules for intended differences ended these stories: %v", c.equal, c.used)
-			if isWhole := *seeds >= dailySeeds && *instances >= dailyInstances; isWhole && later == "" {
-				for _, name := range c.unusedRules() {
-					t.Errorf("the intended difference %q does not occur", name)
-				}
-			}
-		})
+		}
+	})
+	t.Logf("%d lines were equal in %v; rules for intended differences have ended these stories: %v",
+		c.equal, time.Since(began).Round(time.Second), c.used)
+	if isWhole := *seeds >= dailySeeds && *instances >= dailyInstances; isWhole && later == "" {
+		for _, name := range c.unusedRules() {
+			t.Errorf("the intended difference %q does not occur", name)
+		}
 	}
 }
 
@@ -97,25 +102,32 @@ func (b randomBuild) inMemory(t *testing.T, first, n int) string {
 	return out
 }
 
-// onInstances plays a seed with both builds at the same time, because they mostly wait.
-func onInstances(t *testing.T, seed int, was, is randomBuild) (old, now string) {
-	var both sync.WaitGroup
-	both.Go(func() { t.Run("was", func(t *testing.T) { old = was.onInstance(t, seed) }) })
-	both.Go(func() { t.Run("is", func(t *testing.T) { now = is.onInstance(t, seed) }) })
-	both.Wait()
-	return old, now
+// playSeed plays a seed on real instances with each version, and with both in turns. In turns, each version opens what
+// the other has stored, and a command runs under the other's instance.
+func playSeed(t *testing.T, seed int, was, is randomBuild) (old, now, mixed string) {
+	var plays sync.WaitGroup
+	start := func(name string, printed *string, builds ...randomBuild) {
+		plays.Go(func() { t.Run(name, func(t *testing.T) { *printed = playTerms(t, seed, builds) }) })
+	}
+	start("was", &old, was)
+	start("is", &now, is)
+	start("mixed", &mixed, randomBuild{was.command, is.binary}, randomBuild{is.command, was.binary})
+	plays.Wait()
+	return old, now, mixed
 }
 
-// onInstance starts the program for each term, and ends the term as the program requests. With an odd seed the program
-// embeds its instance.
-func (b randomBuild) onInstance(t *testing.T, seed int) string {
+// playTerms starts the next build for each term, and ends the term as the program requests. With an odd seed the
+// program embeds its instance.
+func playTerms(t *testing.T, seed int, builds []randomBuild) string {
 	settings := []string{
 		"failover.cache.max.entries=100", "failover.workload.stop.timeout=2m", "failover.alone.wait=0",
 	}
-	r := newTrial(t, userProgram{settings: settings}, b.binary, b.command)
+	r := newTrial(t, userProgram{settings: settings}, "", nil)
 	for term := 1; ; term++ {
+		b := builds[(term-1)%len(builds)]
 		args := []string{fmt.Sprint("-seed=", seed), fmt.Sprint("-term=", term), "-socket=" + r.cluster.Socket("a")}
-		run := lab.Run{Name: "a", Program: []string{b.binary, "run"}, Command: slices.Concat(r.command, args)}
+		command := slices.Concat(r.command, b.command, args)
+		run := lab.Run{Name: "a", Program: []string{b.binary, "run"}, Command: command}
 		if seed%2 == 1 {
 			run.Program, run.Command = run.Command, nil
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -65,5 +66,13 @@ func main() {
 		return nil
 	})
 	fmt.Println("its metadata is", readOne(labelled, "labelled", topic).Metadata)
+
+	// The mark of 0.6.0 is written, and one that names a deleted topic voids its offset.
+	about := world.Must(admin.Metadata(ctx, "orders"))
+	mark := func(id [16]byte) string { return fmt.Sprintf("interlok-ha 3 %q %x 1", about.Cluster, id) }
+	fmt.Println("it has the mark of 0.6.0:", strings.HasPrefix(moved.Metadata+" ", mark(about.Topics["orders"].ID)+" "))
+	moved.At, moved.Metadata = 3, mark([16]byte{1})
+	world.Must(0, admin.CommitAllOffsets(ctx, "recreated", kadm.Offsets{"orders": {0: moved}}))
+	readOne(ctx, "recreated", topic)
 	world.Serve(http.NotFoundHandler())
 }
