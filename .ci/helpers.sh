@@ -105,3 +105,11 @@ go_test() {
 	fi
 	return $rc
 }
+
+# go_suite MODULE ARG... runs go test for packages in which some tests belong to other steps. It fails if a test was
+# skipped for a reason that skips.txt does not list.
+go_suite() {
+	local go=(go_in "$1")
+	[ "$1" != . ] || go=(go)
+	"${go[@]}" test -v "${@:2}" | awk -v uid="$UID" -f "$ROOT/.ci/skips.awk" "$ROOT/.ci/skips.txt" -
+}

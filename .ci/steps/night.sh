@@ -78,4 +78,4 @@ step_soak() {
 step_busy() { go_test -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}"; }
 
 # The benchmarks' own tests, which measure nothing.
-step_benchtests() { go -C test/bench test -count=1 ./...; }
+step_benchtests() { cd test/bench && go_suite . -count=1 ./...; }

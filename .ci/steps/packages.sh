@@ -1,32 +1,59 @@
 # Steps that test Go packages, simulations and models.
 
-# What the README tells everybody to run. Go would reuse the results of a run with the small counts.
-step_test() { env -u SYSTEM_TESTS go test -count=1 ./...; }
+# These packages have goroutines, and so run under the race detector.
+raced=(./admin ./broadcast ./cache ./cache/internal/... ./failover ./ha ./instance/...)
+raced+=(./internal/mcast ./internal/tcp ./listen ./mirror ./profiler/... ./weave/hook ./workload)
+# These of their tests are too slow for that by day.
+too_slow_for_race='RandomProgramsSurvive.*|PayloadIsSentOnce|HooksModel|RunsThatOutgrow.*|MemoryThatWaitingRunsHold.*'
+too_slow_for_race+='|RequestsDoNotReadTheWholeCache'
 
-# The packages with goroutines run under the race detector, and with their system tests.
+# files_beyond_race prints the test files of those packages that the step race leaves out in part, or runs with small
+# counts.
+files_beyond_race() {
+	go list -f '{{.Dir}}' "${raced[@]}" | xargs -d '\n' -I{} find {} -maxdepth 1 -name '*_test.go' |
+		xargs -d '\n' grep -lE "/test/effort\"|raceEnabled|^//go:build.*!race|^func Test($too_slow_for_race)\("
+}
+
+# What the README tells everybody to run. Go would reuse the results of a run with the small counts.
+# By day it does not repeat what the step race runs.
+step_test() {
+	need_namespaces
+	unset SYSTEM_TESTS
+	local packages files folders tests failed=0
+	# The steps of these packages install their tools, and run all their tests.
+	packages=$(go list ./... | grep -vE '/test/(browser|e2e|install|machine|netns|units)$')
+	if night; then
+		go_suite . -count=1 $packages
+		return
+	fi
+	mapfile -t files < <(files_beyond_race)
+	mapfile -t folders < <(dirname "${files[@]}" | sort -u)
+	tests=$(sed -nE 's/^func (Test\w+).*/\1/p' "${files[@]}" | paste -sd '|')
+	go_suite . -count=1 $(grep -vxFf <(go list "${raced[@]}") <<<"$packages") || failed=1
+	go_suite . -count=1 -run="^($tests)\$" "${folders[@]}" || failed=1
+	return $failed
+}
+
+# The race detector also sees the system tests of its packages.
 step_race() {
 	need_gcc
 	need_namespaces
-	local packages bulky
-	packages=(./admin ./broadcast ./cache ./cache/internal/... ./failover ./ha ./instance/...)
-	packages+=(./internal/mcast ./internal/tcp ./listen ./mirror ./profiler/... ./weave/hook ./workload)
+	local packages=("${raced[@]}")
 	! night || packages+=(./cmd/interlok-ha ./node)
 	# Large counts and much data are slow under the race detector. By day only the step test has them.
 	night || unset THOROUGH_TESTS
-	bulky='RandomProgramsSurvive.*|PayloadIsSentOnce|HooksModel|RunsThatOutgrow.*|MemoryThatWaitingRunsHold.*'
-	bulky+='|RequestsDoNotReadTheWholeCache'
 	# The programs that the tests build need no cgo.
-	CGO_ENABLED=1 go test -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
-		-skip="^Test($(day_night "$bulky" ''))\$" "${packages[@]}"
+	CGO_ENABLED=1 go_suite . -race -exec='env CGO_ENABLED=0' -shuffle=on -timeout=15m \
+		-skip="^Test($(day_night "$too_slow_for_race" ''))\$" "${packages[@]}"
 	# A schedule takes a second under the race detector.
-	CGO_ENABLED=1 go test -race -timeout=6h ./cache/cachetest -seed="$FIRST_SEED" \
+	CGO_ENABLED=1 go_suite . -race -timeout=6h ./cache/cachetest -seed="$FIRST_SEED" \
 		$(day_night '-run=Model -schedules=5' -schedules=10000)
 }
 
 # The system tests of the packages that mostly start other programs, in which the race detector would see little.
 step_system() {
 	need_namespaces
-	go test ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./ha/hatest \
+	go_suite . ./cmd/interlok-ha ./demo ./node ./examples/library ./examples/orders ./ha/hatest \
 		./cmd/interlok-ha/internal/setup ./internal/probe ./internal/source ./internal/vip ./internal/volume
 }
 
@@ -55,23 +82,23 @@ step_model() {
 }
 
 # Porcupine checks histories of the cache. Its module keeps it out of the program's dependencies.
-step_porcupine() { go_in test/porcupine test -count=1 -timeout=30m ./...; }
+step_porcupine() { go_suite test/porcupine -count=1 -timeout=30m ./...; }
 
 # Prometheus' parser and an OpenAPI validator read what the HTTP API answers.
 step_readers() {
 	need promtool:prometheus
 	promtool test rules packaging/alerts_test.yml
-	go_in test/readers test -count=1 -timeout=10m ./...
+	go_suite test/readers -count=1 -timeout=10m ./...
 }
 
 # Each adapter is a module of its own, and is tested against the real library. Then `go get` adds it to a new module.
 step_adapters() {
 	local file
 	for file in profiler/*/go.mod; do
-		go_in "${file%/go.mod}" test $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
+		go_suite "${file%/go.mod}" $(day_night '' -race) -count=1 -shuffle=on -timeout=5m ./...
 	done
-	go_in examples/kafka test -count=1 ./...
-	go_in test/frameworks test $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
+	go_suite examples/kafka -count=1 ./...
+	go_suite test/frameworks $(day_night '' '-race -tags=gin') -count=1 ./... # Gin takes long to compile
 	go_test -timeout=20m ./test/install -run='^TestAdapters$'
 }
 
@@ -82,8 +109,8 @@ step_weave() {
 		go -C examples/woven/orchestrion tool orchestrion go build -o "$tmp/orchestrated" example.com/woven
 		flags=(-full -cold -orchestrated="$tmp/orchestrated")
 	fi
-	go -C examples/woven test ./...
+	(cd examples/woven && go_suite . ./...)
 	go build -o "$tmp/interlok-ha" ./cmd/interlok-ha
 	(cd examples/woven && "$tmp/interlok-ha" weave --show go test ./... && "$tmp/interlok-ha" weave go run . -n 3)
-	go test -count=1 -v -timeout=20m ./weave "${flags[@]}" | grep -v '^=== '
+	go_suite . -count=1 -timeout=20m ./weave "${flags[@]}"
 }

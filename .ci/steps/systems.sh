@@ -6,7 +6,7 @@ step_tools() {
 	need_namespaces
 	need_systemd
 	need_postgresql
-	need haproxy etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
+	need haproxy
 }
 
 step_e2e() {
@@ -54,13 +54,15 @@ step_commit() {
 step_witness() {
 	need_namespaces
 	need_postgresql
-	need etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
 	# Debian has no MySQL. At night it comes from conda-forge, to a place that the server's user can read.
 	if night && [ -z "${MYSQL_BIN:-}" ] && command -v micromamba >/dev/null; then
 		local -x MYSQL_BIN
 		MYSQL_BIN=$(CONDA_TOOLS=/var/tmp from_conda interlok-ha-mysql mysql-server=8.4 mysql-client=8.4)
 	fi
-	go_test $(day_night '' -race) -p=4 -timeout=10m ./witness/...
+	if is_due witness internal/link go.mod; then
+		need etcd:etcd-server etcdctl:etcd-client mariadbd:mariadb-server
+		go_test $(day_night '' -race) -p=4 -timeout=10m ./witness/...
+	fi
 	# All drivers have passed the same tests, so by day one of them stands for all in a cluster.
 	go_test -timeout=60m ./test/netns -netns -run="TestWitness/$(day_night postgres '')" $(full)
 }
@@ -74,8 +76,8 @@ step_compat() {
 		go_test -timeout=60m ./test/compat -skip=TestAPI -all
 		go_test -timeout=60m ./test/compat -run=TestRandomPrograms -seed="$FIRST_SEED" -seeds=100000 -instances=180
 	else
-		# A test that names an older release would have to build it.
-		go_test -timeout=20m ./test/compat -skip='TestAPI|TestReleasedTests|Release0[2-4]0'
+		# A test that names a release before 0.5.0 would have to build it.
+		go_suite . -count=1 -timeout=20m ./test/compat -skip='TestAPI|Release0[2-4]0'
 	fi
 }
 
@@ -100,10 +102,14 @@ step_brokers() {
 	go_test -timeout=20m . $(day_night '-skip=TestSwitchoversDoNotUseUpDeliveries' -full)
 }
 
-step_gocron() { go_in examples/gocron test -count=1 ./...; }
+step_gocron() { go_suite examples/gocron -count=1 ./...; }
 
 # An adapter with Interlok's methods, woven by AspectJ. Its masters are killed under load.
 step_java() {
+	if ! is_due clients/java test/java ':!*.md'; then
+		echo "the Java client is that of the latest release; .ci/run nightly java tests it anyway"
+		return 0
+	fi
 	need javac:default-jdk-headless mvn:maven
 	local version=1.9.24 sum=75e4227fb7dc5f97c3d4689cd1c2439f4db0bd18cea2fa242c4656cd93c599aa
 	mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.6.0:copy \

@@ -11,6 +11,10 @@ permissions:
 
 jobs:
   check:
+    strategy:
+      fail-fast: false
+      matrix:
+        job: [first-lane, second-lane, rest]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -24,7 +28,7 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
-      - run: bash .ci/run
+      - run: bash .ci/run job ${{ matrix.job }}
       - id: go
         run: go env GOVERSION | sed 's/^go/version=/' >>"$GITHUB_OUTPUT"
 

@@ -1,5 +1,5 @@
-# Runs the parts of `.ci/run nightly` side by side, because a job may take six hours at most. The benchmarks and the
-# step busy need a machine of their own, and are left out.
+# Runs the parts of `.ci/run nightly` side by side, because a job may take six hours at most. The benchmarks need
+# hardware that nobody shares, and are left out.
 name: Nightly
 on:
   schedule:
@@ -19,6 +19,7 @@ jobs:
           - model
           - fuzz
           - race
+          - test busy
           - cachemodel
           - hooksmodel runsmodel
           - life

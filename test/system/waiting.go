@@ -5,13 +5,11 @@ import (
 	"testing"
 )
 
-// MostlyWaits calls t.Parallel for a test that spends its time waiting. With SYSTEM_TESTS=1 the test stays serial,
-// because some parallel system tests count the goroutines and the memory of the whole process.
+// MostlyWaits calls t.Parallel for a test that spends its time waiting. A test that counts the goroutines or the memory
+// of the whole process must not call it.
 func MostlyWaits(t *testing.T) {
 	t.Helper()
-	if !Wanted() {
-		t.Parallel()
-	}
+	t.Parallel()
 }
 
 // WaitTogether lets more tests run at once than there are cores, unless -parallel is given. TestMain calls it in a
