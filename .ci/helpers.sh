@@ -91,7 +91,7 @@ lint() {
 }
 
 # go_test ARG... runs go test, and also fails if a test was skipped, or if no test has the given name.
-# It prints the whole output only after a failure.
+# By day a test may say that it "needs -full". The whole output is printed only after a failure.
 go_test() {
 	local log rc=0
 	log=$(mktemp -p "$tmp")
@@ -99,8 +99,11 @@ go_test() {
 	grep -E '^ *(--- (FAIL|SKIP|PASS)|[a-z_]+_test\.go|ok|FAIL|panic)' "$log" || true
 	if [ $rc -ne 0 ]; then
 		cat "$log"
-	elif grep -qE -- '--- SKIP|no tests to run' "$log"; then
-		echo "a test was skipped, or none has the given name" >&2
+	elif grep -q 'no tests to run' "$log"; then
+		echo "no test has the given name" >&2
+		rc=1
+	elif ! awk -f "$ROOT/.ci/skips.awk" <(day_night 'needs -full$' '') "$log" >"$log.skips"; then
+		cat "$log.skips"
 		rc=1
 	fi
 	return $rc

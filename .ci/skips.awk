@@ -1,4 +1,4 @@
-# Reads skips.txt, and then the output of `go test -v`. It fails if a test was skipped for a reason that is not listed.
+# Reads a list such as skips.txt, and then the output of `go test -v`. It fails if the list lacks the reason of a skip.
 # If the variable uid is not 0, a test may also lack the rights of root.
 # It prints one line for a package that has passed, and everything for any other.
 NR == FNR {
@@ -10,7 +10,7 @@ $1 == "===" { test = $3 }
 $1 == "===" && $2 == "RUN" { reason[test] = "" }
 $1 ~ /\.go:[0-9]+:$/ { reason[test] = substr($0, index($0, ": ") + 2) }
 $1 == "---" && $2 == "SKIP:" && !is_permitted(reason[$3]) {
-	skipped = skipped $3 " was skipped for a reason that .ci/skips.txt does not list: " reason[$3] "\n"
+	skipped = skipped $3 " was skipped for a reason that this step does not permit: " reason[$3] "\n"
 }
 /^(ok|\?) +\t/ {
 	count = 0

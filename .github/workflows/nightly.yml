@@ -22,6 +22,7 @@ jobs:
           - test busy
           - cachemodel
           - hooksmodel runsmodel
+          - mutate
           - life
           - porcupine commit soak
           - e2e netns attack recover
