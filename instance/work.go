@@ -236,6 +236,10 @@ func (n *Node) workStopped() {
 		if n.o.Work != nil { // the function may have returned without waiting for its deliveries
 			n.ledger.AwaitEffects(n.effectTime())
 		}
+		for workflow, count := range n.ledger.SaveUnkept() {
+			n.o.Log.Warn().Str("workflow", workflow).Int("unkept", count).
+				Msg("The stop has refused more messages than the cache can list; their source has to repeat them")
+		}
 		n.ledger.End()
 		deadline := time.Now().Add(flushTime)
 		// Do not wait longer for steps.Forget, because a slow plugin can block it.

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,4 +68,32 @@ func liveHeap() float64 {
 	runtime.GC() // the first one leaves the pools
 	runtime.ReadMemStats(&m)
 	return float64(m.HeapAlloc)
+}
+
+// BenchmarkArchiveWithRefunds measures the mean heap for an id if some orders are refunded, and so keep their effects.
+func BenchmarkArchiveWithRefunds(b *testing.B) {
+	const ids = 200_000
+	mark := ledger.MarkOf("refund", "")
+	undo := append(completedEffect(mark.Name, mark.ID, mark.Value), completedEffect("refund", "", nil)...)
+	refusal := completedEffect("ship", "", nil)
+	refusal[1].Mode, refusal[1].Text = ledger.Permanent, "sold out"
+	for _, percent := range []int{1, 10, 50} {
+		b.Run(fmt.Sprint("percent=", percent), func(b *testing.B) {
+			for b.Loop() {
+				c := newTinyCluster(b, func(cfg *cache.Config) { cfg.Caches[0].MaxEntries = 1000 })
+				master := c.elect(c.start("a"))
+				master.flood(orderFor(0, "fills the records and the log "), 20_000)
+				before := liveHeap()
+				for i := range ids {
+					calls := []ledger.Call{endsDone}
+					if i%100 < percent {
+						charge := completedEffect("charge", "", fmt.Appendf(nil, `"receipt-%026d"`, i))
+						calls = append(slices.Concat(charge, refusal, undo), endsForGood)
+					}
+					master.deliver(orderFor(72*time.Hour, fmt.Sprint("o-", i)), calls...)
+				}
+				b.ReportMetric((liveHeap()-before)/ids, "heap-B/id")
+			}
+		})
+	}
 }

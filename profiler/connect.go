@@ -51,6 +51,8 @@ type deliveries struct {
 	session *ledger.Session // with that ledger
 
 	refusals refusals
+	// lossy has a key for each lossyResult that was logged.
+	lossy sync.Map
 
 	mu    sync.RWMutex // guards shown
 	shown map[shownName]*Step

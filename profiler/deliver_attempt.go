@@ -38,6 +38,10 @@ type attempt struct {
 	undos map[effectName]undo
 	// misfits says why stored results could not be read.
 	misfits map[effectName]error
+	// givenUp is the name of the last effect that has not run because of an earlier delivery's undo.
+	givenUp string
+	// refusedParts has the inner deliveries that the cluster has refused, each with the effect around it, or nil.
+	refusedParts map[part]*effect
 }
 
 type effectName struct{ name, id string }

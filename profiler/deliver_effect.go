@@ -27,12 +27,16 @@ import (
 // The result is stored as JSON, and the first call returns it as decoded from there too. Likewise only the text of a
 // [Permanent] error is stored and returned, in which errors.Is finds a sentinel error by its text. A message can have
 // 1,000 effects, whose results have 64 KiB together. A result that cannot be stored is returned and logged, and another
-// delivery would repeat its effect. The name and the id can have 200 bytes each.
+// delivery would repeat its effect. A field that JSON drops or rounds causes one warning.
+// The name and the id can have 200 bytes each.
 func Effect[T any](
 	ctx context.Context, name, id string, fn func(ctx context.Context, key string) (T, error),
 ) (result T, err error) {
 	if k := keylessOf(ctx); k != nil {
-		return asStored(fn(ctx, k.beginEffect(ctx, name, id)))
+		if result, err = fn(ctx, k.beginEffect(ctx, name, id)); err == nil {
+			result = asStored(k.workflow, name, result)
+		}
+		return result, err
 	}
 	e, err := enterEffect(ctx, effectName{name, id}, reflect.TypeFor[T]())
 	if err != nil {
@@ -51,11 +55,12 @@ func Effect[T any](
 			return result, err
 		}
 	case e.givenUp:
+		e.a.noteGivenUp(name)
 		return result, Permanent(fmt.Errorf("profiler: the effect %q does not run: %w", name, errGivenUp))
 	default:
 		err = e.run(ctx, func(ctx context.Context, key string) (err error) {
 			if result, err = fn(ctx, key); err == nil {
-				e.value, e.unstored = encodeResult(&result)
+				e.value, e.unstored = encodeResult(e.a.workflow, name, &result)
 			}
 			return err
 		})
@@ -269,6 +274,9 @@ func (e *effect) end(err error, took time.Duration) error {
 		c.Mode, c.Result = ledger.Unknown, nil
 		slog.Error("profiler: the outcome of an effect is not stored, so another delivery would repeat it",
 			"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", e.unstored)
+	}
+	if c.Mode == ledger.Completed { // a later delivery skips the effect, and cannot see what it has left out
+		c.Text = a.incomplete(e)
 	}
 	a.post(c)
 	return err

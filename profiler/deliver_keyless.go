@@ -62,9 +62,9 @@ func (k *keyless) end() {
 }
 
 // asStored passes a result through JSON, so that a handler sees the same with and without a key.
-func asStored[T any](result T, err error) (T, error) {
-	if err == nil && checkResultType(reflect.TypeFor[T]()) == nil {
-		_, _ = encodeResult(&result) // after an error the result is unchanged
+func asStored[T any](workflow *Step, effect string, result T) T {
+	if checkResultType(reflect.TypeFor[T]()) == nil {
+		_, _ = encodeResult(workflow, effect, &result) // after an error the result is unchanged
 	}
-	return result, err
+	return result
 }

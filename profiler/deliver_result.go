@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -16,7 +17,7 @@ import (
 
 // encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. The result is
 // unchanged after an error, and if its MarshalJSON adds a field, because programs for 0.5.0 get the original then.
-func encodeResult[T any](result *T) ([]byte, error) {
+func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {
 			return nil, err
@@ -30,6 +31,7 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	case err != nil:
 		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
 	case !skipped:
+		workflow.warnOfLoss(effect, reflect.ValueOf(result).Elem())
 		*result = stored
 		return b, nil
 	}
@@ -39,6 +41,27 @@ func encodeResult[T any](result *T) ([]byte, error) {
 	return nil, errors.New("it would not come back the same from what its MarshalJSON writes, " +
 		"as happens to an unexported field, or to an int or a struct in a field of the type any; " +
 		"give the type an UnmarshalJSON, or return only what later steps need")
+}
+
+// lossyResult identifies the results that share a warning.
+type lossyResult struct {
+	effect string
+	t      reflect.Type
+}
+
+// warnOfLoss logs a field of a result that JSON drops or rounds. It never logs the value, which may be a secret.
+func (s *Step) warnOfLoss(effect string, result reflect.Value) {
+	field, found := storedjson.LostField(result)
+	if !found {
+		return
+	}
+	t := reflect.TypeOf(result.Interface())
+	if _, warned := s.p.deliveries.lossy.LoadOrStore(lossyResult{effect, t}, true); !warned {
+		slog.Warn("profiler: the handler does not get a field of an effect's result as it was, because JSON drops "+
+			"unexported fields and rounds large integers in an any; export the field, give it a type that JSON "+
+			`keeps, or tag it with json:"-"`,
+			"workflow", s.name, "effect", effect, "type", t.String(), "field", "result"+field)
+	}
 }
 
 // decodeResult decodes a stored result. A field that T neither has nor computes is an error, because it was renamed or

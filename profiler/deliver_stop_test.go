@@ -104,6 +104,7 @@ func TestRefusedMessageIsKeptForResume(t *testing.T) {
 			_ = p.Workflow("orders").Resume(ctx, succeed)
 		}
 		resume()
+		l.SetGrace(time.Second)
 		l.Drain(time.Second)
 		work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
 		handOver(errHandover)
@@ -126,4 +127,41 @@ func TestRefusedMessageIsKeptForResume(t *testing.T) {
 		}
 		profilertest.Equal(t, got, "default false(refused)", "embedded true", "graceful true", "no room false(refused)")
 	})
+}
+
+func TestWhichRefusalsWaitForACommit(t *testing.T) {
+	errHandover := errors.New("handed over")
+	work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
+	handOver(errHandover)
+	for i, tt := range []struct {
+		ctx           context.Context
+		id            string
+		options       []profiler.StepOption
+		after, signal time.Duration
+		commits       int
+	}{
+		{work, "new", nil, 0, 0, 0},
+		{work, "new", graceful, 4 * time.Second, 0, 1},
+		{work, "new", graceful, 5 * time.Second, 0, 0},
+		{work, "done", graceful, 0, 0, 0},
+		{context.Background(), "new", nil, 0, 0, 0},
+		{context.Background(), "new", nil, 0, time.Second, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c, commits := new(memory.Cluster), 0
+			p, l := masterOf(c, false)
+			orders := p.Workflow("orders", tt.options...)
+			_ = orders.Deliver(t.Context(), "done", succeed)
+			l.NewSession().Post(ledger.Call{Op: ledger.OpDue, Name: "orders"})
+			c.BeforeCommit = func() error { commits++; return nil }
+			beginStop(l)
+			l.SignalIn(tt.signal)
+			time.Sleep(tt.after)
+			wantText(t, orders.Deliver(tt.ctx, tt.id, succeed), "handed over")
+			if all := c.Records(); commits != tt.commits || all[len(all)-1].Key != tt.id {
+				t.Errorf("case %d has waited for %d commits, and leaves %+v", i, commits, all)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
 }

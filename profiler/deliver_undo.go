@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/failure"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -19,6 +20,11 @@ import (
 //     can end it then.
 //   - In a later delivery, Effect returns a stored result or a permanent error, and begins nothing, until the handler
 //     has called every earlier Undo again. Before that, the message cannot end as done.
+//   - If ctx has ended before the call, the undo waits for the next delivery. There it runs despite such a context,
+//     until a deadline that is still ahead, or the end of that delivery.
+//
+// The status names a message that ends while an effect has no known outcome. To declare that an undo deals with such an
+// effect, give both an id that no other effect of the message has.
 //
 // So call Undo for every permanent error that follows the effect, best with defer, and for no other error. It does not
 // run inside an effect, or after a stored result could not be read. A message can have 1,000 undos.
@@ -44,6 +50,8 @@ type undo struct {
 	// marked says that the ledger has the decision, called that this delivery has called it, and done that it has
 	// succeeded.
 	marked, called, done bool
+	// inherited says that an earlier delivery has stored the decision.
+	inherited bool
 	// err is why its last call in this delivery has failed.
 	err error
 }
@@ -79,6 +87,14 @@ func (e *effect) runUndo(ctx context.Context, fn func(ctx context.Context, key s
 	if e.stored.Value != nil {
 		return nil
 	}
+	if ctx.Err() != nil && e.isInherited() { // the handler would end this context in each delivery
+		deadline, _ := ctx.Deadline()
+		if ctx = (revived{e.a, context.WithoutCancel(ctx)}); time.Now().Before(deadline) {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithDeadline(ctx, deadline)
+			defer cancel()
+		}
+	}
 	return e.run(ctx, func(ctx context.Context, key string) error {
 		err := fn(ctx, key)
 		if IsPermanent(err) {
@@ -86,6 +102,26 @@ func (e *effect) runUndo(ctx context.Context, fn func(ctx context.Context, key s
 		}
 		return err
 	})
+}
+
+func (e *effect) isInherited() bool {
+	e.a.mu.Lock()
+	defer e.a.mu.Unlock()
+	return e.a.undos[e.effectName].inherited
+}
+
+// revived ends with the context of a delivery, and has the values of one that the handler has derived and ended.
+type revived struct {
+	context.Context
+	values context.Context
+}
+
+// Value falls back on the delivery's context, because package context finds the cause of the end in that way.
+func (c revived) Value(key any) any {
+	if v := c.values.Value(key); v != nil {
+		return v
+	}
+	return c.Context.Value(key)
 }
 
 // mark stores the decision for an undo, even if ctx leaves no time to carry it out. The decision is committed with the
@@ -131,7 +167,7 @@ func (a *attempt) recall(results []ledger.Result) {
 	}
 	for n := range a.undos {
 		result := a.results[n].Value
-		a.undos[n] = undo{marked: true, done: result != nil}
+		a.undos[n] = undo{marked: true, inherited: true, done: result != nil}
 		a.stored -= len(result) // undos do not count towards the limit
 	}
 }
@@ -169,7 +205,7 @@ func (a *attempt) owedUndo(result error) (name string, why error) {
 	for n, u := range a.undos {
 		isOwed := !u.done || !u.called && result == nil
 		if isOwed && n.name >= name {
-			name, why = n.name, cmp.Or(u.err, errNotCalled)
+			name, why = n.name, cmp.Or(u.err, a.whyNotCalled())
 		}
 	}
 	if why == nil {
@@ -177,6 +213,22 @@ func (a *attempt) owedUndo(result error) (name string, why error) {
 	}
 	name = cmp.Or(ledger.Cut(name, ledger.MaxName), "unnamed")
 	return name, fmt.Errorf("%w: %q: %w", ledger.ErrUndoOwed, name, why)
+}
+
+func (a *attempt) noteGivenUp(effect string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.givenUp = effect
+}
+
+// whyNotCalled returns the error for an owed undo that the handler has not reached. The caller holds a.mu.
+func (a *attempt) whyNotCalled() error {
+	if a.givenUp == "" {
+		return errNotCalled
+	}
+	return fmt.Errorf("%w, and the effect %q cannot run before it, because that has no stored result; let the handler "+
+		"call the undo also when that effect fails, or undo by hand and run interlok-ha messages cancel ID",
+		errNotCalled, a.givenUp)
 }
 
 // noteMisfit remembers why the stored result of an effect could not be read.

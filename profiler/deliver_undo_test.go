@@ -16,15 +16,17 @@ import (
 
 // saga is a message whose handler follows a script.
 type saga struct {
-	calls  []string
-	master *ledger.Ledger
+	calls   []string
+	master  *ledger.Ledger
+	program *profiler.Profiler
 }
 
 // do carries out one word of a script. NAME is an effect, and -NAME an undo. A final ? makes its receiver fail, and a
-// final ! makes it fail for good. OUTER/INNER nests two calls.
+// final ! makes it fail for good. OUTER/INNER nests two calls, and NAME#ID has an id. The result of huge cannot be
+// stored, and letter is an inner delivery.
 func (s *saga) do(ctx context.Context, word string) error {
 	word, inner, nests := strings.Cut(word, "/")
-	name := strings.Trim(word, "-?!")
+	name, id, _ := strings.Cut(strings.Trim(word, "-?!"), "#")
 	receiver := func(ctx context.Context, _ string) error {
 		if s.calls = append(s.calls, name); nests {
 			_ = s.do(ctx, inner)
@@ -32,11 +34,14 @@ func (s *saga) do(ctx context.Context, word string) error {
 		return map[byte]error{'?': errClosed, '!': profiler.Permanent(errClosed)}[word[len(word)-1]]
 	}
 	switch {
-	case word == "ok":
+	case word == "ok", word == "":
 		return nil
 	case word == "stop":
 		s.master.Drain(time.Hour)
-		return nil
+		return s.do(ctx, inner)
+	case word == "letter":
+		send := func(ctx context.Context) error { return s.do(ctx, inner) }
+		return s.program.Workflow("letters").Deliver(ctx, "part", send)
 	case word == "again":
 		return errClosed
 	case word == "reject":
@@ -49,9 +54,12 @@ func (s *saga) do(ctx context.Context, word string) error {
 		cancel()
 		return s.do(ended, inner)
 	case word[0] == '-':
-		return profiler.Undo(ctx, name, "", receiver)
+		return profiler.Undo(ctx, name, id, receiver)
 	}
-	_, err := profiler.Effect(ctx, name, "", func(ctx context.Context, key string) (string, error) {
+	_, err := profiler.Effect(ctx, name, id, func(ctx context.Context, key string) (string, error) {
+		if name == "huge" {
+			return strings.Repeat("x", ledger.MaxResults), nil
+		}
 		return name, receiver(ctx, key)
 	})
 	return err
@@ -60,7 +68,7 @@ func (s *saga) do(ctx context.Context, word string) error {
 // deliver runs a script on a new master. The handler returns the result of the last word.
 func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome string) {
 	p, l := masterOf(c, true)
-	s.calls, s.master = nil, l
+	s.calls, s.master, s.program = nil, l, p
 	err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) (err error) {
 		for word := range strings.FieldsSeq(script) {
 			err = s.do(ctx, word)
@@ -87,7 +95,7 @@ func TestUndosAndLooseEnds(t *testing.T) {
 		"a refunded order is not shipped": {
 			"charge ship? -refund again: charge ship refund (open)",
 			"charge ok: (owes refund)",
-			"charge ship -refund notice reject: notice (final)",
+			"charge ship -refund notice reject: notice (final, check ship)",
 		},
 		"no outcome is final before the undo": {
 			"charge -refund? ok: charge refund (owes refund)",
@@ -160,7 +168,7 @@ func TestEffectThatStaysInDoubtIsALooseEnd(t *testing.T) {
 		"charge!":        "charge (final)",
 		"charge/login":   "charge login (done)",
 		"late/charge ok": "(done, check charge)",
-		"-refund reject": "refund (final)",
+		"-refund reject": "refund (final, check charge)",
 	} {
 		c := new(memory.Cluster)
 		p, _ := masterOf(c, true)

@@ -6,6 +6,7 @@
 // order once, and refunds it with [Undo] if it cannot be shipped:
 //
 //	func handle(ctx context.Context) (err error) {
+//		undoCtx := ctx // a timeout or an errgroup below may replace ctx, and end it before the refund
 //		order := profiler.ID(ctx)
 //		receipt, err := profiler.Effect(ctx, "charge", "", func(ctx context.Context, key string) (string, error) {
 //			return bank.Charge(ctx, order, key)
@@ -16,7 +17,7 @@
 //		defer func() {
 //			if profiler.IsPermanent(err) {
 //				refund := func(ctx context.Context, key string) error { return bank.Refund(ctx, receipt, key) }
-//				err = errors.Join(err, profiler.Undo(ctx, "refund", "", refund))
+//				err = errors.Join(err, profiler.Undo(undoCtx, "refund", "", refund))
 //			}
 //		}()
 //		_, err = profiler.Effect(ctx, "ship", "", func(ctx context.Context, key string) (any, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // open starts a workflow for the message with the given id, and returns the message's context. The message
@@ -213,7 +214,7 @@ func (sh *shard) reserve(
 		err = unchecked(id, err)
 	}
 	// This check comes first, so that the next one sees a delivery that ends meanwhile.
-	if l := sh.p.deliveries.ledger; err == nil && l != nil && l.Delivers(s.name, id) {
+	if err == nil && isBeingDelivered(sh.p.deliveries.ledger, s.name, id) {
 		err = &DuplicateError{ID: id}
 	}
 	for _, pl := range sh.p.cfg.Plugins {
@@ -230,6 +231,11 @@ func (sh *shard) reserve(
 		sh.mu.Unlock()
 	}
 	return remote, err
+}
+
+// isBeingDelivered reports whether Deliver is processing a message, or still has to undo it. The ledger may be nil.
+func isBeingDelivered(l *ledger.Ledger, workflow, id string) bool {
+	return l != nil && (l.Delivers(workflow, id) || l.OwesUndo(workflow, id))
 }
 
 // unchecked returns the error for a message that may be done or in progress elsewhere, so that a caller of Begin

@@ -10,7 +10,7 @@ import (
 // The bytes of a Journal. Numbers are uvarints, and a text is a number and as many bytes.
 //
 //	flags        1 open, 2 final, 4 resumed, 8 the reply is cut, 16 the source repeats, 32 it is ordered,
-//	             64 it has a loose end, 128 an undo is owed
+//	             64 it has a loose end, 128 an undo is owed, 256 it counts refusals
 //	crashes      number
 //	since        number, ms since 1970 UTC
 //	fingerprint, head of the reply, body of the reply: texts
@@ -18,11 +18,13 @@ import (
 //	effects      a count, and for each:
 //	  name       text; empty if it is that of the effect before
 //	  id         text
-//	  state      number: 0 begun, 1 failed, 2 completed, 3 permanent; plus 4 if it was followed, 8 if it is nested
+//	  state      number: 0 begun, 1 failed, 2 completed, 3 permanent; plus 4 if it was followed, 8 if it is nested,
+//	             16 if it is not, 32 if its outcome is unknown, 64 if it is incomplete
 //	  tries      number
 //	  result     text
 //	loose end    with the flag 64: the text "loose", and a text
 //	owed undo    with the flag 128: text
+//	unkept       with the flag 256: number
 //
 // Readers skip further bytes and flags, because later versions may add some.
 const (
@@ -34,10 +36,14 @@ const (
 	flagOrdered
 	flagLoose
 	flagOwed
+	flagUnkept
 
-	stateMask    = 3
-	flagFollowed = 4
-	flagNested   = 8
+	stateMask      = 3
+	flagFollowed   = 4
+	flagNested     = 8
+	flagOuter      = 16
+	flagUnknown    = 32
+	flagIncomplete = 64
 )
 
 // looseTag precedes a loose end, so that a search need not decode the records that have none.
@@ -64,6 +70,7 @@ func (j *Journal) Append(b []byte) []byte {
 	flags := flagIf(j.Open, flagOpen) | flagIf(j.Final, flagFinal) | flagIf(j.Resumed, flagResumed)
 	flags |= flagIf(j.Reply.Cut, flagCut) | flagIf(j.Loose != "", flagLoose) | flagIf(j.Owed != "", flagOwed)
 	flags |= flagIf(j.Source == Repeats, flagRepeats) | flagIf(j.Source == Ordered, flagOrdered)
+	flags |= flagIf(j.Unkept > 0, flagUnkept)
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
 	b = binary.AppendUvarint(b, uint64(j.Since))
@@ -81,7 +88,9 @@ func (j *Journal) Append(b []byte) []byte {
 			b = appendText(b, e.Name)
 		}
 		b = appendText(b, e.ID)
-		b = binary.AppendUvarint(b, uint64(e.State)|flagIf(e.Followed, flagFollowed)|flagIf(e.Nested, flagNested))
+		state := uint64(e.State) | flagIf(e.Followed, flagFollowed) | flagIf(e.Nested, flagNested)
+		state |= flagIf(e.Outer, flagOuter) | flagIf(e.Unknown, flagUnknown) | flagIf(e.Incomplete, flagIncomplete)
+		b = binary.AppendUvarint(b, state)
 		b = binary.AppendUvarint(b, uint64(e.Tries))
 		b = appendText(b, e.Result)
 	}
@@ -90,6 +99,9 @@ func (j *Journal) Append(b []byte) []byte {
 	}
 	if j.Owed != "" {
 		b = appendText(b, j.Owed)
+	}
+	if j.Unkept > 0 {
+		b = binary.AppendUvarint(b, uint64(j.Unkept))
 	}
 	return b
 }
@@ -119,7 +131,8 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 		}
 		state := r.number()
 		e.State, e.Followed = EffectState(state&stateMask), state&flagFollowed != 0
-		e.Nested = state&flagNested != 0
+		e.Nested, e.Outer = state&flagNested != 0, state&flagOuter != 0
+		e.Unknown, e.Incomplete = state&flagUnknown != 0, state&flagIncomplete != 0
 		e.Tries, e.Result = uint32(r.number()), r.text()
 		if r.damaged {
 			break
@@ -132,6 +145,9 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 	}
 	if flags&flagOwed != 0 {
 		j.Owed = string(r.text())
+	}
+	if flags&flagUnkept != 0 {
+		j.Unkept = uint32(r.number())
 	}
 	if r.damaged {
 		return Journal{}, errJournal

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -22,17 +23,33 @@ const Refused = "(refused)"
 // in flight.
 const Exhausted = "(exhausted)"
 
+// Incomplete is the loose end of a message whose handler has gone on after the cluster had refused an inner delivery.
+const Incomplete = "(inner delivery)"
+
 // LooseEnd describes a message whose record has Journal.Loose.
 type LooseEnd struct {
 	Key, Workflow, Effect string
 	At                    time.Time
+	// Unknown and UnknownKey are the name and the key of an effect without a known outcome, if the message has one.
+	Unknown, UnknownKey string
+	// Unkept is Journal.Unkept.
+	Unkept int
+}
+
+// LooseEnd describes the loose end of a record that was written at the given time.
+func (r *Record) LooseEnd(at time.Time) LooseEnd {
+	end := LooseEnd{Key: r.Key, Workflow: r.Workflow, Effect: r.Loose, At: at, Unkept: int(r.Unkept)}
+	if e := r.firstUnknown(); e.Name != "" {
+		end.Unknown, end.UnknownKey = e.Name, Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID)
+	}
+	return end
 }
 
 // HasLooseEnd reports whether an operator should look at the message, although it is not in flight.
 func (r *Record) HasLooseEnd() bool { return r.Loose != "" && r.Age < looseTime }
 
 // looseEffect returns the loose end with which a delivery ends, or "". unread is a completed effect whose result the
-// handler has not read, or Exhausted.
+// handler has not read, Incomplete or Exhausted.
 func (r *reservation) looseEffect(unread string) string {
 	last := len(r.Effects) - 1
 	for last > 0 && r.Effects[last].Nested { // the outer effect says whether another try is needed
@@ -45,19 +62,38 @@ func (r *reservation) looseEffect(unread string) string {
 		return ""
 	case r.isFinal() && last > 0 && r.Effects[last].State == EffectFailed:
 		return r.Effects[last].Name
-	case unread == "" && len(r.doubted) > 0 && r.marks == 0: // an undo gives up the effects in doubt
-		return r.doubted[0].Name
+	case slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete }):
+		return cmp.Or(unread, Incomplete)
 	}
-	return unread
+	return cmp.Or(unread, r.firstUnknown().Name)
 }
 
-// looseList has up to maxLoose loose ends. It begins anew with each term.
+// looseList has up to maxLoose loose ends of each kind, so that no kind displaces another. It begins anew with each
+// term.
 type looseList struct {
 	// mu guards the fields below, so that the status does not wait for the store. It is locked after the store.
-	mu   sync.Mutex
+	mu    sync.Mutex
+	kinds [4]looseKind
+	// searched says that the store was searched in this term.
+	searched bool
+}
+
+type looseKind struct {
 	ends map[string]LooseEnd
-	// searched says that the store was searched in this term, and overflowed that a loose end has found no room since.
-	searched, overflowed bool
+	// overflowed says that a loose end has found no room since the last search.
+	overflowed bool
+}
+
+func (list *looseList) kindOf(r *Record) *looseKind {
+	switch {
+	case r.Loose == Exhausted:
+		return &list.kinds[0]
+	case r.Unkept > 0:
+		return &list.kinds[1]
+	case r.Loose == Refused:
+		return &list.kinds[2]
+	}
+	return &list.kinds[3]
 }
 
 // add lists a record if it has a loose end.
@@ -67,11 +103,12 @@ func (list *looseList) add(r *Record, age time.Duration) {
 	}
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	if len(list.ends) >= maxLoose {
-		list.overflowed = true
-		return
+	list.forget(r.Key)
+	if kind := list.kindOf(r); len(kind.ends) < maxLoose {
+		kind.ends[r.Key] = r.LooseEnd(time.Now().Add(-age))
+	} else {
+		kind.overflowed = true
 	}
-	list.ends[r.Key] = LooseEnd{r.Key, r.Workflow, r.Loose, time.Now().Add(-age)}
 }
 
 // remove takes the loose end from a record and from the list.
@@ -81,33 +118,47 @@ func (list *looseList) remove(r *Record) {
 	}
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	r.Loose = ""
-	delete(list.ends, r.Key)
+	r.Loose, r.Unkept = "", 0
+	list.forget(r.Key)
+}
+
+func (list *looseList) forget(key string) {
+	for _, kind := range list.kinds {
+		delete(kind.ends, key)
+	}
 }
 
 func (list *looseList) reset() {
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	list.ends, list.searched, list.overflowed = map[string]LooseEnd{}, false, false
+	list.searched = false
+	for i := range list.kinds {
+		list.kinds[i] = looseKind{ends: map[string]LooseEnd{}}
+	}
 }
 
 // beginSearch reports whether the store may have loose ends for which the list has room.
-func (list *looseList) beginSearch() bool {
+func (list *looseList) beginSearch() (needed bool) {
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	needed := !list.searched || list.overflowed && len(list.ends) < maxLoose/2
-	if needed {
-		list.searched, list.overflowed = true, false
+	needed, list.searched = !list.searched, true
+	for i := range list.kinds {
+		if kind := &list.kinds[i]; kind.overflowed && len(kind.ends) < maxLoose/2 {
+			needed, kind.overflowed = true, false
+		}
 	}
 	return needed
 }
 
-// LooseEnds returns up to 1,000 loose ends of the last day. Those of earlier terms need [Ledger.FindLooseEnds].
-func (l *Ledger) LooseEnds() []LooseEnd {
+// LooseEnds returns the listed loose ends of the last day. Those of earlier terms need [Ledger.FindLooseEnds].
+func (l *Ledger) LooseEnds() (all []LooseEnd) {
 	l.loose.mu.Lock()
 	defer l.loose.mu.Unlock()
-	maps.DeleteFunc(l.loose.ends, func(_ string, e LooseEnd) bool { return time.Since(e.At) >= looseTime })
-	return slices.Collect(maps.Values(l.loose.ends))
+	for _, kind := range l.loose.kinds {
+		maps.DeleteFunc(kind.ends, func(_ string, e LooseEnd) bool { return time.Since(e.At) >= looseTime })
+		all = slices.AppendSeq(all, maps.Values(kind.ends))
+	}
+	return all
 }
 
 // FindLooseEnds lists the loose ends among the records with these keys. It reads the keys only if the list may lack
@@ -134,7 +185,7 @@ func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
 	for key := range keys {
 		l.store.Lock()
 		if r := l.load(key); r.HasLooseEnd() {
-			r.Loose = ""
+			r.Loose, r.Unkept = "", 0
 			_ = l.store.Save(&r)
 		}
 		l.store.Unlock()

@@ -63,8 +63,11 @@ type Journal struct {
 	// Earlier lists the producers of other hooks that have published the message, or may have.
 	Earlier []string
 	Effects []Effect
-	// Loose is the name of an effect that an operator should check although the message has ended, or it is [Refused].
+	// Loose is the name of an effect that an operator should check although the message has ended. It can also be
+	// [Refused], [Exhausted] or [Incomplete].
 	Loose string
+	// Unkept comes with [Refused], and counts the further refused messages of the workflow that have got no record.
+	Unkept uint32
 	// Owed is the name of an undo that has kept the last delivery from ending the message.
 	Owed string
 }
@@ -77,8 +80,12 @@ type Effect struct {
 	Result   []byte // its JSON if it has completed, or the text of a permanent error
 	// Followed says that another effect has begun after this one had failed for good, so the program has relied on it.
 	Followed bool
-	// Nested says that it has run inside another effect.
-	Nested bool
+	// Nested says that it has run inside another effect, and Outer that it has not. Releases up to 0.6.0 omit Outer.
+	Nested, Outer bool
+	// Unknown says that the last delivery has ended without its outcome; see [Record.Unknown].
+	Unknown bool
+	// Incomplete says that it has completed although the cluster has refused a delivery inside it.
+	Incomplete bool
 }
 
 // EffectState is the state of an effect. The numbers are stored.
@@ -174,10 +181,11 @@ func (r *Record) IsLeftover() bool {
 func (r *Record) IsRetried() bool { return r.Resumed || r.Source == Ordered }
 
 func (r *Record) results() (list []Result) {
-	for _, e := range r.Effects {
+	for i, e := range r.Effects {
 		switch e.State {
 		case EffectCompleted:
-			list = append(list, Result{Name: e.Name, ID: e.ID, Value: e.Result, Nested: e.Nested})
+			nested := e.Nested || r.mayBeNestedBy050(i)
+			list = append(list, Result{Name: e.Name, ID: e.ID, Value: e.Result, Nested: nested})
 		case EffectPermanent:
 			list = append(list, Result{Name: e.Name, ID: e.ID, Error: string(e.Result)})
 		default:
@@ -200,24 +208,33 @@ func (r *Record) AllRepeated() []string {
 }
 
 // complete marks the message as done, and drops what only a further attempt would need. A few effects stay without
-// their results, so that an operator can find their keys. The repeated ones have precedence.
+// their results, so that an operator can find their keys. Those with advice come first, then the repeated ones.
 func (r *Record) complete() {
 	r.Repeated = r.AllRepeated()
 	r.State, r.Error, r.Steps, r.Earlier, r.Since = StateDone, "", nil, nil, 0
-	surplus := len(r.Effects) - maxKept
-	r.Effects = slices.DeleteFunc(r.Effects, func(e Effect) bool {
-		drop := surplus > 0 && e.Tries <= 1
-		if drop {
-			surplus--
-		}
-		return drop
-	})
+	needsNoCheck := func(e Effect) bool { return !e.Unknown && !e.Incomplete }
+	r.dropSurplus(func(e Effect) bool { return needsNoCheck(e) && e.Tries <= 1 })
+	slices.Reverse(r.Effects) // the first of the repeated ones stay
+	r.dropSurplus(needsNoCheck)
+	slices.Reverse(r.Effects)
 	r.Effects = r.Effects[:min(len(r.Effects), maxKept)]
 	for i := range r.Effects {
 		if e := &r.Effects[i]; !e.IsMark() {
 			e.Result = nil
 		}
 	}
+}
+
+// dropSurplus drops the first effects that may go, while the record has more than maxKept.
+func (r *Record) dropSurplus(mayGo func(Effect) bool) {
+	surplus := len(r.Effects) - maxKept
+	r.Effects = slices.DeleteFunc(r.Effects, func(e Effect) bool {
+		drop := surplus > 0 && mayGo(e)
+		if drop {
+			surplus--
+		}
+		return drop
+	})
 }
 
 // reopen lets a message run again that was cancelled or has failed for good. An effect's permanent error stays if a

@@ -26,6 +26,7 @@ type room struct {
 	bodies   []body
 	bytes    int64 // of the bodies
 	search   bodySearch
+	stop     stopRoom
 }
 
 // bodySearch is the search for the bodies that earlier masters have stored.

@@ -15,9 +15,9 @@ func (l *Ledger) SetGrace(d time.Duration) {
 	l.grace = d
 }
 
-// isInGrace reports whether a delivery may begin effects although a planned stop has begun.
-func (l *Ledger) isInGrace(r *reservation) bool {
-	return l.stopping && time.Since(l.stopped) < min(r.grace, l.grace)
+// isInGrace reports whether a delivery with this grace may go on although a planned stop has begun.
+func (l *Ledger) isInGrace(grace time.Duration) bool {
+	return l.stopping && time.Since(l.stopped) < min(grace, l.grace)
 }
 
 // noteWork carries out OpWork or OpWorkEnd. A stop does not wait for work that begins during it, or it might never end.
@@ -80,7 +80,7 @@ func (l *Ledger) inProgress() (deliveries, effects int) {
 	l.store.Lock()
 	defer l.store.Unlock()
 	for _, r := range l.held {
-		if effects += len(r.running); l.isInGrace(r) {
+		if effects += len(r.running); l.isInGrace(r.grace) {
 			effects++ // its next one may begin
 		}
 	}

@@ -48,13 +48,14 @@ func (l *Ledger) awaitSignal() error {
 	return ErrBeforeSignal
 }
 
-// refuseForStop answers an OpBegin during a planned stop.
+// refuseForStop answers an OpBegin during a planned stop. A program that knows of the stop has to end within its
+// timeout, so it waits for the record of a refusal only during its grace. The hand-over commits the others together.
 func (l *Ledger) refuseForStop(rec Record, c *Call, term uint64) (Answer, error) {
-	why := ErrStopping
+	why, waits := ErrStopping, l.isInGrace(c.Took)
 	if time.Now().Before(l.signalAt) {
-		why = ErrBeforeSignal
+		why, waits = ErrBeforeSignal, true
 	}
-	if l.keepForResume(rec, c) {
+	if l.keepForResume(rec, c) && waits {
 		return Answer{State: Failed, term: term, refusal: why}, nil
 	}
 	return Answer{}, why
@@ -73,6 +74,9 @@ func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
 	if r.grace > 0 && l.save(r) == nil { // the room for messages in flight may be full
 		return true
 	}
+	if rec.State == StateNew && !l.admitRefusal(&rec) { // any other has its place already
+		return false
+	}
 	r.State, r.Loose = StateFailed, Refused
 	return l.save(r) == nil
 }
@@ -86,6 +90,8 @@ func (l *Ledger) Refuse(begin Call) {
 	if needed {
 		s := l.NewSession()
 		defer s.Close()
-		_, _ = s.Call(begin) // the program gets the error of its context
+		if a, _ := s.begin(&begin); a.refusal != nil {
+			_ = l.store.Commit() // the program gets the error of its context in any case
+		}
 	}
 }

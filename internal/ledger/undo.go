@@ -76,6 +76,14 @@ func (r *Record) OwedUndo() string {
 	return r.Owed
 }
 
+// OwesUndo reports whether the workflow's message with this id is in flight and owes an undo.
+func (l *Ledger) OwesUndo(workflow, id string) bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+	r, _ := l.find(workflow, id) // an error means that the message has no record
+	return r.checkReplaceable() != nil
+}
+
 // checkReplaceable returns an error if another message with the same id has to wait, because this one owes an undo.
 func (r *Record) checkReplaceable() error {
 	name := r.OwedUndo()

@@ -52,10 +52,13 @@ func TestProgramPutBackToRelease050ShipsNoUndoneOrder(t *testing.T) {
 	})
 }
 
-// Release 0.5.0 rewrites the record of one order, and only reads that of the other.
-func TestUndoAndLooseEndOutlastRelease050(t *testing.T) {
+func TestUndoAndLooseEndOutlastRelease050(t *testing.T) { undoAndLooseEndOutlast(t, release050) }
+func TestUndoAndLooseEndOutlastRelease060(t *testing.T) { undoAndLooseEndOutlast(t, release060) }
+
+// The release rewrites the record of one order, and only reads that of the other.
+func undoAndLooseEndOutlast(t *testing.T, release string) {
 	system.Test(t)
-	p, old := userProgram{name: "undo"}, programOf(t, release050)
+	p, old := userProgram{name: "undo"}, programOf(t, release)
 	program := p.build(t, must(filepath.Abs("../..")), lab.Binary())
 	t.Parallel()
 	play(t, p, lab.Binary(), []string{program}, func(r *trial) {
@@ -84,6 +87,9 @@ func TestUndoAndLooseEndOutlastRelease050(t *testing.T) {
 		order("/refundable", "owed", "400")
 		if r.count("refund owed") != 1 || r.count("ship owed") > 0 {
 			t.Errorf("the receivers have seen %q", r.printed())
+		}
+		if listed := r.messages("?state=unfinished"); len(listed) != 2 { // both shipments have no known outcome
+			t.Errorf("after the refund, unfinished are %+v", listed)
 		}
 		r.do("acknowledge")
 		order("/final", "next", "201") // this commits the acknowledgement too

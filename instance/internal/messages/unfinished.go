@@ -60,6 +60,7 @@ func (a *API) LooseEnds() stuck.Findings {
 		var m stuck.Message
 		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Effect, now.Sub(e.At)
 		for _, t := range stuck.Classify(&m, now).Troubles {
+			t.Loose = e
 			report.Add(t)
 		}
 	}

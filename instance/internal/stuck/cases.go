@@ -1,6 +1,9 @@
 package stuck
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // Case is a way in which a message needs attention.
 type Case int
@@ -18,6 +21,7 @@ const (
 	undoneGivenUp
 	owesUndo
 	looseEnd
+	incomplete
 	refusedByStop
 	exhausted
 	unclaimed
@@ -73,6 +77,9 @@ var cases = [...]struct {
 	looseEnd: {advice, "has a loose end", "check the effect {effect} of {message}, which ended at {since} and may " +
 		"be half done: interlok-ha messages show ID says why; put it right, and run interlok-ha acknowledge on the " +
 		"master"},
+	incomplete: {advice, "may lack parts", "{message} ended at {since}, although the cluster had refused a delivery " +
+		"inside its handler, as a planned stop does: deliver the missing parts, and run interlok-ha acknowledge on " +
+		"the master; a handler that returns such an error runs again instead"},
 	refusedByStop: {advice, "was refused", "{message} was refused by the planned stop at {since}, and has not come " +
 		"again: interlok-ha messages retry ID passes it to Resume, as profiler.Graceful would"},
 	exhausted: {problem, "is exhausted", "{message} failed at {since}, and MaxDeliver permits no further try: " +
@@ -90,7 +97,9 @@ func (c Case) String() string { return cases[c].label }
 func (c Case) IsCounted() bool { return cases[c].severity == counted }
 
 // IsLooseEnd reports whether the case follows from the loose end of a record.
-func (c Case) IsLooseEnd() bool { return c == looseEnd || c == refusedByStop || c == exhausted }
+func (c Case) IsLooseEnd() bool {
+	return slices.Contains([]Case{looseEnd, incomplete, refusedByStop, exhausted}, c)
+}
 
 func compareCases(a, b Case) int {
 	return cmp.Or(cmp.Compare(cases[a].severity, cases[b].severity), cmp.Compare(a, b))

@@ -57,13 +57,19 @@ type Trouble struct {
 	Since         time.Time
 	// Effect names the effect or the undo that the case is about, if there is one.
 	Effect string
+	// Loose has the details of a loose end.
+	Loose ledger.LooseEnd
 }
 
 // Classify decides what is wrong with a message.
 func Classify(m *Message, now time.Time) (v Verdict) {
 	add := func(c Case, since time.Time, effect string) {
 		if c != none {
-			v.Troubles = append(v.Troubles, Trouble{c, m.Key, m.Workflow, since, effect})
+			t := Trouble{Case: c, Key: m.Key, Workflow: m.Workflow, Since: since, Effect: effect}
+			if c.IsLooseEnd() {
+				t.Loose = m.LooseEnd(since)
+			}
+			v.Troubles = append(v.Troubles, t)
 		}
 	}
 	changed := now.Add(-m.Age)
@@ -142,6 +148,8 @@ func (m *Message) looseEnd() Case {
 		return exhausted
 	case m.Loose == ledger.Refused:
 		return refusedByStop
+	case m.Loose == ledger.Incomplete:
+		return incomplete
 	}
 	return looseEnd
 }

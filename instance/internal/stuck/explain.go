@@ -10,7 +10,7 @@ import (
 
 // Explain returns the sentences with which messages show says how a delivery stands, and what happens to it next.
 func Explain(m *Message, v Verdict) string {
-	text := m.undoAdvice() + m.looseAdvice()
+	text := m.undoAdvice() + m.looseAdvice() + m.unknownAdvice()
 	if m.InFlight && m.Crashes > 1 { // such an attempt leaves no error
 		text += "Its attempts keep being cut off by the end of the process or of mastership; " +
 			"if the message kills the service, the service's log says why. "
@@ -53,6 +53,8 @@ func (m *Message) undoAdvice() string {
 		return fmt.Sprintf("It owes the undo %q, and cannot end without it. A cancel undoes nothing. ", owed)
 	case owed != "":
 		return fmt.Sprintf("It was ended while it owed the undo %q. ", owed)
+	case m.isUndone() && len(m.Unknown()) > 0:
+		return "Each undo that its handler has called has completed, but something may remain. "
 	case m.isUndone():
 		return "It is undone: each undo that its handler has called has completed. "
 	}
@@ -70,6 +72,10 @@ func (m *Message) looseAdvice() string {
 		return "It has used up the consumer's MaxDeliver, so it does not come again by itself. "
 	case m.Loose == ledger.Refused:
 		return "A planned stop has refused it, and interlok-ha messages retry ID passes it to Resume. "
+	case m.Loose == ledger.Incomplete:
+		return "The cluster has refused a delivery inside its handler, which has gone on without that part. "
+	case m.isUndone() && slices.ContainsFunc(m.Unknown(), hasFailed): // unknownAdvice says all
+		return ""
 	case slices.ContainsFunc(m.Effects, hasFailed):
 		return fmt.Sprintf("It has ended although the effect %q needed another try; "+
 			"a compensation gets that with profiler.Undo. ", m.Loose)
@@ -78,4 +84,20 @@ func (m *Message) looseAdvice() string {
 	}
 	return fmt.Sprintf("Its last delivery has not read the completed effect %q, so its outcome may ignore that. ",
 		m.Loose)
+}
+
+// unknownAdvice names the effects that a message with a loose end or an undo has left without a known outcome.
+func (m *Message) unknownAdvice() string {
+	var all []string
+	for _, e := range m.Unknown() {
+		all = append(all, effectWithKey(e.Name, ledger.Key(m.Workflow, m.ID(), m.Stamp, e.Name, e.ID)))
+	}
+	if len(all) == 0 || m.Loose == "" && !m.isUndone() {
+		return ""
+	}
+	return "Only the receiver knows the outcome of " + strings.Join(all, ", and of ") + ". "
+}
+
+func effectWithKey(name, key string) string {
+	return fmt.Sprintf("the effect %.64q with the key %s", name, key)
 }

@@ -25,6 +25,8 @@ type subject struct {
 type group struct {
 	oldest Trouble
 	count  int
+	// unkept counts the further messages that have no record.
+	unkept int
 }
 
 // Add adds a trouble.
@@ -34,6 +36,7 @@ func (r Report) Add(t Trouble) {
 	if g.count++; g.count == 1 || t.Since.Before(g.oldest.Since) {
 		g.oldest = t
 	}
+	g.unkept += t.Loose.Unkept
 	r[s] = g
 }
 
@@ -58,11 +61,19 @@ func (r Report) Findings() (f Findings) {
 func (g group) text() string {
 	t := g.oldest
 	text, message := cases[t.Case].text, fmt.Sprintf("the message %.200q of the workflow %.64q", t.Key, t.Workflow)
+	if t.Loose.Unknown != "" {
+		text += "; the outcome of {unknown} is not known, so ask its receiver"
+	}
 	if g.count > 1 {
 		message += fmt.Sprintf(" (and %d more)", g.count-1)
 		text += "; interlok-ha messages ls --state unfinished lists them all"
 	}
+	if g.unkept > 0 {
+		text += fmt.Sprintf("; %d further refused messages were not kept, because they would have evicted done ones, "+
+			"so their source has to deliver them again", g.unkept)
+	}
 	return strings.NewReplacer(
+		"{unknown}", effectWithKey(t.Loose.Unknown, t.Loose.UnknownKey),
 		"{message}", message,
 		"{since}", t.Since.UTC().Format(time.RFC3339),
 		"{effect}", fmt.Sprintf("%.64q", t.Effect),

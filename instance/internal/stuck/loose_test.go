@@ -1,0 +1,48 @@
+package stuck
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestWhatIsSaidOfALooseEnd(t *testing.T) {
+	mark, key := ledger.MarkOf("refund", ""), ledger.Key("orders", "o-17", "", "ship", "2")
+	effects := []ledger.Effect{
+		{Name: "ship", ID: "2", State: ledger.EffectFailed, Unknown: true},
+		{Name: mark.Name, ID: mark.ID, State: ledger.EffectCompleted, Result: mark.Value},
+		{Name: "refund", State: ledger.EffectCompleted},
+	}
+	for _, tt := range []struct {
+		journal             ledger.Journal
+		status, show, never string
+	}{
+		{ledger.Journal{Loose: "ship", Effects: effects}, key, key, "is undone"},
+		{ledger.Journal{Loose: "ship", Effects: effects}, key, key, "profiler.Undo"},
+		{ledger.Journal{Loose: "ship", Effects: effects[:1]}, key, "profiler.Undo", "is undone"},
+		{ledger.Journal{Loose: "charge", Effects: effects[:1]}, key, key, "is undone"},
+		{ledger.Journal{Effects: effects}, "", key, "is undone"},
+		{ledger.Journal{Effects: effects[:1]}, "", "", key},
+		{ledger.Journal{Loose: "charge"}, `"charge"`, `"charge"`, "key"},
+		{ledger.Journal{Loose: ledger.Incomplete}, "inside its handler", "inside its handler", "effect"},
+		{ledger.Journal{Loose: ledger.Refused, Unkept: 44}, "44 further", "planned stop", "key"},
+		{ledger.Journal{Loose: ledger.Refused}, "planned stop", "planned stop", "further"},
+	} {
+		m := &Message{Record: ledger.Record{Key: "o-17", Workflow: "orders", Journal: tt.journal}}
+		m.State = ledger.StateDone
+		report, verdict, status := Report{}, Classify(m, time.Now()), ""
+		for _, trouble := range verdict.Troubles {
+			report.Add(trouble)
+			if status = report.Findings().Advice[0].Text; !trouble.Case.IsLooseEnd() {
+				t.Errorf("%q is no loose end", trouble.Case)
+			}
+		}
+		show := Explain(m, verdict)
+		saysAll := strings.Contains(status, tt.status) && strings.Contains(show, tt.show)
+		if !saysAll || strings.Contains(status+show, tt.never) {
+			t.Errorf("%+v: the status says %q, and show %q", tt, status, show)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package ledger
+
+import "hash/maphash"
+
+// The record of a refused message can evict a done id, whose message would then run again. So a planned stop keeps such
+// records while the store is less than half full, and beyond that for a tenth of its limits. It counts the others.
+
+// Fill says how full a store is.
+type Fill struct {
+	// Records counts the finished records. MaxRecords is 0 if only the memory limits them.
+	Records, MaxRecords int
+	Bytes, MaxBytes     int64
+}
+
+// Meter is implemented by a [Store] that evicts records.
+type Meter interface{ Fill() Fill }
+
+// reaches reports whether the records or the bytes have reached the nth part of their limit.
+func (f Fill) reaches(n int) bool {
+	return f.MaxRecords > 0 && n*f.Records >= f.MaxRecords || int64(n)*f.Bytes >= f.MaxBytes
+}
+
+// refusalOverhead is about how many bytes the record of a refusal takes besides its id and the name of its workflow.
+const refusalOverhead = 230
+
+// stopRoom accounts for the refusals of one planned stop.
+type stopRoom struct {
+	// extra has what was kept while the store was at least half full.
+	extra     Fill
+	workflows map[string]*refusedMessages
+}
+
+// refusedMessages describes the refusals of one workflow.
+type refusedMessages struct {
+	// lastKept is the key of the record that will have the count.
+	lastKept string
+	// unkept has the hashes of the keys without a record, because a source may deliver one message many times.
+	unkept map[uint64]struct{}
+}
+
+var keySeed = maphash.MakeSeed()
+
+// admitRefusal reports whether a refused message gets a record, and otherwise counts it. The first one of each workflow
+// gets one in any case.
+func (l *Ledger) admitRefusal(r *Record) bool {
+	meter, evicts := l.store.(Meter)
+	if !evicts {
+		return true
+	}
+	room := &l.room.stop
+	if room.workflows == nil {
+		room.workflows = map[string]*refusedMessages{}
+	}
+	refused := room.workflows[r.Workflow]
+	if fill := meter.Fill(); fill.reaches(2) {
+		room.extra.MaxRecords, room.extra.MaxBytes = fill.MaxRecords, fill.MaxBytes
+		if refused != nil && room.extra.reaches(10) {
+			refused.unkept[maphash.String(keySeed, r.Key)] = struct{}{}
+			return false
+		}
+		room.extra.Records++
+		room.extra.Bytes += int64(refusalOverhead + 2*(len(r.Key)+len(r.Workflow))) // both are stored twice
+	}
+	if refused == nil {
+		refused = &refusedMessages{unkept: map[uint64]struct{}{}}
+		room.workflows[r.Workflow] = refused
+	}
+	refused.lastKept = r.Key
+	return true
+}
+
+// SaveUnkept stores and returns for each workflow how many refused messages have got no record. Call it at the end of a
+// planned stop, whose hand-over commits the numbers.
+func (l *Ledger) SaveUnkept() map[string]int {
+	l.store.Lock()
+	defer l.store.Unlock()
+	counts := map[string]int{}
+	for workflow, refused := range l.room.stop.workflows {
+		if len(refused.unkept) == 0 {
+			continue
+		}
+		counts[workflow] = len(refused.unkept)
+		if r := l.load(refused.lastKept); r.Loose == Refused {
+			r.Unkept = uint32(len(refused.unkept))
+			_ = l.store.Save(&r) // the caller logs the number too
+		}
+	}
+	l.room.stop.workflows = nil
+	return counts
+}

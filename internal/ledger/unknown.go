@@ -1,0 +1,76 @@
+package ledger
+
+import "slices"
+
+// This file decides which effects have no known outcome when a delivery ends. Only their receivers can say whether they
+// have happened.
+
+// Unknown returns the effects without a known outcome with which the last delivery has ended.
+func (r *Record) Unknown() (all []Effect) {
+	for _, e := range r.Effects {
+		if e.Unknown {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// flagUnknown sets Effect.Unknown for the end of a delivery. An ordinary error counts only if the handler has given the
+// effect up, because it may also have ignored the failure of an optional one.
+func (r *reservation) flagUnknown(end *Call) {
+	if !r.Has(EffectBegun) && !r.Has(EffectFailed) {
+		return
+	}
+	givenUp := r.marks > 0 || end.Mode == Permanent && r.Has(EffectPermanent)
+	covered, followsRefusal := r.coveredIDs(), false
+	for i := range r.Effects {
+		e := &r.Effects[i]
+		unreached := r.unreached[effectName{e.Name, e.ID}]
+		switch {
+		case e.isSettled(), e.IsMark(), covered[e.ID]:
+			e.Unknown = false
+		case e.Nested: // its outer effect stands for it, unless that has failed for good and the message is undone
+			e.Unknown = followsRefusal && (unreached || e.State == EffectFailed)
+		case e.State == EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
+			e.Unknown = unreached
+		case givenUp:
+			e.Unknown = true
+		case isLateStatus(end): // the flag of the delivery before stays
+		default:
+			e.Unknown = unreached && !r.mayBeNestedBy050(i)
+		}
+		if r.marks > 0 && e.State == EffectPermanent && !e.Nested {
+			followsRefusal = true
+		}
+	}
+}
+
+// isLateStatus reports whether a delivery ends like those in which httphook only adds a status to the delivery before.
+// These run no handler, so they reach no effect. Released programs declare that in no other way.
+func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
+
+// coveredIDs says for each id whether an undo has succeeded with it, and exactly one other effect has it.
+func (r *reservation) coveredIDs() map[string]bool {
+	covered, effects := map[string]bool{}, map[string]int{}
+	for _, e := range r.Effects {
+		if !r.isExempt(effectName{e.Name, e.ID}) {
+			effects[e.ID]++
+		}
+	}
+	for _, undo := range r.Undos() {
+		if undo.ID != "" && undo.State == EffectCompleted {
+			covered[undo.ID] = effects[undo.ID] == 1
+		}
+	}
+	return covered
+}
+
+// firstUnknown returns the effect without a known outcome that the advice names. One that was cut off comes before one
+// that has failed. The result has no name if there is none.
+func (r *Record) firstUnknown() Effect {
+	all := r.Unknown()
+	if len(all) == 0 {
+		return Effect{}
+	}
+	return all[max(0, slices.IndexFunc(all, func(e Effect) bool { return e.State == EffectBegun }))]
+}

@@ -1,0 +1,41 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// A handler may deliver the parts of a batch as messages, and only log their errors. Its outcome counts even if the
+// cluster has refused a part, because that part may be optional. The operator gets advice instead.
+
+// noteInner remembers whether the cluster has refused an inner delivery, which has got ctx and has returned err.
+func (a *attempt) noteInner(ctx context.Context, p part, err error) {
+	endedByProgram := ctx.Err() != nil && a.interruption() == nil
+	around, _ := ctx.Value(effectKey{}).(*effect)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case !errors.Is(err, delivery.ErrUnrecorded), errors.Is(err, ledger.ErrUndoOwed), endedByProgram:
+		delete(a.refusedParts, p)
+	case a.refusedParts == nil:
+		a.refusedParts = map[part]*effect{p: around}
+	default:
+		a.refusedParts[p] = around
+	}
+}
+
+// incomplete returns [ledger.Incomplete] if the cluster has refused a delivery inside the effect, and otherwise "". A
+// nil effect stands for the whole handler.
+func (a *attempt) incomplete(inside *effect) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, around := range a.refusedParts {
+		if inside == nil || around == inside {
+			return ledger.Incomplete
+		}
+	}
+	return ""
+}
