@@ -69,12 +69,13 @@ func (s shop) work(ctx context.Context, m *instance.Master) error {
 
 // handle runs from its beginning at each delivery of an order.
 func (s shop) handle(ctx context.Context) (err error) {
+	undoCtx := ctx // a timeout or an errgroup below may replace ctx, and end it before the refund
 	if _, err := profiler.Effect(ctx, "charge", "", s.charge); err != nil {
 		return err
 	}
 	defer func() {
 		if profiler.IsPermanent(err) {
-			err = errors.Join(err, profiler.Undo(ctx, "refund", "", s.refund))
+			err = errors.Join(err, profiler.Undo(undoCtx, "refund", "", s.refund))
 		}
 	}()
 	_, err = profiler.Effect(ctx, "ship", "", s.ship)
