@@ -68,3 +68,11 @@ func TestRulesOfInnerSteps(t *testing.T) {
 		}
 	}, parents, ear)
 }
+
+func TestFenceOutsideADeliveryAsksThePluginWithTheLedger(t *testing.T) {
+	p, takeover := profilertest.New(t)
+	takeover()
+	wantText(t, p.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
+		return p.Producer("send", profiler.Fence()).Do(ctx, "", succeed)
+	}), "not the master")
+}

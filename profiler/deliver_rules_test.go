@@ -285,6 +285,12 @@ func TestRulesOfAnExchange(t *testing.T) {
 }
 
 func TestRulesOfEffects(t *testing.T) {
+	showRule(t, "a handler may repeat an effect that has failed", func(r *rig) {
+		r.inside(func(ctx context.Context) {
+			r.equal(shipping(returning(errClosed))(ctx), errClosed)
+			r.equal(shipping(succeed)(ctx), nil)
+		})
+	})
 	showRule(t, "a permanent error has no result, and keeps only its text", func(r *rig) {
 		r.inside(func(ctx context.Context) {
 			n, err := effectWith(ctx, "ship", 7, profiler.Permanent(errorList{"no route"}))
@@ -413,6 +419,11 @@ func TestRulesOfResults(t *testing.T) {
 }
 
 func TestRulesOfUndos(t *testing.T) {
+	showRule(t, "a delivery that misses a completed undo can only fail", func(r *rig) {
+		r.inside(func(ctx context.Context) { _ = undoWith(ctx, "refund", succeed) })
+		r.contains(r.deliver(succeed), "has not called")
+		r.equal(r.deliver(returning(errForGood)), errForGood)
+	})
 	showRule(t, "an undo needs a delivery", func(r *rig) {
 		r.contains(undoWith(r.Context(), "refund", r.never), "does not come from")
 	})
