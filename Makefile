@@ -58,6 +58,10 @@ fuzz: ## the parsers
 sim: ## the simulators
 	bash .ci/run sim
 
+mutate: ## switch off MUTANTS=100 conditions (0: all) of AREA=deliveries, election or cache; SEED=N ONLY=REGEXP
+	go run ./test/mutate -area=$(or $(AREA),deliveries) -mutants=$(or $(MUTANTS),100) -only='$(ONLY)' \
+		$(if $(SEED),-seed=$(SEED))
+
 model: ## the SPIN models
 	bash test/model/run.sh
 
