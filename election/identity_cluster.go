@@ -75,6 +75,10 @@ type Stranger struct {
 	Addr   netip.AddrPort
 	Master bool
 	Agreed bool // its cluster has agreed on its voters
+	// Log is the end of its cache's log.
+	Log heartbeat.LogPos
+	// Ignored is true if it is left over from before a restore, and its cluster cannot run the service.
+	Ignored bool
 
 	heardAt time.Duration
 }
@@ -129,9 +133,11 @@ func (m *Machine) dropIfFromOtherCluster(p *heartbeat.Packet, from netip.AddrPor
 	}
 	m.strangers = slices.DeleteFunc(m.strangers, func(s Stranger) bool { return s.Addr == from })
 	switch {
+	case m.ignoreOldMachine(p, from):
+		return true
 	case !m.votersAgreed():
 		if m.isStrangerTo(p) {
-			m.recordStranger(p, from)
+			m.recordStranger(p, from, false)
 			m.stepDownForAgreedVoters()
 		}
 		return false
@@ -141,7 +147,7 @@ func (m *Machine) dropIfFromOtherCluster(p *heartbeat.Packet, from netip.AddrPor
 		m.setVoters(p.Voters)
 		return false
 	}
-	m.recordStranger(p, from)
+	m.recordStranger(p, from, false)
 	// The sender has no list of voters, so it will follow our master. Learn its epochs, because our master's epoch must
 	// exceed those in its log.
 	if p.Voters.Epoch == 0 {
@@ -168,7 +174,9 @@ func (m *eligibility) isStrangerTo(p *heartbeat.Packet) bool {
 
 // isRejectedByVoters reports whether the voters of an existing cluster regard this instance as part of another cluster,
 // while this instance has no agreed list of voters.
-func (m *leadership) isRejectedByVoters() bool { return !m.votersAgreed() && len(m.strangers) > 0 }
+func (m *leadership) isRejectedByVoters() bool {
+	return !m.votersAgreed() && slices.ContainsFunc(m.strangers, func(s Stranger) bool { return !s.Ignored })
+}
 
 // stepDownForAgreedVoters ends this instance's claim or term, because the cluster has agreed on voters that did not
 // elect it. A claim or term that an operator has forced is exempt.
@@ -183,7 +191,7 @@ func (m *Machine) stepDownForAgreedVoters() {
 	}
 }
 
-func (m *membership) recordStranger(p *heartbeat.Packet, from netip.AddrPort) {
+func (m *membership) recordStranger(p *heartbeat.Packet, from netip.AddrPort, ignored bool) {
 	if len(m.strangers) == maxInactivePeers || p.Kind == heartbeat.KindLeave {
 		return
 	}
@@ -192,6 +200,8 @@ func (m *membership) recordStranger(p *heartbeat.Packet, from netip.AddrPort) {
 		Addr:    from,
 		Master:  p.State.Reigns(),
 		Agreed:  p.Voters.Epoch > 0,
+		Log:     p.Log,
+		Ignored: ignored,
 		heardAt: m.now,
 	})
 }

@@ -38,7 +38,10 @@ func (n *node) wipe() {
 
 // fromBackup leaves on the disk what the subcommand restore does.
 func (n *node) fromBackup() {
-	const epoch = 1000
+	const epoch = 10_000_000
+	if n.s.chk.topEpoch > 0 { // The operator gives up what an earlier cluster has committed.
+		n.s.chk.lossy, n.s.chk.promise = true, promised{}
+	}
 	n.disk = election.State{MaxEpoch: epoch, Reigned: epoch, Restored: epoch, Solo: true}
 	n.kept.log = wlog{segs: []seg{{epoch: epoch, by: instanceID(n.s.sc.Seed, n.i, 1)}}, end: 100}
 	n.kept.voucher = voucher{valid: true, durable: true, pos: n.kept.log.pos()}

@@ -1,0 +1,132 @@
+package election
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A cluster that was restored on two of three machines has no agreed list of voters yet, so it would give way to any
+// machine that still has the list of the earlier cluster. It ignores such machines while they cannot run the service.
+// See PROTOCOL.md §6.11.
+
+// restoredEpochGap is the distance in epochs by which a restored log is recognised. A restore skips ten million epochs
+// or more. Only one machine stores that it was restored, but the others copy its log.
+const restoredEpochGap = 9 * forcedEpochGap
+
+// databaseNode identifies the witness database in lists of voters. It equals witness.Node.
+var databaseNode = heartbeat.NewNodeID("", "(witness)")
+
+// oldMachine is an instance whose list of voters is from before the restore, as its last packet describes it.
+type oldMachine struct {
+	instance heartbeat.InstanceID
+	seq      uint64
+	seat     heartbeat.Seat
+	voters   heartbeat.Voters
+	// hasMaster is true if it reports a master of the earlier cluster.
+	hasMaster bool
+	// heardUntil is when it counts as silent.
+	heardUntil time.Duration
+}
+
+// predatesRestore reports whether v is the list of a cluster that a restored one has replaced. The epochs that this
+// instance has learned do not count, because they remain after an operator has discarded the restored log.
+func (m *eligibility) predatesRestore(v *heartbeat.Voters) bool {
+	if _, listed := v.Find(m.self().seat()); listed || v.Epoch == 0 {
+		return false
+	}
+	logEpoch := m.log.Epoch
+	for _, p := range m.peers {
+		if p.Voters.Epoch == 0 && m.isHeard(p) {
+			logEpoch = max(logEpoch, p.Log.Epoch)
+		}
+	}
+	for _, s := range m.strangers {
+		if !s.Agreed {
+			logEpoch = max(logEpoch, s.Log.Epoch)
+		}
+	}
+	return logEpoch >= v.Epoch+restoredEpochGap
+}
+
+// mayBeInRestoredCluster reports whether no list of voters binds this instance. An empty machine may have copied the
+// list of an old one, because that was the first to start.
+func (m *eligibility) mayBeInRestoredCluster() bool {
+	isEmpty := !m.disk.Served && m.log == heartbeat.LogPos{}
+	return !m.votersAgreed() || isEmpty && m.predatesRestore(&m.voters)
+}
+
+// ignoreOldMachine reports whether the packet p must be dropped, because it comes from an earlier cluster that cannot
+// run the service. A forced master ignores nobody, because the old machines follow it.
+func (m *Machine) ignoreOldMachine(p *heartbeat.Packet, from netip.AddrPort) bool {
+	isOld := m.mayBeInRestoredCluster() && m.predatesRestore(&p.Voters)
+	m.trackOldMachine(p, isOld)
+	if !isOld || m.isForced() || slices.ContainsFunc(m.oldMachines, m.mayRunService) {
+		return false
+	}
+	if m.votersAgreed() {
+		m.voters, m.disk.Voters = heartbeat.Voters{Quorum: m.cfg.Quorum}, heartbeat.Voters{}
+		m.votersSaveSeq = m.requestSave()
+	}
+	// An old machine that was a peer until now must get no seat among the new voters.
+	m.peers = slices.DeleteFunc(m.peers, func(q *peer) bool { return !q.isWitness() && q.Voters == p.Voters })
+	m.recordStranger(p, from, true)
+	return true
+}
+
+// trackOldMachine updates the entry of the sender of p, and forgets the old machines that are silent.
+func (m *leadership) trackOldMachine(p *heartbeat.Packet, isOld bool) {
+	hasLaterPacket := func(o oldMachine) bool { return o.instance == p.Instance && o.seq > p.Seq }
+	if slices.ContainsFunc(m.oldMachines, hasLaterPacket) {
+		return
+	}
+	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	m.oldMachines = slices.DeleteFunc(m.oldMachines, func(o oldMachine) bool {
+		return o.seat == seat || m.now > o.heardUntil
+	})
+	if isOld && len(m.oldMachines) < maxPeers {
+		m.oldMachines = append(m.oldMachines, oldMachine{
+			instance:   p.Instance,
+			seq:        p.Seq,
+			seat:       seat,
+			voters:     p.Voters,
+			hasMaster:  m.reportsOldMaster(p),
+			heardUntil: m.now + 2*max(m.timers.Down, p.Lease()),
+		})
+	}
+}
+
+// reportsOldMaster reports whether the old machine that has sent p runs the service, is about to do so by force, or
+// follows a master that is not of the restored cluster.
+func (m *leadership) reportsOldMaster(p *heartbeat.Packet) bool {
+	switch {
+	case p.State.Reigns(), p.State == heartbeat.StateStopping:
+		return true
+	case p.State == heartbeat.StateClaiming: // A claim names the previous master, not a live one.
+		return p.Flags.Has(heartbeat.FlagForced)
+	case p.Master.Instance.IsZero(), p.Master.Instance == m.cfg.Self:
+		return false
+	}
+	master := m.peer(p.Master.Instance)
+	return master == nil || master.Voters.Epoch > 0
+}
+
+// mayRunService reports whether o has a master, or whether the old machines could elect one by the list of o. A witness
+// database sends no heartbeats, so it counts as present. As in an election, the votes of reinstalled machines do not
+// add to those of the original ones.
+func (m *leadership) mayRunService(o oldMachine) bool {
+	var original, reinstalled int
+	if i, _ := o.voters.Find(heartbeat.Seat{Node: [4]byte(databaseNode[:4])}); i >= 0 {
+		original = int(o.voters.Seats[i].Votes)
+	}
+	for _, voter := range m.oldMachines {
+		if i, same := o.voters.Find(voter.seat); same {
+			original += int(o.voters.Seats[i].Votes)
+		} else if i >= 0 {
+			reinstalled += int(o.voters.Seats[i].Votes)
+		}
+	}
+	return o.hasMaster || max(original, reinstalled) >= int(o.voters.Quorum)
+}
