@@ -160,7 +160,10 @@ instances still run and only the network is down, there are two masters.
 
 An instance that is frozen or out of reach may still carry the order out after
 you have interrupted the command. Stop it before you force another.`,
-		PreRunE: func(*cobra.Command, []string) error {
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			if force {
+				a.warnOfTwoClusters(cmd)
+			}
 			switch {
 			case force && !yes:
 				return cli.UsageError("--force makes two masters if the others still live",
@@ -177,6 +180,23 @@ you have interrupted the command. Stop it before you force another.`,
 	cmd.Flags().BoolVar(&force, "force", false, "become master without votes; leads to two masters if the others still run")
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the others no longer run")
 	return cmd
+}
+
+// warnOfTwoClusters prints the problem two-clusters, which says whose entries a forced promotion would replace. It
+// leaves errors to the promotion itself.
+func (a *app) warnOfTwoClusters(cmd *cobra.Command) {
+	c, err := a.client(cmd)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), 2*time.Second)
+	defer cancel()
+	s, _ := c.Status(ctx)
+	for _, p := range s.Problems {
+		if p.Code == admin.ProblemTwoClusters {
+			screen.PrintLine(a.stderr, "interlok-ha: warning: "+p.Text)
+		}
+	}
 }
 
 func (a *app) maintenanceCmd() *cobra.Command {

@@ -174,6 +174,11 @@ func TestSurvivorComesLast(t *testing.T) {
 	survivor.WaitStatus("reports the other cluster", soon, func(s admin.Status) bool {
 		return slices.ContainsFunc(s.Problems, func(p admin.Finding) bool { return p.Code == admin.ProblemTwoClusters })
 	})
+	const warning = "promote --force in this group would replace the entries of a at "
+	lab.Wait(t, "promote --force names both groups", soon, func() bool {
+		r := c.CLI("promote", "--force", "--instance", "s")
+		return r.Code == 2 && strings.Contains(r.Stderr, warning) && strings.Contains(r.Stderr, "with those of s")
+	})
 	for _, i := range empty {
 		i.KillHard()
 		if err := os.RemoveAll(c.StateDir(i.Name)); err != nil {

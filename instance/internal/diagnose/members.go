@@ -38,41 +38,6 @@ func (f *Facts) startAfresh() string {
 	return "stop it, move " + f.Settings.StateDir + " away, and start it again"
 }
 
-func strangers(f *Facts, l *findings) {
-	v := f.View
-	if len(v.Strangers) == 0 {
-		return
-	}
-	var names []string
-	for _, s := range v.Strangers {
-		names = append(names, s.Name+" at "+s.Addr.Addr().String())
-	}
-	slices.Sort(names)
-	others := strings.Join(names[:min(len(names), mostNamed)], ", ")
-	if v.Restored {
-		l.add(true, admin.ProblemTwoClusters, "",
-			"this machine was restored from a backup, but the old cluster still runs on %s, and may have newer "+
-				"entries: to go on from the backup, stop all of those, move their state directories away, and only "+
-				"then start them again; to keep the old cluster, give up this instance's copy: %s",
-			others, f.startAfresh())
-		return
-	}
-	effect := "neither takes over the other's cache"
-	if (f.isMaster() || f.follows()) && slices.ContainsFunc(v.Strangers, isMasterOf(v)) {
-		effect = "the service runs in both"
-	}
-	l.add(true, admin.ProblemTwoClusters, "",
-		"two clusters were founded with this name and key, and %s; the other one has %s: compare interlok-ha cache "+
-			"stats and history on both sides, stop all instances of the one that is to go, move their state "+
-			"directories away (here it is %s), and start them again",
-		effect, others, f.Settings.StateDir)
-}
-
-// isMasterOf returns a test for a second master. Without agreed voters, an instance follows the strangers' master.
-func isMasterOf(v election.View) func(election.Stranger) bool {
-	return func(s election.Stranger) bool { return s.Master && v.Agreed }
-}
-
 // knowsMembers reports whether the stored members have taken the place of failover.peers. Until the list of voters
 // has been full, a silent entry there is a machine that is yet to come.
 func (f *Facts) knowsMembers() bool {

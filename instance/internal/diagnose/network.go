@@ -28,7 +28,10 @@ func noMulticast(f *Facts, l *findings) {
 
 func otherKey(f *Facts, l *findings) {
 	l.add(f.OtherKey, admin.ProblemKey, "",
-		"an instance of this cluster at %v has another key, or none: give all instances the same failover.key.file",
+		"an instance of this cluster at %v has another key, or none: give all instances the same failover.key.file; "+
+			"but after a second init the machines have different data, so copy no key: choose which data stays, save "+
+			"the other with interlok-ha cache export, and on its machines run interlok-ha leave --purge --force, "+
+			"and then join",
 		f.Heard.From)
 }
 

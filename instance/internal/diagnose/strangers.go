@@ -1,0 +1,96 @@
+package diagnose
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// This file describes two clusters that have the same name and key. See PROTOCOL.md §6.11.
+
+// group has the running instances of one of the two clusters.
+type group struct {
+	names     []string
+	log       heartbeat.LogPos // log is the end of the longest log.
+	agreed    bool             // agreed is true if the group has agreed on its voters.
+	hasMaster bool
+}
+
+func (g *group) add(name string, log heartbeat.LogPos, isMaster bool) {
+	g.names, g.hasMaster = append(g.names, name), g.hasMaster || isMaster
+	if g.log.Less(log) {
+		g.log = log
+	}
+}
+
+func (g group) String() string {
+	names := slices.Compact(slices.Sorted(slices.Values(g.names)))
+	if len(names) > mostNamed {
+		return strings.Join(names[:mostNamed], ", ") + " and others"
+	}
+	return strings.Join(names, ", ")
+}
+
+// groups returns this instance's group and the other one. Without agreed voters, a stranger can also be a peer.
+func (f *Facts) groups() (own, other group) {
+	v := f.View
+	own.agreed = v.Agreed
+	own.add(f.Settings.Name, v.Log, f.isMaster() || v.Agreed && f.follows())
+	for _, p := range v.Peers {
+		isStranger := slices.ContainsFunc(v.Strangers, func(s election.Stranger) bool { return s.Addr == p.Addr })
+		if f.isLive(p) && p.Addr.IsValid() && !isStranger {
+			own.add(p.Name, p.Log, p.State.Reigns())
+		}
+	}
+	for _, s := range v.Strangers {
+		other.add(s.Name+" at "+s.Addr.Addr().String(), s.Log, s.Master)
+		other.agreed = other.agreed || s.Agreed
+	}
+	return own, other
+}
+
+// entriesAtRisk says whose entries would be replaced, and by what. Everybody follows a forced master, and a group
+// without agreed voters follows any master. A forced master of such a group first copies the longest log of both.
+func entriesAtRisk(own, other group) string {
+	replace := func(loser, winner group) string {
+		return " replace the entries of " + loser.String() + " with those of " + winner.String()
+	}
+	switch {
+	case other.hasMaster && !own.agreed:
+		return "the other group's master will" + replace(own, other)
+	case own.hasMaster && other.hasMaster:
+		return "the service runs in both"
+	case own.hasMaster && !other.agreed:
+		return "this group's master will" + replace(other, own)
+	case own.hasMaster:
+		return "promote --force in the other group would" + replace(own, other)
+	case !own.agreed && own.log.Less(other.log):
+		return "promote --force, even in this group, would" + replace(own, other)
+	}
+	return "promote --force in this group would" + replace(other, own)
+}
+
+func strangers(f *Facts, l *findings) {
+	if len(f.View.Strangers) == 0 {
+		return
+	}
+	own, other := f.groups()
+	areIgnored := !slices.ContainsFunc(f.View.Strangers, func(s election.Stranger) bool { return !s.Ignored })
+	if f.View.Restored || areIgnored {
+		l.add(true, admin.ProblemTwoClusters, "",
+			"this group (%s) was restored from a backup, but the old cluster still runs on %s, and may have newer "+
+				"entries; %s: to go on from the backup, stop all old instances, move their state directories away, "+
+				"and only then start them again; to keep the old cluster, do that with this group "+
+				"(here the directory is %s)",
+			own, other, entriesAtRisk(own, other), f.Settings.StateDir)
+		return
+	}
+	l.add(true, admin.ProblemTwoClusters, "",
+		"two clusters were founded with this name and key: this group has %s, and the other one has %s; %s: compare "+
+			"interlok-ha cache stats and history on both sides, export the entries of the one that is to go, stop all "+
+			"its instances, move their state directories away (here it is %s), and start them again",
+		own, other, entriesAtRisk(own, other), f.Settings.StateDir)
+}
