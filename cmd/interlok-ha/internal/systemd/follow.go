@@ -1,13 +1,8 @@
 package systemd
 
 import (
-	"cmp"
-	"errors"
-	"slices"
 	"strings"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // course is what has happened to one unit in this term. A state alone does not show it: a unit is inactive if
@@ -81,7 +76,10 @@ const (
 	stopped     // somebody has stopped it
 	exited      // it is a daemon, and has ended well by itself
 	failed
+	irrelevant // its state says nothing about the service
 )
+
+func (p phase) hasEnded() bool { return p == stopped || p == exited }
 
 // phaseOf returns the phase of a member that is not triggered by another. For a unit that does not work, why
 // completes a sentence that begins with its name.
@@ -115,99 +113,4 @@ func phaseOf(m Member, s state, c course) (p phase, why string) {
 		return finished, ""
 	}
 	return exited, ""
-}
-
-// verdict is the state of the service as a whole.
-type verdict struct {
-	state units.State
-	why   string
-	over  bool  // whether nothing will work again by itself
-	err   error // nil if the units are not over, or have ended well
-}
-
-// judge derives the state of the service from that of its members. hasProcesses is called for units that are
-// active without a main process.
-func judge(
-	members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool,
-) verdict {
-	v := verdict{state: units.Running}
-	seen := map[phase]bool{}
-	onlyMounts := !slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") })
-	started := onlyMounts
-	var gone string // about a daemon that is missing without a failure, which is no reason to end the others
-	var idle string // about a daemon that was skipped, which matters if nothing else works
-	var job string  // a running job that may have ended a daemon
-	var paused bool // whether a job has stopped a daemon on purpose
-	roles := rolesOf(members)
-	for _, m := range members {
-		s := states[m.Name]
-		p, why := phaseOf(m, s, *courses[m.Name])
-		switch {
-		case roles[m.Name] == roleJob:
-			continue
-		case roles[m.Name] == roleTrigger && (p == stopped || p == exited):
-			gone = m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
-			continue
-		case roles[m.Name] == roleTrigger && (p == working || p == interrupted):
-			continue
-		case isOnDemand(m, members) && s.rests():
-			p, why = finished, ""
-		case isOnDemand(m, members) || p == holding && m.is(".service") && hasProcesses(m.Name):
-			p, why = working, ""
-		case p == holding && m.is(".mount") && !onlyMounts:
-			continue // a mount alone is not the service
-		case p == holding && courses[m.Name].daemon && m.Type == "oneshot":
-			gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a " +
-				"failure; if they were a job, let its command wait for them"
-		case p == holding && courses[m.Name].daemon:
-			gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
-				"Type=oneshot if it is a job"
-		case p == holding && m.Type == "forking": // an init script often reports success whatever happens
-			gone = m.Name + " is active without a process: see journalctl -u " + Quote([]string{m.Name}) +
-				" and restart it, or give it Type=oneshot if it has no daemon"
-		case p == skipped && mustStart(m, members, states):
-			gone = m.Name + " has not started: enable and start it, or see journalctl -u " + Quote([]string{m.Name}) +
-				"; if it is to run only now and then, remove its PartOf="
-		case p == skipped && m.is(".service") && m.Type != "oneshot":
-			idle = m.Name + " has not started, and no other unit has a process: see systemctl status " +
-				Quote([]string{m.Name}) + "; if it is not needed, disable it"
-		case p == exited && !isTriggered(m, members):
-			gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
-		}
-		if c := courses[m.Name]; p == stopped || p == exited {
-			job = cmp.Or(job, c.suspects.running(members, states))
-			paused = paused || p == stopped && c.suspects.meantToStop()
-		}
-		seen[p] = true
-		started = started || p != skipped && !m.isGroup()
-		if why != "" && (v.why == "" || p == failed) {
-			v.state, v.why = units.Down, m.Name+" "+why
-		}
-		if p == failed {
-			v.why += ": see journalctl -u " + Quote([]string{m.Name})
-			v.over, v.err = true, errors.New(v.why)
-			return v
-		}
-	}
-	switch {
-	case seen[starting] && v.why == "":
-		v.state = units.Starting
-	case seen[starting] || seen[working] || seen[interrupted]:
-	case seen[stopped] && (job != "" || paused):
-	case seen[exited] && job != "":
-		v.state, v.why = units.DownForJob, "the service has ended while "+job+" runs; if that job does not start it "+
-			"again, the term ends with the job"
-	case !started && seen[skipped]:
-		const why = "none of the units has started, because their conditions or dependencies are not met"
-		return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
-	case seen[exited] || seen[stopped] || !seen[holding]:
-		v.state, v.over = units.Down, true
-		if v.why == "" {
-			v.why = "all units have ended"
-		}
-	default:
-		gone = cmp.Or(gone, idle)
-	}
-	v.why = cmp.Or(v.why, gone)
-	return v
 }

@@ -1,0 +1,161 @@
+package systemd
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// This file derives the state of the service from the states of its units.
+
+// verdict is the state of the service as a whole.
+type verdict struct {
+	state units.State
+	why   string
+	over  bool  // whether nothing will work again by itself
+	err   error // nil if the units are not over, or have ended well
+}
+
+func failedVerdict(why string) verdict {
+	return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
+}
+
+// unitVerdict is what one unit contributes to the verdict. Each text is a sentence for the operator, or empty.
+type unitVerdict struct {
+	phase   phase
+	started bool   // started is true if the unit has started, and does more than group others.
+	why     string // why says why the unit does not work.
+	gone    string // gone is about a daemon that is missing without a failure, which is no reason to end the others.
+	idle    string // idle is about a daemon that was skipped, which matters if nothing else works.
+	job     string // job is the name of a running job that may have ended the unit.
+	paused  bool   // paused is true if a job has stopped the unit on purpose.
+}
+
+// snapshot has the members at one moment.
+type snapshot struct {
+	members      []Member
+	roles        map[string]role
+	states       map[string]state
+	hasServices  bool
+	hasProcesses func(unit string) bool
+}
+
+// judge derives the state of the service from that of its members. hasProcesses is called for units that are
+// active without a main process.
+func judge(
+	members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool,
+) verdict {
+	now := snapshot{
+		members:      members,
+		roles:        rolesOf(members),
+		states:       states,
+		hasServices:  slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") }),
+		hasProcesses: hasProcesses,
+	}
+	sum, seen := unitVerdict{started: !now.hasServices}, map[phase]bool{}
+	for _, m := range members {
+		u := now.judgeUnit(m, *courses[m.Name])
+		if u.phase == failed {
+			return failedVerdict(u.why + ": see journalctl -u " + Quote([]string{m.Name}))
+		}
+		seen[u.phase] = true
+		sum.add(u)
+	}
+	return combine(sum, seen)
+}
+
+// add includes the verdict of the next unit, except for its phase.
+func (u *unitVerdict) add(next unitVerdict) {
+	u.why, u.job = cmp.Or(u.why, next.why), cmp.Or(u.job, next.job)
+	u.gone, u.idle = cmp.Or(next.gone, u.gone), cmp.Or(next.idle, u.idle)
+	u.started, u.paused = u.started || next.started, u.paused || next.paused
+}
+
+// judgeUnit returns the verdict for one member.
+func (s snapshot) judgeUnit(m Member, c course) unitVerdict {
+	p, why := phaseOf(m, s.states[m.Name], c)
+	if s.roles[m.Name] == roleTrigger && p.hasEnded() {
+		gone := m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
+		return unitVerdict{phase: irrelevant, gone: gone}
+	}
+	u := unitVerdict{phase: s.phaseInService(m, p)}
+	if u.phase == irrelevant {
+		return u
+	}
+	u.started = u.phase != skipped && !m.isGroup()
+	u.gone, u.idle = s.missingDaemon(m, u.phase, c)
+	if u.phase == p && why != "" {
+		u.why = m.Name + " " + why
+	}
+	if u.phase.hasEnded() {
+		u.job, u.paused = c.suspects.running(s.members, s.states), p == stopped && c.suspects.meantToStop()
+	}
+	return u
+}
+
+// phaseInService corrects the phase p of a member for its relation to the other members.
+func (s snapshot) phaseInService(m Member, p phase) phase {
+	onDemand := isOnDemand(m, s.members)
+	switch role := s.roles[m.Name]; {
+	case role == roleJob, role == roleTrigger && (p == working || p == interrupted):
+		return irrelevant
+	case onDemand && s.states[m.Name].rests():
+		return finished
+	case onDemand, p == holding && m.is(".service") && s.hasProcesses(m.Name):
+		return working
+	case p == holding && m.is(".mount") && s.hasServices: // A mount alone is not the service.
+		return irrelevant
+	}
+	return p
+}
+
+// missingDaemon returns the fields gone and idle of the verdict for a member in the phase p.
+func (s snapshot) missingDaemon(m Member, p phase, c course) (gone, idle string) {
+	quoted := Quote([]string{m.Name})
+	switch {
+	case p == holding && c.daemon && m.Type == "oneshot":
+		gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a " +
+			"failure; if they were a job, let its command wait for them"
+	case p == holding && c.daemon:
+		gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
+			"Type=oneshot if it is a job"
+	case p == holding && m.Type == "forking": // An init script often reports success whatever happens.
+		gone = m.Name + " is active without a process: see journalctl -u " + quoted +
+			" and restart it, or give it Type=oneshot if it has no daemon"
+	case p == skipped && mustStart(m, s.members, s.states):
+		gone = m.Name + " has not started: enable and start it, or see journalctl -u " + quoted +
+			"; if it is to run only now and then, remove its PartOf="
+	case p == skipped && m.is(".service") && m.Type != "oneshot":
+		idle = m.Name + " has not started, and no other unit has a process: see systemctl status " + quoted +
+			"; if it is not needed, disable it"
+	case p == exited && !isTriggered(m, s.members):
+		gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"
+	}
+	return gone, idle
+}
+
+// combine returns the verdict for units of which none has failed. seen has their phases, and sum all else.
+func combine(sum unitVerdict, seen map[phase]bool) verdict {
+	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.gone)}
+	if sum.why != "" {
+		v.state = units.Down
+	}
+	switch {
+	case seen[starting] && sum.why == "":
+		v.state = units.Starting
+	case seen[starting], seen[working], seen[interrupted]:
+	case seen[stopped] && (sum.job != "" || sum.paused):
+	case seen[exited] && sum.job != "":
+		v.state, v.why = units.DownForJob, "the service has ended while "+sum.job+" runs; if that job does not start "+
+			"it again, the term ends with the job"
+	case !sum.started && seen[skipped]:
+		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")
+	case seen[exited], seen[stopped], !seen[holding]:
+		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true}
+	default:
+		v.why = cmp.Or(v.why, sum.idle)
+	}
+	return v
+}
