@@ -89,10 +89,16 @@ func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) err
 		c.pause.noteStopped(timer.Name, c.since)
 	}
 	hasStamp := timer.Timer.Persistent && !d.bus.deleteStamp(ctx, timer.Name)
-	if len(s.due) > 0 && (hasStamp || !s.isNew) && !s.atStart {
+	if s.mayCatchUp(hasStamp) {
 		c.early = append(c.early, timer.Name)
 	}
 	return nil
+}
+
+// mayCatchUp reports whether a timer that is about to start may fire for an earlier due time.
+func (s schedule) mayCatchUp(hasStamp bool) bool {
+	remembers := hasStamp || !s.isNew
+	return len(s.due) > 0 && remembers && !s.atStart
 }
 
 // admitJobs stops skipping the jobs whose timers have nothing left to catch up on.
@@ -114,25 +120,15 @@ func (d *Driver) admitJobs(ctx context.Context) {
 
 // isOver reports whether no start of a job is pending or still to come for an earlier due time, and works towards that.
 func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
-	var unsettled []string
-	owes := false
-	for _, timer := range c.early {
-		s, err := d.bus.schedule(ctx, timer)
-		if err != nil {
-			return false
-		}
-		if owes = owes || s.owes(c.since); !s.settled {
-			unsettled = append(unsettled, timer)
-		}
+	schedules, err := d.bus.schedules(ctx, c.early)
+	if err != nil {
+		return false
 	}
 	states, err := d.look(ctx) // after the schedules, so that a job is seen if a timer has fired meanwhile
 	if err != nil {
 		return false
 	}
-	job := states[c.job.Name]
-	// The request cancels a pending start or restart. Its end also makes the timers compute their times anew. Up to
-	// systemd 257 they then count from their present start, so a random delay need not be waited for.
-	if job.job == "start" || job.awaitsRestart() || owes && !c.stopped {
+	if c.mustStopJob(schedules, states) {
 		c.stopped = d.bus.manager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil
 		return false
 	}
@@ -142,8 +138,28 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 			return false
 		}
 	}
-	mayFire := func(timer string) bool { return !states[timer].rests() || states[timer].job != "" }
-	return !owes && job.rests() && job.job == "" && !slices.ContainsFunc(unsettled, mayFire)
+	return c.isSettled(schedules, states)
+}
+
+// owes reports whether one of the timers will still fire for an earlier due time.
+func (c *catchUp) owes(schedules map[string]schedule) bool {
+	return slices.ContainsFunc(c.early, func(timer string) bool { return schedules[timer].owes(c.since) })
+}
+
+// mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. Its end
+// also makes the timers compute their times anew. Up to systemd 257 they then count from their present start, so a
+// random delay need not be waited for.
+func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]state) bool {
+	job := states[c.job.Name]
+	isAboutToStart := job.job == "start" || job.awaitsRestart()
+	return isAboutToStart || c.owes(schedules) && !c.stopped
+}
+
+// isSettled reports whether the job is at rest, and its timers are stopped or wait for a due time of this term.
+func (c *catchUp) isSettled(schedules map[string]schedule, states map[string]state) bool {
+	isBusy := func(unit string) bool { return !states[unit].rests() || states[unit].job != "" }
+	mayFire := func(timer string) bool { return !schedules[timer].settled && isBusy(timer) }
+	return !c.owes(schedules) && !isBusy(c.job.Name) && !slices.ContainsFunc(c.early, mayFire)
 }
 
 // isCatchUp reports whether a job is skipped by skipCatchUps, so that a start of it does no work.

@@ -28,8 +28,7 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		}
 		return d.checkMachine(ctx)
 	}
-	mayBeMounted := func(m Member) bool { return m.is(".mount") && (states == nil || !states[m.Name].rests()) }
-	if slices.ContainsFunc(d.watched(), mayBeMounted) || d.checkDisks(ctx, scope) != nil {
+	if mayBeMounted(d.watched(), states) || d.checkDisks(ctx, scope) != nil {
 		return mountedError{err}
 	}
 	return err
@@ -86,66 +85,23 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 
 // stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil,
 // and the first error. After an error it goes on, and leaves out only what a file system needs that stays mounted.
-//
-// Daemons stop side by side, as far as their After= allows. A unit with state stops alone: after all that started
-// later, and before all that started earlier.
 func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.Scope) (map[string]state, error) {
 	states, failure := d.look(ctx)
 	if failure != nil {
 		return nil, failure
 	}
-	var queued []Member
-	settle := func() {
-		if len(queued) > 0 {
-			now, err := d.stopped(ctx, queued)
-			if queued, failure = nil, cmp.Or(failure, err); now != nil {
-				states = now
-			}
+	sequence := stopSequence{scope: scope, rest: stopOrder(members)}
+	for batch := sequence.next(states); batch != nil; batch = sequence.next(states) {
+		for _, m := range batch {
+			d.released = d.released && !m.is(".mount")
+			failure = cmp.Or(failure, d.queueStop(ctx, m))
+		}
+		now, err := d.stopped(ctx, batch)
+		if failure = cmp.Or(failure, err); now != nil {
+			states = now
 		}
 	}
-	var needed []string
-	for _, m := range stopOrder(members) {
-		if slices.Contains(needed, m.Name) {
-			needed = append(needed, m.After...)
-			continue
-		}
-		if !isDue(m, states[m.Name], scope) {
-			continue
-		}
-		d.released = d.released && !m.is(".mount")
-		alone := m.hasState() && states[m.Name].sub != "running"
-		if alone {
-			settle()
-		}
-		failure = cmp.Or(failure, d.queueStop(ctx, m))
-		if queued = append(queued, m); alone {
-			settle()
-		}
-		if m.is(".mount") && !states[m.Name].rests() {
-			needed = append(needed, m.After...)
-		}
-	}
-	settle()
 	return states, failure
-}
-
-// stopOrder returns the members in reverse. Triggers go first, so that they start nothing anew.
-func stopOrder(members []Member) []Member {
-	members = slices.Clone(members)
-	slices.Reverse(members)
-	triggers := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.isTrigger() })
-	return append(triggers, slices.DeleteFunc(members, Member.isTrigger)...)
-}
-
-// isDue reports whether a member in the state s has to be stopped.
-func isDue(m Member, s state, scope units.Scope) bool {
-	switch {
-	case scope == units.Leftovers:
-		return !s.rests()
-	case scope == units.Processes && (m.is(".mount", ".target") || s.sub == "exited"):
-		return false
-	}
-	return !s.rests() || s.job != ""
 }
 
 func (d *Driver) queueStop(ctx context.Context, m Member) error {
@@ -178,36 +134,21 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 // stopped waits for the stop jobs of the members, and returns an error if one is still active.
 func (d *Driver) stopped(ctx context.Context, members []Member) (map[string]state, error) {
 	states, err := d.settle(ctx, members)
-	for _, m := range members {
-		switch {
-		case err != nil || states[m.Name].rests():
-		case m.is(".mount"):
-			err = fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists; "+
-				"`umount -l` would only hide that", m.Mount.Where)
-		default:
-			err = fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
-		}
-	}
-	return states, err
+	return states, cmp.Or(err, checkStopped(members, states))
 }
-
-// exitedNormally is CLD_EXITED, the value of ExecMainCode for a process that no signal has ended.
-const exitedNormally = 1
 
 // failedStops returns an error for each unit whose ExecStop= has not undone what the unit had set up. systemd
 // remembers that until the operator resets the unit, so it also outlasts this process.
 func (d *Driver) failedStops(ctx context.Context, states map[string]state) (failures error) {
 	for _, m := range d.plan.Members {
-		if states[m.Name].active != "failed" || !m.RemainAfterExit || !m.HasStop || m.Type == "forking" {
+		if states[m.Name].active != "failed" || !m.undoesByStop() {
 			continue
 		}
 		p, err := d.bus.properties(ctx, m.Name)
 		if err != nil {
 			return err
 		}
-		wasActive := get[uint64](p, "ActiveEnterTimestampMonotonic") >= get[uint64](p, "InactiveExitTimestampMonotonic")
-		endedWell := get[int32](p, "ExecMainCode") == exitedNormally && get[int32](p, "ExecMainStatus") == 0
-		if wasActive && (m.Type == "oneshot" || endedWell) {
+		if failedInStop(m, p) {
 			failures = errors.Join(failures, fmt.Errorf("the ExecStop= of %s has failed: undo by hand what it left, "+
 				"then run systemctl reset-failed %s", m.Name, Quote([]string{m.Name})))
 		}

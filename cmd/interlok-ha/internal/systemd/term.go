@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -31,6 +32,9 @@ func (t *term) begin(lastWorked time.Time) {
 	}
 }
 
+// mayPause reports whether the timers of a job have started in this term, and are not paused yet.
+func (t *term) mayPause(job string) bool { return t.gaps[job] != nil && t.pauses[job] == nil }
+
 // EndTerm implements [units.Driver].
 func (d *Driver) EndTerm() {
 	d.term = term{}
@@ -53,6 +57,21 @@ func (p *pause) noteStopped(timer string, until time.Time) {
 	delete(p.schedules, timer)
 }
 
+// owesRun reports whether the job has fallen due in the pause, and has not been started since. schedules has the
+// present schedules of the timers that have stayed active.
+func (p *pause) owesRun(schedules map[string]schedule, run lastRun) bool {
+	var due time.Time
+	if p.missed {
+		due = p.began
+	}
+	for _, s := range schedules {
+		if fired := timeOf(s.lastFired); fired.After(p.began) && fired.After(due) {
+			due = fired
+		}
+	}
+	return run.began.Before(due) && !run.pending
+}
+
 // pauseTimers begins a pause for each job, unless the term has ended. The timers of a job without a pause are stopped,
 // and start as in a new term.
 func (d *Driver) pauseTimers(ctx context.Context) {
@@ -65,19 +84,19 @@ func (d *Driver) pauseTimers(ctx context.Context) {
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
 		// The timers of a job that is still skipped may fire for another term.
-		if d.term.pauses[job] != nil || d.term.gaps[job] == nil || d.isCatchUp(job) || !t.keepSkippable(d.plan.Slice) {
+		if !d.term.mayPause(job) || d.isCatchUp(job) || !t.keepSkippable(d.plan.Slice) {
 			continue
 		}
-		if schedules, err := d.bus.schedules(ctx, t.timers); err == nil {
+		if schedules, err := d.bus.schedules(ctx, Names(t.timers)); err == nil {
 			d.term.pauses[job] = &pause{began: began, schedules: schedules}
 		}
 	}
 }
 
-func (b *Bus) schedules(ctx context.Context, timers []Member) (_ map[string]schedule, err error) {
+func (b *Bus) schedules(ctx context.Context, timers []string) (_ map[string]schedule, err error) {
 	all := map[string]schedule{}
 	for _, timer := range timers {
-		if all[timer.Name], err = b.schedule(ctx, timer.Name); err != nil {
+		if all[timer], err = b.schedule(ctx, timer); err != nil {
 			return nil, err
 		}
 	}
@@ -101,21 +120,12 @@ func (d *Driver) endPause(ctx context.Context, t task) error {
 	if p == nil {
 		return nil
 	}
-	var due time.Time
-	if p.missed {
-		due = p.began
-	}
-	for timer := range p.schedules {
-		s, err := d.bus.schedule(ctx, timer)
-		if err != nil {
-			return err
-		}
-		if fired := timeOf(s.lastFired); fired.After(p.began) && fired.After(due) {
-			due = fired
-		}
+	schedules, err := d.bus.schedules(ctx, slices.Collect(maps.Keys(p.schedules)))
+	if err != nil {
+		return err
 	}
 	run, err := d.bus.lastRun(ctx, t.job.Name) // after the schedules, so that it shows a start by a timer meanwhile
-	if err == nil && run.began.Before(due) && !run.pending {
+	if err == nil && p.owesRun(schedules, run) {
 		err = d.bus.manager(ctx, "StartUnit", t.job.Name, "replace").Err
 	}
 	if err == nil {

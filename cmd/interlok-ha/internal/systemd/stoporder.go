@@ -1,0 +1,101 @@
+package systemd
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// This file decides which units stop in which order, and whether a stop has succeeded.
+
+// stopSequence divides a stop into batches. Daemons stop side by side, as far as their After= allows. A unit with state
+// stops alone: after all that started later, and before all that started earlier.
+type stopSequence struct {
+	scope  units.Scope
+	rest   []Member // rest has the members that are still to be considered, as stopOrder returns them.
+	alone  []Member // alone has the unit with state that has ended the last batch, and forms the next one.
+	last   []Member // last is the last batch.
+	needed []string // needed has the units that stay active for a file system that is still mounted.
+}
+
+// next returns the members to stop now, or nil at the end. states is from after the stop of the last batch.
+func (q *stopSequence) next(states map[string]state) []Member {
+	for _, m := range q.last {
+		if m.is(".mount") && !states[m.Name].rests() {
+			q.needed = append(q.needed, m.After...)
+		}
+	}
+	q.last = nil
+	for len(q.rest) > 0 && q.alone == nil {
+		m := q.rest[0]
+		q.rest = q.rest[1:]
+		switch {
+		case slices.Contains(q.needed, m.Name):
+			q.needed = append(q.needed, m.After...)
+		case !isDue(m, states[m.Name], q.scope):
+		case m.hasState() && states[m.Name].sub != "running":
+			q.alone = []Member{m}
+		default:
+			q.last = append(q.last, m)
+		}
+	}
+	if q.last == nil {
+		q.last, q.alone = q.alone, nil
+	}
+	return q.last
+}
+
+// checkStopped returns an error for the first of the members that is still active after its stop.
+func checkStopped(members []Member, states map[string]state) error {
+	for _, m := range members {
+		switch {
+		case states[m.Name].rests():
+		case m.is(".mount"):
+			return fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists; "+
+				"`umount -l` would only hide that", m.Mount.Where)
+		default:
+			return fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
+		}
+	}
+	return nil
+}
+
+// mayBeMounted reports whether one of the members may be a mounted file system. states is nil if it is unknown.
+func mayBeMounted(members []Member, states map[string]state) bool {
+	return slices.ContainsFunc(members, func(m Member) bool {
+		return m.is(".mount") && (states == nil || !states[m.Name].rests())
+	})
+}
+
+// undoesByStop reports whether only its ExecStop= undoes what the unit has set up.
+func (m Member) undoesByStop() bool { return m.RemainAfterExit && m.HasStop && m.Type != "forking" }
+
+// exitedNormally is CLD_EXITED, the value of ExecMainCode for a process that no signal has ended.
+const exitedNormally = 1
+
+// failedInStop reports whether a failed unit has failed in its ExecStop=, and not in its start or its main process.
+func failedInStop(m Member, p properties) bool {
+	wasActive := get[uint64](p, "ActiveEnterTimestampMonotonic") >= get[uint64](p, "InactiveExitTimestampMonotonic")
+	endedWell := get[int32](p, "ExecMainCode") == exitedNormally && get[int32](p, "ExecMainStatus") == 0
+	return wasActive && (m.Type == "oneshot" || endedWell)
+}
+
+// stopOrder returns the members in reverse. Triggers go first, so that they start nothing anew.
+func stopOrder(members []Member) []Member {
+	members = slices.Clone(members)
+	slices.Reverse(members)
+	triggers := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return !m.isTrigger() })
+	return append(triggers, slices.DeleteFunc(members, Member.isTrigger)...)
+}
+
+// isDue reports whether a member in the state s has to be stopped.
+func isDue(m Member, s state, scope units.Scope) bool {
+	switch {
+	case scope == units.Leftovers:
+		return !s.rests()
+	case scope == units.Processes && (m.is(".mount", ".target") || s.sub == "exited"):
+		return false
+	}
+	return !s.rests() || s.job != ""
+}
