@@ -4,6 +4,8 @@
 // The guarantee has three parts. A unit starts only while the gate is open, a socket that exists on the master
 // alone. All its processes lie in one slice, which the keeper kills. What no kill undoes, such as a mount, is
 // stopped after the kill.
+//
+// The files bus*.go read from systemd, plan*.go examine and prepare the units, and driver*.go run them.
 package systemd
 
 import (

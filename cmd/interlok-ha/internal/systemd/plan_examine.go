@@ -233,7 +233,7 @@ var containerClient = sync.OnceValue(func() escape {
 	}
 })
 
-// escapes returns the well-known ways only. The others are found while the unit runs; see strays.go.
+// escapes returns the well-known ways only. The others are found while the unit runs; see driver_strays.go.
 var escapes = sync.OnceValue(func() []escape {
 	return []escape{
 		{pattern: call(`su`), certain: inScripts, remedy: changeUser},
