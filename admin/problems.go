@@ -81,6 +81,7 @@ const (
 	AdviceJobSkipped   = "job-skipped"   // the job of a timer fell due while the master changed
 	AdviceTimerDiffers = "timer-differs" // a timer does not behave as it would outside the cluster
 	AdviceSystemdSlow  = "systemd-slow"  // systemd was slow to accept a request
+	AdviceUnitStopped  = "unit-stopped"  // a stop by hand has ended a term
 
 	AdviceUnfinished     = "unfinished"      // a delivery hangs, may be half done, or was refused by a stop
 	AdviceRetentionShort = "retention-short" // finished runs or messages are evicted within an hour

@@ -30,16 +30,19 @@ func (n *Node) answerPeer() []byte {
 // newPeerReports returns the part that requests the peers' settings, and the runs of their jobs.
 func (n *Node) newPeerReports() *compare.Peers {
 	return compare.NewPeers(compare.Config{
-		View:     n.electionView,
-		Ask:      n.askPeers,
-		Own:      func() peerinfo.Report { return n.ownReport(n.keyring.LastEdits()) },
-		Received: func(r peerinfo.Report) { n.jobs.MergeRuns(r.Jobs) },
+		View: n.electionView,
+		Ask:  n.askPeers,
+		Own:  func() peerinfo.Report { return n.ownReport(n.keyring.LastEdits()) },
+		Received: func(r peerinfo.Report) {
+			n.jobs.MergeRuns(r.Jobs)
+			n.jobs.MergeManualStop(r.ManualStop)
+		},
 	})
 }
 
 // ownReport returns what this instance reports to its peers.
 func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r := n.keyring.Snapshot().Report
-	r.Files, r.Jobs = edits.Files, n.jobs.OwnRuns()
+	r.Files, r.Jobs, r.ManualStop = edits.Files, n.jobs.OwnRuns(), n.jobs.ManualStop()
 	return r
 }

@@ -19,6 +19,16 @@ type Jobs struct {
 	Cut     []string `json:"cut,omitempty"`
 	// Ran says for each job when its last whole run on this machine began.
 	Ran map[string]time.Time `json:"ran,omitempty"`
+	// ManualStop is the last known stop by hand, on any machine.
+	ManualStop ManualStop `json:"manualStop,omitzero"`
+}
+
+// ManualStop describes a stop of a unit by an operator or a script, which has ended the term of Instance.
+type ManualStop struct {
+	Unit         string    `json:"unit"`
+	Instance     string    `json:"instance"`
+	Time         time.Time `json:"time"`
+	Acknowledged bool      `json:"acknowledged,omitempty"`
 }
 
 // ReadJobs returns the jobs that are stored in a state directory, or none if they cannot be read.
@@ -31,7 +41,8 @@ func ReadJobs(dir string) (j Jobs) {
 
 // Stopped returns the lists after the service has stopped, which cuts the running jobs off.
 func (j Jobs) Stopped() Jobs {
-	return Jobs{Cut: slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running)))), Ran: j.Ran}
+	j.Cut, j.Running = slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running)))), nil
+	return j
 }
 
 // CutOff returns a sentence about the jobs that were cut off, or "".

@@ -59,6 +59,8 @@ type Observer struct {
 	Changed func(state State, why string)
 	// Crashed is called when a unit has failed and systemd starts it again.
 	Crashed func(unit string)
+	// StoppedByHand is called before Run returns because somebody has stopped the unit. It may be nil.
+	StoppedByHand func(unit string)
 	// Jobs receives the services that timers have started and that have not ended by themselves, whenever that list
 	// changes. So the last list of a run has the jobs that were cut off. Jobs may be nil.
 	Jobs func(units []string)
@@ -68,7 +70,7 @@ type Observer struct {
 	LastWorked time.Time
 }
 
-// Advice is a sentence about a timer or its job.
+// Advice is a sentence about a unit, such as a timer or its job.
 type Advice struct {
 	Kind AdviceKind
 	Unit string
@@ -80,10 +82,11 @@ type AdviceKind int
 
 // These are the kinds of advice.
 const (
-	JobFailed    AdviceKind = iota // the last run of a job has failed
-	JobSkipped                     // a job fell due while the master changed
-	TimerDiffers                   // a timer does not behave as it would outside the cluster
-	SystemdSlow                    // systemd was slow to accept a request
+	JobFailed     AdviceKind = iota // the last run of a job has failed
+	JobSkipped                      // a job fell due while the master changed
+	TimerDiffers                    // a timer does not behave as it would outside the cluster
+	SystemdSlow                     // systemd was slow to accept a request
+	StoppedByHand                   // the stop of a unit has ended a term
 )
 
 // State says whether the units work.

@@ -1,10 +1,14 @@
 package units
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
@@ -39,17 +43,56 @@ func TestNginx(t *testing.T) {
 		return out
 	}
 	lab.Wait(t, "a page", time.Minute, func() bool { return answers() != "" })
-	for _, fault := range faults[:3] {
-		was := answers()
-		master, other := c.Machines[0], c.Machines[1]
-		if was == other.Name() {
+	roles := func() (master, other *machine.Machine) {
+		master, other = c.Machines[0], c.Machines[1]
+		if answers() == other.Name() {
 			master, other = other, master
 		}
 		lab.Wait(t, "the other machine is ready", time.Minute, func() bool { return waits(other) })
+		return master, other
+	}
+	c.stopNginxByScript(roles())
+	lab.Wait(t, "a page", time.Minute, func() bool { return answers() != "" })
+	for _, fault := range faults[:3] {
+		master, other := roles()
 		fault.do(master)
 		lab.Wait(t, fault.name+": the page of the other machine", time.Minute, func() bool { return answers() == other.Name() })
 		if out, _ := master.Run("systemctl", "is-active", "nginx"); out == "active" {
 			t.Errorf("%s: nginx still runs on the old machine", fault.name)
 		}
+	}
+}
+
+// stopNginxByScript runs the hooks for certbot from the guide on both machines. It then stops nginx without them.
+func (c *cluster) stopNginxByScript(master, other *machine.Machine) {
+	t := c.t
+	guide, err := os.ReadFile("../../docs/services.md")
+	hooks := regexp.MustCompile(`(?s)--pre-hook '(.*?)'.*?--post-hook '(.*?)'`).FindStringSubmatch(string(guide))
+	if hooks == nil {
+		t.Fatalf("the guide has no hooks: %v", err)
+	}
+	c.awaitWork(master, "running")
+	id := statusOf(master).Instance.ID
+	for _, m := range []*machine.Machine{other, master} {
+		m.Do("sh", "-c", hooks[1])
+		if m == master {
+			c.awaitProblem(m, admin.ProblemUnit, "nginx.service was stopped")
+		}
+		m.Do("sh", "-c", hooks[2])
+		c.awaitWork(master, "running")
+	}
+	master.Do("curl", "-fsS", "http://127.0.0.1/")
+	if s := statusOf(master); s.Instance.ID != id || adviceOf(master, admin.AdviceUnitStopped) != "" {
+		t.Fatalf("the hooks have ended the term: %+v", s)
+	}
+
+	master.Do("systemctl", "stop", "nginx")
+	c.awaitWork(other, "running")
+	for _, m := range []*machine.Machine{other, master} {
+		lab.Wait(t, m.Name()+" explains the stop", time.Minute, func() bool {
+			return strings.Contains(adviceOf(m, admin.AdviceUnitStopped), "by a script on "+master.Name())
+		})
+		m.Do("interlok-ha", "acknowledge")
+		lab.Wait(t, "the advice ends", soon, func() bool { return adviceOf(m, admin.AdviceUnitStopped) == "" })
 	}
 }

@@ -15,13 +15,14 @@ func unitFails(f *Facts, l *findings) {
 }
 
 var unitAdviceCodes = map[units.AdviceKind]string{
-	units.JobFailed:    admin.AdviceJobFailed,
-	units.JobSkipped:   admin.AdviceJobSkipped,
-	units.TimerDiffers: admin.AdviceTimerDiffers,
-	units.SystemdSlow:  admin.AdviceSystemdSlow,
+	units.JobFailed:     admin.AdviceJobFailed,
+	units.JobSkipped:    admin.AdviceJobSkipped,
+	units.TimerDiffers:  admin.AdviceTimerDiffers,
+	units.SystemdSlow:   admin.AdviceSystemdSlow,
+	units.StoppedByHand: admin.AdviceUnitStopped,
 }
 
-// adviseUnits reports jobs that have failed or were skipped, timers that need the operator's help, and a slow systemd.
+// adviseUnits reports the advice about units, such as a job that has failed, or a daemon that was stopped by hand.
 func adviseUnits(f *Facts, l *findings) {
 	for _, a := range f.UnitAdvice {
 		l.add(true, unitAdviceCodes[a.Kind], a.Unit, "%s", a.Text)

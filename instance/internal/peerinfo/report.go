@@ -1,6 +1,10 @@
 package peerinfo
 
-import "time"
+import (
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
 
 // Report has the settings and keys of an instance. It contains no secret. See PROTOCOL.md §6.12.
 type Report struct {
@@ -15,6 +19,8 @@ type Report struct {
 	Files Files `json:"files,omitempty"`
 	// Jobs says when each job of a timer last began a whole run on that machine. It is not compared.
 	Jobs map[string]time.Time `json:"jobs,omitempty"`
+	// ManualStop is a recent stop by hand that has ended a term. It is not compared either.
+	ManualStop units.ManualStop `json:"manualStop,omitzero"`
 }
 
 // Files is the state of an instance's files of settings and keys.

@@ -74,8 +74,11 @@ func (j *Jobs) CutOff() string {
 	return units.Jobs{Cut: cut}.CutOff()
 }
 
-// Acknowledge clears the result of CutOff.
+// Acknowledge clears the results of CutOff and ManualStop.
 func (j *Jobs) Acknowledge() error {
+	if j.ManualStop().Unit != "" { // This is only advice, so an error of the disk does not fail the request.
+		j.change(func() { j.lists.ManualStop.Acknowledged = true })
+	}
 	if j.CutOff() == "" {
 		return nil
 	}

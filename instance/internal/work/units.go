@@ -305,7 +305,8 @@ func (r *unitRun) follow() {
 		Jobs:    r.cfg.Jobs.setRunning,
 		Runs:    r.cfg.Jobs,
 
-		LastWorked: r.lastWorked,
+		StoppedByHand: r.stoppedByHand,
+		LastWorked:    r.lastWorked,
 	})
 	if r.wanted.Err() != nil {
 		r.state.Store(&unitState{State: "stopping"})
@@ -346,13 +347,14 @@ func (w *Command) UnitProblems() []string {
 	return list
 }
 
-// UnitAdvice returns the advice about timers and their jobs that no operator has acknowledged.
+// UnitAdvice returns the advice about the units that no operator has acknowledged.
 func (w *Command) UnitAdvice() []units.Advice {
 	if w.units == nil {
 		return nil
 	}
 	seen := w.units.acknowledged.Load()
-	return slices.DeleteFunc(slices.Clone(w.cfg.Units.Advice()), func(a units.Advice) bool {
+	all := slices.Concat(w.cfg.Units.Advice(), w.cfg.Jobs.adviseManualStop())
+	return slices.DeleteFunc(all, func(a units.Advice) bool {
 		return a.Kind != units.TimerDiffers && seen != nil && slices.Contains(*seen, a)
 	})
 }

@@ -110,6 +110,10 @@ func managerProperty[T any](ctx context.Context, b *Bus, name string) (value T) 
 	return value
 }
 
+func (b *Bus) isShuttingDown(ctx context.Context) bool {
+	return managerProperty[string](ctx, b, "SystemState") == "stopping"
+}
+
 // serviceProperty returns a property of a service, or the zero value if systemd does not answer.
 func serviceProperty[T any](ctx context.Context, b *Bus, unit, name string) (value T) {
 	_ = b.call(ctx, pathOf(unit), propertiesAPI+".Get", busName+".Service", name).Store(&value)

@@ -399,6 +399,9 @@ func (d *Driver) follow(ctx context.Context, o units.Observer) error {
 		}
 		if last = v; v.over && !o.Hold() {
 			d.hanging = hanging
+			if v.byHand != "" && o.StoppedByHand != nil && !d.bus.isShuttingDown(ctx) {
+				o.StoppedByHand(v.byHand)
+			}
 			return v.err
 		}
 	}

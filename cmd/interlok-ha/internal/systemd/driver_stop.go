@@ -108,7 +108,7 @@ func (d *Driver) queueStop(ctx context.Context, m Member) error {
 	mode := "replace"
 	// During a shutdown, systemd orders the unmount after the end of the instance. The instance waits for the
 	// unmount, so that order has to be ignored.
-	if m.is(".mount") && managerProperty[string](ctx, d.bus, "SystemState") == "stopping" {
+	if m.is(".mount") && d.bus.isShuttingDown(ctx) {
 		mode = "ignore-dependencies"
 	}
 	if err := d.bus.manager(ctx, "StopUnit", m.Name, mode).Err; err != nil {

@@ -16,13 +16,15 @@ type verdict struct {
 	why   string
 	over  bool  // whether nothing will work again by itself
 	err   error // nil if the units are not over, or have ended well
+	// byHand is the name of a unit whose stop has ended the service, if no job of the cluster can have requested it.
+	byHand string
 }
 
 func failedVerdict(why string) verdict {
 	return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
 }
 
-// unitVerdict is what one unit contributes to the verdict. Each text is a sentence for the operator, or empty.
+// unitVerdict is what one unit contributes to the verdict. Each text may be empty.
 type unitVerdict struct {
 	phase   phase
 	started bool   // started is true if the unit has started, and does more than group others.
@@ -31,6 +33,7 @@ type unitVerdict struct {
 	idle    string // idle is about a daemon that was skipped, which matters if nothing else works.
 	job     string // job is the name of a running job that may have ended the unit.
 	paused  bool   // paused is true if a job has stopped the unit on purpose.
+	byHand  string // byHand is the name of the unit if it was stopped while no job ran.
 }
 
 // snapshot has the members at one moment.
@@ -69,6 +72,7 @@ func judge(
 // add includes the verdict of the next unit, except for its phase.
 func (u *unitVerdict) add(next unitVerdict) {
 	u.why, u.job = cmp.Or(u.why, next.why), cmp.Or(u.job, next.job)
+	u.byHand = cmp.Or(u.byHand, next.byHand)
 	u.gone, u.idle = cmp.Or(next.gone, u.gone), cmp.Or(next.idle, u.idle)
 	u.started, u.paused = u.started || next.started, u.paused || next.paused
 }
@@ -91,6 +95,9 @@ func (s snapshot) judgeUnit(m Member, c course) unitVerdict {
 	}
 	if u.phase.hasEnded() {
 		u.job, u.paused = c.suspects.running(s.members, s.states), p == stopped && c.suspects.meantToStop()
+	}
+	if u.phase == stopped && len(c.suspects.runs) == 0 {
+		u.byHand = m.Name
 	}
 	return u
 }
@@ -153,7 +160,7 @@ func combine(sum unitVerdict, seen map[phase]bool) verdict {
 	case !sum.started && seen[skipped]:
 		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")
 	case seen[exited], seen[stopped], !seen[holding]:
-		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true}
+		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true, byHand: sum.byHand}
 	default:
 		v.why = cmp.Or(v.why, sum.idle)
 	}

@@ -45,11 +45,11 @@ func TestJudge(t *testing.T) {
 		up + restart + up + restart + up: "running, 2 crashes",
 		up + "a:inactive/dead/ a:activating/auto-restart/":              "waiting",
 		up + "a:failed/failed/":                                         "failed",
-		up + stop:                                                       "ended",
+		up + stop:                                                       "by hand",
 		up + stop + up:                                                  "running",
 		up + stop + up + "a:failed/failed/":                             "failed",
 		up + stop + "b:active/running/":                                 "waiting",
-		up + stop + "ip:active/exited/":                                 "ended",
+		up + stop + "ip:active/exited/":                                 "by hand",
 		up + "a:inactive/dead/ b:active/running/":                       "running, with a problem",
 		up + "a:inactive/dead/ disk:active/mounted/":                    "ended",
 		up + "disk:active/mounted/ disk:inactive/dead/":                 "failed",
@@ -73,8 +73,8 @@ func TestJudge(t *testing.T) {
 
 		// Beside a daemon, a timer and its job are not the service.
 		up + waits + "a:inactive/dead/":                     "ended",
-		up + waits + stop + "part:inactive/dead/":           "ended",
-		up + waits + stop + "part:activating/auto-restart/": "ended",
+		up + waits + stop + "part:inactive/dead/":           "by hand",
+		up + waits + stop + "part:activating/auto-restart/": "by hand",
 		up + waits + "timer:inactive/dead/stop":             "running",
 		up + waits + timerStops:                             "running, with a problem",
 		up + "timer:inactive/dead/start":                    "starting",
@@ -92,19 +92,19 @@ func TestJudge(t *testing.T) {
 		// A job may leave the daemon stopped, unless it fails.
 		up + waits + jobRuns + stop + "part:inactive/dead/":              "waiting",
 		up + waits + jobRuns + stop + "part:failed/failed/":              "ended",
-		up + waits + jobRuns + stop + "part:inactive/dead/ " + up + stop: "ended",
+		up + waits + jobRuns + stop + "part:inactive/dead/ " + up + stop: "by hand",
 
 		// Only the runs count that were under way when the daemon ended.
 		up + twoWait + jobRuns + "a:inactive/dead/ " + otherRuns + "part:inactive/dead/":       "ended",
 		up + waits + jobRuns + "a:inactive/dead/ part:inactive/dead/start " + jobRuns:          "ended",
-		up + waits + stop + jobRuns + "part:inactive/dead/":                                    "ended",
+		up + waits + stop + jobRuns + "part:inactive/dead/":                                    "by hand",
 		up + twoWait + otherRuns + jobRuns + stop + "once:inactive/dead/ part:failed/failed/":  "ended",
 		up + waits + jobRuns + stop + "part:inactive/dead/ " + jobRuns + "part:failed/failed/": "waiting",
 		up + waits + "part:inactive/dead/unknown " + stop + jobRuns + "part:inactive/dead/":    "waiting",
 
 		// Without a daemon, the timer is the service.
 		waits + "job:activating/start/start job:inactive/dead/": "running",
-		waits + "part:inactive/dead/ " + timerStops:             "ended",
+		waits + "part:inactive/dead/ " + timerStops:             "by hand",
 	} {
 		var members []Member
 		states, courses, crashes := map[string]state{}, map[string]*course{}, 0
@@ -124,6 +124,8 @@ func TestJudge(t *testing.T) {
 		switch {
 		case v.err != nil:
 			got = "failed"
+		case v.over && v.byHand != "":
+			got = "by hand"
 		case v.over:
 			got = "ended"
 		case crashes > 0:

@@ -1,0 +1,60 @@
+package work
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+// This file explains a term that `systemctl stop` has ended. The instance exits with that term, so it stores the stop,
+// and reports it to its peers after its restart.
+
+// manualStopLasts is how long the status reports a stop by hand.
+const manualStopLasts = 24 * time.Hour
+
+// stoppedByHand records the stop of a unit, unless the master starts its units again and so keeps its term.
+func (u *unitWork) stoppedByHand(unit string) {
+	s, j := u.cfg.Settings, u.cfg.Jobs
+	if s.Workload.Restart != config.RestartAlways {
+		stop := units.ManualStop{Unit: unit, Instance: s.Name, Time: time.Now().Round(0)}
+		j.change(func() { j.lists.ManualStop = stop })
+		j.record(unit + " was stopped by hand")
+	}
+}
+
+// ManualStop returns the last stop by hand on any machine. The result is zero if that is old or was acknowledged.
+func (j *Jobs) ManualStop() units.ManualStop {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if stop := j.lists.ManualStop; !stop.Acknowledged && time.Since(stop.Time) < manualStopLasts {
+		return stop
+	}
+	return units.ManualStop{}
+}
+
+// MergeManualStop stores what [Jobs.ManualStop] has returned on a peer, if that is news.
+func (j *Jobs) MergeManualStop(stop units.ManualStop) {
+	j.mu.Lock()
+	known := j.lists.ManualStop.Time
+	j.mu.Unlock()
+	if laterRun(known, stop.Time).After(known) {
+		j.change(func() { j.lists.ManualStop = stop })
+	}
+}
+
+func (j *Jobs) adviseManualStop() []units.Advice {
+	stop := j.ManualStop()
+	if stop.Unit == "" {
+		return nil
+	}
+	return []units.Advice{{
+		Kind: units.StoppedByHand,
+		Unit: stop.Unit,
+		Text: fmt.Sprintf("deployments and certbot's hooks need interlok-ha maintenance on before they stop the "+
+			"service, and maintenance off after its start: %s was stopped by hand or by a script on %s at %s, which "+
+			"ended that master's term; to end this advice: interlok-ha acknowledge",
+			stop.Unit, stop.Instance, stop.Time.Local().Format(time.DateTime)),
+	}}
+}

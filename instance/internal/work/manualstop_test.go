@@ -1,0 +1,57 @@
+package work
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+)
+
+func TestAdviceAboutAStopByHand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dirA, dirB := t.TempDir(), t.TempDir()
+		const ofRelease060 = `{"ran":{"backup.service":"1999-01-01T00:00:00Z"}}`
+		if err := os.WriteFile(filepath.Join(dirA, units.JobsFile), []byte(ofRelease060), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		start := func(dir string) *Jobs {
+			synctest.Wait()
+			return OpenJobs(dir, func(string) {})
+		}
+		stop := func(restart config.Restart) {
+			u := unitWork{cfg: &Config{Settings: &config.Settings{Name: "a"}, Jobs: start(dirA)}}
+			u.cfg.Settings.Workload.Restart = restart
+			u.cfg.Jobs.setRunning([]string{"backup.service"})
+			u.stoppedByHand("web.service")
+		}
+		expect := func(when string, want bool) {
+			t.Helper()
+			start(dirB).MergeManualStop(start(dirA).ManualStop())
+			got := start(dirB).adviseManualStop()
+			if len(got) > 0 != want || want && !strings.Contains(got[0].Text, "web.service was stopped by hand") {
+				t.Errorf("%s, the peer advises %v", when, got)
+			}
+		}
+		stop(config.RestartAlways)
+		expect("if the term goes on", false)
+		stop(config.RestartOnFailure)
+		expect("after the stop", true)
+		if err := start(dirB).Acknowledge(); err != nil {
+			t.Fatal(err)
+		}
+		expect("after acknowledge", false)
+		time.Sleep(time.Minute)
+		stop(config.RestartNo)
+		expect("after another stop", true)
+		time.Sleep(manualStopLasts)
+		expect("a day later", false)
+		if start(dirA).LastRun("backup.service").IsZero() {
+			t.Error("the run that 0.6.0 has stored is lost")
+		}
+	})
+}
