@@ -196,7 +196,7 @@ var problemTable = []ProblemEntry{
 	{
 		Code:    ProblemKey,
 		Meaning: "An instance of this cluster has another key, or none.",
-		Remedy:  "Give all instances the same key. Do not use `promote --force`: the others live.",
+		Remedy:  "Give all instances the same key, except after a second `init`. Do not use `promote --force`.",
 		Manual:  "operating.md#change-the-key",
 	},
 	{

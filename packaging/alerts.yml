@@ -73,7 +73,7 @@ groups:
             Start the instance there, open the firewall, or write the address from which it sends. If a member will not return, run `interlok-ha members rm NAME`.
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has another key, or none.
-            Give all instances the same key. Do not use `promote --force`: the others live.
+            Give all instances the same key, except after a second `init`. Do not use `promote --force`.
             {{- else if eq $labels.code "generation" -}}
             An instance of this cluster has another `failover.cluster.generation`, so the service may run on both sides.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
