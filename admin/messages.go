@@ -52,8 +52,8 @@ type MessageRef struct {
 // MessageQuery selects messages. A field with the zero value selects all.
 type MessageQuery struct {
 	// State is the state of the messages. MessageInFlight selects the runs that are running or given up too, and
-	// "repeated" selects all in which a step may have had its effect twice, and "unfinished" the deliveries that
-	// owe an undo, or that the status reports.
+	// "repeated" selects all in which a step may have had its effect twice, and "unfinished" those that have
+	// [Message].Unfinished.
 	State    string
 	Workflow string
 	Search   string // a part of the id, the workflow, the step or the error, in upper or lower case
@@ -61,6 +61,9 @@ type MessageQuery struct {
 	NewerMs  int64  // the last change is at most this old
 	Limit    int
 	Phase    string
+	// Deep makes Search also match the whole idempotency key of a request, an effect or a step, and a part of an error
+	// of an effect or a step. An instance of 0.6.0 or an earlier release searches without it.
+	Deep bool
 }
 
 // Message describes a message of the hooks, or a run of a workflow.
@@ -104,8 +107,14 @@ type Message struct {
 	// Doubt lists the steps that may have had an effect: they failed, or their outcome is unknown. It is nil if there
 	// are none. Like Repeated it is a pointer, so that Message stays comparable.
 	Doubt *[]string `json:"doubt,omitempty"`
-	// Repeated lists the steps that may have had their effect twice. A run has it only with the state "repeated".
+	// Repeated lists the steps that may have had their effect twice.
 	Repeated *[]string `json:"repeated,omitempty"`
+	// FailedStep names the effect or step whose error has made the last attempt of a delivery fail, or that a run waits
+	// to try again. StepError is that error, unless Error contains it. A list has only its beginning.
+	FailedStep string `json:"failedStep,omitempty"`
+	StepError  string `json:"stepError,omitempty"`
+	// Unfinished says in a few words why the status reports a message of the hooks, or that it is being undone.
+	Unfinished string `json:"unfinished,omitempty"`
 }
 
 // SetID sets ID, Key and IDEncoding.
@@ -135,6 +144,8 @@ type MessagePage struct {
 	// Matches is the number of all messages that match the query.
 	Matches int `json:"matches"`
 	MessageSource
+	// CompleteSince is set if messages that would match may have been evicted. They have ended before this time.
+	CompleteSince *Time `json:"completeSince,omitempty"`
 }
 
 // MessageDetail is all that is known of a message.
@@ -153,6 +164,8 @@ type MessageDetail struct {
 	MessageSource
 	// Archived says that only the archive has the message. It has no timeline, and may have ended before Updated.
 	Archived bool `json:"archived,omitempty"`
+	// Story lists the attempts of a delivery with their effects, the oldest first. It has the first and the last three.
+	Story []MessageEvent `json:"story,omitempty"`
 }
 
 // MessageEffect is a call of profiler.Effect or profiler.Undo. Its result is not shown.
@@ -176,12 +189,14 @@ type MessageEffect struct {
 type MessageEvent struct {
 	// Type is started, attempt, completed, error, in-progress, in-doubt, sleep, woke, suspended, interrupted, retried,
 	// signal, child, recalled, cancelling,
-	// omitted, or the state with which the message has ended. More may be added.
+	// omitted, or the state with which the message has ended. More may be added. A story also has skipped,
+	// failed-for-good, and missing for attempts or effects that are not stored.
 	Type     string `json:"type"`
 	Attempt  uint32 `json:"attempt,omitempty"`
 	Instance string `json:"instance,omitempty"`
 	Step     string `json:"step,omitempty"` // in a run it is NAME#n, where n counts the calls of the step
-	// Label is what to show in place of the Step of a wait, such as "wait for paid".
+	// Label is what to show in place of the Step of a wait, such as "wait for paid". In a story it has the name and
+	// the id of an effect, or says what is missing.
 	Label string `json:"label,omitempty"`
 	// Time is when the step began, by the clock of Instance. The hooks do not record it.
 	Time   *Time `json:"time,omitempty"`
@@ -199,4 +214,8 @@ type MessageEvent struct {
 	// Child is the key of the child that was started, and Signal names what has ended a wait, as NAME#n.
 	Child  string `json:"child,omitempty"`
 	Signal string `json:"signal,omitempty"`
+	// Repeated says that the step may have had its effect before.
+	Repeated bool `json:"repeated,omitempty"`
+	// Skipped is how many completed steps a run skips in the attempt after an interruption.
+	Skipped int `json:"skipped,omitempty"`
 }

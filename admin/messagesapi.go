@@ -61,6 +61,7 @@ func messageFilters(q *MessageQuery) *flag.FlagSet {
 	})
 	params.StringVar(&q.Workflow, "workflow", "", "")
 	params.StringVar(&q.Search, "search", "", "")
+	params.BoolVar(&q.Deep, "deep", false, "")
 	intParam(params, &q.OlderMs, "olderMs", math.MaxInt64)
 	intParam(params, &q.NewerMs, "newerMs", math.MaxInt64)
 	return params

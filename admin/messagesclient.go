@@ -22,7 +22,10 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (MessagePage, err
 // because the instance cuts a slow reader off.
 func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Message)) (p MessagePage, err error) {
 	first := q.requestPath(messagesPath, "limit", min(q.Limit, maxMessages))
-	if err := c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) }); err != nil {
+	err = c.readMessages(ctx, first, func(d *json.Decoder) error { return d.Decode(&p) })
+	if q.Deep && lacksParameter(err, "deep") {
+		return c.walkWithoutDeep(ctx, q, visit)
+	} else if err != nil {
 		return p, err
 	}
 	page := p.Messages
@@ -44,7 +47,7 @@ func (c *Client) WalkMessages(ctx context.Context, q MessageQuery, visit func(Me
 // requestPath returns the path of a route with the filters of q, and with further parameters as for withQuery.
 func (q MessageQuery) requestPath(route string, more ...any) string {
 	return withQuery(route, append(more, "state", q.State, "workflow", q.Workflow, "search", q.Search,
-		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase)...)
+		"olderMs", q.OlderMs, "newerMs", q.NewerMs, "phase", q.Phase, "deep", q.Deep)...)
 }
 
 // streamMessages reads a stream of messages, and returns their number. It goes on for as long as messages arrive.

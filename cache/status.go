@@ -34,12 +34,16 @@ func (c *Cache) Status() Status {
 			s.DiskWarning = slowDiskWarning
 		}
 	}
+	isMemoryFull := c.local.totals().memory > c.sharedMemoryLimit/10*9
 	for _, t := range c.local.tables {
 		retention, forgets := t.retention(c.now())
 		s.Caches = append(s.Caches, NamedStatus{
 			Spec: t.spec, Entries: t.len(), Orphans: t.orphanCount, Bytes: t.bytes,
 			InFlight: len(t.inFlight) - t.partEntries, Parts: t.partEntries, Retention: retention, Forgets: forgets,
 			MaxMessages: t.maxMessages,
+			EvictedAge:  ageIf(t.hasEvictedMessage, t.newestEvictedFinishedAt, c.now()),
+			RemovedAge:  ageIf(t.hasRemovedMessage, t.newestRemovedFinishedAt, c.now()),
+			Full:        isMemoryFull || t.isFullOfMessages(),
 		})
 	}
 	for f := range c.followers {

@@ -185,6 +185,11 @@ type NamedStatus struct {
 	Forgets   bool
 	// MaxMessages is the limit for finished messages, if they do not count towards Spec.MaxEntries, and otherwise 0.
 	MaxMessages int
+	// EvictedAge is the age of the newest finished message that was evicted since this copy was loaded, or 0.
+	// RemovedAge is the same for those that have left for any reason.
+	EvictedAge, RemovedAge time.Duration
+	// Full says that the finished messages have reached their limit, or that nine tenths of the memory are in use.
+	Full bool
 }
 
 // Follower is the state of one slave, as the master sees it.

@@ -59,11 +59,13 @@ async function ask(path, options) {
   return response.json();
 }
 
-// rows fills a table. A phone shows the heading beside each cell.
+// rows fills a table, and hides its empty columns. A phone shows the heading beside each cell.
 function rows(id, list) {
   const heads = at(id).parentNode.tHead.rows[0].cells;
+  [...heads].forEach((head, i) => head.hidden = list.length > 0 && list.every((cells) => cells[i] === ""));
   at(id).replaceChildren(...list.map((cells) => make("tr", "", ...cells.map((cell, i) => {
     const td = make("td", "", typeof cell === "string" && cell ? nameOf(cell) : cell);
+    td.hidden = heads[i].hidden;
     td.dataset.head = heads[i].textContent;
     return td;
   }))));
@@ -308,29 +310,44 @@ function doubtsOf(e, copy) {
   return (e.doubt || []).filter((step) => !running.includes(step));
 }
 
-// flightsNote returns the sentences below the list of messages in flight.
-function flightsNote(page) {
-  const cut = page.next ? "These are " + mostFlights + " of them. " : "";
-  if (!page.copy || !page.entries.length) return cut;
-  return cut + "This is a copy. Only the master's page says whether a message needs your help.";
+const todoOf = (m) => m.delivered && m.todo === "repeat" ? "awaits next delivery" : todo[m.todo] || m.todo || "";
+const messageKey = (e) => e.key.replace(/\x1fmessage$/, "");
+
+// flightsNote returns the sentences below the list of messages in flight, which has the given number of rows.
+function flightsNote(page, listed) {
+  return [
+    page.next && listed && "These are " + listed + " of them.",
+    listed < page.entries.length && "Those that the search lists above are left out.",
+    page.copy && page.entries.length && "This is a copy. Only the master's page says what to do about a message.",
+  ].filter((sentence) => sentence).join(" ");
+}
+
+let flights = null; // This is the last page of the entries in flight.
+let foundKeys = new Set(); // The search lists these messages.
+
+// drawFlights lists the entries in flight that the search does not.
+function drawFlights(page) {
+  if (!page) return;
+  rows("flights", page.entries.filter((e) => !foundKeys.has(messageKey(e))).map((e) => [
+    e.attempts || e.workflow ? messageLink(visible(e.key), messageKey(e), e.keyEncoding, e.workflow) : visible(e.key),
+    todoOf(e), e.workflow || "",
+    ((e.open || []).map((s) => s.step).join(", ") || e.step || "") + (e.attempts > 1 ? ", attempt " + e.attempts : ""),
+    doubtsOf(e, page.copy).join(", "), (e.published || []).join(", "), span(e.ageMs),
+  ]));
+  at("flights-table").hidden = !at("flights").rows.length;
+  text("flights-note", flightsNote(page, at("flights").rows.length));
 }
 
 let flightsListed = 0; // when
 async function lookAtFlights() {
   if (chosen() || Date.now() - flightsListed < known?.cache?.inFlight * pausePerFlight) return;
   try {
-    const page = await ask("v1/in-flight?limit=" + mostFlights, { headers: headers() });
+    flights = await ask("v1/in-flight?limit=" + mostFlights, { headers: headers() });
     flightsListed = Date.now();
-    rows("flights", page.entries.map((e) => [
-      e.attempts || e.workflow ? messageLink(visible(e.key), e.key.replace(/\x1fmessage$/, ""), e.keyEncoding, e.workflow) : visible(e.key),
-      e.delivered && e.todo === "repeat" ? "awaits next delivery" : todo[e.todo] || e.todo || "", e.workflow || "",
-      ((e.open || []).map((s) => s.step).join(", ") || e.step || "") + (e.attempts > 1 ? ", attempt " + e.attempts : ""),
-      doubtsOf(e, page.copy).join(", "), (e.published || []).join(", "), span(e.ageMs),
-    ]));
-    at("flights-table").hidden = !page.entries.length;
-    at("flights-table").classList.toggle("copy", !!page.copy);
-    text("flights-note", flightsNote(page));
+    drawFlights(flights);
+    if (flights.entries.some((e) => foundKeys.has(messageKey(e)))) await refreshFound();
   } catch (failed) {
+    flights = null;
     at("flights-table").hidden = true;
     text("flights-note", "The list is not shown: " + failed.message + ".");
   }

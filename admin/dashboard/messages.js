@@ -27,35 +27,70 @@ function messageLink(label, key, encoding, workflow) {
 const explain = (failed) => failed.message + (failed.mend && !failed.needsToken ? "; " + failed.mend : "") +
   (failed.needsToken ? ". Enter it at the bottom of the page" : "") + ".";
 
+// errorOf returns the error of a message together with that of its failed step.
+const errorOf = (m) => m.state === "cancelled" ? "" : [m.error, m.stepError].filter((part) => part).join(", after: ");
+
 // remarkOf returns what is wrong with a message in a list.
 const remarkOf = (m, copy) => [
+  m.unfinished,
   m.repeated && "repeated: " + m.repeated.join(", "),
-  m.doubt && !isUnderWay(m, copy) && "in doubt: " + m.doubt.join(", "),
-  m.state !== "cancelled" && m.error?.split("\n")[0],
+  m.doubt && (m.failedStep || !isUnderWay(m, copy)) && "in doubt: " + m.doubt.join(", "),
+  errorOf(m).split("\n")[0],
 ].filter((part) => part).join("; ");
+
+// listMessages requests a list. The instance may have been put back to a release without the parameter deep.
+async function listMessages(filters) {
+  const options = { headers: headers(), signal: AbortSignal.timeout(6 * patience) };
+  try {
+    return await ask("v1/messages?" + query({ ...filters, deep: !!filters.search }), options);
+  } catch (failed) {
+    if (!failed.message.includes('"deep"')) throw failed;
+    return ask("v1/messages?" + query(filters), options);
+  }
+}
+
+// foundNote returns the sentences below the list of a search.
+const foundNote = (page) => [
+  page.matches > page.messages.length && "These are the newest " + page.messages.length + " of " + page.matches + ".",
+  !page.matches && "No message was found.",
+  page.completeSince && "The list reaches back to " + new Date(page.completeSince).toLocaleString() +
+    "; messages that ended earlier may have been evicted.",
+  sourceOf(page),
+].filter((sentence) => sentence).join(" ");
+
+// drawFound lists the messages that a search has found.
+function drawFound(messages, copy) {
+  rows("found", messages.map((m) => [
+    messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
+    visible(m.workflow), visible(m.failedStep || m.step),
+    clock(m.updated), m.todo === "wait" ? "" : todoOf(m), visible(remarkOf(m, copy)),
+  ]));
+  at("found-table").hidden = !messages.length;
+  foundKeys = new Set(messages.map((m) => m.key));
+  drawFlights(flights);
+}
+
+// refreshFound repeats the search, unless that would read much of a large cache.
+async function refreshFound() {
+  const isCheap = !at("search").value && !at("search-state").value;
+  if (isCheap || known?.cache?.entries <= smallCache) await search();
+}
 
 let searches = 0; // only the answer to the last one counts
 async function search() {
   const number = ++searches;
   try {
     const word = at("search-state").value;
-    const filters = query({
+    const page = await listMessages({
       search: at("search").value.trim(), [phases.includes(word) ? "phase" : "state"]: word,
       workflow: at("search-workflow").value, limit: mostFound,
     });
-    const page = await ask("v1/messages?" + filters, { headers: headers(), signal: AbortSignal.timeout(6 * patience) });
     if (number !== searches) return;
-    rows("found", page.messages.map((m) => [
-      messageLink(idOf(m), m.key, m.idEncoding, m.workflow), stateOf(m.phase || m.state),
-      visible(m.workflow), visible(m.step),
-      clock(m.updated), visible(remarkOf(m, page.copy)),
-    ]));
-    at("found-table").hidden = !page.messages.length;
-    text("found-note", (page.matches > page.messages.length ? "These are the newest " + page.messages.length + " of " + page.matches + ". " :
-      page.matches ? "" : "No message was found. ") + sourceOf(page));
+    drawFound(page.messages, page.copy);
+    text("found-note", foundNote(page));
   } catch (failed) {
     if (number !== searches) return;
-    at("found-table").hidden = true;
+    drawFound([]);
     text("found-note", "The list is not shown: " + explain(failed));
   }
 }
@@ -137,9 +172,17 @@ const exact = (when) => new Date(when).toLocaleString([], {
   hour: "2-digit", minute: "2-digit", second: "2-digit", fractionalSecondDigits: 3, hourCycle: "h23",
 });
 
+// eventOf returns the cell that says what has happened in an event.
+function eventOf(e) {
+  if (e.type !== "attempt") return make("span", "", e.repeated ? "repeated, " : "", stateOf(e.type));
+  const skipped = e.skipped ? ", skips " + count(e.skipped, "completed step") : "";
+  return make("span", "", make("b", "state", "attempt " + e.attempt), skipped);
+}
+
 // drawEvents draws a row for each event.
 function drawEvents(m) {
-  rows("steps", m.timeline.map((e) => {
+  rows("steps", (m.story || m.timeline).map((e) => {
+    if (e.type === "missing") return ["", "", "", e.label, "", ""];
     if (e.type === "omitted") return ["", "", "", count(e.size, "event") + " left out", "", "interlok-ha messages show --all has them."];
     const detail = e.error || e.preview || e.child || "";
     const until = e.until ? (e.type === "error" ? "next try at " : "until ") + clock(e.until) : "";
@@ -147,7 +190,7 @@ function drawEvents(m) {
     const parts = [detail && make("code", "", visible(detail, "\n\t")), (until || size) && make("p", "quiet", until || size)].filter((p) => p);
     return [
       e.time ? exact(e.time) : "", visible(e.instance || ""), visible(e.label || (e.step || "").replace(/#1$/, "")),
-      e.type === "attempt" ? make("b", "state", "attempt " + e.attempt) : stateOf(e.type),
+      eventOf(e),
       !e.tookUs ? "" : e.tookUs < 1000 ? "<1 ms" : span(e.tookUs / 1000),
       parts.length ? make("div", "", ...parts) : "",
     ];
@@ -186,14 +229,17 @@ function showMessage(m) {
   if (same || selects && at("message-title").textContent === idOf(m)) return; // drawing would end the selection
   text("message-title", idOf(m));
   text("message-state", m.state, "badge " + (kinds[m.state] || ""));
+  const first = m.run ? m.started : m.story?.[0].time, started = first || m.started;
   at("message-facts").replaceChildren(...facts([
     ["Workflow", visible(m.workflow)],
     ["Phase", m.phase],
     ["Parent", m.parent && messageLink(visible(m.parent.replace("flow/", "")), m.parent, "", m.parent.split("/")[1])],
-    [m.run ? "Started" : "Last attempt", m.started && new Date(m.started).toLocaleString()],
+    [first ? "Started" : "Last attempt", started && new Date(started).toLocaleString()],
     ["Changed", new Date(m.updated).toLocaleString()],
     ["Done by", visible((m.doneBy || []).join(", "))],
-    ["Error", m.state === "cancelled" ? "" : visible(m.error || "", "\n\t")],
+    ["Failed in", visible(m.failedStep || "")],
+    ["Error", visible(errorOf(m), "\n\t")],
+    ["Trouble", m.unfinished && "It " + m.unfinished + "."],
     ["Now", visible(m.now || "")],
     ["Known", m.run || m.delivered ? "" : "The hooks keep only the last attempt, the open steps and the publishes."],
   ]));

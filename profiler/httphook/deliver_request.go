@@ -10,17 +10,15 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"net/url"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // This file derives the id and the fingerprint of a request. Both are stored, and the keys of effects depend on the id,
 // so neither may change between releases.
 
-const (
-	maxKey        = 255
-	maxEscapedKey = 600 // leaves room for the caller in an id of 700 bytes
-)
+const maxKey = 255
 
 // request is a request whose body has been read. One that passes without a key has only the field original.
 type request struct {
@@ -102,11 +100,7 @@ func tooLarge(limit int64) *refusal {
 
 // idOf returns KEY@HASH. An operator can search for the key, whereas the caller may be a secret.
 func idOf(caller, key string) string {
-	escaped := url.PathEscape(key)
-	if len(escaped) > maxEscapedKey {
-		escaped = "#" + digest([]byte(key)) // no escaped key contains this sign
-	}
-	return escaped + "@" + digest([]byte(caller))
+	return delivery.EscapeKey(key) + "@" + digest([]byte(caller))
 }
 
 // content returns the body without the boundaries of its parts, which a client picks anew for each try.

@@ -71,7 +71,7 @@ func TestConsole(t *testing.T) {
 	p := chrome.open(url(t, b))
 	p.see("workflows", "30 2 1 1 *, UTC")
 	p.see("workflows", `ty\u202epo`)
-	p.see("flights", `ty\u202epo`)
+	p.see("found", `ty\u202epo`)
 	if strings.Contains(p.eval("document.body.textContent"), "\u202e") {
 		t.Error("a name changes the direction of writing")
 	}

@@ -76,7 +76,7 @@ func look(t *testing.T, design, urlA, urlB string) {
 	see(pageB, "role", "slave")
 	see(pageA, "facts", design)
 	see(pageA, "flying", "1")
-	see(pageA, "flights", hostile)
+	see(pageA, "found", hostile)
 	if got := pageA.eval("document.images.length"); got != "0" {
 		t.Errorf("the id of a message has become %s images", got)
 	}

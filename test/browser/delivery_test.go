@@ -40,29 +40,25 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 	c, a := shipping(t)
 	b := c.Run(lab.Run{Name: "b", Command: []string{"sleep", "600"}})
 	b.WaitState(admin.StateSlave, soon)
-	const doubts = `at('flights').querySelector('[data-head="In doubt"]').textContent`
 	chromium := startChromium(t)
 	var p *page
 	for _, i := range []*lab.Instance{a, b} {
 		p = chromium.open(url(t, i))
-		p.see("flights", "ship")
+		p.see("flights-note", "lists above")
 		p.see("found", "ship")
 		p.fits()
 		p.picture("shipping " + i.Name)
-		if strings.Contains(p.eval(doubts), "ship") || strings.Contains(p.eval("at('found').innerText"), "doubt") {
+		if strings.Contains(p.eval("at('found').innerText"), "doubt") {
 			t.Errorf("%s shows the running effect as in doubt", i.Name)
 		}
-		if row := p.eval("at('flights').innerText"); strings.Contains(row, "master") {
+		if row := p.eval("at('found').innerText"); strings.Contains(row, "master") {
 			t.Errorf("%s refers to the master in a row: %s", i.Name, row)
 		}
 	}
 	p.see("flights-note", "This is a copy")
 	a.Signal(syscall.SIGKILL)
-	p.see("flights", "awaits next delivery")
+	p.see("found", "awaits next delivery")
 	p.see("found", "in doubt: ship")
-	if got := p.eval(doubts); !strings.Contains(got, "ship") {
-		t.Errorf("after the kill the effects in doubt are %s", got)
-	}
 }
 
 func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {

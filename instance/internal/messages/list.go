@@ -21,11 +21,16 @@ type filter struct {
 	onlyInFlight       bool
 	onlyRepeated       bool
 	onlyUnfinished     bool
+	// deep is nil unless the query has Deep.
+	deep *deepSearch
 }
 
-func newFilter(q admin.MessageQuery) *filter {
+func (a *API) newFilter(q admin.MessageQuery) *filter {
 	f := &filter{MessageQuery: q, onlyInFlight: q.Phase != ""}
 	f.Search = strings.ToLower(q.Search)
+	if q.Deep {
+		f.deep = a.newDeepSearch(q.Search)
+	}
 	switch q.State {
 	case delivery.StateRepeated:
 		f.State, f.onlyRepeated = "", true
@@ -39,25 +44,28 @@ func newFilter(q admin.MessageQuery) *filter {
 	return f
 }
 
-// fits reports whether a message matches all filters of q but the state and the phase. q.Search is in lower case.
-func fits(q *admin.MessageQuery, m *mirror.Message) bool {
-	if q.Workflow != "" && m.Workflow != q.Workflow {
+// fits reports whether a message matches all filters but the state and the phase.
+func (f *filter) fits(m *mirror.Message) bool {
+	if f.Workflow != "" && m.Workflow != f.Workflow {
 		return false
 	}
-	if age := ageOf(m); age < q.OlderMs || q.NewerMs > 0 && age > q.NewerMs {
+	if age := ageOf(m); age < f.OlderMs || f.NewerMs > 0 && age > f.NewerMs {
 		return false
 	}
 	id := m.ID
-	if m.Flow() && !strings.HasPrefix(q.Search, mirror.RunPrefix) { // or else "low" would find all runs
+	if m.Flow() && !strings.HasPrefix(f.Search, mirror.RunPrefix) { // or else "low" would find all runs
 		id = strings.TrimPrefix(id, mirror.RunPrefix)
 	}
-	has := func(text string) bool { return strings.Contains(strings.ToLower(text), q.Search) }
-	return q.Search == "" || slices.ContainsFunc([]string{id, m.Workflow, m.Step, m.FailedStep, m.Error}, has)
+	has := func(text string) bool { return strings.Contains(strings.ToLower(text), f.Search) }
+	if f.Search == "" || slices.ContainsFunc([]string{id, m.Workflow, m.Step, m.FailedStep, m.Error}, has) {
+		return true
+	}
+	return f.deep != nil && f.deep.finds(m)
 }
 
-// match returns the message in an entry as a list shows it. ok is false unless the filter selects it.
+// match returns the message in an entry. ok is false unless the filter selects it.
 func (a *API) match(f *filter, e *cache.Entry) (m mirror.Message, ok bool) {
-	if m, ok = decode(e); !ok || !fits(&f.MessageQuery, &m) {
+	if m, ok = decode(e); !ok || !f.fits(&m) {
 		return m, false
 	}
 	if f.onlyInFlight && !e.InFlight || f.State != "" && f.State != stateOf(&m) {
@@ -71,24 +79,25 @@ func (a *API) match(f *filter, e *cache.Entry) (m mirror.Message, ok bool) {
 	if f.onlyUnfinished && len(a.troubles(e, &m)) == 0 {
 		return m, false
 	}
-	if f.onlyRepeated {
-		if m.Repeated = a.repeated(&m); len(m.Repeated) == 0 {
-			return m, false
-		}
-	}
-	m.Error = cut(m.Error, listedError)
-	return m, true
+	return m, !f.onlyRepeated || len(repeated(&m, a.setbacks(&m))) > 0
+}
+
+// row describes a message for a list, which has only the beginning of each error.
+func (a *API) row(e *cache.Entry, m *mirror.Message, master bool) admin.Message {
+	d := a.describe(e, m, master)
+	d.Error, d.StepError = cut(d.Error, listedError), cut(d.StepError, listedError)
+	return d
 }
 
 // Walk calls visit for each message that matches q, until visit returns false or ctx ends.
 func (a *API) Walk(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) {
-	f, walk, master := newFilter(q), a.named.Walk, a.cfg.Cache.Status().Master
+	f, walk, master := a.newFilter(q), a.named.Walk, a.cfg.Cache.Status().Master
 	if f.onlyInFlight {
 		walk = a.named.WalkInFlight
 	}
 	walk("", func(e *cache.Entry) bool {
 		m, ok := a.match(f, e)
-		return (!ok || visit(a.describe(e, &m, master))) && ctx.Err() == nil
+		return (!ok || visit(a.row(e, &m, master))) && ctx.Err() == nil
 	})
 }
 
@@ -99,13 +108,14 @@ func (a *API) List(ctx context.Context, q admin.MessageQuery) admin.MessagePage 
 		p.Messages = append(p.Messages, m)
 		return true
 	})
+	p.CompleteSince = a.completeSince(ctx, a.newFilter(q))
 	return p
 }
 
 // WalkNewest calls visit for the messages that List would return, in that order, and returns the number of all that
 // match. Of a long list it keeps only the keys in memory.
 func (a *API) WalkNewest(ctx context.Context, q admin.MessageQuery, visit func(admin.Message) bool) (matches int) {
-	s := selection{api: a, filter: newFilter(q), master: a.cfg.Cache.Status().Master, oldest: math.MinInt64}
+	s := selection{api: a, filter: a.newFilter(q), master: a.cfg.Cache.Status().Master, oldest: math.MinInt64}
 	if s.filter.onlyInFlight {
 		a.named.WalkInFlight("", func(e *cache.Entry) bool {
 			s.add(e)
@@ -123,7 +133,7 @@ func (a *API) WalkNewest(ctx context.Context, q admin.MessageQuery, visit func(a
 			if !ok { // it has been changed or evicted meanwhile
 				continue
 			}
-			c.described = new(a.describe(&e, &m, s.master))
+			c.described = new(a.row(&e, &m, s.master))
 		}
 		if ctx.Err() != nil || !visit(*c.described) {
 			break
@@ -183,7 +193,7 @@ func (s *selection) add(e *cache.Entry) {
 	}
 	c := candidate{updated: m.Updated, key: e.Key}
 	if len(s.kept) < maxDescribed {
-		c.described = new(s.api.describe(e, &m, s.master))
+		c.described = new(s.api.row(e, &m, s.master))
 	}
 	if s.kept = append(s.kept, c); len(s.kept)/2 > s.filter.Limit {
 		s.trim()

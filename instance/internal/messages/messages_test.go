@@ -26,13 +26,15 @@ import (
 // master has the parts of a master whose cache has a slave. The test plays the service.
 type master struct {
 	*API
-	t        *testing.T
+	t        testing.TB
 	profiler *profiler.Profiler
 	steps    *steps.Tracker
 	lead     func(epoch uint64) // begins a term
+	// slave answers from the copy of the slave.
+	slave *API
 }
 
-func newMaster(t *testing.T, options ...func(*cache.Config)) *master {
+func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m, yes := &master{t: t}, func() bool { return true }
 	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
 	for _, option := range options {
@@ -68,6 +70,15 @@ func newMaster(t *testing.T, options ...func(*cache.Config)) *master {
 			m.must(m.profiler.Flush(ctx))
 		},
 	})
+	m.must(err)
+	onSlave := m.cfg
+	onSlave.Cache = slave
+	onSlave.Mirror, err = mirror.New(mirror.Config{Cache: slave, Instance: "b"})
+	m.must(err)
+	onSlave.Ledger = onSlave.Mirror.Deliveries().(ledger.Keeper).Ledger()
+	onSlave.Runs, err = runs.New(runs.Config{Cache: slave, Get: onSlave.Mirror.Get, Instance: "b"})
+	m.must(err)
+	m.slave, err = New(onSlave)
 	m.must(err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = c.Run(t.Context()) })

@@ -13,21 +13,24 @@ import (
 // maxRepeated limits how many repeated steps of a run are named.
 const maxRepeated = 32
 
+// setbacks returns the journal of a run in which something has failed or was interrupted, and otherwise nil.
+func (a *API) setbacks(m *mirror.Message) []runs.Event {
+	if !m.Flow() {
+		return nil
+	}
+	if lines := runs.PeekJournal(m, a.named.Blocks); lines.MayHaveSetback() {
+		return lines.Events()
+	}
+	return nil
+}
+
 // repeated returns the names of the steps that may have had their effect twice. The hooks store them with the message.
 // For a run they follow from its journal.
-func (a *API) repeated(m *mirror.Message) []string {
-	if !m.Flow() || !mayRepeat(m) {
+func repeated(m *mirror.Message, journal []runs.Event) []string {
+	if journal == nil {
 		return m.Repeated
 	}
-	name, _, ok := runs.HeaderOf(m)
-	if !ok {
-		return nil
-	}
-	rec, events, _ := a.cfg.Runs.Read(name) // without a journal nothing is known
-	if rec == nil {
-		return nil
-	}
-	return repeatedSteps(events, rec.Message.Open())
+	return repeatedSteps(journal, m.Open())
 }
 
 // mayRepeat is a quick test that is true for each message with repeated steps.
@@ -35,38 +38,64 @@ func mayRepeat(m *mirror.Message) bool {
 	if !m.Flow() {
 		return len(m.Repeated) > 0
 	}
-	has := func(word string) bool { return bytes.Contains(m.Payload, []byte(word)) }
-	return m.Attempts > 1 || has(`"pages":`) || has(`"`+runs.EventError+`"`)
+	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
 }
 
-// repeatedSteps returns the steps of a run that began again after an error, or after an attempt had ended without their
-// outcome. The start of a step is stored late, so the first step after an interruption counts too.
+// repeatedSteps returns the names of the steps of a run that have begun again.
 func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
-	tried, interrupted := map[string]bool{}, false
-	ran := func(slot string) {
-		name := slot[:max(0, strings.LastIndexByte(slot, '#'))]
-		if strings.HasPrefix(name, "(") { // a step of the library, such as a sleep, has no effect
-			interrupted = interrupted && flowapi.PathOf(slot) != ""
-			return
-		}
-		if (tried[slot] || interrupted) && len(names) < maxRepeated && !slices.Contains(names, name) {
+	add := func(slot string) {
+		if name := stepName(slot); len(names) < maxRepeated && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
-		tried[slot], interrupted = true, false
 	}
+	seen := tries{tried: map[string]bool{}}
 	for _, e := range events {
-		switch {
-		case e.Type == runs.EventInterrupted:
-			interrupted = true
-		case e.Type == runs.EventInDoubt && !tried[e.Step]:
-			tried[e.Step] = true
-		case e.Step == "", e.Error == flowapi.CancelledText: // a cancel is raised in place of the step
-		case e.Type == runs.EventCompleted, e.Type == runs.EventError, e.Type == runs.EventInDoubt:
-			ran(e.Step)
+		if seen.repeats(&e) {
+			add(e.Step)
 		}
 	}
 	for _, s := range open {
-		ran(s.Name)
+		if seen.begins(s.Name) {
+			add(s.Name)
+		}
 	}
 	return names
 }
+
+// stepName returns the NAME of NAME#n.
+func stepName(slot string) string { return slot[:max(0, strings.LastIndexByte(slot, '#'))] }
+
+// tries follows the journal of a run. It finds the steps that begin again after an error, or after an attempt has ended
+// without their outcome. The start of a step is stored late, so the first step after an interruption counts too.
+type tries struct {
+	tried       map[string]bool
+	interrupted bool
+}
+
+// repeats takes the next event, and reports whether it ends a repetition of its step.
+func (t *tries) repeats(e *runs.Event) bool {
+	switch {
+	case e.Type == runs.EventInterrupted:
+		t.interrupted = true
+	case e.Type == runs.EventInDoubt && !t.tried[e.Step]:
+		t.tried[e.Step] = true
+	case e.Step == "", e.Error == flowapi.CancelledText: // a cancel is raised in place of the step
+	case e.Type == runs.EventCompleted, e.Type == runs.EventError, e.Type == runs.EventInDoubt:
+		return t.begins(e.Step)
+	}
+	return false
+}
+
+// begins notes a try of a step, and reports whether it is a repetition.
+func (t *tries) begins(slot string) bool {
+	if isLibraryStep(slot) {
+		t.interrupted = t.interrupted && flowapi.PathOf(slot) != ""
+		return false
+	}
+	again := t.tried[slot] || t.interrupted
+	t.tried[slot], t.interrupted = true, false
+	return again
+}
+
+// isLibraryStep reports whether a step is one of the library, such as a sleep, and so has no effect.
+func isLibraryStep(slot string) bool { return strings.HasPrefix(slot, "(") }

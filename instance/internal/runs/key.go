@@ -34,12 +34,17 @@ func (r *Record) stepKey(slot string) string {
 // child is the key of the step that has started it. If that has an alias, parent is the key of no run; see chain.go.
 func parentOf(child string) (parent, signal string) {
 	_, id, _ := strings.Cut(child[len(mirror.RunPrefix):], "/")
-	cut := strings.LastIndexByte(id, '/')
-	parent, encoded := strings.CutPrefix(id[:max(0, cut)], "/")
+	return SplitStepKey(id)
+}
+
+// SplitStepKey splits the idempotency key of a step into the key of its run and the rest.
+func SplitStepKey(key string) (run, step string) {
+	cut := strings.LastIndexByte(key, '/')
+	run, encoded := strings.CutPrefix(key[:max(0, cut)], "/")
 	if encoded {
-		parent, _ = url.PathUnescape(parent) // a malformed id names no run
+		run, _ = url.PathUnescape(run) // a malformed key names no run
 	}
-	return mirror.RunPrefix + parent, id[cut+1:]
+	return mirror.RunPrefix + run, key[cut+1:]
 }
 
 // IsChild reports whether a key of the cache has the form of a child's, flow/WORKFLOW/PARENT/(WORKFLOW)#n.

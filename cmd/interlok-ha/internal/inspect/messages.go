@@ -87,8 +87,9 @@ Of a message that has failed, STEP and ERROR say where and why.
 
 --state repeated lists the messages and runs, finished ones too, in which a
 step may have had its effect twice. REPEATED names those steps.
---state unfinished lists the deliveries that owe an undo, and all that status
-reports as stuck, half done or refused.`,
+--state unfinished lists the messages that owe an undo, and all that status
+reports as stuck, half done or refused. UNFINISHED says why.
+--search also finds a whole idempotency key, and the error of an effect or step.`,
 		Example: `  interlok-ha messages ls --state failed --newer-than 7d
   interlok-ha messages ls --state in-flight --older-than 5m
   interlok-ha messages ls --state repeated --newer-than 12h
@@ -105,6 +106,7 @@ reports as stuck, half done or refused.`,
 		if err := q.complete(cmd); err != nil {
 			return err
 		}
+		q.Deep = q.Search != ""
 		var list spool[admin.Message]
 		p, err := c.WalkMessages(cmd.Context(), q.MessageQuery, list.add)
 		if err != nil {
@@ -118,6 +120,10 @@ reports as stuck, half done or refused.`,
 		}
 		if list.count < p.Matches {
 			in.noteCut(cmd, fmt.Sprintf("the newest %d of %d are shown; --all shows all", list.count, p.Matches))
+		}
+		if since := p.CompleteSince; since != nil {
+			in.NoteAlways("the list reaches back to " + since.Local().Format(time.DateTime) +
+				"; messages that ended earlier may have been evicted")
 		}
 		in.noteSource(p.MessageSource)
 		return nil
@@ -136,15 +142,17 @@ func (in *Inspector) noteSource(s admin.MessageSource) {
 
 // printMessages prints a table of messages.
 func printMessages(out *screen.Page, list iter.Seq[admin.Message]) {
-	head := []string{"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "TO DO", "PHASE", "~ERROR"}
+	head := []string{
+		"ID", "STATE", "WORKFLOW", "STEP", ">AGE", "DOUBT", "REPEATED", "UNFINISHED", "TO DO", "PHASE", "~ERROR",
+	}
 	out.LongTable(head, rowsOf(list, func(m admin.Message) []string {
 		todo := todoText(m.Todo, m.Delivered)
 		if m.Todo == admin.TodoWait {
 			todo = ""
 		}
 		return []string{
-			keyText(m.ID, m.IDEncoding), out.ByState(m.State, m.State), m.Workflow, m.Step, screen.AgeText(m.AgeMs),
-			out.Yellow(stepNames(m.Doubt)), stepNames(m.Repeated), todo, m.Phase,
+			keyText(m.ID, m.IDEncoding), out.ByState(m.State, m.State), m.Workflow, cmp.Or(m.FailedStep, m.Step),
+			screen.AgeText(m.AgeMs), out.Yellow(stepNames(m.Doubt)), stepNames(m.Repeated), m.Unfinished, todo, m.Phase,
 			errorText(&m),
 		}
 	}))
@@ -156,11 +164,19 @@ func errorText(m *admin.Message) string {
 	if m.State != admin.MessageFailed && m.State != admin.MessageGivenUp && !retried {
 		return ""
 	}
-	first, _, more := strings.Cut(strings.TrimSpace(m.Error), "\n")
+	first, _, more := strings.Cut(strings.TrimSpace(wholeError(m)), "\n")
 	if more {
 		return strings.TrimSpace(first) + "…"
 	}
 	return first
+}
+
+// wholeError returns the error of a message together with that of its failed step.
+func wholeError(m *admin.Message) string {
+	if m.Error != "" && m.StepError != "" {
+		return m.Error + ", after: " + m.StepError
+	}
+	return m.Error + m.StepError
 }
 
 func stepNames(names *[]string) string {

@@ -134,6 +134,10 @@ func (in *Inspector) changeCommand(cmd *cobra.Command, change messageChange) *co
 		if len(all) == 0 {
 			in.Note("the filter finds nothing to " + cmd.Name())
 		}
+		if more := change.countDeep(cmd.Context(), c, q.MessageQuery) - len(all); more > 0 {
+			in.NoteAlways(fmt.Sprintf("messages ls finds %d more, by a key or by the error of an effect or step; "+
+				"to %s them, pass their ids", more, cmd.Name()))
+		}
 		changed, err := change.sendAll(cmd.Context(), c, all, timeout)
 		return errors.Join(err, in.Print(changed, func(out *screen.Page) {
 			for _, m := range changed {
@@ -180,6 +184,16 @@ func (change messageChange) selected(
 		all = append(all, admin.MessageRef{ID: rawKey(m.Key, m.IDEncoding), Workflow: m.Workflow, Once: true})
 	}
 	return all, err
+}
+
+// countDeep returns how many messages would be changed if the search of q found all that it finds in messages ls.
+func (change messageChange) countDeep(ctx context.Context, c *admin.Client, q admin.MessageQuery) int {
+	if q.Search == "" {
+		return 0
+	}
+	q.Deep = true
+	all, _ := change.selected(ctx, c, nil, q) // only a note depends on it
+	return len(all)
 }
 
 // sendAll changes the messages, and returns their new states. It goes on after an error that concerns only one.

@@ -23,9 +23,9 @@ func (in *Inspector) messagesShowCmd() *cobra.Command {
 		Use:   "show ID [--workflow NAME] [--all]",
 		Short: "Show what has happened to one message",
 		Long: `Show each attempt and step of a run: its machine, time, duration, and result or
-error. Times are by the clock of that machine. Of a message that hooks report,
-only the last attempt, the open steps and the publishes are known. Of one that
-the program passes to Deliver, each effect is listed with its id, key and state.
+error. Times are by the clock of that machine. A delivery keeps its first and
+its last three attempts, and its effects with their keys. Of other messages,
+only the last attempt, the open steps and the publishes are known.
 
 Long values, and the middle of a long timeline, are left out. With --all, and in
 JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
@@ -37,6 +37,9 @@ JSON and YAML, nothing is. Write -- before an id that begins with a dash.`,
 		err = in.Print(m, func(out *screen.Page) {
 			if !all {
 				out.Columns = cmp.Or(out.Columns, screen.UsualColumns)
+			}
+			if len(m.Story) > 0 {
+				m.Timeline = m.Story
 			}
 			printMessage(out, &m)
 			printTimeline(out, m.Timeline, all)
@@ -64,17 +67,31 @@ func printMessage(out *screen.Page, m *admin.MessageDetail) {
 	field("phase", m.Phase)
 	field("parent", m.Parent)
 	if m.State != admin.MessageDone {
-		field("step", m.Step)
+		field("step", cmp.Or(m.FailedStep, m.Step))
 	}
-	if m.Started != nil {
-		field("started", m.Started.Local().Format(time.DateTime))
-	}
+	field("started", startText(m))
 	field("changed", m.Updated.Local().Format(time.DateTime)+", "+screen.AgeText(m.AgeMs)+" ago")
 	field("done by", strings.Join(m.DoneBy, ", "))
 	if m.State != admin.MessageCancelled {
-		field("error", out.Red(m.Error))
+		field("error", out.Red(wholeError(&m.Message)))
+	}
+	if m.Unfinished != "" {
+		field("trouble", "It "+m.Unfinished+".")
 	}
 	field("now", m.Now)
+}
+
+// startText says when the first attempt of a message began. If that is not known, it names a later attempt.
+func startText(m *admin.MessageDetail) string {
+	switch {
+	case len(m.Story) > 0 && m.Story[0].Time != nil:
+		return m.Story[0].Time.Local().Format(time.DateTime)
+	case m.Started == nil:
+		return ""
+	case !m.Run && m.Attempts > 1:
+		return fmt.Sprintf("%s (attempt %d)", m.Started.Local().Format(time.DateTime), m.Attempts)
+	}
+	return m.Started.Local().Format(time.DateTime)
 }
 
 // printTimeline prints the events of a message. Times have their date only if they are not all of one day.
@@ -91,6 +108,10 @@ func printTimeline(out *screen.Page, events []admin.MessageEvent, all bool) {
 	}
 	rows := [][]string{{"TIME", "ON", "STEP", ">TOOK", "EVENT"}}
 	for _, e := range events {
+		if e.Type == "missing" {
+			rows = append(rows, []string{"", "", "", "", "(" + e.Label + ")"})
+			continue
+		}
 		at := ""
 		if e.Time != nil {
 			at = e.Time.Local().Format(layout)
@@ -133,6 +154,12 @@ func eventText(out *screen.Page, e *admin.MessageEvent, all bool) string {
 		text = fmt.Sprint("attempt ", e.Attempt)
 	case "suspended": // the event before it says for how long
 		return text
+	}
+	if e.Skipped > 0 {
+		text += fmt.Sprint(", completed steps skipped: ", e.Skipped)
+	}
+	if e.Repeated {
+		text = "repeated, " + text
 	}
 	if e.Until != nil && e.Time != nil {
 		wait := screen.AgeText(e.Until.Sub(e.Time.Time).Milliseconds() - e.TookUs/1000)

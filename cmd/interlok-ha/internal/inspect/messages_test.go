@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,12 +34,15 @@ func TestShortenedListRulesOutNoSignal(t *testing.T) {
 
 // runMessages runs a subcommand of messages against an instance that answers each request with this page.
 func runMessages(t *testing.T, p admin.MessagePage, format string, args ...string) (stdout, stderr string) {
+	answer := func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(p) }
+	return runAgainst(t, answer, format, args...)
+}
+
+func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...string) (stdout, stderr string) {
 	dir, err := os.MkdirTemp("", "list") // the path of a socket has to be short
 	must(t, err)
 	defer func() { _ = os.RemoveAll(dir) }()
-	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(p)
-	}))
+	s := httptest.NewUnstartedServer(instance)
 	must(t, s.Listener.Close())
 	s.Listener, err = net.Listen("unix", filepath.Join(dir, "s"))
 	must(t, err)
@@ -104,5 +108,31 @@ func TestListSaysWhyADeliveryIsStillInFlight(t *testing.T) {
 	m := admin.Message{Delivered: true, InFlight: true, State: admin.MessageInFlight, Error: "the carrier is closed"}
 	if got := errorText(&m); got != m.Error {
 		t.Errorf("the column ERROR has %q", got)
+	}
+}
+
+func TestOnlyTheListSearchesDeeply(t *testing.T) {
+	found := admin.Message{ID: "o-1", Delivered: true, InFlight: true, Step: "refund", Error: "status 502"}
+	found.FailedStep, found.StepError = "ship", "refused"
+	instance := func(w http.ResponseWriter, r *http.Request) {
+		p := admin.MessagePage{CompleteSince: &admin.Time{Time: time.Now()}}
+		if r.Method != http.MethodGet {
+			t.Errorf("%s changes a message", r.URL)
+		} else if r.URL.Query().Has("deep") {
+			p.Messages, p.Matches = []admin.Message{found}, 1
+		}
+		_ = json.NewEncoder(w).Encode(p)
+	}
+	table, _ := runAgainst(t, instance, "table", "ls", "--search", "refused")
+	if !strings.Contains(table, "status 502, after: refused") || strings.Contains(table, "refund") {
+		t.Errorf("got:\n%s", table)
+	}
+	for args, want := range map[string]string{
+		"ls": "reaches back to",
+		"cancel --state in-flight --search refused": "finds 1 more",
+	} {
+		if _, note := runAgainst(t, instance, "json", strings.Fields(args)...); !strings.Contains(note, want) {
+			t.Errorf("%s has the note %q", args, note)
+		}
 	}
 }

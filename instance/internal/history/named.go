@@ -1,0 +1,89 @@
+package history
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// This file chooses the inherited messages that a term names.
+
+// maxWithNames is the size of the file beyond which it keeps fewer ids. The rest is a reserve for the answer to a
+// peer, which has the same limit, and for an earlier release that goes on with the file.
+const maxWithNames = smallfile.Max * 3 / 4
+
+// cutOff is a message whose last attempt has not ended.
+type cutOff struct {
+	id    string
+	epoch uint64
+	// inStep is 1 if a step is known to be open, and otherwise 0. A run stores the start of a step late.
+	inStep int
+}
+
+// findCutOff returns the ids of up to maxNamed messages that were cut off. Those of the last term come first, and among
+// them those in a step. A takeover waits for it, so it copies no entry, and decodes no run that waits.
+func findCutOff(messages *cache.Named) (ids []string) {
+	var best []cutOff
+	compare := func(a, b cutOff) int {
+		return cmp.Or(cmp.Compare(b.epoch, a.epoch), b.inStep-a.inStep, strings.Compare(a.id, b.id))
+	}
+	messages.WalkInFlightExcept("", func(value []byte) bool {
+		if c, ok := cutOffIn(value); ok {
+			if at, isListed := slices.BinarySearchFunc(best, c, compare); !isListed {
+				best = slices.Insert(best, at, c)[:min(len(best)+1, maxNamed)]
+			}
+		}
+		return true
+	}, nil)
+	for _, c := range best {
+		ids = append(ids, c.id)
+	}
+	return ids
+}
+
+// cutOffIn returns the message in a value of the cache. ok is false unless it was cut off.
+func cutOffIn(value []byte) (_ cutOff, ok bool) {
+	payload := mirror.FlowPayload(value)
+	if payload != nil && !runs.IsOpen(payload) {
+		return cutOff{}, false
+	}
+	m, _ := mirror.Unmarshal(value) // any other value has no open step
+	c := cutOff{id: m.ID, epoch: m.Epoch, inStep: min(1, len(m.Open()))}
+	return c, c.inStep > 0 || payload != nil
+}
+
+// namesOf returns up to maxNamed different ids, from the first list as far as it goes.
+func namesOf(lists ...[]string) (names []string) {
+	for _, ids := range lists {
+		for _, id := range ids[:min(len(ids), maxNamed)] {
+			if len(names) < maxNamed && !slices.Contains(names, id) {
+				names = append(names, id)
+			}
+		}
+	}
+	return names
+}
+
+// encode returns the content of the file. While that is too large, it drops the last id of the oldest term with ids.
+func (f *historyFile) encode() []byte {
+	b, _ := json.Marshal(f) // numbers and text can always be encoded
+	surplus := len(b) - maxWithNames
+	if surplus <= 0 {
+		return b
+	}
+	for i := range f.Terms {
+		for t := &f.Terms[i]; surplus > 0 && len(t.Messages) > 0; {
+			last := len(t.Messages) - 1
+			id, _ := json.Marshal(t.Messages[last])
+			t.Messages, surplus = t.Messages[:last], surplus-len(id)
+		}
+	}
+	b, _ = json.Marshal(f)
+	return b
+}

@@ -1,0 +1,79 @@
+package messages
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// completeSince returns how far back a list reaches. It returns nil unless the filter could select a message that has
+// left the cache.
+func (a *API) completeSince(ctx context.Context, f *filter) *admin.Time {
+	caches := a.cfg.Cache.Status().Caches
+	i := slices.IndexFunc(caches, func(c cache.NamedStatus) bool { return c.Spec.Name == cache.DefaultName })
+	if f.onlyInFlight || i < 0 {
+		return nil
+	}
+	c := &caches[i]
+	if c.EvictedAge == 0 && (c.Full || a.hasArchived()) { // a copy does not know what was evicted before it was loaded
+		c.EvictedAge = a.spanOfBusiest(ctx)
+	}
+	if reach := f.reach(c); reach > 0 {
+		return timeOf(time.Now().Add(-reach).UnixMilli())
+	}
+	return nil
+}
+
+// reach returns the age from which messages that the filter selects may be missing in a cache, or 0 if none are.
+func (f *filter) reach(c *cache.NamedStatus) time.Duration {
+	ages := []time.Duration{c.EvictedAge}
+	if f.State == "" || f.State == admin.MessageFailed { // the ledger removes old failures that had no effect
+		ages = append(ages, c.RemovedAge)
+	}
+	if !c.Spec.Eternal {
+		ages = append(ages, c.Spec.TimeToLive, c.Spec.TimeToIdle)
+	}
+	ages = slices.DeleteFunc(ages, func(age time.Duration) bool {
+		isTooOld := f.NewerMs > 0 && age.Milliseconds() > f.NewerMs
+		isPast := f.onlyUnfinished && age > stuck.LeftoverTime
+		return age == 0 || isTooOld || isPast
+	})
+	if len(ages) == 0 {
+		return 0
+	}
+	return slices.Min(ages)
+}
+
+func (a *API) hasArchived() bool {
+	return slices.ContainsFunc(archive.Of(a.cfg.Cache).Status(), func(s archive.Status) bool { return s.IDs > 0 })
+}
+
+// spanOfBusiest returns the age of the oldest finished message in the workflow that has most of them, or 0. Eviction
+// spares the quiet workflows, so their messages say nothing about it.
+func (a *API) spanOfBusiest(ctx context.Context) time.Duration {
+	var busiest group
+	sums := map[string]group{}
+	_, all := a.summarise(ctx)
+	for _, s := range all {
+		for _, g := range s.groups {
+			if g.inFlight {
+				continue
+			}
+			if sum, ok := sums[g.workflow]; ok {
+				g.count, g.oldest = g.count+sum.count, min(g.oldest, sum.oldest)
+			}
+			if sums[g.workflow] = g; g.count > busiest.count {
+				busiest = g
+			}
+		}
+	}
+	if busiest.count == 0 {
+		return 0
+	}
+	return max(1, time.Since(time.UnixMilli(busiest.oldest)))
+}

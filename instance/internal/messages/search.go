@@ -1,0 +1,71 @@
+package messages
+
+import (
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// deepSearch finds the messages that [admin.MessageQuery.Deep] adds.
+type deepSearch struct {
+	// text is in lower case.
+	text string
+	// request is how the id of a request with this key begins, in lower case.
+	request string
+	// run is the key of the run to which a step with this key would belong, or is empty.
+	run string
+	// isEffectKey says that text has the form of [ledger.Key].
+	isEffectKey bool
+	blocks      func() cache.Blocks
+}
+
+func (a *API) newDeepSearch(text string) *deepSearch {
+	s := &deepSearch{
+		text:        strings.ToLower(text),
+		request:     strings.ToLower(delivery.EscapeKey(text)) + "@",
+		isEffectKey: len(text) == 36 && text[13:15] == "-8",
+		blocks:      sync.OnceValue(a.named.Blocks),
+	}
+	if run, step := runs.SplitStepKey(text); strings.Contains(step, "#") {
+		s.run = run
+	}
+	return s
+}
+
+func (s *deepSearch) isIn(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
+
+// finds reports whether a message has the key or the error. It never looks at a result.
+func (s *deepSearch) finds(m *mirror.Message) bool {
+	switch {
+	case m.Flow():
+		return strings.EqualFold(m.ID, s.run) || runs.PeekJournal(m, s.blocks).HasError(s.isIn)
+	case !m.Delivered():
+		return false
+	case strings.HasPrefix(strings.ToLower(m.ID), s.request):
+		return true
+	}
+	r := m.Record()
+	return s.findsEffect(&r) || r.EncodedStory != nil && s.findsAttempt(&r)
+}
+
+func (s *deepSearch) findsEffect(r *ledger.Record) bool {
+	return slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
+		if e.State == ledger.EffectPermanent && s.isIn(string(e.Result)) {
+			return true
+		}
+		return s.isEffectKey && ledger.Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) == s.text
+	})
+}
+
+func (s *deepSearch) findsAttempt(r *ledger.Record) bool {
+	hasFailed := func(act ledger.Act) bool { return act.Error != "" && (s.isIn(act.Error) || s.isIn(act.Name)) }
+	return slices.ContainsFunc(r.Story().Attempts, func(a ledger.Attempt) bool {
+		return s.isIn(a.Error) || slices.ContainsFunc(a.Acts, hasFailed)
+	})
+}

@@ -1,0 +1,83 @@
+package messages
+
+import (
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// actTypes has the type of event for each outcome of an act.
+var actTypes = map[string]string{
+	"":               runs.EventInDoubt,
+	ledger.Completed: runs.EventCompleted,
+	ledger.Failed:    runs.EventError,
+	ledger.Permanent: "failed-for-good",
+	ledger.Skipped:   "skipped",
+}
+
+// storyOf returns the attempts of a delivery with their effects, and how it has ended.
+func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
+	var before uint32
+	for _, a := range m.Story().Attempts {
+		all = appendMissing(all, int(a.Number)-int(before)-1, "attempt")
+		before = a.Number
+		isLast := a.Number == m.Attempts
+		all = appendAttempt(all, &a, isLast && m.Runs)
+		end := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
+		switch {
+		case isLast && m.Runs:
+			continue
+		case isLast && m.State == ledger.StateDone:
+			end.Type, end.Time = admin.MessageDone, &d.Updated
+		case a.Error != "":
+			end.Type, end.Time, end.Error = admin.MessageFailed, timeOf(a.Ended), a.Error
+		}
+		all = append(all, end)
+	}
+	switch {
+	case m.State == ledger.StateCancelled:
+		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: &d.Updated})
+	case m.InFlight && m.Since == 0:
+		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: &d.Updated})
+	}
+	return all
+}
+
+// appendAttempt appends the start of an attempt, and its acts. goesOn says whether it is in progress.
+func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []admin.MessageEvent {
+	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
+	all = appendMissing(append(all, begin), a.Omitted, "step")
+	for _, act := range a.Acts {
+		row := admin.MessageEvent{
+			Type:     actTypes[act.Outcome],
+			Attempt:  a.Number,
+			Instance: a.Instance,
+			Step:     act.Name,
+			Error:    act.Error,
+			Repeated: act.Repeated,
+		}
+		if act.ID != "" {
+			row.Label = act.Name + " " + act.ID
+		}
+		if act.Outcome == "" && goesOn {
+			row.Type = eventInProgress
+		}
+		all = append(all, row)
+	}
+	return all
+}
+
+// appendMissing appends an event for n attempts or steps that the story lacks, if there are any.
+func appendMissing(all []admin.MessageEvent, n int, noun string) []admin.MessageEvent {
+	if n <= 0 {
+		return all
+	}
+	label := fmt.Sprintf("%d %ss are missing", n, noun)
+	if n == 1 {
+		label = "1 " + noun + " is missing"
+	}
+	return append(all, admin.MessageEvent{Type: "missing", Label: label, Size: n})
+}

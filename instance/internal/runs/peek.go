@@ -1,0 +1,96 @@
+package runs
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// Lines is the journal of a run before it is decoded. A list reads many journals, and needs few of their events.
+type Lines []byte
+
+// PeekJournal returns the journal of the run that a message stores, or nil if a part of it was evicted. Unlike
+// [Engine.Read], it does not change the order of eviction.
+func PeekJournal(m *mirror.Message, blocks func() cache.Blocks) (all Lines) {
+	header, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
+	if !bytes.Contains(header, []byte(`"pages":`)) {
+		return tail
+	}
+	_, h, _ := HeaderOf(m)
+	from := blocks()
+	for n := 1; n <= h.Pages; n++ {
+		e, ok := from.Peek(pageKey(m.ID, n))
+		if !ok {
+			return nil
+		}
+		all = append(all, bytes.TrimPrefix(mirror.FlowPayload(e.Value), []byte(pageMark))...)
+	}
+	return append(all, tail...)
+}
+
+// MayHaveSetback is a quick test that is true if a step has failed or is in doubt, or an attempt was interrupted.
+func (l Lines) MayHaveSetback() bool {
+	for line := range bytes.Lines(l) {
+		if hasType(line, EventError) || hasType(line, EventInDoubt) || hasType(line, EventInterrupted) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasType relies on the type being the first field of an event, as it is in all releases.
+func hasType(line []byte, name string) bool {
+	return bytes.HasPrefix(line, []byte(`{"type":"`+name+`"`))
+}
+
+// Events decodes the events. It leaves out damaged ones.
+func (l Lines) Events() (all []Event) {
+	for line := range bytes.Lines(l) {
+		var e Event
+		if json.Unmarshal(line, &e) == nil {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// HasError reports whether matches is true for an error of a step or of the function.
+func (l Lines) HasError(matches func(text string) bool) bool {
+	for line := range bytes.Lines(l) {
+		if !hasType(line, EventError) {
+			continue
+		}
+		var e struct{ Error string }
+		if json.Unmarshal(line, &e) == nil && matches(e.Error) {
+			return true
+		}
+	}
+	return false
+}
+
+// Unsettled returns the last event of each step that has failed or is in doubt, and has not completed since. A step
+// whose first error is permanent is settled.
+func Unsettled(events []Event) (last []Event) {
+	at := map[string]int{}
+	for i, e := range events {
+		if e.leavesOpen() {
+			at[e.Step] = i
+		} else if e.Type == EventCompleted {
+			delete(at, e.Step)
+		}
+	}
+	for _, i := range slices.Sorted(maps.Values(at)) {
+		last = append(last, events[i])
+	}
+	return last
+}
+
+// IsOpen returns Header.Open for the payload of a run that is in flight, and is much faster than HeaderOf.
+func IsOpen(payload []byte) bool {
+	header, _, _ := bytes.Cut(payload, []byte("\n"))
+	return bytes.Contains(header, []byte(`pen":true`)) // a search is fastest if its first byte is rare
+}
