@@ -150,5 +150,6 @@ func TestRunHasDoubtsAndRepeatsInEveryList(t *testing.T) {
 	}
 	m.step(task, "ship#1", flowapi.Report{Op: flowapi.OpFail, Error: "timeout", Retry: flowapi.Retry{BackoffMs: 1e7}})
 	m.step(task, "ship#1", flowapi.Report{})
+	m.play(task, flowapi.Report{Op: flowapi.OpIdle})
 	wantPart(t, row(), "&[ship#1] &[charge] ship timeout")
 }
