@@ -133,7 +133,7 @@ func TestRunHasDoubtsAndRepeatsInEveryList(t *testing.T) {
 	m := newMaster(t)
 	row := func() string {
 		d := m.List(t.Context(), admin.MessageQuery{Limit: 1}).Messages[0]
-		return fmt.Sprintln(d.Doubt, d.Repeated, d.FailedStep, d.StepError)
+		return fmt.Sprintln(d.Doubt, d.Repeated, d.FailedStep, d.Error+d.StepError)
 	}
 	m.start("w", "t-1")
 	task := <-m.work()
