@@ -9,6 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
+// eventMissing stands for attempts or steps that are not stored.
+const eventMissing = "missing"
+
 // actTypes has the type of event for each outcome of an act.
 var actTypes = map[string]string{
 	"":               runs.EventInDoubt,
@@ -22,7 +25,7 @@ var actTypes = map[string]string{
 func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	var before uint32
 	for _, a := range m.Story().Attempts {
-		all = appendMissing(all, int(a.Number)-int(before)-1, "attempt")
+		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts
 		all = appendAttempt(all, &a, isLast && m.Runs)
@@ -49,7 +52,10 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 // appendAttempt appends the start of an attempt, and its acts. goesOn says whether it is in progress.
 func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []admin.MessageEvent {
 	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
-	all = appendMissing(append(all, begin), a.Omitted, "step")
+	all = append(all, begin)
+	if a.Omitted > 0 { // there may be more, because a message that is done keeps only some of its effects
+		all = append(all, admin.MessageEvent{Type: eventMissing, Label: "some steps are missing"})
+	}
 	for _, act := range a.Acts {
 		row := admin.MessageEvent{
 			Type:     actTypes[act.Outcome],
@@ -70,14 +76,14 @@ func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []a
 	return all
 }
 
-// appendMissing appends an event for n attempts or steps that the story lacks, if there are any.
-func appendMissing(all []admin.MessageEvent, n int, noun string) []admin.MessageEvent {
+// appendMissing appends an event for n attempts that the story lacks, if there are any.
+func appendMissing(all []admin.MessageEvent, n int) []admin.MessageEvent {
 	if n <= 0 {
 		return all
 	}
-	label := fmt.Sprintf("%d %ss are missing", n, noun)
+	label := fmt.Sprintf("%d attempts are missing", n)
 	if n == 1 {
-		label = "1 " + noun + " is missing"
+		label = "1 attempt is missing"
 	}
-	return append(all, admin.MessageEvent{Type: "missing", Label: label, Size: n})
+	return append(all, admin.MessageEvent{Type: eventMissing, Label: label, Size: n})
 }

@@ -99,6 +99,14 @@ func TestShowTellsTheAttemptsInOrder(t *testing.T) {
 	m.expectStory("o-18", "failed status 502, cancelled>")
 	m.must(m.cfg.Ledger.Retry("o-18"))
 	m.expectStory("o-18", "failed status 502, retried>")
+
+	m.must(m.profiler.Workflow("orders").Deliver(t.Context(), "long", func(ctx context.Context) error {
+		for n := range 17 {
+			m.must(m.effect(ctx, fmt.Sprint(n), nil))
+		}
+		return nil
+	}))
+	m.expectStory("long", "<attempt, some steps are missing, 1 completed")
 }
 
 func TestListNamesTheEffectThatHasFailed(t *testing.T) {
