@@ -20,7 +20,7 @@ func TestThrottledTime(t *testing.T) {
 		if err := os.CopyFS(root, fstest.MapFS{
 			"proc/self/cgroup":                  {Data: []byte(own)},
 			"sys/fs/cgroup/cpu.stat":            {Data: []byte("usage_usec 7\n")},
-			"sys/fs/cgroup/slice/cpu.stat":      {Data: []byte("nr_throttled 4\nthrottled_usec 1000000\nnr_bursts 1\n")},
+			"sys/fs/cgroup/slice/cpu.stat":      {Data: []byte("nr_throttled 4\nthrottled_usec 1000000\nmore 1\n")},
 			"sys/fs/cgroup/slice/unit/cpu.stat": {Data: []byte("nr_throttled 4\nthrottled_usec 2000000\n")},
 			"sys/fs/cgroup/cpu/cpu.stat":        {Data: []byte("nr_throttled 4\nthrottled_time 5000000000\n")},
 		}); err != nil {

@@ -42,7 +42,13 @@ func TestHistory(t *testing.T) {
 		{admin.CauseCrash, func() { m.KillHard() }, func() { start(m.Name) }},
 		{"switchover", func() { c.Do("switchover", "--instance", m.Name) }, func() {}},
 		{"stop", func() { m.Signal(syscall.SIGTERM); m.Exit(soon) }, func() { start(m.Name) }},
-		{admin.CauseSilence, func() { m.Signal(syscall.SIGSTOP) }, func() { m.Signal(syscall.SIGCONT) }},
+		{admin.CauseSilence, func() { m.Signal(syscall.SIGSTOP) }, func() {
+			m.Signal(syscall.SIGCONT)
+			m.WaitStatus("advises a longer lease", soon, func(s admin.Status) bool {
+				isAboutLease := func(a admin.Finding) bool { return a.Code == admin.AdviceLeaseShort }
+				return slices.ContainsFunc(s.Advice, isAboutLease)
+			})
+		}},
 		{"drain", func() { c.Do("drain", "--instance", m.Name) }, func() { c.Do("resume", "--instance", m.Name) }},
 		{"health", func() {
 			if err := os.WriteFile(sick(m.Name), nil, 0o600); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
+	"github.com/interlok-ha/interlok-ha/internal/succession"
 )
 
 // scene is what an instance sees from a moment on, and the events that tell it.
@@ -38,12 +39,15 @@ type play struct {
 
 	refusals   int          // how often a hand-over still finds no successor
 	promotions atomic.Int32 // how often a promotion was ordered
+	abandoned  bool         // whether the caller of a switchover has left
 }
 
 func (p *play) Step(now time.Duration, in election.Input) (out election.Output) {
 	switch in.(type) {
 	case election.Handover, election.Request:
 		p.asked = now
+	case succession.Abandoned:
+		p.abandoned = true
 	case election.Promote:
 		p.asked = cmp.Or(p.asked, now)
 		p.promotions.Add(1)
@@ -394,4 +398,14 @@ func TestSwitchoverWaitsForASlaveThatWasLate(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestElectionLearnsThatTheCallerHasLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := election.PeerView{ID: heartbeat.InstanceID{2}, Name: "b", Eligible: true, Confirmed: true}
+		p := &play{scenes: []scene{{view: election.View{State: heartbeat.StateMaster, Peers: []election.PeerView{b}}}}}
+		if _, err := switchover(t, p, "b"); admin.KindOf(err) != admin.KindTimeout || !p.abandoned {
+			t.Errorf("the error is %v, and abandoned is %v", err, p.abandoned)
+		}
+	})
 }

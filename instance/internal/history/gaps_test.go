@@ -21,7 +21,8 @@ func TestGapIsExplained(t *testing.T) {
 		want      string
 	}{
 		{pauses.Gap{Master: "a", Stalled: time.Second}, time.Millisecond, "a: a was paused or overloaded"},
-		{pauses.Gap{Master: "a", Stalled: time.Second}, time.Second, "a: a was throttled by the CPU limit of its cgroup"},
+		{pauses.Gap{Master: "a", Stalled: time.Second}, time.Second,
+			"a: a was throttled by the CPU limit of its cgroup"},
 		{pauses.Gap{Master: "a"}, time.Second, "a: a kept running, but was cut off from the others"},
 		{pauses.Gap{Master: "b"}, 0, "b: a kept running, but was cut off from b"},
 		{pauses.Gap{Master: "b", StalledPeer: "b"}, 0, "b: a kept running, but b was paused or overloaded"},

@@ -22,8 +22,8 @@ func (w *Wish) LeaseNote() string {
 	if slices.ContainsFunc(w.Sets, isAboutLease) {
 		return ""
 	}
-	return fmt.Sprintf("with this lease, a pause of %.1f s can restart the service, such as the snapshot of a virtual "+
-		"machine causes; to outlast %.0f s, with a takeover of %.0f s, write %s=%v in %s on each machine and restart "+
+	return fmt.Sprintf("with this lease, a pause of %.1f s can restart the service, for example during a snapshot of "+
+		"the machine; to outlast %.0f s, with a takeover of %.0f s, write %s=%v in %s on each machine and restart "+
 		"its instance; for a new cluster, pass --set %[4]s=%[5]v to init",
 		plainLease.Outlasts().Seconds(), advisedLease.Outlasts().Seconds(),
 		advisedLease.Delay.Seconds()*float64(advisedLease.Retries), keyDelay, advisedLease.Delay, SettingsFile)
