@@ -76,7 +76,7 @@ func BenchmarkArchiveWithRefunds(b *testing.B) {
 	mark := ledger.MarkOf("refund", "")
 	undo := append(completedEffect(mark.Name, mark.ID, mark.Value), completedEffect("refund", "", nil)...)
 	refusal := completedEffect("ship", "", nil)
-	refusal[1].Mode, refusal[1].Text = ledger.Permanent, "sold out"
+	refusal[1].Mode, refusal[1].Error = ledger.Permanent, "sold out"
 	for _, percent := range []int{1, 10, 50} {
 		b.Run(fmt.Sprint("percent=", percent), func(b *testing.B) {
 			for b.Loop() {

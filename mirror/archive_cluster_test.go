@@ -158,9 +158,9 @@ var endsDone = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}
 
 // flood delivers count messages, whose ids are that of begin and a number, and returns how many have run.
 func (n *tinyNode) flood(begin ledger.Call, count int) (ran int) {
-	prefix := begin.ID
+	prefix := begin.Message
 	for i := range count {
-		if begin.ID = fmt.Sprint(prefix, i); n.deliver(begin, endsDone).State == "" {
+		if begin.Message = fmt.Sprint(prefix, i); n.deliver(begin, endsDone).State == "" {
 			ran++
 		}
 	}
@@ -184,5 +184,5 @@ func (n *tinyNode) remembered(workflow string) archive.Status {
 }
 
 func orderFor(d time.Duration, id string) ledger.Call {
-	return ledger.Call{Name: "orders", ID: id, Remember: d}
+	return ledger.Call{Workflow: "orders", Message: id, Remember: d}
 }

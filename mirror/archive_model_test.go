@@ -128,7 +128,7 @@ func (m *archiveModel) reachCases() *modelOrder {
 	m.deliver(n, failed, handlerFailsForGood)
 	m.deliver(n, brief, handlerSucceeds)
 	for _, o := range []*modelOrder{oldest, brief} {
-		n.wantRuns(ledger.Call{Name: o.workflow, ID: "filler", Remember: o.remember}, 30, 30)
+		n.wantRuns(ledger.Call{Workflow: o.workflow, Message: "filler", Remember: o.remember}, 30, 30)
 	}
 	time.Sleep(brief.remember + time.Second)
 	m.wantCase("archived", func() { m.deliver(n, oldest, handlerSucceeds) })

@@ -13,14 +13,14 @@ import (
 
 // refuse lets a planned stop refuse messages beside Resume, each of them twice, and returns their ids.
 func (n *tinyNode) refuse(begin ledger.Call, count int) (ids []string) {
-	n.session.Post(ledger.Call{Op: ledger.OpDue, Name: begin.Name})
+	n.session.Post(ledger.Call{Op: ledger.OpDue, Workflow: begin.Workflow})
 	n.mirror.ledger.Drain(time.Second)
 	for i := range 2 * count {
-		begin.Op, begin.ID = ledger.OpBegin, fmt.Sprint(begin.Name, i%count)
+		begin.Op, begin.Message = ledger.OpBegin, fmt.Sprint(begin.Workflow, i%count)
 		if _, err := n.session.Apply(&begin); !errors.Is(err, ledger.ErrStopping) {
-			n.t.Fatalf("%s gets %v", begin.ID, err)
+			n.t.Fatalf("%s gets %v", begin.Message, err)
 		}
-		ids = append(ids, begin.ID)
+		ids = append(ids, begin.Message)
 	}
 	return ids
 }
@@ -33,12 +33,12 @@ func TestRefusalsOfAStopLeaveRoomForDoneIDs(t *testing.T) {
 			withTinyMaster(t, limit, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 				l := a.mirror.ledger
 				a.wantRuns(orderFor(0, "done"), done, done)
-				hasItsPlace := ledger.Call{Name: "orders", ID: "orders199", Mode: ledger.Repeats}
+				hasItsPlace := ledger.Call{Workflow: "orders", Message: "orders199", Mode: ledger.Repeats}
 				a.deliver(hasItsPlace, ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed})
-				ids := a.refuse(ledger.Call{Name: "orders"}, 200)
-				ids = append(ids, a.refuse(ledger.Call{Name: "audit"}, 3)...)
-				a.refuse(ledger.Call{Name: "single"}, 1)
-				a.refuse(ledger.Call{Name: "graceful", Took: time.Hour}, 50)
+				ids := a.refuse(ledger.Call{Workflow: "orders"}, 200)
+				ids = append(ids, a.refuse(ledger.Call{Workflow: "audit"}, 3)...)
+				a.refuse(ledger.Call{Workflow: "single"}, 1)
+				a.refuse(ledger.Call{Workflow: "graceful", Grace: time.Hour}, 50)
 				want := fmt.Sprint(map[string]int{"orders": 200 - kept, "audit": 2})
 				if got := fmt.Sprint(l.SaveUnkept()); got != want {
 					t.Errorf("the stop has not kept %s, want %s", got, want)
@@ -61,7 +61,7 @@ func TestRefusalsOfAStopLeaveRoomForDoneIDs(t *testing.T) {
 func TestRefusalsOfAStopTakeSixTenthsOfTheMemory(t *testing.T) {
 	small := func(cfg *cache.Config) { cfg.Caches[0].MaxEntries, cfg.MaxBytes, cfg.RingBytes = 0, 16<<20, 4<<20 }
 	withTinyMaster(t, small, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
-		a.refuse(ledger.Call{Name: "orders"}, 17_000)
+		a.refuse(ledger.Call{Workflow: "orders"}, 17_000)
 		f := (&records{m: a.mirror}).Fill()
 		if percent := 100 * f.Bytes / f.MaxBytes; percent < 58 || percent > 60 {
 			t.Errorf("they take %d%%: %+v", percent, f)

@@ -87,21 +87,25 @@ func (p *Profiler) dial(ctx context.Context) (ledger.Caller, error) {
 	return remote, p.failover.standby.wait(ctx)
 }
 
-func init() {
-	ledger.CallerOf = func(ctx context.Context, step any) (ledger.Caller, error) { return step.(*Step).p.dial(ctx) }
-	delivery.Prepare = func(ctx context.Context, step any) (cluster string, _ error) {
-		s, _ := step.(*Step)
-		if err := s.checkWorkflow(); err != nil {
-			return "", err
-		}
-		if _, err := s.p.dial(ctx); err != nil {
-			return "", fmt.Errorf("profiler: %w", err)
-		}
-		if l := s.p.deliveries.ledger; l != nil {
-			return l.Cluster(), nil
-		}
-		return report.Cluster(), nil
+// bridge implements [delivery.Bridge].
+type bridge struct{}
+
+func init() { delivery.Bridge = bridge{} }
+
+func (bridge) Dial(ctx context.Context, step any) (any, error) { return step.(*Step).p.dial(ctx) }
+
+func (bridge) Prepare(ctx context.Context, step any) (cluster string, _ error) {
+	s, _ := step.(*Step)
+	if err := s.checkWorkflow(); err != nil {
+		return "", err
 	}
+	if _, err := s.p.dial(ctx); err != nil {
+		return "", fmt.Errorf("profiler: %w", err)
+	}
+	if l := s.p.deliveries.ledger; l != nil {
+		return l.Cluster(), nil
+	}
+	return report.Cluster(), nil
 }
 
 type shownName struct {

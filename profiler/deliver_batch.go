@@ -27,15 +27,18 @@ func (a *attempt) noteInner(ctx context.Context, p part, err error) {
 	}
 }
 
-// incomplete returns [ledger.Incomplete] if the cluster has refused a delivery inside the effect, and otherwise "". A
-// nil effect stands for the whole handler.
-func (a *attempt) incomplete(inside *effect) string {
+// isIncomplete reports whether the cluster has refused a delivery inside the effect. A nil effect stands for the whole
+// handler.
+func (a *attempt) isIncomplete(inside *effect) bool {
+	if a.x != nil && a.x.Concludes != nil {
+		return a.x.Concludes.Incomplete
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, around := range a.refusedParts {
 		if inside == nil || around == inside {
-			return ledger.Incomplete
+			return true
 		}
 	}
-	return ""
+	return false
 }

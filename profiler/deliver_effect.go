@@ -188,7 +188,7 @@ func (e *effect) permit(ctx context.Context) error {
 	if err := e.obstacle(ctx); err != nil {
 		return err
 	}
-	begin := ledger.Call{Op: ledger.OpEffect, Name: e.name, ID: e.id}
+	begin := ledger.Call{Op: ledger.OpEffect, Effect: e.name, EffectID: e.id}
 	if e.nested {
 		begin.Mode = ledger.Nested
 	}
@@ -208,7 +208,9 @@ func (e *effect) permit(ctx context.Context) error {
 	if err = cmp.Or(err, e.ended(ctx)); err == nil {
 		return nil
 	}
-	a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Withdrawn, Name: e.name, ID: e.id, Text: failureText(err)})
+	end := ledger.Call{Op: ledger.OpEffectEnd, Effect: e.name, EffectID: e.id}
+	end.Mode, end.Error = ledger.Withdrawn, failureText(err)
+	a.post(end)
 	return cmp.Or(e.obstacle(ctx), err)
 }
 
@@ -262,13 +264,13 @@ func (e *effect) end(err error, took time.Duration) error {
 	if why := a.refused(); IsPermanent(err) && why != nil && (a.interruption() != nil || errors.Is(err, why)) {
 		err = errors.New(err.Error()) // what the cluster has caused is no failure of the program
 	}
-	c := ledger.Call{Op: ledger.OpEffectEnd, Mode: modeOf(err), Name: e.name, ID: e.id, Took: took}
-	c.Text, c.Result = failureText(err), e.value
+	c := ledger.Call{Op: ledger.OpEffectEnd, Mode: modeOf(err), Effect: e.name, EffectID: e.id, Took: took}
+	c.Error, c.Result = failureText(err), e.value
 	if c.Mode == ledger.Permanent {
-		err = Permanent(failure.Stored(c.Text))
+		err = Permanent(failure.Stored(c.Error))
 	}
 	if c.Mode != ledger.Failed && e.unstored == nil {
-		e.unstored = a.keep(ledger.Result{Name: e.name, ID: e.id, Value: c.Result, Error: c.Text})
+		e.unstored = a.keep(ledger.Result{Name: e.name, ID: e.id, Value: c.Result, Error: c.Error})
 	}
 	if e.unstored != nil { // an error would only make sure that the effect is repeated
 		c.Mode, c.Result = ledger.Unknown, nil
@@ -276,7 +278,7 @@ func (e *effect) end(err error, took time.Duration) error {
 			"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", e.unstored)
 	}
 	if c.Mode == ledger.Completed { // a later delivery skips the effect, and cannot see what it has left out
-		c.Text = a.incomplete(e)
+		c.Incomplete = a.isIncomplete(e)
 	}
 	a.post(c)
 	return err

@@ -77,15 +77,15 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		kind = Service
 	}
 	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
-	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Name: name, ID: runOf(r.ev.Order)})
+	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Step: name, Run: runOf(r.ev.Order)})
 	return ctx, sp, nil
 }
 
 // noteEnd reports the end of a step inside the delivery. It has completed if failure is empty.
 func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
-	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, ID: runOf(order), Took: took}
+	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: runOf(order), Took: took}
 	if failure != "" {
-		c.Mode, c.Text = ledger.Failed, ledger.Cut(failure, ledger.MaxError)
+		c.Mode, c.Error = ledger.Failed, ledger.Cut(failure, ledger.MaxError)
 	}
 	a.post(c)
 }

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"sync"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -23,11 +22,9 @@ type keyless struct {
 
 type keylessKey struct{}
 
-func init() {
-	delivery.Keyless = func(ctx context.Context, step any) (_ context.Context, end func()) {
-		k := &keyless{workflow: step.(*Step), id: rand.Text()}
-		return context.WithValue(ctx, keylessKey{}, k), k.end
-	}
+func (bridge) Keyless(ctx context.Context, step any) (_ context.Context, end func()) {
+	k := &keyless{workflow: step.(*Step), id: rand.Text()}
+	return context.WithValue(ctx, keylessKey{}, k), k.end
 }
 
 // keylessOf returns the request without a key to which the effects in ctx belong, or nil.

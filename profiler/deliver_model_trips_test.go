@@ -89,10 +89,10 @@ func (trip *modelTrip) check() {
 	for i, b := range trip.parts {
 		isIt := func(e ledger.Effect) bool { return e.ID == fmt.Sprint(i) }
 		switch {
-		case trip.undoesAll && (b.booked || r.Loose != ""):
+		case trip.undoesAll && (b.booked || r.Loose.IsSet()):
 			t.Errorf("%s has undone everything, but has %+v and the loose end %q", trip.id, b, r.Loose)
 		case !b.booked, b.answered:
-		case r.Loose == "", !slices.ContainsFunc(r.Unknown(), isIt):
+		case !r.Loose.IsSet(), !slices.ContainsFunc(r.Unknown(), isIt):
 			t.Errorf("%s keeps the booking %d without advice", trip.id, i)
 		default:
 			trip.named++

@@ -54,7 +54,7 @@ func (s *Step) due(ctx context.Context) ([]ledger.Due, error) {
 	if err != nil {
 		return nil, err
 	}
-	answer, err := caller.Call(ledger.Call{Op: ledger.OpDue, Name: s.name})
+	answer, err := caller.Call(ledger.Call{Op: ledger.OpDue, Workflow: s.name})
 	if errors.Is(err, report.ErrUnreachable) {
 		return nil, err
 	}

@@ -184,7 +184,7 @@ func TestRulesOfDeliver(t *testing.T) {
 		r.resumeFor(time.Second, r.never)
 		r.ledger.Drain(time.Second)
 		_ = r.orders.Deliver(endedBy(r.work(), errPlannedStop), "o-1", r.never)
-		r.equal(r.record().Loose, ledger.Refused)
+		r.equal(r.record().Loose.Refused, true)
 	})
 	showRule(t, "the instance's warnings are logged", func(r *rig) {
 		r.store.warning = "the cache is small"
@@ -234,6 +234,16 @@ func TestRulesOfDeliver(t *testing.T) {
 }
 
 func TestRulesOfAnExchange(t *testing.T) {
+	showRule(t, "a delivery that concludes an incomplete one is incomplete too", func(r *rig) {
+		x := new(delivery.Exchange)
+		_ = r.exchange(x, func(ctx context.Context) error {
+			r.ledger.Drain(time.Second)
+			return r.orders.Deliver(ctx, "o-2", r.never)
+		})
+		r.ledger.Open()
+		_ = r.exchange(&delivery.Exchange{Concludes: x}, returning(errForGood))
+		r.equal(r.record().Loose.Incomplete, true)
+	})
 	showRule(t, "the record has what the source declares, and the key has the stamp", func(r *rig) {
 		x := &delivery.Exchange{Ordered: true, Stamp: "7", Fingerprint: "a"}
 		_ = r.exchange(x, func(ctx context.Context) error {
@@ -256,9 +266,9 @@ func TestRulesOfAnExchange(t *testing.T) {
 	})
 	showRule(t, "only a failure of the last delivery is a loose end", func(r *rig) {
 		_ = r.exchange(new(delivery.Exchange), returning(errClosed))
-		r.equal(r.record().Loose, "")
+		r.equal(r.record().Loose.String(), "")
 		_ = r.exchange(&delivery.Exchange{Last: true}, returning(errClosed))
-		r.equal(r.record().Loose, ledger.Exhausted)
+		r.equal(r.record().Loose.Exhausted, true)
 	})
 	showRule(t, "the adapter learns of effects that have begun or are skipped", func(r *rig) {
 		for _, begun := range []bool{false, true} {
@@ -280,7 +290,7 @@ func TestRulesOfAnExchange(t *testing.T) {
 		x := new(delivery.Exchange)
 		_ = r.exchange(x, func(ctx context.Context) error { return errors.Join(shipping(r.never)(ctx), errClosed) })
 		_ = r.exchange(&delivery.Exchange{Concludes: x}, succeed)
-		r.equal(r.record().Loose, "charge")
+		r.equal(r.record().Loose.String(), "charge")
 	})
 }
 

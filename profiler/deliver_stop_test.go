@@ -123,7 +123,7 @@ func TestRefusedMessageIsKeptForResume(t *testing.T) {
 		resume()
 		var got []string
 		for _, r := range c.Records() {
-			got = append(got, fmt.Sprint(r.Key, " ", r.State == ledger.StateDone, r.Loose))
+			got = append(got, fmt.Sprint(r.Key, " ", r.State == ledger.StateDone, r.Loose.String()))
 		}
 		profilertest.Equal(t, got, "default false(refused)", "embedded true", "graceful true", "no room false(refused)")
 	})
@@ -152,7 +152,7 @@ func TestWhichRefusalsWaitForACommit(t *testing.T) {
 			p, l := masterOf(c, false)
 			orders := p.Workflow("orders", tt.options...)
 			_ = orders.Deliver(t.Context(), "done", succeed)
-			l.NewSession().Post(ledger.Call{Op: ledger.OpDue, Name: "orders"})
+			l.NewSession().Post(ledger.Call{Op: ledger.OpDue, Workflow: "orders"})
 			c.BeforeCommit = func() error { commits++; return nil }
 			beginStop(l)
 			l.SignalIn(tt.signal)

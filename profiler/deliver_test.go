@@ -457,7 +457,7 @@ func TestWorkersThatResumeShareThePauses(t *testing.T) {
 		_ = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
 			return errors.Join(effect(ctx, "charge", "", succeed), errClosed)
 		})
-		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Resume, Name: "orders", ID: "o-17"}
+		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Resume, Workflow: "orders", Message: "o-17"}
 		for _, want := range []string{ledger.Gone, ""} {
 			a, err := l.NewSession().Call(begin)
 			if err != nil || a.State != want {
@@ -476,7 +476,7 @@ func TestSuspectWithTheFewestCrashesIsResumedFirst(t *testing.T) {
 		for i, id := range ids {
 			for range 2 + i {
 				dying := l.NewSession()
-				_, _ = dying.Call(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: id})
+				_, _ = dying.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: id})
 				dying.Close()
 			}
 		}

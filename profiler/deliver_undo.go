@@ -138,7 +138,7 @@ func (a *attempt) mark(ctx context.Context, n effectName) error {
 	if err := e.permit(context.WithoutCancel(ctx)); err != nil {
 		return err
 	}
-	a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: m.Name, ID: m.ID, Result: m.Value})
+	a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Effect: m.Name, EffectID: m.ID, Result: m.Value})
 	a.changeUndo(n, func(u *undo) { u.marked = true })
 	return nil
 }
@@ -160,7 +160,7 @@ func (a *attempt) recall(results []ledger.Result) {
 		if name, id, ok := r.Marks(); ok {
 			a.changeUndo(effectName{name, id}, func(u *undo) { u.marked = true })
 			// Without this confirmation the instance takes the program for one that would ship a refunded order.
-			a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: r.Name, ID: r.ID})
+			a.post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Effect: r.Name, EffectID: r.ID})
 		} else {
 			a.remember(r)
 		}

@@ -84,8 +84,8 @@ func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome 
 	case r.OwedUndo() != "":
 		outcome = "owes " + r.OwedUndo()
 	}
-	if r.Loose != "" {
-		outcome += ", check " + r.Loose
+	if r.Loose.IsSet() {
+		outcome += ", check " + r.Loose.String()
 	}
 	return strings.Join(append(s.calls, "("+outcome+")"), " ")
 }
@@ -189,7 +189,7 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 	_, l := masterOf(c, true)
 	for _, mode := range []string{ledger.Completed, ledger.Permanent} {
 		s := l.NewSession()
-		s.Post(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"})
+		s.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
 		_, err := s.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode})
 		if state := c.Records()[0].State; !errors.Is(err, ledger.ErrUndoOwed) || state != ledger.StateInFlight {
 			t.Errorf("the end %s returns %v, and leaves the state %d", mode, err, state)
@@ -201,23 +201,23 @@ func TestProgramWithoutUndoCannotShipARefundedOrder(t *testing.T) {
 	c := new(memory.Cluster)
 	new(saga).deliver(t, c, "charge ship? -refund?")
 	_, l := masterOf(c, true)
-	s, begin := l.NewSession(), ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"}
+	s, begin := l.NewSession(), ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"}
 	for i, step := range []struct {
 		call    ledger.Call
 		refused bool
 	}{
 		{begin, false},
-		{ledger.Call{Op: ledger.OpEffect, Name: "ship"}, true},
-		{ledger.Call{Op: ledger.OpEffect, Name: "refund"}, false},
-		{ledger.Call{Op: ledger.OpEffect, Name: "book", Mode: ledger.Nested}, false},
-		{ledger.Call{Op: ledger.OpEffectEnd, Name: "refund", Mode: ledger.Completed}, false},
-		{ledger.Call{Op: ledger.OpEffect, Name: "ship"}, true},
+		{ledger.Call{Op: ledger.OpEffect, Effect: "ship"}, true},
+		{ledger.Call{Op: ledger.OpEffect, Effect: "refund"}, false},
+		{ledger.Call{Op: ledger.OpEffect, Effect: "book", Mode: ledger.Nested}, false},
+		{ledger.Call{Op: ledger.OpEffectEnd, Effect: "refund", Mode: ledger.Completed}, false},
+		{ledger.Call{Op: ledger.OpEffect, Effect: "ship"}, true},
 		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}, true},
 		{begin, false},
 		{ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent}, false},
 	} {
 		if a, err := s.Call(step.call); (err != nil) != step.refused || a.State != "" {
-			t.Errorf("call %d, %s %s, returns %q, %v", i, step.call.Op, step.call.Name, a.State, err)
+			t.Errorf("call %d, %s %s, returns %q, %v", i, step.call.Op, step.call.Effect, a.State, err)
 		}
 	}
 }

@@ -36,8 +36,8 @@ type workflow struct {
 	loss, unlogged Loss
 	// ids and memory are the sums over the segments, including their part of the index.
 	ids, memory int64
-	// ended counts the deliveries that have ended while this copy was the master's.
-	ended meter
+	// throughput counts the deliveries that have ended while this copy was the master's.
+	throughput meter
 }
 
 // NewCatalog returns the catalog of an empty archive.
@@ -196,7 +196,7 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 // CountEnded counts deliveries of a workflow that has a promise, for the forecast.
 func (c *Catalog) CountEnded(name string, n int, now int64) {
 	if w := c.workflows[name]; w != nil && n > 0 {
-		w.ended.add(now, int64(n))
+		w.throughput.add(now, int64(n))
 	}
 }
 

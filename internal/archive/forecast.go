@@ -67,7 +67,7 @@ type Shortage struct {
 func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	// A usual segment is added, so that the first few ids do not decide.
 	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
-	growth = w.ended.rate(window, now) * idMemory
+	growth = w.throughput.rate(window, now) * idMemory
 	peak = growth * duration(max(now, w.promisedUntil(now))-now).Seconds()
 	if peak <= float64(w.memory) {
 		return 0, float64(w.memory)
@@ -101,7 +101,7 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 		for _, w := range c.workflows {
 			// Eviction divides half of the room among the workflows, and spares what fits into its share. So a
 			// workflow that has stopped growing can lose its deliveries to a small one.
-			rate := w.ended.rate(i, now)
+			rate := w.throughput.rate(i, now)
 			if _, p := w.demand(i, now); rate > 0 && p > room/float64(2*len(c.workflows)) {
 				short[w] = new(all)
 				short[w].Rate = rate

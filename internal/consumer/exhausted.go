@@ -13,6 +13,6 @@ func (w *Workflow) ReportExhausted(ctx context.Context, id string, why error) {
 	defer cancel()
 	if caller, err := ledger.CallerOf(ctx, w.step); err == nil {
 		text := ledger.Cut(why.Error(), ledger.MaxError)
-		_, _ = caller.Call(ledger.Call{Op: ledger.OpExhausted, Name: w.step.Name(), ID: id, Text: text})
+		_, _ = caller.Call(ledger.Call{Op: ledger.OpExhausted, Workflow: w.step.Name(), Message: id, Error: text})
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -90,11 +89,11 @@ func (s *Source) Report(ctx context.Context, err error) {
 	// An unchanged state is sent again, because the instance forgets it if the program's stream breaks.
 	if err != nil || now.Sub(s.sent) >= CheckInterval {
 		s.sent = now
+		c := ledger.Call{Mode: mode, Error: text, Redelivery: s.redelivery, Lasted: now.Sub(s.since)}
 		if err == nil {
-			text = ledger.Cut(s.advice, MaxAdvice)
+			c.Advice = ledger.Cut(s.advice, MaxAdvice)
 		}
-		redelivery := strconv.FormatInt(int64(s.redelivery/time.Second), 10)
-		s.send(ctx, ledger.Call{Mode: mode, Text: text, Stamp: redelivery, Took: now.Sub(s.since)})
+		s.send(ctx, c)
 	}
 }
 
@@ -103,7 +102,7 @@ func (s *Source) Close(ctx context.Context) { s.send(ctx, ledger.Call{Mode: ledg
 
 // send ignores errors. An instance of release 0.5.0 refuses the call, and then only the log has the report.
 func (s *Source) send(ctx context.Context, c ledger.Call) {
-	c.Op, c.Delivery, c.Name, c.ID = ledger.OpSource, s.number, s.w.step.Name(), s.brokers
+	c.Op, c.Delivery, c.Workflow, c.Brokers = ledger.OpSource, s.number, s.w.step.Name(), s.brokers
 	if caller, err := ledger.CallerOf(ctx, s.w.step); err == nil {
 		_, _ = caller.Call(c)
 	}

@@ -49,6 +49,8 @@ type Exchange struct {
 
 	// Unread is set by Deliver to a completed effect whose result the handler has not read.
 	Unread string
+	// Incomplete is set by Deliver if the cluster has refused a delivery inside the handler.
+	Incomplete bool
 	// Concludes is the exchange of the delivery before, if this one only records the outcome of that.
 	Concludes *Exchange
 
@@ -69,11 +71,3 @@ func ClaimExchange(ctx context.Context) *Exchange {
 	}
 	return nil
 }
-
-// Prepare checks that step, a *profiler.Step, can deliver messages, and in warm standby waits for mastership. It
-// returns the name of the cluster. Package profiler sets this variable, because it imports this package.
-var Prepare func(ctx context.Context, step any) (cluster string, err error)
-
-// Keyless returns a context in which effects run without a record, for a request to step that has no id. The caller has
-// to call end after its handler. Package profiler sets this variable too.
-var Keyless func(ctx context.Context, step any) (_ context.Context, end func())

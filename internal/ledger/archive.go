@@ -71,8 +71,8 @@ func (l *Ledger) recall(r *Record, c *Call) (found bool) {
 	if r.State != StateNew || l.archive == nil {
 		return false
 	}
-	for _, old := range l.archive.Archived(c.ID, c.Stamp, c.Text) {
-		if old.Workflow == c.Name {
+	for _, old := range l.archive.Archived(c.Message, c.Stamp, c.Fingerprint) {
+		if old.Workflow == c.Workflow {
 			old.Key = r.Key
 			*r = old
 			return true
@@ -123,7 +123,7 @@ func (l *Ledger) Restore(workflow, id string) (key string, _ error) {
 	defer l.store.Unlock()
 	r, err := l.find(workflow, id)
 	switch {
-	case err != nil, !l.recall(&r, &Call{Name: workflow, ID: id}):
+	case err != nil, !l.recall(&r, &Call{Workflow: workflow, Message: id}):
 		return r.Key, err
 	case r.State == StateDone:
 		return r.Key, ErrDone

@@ -1,7 +1,7 @@
 package ledger
 
-// ignoredBy050 is Answer.Ignored for an instance without the feature "remember".
-const ignoredBy050 = "the instance on this machine is release 0.5.0, which remembers only the last " +
+// notRememberedBy050 is Answer.WhyNotRemembered for an instance without the feature "remember".
+const notRememberedBy050 = "the instance on this machine is release 0.5.0, which remembers only the last " +
 	"failover.cache.max.entries messages; upgrade interlok-ha on every machine that can be master"
 
 // dropRememberFor050 removes the time from a call if the instance would refuse it, and reports whether it did.

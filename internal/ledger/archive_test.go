@@ -17,7 +17,7 @@ func TestPayloadOfBegin(t *testing.T) {
 		`{"rememberMs":-1}`:                  refused,
 		`{"rememberMs":"3d"}`:                refused,
 	} {
-		begin := Call{Op: OpBegin, Delivery: 1, Name: "orders", ID: "o-1"}
+		begin := Call{Op: OpBegin, Delivery: 1, Workflow: "orders", Message: "o-1"}
 		c, err := ParseLine(base64.StdEncoding.AppendEncode(begin.AppendLine(nil), []byte(payload)))
 		if (err != nil) != (want == refused) || c.Remember != max(0, want) {
 			t.Errorf("%s gives %v and the error %v", payload, c.Remember, err)

@@ -12,11 +12,11 @@ func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
 	if l.lease(term) == 0 {
 		return Answer{}, ErrNotMaster
 	}
-	r, err := l.find(c.Name, c.ID)
+	r, err := l.find(c.Workflow, c.Message)
 	if err != nil || l.Holds(r.Key) {
 		return Answer{}, err
 	}
-	begin := Call{Op: OpBegin, Mode: Repeats, Name: c.Name, ID: c.ID}
+	begin := Call{Op: OpBegin, Mode: Repeats, Workflow: c.Workflow, Message: c.Message}
 	l.recall(&r, &begin)
 	if _, hasEnded := refusal(&r, &begin, term); hasEnded {
 		return Answer{}, nil
@@ -25,7 +25,7 @@ func (l *Ledger) noteExhausted(c *Call) (Answer, error) {
 		r = reserve(r, &begin, term).Record
 		r.State, r.Open = StateFailed, false
 	}
-	r.Loose, r.Error = Exhausted, Cut(c.Text, MaxError)
+	r.Loose, r.Error = Loose{Exhausted: true}, Cut(c.Error, MaxError)
 	if err := l.store.Save(&r); err != nil {
 		return Answer{}, err
 	}

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -52,6 +53,31 @@ const looseTag = "\x05loose"
 // MayBeLoose is a quick test that is true for all bytes that contain a journal with a loose end.
 func MayBeLoose(stored []byte) bool { return bytes.Contains(stored, []byte(looseTag)) }
 
+// A journal and a line have one text for a loose end. It is the name of an effect, or one of these markers.
+const (
+	refusedMarker    = "(refused)"
+	exhaustedMarker  = "(exhausted)"
+	incompleteMarker = "(inner delivery)"
+)
+
+// String returns the text that stands for the loose end in a journal or a line.
+func (l Loose) String() string {
+	switch {
+	case l.Refused:
+		return refusedMarker
+	case l.Exhausted:
+		return exhaustedMarker
+	case l.Incomplete:
+		return incompleteMarker
+	}
+	return l.Effect
+}
+
+func parseLoose(text string) Loose {
+	l := Loose{Refused: text == refusedMarker, Exhausted: text == exhaustedMarker, Incomplete: text == incompleteMarker}
+	return cmp.Or(l, Loose{Effect: text})
+}
+
 var errJournal = errors.New("the journal of the delivery is damaged")
 
 func flagIf(set bool, flag uint64) uint64 {
@@ -68,7 +94,7 @@ func appendText[T string | []byte](b []byte, text T) []byte {
 // Append appends the encoding of j to b.
 func (j *Journal) Append(b []byte) []byte {
 	flags := flagIf(j.Open, flagOpen) | flagIf(j.Final, flagFinal) | flagIf(j.Resumed, flagResumed)
-	flags |= flagIf(j.Reply.Cut, flagCut) | flagIf(j.Loose != "", flagLoose) | flagIf(j.Owed != "", flagOwed)
+	flags |= flagIf(j.Reply.Cut, flagCut) | flagIf(j.Loose.IsSet(), flagLoose) | flagIf(j.Owed != "", flagOwed)
 	flags |= flagIf(j.Source == Repeats, flagRepeats) | flagIf(j.Source == Ordered, flagOrdered)
 	flags |= flagIf(j.Unkept > 0, flagUnkept)
 	b = binary.AppendUvarint(b, flags)
@@ -94,8 +120,8 @@ func (j *Journal) Append(b []byte) []byte {
 		b = binary.AppendUvarint(b, uint64(e.Tries))
 		b = appendText(b, e.Result)
 	}
-	if j.Loose != "" {
-		b = appendText(append(b, looseTag...), j.Loose)
+	if j.Loose.IsSet() {
+		b = appendText(append(b, looseTag...), j.Loose.String())
 	}
 	if j.Owed != "" {
 		b = appendText(b, j.Owed)
@@ -141,7 +167,7 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 	}
 	if flags&flagLoose != 0 {
 		r.text() // the tag
-		j.Loose = string(r.text())
+		j.Loose = parseLoose(string(r.text()))
 	}
 	if flags&flagOwed != 0 {
 		j.Owed = string(r.text())

@@ -64,15 +64,31 @@ func TestKeysNeverChange(t *testing.T) {
 }
 
 var lines = map[string]*Call{
+	"end\t7\tfailed\t\"(exhausted)\"\t\"refund\"\t\"\"\t\"\"\t0\t": {
+		Op: OpEnd, Delivery: 7, Mode: Failed, Exhausted: true, Owed: "refund",
+	},
+	"end\t7\tcompleted\t\"(inner delivery)\"\t\"\"\t\"\"\t\"\"\t0\t": {
+		Op: OpEnd, Delivery: 7, Mode: Completed, Incomplete: true,
+	},
+	"effect-end\t7\tcompleted\t\"ship\"\t\"1\"\t\"(inner delivery)\"\t\"\"\t0\t": {
+		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Effect: "ship", EffectID: "1", Incomplete: true,
+	},
+	"step\t7\tservice\t\"check\"\t\"3\"\t\"\"\t\"\"\t0\t": {
+		Op: OpStep, Delivery: 7, Mode: "service", Step: "check", Run: "3",
+	},
+	"source\t2\treading\t\"orders\"\t\"k:9092\"\t\"a\"\t\"60\"\t1000\t": {
+		Op: OpSource, Delivery: 2, Mode: Reading, Workflow: "orders", Brokers: "k:9092",
+		Advice: "a", Redelivery: time.Minute, Lasted: time.Millisecond,
+	},
 	"begin\t7\tordered\t\"orders\"\t\"o\\u000917\"\t\"fp\"\t\"17\"\t0\t": {
-		Op: OpBegin, Delivery: 7, Mode: Ordered, Name: "orders", ID: "o\t17", Text: "fp", Stamp: "17",
+		Op: OpBegin, Delivery: 7, Mode: Ordered, Workflow: "orders", Message: "o\t17", Fingerprint: "fp", Stamp: "17",
 	},
 	"effect-end\t7\tcompleted\t\"ship\"\t\"\"\t\"\"\t\"\"\t600\tWzFd": {
-		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Name: "ship",
+		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Effect: "ship",
 		Took: 600 * time.Microsecond, Result: []byte("[1]"),
 	},
 	"end\t7\tpermanent\t\"\"\t\"\"\t\"no\"\t\"\"\t0\teyJjdXQiOnRydWV9": {
-		Op: OpEnd, Delivery: 7, Mode: Permanent, Text: "no", Reply: delivery.Reply{Cut: true},
+		Op: OpEnd, Delivery: 7, Mode: Permanent, Error: "no", Reply: delivery.Reply{Cut: true},
 	},
 }
 
@@ -92,8 +108,8 @@ func TestBadCallsNameTheirError(t *testing.T) {
 		"is unknown":     {Op: "undo"},
 		"must be one of": {Op: OpEnd},
 		"needs a name":   {Op: OpEffect},
-		"needs an id":    {Op: OpBegin, Name: "orders"},
-		"this id 700":    {Op: OpBegin, Name: "orders", ID: strings.Repeat("x", 701)},
+		"needs an id":    {Op: OpBegin, Workflow: "orders"},
+		"this id 700":    {Op: OpBegin, Workflow: "orders", Message: strings.Repeat("x", 701)},
 		"the JSON of":    {Op: OpEffectEnd, Mode: Completed, Result: []byte("{")},
 	} {
 		if _, err := ParseLine(c.AppendLine(nil)); err == nil || !strings.Contains(err.Error(), want) {

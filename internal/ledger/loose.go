@@ -16,20 +16,31 @@ const (
 	maxLoose  = 1000
 )
 
-// Refused is the loose end of a message that a planned stop has refused, although its source may not deliver it again.
-const Refused = "(refused)"
+// Loose says why a message has a loose end. At most one field is set.
+type Loose struct {
+	// Effect is the name of an effect that an operator should check although the message has ended.
+	Effect string
+	// Refused says that a planned stop has refused the message, although its source may not deliver it again.
+	Refused bool
+	// Exhausted says that it has failed in the last delivery that its source makes. It may still be in flight.
+	Exhausted bool
+	// Incomplete says that its handler has gone on after the cluster had refused an inner delivery.
+	Incomplete bool
+}
 
-// Exhausted is the loose end of a message that has failed in the last delivery that its source makes. It may still be
-// in flight.
-const Exhausted = "(exhausted)"
+// IsSet reports whether there is a loose end.
+func (l Loose) IsSet() bool { return l != Loose{} }
 
-// Incomplete is the loose end of a message whose handler has gone on after the cluster had refused an inner delivery.
-const Incomplete = "(inner delivery)"
+// loose returns the most important loose end that an OpEnd reports.
+func (c *Call) loose() Loose {
+	return cmp.Or(Loose{Exhausted: c.Exhausted}, Loose{Effect: c.Unread}, Loose{Incomplete: c.Incomplete})
+}
 
 // LooseEnd describes a message whose record has Journal.Loose.
 type LooseEnd struct {
-	Key, Workflow, Effect string
-	At                    time.Time
+	Key, Workflow string
+	Loose         Loose
+	At            time.Time
 	// Unknown and UnknownKey are the name and the key of an effect without a known outcome, if the message has one.
 	Unknown, UnknownKey string
 	// Unkept is Journal.Unkept.
@@ -38,7 +49,7 @@ type LooseEnd struct {
 
 // LooseEnd describes the loose end of a record that was written at the given time.
 func (r *Record) LooseEnd(at time.Time) LooseEnd {
-	end := LooseEnd{Key: r.Key, Workflow: r.Workflow, Effect: r.Loose, At: at, Unkept: int(r.Unkept)}
+	end := LooseEnd{Key: r.Key, Workflow: r.Workflow, Loose: r.Loose, At: at, Unkept: int(r.Unkept)}
 	if e := r.firstUnknown(); e.Name != "" {
 		end.Unknown, end.UnknownKey = e.Name, Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID)
 	}
@@ -46,26 +57,25 @@ func (r *Record) LooseEnd(at time.Time) LooseEnd {
 }
 
 // HasLooseEnd reports whether an operator should look at the message, although it is not in flight.
-func (r *Record) HasLooseEnd() bool { return r.Loose != "" && r.Age < looseTime }
+func (r *Record) HasLooseEnd() bool { return r.Loose.IsSet() && r.Age < looseTime }
 
-// looseEffect returns the loose end with which a delivery ends, or "". unread is a completed effect whose result the
-// handler has not read, Incomplete or Exhausted.
-func (r *reservation) looseEffect(unread string) string {
+// looseAtEnd returns the loose end with which a delivery ends, if it has one.
+func (r *reservation) looseAtEnd(end *Call) Loose {
 	last := len(r.Effects) - 1
 	for last > 0 && r.Effects[last].Nested { // the outer effect says whether another try is needed
 		last--
 	}
 	switch {
-	case unread == Exhausted && r.State != StateCancelled:
-		return Exhausted
+	case end.Exhausted && r.State != StateCancelled:
+		return Loose{Exhausted: true}
 	case r.State != StateDone && !r.isFinal():
-		return ""
+		return Loose{}
 	case r.isFinal() && last > 0 && r.Effects[last].State == EffectFailed:
-		return r.Effects[last].Name
+		return Loose{Effect: r.Effects[last].Name}
 	case slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete }):
-		return cmp.Or(unread, Incomplete)
+		return cmp.Or(end.loose(), Loose{Incomplete: true})
 	}
-	return cmp.Or(unread, r.firstUnknown().Name)
+	return cmp.Or(end.loose(), Loose{Effect: r.firstUnknown().Name})
 }
 
 // looseList has up to maxLoose loose ends of each kind, so that no kind displaces another. It begins anew with each
@@ -86,11 +96,11 @@ type looseKind struct {
 
 func (list *looseList) kindOf(r *Record) *looseKind {
 	switch {
-	case r.Loose == Exhausted:
+	case r.Loose.Exhausted:
 		return &list.kinds[0]
 	case r.Unkept > 0:
 		return &list.kinds[1]
-	case r.Loose == Refused:
+	case r.Loose.Refused:
 		return &list.kinds[2]
 	}
 	return &list.kinds[3]
@@ -98,7 +108,7 @@ func (list *looseList) kindOf(r *Record) *looseKind {
 
 // add lists a record if it has a loose end.
 func (list *looseList) add(r *Record, age time.Duration) {
-	if r.Loose == "" {
+	if !r.Loose.IsSet() {
 		return
 	}
 	list.mu.Lock()
@@ -113,12 +123,12 @@ func (list *looseList) add(r *Record, age time.Duration) {
 
 // remove takes the loose end from a record and from the list.
 func (list *looseList) remove(r *Record) {
-	if r.Loose == "" {
+	if !r.Loose.IsSet() {
 		return
 	}
 	list.mu.Lock()
 	defer list.mu.Unlock()
-	r.Loose, r.Unkept = "", 0
+	r.Loose, r.Unkept = Loose{}, 0
 	list.forget(r.Key)
 }
 
@@ -185,7 +195,7 @@ func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
 	for key := range keys {
 		l.store.Lock()
 		if r := l.load(key); r.HasLooseEnd() {
-			r.Loose, r.Unkept = "", 0
+			r.Loose, r.Unkept = Loose{}, 0
 			_ = l.store.Save(&r)
 		}
 		l.store.Unlock()

@@ -63,10 +63,9 @@ type Journal struct {
 	// Earlier lists the producers of other hooks that have published the message, or may have.
 	Earlier []string
 	Effects []Effect
-	// Loose is the name of an effect that an operator should check although the message has ended. It can also be
-	// [Refused], [Exhausted] or [Incomplete].
-	Loose string
-	// Unkept comes with [Refused], and counts the further refused messages of the workflow that have got no record.
+	// Loose says why an operator should look at the message.
+	Loose Loose
+	// Unkept comes with Loose.Refused, and counts the further refused messages of the workflow that have got no record.
 	Unkept uint32
 	// Owed is the name of an undo that has kept the last delivery from ending the message.
 	Owed string

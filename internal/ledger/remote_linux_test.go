@@ -116,7 +116,7 @@ func TestRemoteKeepsRememberFromRelease050(t *testing.T) {
 		{report.FeatureDeliveries, "begin", false},
 	} {
 		a, err := newScene().callRemote(dialScript(t, tt.features, `begin 0 {"state":"busy"}`), tt.command)
-		if err != nil || (a.Ignored != "") != tt.dropped {
+		if err != nil || (a.WhyNotRemembered != "") != tt.dropped {
 			t.Errorf("%+v: got %+v, %v", tt, a, err)
 		}
 	}

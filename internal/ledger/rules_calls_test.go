@@ -17,34 +17,31 @@ func (s *scene) callOf(c command) ledger.Call {
 	call := ledger.Call{Op: c.verb, Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
 	switch c.verb {
 	case ledger.OpBegin: // begin [MESSAGE]
-		call.Name, call.ID, call.Mode = c.workflow(), c.message(), o["mode"]
-		call.Text, call.Stamp = o["fingerprint"], o["stamp"]
-		call.Took, call.Remember = duration(o["grace"]), duration(o["remember"])
+		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), o["mode"]
+		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
+		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
 	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE
-		call.Name, call.ID, _ = strings.Cut(c.word(0), "/")
-		call.Mode, call.Text, call.Result = c.word(1), o["error"], []byte(o["result"])
-		if undo, ok := strings.CutPrefix(call.Name, "mark:"); ok {
-			mark := ledger.MarkOf(undo, call.ID)
-			call.Name, call.ID, call.Result = mark.Name, mark.ID, mark.Value
+		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
+		call.Mode, call.Error, call.Result = c.word(1), o["error"], []byte(o["result"])
+		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
+			mark := ledger.MarkOf(undo, call.EffectID)
+			call.Effect, call.EffectID, call.Result = mark.Name, mark.ID, mark.Value
 		}
 	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
-		call.Name, _, _ = strings.Cut(c.word(0), "/")
-		call.ID, call.Mode, call.Text = c.word(0), c.word(1), o["error"]
+		call.Step, _, _ = strings.Cut(c.word(0), "/")
+		call.Run, call.Mode, call.Error = c.word(0), c.word(1), o["error"]
 	case ledger.OpEnd: // end MODE [exhausted]
-		call.Mode, call.Text = c.word(0), o["error"]
-		call.Name, call.ID = o["unread"], o["owed"]
-		if c.word(1) == "exhausted" {
-			call.Name = ledger.Exhausted
-		}
+		call.Mode, call.Error = c.word(0), o["error"]
+		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"
 		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
 	case ledger.OpDue:
-		call.Name = c.workflow()
+		call.Workflow = c.workflow()
 	case ledger.OpExhausted: // exhausted [MESSAGE]
-		call.Name, call.ID, call.Text = c.workflow(), c.message(), o["error"]
+		call.Workflow, call.Message, call.Error = c.workflow(), c.message(), o["error"]
 	case ledger.OpSource: // source MODE
-		call.Name, call.ID, call.Mode = c.workflow(), o["brokers"], c.word(0)
-		call.Text, call.Took = o["error"], duration(o["for"])
+		call.Workflow, call.Brokers, call.Mode = c.workflow(), o["brokers"], c.word(0)
+		call.Error, call.Lasted = o["error"], duration(o["for"])
 	}
 	return call
 }
@@ -74,7 +71,7 @@ func (s *scene) call(c command) string {
 	add(a.Error != "", "error "+a.Error)
 	add(describeReply(a.Reply) != "0+0", "reply "+describeReply(a.Reply))
 	add(a.Warning != "", "warning "+a.Warning)
-	add(a.Ignored != "", "not remembered: "+a.Ignored)
+	add(a.WhyNotRemembered != "", "not remembered: "+a.WhyNotRemembered)
 	add(s.store.commits > commits, "committed")
 	return strings.Join(parts, ", ")
 }

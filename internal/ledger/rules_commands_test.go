@@ -131,7 +131,7 @@ func (s *scene) query(c command) string {
 		return fmt.Sprint(len(l.LooseEnds()))
 	case "loose-ends":
 		for _, e := range l.LooseEnds() {
-			list = append(list, e.Key+" "+e.Effect)
+			list = append(list, e.Key+" "+e.Loose.String())
 		}
 		slices.Sort(list)
 	case "interrupts":

@@ -37,12 +37,12 @@ func (s *faultyStore) Lease() time.Duration {
 // beginEffects begins a delivery and n effects, and returns their answers, which still need a commit.
 func beginEffects(t *testing.T, s *ledger.Session, delivery uint64, n int) (all []ledger.Pending) {
 	t.Helper()
-	begin := ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Name: "orders", ID: strconv.FormatUint(delivery, 10)}
+	begin := ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: strconv.Itoa(int(delivery))}
 	if _, err := s.Call(begin); err != nil {
 		t.Fatal(err)
 	}
 	for i := range n {
-		c := ledger.Call{Op: ledger.OpEffect, Delivery: delivery, Name: "ship", ID: strconv.Itoa(i)}
+		c := ledger.Call{Op: ledger.OpEffect, Delivery: delivery, Effect: "ship", EffectID: strconv.Itoa(i)}
 		a, err := s.Apply(&c)
 		if err != nil || !a.NeedsCommit() {
 			t.Fatalf("the effect %d got %+v, %v", i, a, err)

@@ -2,18 +2,15 @@ package ledger
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 )
 
 // This file keeps what the program's consumers report about their brokers. It is neither stored nor replicated.
 
-// OpSource reports whether a consumer can read. Call.Delivery is the number of the consumer, and Call.ID its brokers.
-// Call.Text is the error, or with Reading the advice. Call.Stamp is Source.Redelivery in seconds.
+// OpSource reports whether a consumer can read. Call.Delivery is the number of the consumer.
 const OpSource = "source"
 
 // The modes of OpSource are these, Failed, and Withdrawn for a consumer that has ended.
@@ -32,10 +29,6 @@ const (
 	// maxSources limits the consumers of all sessions together.
 	maxSources = 4096
 )
-
-// CallerOf returns the way to the ledger for a *profiler.Step. Package profiler sets this variable, because it imports
-// this package.
-var CallerOf func(ctx context.Context, step any) (Caller, error)
 
 // Source is the latest report of a consumer.
 type Source struct {
@@ -68,20 +61,15 @@ func (s *Session) noteSource(c *Call) error {
 	case l.sources == nil:
 		l.sources = map[sourceKey]Source{}
 	}
-	seconds, _ := strconv.ParseUint(c.Stamp, 10, 32) // an adapter of release 0.6.0 sends none
-	source := Source{
-		Workflow:   c.Name,
-		Brokers:    c.ID,
+	l.sources[key] = Source{
+		Workflow:   c.Workflow,
+		Brokers:    c.Brokers,
 		Mode:       c.Mode,
-		Since:      time.Now().Add(-c.Took),
-		Redelivery: time.Duration(seconds) * time.Second,
+		Since:      time.Now().Add(-c.Lasted),
+		Error:      Cut(c.Error, MaxSourceError),
+		Advice:     Cut(c.Advice, MaxSourceError),
+		Redelivery: c.Redelivery.Truncate(time.Second),
 	}
-	if text := Cut(c.Text, MaxSourceError); c.Mode == Reading {
-		source.Advice = text
-	} else {
-		source.Error = text
-	}
-	l.sources[key] = source
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (l *Ledger) awaitSignal() error {
 // refuseForStop answers an OpBegin during a planned stop. A program that knows of the stop has to end within its
 // timeout, so it waits for the record of a refusal only during its grace. The hand-over commits the others together.
 func (l *Ledger) refuseForStop(rec Record, c *Call, term uint64) (Answer, error) {
-	why, waits := ErrStopping, l.isInGrace(c.Took)
+	why, waits := ErrStopping, l.isInGrace(c.Grace)
 	if time.Now().Before(l.signalAt) {
 		why, waits = ErrBeforeSignal, true
 	}
@@ -65,8 +65,8 @@ func (l *Ledger) refuseForStop(rec Record, c *Call, term uint64) (Answer, error)
 // is put in flight. Any other waits for its source or an operator, because Resume may need what the first handler
 // stores.
 func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
-	isKept := rec.State == StateInFlight || rec.Loose == Refused
-	if c.Mode != "" || l.resumers[c.Name] == 0 || isKept {
+	isKept := rec.State == StateInFlight || rec.Loose.Refused
+	if c.Mode != "" || l.resumers[c.Workflow] == 0 || isKept {
 		return false
 	}
 	r := reserve(rec, c, 0)
@@ -77,7 +77,7 @@ func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
 	if rec.State == StateNew && !l.admitRefusal(&rec) { // any other has its place already
 		return false
 	}
-	r.State, r.Loose = StateFailed, Refused
+	r.State, r.Loose = StateFailed, Loose{Refused: true}
 	return l.save(r) == nil
 }
 
@@ -85,7 +85,7 @@ func (l *Ledger) keepForResume(rec Record, c *Call) (saved bool) {
 // context.
 func (l *Ledger) Refuse(begin Call) {
 	l.store.Lock()
-	needed := l.stopping && l.resumers[begin.Name] > 0
+	needed := l.stopping && l.resumers[begin.Workflow] > 0
 	l.store.Unlock()
 	if needed {
 		s := l.NewSession()

@@ -80,7 +80,7 @@ func (l *Ledger) SaveUnkept() map[string]int {
 			continue
 		}
 		counts[workflow] = len(refused.unkept)
-		if r := l.load(refused.lastKept); r.Loose == Refused {
+		if r := l.load(refused.lastKept); r.Loose.Refused {
 			r.Unkept = uint32(len(refused.unkept))
 			_ = l.store.Save(&r) // the caller logs the number too
 		}

@@ -43,16 +43,16 @@ func playStory(script string) *Record {
 			r.EncodedStory = nil
 		case name == "undo":
 			mark := MarkOf(text, "")
-			r.beginEffect(&Call{Name: mark.Name, ID: mark.ID})
-			r.endEffect(&Call{Name: mark.Name, ID: mark.ID, Mode: Completed, Result: mark.Value})
+			r.beginEffect(&Call{Effect: mark.Name, EffectID: mark.ID})
+			r.endEffect(&Call{Effect: mark.Name, EffectID: mark.ID, Mode: Completed, Result: mark.Value})
 		case kind != "" && ends:
-			r.endStep(&Call{ID: name, Mode: outcome, Text: text})
+			r.endStep(&Call{Run: name, Mode: outcome, Error: text})
 		case kind != "":
-			r.beginStep(&Call{Name: name[1:], ID: name, Mode: kind})
+			r.beginStep(&Call{Step: name[1:], Run: name, Mode: kind})
 		case ends:
-			r.endEffect(&Call{Name: name, Mode: outcome, Text: text})
+			r.endEffect(&Call{Effect: name, Mode: outcome, Error: text})
 		default:
-			r.beginEffect(&Call{Name: name, Mode: text})
+			r.beginEffect(&Call{Effect: name, Mode: text})
 		}
 	}
 	return &r.Record

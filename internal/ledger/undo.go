@@ -97,14 +97,14 @@ func (r *Record) checkReplaceable() error {
 // isGivenUp reports whether the effect of a call must not begin, because the program has not seen the message's undos.
 // It may have one of them as a plain effect, and that can run.
 func (r *reservation) isGivenUp(c *Call) bool {
-	return r.unaware && c.Mode != Nested && !r.isUndo(effectName{c.Name, c.ID})
+	return r.unaware && c.Mode != Nested && !r.isUndo(effectName{c.Effect, c.EffectID})
 }
 
 // holdForUndo turns the end of a delivery into a failure if it ignores an undo, and then returns why. Package profiler
 // sends no such end, but a program that was put back to a version without the undo does.
 func (r *reservation) holdForUndo(end *Call) error {
 	if r.Owed = ""; end.Mode == Failed {
-		r.Owed = end.ID
+		r.Owed = end.Owed
 		return nil
 	}
 	var err error
@@ -116,7 +116,7 @@ func (r *reservation) holdForUndo(end *Call) error {
 	default:
 		return nil
 	}
-	end.Mode, end.Text = Failed, err.Error()
+	end.Mode, end.Error = Failed, err.Error()
 	return err
 }
 

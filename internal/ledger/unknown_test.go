@@ -22,7 +22,12 @@ func TestUnknownOutcomesAndUnkeptRefusalsKeepTheirBytes(t *testing.T) {
 
 func TestNoKindOfLooseEndDisplacesAnother(t *testing.T) {
 	l := New(nil)
-	for kind, j := range []Journal{{Loose: "ship"}, {Loose: Refused}, {Loose: Refused, Unkept: 1}, {Loose: Exhausted}} {
+	for kind, j := range []Journal{
+		{Loose: Loose{Effect: "ship"}},
+		{Loose: Loose{Refused: true}},
+		{Loose: Loose{Refused: true}, Unkept: 1},
+		{Loose: Loose{Exhausted: true}},
+	} {
 		for i := range maxLoose + 1 {
 			l.loose.add(&Record{Key: fmt.Sprint(kind, i), Journal: j}, 0)
 		}
@@ -34,8 +39,8 @@ func TestNoKindOfLooseEndDisplacesAnother(t *testing.T) {
 
 func TestWithdrawnEffectStaysWithoutOutcome(t *testing.T) {
 	r := reserve(Record{Journal: Journal{Effects: []Effect{{Name: "ship", Tries: 1}}}}, &Call{}, 1)
-	r.beginEffect(&Call{Name: "ship"})
-	r.endEffect(&Call{Name: "ship", Mode: Withdrawn})
+	r.beginEffect(&Call{Effect: "ship"})
+	r.endEffect(&Call{Effect: "ship", Mode: Withdrawn})
 	if r.flagUnknown(&Call{Mode: Completed}); len(r.Unknown()) != 1 {
 		t.Errorf("the effects are %+v", r.Effects)
 	}

@@ -12,7 +12,7 @@ func TestShowNamesTheCrashesOfAMessageThatKillsItsProcess(t *testing.T) {
 	l := m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	for attempt, want := range []bool{false, false, true} {
 		dying := l.NewSession()
-		if _, err := dying.Call(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "poison"}); err != nil {
+		if _, err := dying.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "poison"}); err != nil {
 			t.Fatal(err)
 		}
 		dying.Close()

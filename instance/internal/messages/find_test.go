@@ -15,7 +15,7 @@ func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {
 	m.cfg.Ledger = m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	program := m.cfg.Ledger.NewSession()
 	deliver := func(workflow, outcome string) {
-		_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Name: workflow, ID: "o-1"})
+		_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Workflow: workflow, Message: "o-1"})
 		m.must(err)
 		_, err = program.Call(ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: outcome})
 		m.must(err)
@@ -53,9 +53,9 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 	program := m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger().NewSession()
 	const secret = "4111-1111"
 	for _, c := range []ledger.Call{
-		{Op: ledger.OpBegin, Name: "orders", ID: "o-1"},
-		{Op: ledger.OpEffect, Name: "charge"},
-		{Op: ledger.OpEffectEnd, Name: "charge", Mode: ledger.Completed, Result: []byte(`"` + secret + `"`)},
+		{Op: ledger.OpBegin, Workflow: "orders", Message: "o-1"},
+		{Op: ledger.OpEffect, Effect: "charge"},
+		{Op: ledger.OpEffectEnd, Effect: "charge", Mode: ledger.Completed, Result: []byte(`"` + secret + `"`)},
 		{Op: ledger.OpEnd, Mode: ledger.Permanent, Reply: delivery.Reply{Body: []byte(secret)}},
 	} {
 		_, err := program.Call(c)

@@ -32,9 +32,9 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 		{ledger.Withdrawn, 0, 0, 0},
 		{ledger.Failed, time.Hour, 1, 0},
 	} {
-		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: "orders", ID: "k:9092"}
-		if sent.Took = c.lasts; c.mode != ledger.Reading {
-			sent.Text = "no\n"
+		sent := ledger.Call{Op: ledger.OpSource, Mode: c.mode, Workflow: "orders", Brokers: "k:9092"}
+		if sent.Lasted = c.lasts; c.mode != ledger.Reading {
+			sent.Error = "no\n"
 		}
 		call, err := ledger.ParseLine(sent.AppendLine(nil))
 		m.must(err)
@@ -57,7 +57,7 @@ func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
 	for i, outcome := range []string{ledger.Failed, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Completed} {
-		program.Post(ledger.Call{Op: ledger.OpBegin, Name: "orders", ID: "o-17"})
+		program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
 		_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: outcome})
 		m.must(err)
 		if i == 0 {
@@ -73,7 +73,7 @@ func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Name: "orders", ID: "o-17"})
+	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: "o-17"})
 	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
 	for _, c := range []struct {
 		workflow, mode   string
@@ -83,7 +83,7 @@ func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
 		{"orders", ledger.Waiting, 0, 1},
 		{"refunds", ledger.Absent, 0, 1},
 	} {
-		program.Post(ledger.Call{Op: ledger.OpSource, Mode: c.mode, Name: c.workflow, Took: time.Hour})
+		program.Post(ledger.Call{Op: ledger.OpSource, Mode: c.mode, Workflow: c.workflow, Lasted: time.Hour})
 		if f := m.sweep(); len(f.Problems) != c.problems || len(f.Advice) != c.advice {
 			t.Errorf("%s is %s: %v", c.workflow, c.mode, f)
 		}
@@ -94,9 +94,9 @@ func TestLastDeliveryThatAStopRefusesIsAProblemOfTheNextMaster(t *testing.T) {
 	for id, want := range map[string]int{"done": 0, "new": 1} {
 		m := newMaster(t)
 		program := m.cfg.Ledger.NewSession()
-		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "done"})
+		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "done"})
 		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
-		sent := ledger.Call{Op: ledger.OpExhausted, Name: "orders", ID: id, Text: "refused"}
+		sent := ledger.Call{Op: ledger.OpExhausted, Workflow: "orders", Message: id, Error: "refused"}
 		call, err := ledger.ParseLine(sent.AppendLine(nil))
 		if err != nil {
 			t.Fatal(err)
@@ -115,12 +115,12 @@ func TestExhaustedMessageIsAProblemUntilItIsAcknowledged(t *testing.T) {
 	for _, hasEffect := range []bool{false, true} {
 		m := newMaster(t)
 		program := m.cfg.Ledger.NewSession()
-		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "o-17"})
+		program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"})
 		if hasEffect {
-			program.Post(ledger.Call{Op: ledger.OpEffect, Name: "charge"})
-			program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Name: "charge"})
+			program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
+			program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: "charge"})
 		}
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Name: ledger.Exhausted})
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Exhausted: true})
 		for _, want := range []int{1, 0} {
 			m.cfg.Ledger.End()
 			m.cfg.Ledger.Open()
@@ -146,7 +146,8 @@ func (m *master) backdate(key string, by time.Duration) {
 
 func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
 	m := newMaster(t)
-	m.cfg.Ledger.NewSession().Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Name: "orders", Text: "a\n"})
+	sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "orders", Advice: "a\n"}
+	m.cfg.Ledger.NewSession().Post(sent)
 	if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != 1 || !strings.Contains(f.Advice[0].Text, `a\n`) {
 		t.Errorf("the findings are %v", f)
 	}
@@ -155,22 +156,24 @@ func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
 func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Name: "orders", ID: "o-17"})
-	program.Post(ledger.Call{Op: ledger.OpEffect, Name: "charge"})
-	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Name: "charge"})
+	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"})
+	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
+	program.Post(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Completed, Effect: "charge"})
 	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed})
 	for _, c := range []struct {
-		workflow, seconds string
-		age               time.Duration
-		advice            int
+		workflow   string
+		redelivery time.Duration
+		age        time.Duration
+		advice     int
 	}{
-		{"orders", "", time.Hour, 1},
-		{"orders", "7200", time.Hour, 0},
-		{"orders", "7200", 3 * time.Hour, 1},
-		{"refunds", "7200", time.Hour, 1},
-		{"orders", "172800", 30 * time.Hour, 0},
+		{"orders", 0, time.Hour, 1},
+		{"orders", 2 * time.Hour, time.Hour, 0},
+		{"orders", 2 * time.Hour, 3 * time.Hour, 1},
+		{"refunds", 2 * time.Hour, time.Hour, 1},
+		{"orders", 48 * time.Hour, 30 * time.Hour, 0},
 	} {
-		program.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Name: c.workflow, Stamp: c.seconds})
+		sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Redelivery: c.redelivery}
+		program.Post(sent)
 		m.ahead = c.age
 		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
 			t.Errorf("%+v: %v", c, f)

@@ -58,7 +58,7 @@ func (a *API) LooseEnds() stuck.Findings {
 	report, now := stuck.Report{}, a.now()
 	for _, e := range a.cfg.Ledger.LooseEnds() {
 		var m stuck.Message
-		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Effect, now.Sub(e.At)
+		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Loose, now.Sub(e.At)
 		for _, t := range stuck.Classify(&m, now).Troubles {
 			t.Loose = e
 			report.Add(t)

@@ -34,8 +34,8 @@ type shownDelivery struct {
 // endedDeliveries saves the allocation of a map for each delivery.
 var endedDeliveries = sync.Pool{New: func() any { return &shownDelivery{steps: map[shownName]profiler.Span{}} }}
 
-// shownName identifies an effect by its name and id, and another step by its id alone.
-type shownName struct{ effect, id string }
+// shownName identifies an effect by its name and id, and another step by its run.
+type shownName struct{ effect, id, run string }
 
 var errGone = errors.New("the program has ended")
 
@@ -65,7 +65,7 @@ func (s *session) Commit(all []ledger.Pending) {
 	s.ledger.Commit(all)
 	for _, p := range beginning {
 		if p.Err != nil {
-			s.show(&ledger.Call{Op: ledger.OpEnd, Delivery: p.Call.Delivery, Mode: ledger.Failed, Text: p.Err.Error()})
+			s.show(&ledger.Call{Op: ledger.OpEnd, Delivery: p.Call.Delivery, Mode: ledger.Failed, Error: p.Err.Error()})
 		}
 	}
 	for i := range all {
@@ -89,22 +89,19 @@ func (s *session) show(c *ledger.Call) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d := s.open[c.Delivery]
-	name := shownName{id: c.ID}
-	if c.Op == ledger.OpEffect || c.Op == ledger.OpEffectEnd {
-		name.effect = c.Name
-	}
+	name := shownName{c.Effect, c.EffectID, c.Run}
 	switch {
 	case c.Op == ledger.OpBegin:
 		d = endedDeliveries.Get().(*shownDelivery)
-		d.ctx, d.span = s.step(admin.StepWorkflow, c.Name).Begin(ledger.Apart, c.ID)
+		d.ctx, d.span = s.step(admin.StepWorkflow, c.Workflow).Begin(ledger.Apart, c.Message)
 		s.open[c.Delivery] = d
-	case d == nil, c.Op == ledger.OpEffect && ledger.IsMark(c.Name, c.ID):
+	case d == nil, c.Op == ledger.OpEffect && ledger.IsMark(c.Effect, c.EffectID):
 	case c.Op == ledger.OpEffect:
-		_, d.steps[name] = s.step(admin.StepProducer, c.Name).Begin(d.ctx, "")
+		_, d.steps[name] = s.step(admin.StepProducer, c.Effect).Begin(d.ctx, "")
 	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow: // inside another workflow it counts as a service
-		_, d.steps[name] = s.step(admin.StepService, c.Name).Begin(d.ctx, "")
+		_, d.steps[name] = s.step(admin.StepService, c.Step).Begin(d.ctx, "")
 	case c.Op == ledger.OpStep:
-		_, d.steps[name] = s.step(c.Mode, c.Name).Begin(d.ctx, "")
+		_, d.steps[name] = s.step(c.Mode, c.Step).Begin(d.ctx, "")
 	case c.Op == ledger.OpEffectEnd, c.Op == ledger.OpStepEnd:
 		d.steps[name].EndAfter(max(c.Took, time.Nanosecond), failureOf(c))
 		delete(d.steps, name)
@@ -135,7 +132,7 @@ func failureOf(c *ledger.Call) error {
 	if c.Mode == ledger.Completed || c.Mode == ledger.Unknown {
 		return nil
 	}
-	return errors.New(cmp.Or(c.Text, c.Mode))
+	return errors.New(cmp.Or(c.Error, c.Mode))
 }
 
 // explain converts an error of the ledger to one of the API.

@@ -87,7 +87,7 @@ func Classify(m *Message, now time.Time) (v Verdict) {
 		add(c, since, m.OwedUndo())
 	}
 	add(m.loss(), changed, "")
-	add(m.looseEnd(), changed, m.Loose)
+	add(m.looseEnd(), changed, m.Loose.Effect)
 	slices.SortFunc(v.Troubles, func(a, b Trouble) int { return compareCases(a.Case, b.Case) })
 	return v
 }
@@ -144,11 +144,11 @@ func (m *Message) looseEnd() Case {
 	switch {
 	case !m.HasLooseEnd():
 		return none
-	case m.Loose == ledger.Exhausted:
+	case m.Loose.Exhausted:
 		return exhausted
-	case m.Loose == ledger.Refused:
+	case m.Loose.Refused:
 		return refusedByStop
-	case m.Loose == ledger.Incomplete:
+	case m.Loose.Incomplete:
 		return incomplete
 	}
 	return looseEnd
@@ -179,7 +179,7 @@ func (m *Message) isBeingRetried() bool {
 }
 
 // awaitsRedelivery reports whether the broker's pause after the last try, such as a BackOff of NATS, may still last.
-func (m *Message) awaitsRedelivery() bool { return m.Age < m.Redelivery && m.Loose != ledger.Exhausted }
+func (m *Message) awaitsRedelivery() bool { return m.Age < m.Redelivery && !m.Loose.Exhausted }
 
 // keepsComing reports whether a source has delivered a message for StallTime, and has not stopped. Its pauses are not
 // known, so it counts as stopped after twice their mean.

@@ -63,27 +63,27 @@ func (m *Message) undoAdvice() string {
 
 // looseAdvice says why a message that is not in flight may be half done.
 func (m *Message) looseAdvice() string {
-	hasFailed := func(e ledger.Effect) bool { return e.Name == m.Loose && e.State == ledger.EffectFailed }
-	isInDoubt := func(e ledger.Effect) bool { return e.Name == m.Loose && e.State == ledger.EffectBegun }
+	hasFailed := func(e ledger.Effect) bool { return e.Name == m.Loose.Effect && e.State == ledger.EffectFailed }
+	isInDoubt := func(e ledger.Effect) bool { return e.Name == m.Loose.Effect && e.State == ledger.EffectBegun }
 	switch {
-	case m.Loose == "":
+	case !m.Loose.IsSet():
 		return ""
-	case m.Loose == ledger.Exhausted:
+	case m.Loose.Exhausted:
 		return "It has used up the consumer's MaxDeliver, so it does not come again by itself. "
-	case m.Loose == ledger.Refused:
+	case m.Loose.Refused:
 		return "A planned stop has refused it, and interlok-ha messages retry ID passes it to Resume. "
-	case m.Loose == ledger.Incomplete:
+	case m.Loose.Incomplete:
 		return "The cluster has refused a delivery inside its handler, which has gone on without that part. "
 	case m.isUndone() && slices.ContainsFunc(m.Unknown(), hasFailed): // unknownAdvice says all
 		return ""
 	case slices.ContainsFunc(m.Effects, hasFailed):
 		return fmt.Sprintf("It has ended although the effect %q needed another try; "+
-			"a compensation gets that with profiler.Undo. ", m.Loose)
+			"a compensation gets that with profiler.Undo. ", m.Loose.Effect)
 	case slices.ContainsFunc(m.Effects, isInDoubt):
-		return fmt.Sprintf("It has ended while the effect %q was in doubt, so ask its receiver. ", m.Loose)
+		return fmt.Sprintf("It has ended while the effect %q was in doubt, so ask its receiver. ", m.Loose.Effect)
 	}
 	return fmt.Sprintf("Its last delivery has not read the completed effect %q, so its outcome may ignore that. ",
-		m.Loose)
+		m.Loose.Effect)
 }
 
 // unknownAdvice names the effects that a message with a loose end or an undo has left without a known outcome.
@@ -92,7 +92,7 @@ func (m *Message) unknownAdvice() string {
 	for _, e := range m.Unknown() {
 		all = append(all, effectWithKey(e.Name, ledger.Key(m.Workflow, m.ID(), m.Stamp, e.Name, e.ID)))
 	}
-	if len(all) == 0 || m.Loose == "" && !m.isUndone() {
+	if len(all) == 0 || !m.Loose.IsSet() && !m.isUndone() {
 		return ""
 	}
 	return "Only the receiver knows the outcome of " + strings.Join(all, ", and of ") + ". "

@@ -19,16 +19,16 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 		journal             ledger.Journal
 		status, show, never string
 	}{
-		{ledger.Journal{Loose: "ship", Effects: effects}, key, key, "is undone"},
-		{ledger.Journal{Loose: "ship", Effects: effects}, key, key, "profiler.Undo"},
-		{ledger.Journal{Loose: "ship", Effects: effects[:1]}, key, "profiler.Undo", "is undone"},
-		{ledger.Journal{Loose: "charge", Effects: effects[:1]}, key, key, "is undone"},
+		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects}, key, key, "is undone"},
+		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects}, key, key, "profiler.Undo"},
+		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects[:1]}, key, "profiler.Undo", "is undone"},
+		{ledger.Journal{Loose: ledger.Loose{Effect: "charge"}, Effects: effects[:1]}, key, key, "is undone"},
 		{ledger.Journal{Effects: effects}, "", key, "is undone"},
 		{ledger.Journal{Effects: effects[:1]}, "", "", key},
-		{ledger.Journal{Loose: "charge"}, `"charge"`, `"charge"`, "key"},
-		{ledger.Journal{Loose: ledger.Incomplete}, "inside its handler", "inside its handler", "effect"},
-		{ledger.Journal{Loose: ledger.Refused, Unkept: 44}, "44 further", "planned stop", "key"},
-		{ledger.Journal{Loose: ledger.Refused}, "planned stop", "planned stop", "further"},
+		{ledger.Journal{Loose: ledger.Loose{Effect: "charge"}}, `"charge"`, `"charge"`, "key"},
+		{ledger.Journal{Loose: ledger.Loose{Incomplete: true}}, "inside its handler", "inside its handler", "effect"},
+		{ledger.Journal{Loose: ledger.Loose{Refused: true}, Unkept: 44}, "44 further", "planned stop", "key"},
+		{ledger.Journal{Loose: ledger.Loose{Refused: true}}, "planned stop", "planned stop", "further"},
 	} {
 		m := &Message{Record: ledger.Record{Key: "o-17", Workflow: "orders", Journal: tt.journal}}
 		m.State = ledger.StateDone
