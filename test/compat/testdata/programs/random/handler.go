@@ -125,10 +125,6 @@ func (d delivery) effect(ctx context.Context, name string, first func(context.Co
 }
 
 func (d delivery) undo(ctx context.Context, name string) error {
-	// An undo with an ended context stays owed in 0.6.0. A real cache would then evict other messages.
-	if isReal := *seeds == 0; isReal {
-		ctx = context.WithoutCancel(ctx)
-	}
 	d.print("undo %s is called, and its context has %s", name, describe(ctx.Err()))
 	err := undo(ctx, "undo-"+name, name[1:], func(ctx context.Context, key string) error {
 		return d.receive(ctx, "undo "+name, key)

@@ -64,6 +64,9 @@ func playTerm(ctx context.Context, p *profiler.Profiler) {
 
 	switch end := ends[*termNumber-1]; end {
 	case "finish":
+		if !t.Resume {
+			t.repeatEvicted(ctx)
+		}
 		fmt.Println("please finish")
 	case "kill":
 		t.sendLast(ctx, func() {
@@ -78,14 +81,25 @@ func playTerm(ctx context.Context, p *profiler.Profiler) {
 	<-ctx.Done()
 }
 
+// repeatEvicted fills the cache twice, which evicts all ended messages in whatever order, and sends them again.
+func (t *term) repeatEvicted(ctx context.Context) {
+	for i := range 200 {
+		_ = t.orders.Deliver(ctx, fmt.Sprint("filler-", i), func(context.Context) error { return nil })
+	}
+	for _, id := range t.list() {
+		d := t.delivery(id)
+		d.send(ctx, d.handle)
+	}
+}
+
 func (t *term) delivery(id string) delivery {
 	return delivery{service: t.service, story: fmt.Sprint(t.seed, " ", id), id: id, round: t.round}
 }
 
-// list returns the messages of this term in a drawn order. Resume ends messages in any order, so a program with Resume
-// gets too few to fill the cache. Otherwise chance would decide which of them are evicted.
+// list returns the messages of this term in a drawn order. They are too few to fill the cache, or chance would decide
+// which are evicted: Resume ends messages in any order, and the search for loose ends counts as a use of their records.
 func (t *term) list() (ids []string) {
-	perTerm := 40
+	perTerm := 24
 	if t.Resume {
 		perTerm = 8
 	}
