@@ -50,7 +50,7 @@ func TestOldMachines(t *testing.T) {
 		"one has the database": "quorum 2; store true; node x; node y; 0s start x y; " + restore +
 			"10s store cut a; 10s store cut b; " + works + "20s start x; 20.3s expect none",
 		"one reports a master": old + "10s cut a=x; 10s cut b=x; 10s cut a=y; 10s cut b=y; 10s backup a; " +
-			"11s start a b; 30s expect master x",
+			"10s cut a>z; 10s cut b>z; 11s start a b; 30s expect master x",
 		"one is forced": replaced + works + "20s start x; 25s promote x; 30s expect master x",
 	} {
 		t.Run(name, func(t *testing.T) {
