@@ -146,6 +146,19 @@ func (r *rig) work() context.Context {
 }
 
 func TestRulesOfDeliver(t *testing.T) {
+	showRule(t, "an inner delivery that is interrupted makes its message incomplete", func(r *rig) {
+		_ = r.deliver(func(ctx context.Context) error {
+			r.ledger.Drain(time.Second)
+			<-ctx.Done()
+			_ = r.orders.Deliver(ctx, "o-2", r.never)
+			return nil
+		})
+		r.equal(r.record().Loose.Incomplete, true)
+	})
+	showRule(t, "Remember needs a workflow", func(r *rig) {
+		r.p.Service("check", profiler.Remember(time.Hour))
+		r.contains(&r.log, "it is no workflow")
+	})
 	showRule(t, "names and ids are short UTF-8", func(r *rig) {
 		for _, bad := range []string{"", "\xff", strings.Repeat("x", 701)} {
 			r.contains(r.p.Workflow(bad).Deliver(r.Context(), "o-1", r.never), "UTF-8")
@@ -295,6 +308,10 @@ func TestRulesOfAnExchange(t *testing.T) {
 }
 
 func TestRulesOfEffects(t *testing.T) {
+	showRule(t, "an effect whose context has ended needs no commit", func(r *rig) {
+		r.cluster.BeforeCommit = func() error { return r.never(r.Context()) }
+		r.inside(func(ctx context.Context) { r.contains(shipping(r.never)(endedBy(ctx, nil)), "canceled") })
+	})
 	showRule(t, "a handler may repeat an effect that has failed", func(r *rig) {
 		r.inside(func(ctx context.Context) {
 			r.equal(shipping(returning(errClosed))(ctx), errClosed)
@@ -429,6 +446,17 @@ func TestRulesOfResults(t *testing.T) {
 }
 
 func TestRulesOfUndos(t *testing.T) {
+	showRule(t, "the error of an undo is never permanent", func(r *rig) {
+		r.inside(func(ctx context.Context) {
+			r.equal(profiler.IsPermanent(undoWith(ctx, "refund", returning(errForGood))), false)
+		})
+	})
+	showRule(t, "an undo does not run if its mark is not committed", func(r *rig) {
+		r.inside(func(ctx context.Context) {
+			r.cluster.BeforeCommit = func() error { return errClosed }
+			r.contains(undoWith(ctx, "refund", r.never), `the undo "refund" does not run`)
+		})
+	})
 	showRule(t, "a delivery that misses a completed undo can only fail", func(r *rig) {
 		r.inside(func(ctx context.Context) { _ = undoWith(ctx, "refund", succeed) })
 		r.contains(r.deliver(succeed), "has not called")
@@ -489,6 +517,11 @@ func TestRulesOfKeylessRequests(t *testing.T) {
 }
 
 func TestRulesOfResume(t *testing.T) {
+	showRule(t, "a panic is logged", func(r *rig) {
+		_ = r.deliver(returning(errClosed))
+		r.resumeFor(2*time.Second, func(context.Context) error { panic("no customer") })
+		r.contains(&r.log, "no customer")
+	})
 	for result, want := range map[error]string{nil: "", errClosed: "tried again", errForGood: "failed for good"} {
 		showRule(t, "only failures are logged", func(r *rig) {
 			_ = r.deliver(returning(errClosed))

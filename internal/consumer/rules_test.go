@@ -101,3 +101,15 @@ func TestWhatAReportLogsAndSends(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyASourceThatIsReadHasAdvice(t *testing.T) {
+	w, m := open(t)
+	s := w.Source(nil)
+	s.Describe("raise it", time.Hour)
+	for err, want := range map[error]string{nil: "raise it", ErrAbsent: ""} {
+		s.Report(t.Context(), err)
+		if got := m.ledger.Sources()[0]; got.Advice != want || m.ledger.Redelivery("orders") != time.Hour {
+			t.Errorf("after %v the report is %+v", err, got)
+		}
+	}
+}

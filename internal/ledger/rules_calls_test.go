@@ -21,9 +21,10 @@ func (s *scene) callOf(c command) ledger.Call {
 		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
 		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
-	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE
+	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [incomplete]
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
 		call.Mode, call.Error, call.Result = c.word(1), o["error"], []byte(o["result"])
+		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
 			mark := ledger.MarkOf(undo, call.EffectID)
 			call.Effect, call.EffectID, call.Result = mark.Name, mark.ID, mark.Value

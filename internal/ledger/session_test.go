@@ -153,3 +153,20 @@ func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestPermissionDoesNotPassToTheNextTerm(t *testing.T) {
+	s := newScene()
+	a := must(s.session.Call(s.callOf(parseCommand("begin"))))
+	if s.ledger.Open(); time.Until(a.Until()) > 0 {
+		t.Error("the delivery may go on")
+	}
+}
+
+func TestSharedWritePermitsNothingForAProgramThatHasDied(t *testing.T) {
+	s := newScene().session
+	all := beginEffects(t, s, 1, 2)
+	s.Close()
+	if s.Commit(all); all[1].Err == nil {
+		t.Error("the effect may begin")
+	}
+}
