@@ -37,7 +37,8 @@ func (s *faultyStore) Lease() time.Duration {
 // beginEffects begins a delivery and n effects, and returns their answers, which still need a commit.
 func beginEffects(t *testing.T, s *ledger.Session, delivery uint64, n int) (all []ledger.Pending) {
 	t.Helper()
-	begin := ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: strconv.Itoa(int(delivery))}
+	id := strconv.FormatUint(delivery, 10)
+	begin := ledger.Call{Op: ledger.OpBegin, Delivery: delivery, Workflow: "orders", Message: id}
 	if _, err := s.Call(begin); err != nil {
 		t.Fatal(err)
 	}
