@@ -90,7 +90,8 @@ func TestDashboardFlights(t *testing.T) {
 	if n := strings.Count(head[1], "</th>"); n != 7 {
 		t.Errorf("%d headings, want 7", n)
 	}
-	for _, field := range []string{"e.key", "e.workflow", "todoOf(e", "e.open", "doubtsOf(e", "e.published", "e.ageMs"} {
+	shown := []string{"e.key", "e.workflow", "todoOf(e", "e.open", "doubtsOf(e", "e.published", "e.ageMs"}
+	for _, field := range shown {
 		if !strings.Contains(cells[1], field) {
 			t.Errorf("no cell shows %s", field)
 		}

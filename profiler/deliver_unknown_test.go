@@ -143,7 +143,10 @@ func TestOwedUndoEndsWithAContextThatWasLive(t *testing.T) {
 	err := s.program.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		return profiler.Undo(ctx, "refund", "", func(ctx context.Context, _ string) error { cancel(); return ctx.Err() })
+		return profiler.Undo(ctx, "refund", "", func(ctx context.Context, _ string) error {
+			cancel()
+			return ctx.Err()
+		})
 	})
 	wantText(t, err, "canceled")
 }

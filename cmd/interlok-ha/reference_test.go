@@ -36,8 +36,7 @@ func TestReference(t *testing.T) {
 		}
 	}
 	page += "\n## Global flags\n" + describeFlags(root.PersistentFlags(), nil)
-	page += "\n## Instance flags\n\nThese flags select the instance that a subcommand connects to.\n" +
-		flagTable(selectors)
+	page += "\nThe **instance flags** select the instance to which a subcommand connects.\n" + flagTable(selectors)
 	page += "\n## Exit codes\n" + manual.Header("code", "meaning") +
 		manual.Row(fmt.Sprint(cli.ExitDone), "The subcommand succeeded. For `is-master`, the instance is master.") +
 		manual.Row(fmt.Sprint(cli.ExitFailed), "It failed. For `is-master`, the instance is a slave; "+
@@ -89,7 +88,7 @@ func describeFlags(flags *pflag.FlagSet, selectors []string) string {
 	if len(selectors) == 0 || len(own)+len(selectors) != len(rows) {
 		return flagTable(rows)
 	}
-	return flagTable(own) + "\nThe [instance flags](#instance-flags) apply.\n"
+	return flagTable(own) + "\nThe [instance flags](#global-flags) apply.\n"
 }
 
 func flagTable(rows []string) string {

@@ -11,7 +11,8 @@ import (
 //	  number, began, ended, omitted: numbers
 //	  instance, error: texts
 //	  acts       a count, and for each:
-//	    state    number: 0 no outcome, 1 failed, 2 completed, 3 permanent, 4 skipped; plus 8 for a step, 16 if repeated
+//	    state    number: 0 no outcome, 1 failed, 2 completed, 3 permanent, 4 skipped;
+//	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
 //

@@ -168,7 +168,10 @@ func TestLongAttemptKeepsWhatExplainsMost(t *testing.T) {
 		{"begin a a:failed=x" + many + " end=y", "a:failed=x", "e0:", 41},
 		{"begin a begin a a:completed" + many, "again a:completed", "e0:", 41},
 		{"begin" + many + " begin a a:completed", "a:completed", "e0:", 41},
-		{"begin begin a" + eachOf(40, "e%") + " a:failed=x" + eachOf(40, "e%:failed=context_canceled"), "=x", "e0:", 41},
+		{
+			"begin begin a" + eachOf(40, "e%") + " a:failed=x" + eachOf(40, "e%:failed=context_canceled"),
+			"=x", "e0:", 41,
+		},
 	} {
 		last := new(playStory(c.script).Story()).last()
 		got := storyText(Story{Attempts: []Attempt{*last}})
@@ -192,7 +195,9 @@ const storyBytes = "\x01\x02\x03\x04\x05\x01a\x02no\x01\x11\x04ship\x017\x01x\x0
 func TestStoryBytes(t *testing.T) {
 	ship := Act{Name: "ship", ID: "7", Outcome: Failed, Error: "x", Repeated: true}
 	want := Story{
-		Attempts:  []Attempt{{Number: 2, Began: 3, Ended: 4, Omitted: 5, Instance: "a", Error: "no", Acts: []Act{ship}}},
+		Attempts: []Attempt{
+			{Number: 2, Began: 3, Ended: 4, Omitted: 5, Instance: "a", Error: "no", Acts: []Act{ship}},
+		},
 		Producers: []Act{{Name: "p", Outcome: Completed, IsStep: true}},
 	}
 	if got := want.encode(); string(got) != storyBytes {

@@ -48,6 +48,7 @@ func TestCallsExist(t *testing.T) {
 		}
 	}
 	call := regexp.MustCompile("(?m)(?:^|[`(]|[$#] )interlok-ha ([a-z-]+)( [a-z-]+)?([^`#\n]*)")
+	globalFlags, instanceFlags, _ := strings.Cut(sections["Global flags"], "**instance flags**")
 	pages, calls := written(t), 0
 	delete(pages, "PROTOCOL.md") // there the program's name begins the labels of derived keys
 	for name, text := range pages {
@@ -61,12 +62,12 @@ func TestCallsExist(t *testing.T) {
 			if help == "" {
 				t.Errorf("%s: %s: there is no such subcommand", name, m[0])
 			}
-			if strings.Contains(help, "(#instance-flags)") {
-				help += sections["Instance flags"]
+			if strings.Contains(help, "[instance flags]") {
+				help += instanceFlags
 			}
 			own, _, _ := strings.Cut(m[2]+m[3], " -- ")
 			for _, flag := range regexp.MustCompile(`--[a-z-]+`).FindAllString(own, -1) {
-				if !regexp.MustCompile(flag + "[ `]").MatchString(help + sections["Global flags"]) {
+				if !regexp.MustCompile(flag + "[ `]").MatchString(help + globalFlags) {
 					t.Errorf("%s: %s: there is no flag %s", name, m[0], flag)
 				}
 			}

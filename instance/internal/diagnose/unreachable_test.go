@@ -51,7 +51,8 @@ func TestStalledMasterNamesItsPort(t *testing.T) {
 		if !reached {
 			f.Cache.Followers = nil
 		}
-		if got := textOfCode(f.Problems(), admin.ProblemCommit); got == "" || strings.Contains(got, ":2711") == reached {
+		got := textOfCode(f.Problems(), admin.ProblemCommit)
+		if got == "" || strings.Contains(got, ":2711") == reached {
 			t.Errorf("slaves are connected: %v; the problem is %q", reached, got)
 		}
 	}

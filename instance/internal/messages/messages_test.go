@@ -382,8 +382,8 @@ func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 }
 
 func TestUnclaimed(t *testing.T) {
-	// Each word has the ids that nobody works on. The words are half of stuck.ClaimTime apart. A * says that the service
-	// processes a message that it has taken up.
+	// Each word has the ids that nobody works on. The words are half of stuck.ClaimTime apart. A * says that the
+	// service processes a message that it has taken up.
 	for words, want := range map[string]string{
 		"a a a a -":                   "0 0 1 1 0",
 		"abc bc bc c c -":             "0 0 0 0 0 0",

@@ -28,12 +28,14 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 		runs     bool
 		want     string
 	}{
-		"a record that fails":      {record, 3, 0, false, "problem is blocked"},
-		"while it is tried again":  {record, 4, 0, true, "problem is blocked"},
-		"its first failures":       {ledger.Journal{Source: ledger.Ordered, Since: lately}, 3, 0, false, ""},
-		"a slow record":            {record, 1, 2 * StallTime, true, "advice hangs"},
-		"a slow request":           {ledger.Journal{Since: long}, 1, 2 * StallTime, true, ""},
-		"a resumed order":          {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, false, "problem fails"},
+		"a record that fails":     {record, 3, 0, false, "problem is blocked"},
+		"while it is tried again": {record, 4, 0, true, "problem is blocked"},
+		"its first failures":      {ledger.Journal{Source: ledger.Ordered, Since: lately}, 3, 0, false, ""},
+		"a slow record":           {record, 1, 2 * StallTime, true, "advice hangs"},
+		"a slow request":          {ledger.Journal{Since: long}, 1, 2 * StallTime, true, ""},
+		"a resumed order": {
+			ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, false, "problem fails",
+		},
 		"after two switchovers":    {ledger.Journal{Resumed: true, Since: long}, 3, time.Minute, true, ""},
 		"a record after a retry":   {retried, 3, StallTime + 1, false, "advice is half done"},
 		"a refunded order":         {refunded, 1, time.Hour, false, "advice has not ended"},

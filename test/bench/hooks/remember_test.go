@@ -19,7 +19,8 @@ func TestRemember(t *testing.T) {
 	if !*measure || *archiveFor == 0 {
 		t.Skip("needs -measure and -archive")
 	}
-	plain, remembering, postgres := cluster{role: "bench-command"}.start(t), cluster{role: "bench-command"}.start(t), startPostgres(t, 1, network{})
+	ours := cluster{role: "bench-command"}
+	plain, remembering, postgres := ours.start(t), ours.start(t), startPostgres(t, 1, network{})
 	play := func(s system, l load) result {
 		l.Effects, l.Callers = 1, 64
 		before := s.cpu()
