@@ -18,7 +18,8 @@ step_e2e() {
 step_netns() {
 	need_namespaces
 	local nightly='|TestUnreachableByDesign|TestCardWithoutIPv6|TestAnnouncementHasRouterFlag|TestManyAddresses'
-	go_test -timeout=60m -parallel=6 ./test/netns -netns -skip="TestWitness$(day_night "$nightly" '')" $(full)
+	go_test -timeout=60m -parallel=6 ./test/netns -netns \
+		-skip="TestWitness|TestMeasure$(day_night "$nightly" '')" $(full)
 }
 
 # The README's three uses. The test has a bound on the takeover.
