@@ -60,20 +60,19 @@ func leaveSilentServer(ctx context.Context, conn *nats.Conn, log *slog.Logger) {
 	}
 }
 
-// request calls send, which makes requests about a stream. If a missing permission has caused a timeout, request
-// returns that cause. The server does not answer such a request, but sends an error to the connection.
-func request(conn *nats.Conn, stream string, send func() error) error {
-	earlier := conn.LastError()
-	err := send()
+// explain returns the error of a request, or the missing permission that has caused its timeout. The server does not
+// answer such a request, but sends an error to the connection. earlier is the connection's error before the request.
+func (d *durable) explain(err, earlier error) error {
 	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, errUnanswered) {
 		return err
 	}
+	conn := d.js.Conn()
 	inbox := cmp.Or(conn.Opts.InboxPrefix, nats.InboxPrefix)
 	switch last := conn.LastError(); {
 	case !errors.Is(last, nats.ErrPermissionViolation):
 	case strings.Contains(last.Error(), `Subscription to "`+inbox): // the client subscribes once for all requests
 		return fmt.Errorf("%w; permit it, and restart the service", last)
-	case !errors.Is(last, earlier) && strings.Contains(last.Error(), "."+stream):
+	case !errors.Is(last, earlier) && strings.Contains(last.Error(), "."+d.stream):
 		return last
 	}
 	return err

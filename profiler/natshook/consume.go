@@ -123,10 +123,14 @@ func (r *reader) run(ctx context.Context, step *profiler.Step) (err error) {
 	}
 	source := r.workflow.Source(conn.Servers())
 	defer source.Close(ctx)
+	var described *jetstream.ConsumerInfo
 	for failures := 0; ctx.Err() == nil; {
 		err := r.pull(ctx)
 		if err == nil {
-			source.Describe(r.durable.advice, r.retries.longestWait(r.durable.info))
+			if described != r.durable.info { // there has been a check
+				described = r.durable.info
+				source.Describe(r.durable.advice, r.retries.longestWait(described))
+			}
 			source.Report(ctx, r.answers.check(r.durable.info, len(r.slots) > 0))
 			failures = 0
 			continue
@@ -150,15 +154,15 @@ func (r *reader) pull(ctx context.Context) error {
 	if err := r.durable.check(ctx); err != nil {
 		return err
 	}
-	if err := request(r.durable.js.Conn(), r.durable.stream, func() error { return r.fetch(ctx) }); err != nil {
-		return fmt.Errorf("read %s: %w", &r.durable, err)
+	if err := r.fetch(ctx); err != nil {
+		return fmt.Errorf("read %s: %w", &r.durable, r.durable.explain(err, r.durable.connErr))
 	}
 	return nil
 }
 
 // fetch requests as many messages as can be handled now, and starts their handlers.
 func (r *reader) fetch(ctx context.Context) error {
-	config := &r.durable.info.Config
+	config, connErr := &r.durable.info.Config, r.durable.connErr
 	free, wait := r.reserve(ctx, atMost(maxBatch, config.MaxRequestBatch)), atMost(pullWait, config.MaxRequestExpires)
 	defer func() {
 		for range free {
@@ -183,7 +187,7 @@ func (r *reader) fetch(ctx context.Context) error {
 		r.durable.progress.noteDelivery(meta)
 		r.handlers.Go(func() {
 			defer func() { <-r.slots }()
-			r.handle(ctx, message{m, meta, config})
+			r.handle(ctx, message{m, meta, config, connErr})
 		})
 	}
 	if batch.Error() == nil && free == requested && time.Since(began) >= wait+clientGrace {

@@ -25,6 +25,8 @@ type durable struct {
 	info     *jetstream.ConsumerInfo
 	// checked is when the last check has succeeded.
 	checked time.Time
+	// connErr is the connection's error at that time. Reading it for each message would wait for the client's writes.
+	connErr error
 	// missed is since when the consumer has been missing, and is zero while it exists.
 	missed   time.Time
 	progress progress
@@ -46,7 +48,8 @@ func (d *durable) check(ctx context.Context) error {
 	if err := checkConnection(d.js.Conn()); err != nil {
 		return err
 	}
-	switch err := request(d.js.Conn(), d.stream, func() error { return d.find(ctx) }); {
+	earlier := d.js.Conn().LastError()
+	switch err := d.explain(d.find(ctx), earlier); {
 	case errors.Is(err, jetstream.ErrStreamNotFound) && d.info == nil:
 		return fmt.Errorf("the stream %s %w", d.stream, consumer.ErrAbsent)
 	case errors.Is(err, jetstream.ErrStreamNotFound):
@@ -60,7 +63,7 @@ func (d *durable) check(ctx context.Context) error {
 	case d.info.Paused:
 		return fmt.Errorf("%s is paused for another %s", d, d.info.PauseRemaining.Round(time.Second))
 	}
-	d.checked = time.Now()
+	d.checked, d.connErr = time.Now(), d.js.Conn().LastError()
 	return nil
 }
 

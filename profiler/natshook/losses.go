@@ -32,6 +32,8 @@ type progress struct {
 	latest  jetstream.SequencePair
 	backlog uint64
 	gaps    []gap
+	// expectsGaps says that a filter is known to leave out sequence numbers, so that a gap alone shows no loss.
+	expectsGaps bool
 }
 
 // noteDelivery records a gap only between two deliveries in a row, because another client may have had the rest.
@@ -46,7 +48,10 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 	}
 	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
 		hasShrunk := meta.NumPending+1 < p.backlog
-		p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
+		// One expected gap is kept, so that the next check notices a change of the stream's subjects.
+		if hasShrunk || !p.expectsGaps || len(p.gaps) == 0 {
+			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
+		}
 	}
 	p.latest, p.backlog = now, meta.NumPending
 }
@@ -76,7 +81,7 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 
 func (p *progress) beginAt(info *jetstream.ConsumerInfo) {
 	p.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
-	p.backlog = info.NumPending
+	p.backlog, p.expectsGaps = info.NumPending, false
 }
 
 const (
@@ -131,6 +136,7 @@ func (d *durable) logLosses(ctx context.Context) {
 		return
 	}
 	readsAll := f.coversStream(&stream.Config)
+	d.progress.expectsGaps = !readsAll
 	for _, g := range gaps {
 		if lost, text := g.loss(stream, readsAll); text != "" {
 			d.log.Error(text, "first", lost.first, "last", lost.last)
@@ -140,18 +146,16 @@ func (d *durable) logLosses(ctx context.Context) {
 }
 
 // streamInfo does not repeat a request that was denied, because each one would delay the messages until its timeout.
-func (d *durable) streamInfo(ctx context.Context) (info *jetstream.StreamInfo, _ error) {
+func (d *durable) streamInfo(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if errors.Is(d.streamErr, nats.ErrPermissionViolation) {
 		return nil, d.streamErr
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 	defer cancel()
-	d.streamErr = request(d.js.Conn(), d.stream, func() error {
-		stream, err := d.js.Stream(ctx, d.stream)
-		if err == nil {
-			info = stream.CachedInfo()
-		}
-		return err
-	})
-	return info, d.streamErr
+	earlier := d.js.Conn().LastError()
+	stream, err := d.js.Stream(ctx, d.stream)
+	if d.streamErr = d.explain(err, earlier); d.streamErr != nil {
+		return nil, d.streamErr
+	}
+	return stream.CachedInfo(), nil
 }

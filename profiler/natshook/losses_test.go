@@ -68,3 +68,17 @@ func TestBacklogThatShrinksBetweenChecksIsAGap(t *testing.T) {
 		}
 	}
 }
+
+func TestExpectedGapsDoNotPileUp(t *testing.T) {
+	for expectsGaps, want := range map[bool]int{false: 5, true: 2} {
+		p := progress{expectsGaps: expectsGaps}
+		var at jetstream.SequencePair
+		for _, backlog := range []uint64{9, 8, 7, 6, 5, 0} {
+			at.Consumer, at.Stream = at.Consumer+1, at.Stream+10
+			p.noteDelivery(&jetstream.MsgMetadata{Sequence: at, NumDelivered: 1, NumPending: backlog})
+		}
+		if len(p.gaps) != want || !p.gaps[want-1].hadBacklog {
+			t.Errorf("got %v, want %d gaps, and a lost backlog in the last", p.gaps, want)
+		}
+	}
+}

@@ -24,6 +24,8 @@ type message struct {
 	meta *jetstream.MsgMetadata
 	// config has the settings that the consumer has on the server.
 	config *jetstream.ConsumerConfig
+	// connErr is the connection's error at the last check before the delivery.
+	connErr error
 }
 
 // defaultID includes the time, because a stream that is created anew uses the same sequence numbers again.
@@ -66,7 +68,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 	case err == nil:
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
-		err = request(r.durable.js.Conn(), m.meta.Stream, func() error { return m.DoubleAck(limited) })
+		err = r.durable.explain(m.DoubleAck(limited), m.connErr)
 	case consumer.IsFinal(err):
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()
