@@ -45,6 +45,7 @@ type claim struct {
 	nextSendAt    time.Duration
 	deadline      time.Duration // time at which this claim fails, unless it is won earlier
 	epochRaised   bool          // the epoch of this claim was already raised once because of a competing claim
+	outbids       int           // how often the epoch was raised above a vote that another instance still held
 	coldStart     bool          // no instance is known to have a cache record, so no record can be lost
 }
 
@@ -261,13 +262,27 @@ func (m *Machine) handleCompetingClaim(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
+// maxOutbids limits how often a claim raises its epoch above a vote that another instance still holds. Each new epoch
+// extends the claim's deadline. Without a limit, two candidates that share the votes and cannot hear each other would
+// outbid each other for ever, and neither would free its votes.
+const maxOutbids = 3
+
 // handleVoteRefusal processes a voter's refusal to vote for this instance's claim. If the voter has already voted
 // for an equal or greater epoch, the claim is repeated with a greater one.
 func (m *eligibility) handleVoteRefusal(p *heartbeat.Packet) {
-	if m.state == heartbeat.StateClaiming && m.claim.stored && m.needsVotes() &&
-		p.Promise.Epoch >= m.claim.epoch && p.Promise.Instance != m.cfg.Self && m.ruleOn(RuleRaise) {
-		m.raiseClaimEpoch()
+	c := &m.claim
+	asking := m.state == heartbeat.StateClaiming && c.stored && m.needsVotes()
+	epochTaken := p.Promise.Epoch >= c.epoch && p.Promise.Instance != m.cfg.Self
+	if !asking || !epochTaken || !m.ruleOn(RuleRaise) {
+		return
 	}
+	if !p.Promise.Instance.IsZero() {
+		if c.outbids == maxOutbids {
+			return
+		}
+		c.outbids++
+	}
+	m.raiseClaimEpoch()
 }
 
 // promote carries out an operator's order to make this instance master.
