@@ -127,6 +127,8 @@ func (in *Inspector) changeCommand(cmd *cobra.Command, change messageChange) *co
 			}
 			return in.Print(m, func(out *screen.Page) { show(out, m) })
 		}
+		// The slow search comes first, so that the selection is fresh when the messages are changed.
+		listed := change.countDeep(cmd.Context(), c, q.MessageQuery)
 		all, err := change.selected(cmd.Context(), c, ids, q.MessageQuery)
 		if err != nil {
 			return err
@@ -134,7 +136,7 @@ func (in *Inspector) changeCommand(cmd *cobra.Command, change messageChange) *co
 		if len(all) == 0 {
 			in.Note("the filter finds nothing to " + cmd.Name())
 		}
-		if more := change.countDeep(cmd.Context(), c, q.MessageQuery) - len(all); more > 0 {
+		if more := listed - len(all); more > 0 {
 			in.NoteAlways(fmt.Sprintf("messages ls finds %d more, by a key or by the error of an effect or step; "+
 				"to %s them, pass their ids", more, cmd.Name()))
 		}
