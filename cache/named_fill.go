@@ -4,6 +4,7 @@ import "github.com/interlok-ha/interlok-ha/internal/archive"
 
 func init() {
 	archive.FillOf = func(named any) (int, int64, int64) { return named.(*Named).fill() }
+	archive.CanGrow = func(named any, factor int64) bool { return named.(*Named).canGrow(factor) }
 }
 
 // fill implements [archive.FillOf].

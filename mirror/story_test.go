@@ -70,3 +70,24 @@ func TestStoryGivesWayWhenMemoryIsFull(t *testing.T) {
 		succeeds(t, a.ship("o-17", nil))
 	})
 }
+
+// A master gives up half-done messages when those in flight cannot double, so their stories must not cause that.
+func TestStoriesOfAnOutageLeaveRoomForItsMessages(t *testing.T) {
+	small := func(cfg *cache.Config) { cfg.MaxBytes, cfg.MaxInFlight = 16<<20, 100_000 }
+	withTinyMaster(t, small, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		closed := errors.New(strings.Repeat("closed", 70))
+		for n := range 1200 {
+			for range 4 {
+				if err := a.ship(fmt.Sprint("o-", n), closed); !errors.Is(err, closed) {
+					t.Fatalf("message %d: %v", n, err)
+				}
+			}
+			if !a.mirror.named.CanDouble() {
+				t.Fatalf("memory is short after %d messages", n)
+			}
+		}
+		if m, _ := a.mirror.Get("o-0"); m.story == nil {
+			t.Error("the first message has no story")
+		}
+	})
+}
