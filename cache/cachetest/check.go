@@ -181,6 +181,9 @@ func (l *Lab) checkOrphans(m *Instance, name string, have []cache.Entry) {
 	if name == cache.DefaultName {
 		return // checkOrders has the rules for these
 	}
+	if !m.at.whole() {
+		return // the records that the lab has missed may have settled any orphan
+	}
 	for _, o := range l.expect {
 		if o.in.dead || o.over || o.cache != name || l.dropped[name+"/"+o.key] || l.ended(m.at, &o) {
 			continue

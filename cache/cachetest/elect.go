@@ -134,8 +134,11 @@ func (l *Lab) barrier(i *Instance, epoch uint64, near, also []*Instance) bool {
 		l.Fail("barrier of %s: %v", i.Name, err)
 	}
 	i.follows, i.followed = nil, nil
-	for _, p := range near {
-		l.promise(p, cache.Reign{Epoch: epoch, Instance: i.ID})
+	// A lossy link may have kept the barrier from a peer. Then only that peer's EventSealed shows a promise.
+	if !l.Fabric.lossy() {
+		for _, p := range near {
+			l.promise(p, cache.Reign{Epoch: epoch, Instance: i.ID})
+		}
 	}
 	l.Check()
 	now := l.where(i)

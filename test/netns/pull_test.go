@@ -167,6 +167,10 @@ func TestNoPutIsLostWithCutLinks(t *testing.T) {
 		pair := rand.Perm(len(slaves))
 		links := [][2]*lab.Instance{{master, slaves[0]}, {slaves[pair[0]], slaves[pair[1]]}, {master, slaves[1]}}
 		for _, l := range links[:1+rand.N(len(links))] {
+			bothOld := number(l[0])%2 == 0 && number(l[1])%2 == 0
+			if bothOld && l[0] != master {
+				continue // two candidates of 0.6.0 that cannot hear each other may split the votes for ever
+			}
 			t.Logf("round %d: the master is %s, and %s is cut from %s", round, master.Name, l[0].Name, l[1].Name)
 			w.cutLink(number(l[0]), number(l[1]))
 		}
