@@ -41,6 +41,9 @@ func running(t *testing.T, program string) (facts []string) {
 			ready := !s.Instance.Starting && len(s.Instance.Unready) == 0
 			return ready && len(s.Peers) == 1 && len(s.Peers[0].Unready) == 0
 		})
+		i.WaitStatus("the settings are compared", time.Minute, func(s admin.Status) bool {
+			return s.Comparison == nil || len(s.Comparison.Unknown) == 0 // releases before 0.6.0 compare nothing
+		})
 	}
 
 	for _, i := range []*lab.Instance{a, b} {
