@@ -29,6 +29,15 @@ type oldMachine struct {
 	hasMaster bool
 	// heardUntil is when it counts as silent.
 	heardUntil time.Duration
+	hidden     []hiddenPeer
+}
+
+// hiddenPeer is an instance that an old machine hears, but that is unknown here, for example because of a firewall.
+type hiddenPeer struct {
+	first heartbeat.Heard // first is the old machine's first report of it.
+	since time.Duration   // since is when that report arrived.
+	// runs is true if it has gone on sending for so long that a packet should have arrived here.
+	runs bool
 }
 
 // predatesRestore reports whether v is the list of a cluster that a restored one has replaced. The epochs that this
@@ -83,6 +92,10 @@ func (m *leadership) trackOldMachine(p *heartbeat.Packet, isOld bool) {
 		return
 	}
 	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
+	var hidden []hiddenPeer
+	if i := slices.IndexFunc(m.oldMachines, func(o oldMachine) bool { return o.seat == seat }); i >= 0 {
+		hidden = m.oldMachines[i].hidden
+	}
 	m.oldMachines = slices.DeleteFunc(m.oldMachines, func(o oldMachine) bool {
 		return o.seat == seat || m.now > o.heardUntil
 	})
@@ -94,8 +107,33 @@ func (m *leadership) trackOldMachine(p *heartbeat.Packet, isOld bool) {
 			voters:     p.Voters,
 			hasMaster:  m.reportsOldMaster(p),
 			heardUntil: m.now + 2*max(m.timers.Down, p.Lease()),
+			hidden:     m.hiddenPeers(p, hidden),
 		})
 	}
+}
+
+// hiddenPeers returns the hidden peers of the sender of p. before is the result for its previous packet.
+func (m *leadership) hiddenPeers(p *heartbeat.Packet, before []hiddenPeer) (list []hiddenPeer) {
+	for _, heard := range p.Heard {
+		if m.knowsInstance(heard.Instance) {
+			continue
+		}
+		h := hiddenPeer{first: heard, since: m.now}
+		isSame := func(b hiddenPeer) bool { return b.first.Instance == heard.Instance }
+		if i := slices.IndexFunc(before, isSame); i >= 0 {
+			h = before[i]
+		}
+		h.runs = heard.Seq != h.first.Seq && m.now-h.since > p.Delay*3/2
+		list = append(list, h)
+	}
+	return list
+}
+
+// knowsInstance reports whether the id of this instance, of a peer or of an old machine has the given prefix.
+func (m *leadership) knowsInstance(prefix [8]byte) bool {
+	return m.cfg.Self.Prefix() == prefix ||
+		slices.ContainsFunc(m.peers, func(p *peer) bool { return p.Instance.Prefix() == prefix }) ||
+		slices.ContainsFunc(m.oldMachines, func(o oldMachine) bool { return o.instance.Prefix() == prefix })
 }
 
 // reportsOldMaster reports whether the old machine that has sent p runs the service, is about to do so by force, or
@@ -115,11 +153,16 @@ func (m *leadership) reportsOldMaster(p *heartbeat.Packet) bool {
 
 // mayRunService reports whether o has a master, or whether the old machines could elect one by the list of o. A witness
 // database sends no heartbeats, so it counts as present. As in an election, the votes of reinstalled machines do not
-// add to those of the original ones.
+// add to those of the original ones. Each hidden peer is assumed to have one vote.
 func (m *leadership) mayRunService(o oldMachine) bool {
 	var original, reinstalled int
+	for _, h := range o.hidden {
+		if h.runs && !m.knowsInstance(h.first.Instance) {
+			original++
+		}
+	}
 	if i, _ := o.voters.Find(heartbeat.Seat{Node: [4]byte(databaseNode[:4])}); i >= 0 {
-		original = int(o.voters.Seats[i].Votes)
+		original = max(original, int(o.voters.Seats[i].Votes)) // The database may be among the hidden peers.
 	}
 	for _, voter := range m.oldMachines {
 		if i, same := o.voters.Find(voter.seat); same {

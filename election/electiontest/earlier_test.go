@@ -38,6 +38,8 @@ func TestOldMachines(t *testing.T) {
 			"10s wipe w; 11s start a w; 20s start x; " + goesOn,
 		"two of five boot": "quorum 3; node c; node x; node y; 0s start all; " + restore +
 			"10s wipe c; 11s start a b c; 20s start x y; " + goesOn,
+		"one of those two is out of reach": "quorum 3; node c; node x; node y; 0s start all; " + restore +
+			"10s wipe c; 11s start a b c; 20s cut a=y; 20s start x y; " + goesOn,
 
 		"a quorum boots": replaced + works + "20s start x; " + goesOn + "30s start y; 30.3s expect none; " +
 			"40s expect master x",
@@ -45,6 +47,8 @@ func TestOldMachines(t *testing.T) {
 			"30s start y; 30.3s expect none; 40s expect master x",
 		"a quorum is there for a moment": replaced + works + "20s start x y; 20.3s expect none; 20.5s crash y; " +
 			"35s expect one",
+		"half of a quorum is out of reach": replaced + works + "20s cut a=y; 20s cut b=y; 20s start x y; " +
+			"21s expect none; 40s expect master x",
 		"one has two votes": "quorum 2; node x votes=2; node y; 0s start x y; " + restore + works +
 			"20s start x; 20.3s expect none",
 		"one has the database": "quorum 2; store true; node x; node y; 0s start x y; " + restore +
