@@ -78,7 +78,7 @@ groups:
             An instance of this cluster has another `failover.cluster.generation`, so the service may run on both sides.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
-            Nothing is replicated: the port of a cache is closed, or the network to the master is cut.
+            A slave has no stream from the master: a port is closed, or the network is cut.
             Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
             {{- else if eq $labels.code "commit" -}}
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
