@@ -172,14 +172,14 @@ func (l *Ledger) LooseEnds() (all []LooseEnd) {
 }
 
 // FindLooseEnds lists the loose ends among the records with these keys. It reads the keys only if the list may lack
-// some, which is usually once in a term.
+// some, which is usually once in a term. It only peeks, or these records would outlast younger done ids.
 func (l *Ledger) FindLooseEnds(keys iter.Seq[string]) {
 	if !l.loose.beginSearch() {
 		return
 	}
 	for key := range keys {
 		l.store.Lock()
-		if r := l.load(key); r.HasLooseEnd() {
+		if r := l.store.Peek(key); r.HasLooseEnd() && !l.Holds(key) {
 			l.loose.add(&r, r.Age)
 		}
 		l.store.Unlock()

@@ -147,3 +147,5 @@ func (s *tableStore) evict(key string) {
 	s.archived = append(s.archived, r)
 	s.Remove(key)
 }
+
+func (s *tableStore) Peek(key string) ledger.Record { return s.Load(key) }
