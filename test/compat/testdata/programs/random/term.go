@@ -52,6 +52,8 @@ func playTerm(ctx context.Context, p *profiler.Profiler) {
 	}
 	if t.Resume {
 		t.startResume(ctx)
+	} else if *termNumber == 1 {
+		t.evictSome(ctx)
 	}
 	t.awaitResume()
 	t.sending.Lock()
@@ -81,6 +83,22 @@ func playTerm(ctx context.Context, p *profiler.Profiler) {
 	<-ctx.Done()
 }
 
+// evictSome draws from more ids than the empty cache can keep, so the order of eviction decides which ones run again.
+// They all end without a loose end, so no search of the master reads them.
+func (t *term) evictSome(ctx context.Context) {
+	luck, d := diceFor(t.seed, "eviction"), t.delivery("eviction")
+	for range 300 {
+		n := luck.IntN(150)
+		_ = t.orders.Deliver(ctx, fmt.Sprint("drawn-", n), func(context.Context) error {
+			d.print("the id %d runs", n)
+			if n%4 == 0 {
+				return profiler.Permanent(errDown)
+			}
+			return nil
+		})
+	}
+}
+
 // repeatEvicted fills the cache twice, which evicts all ended messages in whatever order, and sends them again.
 func (t *term) repeatEvicted(ctx context.Context) {
 	for i := range 200 {
@@ -97,7 +115,7 @@ func (t *term) delivery(id string) delivery {
 }
 
 // list returns the messages of this term in a drawn order. They are too few to fill the cache, or chance would decide
-// which are evicted: Resume ends messages in any order, and the search for loose ends counts as a use of their records.
+// which are evicted: Resume ends messages in any order, and 0.6.0's search for loose ends uses their records.
 func (t *term) list() (ids []string) {
 	perTerm := 24
 	if t.Resume {
