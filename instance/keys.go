@@ -1,9 +1,6 @@
 package instance
 
 import (
-	"fmt"
-	"strings"
-
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
@@ -17,33 +14,24 @@ func (n *Node) newKeyring() *keyring.Keyring {
 		Signals:    n.o.Reload,
 		ReadKeys:   n.protocol.RereadKeys,
 		ApplyKeys:  n.useKeys,
-		ApplyToken: n.useToken,
+		ApplyToken: func(token string) { n.admin.SetToken(token) },
 		Log:        n.o.Log,
 	})
 }
 
-// useToken replaces the token of the HTTP API.
-func (n *Node) useToken(token string) {
-	n.admin.SetToken(token)
-	n.o.Log.Info().Str("file", n.s.TokenFile()).Msg("Reloaded the token of the HTTP API")
-}
-
 // useKeys replaces the keys of this instance. It signs heartbeats with the first key, and accepts heartbeats
-// that are signed with any of the keys.
-func (n *Node) useKeys(keys []config.Secret) error {
+// that are signed with any of the keys. It returns the ids by which heartbeats name the keys.
+func (n *Node) useKeys(keys []config.Secret) (ids []byte, err error) {
 	in, out, err := protocol.NewCodecs(n.s, keys)
 	if err == nil {
 		err = n.cache.SetKeys(cacheKeys(keys))
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	n.listen.SetCodec(in) // the receiver gets the keys first, so that it accepts every key with which the sender signs
 	n.broadcast.SetCodec(out)
-	n.o.Log.Info().Str("file", n.s.KeyFile()).Int("keys", len(keys)).Hex("signs", out.KeyIDs()[:1]).
-		Str("accepts", strings.ReplaceAll(fmt.Sprintf("% x", out.KeyIDs()), " ", ",")).
-		Msg("Reloaded the keys")
-	return nil
+	return out.KeyIDs(), nil
 }
 
 // cacheKeys converts the cluster's keys to the type that the cache uses.

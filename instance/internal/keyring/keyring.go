@@ -5,8 +5,10 @@ package keyring
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,8 +29,8 @@ type Config struct {
 	Signals <-chan os.Signal
 	// ReadKeys reads the file of keys again.
 	ReadKeys func() ([]config.Secret, error)
-	// ApplyKeys makes the instance use new keys. It changes nothing if it returns an error.
-	ApplyKeys func([]config.Secret) error
+	// ApplyKeys makes the instance use new keys, and returns their ids. It changes nothing if it returns an error.
+	ApplyKeys func([]config.Secret) (ids []byte, err error)
 	// ApplyToken makes the HTTP API require a new token.
 	ApplyToken func(string)
 	Log        zerolog.Logger
@@ -118,6 +120,7 @@ func (k *Keyring) Reload() error {
 	hasToken := s.TokenFile() != ""
 	hasKeys := s.KeyFile() != "" || !hasToken
 	var keys []config.Secret
+	var ids []byte
 	var token string
 	var keysErr, tokenErr error
 	if hasKeys {
@@ -127,7 +130,7 @@ func (k *Keyring) Reload() error {
 		token, tokenErr = s.RereadToken()
 	}
 	if hasKeys && keysErr == nil && tokenErr == nil {
-		keysErr = k.cfg.ApplyKeys(keys)
+		ids, keysErr = k.cfg.ApplyKeys(keys)
 	}
 	if err := errors.Join(keysErr, tokenErr); err != nil {
 		k.recordFailure(keysErr, tokenErr)
@@ -143,6 +146,15 @@ func (k *Keyring) Reload() error {
 		k.cfg.ApplyToken(token)
 	}
 	k.snapshot.Store(&next)
+
+	// The log comes last, because scripts wait for these lines and then read the status.
+	if hasKeys {
+		k.cfg.Log.Info().Str("file", s.KeyFile()).Int("keys", len(keys)).Hex("signs", ids[:1]).
+			Str("accepts", strings.ReplaceAll(fmt.Sprintf("% x", ids), " ", ",")).Msg("Reloaded the keys")
+	}
+	if hasToken {
+		k.cfg.Log.Info().Str("file", s.TokenFile()).Msg("Reloaded the token of the HTTP API")
+	}
 	return nil
 }
 
