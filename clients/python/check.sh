@@ -21,7 +21,7 @@ pip install -q --no-compile "${tools[@]}" -r "$root/examples/fastapi/requirement
 ruff format --check -q .
 ruff check -q .
 mypy src
-PYTHONPATH=src python3 -m unittest discover -q tests
+PYTHONPATH=src python3 tests/run.py
 pip wheel -q --wheel-dir "$work/wheels" .
 pip install -q --no-index "$work"/wheels/*.whl
 cd "$work"
