@@ -50,6 +50,7 @@ func TestFlakyOrStarvedTestCatchesNothing(t *testing.T) {
 		"it fails with the mutant": {func(_ int, mutated bool) bool { return !mutated }, true},
 		"it always passes":         {func(int, bool) bool { return true }, false},
 		"it fails once":            {func(run int, _ bool) bool { return run > 1 }, false},
+		"it fails twice":           {func(run int, _ bool) bool { return run != 1 && run != 3 }, false},
 		"it fails from now on":     {func(int, bool) bool { return false }, false},
 	} {
 		run := 0

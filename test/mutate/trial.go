@@ -83,11 +83,12 @@ func (t *trial) runBaselines(ctx context.Context, s *suite) ([]baseline, error) 
 	return slices.DeleteFunc(all, func(b baseline) bool { return !b.passed }), err
 }
 
-// isCaught reports whether a test fails or hangs because of a mutant. A flaky or starved test must not count. So the
-// test has to fail with the mutant, pass without it, and then fail with it again, although it gets twice the time.
+// isCaught reports whether a test fails or hangs because of a mutant. The test has to fail three times with the mutant,
+// once with twice the time, and to pass without it in between. A flaky or starved test rarely does that by chance.
 func isCaught(number string, usual time.Duration, passes func(limit time.Duration, env ...string) bool) bool {
 	limit, active := 2*time.Second+3*usual, "MUTANT="+number
-	return !passes(limit, active) && passes(limit) && !passes(2*limit, active)
+	failsAgain := func(patience time.Duration) bool { return passes(limit) && !passes(patience, active) }
+	return !passes(limit, active) && failsAgain(2*limit) && failsAgain(limit)
 }
 
 func inParallel(n int, do func(i int) error) error {
