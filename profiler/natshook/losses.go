@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -32,7 +31,8 @@ type progress struct {
 	latest  jetstream.SequencePair
 	backlog uint64
 	gaps    []gap
-	// expectsGaps says that a filter is known to leave out sequence numbers, so that a gap alone shows no loss.
+	// expectsGaps says that the consumer has a filter. A gap alone then causes no request for the stream's state. The
+	// program may lack that permission, and the refusal would reach its error handler and stay in its LastError.
 	expectsGaps bool
 }
 
@@ -48,8 +48,7 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 	}
 	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
 		hasShrunk := meta.NumPending+1 < p.backlog
-		// One expected gap is kept, so that the next check notices a change of the stream's subjects.
-		if hasShrunk || !p.expectsGaps || len(p.gaps) == 0 {
+		if hasShrunk || !p.expectsGaps {
 			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
 		}
 	}
@@ -81,7 +80,7 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 
 func (p *progress) beginAt(info *jetstream.ConsumerInfo) {
 	p.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
-	p.backlog, p.expectsGaps = info.NumPending, false
+	p.backlog, p.expectsGaps = info.NumPending, !filterOf(&info.Config).covers(everything)
 }
 
 const (
@@ -125,18 +124,13 @@ func (d *durable) logLosses(ctx context.Context) {
 	if len(gaps) == 0 || d.info.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy {
 		return
 	}
-	f := filterOf(&d.info.Config)
 	stream, err := d.streamInfo(ctx)
 	if err != nil {
-		isSuspect := func(g gap) bool { return g.hadBacklog || g.last == noEnd || f.covers(everything) }
-		if i := slices.IndexFunc(gaps, isSuspect); i >= 0 {
-			d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
-				"first", gaps[i].first, "error", err)
-		}
+		d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
+			"first", gaps[0].first, "error", err)
 		return
 	}
-	readsAll := f.coversStream(&stream.Config)
-	d.progress.expectsGaps = !readsAll
+	readsAll := filterOf(&d.info.Config).coversStream(&stream.Config)
 	for _, g := range gaps {
 		if lost, text := g.loss(stream, readsAll); text != "" {
 			d.log.Error(text, "first", lost.first, "last", lost.last)

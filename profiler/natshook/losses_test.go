@@ -70,7 +70,7 @@ func TestBacklogThatShrinksBetweenChecksIsAGap(t *testing.T) {
 }
 
 func TestExpectedGapsDoNotPileUp(t *testing.T) {
-	for expectsGaps, want := range map[bool]int{false: 5, true: 2} {
+	for expectsGaps, want := range map[bool]int{false: 5, true: 1} {
 		p := progress{expectsGaps: expectsGaps}
 		var at jetstream.SequencePair
 		for _, backlog := range []uint64{9, 8, 7, 6, 5, 0} {

@@ -94,13 +94,15 @@ func mirrorSkipsMessages(s *trial) {
 	shipAmongOthers(s, origin)
 }
 
+// The trials with a purge have one server, because a replica can learn late of an order or of the purge.
 func purgeBehindWholeFilter(s *trial) {
-	s.broker.(*stream).config.FilterSubject = s.name
-	streamIsPurged(s)
+	ownNATS(s, 1, "").config.FilterSubject = s.name
+	purgeBehindSlowOrder(s)
+	s.awaitLog("first=2 last=2")
 }
 
 func purgeBehindPartialFilter(s *trial) {
-	s.broker.(*stream).addSubject()
+	ownNATS(s, 1, "").addSubject()
 	purgeBehindSlowOrder(s)
 	s.awaitLog("first=2 last=2")
 }

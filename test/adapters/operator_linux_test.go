@@ -141,6 +141,7 @@ var operations = []operation{
 	{"creating the consumer is denied", natsOnly, permissionIsMissing("$JS.API.CONSUMER.CREATE")},
 	{"answers are denied", natsOnly, permissionIsMissing("_INBOX.")},
 	{"the stream's state is denied", natsOnly, streamStateIsDenied},
+	{"a filter skips messages, and the stream's state is denied", natsOnly, filterNeedsNoStreamState},
 	{"a release changes the filter", natsOnly, releaseChangesFilter},
 	{"the only interested consumer is deleted", natsOnly, interestIsLost},
 	{"a filter skips messages", natsOnly, filterSkipsMessages},

@@ -175,6 +175,7 @@ func purgeBehindSlowOrder(s *trial) {
 }
 
 func streamIsPurged(s *trial) {
+	ownNATS(s, 1, "")
 	purgeBehindSlowOrder(s)
 	s.ship("next")
 	s.awaitLog("stream=" + s.name + " consumer=shop first=2 last=2")

@@ -121,6 +121,15 @@ func streamStateIsDenied(s *trial) {
 	s.awaitLog("$JS.API.STREAM.INFO")
 }
 
+// A denied request would reach the program, through its error handler and the connection's LastError.
+func filterNeedsNoStreamState(s *trial) {
+	n := ownNATS(s, 1, "$JS.API.STREAM.INFO")
+	n.more = []nats.Option{nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+		s.t.Errorf("the program's connection has the error %v", err)
+	})}
+	shipAmongOthers(s, n.addSubject())
+}
+
 func patternLosesAccess(s *trial) {
 	k := s.broker.(*topic)
 	k.more = []kgo.Opt{kgo.ConsumeRegex(), kgo.ConsiderMissingTopicDeletedAfter(time.Millisecond)}
