@@ -94,6 +94,9 @@ var operations = []operation{
 		s.line.setCut(false)
 	}},
 	{"unread orders expire", everyKind, func(s *trial) {
+		if s.kind == durable { // a cluster confirms a purge that the consumer's leader may not have applied yet
+			ownNATS(s, 1, "")
+		}
 		s.start()
 		s.ship("first")
 		s.stop()
