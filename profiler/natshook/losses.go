@@ -128,6 +128,7 @@ func (d *durable) logLosses(ctx context.Context) {
 	if err != nil {
 		d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
 			"first", gaps[0].first, "error", err)
+		d.logPlainGaps(gaps)
 		return
 	}
 	readsAll := filterOf(&d.info.Config).coversStream(&stream.Config)
@@ -135,6 +136,16 @@ func (d *durable) logLosses(ctx context.Context) {
 		if lost, text := g.loss(stream, readsAll); text != "" {
 			d.log.Error(text, "first", lost.first, "last", lost.last)
 			d.progress.latest.Stream = max(d.progress.latest.Stream, lost.last) // so that it is logged once
+		}
+	}
+}
+
+// logPlainGaps logs the gaps between two deliveries to a consumer without a filter. Release 0.6.0 has logged those
+// without the stream's state, so an alert may rely on that line where the program may not request the state.
+func (d *durable) logPlainGaps(gaps []gap) {
+	for _, g := range gaps {
+		if !d.progress.expectsGaps && g.last != noEnd {
+			d.log.Error(lostToLimits, "first", g.first, "last", g.last)
 		}
 	}
 }

@@ -119,6 +119,8 @@ func streamStateIsDenied(s *trial) {
 	ownNATS(s, 1, "$JS.API.STREAM.INFO")
 	purgeBehindSlowOrder(s)
 	s.awaitLog("$JS.API.STREAM.INFO")
+	s.ship("next")
+	s.awaitLog("were never read")
 }
 
 // A denied request would reach the program, through its error handler and the connection's LastError.
