@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,7 +35,14 @@ func deliverResults[T any](b *testing.B, result T) {
 	}
 	succeeds(b, orders.Deliver(b.Context(), "waits for the slave", handle))
 	b.ReportAllocs()
-	for i := 0; b.Loop(); i++ {
-		succeeds(b, orders.Deliver(b.Context(), strconv.Itoa(i), handle))
-	}
+	b.SetParallelism(128) // A single caller would mostly wait for the timers of the simulated network.
+	b.ResetTimer()
+	var ids atomic.Int64
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			if err := orders.Deliver(b.Context(), strconv.FormatInt(ids.Add(1), 10), handle); err != nil {
+				b.Error(err)
+			}
+		}
+	})
 }
