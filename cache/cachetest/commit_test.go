@@ -53,6 +53,25 @@ func TestCommitModel(t *testing.T) {
 	}
 }
 
+// Two of three voters cannot write for a minute. Nothing is committed meanwhile, and commits resume without a restart.
+func TestCommitsResumeAfterDisksHaveFailed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newCommitModel(t, 1) // this seed has three durable voters
+		defer m.close()
+		m.recover()
+		for _, p := range m.members[:2] {
+			p.volume.set(time.Millisecond, true)
+		}
+		time.Sleep(time.Minute)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := m.master.named.Put(ctx, "k", nil); err == nil || m.failedDisks() != 2 {
+			t.Errorf("with %d failed disks, a put returns %v", m.failedDisks(), err)
+		}
+		m.recover()
+	})
+}
+
 // commitModel is a cluster of voters and one spare. It plays the election of PROTOCOL.md §6.9: an instance becomes
 // master only if a quorum of voters is intact and has no better log.
 type commitModel struct {
@@ -127,6 +146,11 @@ func (m *commitModel) run() {
 		m.check()
 	}
 	m.recover()
+	m.close()
+}
+
+// close stops all members and clients, and prints the log if the test has failed.
+func (m *commitModel) close() {
 	for _, p := range m.running() {
 		p.depose()
 		p.stop()
@@ -152,6 +176,12 @@ func (m *commitModel) recover() {
 		m.t.Error("no master has a proof, although all voters are there")
 		return
 	}
+	if m.failedDisks() > 0 { // until those disks are tried again, AwaitTerm may rightly fail at once
+		time.Sleep(diskRetry)
+	}
+	if n := m.failedDisks(); n > 0 {
+		m.t.Errorf("%d disks are still not used, %v after the last fault", n, diskRetry)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	if err := m.master.cache.AwaitTerm(ctx); err != nil {
@@ -159,6 +189,19 @@ func (m *commitModel) recover() {
 	}
 	time.Sleep(300 * time.Millisecond)
 	m.check()
+}
+
+// diskRetry is the time within which a durable cache writes again to a disk that has failed (PROTOCOL.md §10.8).
+const diskRetry = 5*time.Second + 500*time.Millisecond
+
+// failedDisks returns the number of running members whose last write to their disk has failed.
+func (m *commitModel) failedDisks() (n int) {
+	for _, p := range m.running() {
+		if p.cache.Status().DiskFault != "" {
+			n++
+		}
+	}
+	return n
 }
 
 // step brings about one random fault, ends some, or elects a master.
@@ -352,8 +395,7 @@ func (m *commitModel) crash(power bool, victims ...*member) {
 // damage crashes p, and cuts its copy short or deletes it.
 func (m *commitModel) damage(p *member) {
 	time.Sleep(time.Second) // the others store that they are intact
-	failed := func(q *member) bool { return q.cache != nil && q.cache.Status().DiskFault != "" }
-	if !m.othersIntact(p) || slices.ContainsFunc(m.members, failed) {
+	if !m.othersIntact(p) || m.failedDisks() > 0 {
 		return
 	}
 	m.crash(true, p)
