@@ -32,6 +32,7 @@ type pullState struct {
 	cancel  context.CancelFunc // ends the pulls that are running
 	wanted  bool               // there is a master to follow, and it has not accepted this slave
 	dueAt   time.Duration      // no pull begins before this time
+	newsAt  time.Duration      // when a pull last brought records, or else when the master was lost
 	through string             // see Following.Through
 	stuck   string             // see Following.Stuck
 	ruleOff pullrule.Rule      // the rule that a test has switched off
@@ -50,6 +51,7 @@ func init() {
 func (c *slave) startPulls(delay time.Duration) {
 	if !c.pull.wanted {
 		c.pull.wanted, c.pull.dueAt = true, c.uptime()+delay
+		c.pull.newsAt = c.uptime()
 		c.pull.wake.notify()
 	}
 }
@@ -116,7 +118,7 @@ func (c *Cache) runPullLoop(ctx context.Context) {
 // pullOnce brings the copy up to that of a peer if the rules allow it, and stores the outcome for the status.
 func (c *Cache) pullOnce(ctx context.Context, p *puller) {
 	c.mu.Lock()
-	term := c.masterTerm
+	term, lastRecord := c.masterTerm, c.local.log.last
 	allowed, stuck := c.mayPull(term)
 	idle := c.stream.conn == nil // an earlier stream may still be applying its last frames
 	c.mu.Unlock()
@@ -129,12 +131,24 @@ func (c *Cache) pullOnce(ctx context.Context, p *puller) {
 		c.mu.Unlock()
 		return
 	}
-	news := stuck != "" && stuck != c.pull.stuck
+	if c.local.log.last != lastRecord {
+		c.pull.newsAt = c.uptime()
+	}
+	newlyStuck := stuck != "" && stuck != c.pull.stuck
 	c.pull.through, c.pull.stuck = through, stuck
 	c.mu.Unlock()
-	if news {
+	if newlyStuck {
 		c.cfg.Log.Warn().Str("reason", stuck).Msg("The master is out of reach, and no peer can update this copy")
 	}
+}
+
+// unchangedDespitePulls returns Following.Unchanged. A slave cannot see whether its source is cut off too or the master
+// is idle, so it reports this time for the operator to judge.
+func (c *slave) unchangedDespitePulls(now time.Duration) time.Duration {
+	if c.pull.through == "" || c.stream.isFromSlave() {
+		return 0
+	}
+	return now - c.pull.newsAt
 }
 
 // mayPull reports whether this copy may accept records of the term's log from another slave. If the state of the copy

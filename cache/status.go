@@ -71,6 +71,7 @@ func (c *Cache) Status() Status {
 			InStep:    c.isInSync(),
 			NoCopy:    c.keepsNoCopy(),
 			Through:   c.pull.through,
+			Unchanged: c.unchangedDespitePulls(now),
 			Stuck:     c.pull.stuck,
 		}
 		if st.masterLastRecord > c.local.log.last && !c.keepsNoCopy() {

@@ -217,6 +217,7 @@ type Following struct {
 	InStep    bool          // this slave is in sync, so it can take a backup
 	NoCopy    bool          // this slave has no copy, because Config.NoCopy is set or memory is short
 	Through   string        // name of the peer from which this slave pulls the log while it is not connected
+	Unchanged time.Duration // time for which the pulls have brought no record; 0 unless Through is set
 	Stuck     string        // why no peer can update the copy while this slave is not connected, if that is known
 }
 

@@ -158,7 +158,8 @@ function details(status) {
     ["", work && work.state + (work.restarts ? ", " + count(work.restarts, "restart") : "") + (work.lastExit ? "; ended last at " + clock(work.lastExit.time) + ": " + work.lastExit.result : "")],
     ["Cache", cache && count(cache.entries, "entry", "entries") + (!cache.copy ? cache.inSync.length ? ", in sync: " + cache.inSync.join(", ") : ", no slave in sync" :
       cache.copy.connected ? cache.copy.behind ? ", " + count(cache.copy.behind, "record") + " behind the master" : ", follows the master" :
-      cache.copy.through ? ", mirrored through " + cache.copy.through : ", does not follow the master")],
+      !cache.copy.through ? ", does not follow the master" :
+      ", mirrored through " + cache.copy.through + (cache.copy.unchangedMs ? ", which has had nothing new for " + span(cache.copy.unchangedMs) : ""))],
     ["Heartbeats", packets.sent === undefined ? "" : packets.sent + " sent, " + packets.received + " received" + (dropped.length ? ", dropped: " + dropped.join(", ") : "")],
   ]));
 }

@@ -125,6 +125,26 @@ func TestPullThroughAChain(t *testing.T) {
 	}))
 }
 
+// Two slaves that are both cut off take each other as their source. The status has to show that nothing arrives.
+func TestPullsThatBringNothingAreReported(t *testing.T) {
+	report(t, onMesh(t, nil, func(m mesh) {
+		m.sever(m.a, m.c, m.d)
+		m.sever(m.b, m.c, m.d)
+		fill(m.t, m.a, "sync", 10, 100)
+		time.Sleep(20 * time.Second)
+		if f := following(m.c); f.Through != "d" || f.Unchanged < 15*time.Second || f.Unchanged > 25*time.Second {
+			m.t.Errorf("nothing has arrived for 20 s, and c has %+v", f)
+		}
+		m.Fabric.HealAll()
+		m.sever(m.a, m.c)
+		m.awaitLevel(m.c, m.a, time.Minute)
+		time.Sleep(time.Second)
+		if f := following(m.c); f.Through == "" || f.Unchanged > 2*time.Second {
+			m.t.Errorf("records have just arrived, and c has %+v", f)
+		}
+	}))
+}
+
 func TestPullWithoutAMaster(t *testing.T) {
 	report(t, onMesh(t, nil, func(m mesh) {
 		m.sever(m.c, m.a)

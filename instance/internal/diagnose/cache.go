@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"slices"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -42,7 +43,8 @@ func masterCacheUnreachable(f *Facts, l *findings) {
 func meanwhile(stream cache.Following) string {
 	switch {
 	case stream.Through != "":
-		return "; meanwhile this copy is mirrored through " + stream.Through + ", and counts for no commit"
+		return "; meanwhile this copy is mirrored through " + stream.Through +
+			", is at most as current as the copy there, and counts for no commit"
 	case stream.Stuck != "":
 		return "; no peer can update this copy, because " + stream.Stuck
 	}
@@ -154,6 +156,9 @@ func (f *Facts) CacheSection(rest admin.Status) *admin.Cache {
 	return s
 }
 
+// notableQuiet is how long the pulls have to bring nothing before the status says so.
+const notableQuiet = 10 * time.Second
+
 // CopyOf describes a slave's copy of the cache, and its connection to the master.
 func CopyOf(st cache.Status, known admin.Status) *admin.CacheCopy {
 	f := st.Following
@@ -166,8 +171,10 @@ func CopyOf(st cache.Status, known admin.Status) *admin.CacheCopy {
 		LastContactMs: f.Silent.Milliseconds(), InStep: f.InStep, Snapshot: f.Snapshot, NoCopy: f.NoCopy,
 		Through: f.Through, Stuck: f.Stuck,
 	}
-	relayed := known.Master != nil && known.Master.ID == id
-	if c.Of == "" && (c.Connected || relayed) { // the master's name is not known yet, so show a part of its id
+	if f.Unchanged >= notableQuiet {
+		c.UnchangedMs = f.Unchanged.Milliseconds()
+	}
+	if c.Of == "" && c.Connected { // the master's name is not known yet, so show a part of its id
 		c.Of = id[:8]
 	}
 	return c

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -70,6 +71,17 @@ func TestSlaveWithoutAStreamDescribesItsCopy(t *testing.T) {
 		from := f.Status().Cache.Copy
 		if !strings.Contains(got, c.want) || from.Through != c.through || from.Stuck != c.stuck {
 			t.Errorf("the problem is %q, and the copy %+v", got, from)
+		}
+	}
+}
+
+func TestCopySaysForHowLongItsSourceHasHadNothingNew(t *testing.T) {
+	for unchanged, want := range map[time.Duration]int64{time.Second: 0, 40 * time.Second: 40_000} {
+		f := well()
+		stream := &f.Cache.Following
+		stream.Connected, stream.Through, stream.Unchanged = false, "b", unchanged
+		if got := f.Status().Cache.Copy.UnchangedMs; got != want {
+			t.Errorf("after %v the status has %d ms, want %d", unchanged, got, want)
 		}
 	}
 }

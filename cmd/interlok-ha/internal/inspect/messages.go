@@ -137,7 +137,11 @@ reports as stuck, half done or refused. UNFINISHED says why.
 
 // noteSource prints which copy has answered, and what it may lack.
 func (in *Inspector) noteSource(s admin.MessageSource) {
-	in.Note(cmp.Or(s.Warning, screen.CopyText(s.Copy)))
+	if s.Warning != "" {
+		in.Note(s.Warning + screen.PullText(s.Copy))
+	} else {
+		in.Note(screen.CopyText(s.Copy))
+	}
 }
 
 // printMessages prints a table of messages.

@@ -19,7 +19,7 @@ func CopyText(c *admin.CacheCopy) string {
 		return ""
 	}
 	if c.Of == "" {
-		return "a copy, and no master is followed" + pullText(c)
+		return "a copy, and no master is followed" + PullText(c)
 	}
 	if c.NoCopy {
 		return "no copy here"
@@ -29,7 +29,7 @@ func CopyText(c *admin.CacheCopy) string {
 	case c.Snapshot:
 		text += "being fetched anew"
 	case !c.Connected:
-		text += "which is not reached" + pullText(c)
+		text += "which is not reached" + PullText(c)
 	case c.Behind == 0:
 		text += "complete"
 	default:
@@ -41,9 +41,12 @@ func CopyText(c *admin.CacheCopy) string {
 	return text
 }
 
-// pullText returns the clause that says what the peers do for a copy without a stream, or "".
-func pullText(c *admin.CacheCopy) string {
+// PullText returns the clause that says what the peers do for a copy without a stream, or "".
+func PullText(c *admin.CacheCopy) string {
 	switch {
+	case c == nil:
+	case c.UnchangedMs > 0:
+		return "; mirrored through " + c.Through + ", which has had nothing new for " + AgeText(c.UnchangedMs)
 	case c.Through != "":
 		return "; mirrored through " + c.Through
 	case c.Stuck != "":

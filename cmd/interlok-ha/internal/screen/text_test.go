@@ -2,6 +2,8 @@ package screen
 
 import (
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
 )
 
 func TestAgesAndSizesHaveAFittingUnit(t *testing.T) {
@@ -18,6 +20,19 @@ func TestAgesAndSizesHaveAFittingUnit(t *testing.T) {
 	} {
 		if got := SizeText(in); got != want {
 			t.Errorf("SizeText(%d) = %s, want %s", in, got, want)
+		}
+	}
+}
+
+func TestPullText(t *testing.T) {
+	for want, c := range map[string]*admin.CacheCopy{
+		"":                     nil,
+		"; mirrored through b": {Through: "b"},
+		"; mirrored through b, which has had nothing new for 40 s": {Through: "b", UnchangedMs: 40_000},
+		"; not updated, because it needs a snapshot":               {Stuck: "it needs a snapshot"},
+	} {
+		if got := PullText(c); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
