@@ -107,6 +107,9 @@ var problemCases = []struct {
 	{"a slave", nil, nil, "", ""},
 	{"a master", asMaster, nil, "", ""},
 	{"new", alone, func(f *Facts) { f.View.Awaits = true }, "quorum-lost!", "promote --force --yes$"},
+	{"joined before the others", alone, func(f *Facts) {
+		f.View.Awaits, f.Settings.Election.AloneWait = true, 30*time.Second
+	}, "quorum-lost!", "elected without the others after 30s"},
 	{"removed", nil, func(f *Facts) { f.View.Removed, f.View.Fault = true, "x" }, "fault removed!", "member again"},
 	{"two clusters", nil, func(f *Facts) {
 		f.View.Strangers = []election.Stranger{{Name: "d", Master: true}}
