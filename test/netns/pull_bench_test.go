@@ -28,14 +28,21 @@ func measured(t *testing.T, program string) (w *network, c *lab.Cluster, master 
 	return w, c, inSync(c)
 }
 
-// putStamps puts values of 1 kB from 32 callers, one in each interval, and returns the rate that it has reached. Each
-// value begins with its time.
-func putStamps(t *testing.T, socket string, interval, length time.Duration) (perSecond float64) {
+// newClients returns 32 clients of an instance, each with a connection of its own.
+func newClients(socket string) (clients []*admin.Client) {
+	for range 32 {
+		clients = append(clients, admin.NewClient(socket))
+	}
+	return clients
+}
+
+// putStamps puts values of 1 kB through all clients, one in each interval, and returns the rate that it has reached.
+// Each value begins with its time.
+func putStamps(t *testing.T, clients []*admin.Client, interval, length time.Duration) (perSecond float64) {
 	var count atomic.Int64
 	var callers sync.WaitGroup
 	began := time.Now()
-	for range 32 {
-		client := admin.NewClient(socket)
+	for _, client := range clients {
 		callers.Go(func() {
 			for time.Since(began) < length {
 				n := count.Add(1)
@@ -66,7 +73,8 @@ func TestMeasureLagOfACutOffSlave(t *testing.T) {
 	}
 	w.cutLink(number(master), number(slave))
 	cutAt, rate := time.Now(), make(chan float64, 1)
-	go func() { rate <- putStamps(t, c.Socket(master.Name), time.Millisecond, *measure+5*time.Second) }()
+	writers := newClients(c.Socket(master.Name))
+	go func() { rate <- putStamps(t, writers, time.Millisecond, *measure+5*time.Second) }()
 	lab.Wait(t, "the first pull", soon, func() bool { return age() < time.Second })
 	t.Logf("the first pull ends %v after the cut", time.Since(cutAt).Round(time.Millisecond))
 	var lags []time.Duration
@@ -80,21 +88,43 @@ func TestMeasureLagOfACutOffSlave(t *testing.T) {
 	}
 }
 
-// TestMeasureHealthyCluster compares this build with 0.6.0, in turns.
+// TestMeasureHealthyCluster compares this build with 0.6.0. The speed of a shared machine drifts by more than the
+// difference that matters. So both clusters run at once, take short turns, and are compared pair by pair.
 func TestMeasureHealthyCluster(t *testing.T) {
 	if *measure == 0 {
 		t.Skip("needs -measure")
 	}
-	programs := map[string]string{"0.6.0": release060(t), "this": lab.Binary()}
-	for _, name := range slices.Repeat([]string{"0.6.0", "this"}, 3) {
-		t.Run(name, func(t *testing.T) {
-			w, c, master := measured(t, programs[name])
-			rate := putStamps(t, c.Socket(master.Name), 0, *measure)
-			before, began := w.packetsSent(), time.Now()
-			time.Sleep(*measure)
-			t.Logf("%.0f puts/s; idle, %.1f packets/s", rate, (w.packetsSent()-before)/time.Since(began).Seconds())
-		})
+	old, this := newContestant(t, release060(t)), newContestant(t, lab.Binary())
+	var ratios []float64
+	order := []*contestant{old, this}
+	for began := time.Now(); time.Since(began) < *measure; slices.Reverse(order) {
+		for _, c := range order {
+			c.lastRate = putStamps(t, c.clients, 0, time.Second)
+			c.sumOfRates += c.lastRate
+		}
+		ratios = append(ratios, this.lastRate/old.lastRate)
 	}
+	slices.Sort(ratios)
+	n := len(ratios)
+	t.Logf("this build has %.3f of the rate of 0.6.0; %d pairs of turns have the quartiles %.2f, %.2f and %.2f",
+		this.sumOfRates/old.sumOfRates, n, ratios[n/4], ratios[n/2], ratios[n*3/4])
+
+	oldBefore, thisBefore := old.network.packetsSent(), this.network.packetsSent()
+	time.Sleep(*measure)
+	t.Logf("idle for %v, 0.6.0 sends %.0f packets, and this build %.0f",
+		*measure, old.network.packetsSent()-oldBefore, this.network.packetsSent()-thisBefore)
+}
+
+// contestant is a healthy cluster in a network of its own.
+type contestant struct {
+	network              *network
+	clients              []*admin.Client // They are connected to the master.
+	lastRate, sumOfRates float64         // Both count puts in a second.
+}
+
+func newContestant(t *testing.T, program string) *contestant {
+	w, c, master := measured(t, program)
+	return &contestant{network: w, clients: newClients(c.Socket(master.Name))}
 }
 
 // packetsSent returns how many packets all nodes have sent.
