@@ -233,7 +233,7 @@ type CacheCopy struct {
 	NoCopy bool `json:"noCopy,omitempty"`
 	// Through is the name of the peer from which this slave pulls the entries while it is not connected.
 	Through string `json:"through,omitempty"`
-	// UnchangedMs is the time for which that peer has had nothing new, if that is ten seconds or more. Either the
+	// UnchangedMs is the time for which the pulls have brought no record, if that is ten seconds or more. Either the
 	// master is idle, or the peer does not reach it either.
 	UnchangedMs int64 `json:"unchangedMs,omitempty"`
 	// Stuck says why no peer can update this copy while it is not connected, if that is known.

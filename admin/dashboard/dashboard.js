@@ -159,7 +159,7 @@ function details(status) {
     ["Cache", cache && count(cache.entries, "entry", "entries") + (!cache.copy ? cache.inSync.length ? ", in sync: " + cache.inSync.join(", ") : ", no slave in sync" :
       cache.copy.connected ? cache.copy.behind ? ", " + count(cache.copy.behind, "record") + " behind the master" : ", follows the master" :
       !cache.copy.through ? ", does not follow the master" :
-      ", mirrored through " + cache.copy.through + (cache.copy.unchangedMs ? ", which has had nothing new for " + span(cache.copy.unchangedMs) : ""))],
+      ", mirrored through " + cache.copy.through + (cache.copy.unchangedMs ? ", but no record has arrived for " + span(cache.copy.unchangedMs) : ""))],
     ["Heartbeats", packets.sent === undefined ? "" : packets.sent + " sent, " + packets.received + " received" + (dropped.length ? ", dropped: " + dropped.join(", ") : "")],
   ]));
 }

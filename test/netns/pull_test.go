@@ -78,8 +78,12 @@ func mirrors(t *testing.T, c *lab.Cluster, master, slave, through *lab.Instance,
 		t.Errorf("cache get gives %+v", got)
 	}
 	got = c.CLI("messages", "show", "unknown", "--socket", c.Socket(slave.Name))
-	if !strings.Contains(got.Stderr, "may be missing; mirrored through "+through.Name) {
+	if !strings.Contains(got.Stderr, "not connected to a master") {
 		t.Errorf("messages show gives %+v", got)
+	}
+	got = c.CLI("messages", "ls", "--socket", c.Socket(slave.Name))
+	if !strings.Contains(got.Stderr, "may be missing; mirrored through "+through.Name) {
+		t.Errorf("messages ls gives %+v", got)
 	}
 	if got = c.CLI("status", "--socket", c.Socket(slave.Name)); !strings.Contains(got.Stdout, "mirrored through") {
 		t.Errorf("status gives %+v", got)

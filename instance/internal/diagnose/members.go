@@ -22,8 +22,8 @@ func VersionIn(about string) string {
 // awaitsText says why a new instance does not found its cluster.
 func (f *Facts) awaitsText() string {
 	text := "this instance is new, and waits for all of failover.peers, or for a machine that has the cluster's " +
-		"state or init's permit to found it: start them, or open the firewall; if init has just run and a quorum " +
-		"has joined, a master is elected without the others after " + f.Settings.Election.AloneWait.String()
+		"state or init's permit to found it: start them, or open the firewall; if init has just run, its machine " +
+		"needs only a quorum once it has been running for " + f.Settings.Election.AloneWait.String()
 	if f.Settings.Founded {
 		text = "this instance is new, and waits for a machine that has the cluster's state: start one, or open the " +
 			"firewall"

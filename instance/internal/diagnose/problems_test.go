@@ -109,7 +109,7 @@ var problemCases = []struct {
 	{"new", alone, func(f *Facts) { f.View.Awaits = true }, "quorum-lost!", "promote --force --yes$"},
 	{"joined before the others", alone, func(f *Facts) {
 		f.View.Awaits, f.Settings.Election.AloneWait = true, 30*time.Second
-	}, "quorum-lost!", "elected without the others after 30s"},
+	}, "quorum-lost!", "needs only a quorum once it has been running for 30s"},
 	{"removed", nil, func(f *Facts) { f.View.Removed, f.View.Fault = true, "x" }, "fault removed!", "member again"},
 	{"two clusters", nil, func(f *Facts) {
 		f.View.Strangers = []election.Stranger{{Name: "d", Master: true}}

@@ -75,7 +75,7 @@ func TestSlaveWithoutAStreamDescribesItsCopy(t *testing.T) {
 	}
 }
 
-func TestCopySaysForHowLongItsSourceHasHadNothingNew(t *testing.T) {
+func TestCopySaysForHowLongNoRecordHasArrived(t *testing.T) {
 	for unchanged, want := range map[time.Duration]int64{time.Second: 0, 40 * time.Second: 40_000} {
 		f := well()
 		stream := &f.Cache.Following

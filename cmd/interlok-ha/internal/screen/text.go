@@ -46,7 +46,7 @@ func PullText(c *admin.CacheCopy) string {
 	switch {
 	case c == nil:
 	case c.UnchangedMs > 0:
-		return "; mirrored through " + c.Through + ", which has had nothing new for " + AgeText(c.UnchangedMs)
+		return "; mirrored through " + c.Through + ", but no record has arrived for " + AgeText(c.UnchangedMs)
 	case c.Through != "":
 		return "; mirrored through " + c.Through
 	case c.Stuck != "":

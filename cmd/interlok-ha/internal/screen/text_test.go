@@ -28,7 +28,7 @@ func TestPullText(t *testing.T) {
 	for want, c := range map[string]*admin.CacheCopy{
 		"":                     nil,
 		"; mirrored through b": {Through: "b"},
-		"; mirrored through b, which has had nothing new for 40 s": {Through: "b", UnchangedMs: 40_000},
+		"; mirrored through b, but no record has arrived for 40 s": {Through: "b", UnchangedMs: 40_000},
 		"; not updated, because it needs a snapshot":               {Stuck: "it needs a snapshot"},
 	} {
 		if got := PullText(c); got != want {
