@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -48,14 +49,8 @@ func openDisk(c *Cache) (*disk, error) {
 			"its oldest messages or entries are evicted")
 	}
 	d.loadCommitPoint(r)
+	maps.Copy(c.pendingOrphans, r.pendingOrphans)
 	r.pendingOrphans, c.local, c.promisedTerm = c.pendingOrphans, r, r.lastTerm()
-	for id, o := range r.orphans {
-		if o.loggedAsRecord == unloggedOrphanRecord {
-			r.removeOrphan(o)
-			delete(r.orphans, id)
-			r.pendingOrphans[id] = o
-		}
-	}
 	for _, t := range r.tables {
 		t.idleTimeStart, t.savedDigests = c.now(), nil
 	}
@@ -88,6 +83,7 @@ func (d *disk) loadFile(name string) (r *replica, err error) {
 		return nil, err
 	}
 	f := loadedFile{replica: newReplica(&d.c.cfg)}
+	f.pendingOrphans = map[orphanID]*orphan{}
 	err = f.load(file, &d.c.cfg)
 	cut := isTornWrite(file, f.size) || d.isTornInPreallocation(file, f.size, f.pos())
 	other, whole := f.cluster != clusterTag(d.c.cfg.Cluster), f.snapshotBytes > 0 && f.log.last >= f.snapshotEndRecord

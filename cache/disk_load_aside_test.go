@@ -239,6 +239,51 @@ func TestPendingIsKept(t *testing.T) {
 	}
 }
 
+// A file can have an orphan twice: as it was pending, and as the master has logged it. If the master has decided not to
+// resume that work, a restart must not resume it either.
+func TestLoggedOrphanReplacesThePendingOneAtARestart(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	a.local.tableNamed(DefaultName).hasEvictedMessage = true // so the orphan's work may be done without a trace
+	id := orphanID{DefaultName, "lost", Reign{2, InstanceID{9}}}
+	a.pendingOrphans[id] = &orphan{orphanID: id, value: []byte("was"), originalRecord: 5, inFlight: true}
+	a.disk.save(true)
+	a.Cache.mu.Lock()
+	a.adoptPendingOrphans()
+	a.Cache.mu.Unlock()
+	a.disk.save(true)
+
+	b := notRun(t, clone(t, a.cfg.Dir))
+	b.promote(3)
+	b.Cache.mu.Lock()
+	b.adoptPendingOrphans()
+	b.Cache.mu.Unlock()
+	for _, i := range []*instance{a, b} {
+		_, resumed := i.named().Get("lost")
+		if all := i.named().Orphans(); resumed || len(all) != 1 || all[0].InFlight {
+			t.Errorf("restarted: %v; resumed: %v; the orphans are %+v", i == b, resumed, all)
+		}
+	}
+}
+
+// The log can get an older version of an orphan while a newer one is pending. A restart keeps the two apart.
+func TestOlderLoggedOrphanLeavesThePendingOneAtARestart(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	id := orphanID{DefaultName, "lost", Reign{1, InstanceID{9}}}
+	a.pendingOrphans[id] = &orphan{orphanID: id, value: []byte("new"), originalRecord: 7}
+	a.disk.save(true)
+	a.Cache.mu.Lock()
+	a.logOrphans([]*orphan{{orphanID: id, value: []byte("old"), originalRecord: 5}})
+	a.Cache.mu.Unlock()
+	a.disk.save(true)
+
+	b := notRun(t, clone(t, a.cfg.Dir))
+	if all := b.named().Orphans(); len(all) != 1 || string(all[0].Value) != "old" || b.pendingOrphans[id] == nil {
+		t.Errorf("the log has %+v, and %d are pending", all, len(b.pendingOrphans))
+	}
+}
+
 // A deposed master can have written a key again since the value that the log keeps of it. While
 // the newer one is pending, a file has that.
 func TestNewerPendingIsKept(t *testing.T) {

@@ -96,10 +96,17 @@ func (r *replica) knowsOrphan(o *orphan) bool {
 
 // addOrphan adds the orphan in rec to this copy; n is the record's number in the log. If the orphan was
 // already dropped, only a tombstone is stored.
+//
+// An orphan that was pending when a file was written becomes pending again, so that the later records of that file have
+// the same effect as before the restart. A copy that is only read has no pending orphans, and lists it with the others.
 func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 	o, err := parseOrphan(t.spec.Name, rec)
 	if err != nil {
 		return err
+	}
+	if n == unloggedOrphanRecord && r.pendingOrphans != nil {
+		r.pendingOrphans[o.orphanID] = o
+		return nil
 	}
 	if own := r.pendingOrphans[o.orphanID]; own != nil && own.originalRecord <= o.originalRecord {
 		delete(r.pendingOrphans, o.orphanID)
