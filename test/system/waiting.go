@@ -15,7 +15,9 @@ func MostlyWaits(t *testing.T) {
 // WaitTogether lets more tests run at once than there are cores, unless -parallel is given. TestMain calls it in a
 // package whose parallel tests mostly wait.
 func WaitTogether() {
-	flag.Parse()
+	if !flag.Parsed() { // A second call would double the values of a flag that may be repeated.
+		flag.Parse()
+	}
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
