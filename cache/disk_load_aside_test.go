@@ -284,6 +284,26 @@ func TestOlderLoggedOrphanLeavesThePendingOneAtARestart(t *testing.T) {
 	}
 }
 
+// A drop of a key's orphans affects those in the log. One that is still pending survives it, also at a restart.
+func TestDropLeavesThePendingOrphanAtARestart(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	id := orphanID{DefaultName, "lost", Reign{1, InstanceID{9}}}
+	a.pendingOrphans[id] = &orphan{orphanID: id, value: []byte("was"), originalRecord: 7}
+	a.disk.save(true)
+	a.Cache.mu.Lock()
+	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "lost", Reign{1, InstanceID{8}}}, originalRecord: 5}})
+	a.clearOrphans(a.local.tableNamed(DefaultName), "lost")
+	a.Cache.mu.Unlock()
+	a.disk.save(true)
+
+	b := notRun(t, clone(t, a.cfg.Dir))
+	b.promote(2)
+	if all := b.named().Orphans(); len(all) != 1 || string(all[0].Value) != "was" {
+		t.Errorf("the orphans are %+v", all)
+	}
+}
+
 // A deposed master can have written a key again since the value that the log keeps of it. While
 // the newer one is pending, a file has that.
 func TestNewerPendingIsKept(t *testing.T) {

@@ -98,7 +98,7 @@ func (r *replica) knowsOrphan(o *orphan) bool {
 // already dropped, only a tombstone is stored.
 //
 // An orphan that was pending when a file was written becomes pending again, so that the later records of that file have
-// the same effect as before the restart. A copy that is only read has no pending orphans, and lists it with the others.
+// the same effect as before the restart. A copy without the map pendingOrphans stores such an orphan like the others.
 func (r *replica) addOrphan(t *table, rec *record, n uint64) error {
 	o, err := parseOrphan(t.spec.Name, rec)
 	if err != nil {
