@@ -77,6 +77,8 @@ func (h *host) bootSystemd(plug func()) {
 	h.inside(func() {
 		check(unix.Setns(int(space.Fd()), unix.CLONE_NEWNET))
 		_ = exec.Command("ip", "link", "del", "eth0").Run() // it is there only before the first boot
+		// The namespace outlasts a power cut, but the rules in a real kernel do not.
+		check(exec.Command("nft", "flush", "ruleset").Run())
 		plug()
 	})
 	h.machine.Write("/etc/hostname", h.name)
