@@ -45,7 +45,8 @@ func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)
 			}
 		}
 		clear(copied.entries)
-		copied.entries, copied.values = copied.entries[:0], copied.values[:0]
+		copied.entries = copied.entries[:0]
+		copied.values = copied.values[:0]
 	}
 }
 
@@ -79,7 +80,8 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 	}
 	for page := b.t.slots.pages[block]; next < slotsPerPage; {
 		e := page[next].e
-		if next++; e == nil || wanted != nil && !wanted(e.key()) {
+		next++
+		if e == nil || (wanted != nil && !wanted(e.key())) {
 			continue
 		}
 		if seen, ok := b.committed(e.key(), e, now); ok {

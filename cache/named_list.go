@@ -30,7 +30,8 @@ func (n *Named) Walk(after string, each func(*Entry) bool) {
 	from := walkStart(after)
 	var found []bucket
 	for part := int(from.hash >> shardShift); part < shardCount; {
-		if found, part = n.nextBatch(found[:0], part, from); !n.visitBatch(found, each) {
+		found, part = n.nextBatch(found[:0], part, from)
+		if !n.visitBatch(found, each) {
 			return
 		}
 	}

@@ -80,7 +80,8 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 	if !own.Less(s.pos()) {
 		return
 	}
-	if s = p.request(ctx, peer, term, true); s == nil {
+	s = p.request(ctx, peer, term, true)
+	if s == nil {
 		return
 	}
 	defer p.c.guard.Drop(s.conn)
@@ -104,7 +105,8 @@ func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, re
 	// A peer serves a pull only if the hello and its term name the same instance. Both name none, because even epoch 0
 	// of an instance would outrank the promise of a peer that has just started.
 	h := p.c.newHello(modePull, Reign{})
-	if h.noCopy = !records; p.ruleOff == pullrule.NoTerm {
+	h.noCopy = !records
+	if p.ruleOff == pullrule.NoTerm {
 		h.term.Instance = h.instance
 	}
 	h.instance = h.term.Instance

@@ -54,10 +54,12 @@ func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerP
 
 // add stores an entry in a free slot and sets e.slot to the slot's number.
 func (s *slots) add(e *entry) {
-	if e.slot = s.firstFree; e.slot != 0 {
+	e.slot = s.firstFree
+	if e.slot != 0 {
 		s.firstFree = s.at(e.slot).older
 	} else {
-		if e.slot = s.highWaterMark; e.slot%slotsPerPage == 0 {
+		e.slot = s.highWaterMark
+		if e.slot%slotsPerPage == 0 {
 			s.pages = append(s.pages, new([slotsPerPage]slot))
 			s.versions = append(s.versions, 0)
 		}
@@ -71,14 +73,17 @@ func (s *slots) add(e *entry) {
 func (s *slots) remove(e *entry) {
 	s.noteChange(e.slot)
 	at := s.at(e.slot)
-	at.e, at.older = nil, s.firstFree
-	s.firstFree, e.slot = e.slot, 0
+	at.e = nil
+	at.older = s.firstFree
+	s.firstFree = e.slot
+	e.slot = 0
 	s.usedCount--
 }
 
 // markUsed marks slot i as recently used. The LRU list is updated later, in a batch, by applyRecentUses.
 func (s *slots) markUsed(i uint32) {
-	if s.recentlyUsed = append(s.recentlyUsed, i); len(s.recentlyUsed) == maxDeferredUses {
+	s.recentlyUsed = append(s.recentlyUsed, i)
+	if len(s.recentlyUsed) == maxDeferredUses {
 		s.applyRecentUses()
 	}
 }
@@ -121,8 +126,10 @@ func (s *slots) applyRecentUses() {
 // linkNewest adds slot i to a list as its newest element. The caller must first apply the batched LRU updates
 // with applyRecentUses, or the order will be wrong.
 func (s *slots) linkNewest(list, i uint32) {
-	ends, at := s.at(list), s.at(i)
-	at.newer, at.older = list, ends.older
+	ends := s.at(list)
+	at := s.at(i)
+	at.newer = list
+	at.older = ends.older
 	s.at(at.older).newer = i
 	ends.older = i
 }

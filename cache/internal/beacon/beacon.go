@@ -138,10 +138,12 @@ func keyID(key []byte) byte {
 
 // datagram returns this instance's beacon.
 func (b *Beacon) datagram() []byte {
-	at, keys := b.Addr(), b.Keys()
+	at := b.Addr()
+	keys := b.Keys()
 	h := head{magic, version, 0, headSize, b.Tag, b.Instance, at.Addr().As16(), at.Port()}
 	if !keys.SendsPlain {
-		h.Key, h.Size = keyID(keys.Beacon[0]), headSize+macSize
+		h.Key = keyID(keys.Beacon[0])
+		h.Size = headSize + macSize
 	}
 	d, _ := binary.Append(nil, binary.BigEndian, h) // cannot fail, because h has a fixed size
 	if !keys.SendsPlain {

@@ -144,15 +144,22 @@ func (g *Gossip) config(d *delegate, t *transport) *memberlist.Config {
 	c.AdvertisePort = c.BindPort
 	c.Keyring = g.keyring
 	keys := g.cfg.Keys()
-	c.GossipVerifyIncoming, c.GossipVerifyOutgoing = !keys.AcceptsPlain, !keys.SendsPlain
+	c.GossipVerifyIncoming = !keys.AcceptsPlain
+	c.GossipVerifyOutgoing = !keys.SendsPlain
 	c.EnableCompression = false         // compression is up to ten times slower, and saves nothing
 	c.DeadNodeReclaimTime = time.Second // how long after a member's death the others accept it at another address
-	c.DelegateProtocolVersion, c.DelegateProtocolMin, c.DelegateProtocolMax = metaVersion, metaVersion, metaVersion
-	c.Delegate, c.Events, c.Alive = d, d, d
+	c.DelegateProtocolVersion = metaVersion
+	c.DelegateProtocolMin = metaVersion
+	c.DelegateProtocolMax = metaVersion
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
 	c.Logger = log.New(debugLog{g.cfg.Log}, "", 0)
 	c.TCPTimeout = 5 * time.Second
-	c.SuspicionMult, c.RetransmitMult = suspicionMult, retransmitMult
-	c.PushPullInterval, c.GossipInterval = pushPullInterval, gossipInterval
+	c.SuspicionMult = suspicionMult
+	c.RetransmitMult = retransmitMult
+	c.PushPullInterval = pushPullInterval
+	c.GossipInterval = gossipInterval
 	return c
 }
 

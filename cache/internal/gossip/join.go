@@ -65,11 +65,13 @@ func (g *Gossip) Learn(a netip.AddrPort) {
 func (g *Gossip) Expect(id ID, a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if a = port.Unzoned(a); !dialable(a) || a == g.cfg.Port.Addr() || g.there[id].gossip == a {
+	a = port.Unzoned(a)
+	if !dialable(a) || a == g.cfg.Port.Addr() || g.there[id].gossip == a {
 		return
 	}
 	t := g.addTarget(a, ID{}, 0, timing.Jitter(joinFirst))
-	t.expected, t.wait = id, 0
+	t.expected = id
+	t.wait = 0
 }
 
 // Seeks reports whether gossip tries to join the address a.
@@ -90,7 +92,8 @@ func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 
 // addTarget returns the target for address a. A new one is due after the given delay, and a known one within atMost.
 func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duration) *target {
-	now, name := time.Now(), a.String()
+	now := time.Now()
+	name := a.String()
 	if t := g.targets[name]; t != nil {
 		if soon := now.Add(atMost); t.next.After(soon) {
 			t.next = soon

@@ -50,7 +50,8 @@ func (d *Dialer) noteFailure(to netip.AddrPort) {
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.failures, func(_ netip.AddrPort, f failures) bool { return time.Since(f.last) > failureMemory })
 	f, known := d.failures[to]
-	if f.last = time.Now(); !known {
+	f.last = time.Now()
+	if !known {
 		f.first = f.last
 	}
 	d.failures[to] = f

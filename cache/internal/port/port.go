@@ -126,7 +126,7 @@ func (p *Port) backOff(ctx context.Context, what string, err error, fails int) b
 	noDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 	noMemory := errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.ENOMEM)
 	passes := noDescriptors || noMemory
-	if errors.Is(err, net.ErrClosed) || !passes && fails >= maxFails {
+	if errors.Is(err, net.ErrClosed) || (!passes && fails >= maxFails) {
 		return false
 	}
 	p.warn(what).Err(err).Msgf("The cache cannot %s at the moment; trying again", what)

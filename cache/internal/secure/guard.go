@@ -79,7 +79,8 @@ func (g *Guard) Track(c *Conn) error {
 	if g.closed {
 		return ErrClosed
 	}
-	strangers, oldest := 0, c
+	strangers := 0
+	oldest := c
 	for o := range g.conns {
 		if !o.known && !o.dialled {
 			strangers++

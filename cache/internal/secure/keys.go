@@ -41,7 +41,8 @@ func DeriveKeys(cluster string, keys [][32]byte) *Keys {
 			b, _ := hkdf.Key(sha256.New, k[:], []byte(cluster), "interlok-ha/1 "+purpose, len(streamKey{}))
 			return streamKey(b)
 		}
-		gossip, beacon := derive("gossip-aead"), derive("beacon-mac")
+		gossip := derive("gossip-aead")
+		beacon := derive("beacon-mac")
 		s.stream = append(s.stream, derive("stream"))
 		s.Gossip = append(s.Gossip, gossip[:keySize])
 		s.Beacon = append(s.Beacon, beacon[:keySize])
