@@ -33,7 +33,9 @@ func TestWhichEffectsHaveNoKnownOutcome(t *testing.T) {
 		many += fmt.Sprintf(" parcel#%d? parcel#%[1]d ", i)
 	}
 	for scripts, want := range map[string]string{
-		"flight? car? hotel!":                   "flight [flight car]",
+		"track? charge!":                        " []",
+		"track?; charge!":                       " []",
+		"flight? car? hotel! -refund reject":    "flight [flight car]",
 		"flight? car -cancel reject":            "flight [flight]",
 		"flight? -cancel ok":                    "flight [flight]",
 		"flight? -cancel again; reject":         "cancel [flight]",

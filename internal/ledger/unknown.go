@@ -21,8 +21,10 @@ func (r *reservation) flagUnknown(end *Call) {
 	if !r.Has(EffectBegun) && !r.Has(EffectFailed) {
 		return
 	}
-	givenUp := r.marks > 0 || end.Mode == Permanent && r.Has(EffectPermanent)
-	covered, followsRefusal := r.coveredIDs(), false
+
+	isDeclined := end.Mode == Permanent && r.Has(EffectPermanent)
+	covered := r.coveredIDs()
+	followsRefusal := false
 	for i := range r.Effects {
 		e := &r.Effects[i]
 		unreached := r.unreached[effectName{e.Name, e.ID}]
@@ -33,8 +35,10 @@ func (r *reservation) flagUnknown(end *Call) {
 			e.Unknown = followsRefusal && (unreached || e.State == EffectFailed)
 		case e.State == EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
 			e.Unknown = unreached
-		case givenUp:
+		case r.marks > 0: // an undo gives the effect up
 			e.Unknown = true
+		case isDeclined: // scripts retry the messages with a loose end, and this one has to stay declined
+			e.Unknown = false
 		case isLateStatus(end): // the flag of the delivery before stays
 		default:
 			e.Unknown = unreached && !r.mayBeNestedBy050(i)
