@@ -1,8 +1,10 @@
 // Package config reads the settings of one instance from ehcache.xml, bootstrap.properties (with
-// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Most programs need only package ha,
-// flow or profiler, and do not import this one.
+// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Each of those sources overrides those
+// before it, and all override the built-in defaults.
 //
-// Each of those sources overrides those before it, and all override the built-in defaults.
+// In the design of Interlok's failover, this package is the configuration. It reads Interlok's own files unchanged:
+// failover.group, failover.port, failover.delay and failover.retries configure the heartbeats, and ehcache.xml
+// configures FAILOVER_CACHE. The program [examples/mirrored] shows all parts of the design at work.
 //
 // Start with [Load]. It returns [Settings], whose values are valid and fit together, or [Faults], a list
 // of all faults with their places and remedies. keys.go has the table of all keys. An attribute of an
@@ -14,4 +16,6 @@
 //
 // The package does not check that a network interface exists, that an address is free, that a
 // directory can be written, or that a plugin is built in. The packages that use the settings do.
+//
+// [examples/mirrored]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/mirrored
 package config

@@ -1,6 +1,10 @@
 // Package profiler lets a program go on with its messages on another machine if this one fails, and reports how long
 // their steps take. It needs nothing but the standard library.
 //
+// In the design of Interlok's failover, this package is the profiler: the hooks around workflow, service and producer,
+// which write the state of each message to FAILOVER_CACHE. The program [examples/mirrored] shows all parts of the
+// design at work.
+//
 // Pass each message to [Step.Deliver], and put each action outside the program into an [Effect]. The handler runs from
 // its beginning at each delivery, but every master skips an effect once its end is committed. This handler charges an
 // order once, and refunds it with [Undo] if it cannot be shipped:
@@ -64,4 +68,6 @@
 //   - plugin_*.go: events, and the plugins that receive them
 //   - profiler.go, connect.go, step.go, scope.go, lease.go: what both kinds of hooks use
 //   - example_*_test.go, examples_test.go, small_test.go: examples, and tests of several parts
+//
+// [examples/mirrored]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/mirrored
 package profiler
