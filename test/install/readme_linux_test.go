@@ -26,7 +26,7 @@ func example(t *testing.T, dir string) {
 	write(t, filepath.Join(dir, "my-service"), "#!/bin/sh\necho \"$INTERLOK_HA_INSTANCE\" >>worked\nexec sleep 600\n", 0o700)
 
 	environ := append(os.Environ(), "PATH="+dir+":"+os.Getenv("PATH"), "XDG_RUNTIME_DIR="+filepath.Join(dir, "run"),
-		"INTERLOK_HA_FAILOVER_DELAY=1s", // the processor may be too busy for a shorter one
+		"INTERLOK_HA_FAILOVER_DELAY=1s", "INTERLOK_HA_FAILOVER_RETRIES=5", // the processor may be too busy for less
 		"INTERLOK_HA_FAILOVER_INTERFACE=lo", fmt.Sprint("INTERLOK_HA_FAILOVER_PORT=", system.FreePort(t)))
 	shell := func(machine, line string) *exec.Cmd {
 		cmd := exec.Command("sh", "-c", "exec "+line)
