@@ -25,6 +25,7 @@ rm -rf dist
 mkdir -p "dist/$name/man" "dist/$name/completion"
 GOOS=linux CGO_ENABLED=0 go build -trimpath -buildvcs=true -ldflags='-s -w' -o "dist/$name/interlok-ha" ./cmd/interlok-ha
 cp README.md LICENSE packaging/bootstrap.properties packaging/interlok-ha.default packaging/needrestart.conf packaging/alerts.yml packaging/grafana.json "dist/$name"
+bash packaging/licences.sh >"dist/$name/THIRD_PARTY_LICENSES"
 if command -v javac >/dev/null; then
 	clients/java/build.sh "dist/$name/java"
 	cp packaging/nfpm.yaml "$tmp"

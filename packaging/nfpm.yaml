@@ -26,6 +26,7 @@ contents:
   - {src: alerts.yml, dst: /usr/share/doc/interlok-ha/alerts.yml}
   - {src: grafana.json, dst: /usr/share/doc/interlok-ha/grafana.json}
   - {src: LICENSE, dst: /usr/share/doc/interlok-ha/copyright}
+  - {src: THIRD_PARTY_LICENSES, dst: /usr/share/doc/interlok-ha/THIRD_PARTY_LICENSES}
 scripts:
   postinstall: ../../packaging/postinstall.sh
   preremove: ../../packaging/preremove.sh

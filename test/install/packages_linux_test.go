@@ -49,11 +49,13 @@ func TestPackages(t *testing.T) {
 	if got := command(t, "", program, "version"); !strings.HasPrefix(got, want) {
 		t.Errorf("%q, want %q…", got, want)
 	}
+	checkLicences(t, program, read(t, filepath.Join(root, "usr/share/doc/interlok-ha/THIRD_PARTY_LICENSES")))
+	checkLicences(t, program, fileOfImage(t, "/THIRD_PARTY_LICENSES"))
 	inRpm := command(t, built, "sh", "-c", "rpm -K --nosignature *.rpm >&2 && rpm -qlp *.rpm")
 	for _, file := range []string{
 		"/usr/bin/interlok-ha", "/usr/share/man/man1/interlok-ha-run.1.gz", "/usr/share/bash-completion/completions/interlok-ha",
 		"/usr/lib/systemd/system/interlok-ha.service", "/usr/lib/systemd/system/interlok-ha@.service", "/etc/interlok-ha/bootstrap.properties", "/etc/default/interlok-ha",
-		"/usr/share/java/interlok-ha-profiler.jar",
+		"/usr/share/java/interlok-ha-profiler.jar", "/usr/share/doc/interlok-ha/THIRD_PARTY_LICENSES",
 	} {
 		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
 			t.Error("deb:", err)
