@@ -57,6 +57,26 @@ func TestAdapters(t *testing.T) {
 	}
 }
 
+// Without tags, `go get` of an adapter brings the commit of the core that the adapter requires. An older version would
+// lack this version's fixes.
+func TestAdaptersRequireThisVersion(t *testing.T) {
+	system.Test(t)
+	const versionFile, versionLine = "cmd/interlok-ha/version.go", `(?m)^const version = "(.*)"`
+	want := find(t, read(t, "../../"+versionFile), versionLine)
+
+	adapters, err := filepath.Glob("../../profiler/*/go.mod")
+	if err != nil || len(adapters) == 0 {
+		t.Fatal("no adapters", err)
+	}
+	for _, file := range adapters {
+		commit := find(t, read(t, file), `interlok-ha/interlok-ha v\S+-([0-9a-f]{12})\b`)
+		got := find(t, command(t, "../..", "git", "show", commit+":"+versionFile), versionLine)
+		if got != want {
+			t.Errorf("%s requires a commit of version %s, want %s; run packaging/require-core.sh", file, got, want)
+		}
+	}
+}
+
 // After a release, `go get` finds each adapter by its tag, and with it the core of that release.
 func TestTaggedAdapters(t *testing.T) {
 	system.Test(t)
