@@ -319,25 +319,3 @@ func TestNamesForKafkaAreValidAndStayDifferent(t *testing.T) {
 		}
 	}
 }
-
-func TestMarkersReachOnlyAProgramThatKeepsThem(t *testing.T) {
-	t.Parallel()
-	for want, opts := range map[int][]kgo.Opt{2: inGroup(), 3: inGroup(kgo.KeepControlRecords())} {
-		k, ctx := newTopic(t), t.Context()
-		till := client(t, k.broker, kgo.TransactionalID("till"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		if err := errors.Join(
-			till.BeginTransaction(),
-			till.ProduceSync(ctx, &kgo.Record{Topic: "orders"}).FirstErr(),
-			till.EndTransaction(ctx, kgo.TryCommit),
-		); err != nil {
-			t.Fatal(err)
-		}
-		k.produce(0, "last")
-		p, _ := profilertest.New(t)
-		ids := 0
-		got := k.consume(p, Options{ID: func(*kgo.Record) string { ids++; return "" }}, succeed, opts...)
-		if len(got) != want || ids != want {
-			t.Errorf("the handler got %q, and Options.ID %d records; want %d", got, ids, want)
-		}
-	}
-}

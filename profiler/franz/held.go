@@ -1,11 +1,6 @@
 package franz
 
-import (
-	"context"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-)
+import "time"
 
 // This file logs the partitions that a producer's open transaction holds back. Their fetches succeed and are empty, so
 // no poll returns them.
@@ -36,22 +31,11 @@ func (h *hold) observe(stable, end int64, now time.Time) bool {
 	return false
 }
 
-// logHeldPartitions ignores a leader that does not answer, because checkPartitions reports it.
-func (r *reader) logHeldPartitions(ctx context.Context) {
-	if r.client.OptValue(kgo.FetchIsolationLevel) == readUncommitted {
-		return
-	}
-	assigned := r.assignedAt(logEnd)
-	ends, _ := r.listOffsetsWith(ctx, readUncommitted, assigned)
-	stables, _ := r.listOffsets(ctx, assigned)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for name, p := range r.partitions {
-		end, hasEnd := ends[name]
-		if stable, ok := stables[name]; ok && hasEnd && p.hold.observe(stable, end, time.Now()) {
-			r.workflow.Log.Warn("franz: an open transaction has held a partition back for a minute; "+
-				"kafka-transactions.sh describe-producers names its producer",
-				"topic", name.topic, "partition", name.number, "offset", stable, "waiting", end-stable)
-		}
+// logHold logs a transaction that has held a partition back for holdTime. The caller holds r.mu.
+func (r *reader) logHold(name partitionName, p *partition, stable, end int64) {
+	if p.hold.observe(stable, end, time.Now()) {
+		r.workflow.Log.Warn("franz: an open transaction has held a partition back for a minute; "+
+			"kafka-transactions.sh describe-producers names its producer",
+			"topic", name.topic, "partition", name.number, "offset", stable, "waiting", end-stable)
 	}
 }

@@ -141,8 +141,13 @@ const (
 // listOffsets returns the offset of each partition at a time, at logStart or at logEnd. The offset is unknown if no
 // record is that late. After an error the result still has the partitions whose leaders have answered.
 func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (map[partitionName]int64, error) {
-	isolation, _ := r.client.OptValue(kgo.FetchIsolationLevel).(int8)
-	return r.listOffsetsWith(ctx, isolation, at)
+	return r.listOffsetsWith(ctx, r.isolation(), at)
+}
+
+// isolation returns the isolation level of the client's fetches.
+func (r *reader) isolation() int8 {
+	level, _ := r.client.OptValue(kgo.FetchIsolationLevel).(int8)
+	return level
 }
 
 // readUncommitted is the isolation level at which the end of a partition includes the open transactions.
