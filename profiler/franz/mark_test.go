@@ -21,7 +21,7 @@ func TestOnlyTheMarkOfAFormerTopicVoidsAnOffset(t *testing.T) {
 		"a mirrored cluster": {mark(17, topicState{cluster: "west", id: [16]byte{1}}), false},
 		"an upgraded broker": {mark(17, topicState{cluster: "east"}), false},
 	} {
-		if got := parseStored(17, c.metadata).isOfFormer(present); got != c.void {
+		if got := parseStored(17, 0, c.metadata).isOfFormer(present); got != c.void {
 			t.Errorf("%s: the offset is void: %t", name, got)
 		}
 	}
@@ -31,8 +31,8 @@ func FuzzParseStored(f *testing.F) {
 	f.Add(mark(17, topicState{cluster: "a b", id: [16]byte{1}, partitions: 3}))
 	f.Add(`interlok-ha 17 "" 01 3`)
 	f.Fuzz(func(t *testing.T, metadata string) {
-		s := parseStored(17, metadata)
-		if s.at != 17 || parseStored(17, mark(17, s.topic)) != s {
+		s := parseStored(17, 0, metadata)
+		if s.at != 17 || parseStored(17, 0, mark(17, s.topic)) != s {
 			t.Errorf("%q is read as %+v", metadata, s)
 		}
 	})
