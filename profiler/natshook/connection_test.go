@@ -1,7 +1,16 @@
 package natshook
 
 import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/nats-io/nats.go"
 )
@@ -21,6 +30,89 @@ func TestOptionsOfTheConnectionAreRespected(t *testing.T) {
 		o := &nats.Options{AllowReconnect: true, MaxReconnect: -1, IgnoreAuthErrorAbort: true}
 		if err := c.option(o); err != nil || canGiveUp(o) != c.givesUp || canChangeServer(o, c.servers) != c.changes {
 			t.Errorf("%s: want %+v: %v", name, c, err)
+		}
+	}
+}
+
+// pausingServer answers only pings. On its first connection, it pauses before it answers the second one; the first ping
+// is part of the handshake.
+type pausingServer struct{ pause time.Duration }
+
+func (s *pausingServer) Dial(string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	pause := s.pause
+	s.pause = 0
+
+	go func() {
+		defer server.Close()
+		fmt.Fprint(server, "INFO {}\r\n")
+		pings := 0
+		for lines := bufio.NewScanner(server); lines.Scan(); {
+			if lines.Text() != "PING" {
+				continue
+			}
+			pings++
+			delay := time.Duration(0)
+			if pings == 2 {
+				delay = pause
+			}
+			// The server goes on reading, because a write to a pipe would block the client.
+			time.AfterFunc(delay, func() { fmt.Fprint(server, "PONG\r\n") })
+		}
+	}()
+	return client, nil
+}
+
+func TestOnlyALongSilenceForcesAReconnect(t *testing.T) {
+	const one, two = "127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2"
+	for name, c := range map[string]struct {
+		servers    string
+		pause      time.Duration
+		reconnects uint64
+	}{
+		"a pause":         {two, 29 * time.Second, 0},
+		"a dead server":   {two, time.Hour, 1},
+		"the only server": {one, time.Hour, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, err := nats.Connect(c.servers, nats.SetCustomDialer(&pausingServer{c.pause}))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+
+			began := time.Now()
+			leaveSilentServer(t.Context(), conn, slog.New(slog.DiscardHandler))
+			synctest.Wait()
+
+			reconnects, took := conn.Stats().Reconnects, time.Since(began)
+			if reconnects != c.reconnects || took > 30*time.Second {
+				t.Errorf("%s: %d reconnects after %s, want %d within 30 s", name, reconnects, took, c.reconnects)
+			}
+		})
+	}
+}
+
+func TestTimeoutNamesThePingsIfNothingLeavesADeadServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		err      error
+		interval time.Duration
+		servers  int
+		advises  bool
+	}{
+		"one name":          {errUnanswered, nats.DefaultPingInterval, 1, true},
+		"a check times out": {context.DeadlineExceeded, nats.DefaultPingInterval, 1, true},
+		"no pings":          {errUnanswered, 0, 1, true},
+		"frequent pings":    {errUnanswered, 10 * time.Second, 1, false},
+		"several addresses": {errUnanswered, nats.DefaultPingInterval, 3, false},
+		"another error":     {nats.ErrNoResponders, nats.DefaultPingInterval, 1, false},
+	} {
+		o := nats.GetDefaultOptions()
+		o.PingInterval = c.interval
+
+		got := advisePings(c.err, &o, c.servers)
+		if !errors.Is(got, c.err) || strings.Contains(got.Error(), "nats.PingInterval") != c.advises {
+			t.Errorf("%s: got %q, want the advice: %t", name, got, c.advises)
 		}
 	}
 }

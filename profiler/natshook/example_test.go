@@ -24,7 +24,8 @@ func Example() {
 		return
 	}
 	conn, err := nats.Connect("nats://127.0.0.1:4222",
-		nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true), nats.IgnoreAuthErrorAbort())
+		nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true), nats.IgnoreAuthErrorAbort(),
+		nats.PingInterval(10*time.Second), nats.MaxPingsOutstanding(3))
 	if err != nil {
 		log.Print(err)
 		return
