@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -64,7 +65,7 @@ func TestStoryGivesWayWhenMemoryIsFull(t *testing.T) {
 			}
 		}
 		_ = a.ship("o-17", closed)
-		if m, _ := a.mirror.Get("o-17"); m.story != nil || m.Attempts != 2 {
+		if m, _ := a.mirror.Get("o-17"); m.hasStory() || m.Attempts != 2 {
 			t.Errorf("after %d attempts the story has %d bytes", m.Attempts, len(m.story))
 		}
 		succeeds(t, a.ship("o-17", nil))
@@ -86,8 +87,106 @@ func TestStoriesOfAnOutageLeaveRoomForItsMessages(t *testing.T) {
 				t.Fatalf("memory is short after %d messages", n)
 			}
 		}
-		if m, _ := a.mirror.Get("o-0"); m.story == nil {
+		if m, _ := a.mirror.Get("o-0"); !m.hasStory() {
 			t.Error("the first message has no story")
+		}
+	})
+}
+
+// errTooMany is the error of a receiver that limits the rate. It is longer than the record of a done message.
+var errTooMany = errors.New(strings.Repeat("too many requests ", 8))
+
+// withSmallMemory runs a test on a master whose map leaves about 750 KiB for messages. No setting leaves so little.
+func withSmallMemory(t *testing.T, maxEntries int, test func(*tinyNode)) {
+	change := func(cfg *cache.Config) {
+		cfg.Caches[0].MaxEntries = maxEntries
+		cfg.MaxBytes = 16 << 20
+		cfg.Maps = &cache.Maps{MessageID: ID, NoEviction: true}
+	}
+	withTinyMaster(t, change, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		for n := 0; a.mirror.fill().MaxBytes > 768<<10; n++ {
+			time.Sleep(10 * time.Millisecond)
+			_, err := a.mirror.named.Write(t.Context(), fmt.Sprint("ballast-", n), make([]byte, 64<<10), false)
+			succeeds(t, err)
+		}
+		test(a)
+	})
+}
+
+// shipAfterFailures delivers a message until it is done, after the given number of failures.
+func (n *tinyNode) shipAfterFailures(id string, failures int) {
+	for range failures {
+		err := n.ship(id, errTooMany)
+		if !errors.Is(err, errTooMany) {
+			n.t.Fatalf("the delivery of %s returned %v, want %v", id, err, errTooMany)
+		}
+	}
+	succeeds(n.t, n.ship(id, nil))
+}
+
+// story returns the story of a stored message.
+func (n *tinyNode) story(id string) ledger.Story {
+	msg, _ := n.mirror.Get(id)
+	record := msg.Record()
+	return record.Story()
+}
+
+func TestStoryIsKeptWhileMemoryIsAmple(t *testing.T) {
+	const messages = 600
+	for name, c := range map[string]struct {
+		maxEntries int
+		failEvery  int // each nth message fails once
+		isDropped  bool
+	}{
+		"the count is the limit": {maxEntries: 200, failEvery: 1},
+		"failures are rare":      {failEvery: 300},
+		"failures are common":    {failEvery: 1, isDropped: true},
+	} {
+		withSmallMemory(t, c.maxEntries, func(a *tinyNode) {
+			var dropped int
+			for n := 1; n <= messages; n++ {
+				if n%c.failEvery != 0 {
+					a.shipAfterFailures(fmt.Sprint(n), 0)
+					continue
+				}
+
+				a.shipAfterFailures(fmt.Sprint(n), 1)
+				story := a.story(fmt.Sprint(n))
+				if story.Dropped == (len(story.Attempts) == 2) {
+					a.t.Fatalf("%s: story %d = %+v, want both attempts or the mark of a drop", name, n, story)
+				}
+				if story.Dropped {
+					dropped++
+				}
+			}
+
+			if (dropped > 0) != c.isDropped {
+				t.Errorf("%s: %d stories were dropped, want any: %v", name, dropped, c.isDropped)
+			}
+		})
+	}
+}
+
+// Messages that nobody delivers again stay in flight, and no later write drops their stories.
+func TestStoriesInFlightKeepToTheirShare(t *testing.T) {
+	withSmallMemory(t, 0, func(a *tinyNode) {
+		var stored int64
+		for n := range 300 {
+			err := a.ship(fmt.Sprint(n), errTooMany)
+			if !errors.Is(err, errTooMany) {
+				a.t.Fatalf("delivery %d returned %v, want %v", n, err, errTooMany)
+			}
+
+			msg, _ := a.mirror.Get(fmt.Sprint(n))
+			stored += int64(len(msg.story))
+		}
+
+		share := a.mirror.fill().MaxBytes / storyShare
+		if stored == 0 || stored > share {
+			t.Errorf("the stories take %d bytes, want 1 to %d", stored, share)
+		}
+		if !a.story("299").Dropped {
+			t.Errorf("the last story = %+v, want it dropped", a.story("299"))
 		}
 	})
 }

@@ -15,15 +15,22 @@ import (
 //	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
+//	flags        number, left out if it is 0: 1 the story was dropped before
 //
-// Readers skip further bytes and flags, because later versions may add some.
+// No bytes at all stand for a story that was dropped. Readers skip further bytes and flags, because later versions may
+// add some.
 const (
+	storyDropped = 1
+
 	actOutcomeMask = 7
 	actIsStep      = 8
 	actRepeated    = 16
 )
 
 var actOutcomes = [actOutcomeMask + 1]string{"", Failed, Completed, Permanent, Skipped}
+
+// DroppedStory returns what a store keeps in place of a story for which it has no room.
+func DroppedStory() []byte { return []byte{} }
 
 func (s *Story) encode() []byte {
 	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(s.Attempts)))
@@ -33,7 +40,12 @@ func (s *Story) encode() []byte {
 		}
 		b = appendActs(appendText(appendText(b, a.Instance), a.Error), a.Acts)
 	}
-	return appendActs(b, s.Producers)
+	b = appendActs(b, s.Producers)
+
+	if s.Dropped {
+		b = binary.AppendUvarint(b, storyDropped)
+	}
+	return b
 }
 
 func appendActs(b []byte, acts []Act) []byte {
@@ -48,6 +60,10 @@ func appendActs(b []byte, acts []Act) []byte {
 
 // parseStory decodes a story. A damaged one counts as empty, because it must not keep its message from running.
 func parseStory(b []byte) (s Story) {
+	if len(b) == 0 {
+		return Story{Dropped: b != nil}
+	}
+
 	r := reader{rest: b}
 	for n := r.count(); n > 0 && !r.damaged; n-- {
 		var a Attempt
@@ -55,7 +71,13 @@ func parseStory(b []byte) (s Story) {
 		a.Omitted, a.Instance, a.Error, a.Acts = int(r.number()), string(r.text()), string(r.text()), r.acts()
 		s.Attempts = append(s.Attempts, a)
 	}
-	if s.Producers = r.acts(); r.damaged {
+	s.Producers = r.acts()
+
+	if len(r.rest) > 0 {
+		s.Dropped = r.number()&storyDropped != 0
+	}
+
+	if r.damaged {
 		return Story{}
 	}
 	return s

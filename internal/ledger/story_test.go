@@ -225,3 +225,16 @@ func FuzzStory(f *testing.F) {
 		}
 	})
 }
+
+func TestStoryRemembersThatItWasDropped(t *testing.T) {
+	next := reserve(Record{Attempts: 1, EncodedStory: DroppedStory()}, &Call{}, 1)
+	story := next.Story()
+	if !story.Dropped || len(story.Attempts) != 2 {
+		t.Errorf("the story of the next attempt = %+v, want two attempts and the mark of a drop", story)
+	}
+
+	got := string((&Story{Dropped: true}).encode())
+	if want := "\x00\x00\x01"; got != want {
+		t.Errorf("the bytes of the mark = %q, want %q", got, want)
+	}
+}

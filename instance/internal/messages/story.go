@@ -12,6 +12,9 @@ import (
 // eventMissing stands for attempts or steps that are not stored.
 const eventMissing = "missing"
 
+// droppedLabel explains why a story lacks attempts or errors.
+const droppedLabel = "details were dropped to save memory; raise failover.cache.max.bytes to keep them"
+
 // actTypes has the type of event for each outcome of an act.
 var actTypes = map[string]string{
 	"":               runs.EventInDoubt,
@@ -23,8 +26,13 @@ var actTypes = map[string]string{
 
 // storyOf returns the attempts of a delivery with their effects, and how it has ended.
 func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
+	story := m.Story()
+	if story.Dropped {
+		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
+	}
+
 	var before uint32
-	for _, a := range m.Story().Attempts {
+	for _, a := range story.Attempts {
 		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts

@@ -11,7 +11,9 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -160,4 +162,12 @@ func TestRunHasDoubtsAndRepeatsInEveryList(t *testing.T) {
 	m.step(task, "ship#1", flowapi.Report{})
 	m.play(task, flowapi.Report{Op: flowapi.OpIdle})
 	wantPart(t, row(), "&[ship#1] &[charge] ship timeout")
+}
+
+func TestShowSaysThatTheStoryWasDropped(t *testing.T) {
+	record := ledger.Record{State: ledger.StateDone, Attempts: 3, EncodedStory: ledger.DroppedStory()}
+	events := storyOf(&stuck.Message{Record: record}, &admin.Message{})
+	if events[0].Type != eventMissing || events[0].Label != droppedLabel {
+		t.Errorf("the first event = %+v, want the label %q", events[0], droppedLabel)
+	}
 }

@@ -1,0 +1,143 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Only an operator reads the story of a delivery, but it takes its memory from the ids of done messages, which prevent
+// duplicates. A story cannot be removed later, because a write would change the order of eviction. So this file decides
+// at each write whether the story is stored, and looks ahead to the time when the cache is full.
+
+const (
+	// storyShare is the divisor of the memory that stories may take if the memory can limit the number of ids.
+	storyShare = 100
+	// storyHeadroom is the factor by which the entries in flight must be able to grow otherwise. In a long outage,
+	// stories would otherwise take so much memory that the master gives up messages.
+	storyHeadroom = 8
+	// entryOverhead is about how much memory the cache needs for an entry, besides its key and its value.
+	entryOverhead = 128
+)
+
+// storyBudget limits the stories of finished messages to a share of the memory that done messages take.
+type storyBudget struct {
+	// credit is in bytes of done messages. A byte of a story costs storyShare of them.
+	credit int64
+}
+
+// earn adds the credit for a message that is done, and takes size bytes of memory.
+func (b *storyBudget) earn(size int64) { b.credit += size }
+
+// refund returns the cost of the story of a finished message that was written again.
+func (b *storyBudget) refund(story []byte) { b.credit += storyShare * int64(len(story)) }
+
+// spend pays for a story, and reports whether the credit was enough. Credit beyond the size of the cache expires,
+// because the messages that have earned it are gone.
+func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
+	b.credit = min(b.credit, fill.MaxBytes)
+
+	cost := storyShare * int64(len(story))
+	if cost > b.credit {
+		return false
+	}
+
+	b.credit -= cost
+	return true
+}
+
+// fill returns how near the cache is to evicting messages.
+func (m *Mirror) fill() (f ledger.Fill) {
+	f.MaxRecords, _ = m.named.MessageLimits()
+	f.Records, f.Bytes, f.MaxBytes = m.named.MessageFill()
+	return f
+}
+
+// hasRoomForStory reports whether a message may keep its story. size is the memory that it takes with the story.
+func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
+	fill := m.fill()
+	if m.isLimitedByCount(fill, size) {
+		return m.named.CanGrow(storyHeadroom)
+	}
+
+	// Memory may come to limit the ids, so the stories have to keep to their share.
+	if msg.State == InFlight {
+		return m.named.CanGrow(storyShare)
+	}
+
+	isNearlyEmpty := fill.Bytes <= fill.MaxBytes/storyShare
+	isNearlyFull := fill.Bytes > fill.MaxBytes/4*3
+	return isNearlyEmpty || (!isNearlyFull && m.stories.spend(msg.story, fill))
+}
+
+// isLimitedByCount reports whether the cache will reach its number of finished messages within half of its memory, even
+// if all further messages take size bytes. The other half is what the bodies of replies may take.
+func (m *Mirror) isLimitedByCount(fill ledger.Fill, size int64) bool {
+	if fill.MaxRecords == 0 {
+		return false
+	}
+
+	averageSize := fill.Bytes / int64(max(1, m.named.Len()))
+	further := int64(max(0, fill.MaxRecords-fill.Records))
+	return fill.Bytes+further*max(size, averageSize) <= fill.MaxBytes/2
+}
+
+// hasStory reports whether a story is stored with the message.
+func (m *Message) hasStory() bool { return len(m.story) > 0 }
+
+// dropStory replaces the message's story, if it has one, by the mark of a dropped story.
+func (m *Message) dropStory() {
+	if m.hasStory() {
+		m.story = ledger.DroppedStory()
+	}
+}
+
+// put writes a message without waiting for slaves, and drops its story unless memory is ample. The caller holds m.mu.
+func (m *Mirror) put(msg *Message) (cache.Pos, error) {
+	err := m.encode(msg)
+	if err != nil {
+		return cache.Pos{}, err
+	}
+
+	if !msg.hasStory() {
+		return m.putEncoded(msg)
+	}
+
+	if m.hasRoomForStory(msg, m.encodedMemory(msg)) {
+		at, err := m.putEncoded(msg)
+		if !errors.Is(err, cache.ErrNoMemory) { // the story must not keep a message from going on
+			return at, err
+		}
+	}
+
+	msg.dropStory()
+	return m.put(msg)
+}
+
+// encode encodes a message into m.buf. If the message is too large for the cache, it loses what a delivery can spare.
+func (m *Mirror) encode(msg *Message) (err error) {
+	m.buf, err = msg.AppendBinary(m.buf[:0])
+	if err != nil || len(m.buf) <= cache.MaxValue || !msg.Delivered() {
+		return err
+	}
+
+	// Another hook has stored the payload and the parcels.
+	msg.Payload = nil
+	msg.Parcels = nil
+	msg.dropStory()
+
+	m.buf, err = msg.AppendBinary(m.buf[:0])
+	return err
+}
+
+// encodedMemory returns about how much memory the message in m.buf takes in the cache.
+func (m *Mirror) encodedMemory(msg *Message) int64 {
+	return int64(entryOverhead + len(msg.ID) + len(m.buf))
+}
+
+// putEncoded writes the message in m.buf.
+func (m *Mirror) putEncoded(msg *Message) (cache.Pos, error) {
+	return m.named.Write(context.Background(), msg.ID, m.buf, msg.State == InFlight)
+}
