@@ -2,8 +2,10 @@ package storedjson
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/big"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 )
@@ -64,5 +66,100 @@ func TestLostField(t *testing.T) {
 		if got, found := LostField(reflect.ValueOf(tt.value)); got != tt.want || found != (got != "") {
 			t.Errorf("case %d, a %T, gives %q, %v, want %q", i, tt.value, got, found, tt.want)
 		}
+	}
+}
+
+// The search has to follow exactly the fields that encoding/json writes.
+func TestLostFieldIsSoughtWhereJSONGoes(t *testing.T) {
+	type Lossy struct{ Data any }
+	type Other struct{ Data any }
+	type Tagged struct {
+		Value any `json:"Data"`
+	}
+	type Deep struct{ Lossy }
+	type Deeper struct{ Lossy }
+	type Renamed struct {
+		Lossy `json:"lossy"`
+		Data  int
+	}
+	type hidesByName struct {
+		*Lossy
+		Data int
+	}
+	type hidesByTag struct {
+		Lossy
+		Count int `json:"Data"`
+	}
+	type hidesNothing struct {
+		Lossy
+		Data int `json:"count"`
+	}
+	type tie struct {
+		Lossy
+		Other
+	}
+	type tieWithTag struct {
+		Lossy
+		Tagged
+	}
+	type diamond struct {
+		Deep
+		Deeper
+	}
+	type shallowFirst struct {
+		Deep
+		Other
+	}
+
+	const large = 1<<53 + 1
+	lossy := Lossy{large}
+	for _, tt := range []struct {
+		value any
+		want  string
+	}{
+		{Deep{lossy}, ".Lossy.Data"},
+		{struct{ *Lossy }{}, ""},
+		{Renamed{Lossy: lossy}, ".Lossy.Data"},
+		{hidesByName{Lossy: &lossy}, ""},
+		{hidesByTag{Lossy: lossy}, ""},
+		{hidesNothing{Lossy: lossy}, ".Lossy.Data"},
+		{tie{lossy, Other{large}}, ""},
+		{tieWithTag{Lossy: lossy}, ""},
+		{tieWithTag{Tagged: Tagged{large}}, ".Tagged.Value"},
+		{diamond{Deep{lossy}, Deeper{lossy}}, ""},
+		{shallowFirst{Deep: Deep{lossy}}, ""},
+		{shallowFirst{Other: Other{large}}, ".Other.Data"},
+	} {
+		got, _ := LostField(reflect.ValueOf(tt.value))
+		if got != tt.want {
+			t.Errorf("the lost field of %#v = %q, want %q", tt.value, got, tt.want)
+		}
+
+		encoded, err := json.Marshal(tt.value)
+		isWritten := strings.Contains(string(encoded), fmt.Sprint(large))
+		if err != nil || isWritten != (tt.want != "") {
+			t.Errorf("encoding/json writes %#v as %s, %v, which contradicts this test", tt.value, encoded, err)
+		}
+	}
+}
+
+// hiddenLinks is left out by the option omitzero, whatever it contains.
+type hiddenLinks []*node
+
+func (hiddenLinks) IsZero() bool { return true }
+
+type node struct {
+	Links hiddenLinks `json:",omitzero"`
+	Data  any
+}
+
+func TestSearchEndsInACycleThatBranches(t *testing.T) {
+	n := new(node)
+	n.Links = hiddenLinks{n, n, n, n, n}
+
+	var s search
+	path, found := s.inValue(reflect.ValueOf(n), false, 0)
+	if found || s.visited > 2*maxValues {
+		t.Errorf("the search found %q after %d values, want nothing after about %d", path, s.visited, maxValues)
 	}
 }
