@@ -1,0 +1,83 @@
+package manual
+
+import (
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// dhcpNetwork runs dnsmasq as the command of the machines of fiveMachines, and makes machine d its client.
+//
+// With --dhcp-sequential-ip, a dnsmasq that has lost its leases gives the first address out again. With --no-ping it
+// answers at once, and cannot find out from the clients which addresses are in use.
+const dhcpNetwork = `unset INTERLOK_HA_FAILOVER_DELAY
+WORK="exec dnsmasq --keep-in-foreground --conf-file=$PWD/dnsmasq.conf --port=0 --pid-file= --log-facility=- \
+	--dhcp-sequential-ip --no-ping"
+request() {
+	ip -n d link set eth0 address 02:00:00:00:00:$1 &&
+		ip netns exec d busybox udhcpc -f -q -n -t 40 -T 1 -s /bin/true 2>&1 | grep -o 'lease of [0-9.]*'
+}
+find_master() { for M in a b c; do interlok-ha is-master -q 2>/dev/null && return; done; }
+cut_power() { ip link set veth-$M down && kill -9 $(ip netns pids $M); }
+start_witness() { enter run $M/bootstrap.properties </dev/null >$M/run.log 2>&1 & }`
+
+// TestLeasesInCache follows files.md with the real dnsmasq. No address may be given out twice, first after a power cut
+// of the master, and then after a power cut of all machines, from which the machine with the oldest leases returns.
+func TestLeasesInCache(t *testing.T) {
+	if system.Test(t); os.Geteuid() != 0 {
+		t.Skip("network namespaces need root")
+	}
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+
+	const title = "Small state in the cache: dnsmasq"
+	guide := blocks(t, "files.md", title)
+	script, initialize, loadOldLeases := guide[0].text, guide[1].text, guide[3].text
+	settings := regexp.MustCompile("(?s)```ini\n(.*?) *```").FindStringSubmatch(read(t, "docs/files.md"))[1]
+	here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin", "$PWD", "a# ", "",
+		"--unit dnsmasq.service", "-- dnsmasq")
+
+	sh := newShell(t)
+	sh.must(fiveMachines + "\n" + dhcpNetwork)
+	sh.must("cat >leases-in-cache.sh <<'EOF'\n" + script + "EOF\nchmod +x leases-in-cache.sh")
+	sh.must("cat >dnsmasq.conf <<EOF\n" + here.Replace(settings) + "EOF")
+
+	request := func(client, address string) {
+		if printed, _ := sh.run("request " + client); strings.TrimSpace(printed) != "lease of "+address {
+			t.Fatalf("client %s got %q, want a lease of %s", client, printed, address)
+		}
+	}
+	awaitSaved := func(client, address string) {
+		saved := "interlok-ha cache get dhcp/" + address + " | grep 02:00:00:00:00:" + client
+		sh.must("until find_master && " + saved + "; do sleep 0.1; done")
+	}
+
+	if printed, ok := sh.run("leases-in-cache.sh init"); ok {
+		t.Fatalf("without an instance the script succeeded and printed %q, want a failure", printed)
+	}
+
+	sh.must("SITE= M=a; " + here.Replace(initialize))
+	sh.must("start; M=b; interlok-ha join && start; M=c; interlok-ha join --witness && start_witness")
+	request("01", "192.0.2.100")
+	awaitSaved("01", "192.0.2.100")
+
+	// The old lease file has one lease that is still valid, and one that dnsmasq has to delete.
+	sh.must(`printf '%s 02:00:00:00:00:%s 192.0.2.%s * *\n' 0 aa 101 1 bb 102 >dnsmasq.leases`)
+	sh.must("(export XDG_RUNTIME_DIR=/run/$M\n" + loadOldLeases + ")")
+
+	sh.must("first=$M; cut_power")
+	request("02", "192.0.2.102")
+	awaitSaved("02", "192.0.2.102")
+
+	sh.must("cut_power; M=c; cut_power")
+	sh.must("ip link set veth-c up && start_witness; M=$first; ip link set veth-$M up && start")
+	request("03", "192.0.2.103")
+	request("01", "192.0.2.100")
+	request("02", "192.0.2.102")
+
+	sh.must("for M in $first c; do cut_power; done; rm */run.log")
+}
