@@ -30,7 +30,11 @@ const released = `cache.md#memory cache.md#on-disk cache.md#what-a-put-promises 
 	operating.md#fence-the-last-master operating.md#recover operating.md#see-the-state
 	operating.md#upgrade-or-change-settings running.md#keys running.md#network-and-firewall running.md#notifications
 	running.md#who-votes services.md#a-compose-project services.md#while-it-runs setup.md witness.md
-	workflows.md#when-a-run-fails`
+	workflows.md#when-a-run-fails addresses.md#when-an-address-does-not-answer command.md#how-it-ends
+	guarantees.md#the-fence-command guarantees.md#what-a-put-promises kubernetes.md#shards
+	messages.md#a-message-that-is-stuck messages.md#a-source-that-cannot-be-read monitor.md#notifications
+	operating.md#change-the-key recover.md#other-symptoms recover.md#tokens-went-back setup.md#network-and-firewall
+	setup.md#who-votes fencing.md#the-fence-command`
 
 // anchor is the name that GitHub gives to a heading.
 func anchor(heading string) string {
@@ -77,7 +81,7 @@ func filesOf(t *testing.T, extensions ...string) (names []string) {
 }
 
 // TestLinks follows each link to a file of the repository, from the pages, the code and the packages. Each page of
-// docs must also be the target of one.
+// docs must also be the target of a link from a page or a released program.
 func TestLinks(t *testing.T) {
 	pages, anchors, reached := map[string]string{}, map[string]bool{}, map[string]bool{}
 	for _, name := range filesOf(t, ".md") {
@@ -106,13 +110,13 @@ func TestLinks(t *testing.T) {
 			}
 		}
 	}
+	for to := range strings.FieldsSeq(released) {
+		follow("a released program", "docs", to)
+	}
 	for name := range pages {
 		if strings.HasPrefix(name, "docs/") && !reached[name] {
 			t.Errorf("no page links to %s", name)
 		}
-	}
-	for to := range strings.FieldsSeq(released) {
-		follow("a released program", "docs", to)
 	}
 	for _, p := range admin.ProblemTable() {
 		if p.Manual != "" {
