@@ -31,7 +31,7 @@ func readSettings(getenv func(string) string) (settings, error) {
 	if len(cfg.brokers) == 0 {
 		errs = append(errs, errors.New("set KAFKA_BROKERS to a list such as kafka-1:9092,kafka-2:9092"))
 	}
-	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
 	}
 	if getenv("KAFKA_PARTITIONS") == "none" { // a new shard, which first receives the ids of the finished records

@@ -109,7 +109,8 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 		r = &Row{Kind: k.kind, Name: k.name, Instance: k.instance}
 		p.rows[k] = r
 	}
-	p.last, p.row = s, r
+	p.last = s
+	p.row = r
 	return r
 }
 

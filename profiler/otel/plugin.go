@@ -65,7 +65,7 @@ func (p *Plugin) observe(ev *profiler.Event) {
 	m, _ := p.messages.Peek(ev.ID)
 	// Create and end the span at once if the step belongs to no message, or if no start event was seen for
 	// its message. The profiler may drop start events, and omits those of short steps.
-	if ev.Order == 0 || m == nil && ev.Phase != profiler.Started {
+	if ev.Order == 0 || (m == nil && ev.Phase != profiler.Started) {
 		if ev.Phase != profiler.Started {
 			end(p.start(nil, ev), ev)
 		}

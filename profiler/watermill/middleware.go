@@ -111,7 +111,7 @@ func handle(
 	}
 	w.adopt(ctx, out, step.Fenced())
 	unackable := w.acked == nil || w.nacked == nil // the message was not created by NewMessage
-	if unackable || len(out) == 0 && d.Waits() {
+	if unackable || (len(out) == 0 && d.Waits()) {
 		if len(out) == 0 {
 			msg.SetContext(own) // as after an error
 		}
