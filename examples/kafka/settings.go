@@ -14,8 +14,10 @@ import (
 type settings struct {
 	brokers      []string
 	topic, group string
-	partitions   []int32 // nil: all partitions, as the only member of the group
-	carrier      string
+
+	// partitions is nil if the program reads all partitions, as the only member of the group.
+	partitions []int32
+	carrier    string
 }
 
 // readSettings reads the environment, and reports all its errors at once.
@@ -27,6 +29,7 @@ func readSettings(getenv func(string) string) (settings, error) {
 		group:   cmp.Or(getenv("KAFKA_GROUP"), "shop"),
 		carrier: getenv("CARRIER_URL"),
 	}
+
 	var errs []error
 	if len(cfg.brokers) == 0 {
 		errs = append(errs, errors.New("set KAFKA_BROKERS to a list such as kafka-1:9092,kafka-2:9092"))
@@ -34,10 +37,13 @@ func readSettings(getenv func(string) string) (settings, error) {
 	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
 	}
-	if getenv("KAFKA_PARTITIONS") == "none" { // a new shard, which first receives the ids of the finished records
+
+	// A new shard has no partitions until it has received the ids of the finished records.
+	if getenv("KAFKA_PARTITIONS") == "none" {
 		cfg.partitions = []int32{}
 		return cfg, errors.Join(errs...)
 	}
+
 	for _, text := range list("KAFKA_PARTITIONS") {
 		n, err := strconv.ParseUint(text, 10, 31)
 		if err != nil {
@@ -56,6 +62,7 @@ func (s settings) clientOptions() []kgo.Opt {
 		// wait 45 s for its predecessor to leave the group.
 		return append(options, kgo.ConsumeTopics(s.topic), kgo.InstanceID("master"))
 	}
+
 	// A cluster with fixed partitions does not join the group, which would move partitions to another cluster.
 	offsets := map[int32]kgo.Offset{}
 	for _, partition := range s.partitions {

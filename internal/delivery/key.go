@@ -6,7 +6,7 @@ import (
 	"net/url"
 )
 
-// maxEscapedKey leaves room for the caller in an id of 700 bytes.
+// maxEscapedKey leaves room for the hash of the caller in a message id, which has at most 700 bytes.
 const maxEscapedKey = 600
 
 // EscapeKey returns the part of a request's id that stands for its idempotency key. Ids are stored, so the result must
@@ -16,5 +16,5 @@ func EscapeKey(key string) string {
 		return escaped
 	}
 	sum := sha256.Sum256([]byte(key))
-	return fmt.Sprintf("#%x", sum[:16]) // no escaped key contains this sign
+	return fmt.Sprintf("#%x", sum[:16]) // No escaped key contains "#".
 }

@@ -4,8 +4,8 @@ import "context"
 
 type parcelKey struct{}
 
-// WithParcel returns the context with which to begin a step that counts for its caller's message, although it has the
-// given id of its own.
+// WithParcel returns the context with which to begin a parcel. That is a step which has the given id of its own, but
+// belongs to its caller's message.
 func WithParcel(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, parcelKey{}, id)
 }

@@ -29,9 +29,9 @@ func ID(e event.Event) string {
 //
 // The id argument extracts an event's id; nil means [ID]. If step is nil, nothing is recorded.
 //
-// If step was made with profiler.Once, fn is not called for duplicates. A duplicate is acknowledged if the
-// original is done, and fails if the original is still being processed. It is not called either if a
-// profiler.Fence is refused. Over HTTP, both failures have the status 503.
+// If step was made with profiler.Once, fn is not called for duplicates. A duplicate is acknowledged if the original is
+// done, and fails if the original is still being processed. Nor is fn called if a profiler.Fence is refused. Over HTTP,
+// both failures have the status 503.
 func Receiver(step *profiler.Step, id func(event.Event) string, fn func(context.Context, event.Event) protocol.Result) func(context.Context, event.Event) protocol.Result {
 	respond := Responder(step, id, func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		return nil, fn(ctx, e)
@@ -50,10 +50,12 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 	if id == nil {
 		id = ID
 	}
+
 	process := func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		ctx, span := step.BeginPayload(ctx, id(e), e.Data())
 		var err error
 		defer span.End(&err)
+
 		if dup := profiler.Duplicate(ctx); dup != nil {
 			return nil, sendAgain(dup.Settle())
 		}
@@ -61,10 +63,12 @@ func Responder(step *profiler.Step, id func(event.Event) string, fn func(context
 			err = context.Cause(ctx)
 			return nil, sendAgain(err)
 		}
+
 		answer, result := fn(ctx, e)
 		err = failureOf(result)
 		return answer, result
 	}
+
 	return func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		ctx, d := delivery.New(ctx, delivery.Source{Repeats: true, Awaits: true})
 		answer, result := process(ctx, e)
@@ -87,10 +91,11 @@ func sendAgain(refusal error) protocol.Result {
 // an ACK as a non-nil error.
 func failureOf(result protocol.Result) error {
 	acknowledged := protocol.IsACK(result)
-	if r, ok := errors.AsType[*cehttp.Result](result); ok { // the SDK answers with this status, whatever r wraps
-		valid := r.StatusCode > 100 && r.StatusCode < 600 // in place of any other, the SDK sends 200
+	if r, ok := errors.AsType[*cehttp.Result](result); ok { // The SDK responds with this status, whatever r wraps.
+		valid := r.StatusCode > 100 && r.StatusCode < 600 // The SDK replaces an invalid status by 200.
 		acknowledged = !valid || r.StatusCode/100 == 2
 	}
+
 	if acknowledged {
 		return nil
 	}
@@ -108,6 +113,7 @@ func Client(step *profiler.Step, c client.Client) client.Client {
 	return &hooked{c, step}
 }
 
+// profiledClient is a client that reports each event that it sends.
 type hooked struct {
 	client.Client
 	step *profiler.Step
@@ -133,6 +139,7 @@ func (h *hooked) do(ctx context.Context, e event.Event, send func(context.Contex
 		result = send(ctx)
 		return failureOf(result)
 	})
+
 	if !sent {
 		return fmt.Errorf("send event: %w", refused)
 	}

@@ -25,6 +25,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 		if instance := e.Step.Instance(); instance != "" {
 			line = line.Str("instance", instance)
 		}
+
 		line = line.Uint32("order", e.Order).Uint16("attempt", e.Attempt)
 		if e.Phase != profiler.Started {
 			line = line.Dur("took", e.Took)
@@ -32,6 +33,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 		if e.Detail != nil && e.Detail.Err != "" {
 			line = line.Str("error", e.Detail.Err)
 		}
+
 		line.Msg("Step " + e.Phase.String())
 	}
 }

@@ -18,8 +18,8 @@ import (
 // come from outside the program.
 const MaxSteps = 1000
 
-// Other is the name of the counters that all steps beyond MaxSteps share. So do the steps of runs whose names plainly
-// contain data.
+// Other is the name of the counters that all steps beyond MaxSteps share. A step of a run is counted there too if its
+// name obviously contains data.
 const Other = "other"
 
 // bounds contains the upper bounds of the histogram's buckets in Row.Classes. The last bucket has no upper
@@ -54,8 +54,11 @@ type key struct {
 type Plugin struct {
 	mu   sync.Mutex // guards the fields below
 	rows map[key]*Row
-	last *profiler.Step // step of the previous event, counted in row; the next event often has that step too
+
+	// lastStep is the step of the previous event, and lastRow its row. The next event often has the same step.
+	last *profiler.Step
 	row  *Row
+
 	lost uint64
 }
 
@@ -71,11 +74,13 @@ func New() *Plugin { return &Plugin{rows: map[key]*Row{}} }
 func (p *Plugin) Observe(batch []profiler.Event) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for i := range batch {
 		e := &batch[i]
 		if e.Phase == profiler.Started || int(e.Phase) >= len(Row{}.Ended) {
 			continue
 		}
+
 		r := p.of(e.Step, e.ID)
 		r.Ended[e.Phase]++
 		r.Took += e.Took
@@ -91,10 +96,12 @@ func (p *Plugin) Lost(events uint64) {
 	p.lost += events
 }
 
+// rowOf returns the row that counts a step of the message with this id. The caller holds p.mu.
 func (p *Plugin) of(s *profiler.Step, id string) *Row {
 	if s == p.last && !s.Stored() {
 		return p.row
 	}
+
 	k := key{s.Kind(), s.Name(), s.Instance()}
 	r := p.rows[k]
 	if r == nil && s.Stored() && k.kind != profiler.Workflow && containsData(k.name, id) {
@@ -109,6 +116,7 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 		r = &Row{Kind: k.kind, Name: k.name, Instance: k.instance}
 		p.rows[k] = r
 	}
+
 	p.last = s
 	p.row = r
 	return r
@@ -119,6 +127,7 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 func (p *Plugin) Rows() (rows []Row, lost uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	for _, r := range p.rows {
 		rows = append(rows, *r)
 	}
@@ -141,6 +150,7 @@ var escape = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 	rows, lost := p.Rows()
 	var b bytes.Buffer
+
 	fmt.Fprintf(&b, "# HELP %s Steps that ended.\n# TYPE %[1]s counter\n", stepsTotal)
 	for i := range rows {
 		r := &rows[i]
@@ -150,6 +160,7 @@ func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 			}
 		}
 	}
+
 	fmt.Fprintf(&b, "# HELP %s How long steps took.\n# TYPE %[1]s histogram\n", stepSeconds)
 	for i := range rows {
 		r := &rows[i]

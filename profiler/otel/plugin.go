@@ -37,7 +37,8 @@ type Config struct {
 // call its methods. While the profiler's Run runs, that is the profiler's goroutine.
 type Plugin struct {
 	tracer trace.Tracer
-	// messages has those with open spans, by id. It is read only with Peek, so it evicts the one that began first.
+	// messages contains the messages with open spans, by id. It is read only with Peek, so it evicts the one that began
+	// first.
 	messages *simplelru.LRU[string, *message]
 }
 
@@ -48,9 +49,11 @@ func New(cfg Config) (*Plugin, error) {
 	if cfg.Messages < 0 {
 		return nil, fmt.Errorf("otel: Config.Messages is %d, but must not be negative", cfg.Messages)
 	}
+
 	tracer := cmp.Or(cfg.Provider, otel.GetTracerProvider()).Tracer(scope)
 	evicted := func(_ string, m *message) { m.endLost(time.Now()) }
-	messages, _ := simplelru.NewLRU(cmp.Or(cfg.Messages, 100_000), evicted) // the size is positive
+	// Only a size that is not positive is an error.
+	messages, _ := simplelru.NewLRU(cmp.Or(cfg.Messages, 100_000), evicted)
 	return &Plugin{tracer: tracer, messages: messages}, nil
 }
 
@@ -63,6 +66,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 
 func (p *Plugin) observe(ev *profiler.Event) {
 	m, _ := p.messages.Peek(ev.ID)
+
 	// Create and end the span at once if the step belongs to no message, or if no start event was seen for
 	// its message. The profiler may drop start events, and omits those of short steps.
 	if ev.Order == 0 || (m == nil && ev.Phase != profiler.Started) {
@@ -71,6 +75,7 @@ func (p *Plugin) observe(ev *profiler.Event) {
 		}
 		return
 	}
+
 	if ev.Phase == profiler.Started {
 		if m == nil {
 			m = &message{spans: map[uint32]trace.Span{}}
@@ -84,12 +89,14 @@ func (p *Plugin) observe(ev *profiler.Event) {
 		}
 		return
 	}
+
 	span, started := m.spans[ev.Order]
 	if !started {
 		span = p.start(m, ev)
 	}
 	end(span, ev)
 	delete(m.spans, ev.Order)
+
 	flow := ev.Step.Kind() == profiler.Workflow && started
 	if flow {
 		m.flows--
@@ -106,9 +113,9 @@ func (p *Plugin) Close() { p.messages.Purge() }
 
 // message contains the open OpenTelemetry spans of one message in flight.
 type message struct {
-	root  trace.SpanContext // context of the message's first span
+	root  trace.SpanContext // root is the context of the message's first span.
 	spans map[uint32]trace.Span
-	flows int // how many workflows of the message have started and not ended
+	flows int // workflows counts the workflows of the message that have started and not ended.
 }
 
 // endLost ends the spans that are still open. They never received their end event, so they get the attribute
@@ -131,6 +138,7 @@ func (p *Plugin) start(m *message, ev *profiler.Event) trace.Span {
 		}
 		ctx = trace.ContextWithSpanContext(ctx, parent)
 	}
+
 	attrs := make([]attribute.KeyValue, 0, 4)
 	attrs = append(attrs,
 		attribute.String("messaging.message.id", ev.ID),
@@ -141,10 +149,12 @@ func (p *Plugin) start(m *message, ev *profiler.Event) trace.Span {
 	if ev.Attempt > 1 {
 		attrs = append(attrs, attribute.Int("interlok.step.attempt", int(ev.Attempt)))
 	}
+
 	_, span := p.tracer.Start(ctx, ev.Step.Name(),
 		trace.WithTimestamp(ev.Time().Add(-ev.Took)),
 		trace.WithSpanKind(cmp.Or(kinds[ev.Step.Kind()], trace.SpanKindInternal)),
 		trace.WithAttributes(attrs...))
+
 	if m != nil && !m.root.IsValid() {
 		m.root = span.SpanContext()
 	}
@@ -163,5 +173,6 @@ func end(span trace.Span, ev *profiler.Event) {
 		}
 		span.SetStatus(codes.Error, text)
 	}
+
 	span.End(trace.WithTimestamp(ev.Time()))
 }

@@ -32,16 +32,20 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 	if id == nil {
 		id = ID
 	}
-	var latest sync.Map // latest *workflow of each message that is unanswered or revoked, by the message's id
+
+	// latest has the latest *workflow of each message that is unanswered or revoked, by the message's id.
+	var latest sync.Map
 	return func(next message.HandlerFunc) message.HandlerFunc {
 		if step == nil {
 			return next
 		}
+
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
-			var repeated *workflow // the workflow whose revoked end lets this delivery run
-			// A nacked message can be redelivered before the goroutine below has ended the span of the
-			// previous delivery. End that span now, to keep the profiler's events in order.
+			var repeated *workflow // repeated is the workflow whose revoked end lets this delivery run.
+
+			// A nacked message can be redelivered before the goroutine below has ended the span of the previous
+			// delivery. End that span now, to keep the profiler's events in order.
 			if previous, ok := latest.Load(id); ok && id != "" {
 				w := previous.(*workflow)
 				w.endIfAnswered()
@@ -50,16 +54,19 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 					repeated = w
 				}
 			}
+
 			var w *workflow
-			defer func() { // also after a panic
+			defer func() { // This also runs after a panic.
 				if repeated != nil && w == nil {
 					repeated.repeating.Store(false)
 				}
 			}()
+
 			w, out, err := handle(step, id, repeated != nil, next, msg)
 			if w == nil {
 				return out, err
 			}
+
 			latest.Store(id, w)
 			go func() {
 				select {
@@ -72,13 +79,15 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 					latest.CompareAndDelete(id, w)
 				}
 			}()
+
 			return out, nil
 		}
 	}
 }
 
 // handle begins the workflow of a message, and calls its handler. It returns the workflow if the ack or nack can still
-// decide its outcome. If the end of an earlier delivery is revoked, profiler.Once accepts a message that is done.
+// decide its outcome. revoked says that an earlier delivery was nacked after it had been stored as done, so that
+// profiler.Once accepts the message again.
 func handle(
 	step *profiler.Step, id string, revoked bool, next message.HandlerFunc, msg *message.Message,
 ) (*workflow, []*message.Message, error) {
@@ -89,14 +98,18 @@ func handle(
 		step: step, id: id, payload: msg.Payload,
 		span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked(),
 	}
+
 	if dup := profiler.Duplicate(ctx); dup != nil {
 		return nil, nil, cmp.Or(dup.Settle(), w.awaitCommit())
 	}
+
 	if step.Fenced() && ctx.Err() != nil {
 		return nil, nil, span.Run(func() error { return context.Cause(ctx) })
 	}
+
 	ctx = context.WithValue(ctx, workflowKey{}, w)
 	msg.SetContext(ctx)
+
 	var out []*message.Message
 	err := span.Run(func() (err error) {
 		poisoned := watchPoison(msg)
@@ -105,21 +118,23 @@ func handle(
 		return err
 	})
 	if err != nil {
-		msg.SetContext(own) // outer middleware, such as Retry, must not find the ended workflow there
-		_ = w.awaitCommit() // outer middleware may ack the message in spite of its error
+		msg.SetContext(own) // Outer middleware, such as Retry, must not find the ended workflow there.
+		_ = w.awaitCommit() // Outer middleware may ack the message in spite of its error.
 		return nil, out, err
 	}
+
 	w.adopt(ctx, out, step.Fenced())
-	unackable := w.acked == nil || w.nacked == nil // the message was not created by NewMessage
+	unackable := w.acked == nil || w.nacked == nil // The message was not created by NewMessage.
 	if unackable || (len(out) == 0 && d.Waits()) {
 		if len(out) == 0 {
-			msg.SetContext(own) // as after an error
+			msg.SetContext(own) // Outer middleware must not find the ended workflow there.
 		}
 		if err := w.end(); err != nil || unackable {
 			return nil, out, err
 		}
 		return w, out, nil
 	}
+
 	// The router acks as soon as it has published. Without a Publisher, this is the last chance to commit anything.
 	if err := span.Run(w.awaitCommit); err != nil {
 		return nil, nil, err

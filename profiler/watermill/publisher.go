@@ -35,6 +35,7 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 	if len(messages) == 0 {
 		return p.Publisher.Publish(topic)
 	}
+
 	ending := claimEnd(messages)
 	for len(messages) > 0 {
 		ctx := messages[0].Context()
@@ -43,11 +44,13 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 		for id != "" && n < len(messages) && profiler.ID(messages[n].Context()) == id {
 			n++
 		}
+
 		if err := p.publish(ctx, cmp.Or(id, messages[0].UUID), topic, messages[:n]); err != nil {
 			return err
 		}
 		messages = messages[n:]
 	}
+
 	if ending != nil && ending.delivery.Waits() {
 		return ending.end()
 	}
@@ -60,6 +63,7 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 		// message, so the fence must not refuse it.
 		ctx = context.WithoutCancel(ctx)
 	}
+
 	ran := false
 	err := p.step.Do(ctx, id, func(ctx context.Context) error {
 		ran = true
@@ -68,6 +72,7 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 		}
 		return p.Publisher.Publish(topic, messages...)
 	})
+
 	if err != nil && !ran {
 		return fmt.Errorf("publish to %s: %w", topic, err)
 	}
@@ -87,6 +92,7 @@ func overrideCancellation(ctx context.Context, messages []*message.Message) (bac
 		own[i] = m.Context()
 		m.SetContext(lent{ctx, context.WithoutCancel(own[i])})
 	}
+
 	return func() {
 		for i, m := range messages {
 			m.SetContext(own[i])

@@ -25,11 +25,17 @@ type workflow struct {
 	delivery      *delivery.Delivery
 	acked, nacked <-chan struct{}
 
-	failure error                           // why the message has failed although it will be acked
-	last    atomic.Pointer[message.Message] // the last message that the handler returned, until a Publisher has it
-	done    atomic.Bool                     // whether the end was committed before any ack or nack
+	// failure says why the message has failed although it will be acked.
+	failure error
 
-	lateNack sync.Once // see recordLateNack
+	// last is the last message that the handler has returned, until a Publisher receives it.
+	last atomic.Pointer[message.Message]
+
+	// done says that the end was committed before any ack or nack.
+	done atomic.Bool
+
+	// lateNack makes recordLateNack report only once.
+	lateNack sync.Once
 
 	// repeating is set while a delivery repeats the revoked workflow, and stays set unless that delivery fails. Other
 	// deliveries are then ordinary duplicates.
@@ -42,8 +48,9 @@ type workflowKey struct{}
 // adopt connects the messages that the handler has returned to the workflow, whose context is ctx.
 func (w *workflow) adopt(ctx context.Context, out []*message.Message, fenced bool) {
 	if !fenced {
-		ctx = context.WithoutCancel(ctx) // an outer Timeout cancels ctx before the router publishes
+		ctx = context.WithoutCancel(ctx) // An outer Timeout cancels ctx before the router publishes.
 	}
+
 	for i, m := range out {
 		if m == nil {
 			continue
@@ -51,6 +58,7 @@ func (w *workflow) adopt(ctx context.Context, out []*message.Message, fenced boo
 		if m.Context() == context.Background() {
 			m.SetContext(ctx)
 		}
+
 		if i == len(out)-1 {
 			m.SetContext(context.WithValue(m.Context(), workflowKey{}, w))
 			w.last.Store(m)
@@ -71,9 +79,10 @@ func claimEnd(messages []*message.Message) *workflow {
 
 // end ends the workflow before its message is acked. An error means that the message must not be acked.
 func (w *workflow) end() error {
-	failed := closed(w.nacked) // the handler itself may have nacked the message
+	failed := closed(w.nacked) // The handler itself may have nacked the message.
 	w.endIfAnswered()
 	w.span.End(&w.failure)
+
 	err := w.awaitCommit()
 	w.done.Store(err == nil && !failed)
 	return err
@@ -92,15 +101,18 @@ func (w *workflow) recordLateNack() {
 	if !w.revoked() {
 		return
 	}
+
 	w.lateNack.Do(func() {
 		payload := w.payload
-		w.payload = nil // frees memory, because w is kept for ever if the message is redelivered to another process
+		// This frees memory, because w is kept for ever if the message is redelivered to another process.
+		w.payload = nil
 		if w.id == "" || !delivery.Once(w.step) {
 			return
 		}
 		if w.repeating.Load() {
-			return // outer middleware has passed the message in again, and that later workflow records the nack
+			return // Outer middleware has passed the message in again, and that later workflow records the nack.
 		}
+
 		ctx, d := delivery.New(context.Background(), delivery.Source{Repeats: true, Awaits: true, Revoked: true})
 		ctx, span := w.step.BeginPayload(ctx, w.id, payload)
 		// Only the start of an attempt clears the message's mark as done. So wait until the start is stored: an attempt
@@ -125,7 +137,7 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// awaitCommit waits until what was reported of the message is committed, if it has profiler.Once or a fence.
+// awaitCommit waits until the reports about the message are committed, if the message has profiler.Once or a fence.
 func (w *workflow) awaitCommit() error { return w.delivery.Wait(context.Background()) }
 
 // endIfAnswered ends the workflow if the message has already been acked or nacked, and otherwise does nothing.
@@ -137,7 +149,7 @@ func (w *workflow) endIfAnswered() {
 		err = errNacked
 	case <-w.acked:
 	default:
-		return // the message is not acked or nacked yet, so another one with the same id is handled at the same time
+		return // The message is still unanswered, so another one with the same id is being handled at the same time.
 	}
 	w.span.End(&err)
 }

@@ -1,4 +1,4 @@
-// Package deliverytest has a profiler for the tests of adapters, whose commits the test decides.
+// Package deliverytest provides a profiler for the tests of adapters. The test decides the result of each commit.
 package deliverytest
 
 import (
@@ -23,7 +23,7 @@ type Plugin struct {
 	declared sync.Map // the last delivery.Source of each message, by its id
 }
 
-// Listen runs a profiler until the test ends. Each wait for a commit calls commit, and has its result.
+// Listen runs a profiler until the test ends. Each wait for a commit calls commit, and returns its result.
 func Listen(t testing.TB, commit func() error) (*profiler.Profiler, *Plugin) {
 	t.Helper()
 	pl := &Plugin{Ear: profilertest.Ear{Done: "done"}, commit: commit}
@@ -31,11 +31,13 @@ func Listen(t testing.TB, commit func() error) (*profiler.Profiler, *Plugin) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var running sync.WaitGroup
 	ctx := t.Context() // A testing.F panics if this is called after the fuzzing has begun.
 	running.Go(func() { _ = p.Run(ctx) })
 	t.Cleanup(running.Wait)
-	profilertest.Ends(t, p, &pl.Ear) // waits until Run has begun
+
+	profilertest.Ends(t, p, &pl.Ear) // This waits until Run has begun.
 	return p, pl
 }
 
