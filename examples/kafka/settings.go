@@ -34,7 +34,7 @@ func readSettings(getenv func(string) string) (settings, error) {
 	if len(cfg.brokers) == 0 {
 		errs = append(errs, errors.New("set KAFKA_BROKERS to a list such as kafka-1:9092,kafka-2:9092"))
 	}
-	if u, err := url.Parse(cfg.carrier); err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
+	if !isHTTPURL(cfg.carrier) {
 		errs = append(errs, errors.New("set CARRIER_URL to a URL such as http://carrier:8080/parcels"))
 	}
 
@@ -52,6 +52,14 @@ func readSettings(getenv func(string) string) (settings, error) {
 		cfg.partitions = append(cfg.partitions, int32(n))
 	}
 	return cfg, errors.Join(errs...)
+}
+
+func isHTTPURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil {
+		return false
+	}
+	return u.Host != "" && (u.Scheme == "http" || u.Scheme == "https")
 }
 
 // clientOptions returns the options for franz.Consume.

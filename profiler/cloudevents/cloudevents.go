@@ -32,7 +32,9 @@ func ID(e event.Event) string {
 // If step was made with profiler.Once, fn is not called for duplicates. A duplicate is acknowledged if the original is
 // done, and fails if the original is still being processed. Nor is fn called if a profiler.Fence is refused. Over HTTP,
 // both failures have the status 503.
-func Receiver(step *profiler.Step, id func(event.Event) string, fn func(context.Context, event.Event) protocol.Result) func(context.Context, event.Event) protocol.Result {
+func Receiver(
+	step *profiler.Step, id func(event.Event) string, fn func(context.Context, event.Event) protocol.Result,
+) func(context.Context, event.Event) protocol.Result {
 	respond := Responder(step, id, func(ctx context.Context, e event.Event) (*event.Event, protocol.Result) {
 		return nil, fn(ctx, e)
 	})
@@ -43,7 +45,10 @@ func Receiver(step *profiler.Step, id func(event.Event) string, fn func(context.
 }
 
 // Responder is like [Receiver], for a handler that also returns a response event.
-func Responder(step *profiler.Step, id func(event.Event) string, fn func(context.Context, event.Event) (*event.Event, protocol.Result)) func(context.Context, event.Event) (*event.Event, protocol.Result) {
+func Responder(
+	step *profiler.Step, id func(event.Event) string,
+	fn func(context.Context, event.Event) (*event.Event, protocol.Result),
+) func(context.Context, event.Event) (*event.Event, protocol.Result) {
 	if step == nil {
 		return fn
 	}

@@ -15,13 +15,18 @@ var _ profiler.Plugin = (*Plugin)(nil)
 func New(log zerolog.Logger) *Plugin { return &Plugin{log} }
 
 // levels maps a phase to its log level. Panicked and Exited are logged at the level of Failed.
-var levels = [...]zerolog.Level{profiler.Started: zerolog.TraceLevel, profiler.Completed: zerolog.DebugLevel, profiler.Failed: zerolog.WarnLevel}
+var levels = [...]zerolog.Level{
+	profiler.Started:   zerolog.TraceLevel,
+	profiler.Completed: zerolog.DebugLevel,
+	profiler.Failed:    zerolog.WarnLevel,
+}
 
 // Observe writes a line for each event that the logger's level allows.
 func (p *Plugin) Observe(batch []profiler.Event) {
 	for i := range batch {
 		e := &batch[i]
-		line := p.log.WithLevel(levels[min(e.Phase, profiler.Failed)]).Str("id", e.ID).Stringer("kind", e.Step.Kind()).Str("step", e.Step.Name())
+		line := p.log.WithLevel(levels[min(e.Phase, profiler.Failed)])
+		line = line.Str("id", e.ID).Stringer("kind", e.Step.Kind()).Str("step", e.Step.Name())
 		if instance := e.Step.Instance(); instance != "" {
 			line = line.Str("instance", instance)
 		}

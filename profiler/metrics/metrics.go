@@ -25,8 +25,10 @@ const Other = "other"
 // bounds contains the upper bounds of the histogram's buckets in Row.Classes. The last bucket has no upper
 // bound.
 var bounds = [...]time.Duration{
-	10 * time.Microsecond, 100 * time.Microsecond, time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond,
-	50 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond, time.Second, 5 * time.Second, 10 * time.Second,
+	10 * time.Microsecond, 100 * time.Microsecond,
+	time.Millisecond, 5 * time.Millisecond, 10 * time.Millisecond,
+	50 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond,
+	time.Second, 5 * time.Second, 10 * time.Second,
 }
 
 // Bounds returns the inclusive upper bounds of the histogram buckets in Row.Classes. The histogram has one
@@ -104,7 +106,8 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 
 	k := key{s.Kind(), s.Name(), s.Instance()}
 	r := p.rows[k]
-	if r == nil && s.Stored() && k.kind != profiler.Workflow && containsData(k.name, id) {
+	isStepOfRun := s.Stored() && k.kind != profiler.Workflow
+	if r == nil && isStepOfRun && containsData(k.name, id) {
 		k.name = Other
 		r = p.rows[k]
 	}
@@ -175,13 +178,19 @@ func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 		}
 		fmt.Fprintf(&b, "%s_sum{%s} %s\n%[1]s_count{%[2]s} %[4]d\n", stepSeconds, r.labels(), seconds(r.Took), sum)
 	}
-	fmt.Fprintf(&b, "# HELP %s Events of steps that were dropped.\n# TYPE %[1]s counter\n%[1]s %[2]d\n", lostTotal, lost)
+
+	fmt.Fprintf(&b, "# HELP %s Events of steps that were dropped.\n# TYPE %[1]s counter\n", lostTotal)
+	fmt.Fprintf(&b, "%s %d\n", lostTotal, lost)
 	return b.WriteTo(w)
 }
 
 func (r *Row) labels() string {
-	return fmt.Sprintf(`kind="%s",step="%s",instance="%s"`,
-		strings.ToLower(r.Kind.String()), escape.Replace(strings.ToValidUTF8(r.Name, "\ufffd")), escape.Replace(strings.ToValidUTF8(r.Instance, "\ufffd")))
+	kind := strings.ToLower(r.Kind.String())
+	return fmt.Sprintf(`kind="%s",step="%s",instance="%s"`, kind, labelValue(r.Name), labelValue(r.Instance))
+}
+
+func labelValue(text string) string {
+	return escape.Replace(strings.ToValidUTF8(text, "\ufffd"))
 }
 
 func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'g', -1, 64) }

@@ -162,7 +162,10 @@ func (p *Plugin) start(m *message, ev *profiler.Event) trace.Span {
 }
 
 // kinds maps kinds of steps to OpenTelemetry span kinds. All other steps get SpanKindInternal.
-var kinds = map[profiler.Kind]trace.SpanKind{profiler.Consumer: trace.SpanKindConsumer, profiler.Producer: trace.SpanKindProducer}
+var kinds = map[profiler.Kind]trace.SpanKind{
+	profiler.Consumer: trace.SpanKindConsumer,
+	profiler.Producer: trace.SpanKindProducer,
+}
 
 // end ends a span with the time and the error of the event ev.
 func end(span trace.Span, ev *profiler.Event) {

@@ -95,8 +95,13 @@ func handle(
 	ctx, d := delivery.New(own, delivery.Source{Repeats: true, Awaits: true, Revoked: revoked})
 	ctx, span := step.BeginPayload(ctx, id, msg.Payload)
 	w := &workflow{
-		step: step, id: id, payload: msg.Payload,
-		span: span, delivery: d, acked: msg.Acked(), nacked: msg.Nacked(),
+		step:     step,
+		id:       id,
+		payload:  msg.Payload,
+		span:     span,
+		delivery: d,
+		acked:    msg.Acked(),
+		nacked:   msg.Nacked(),
 	}
 
 	if dup := profiler.Duplicate(ctx); dup != nil {

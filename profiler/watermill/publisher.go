@@ -86,11 +86,11 @@ func fromHandler(ctx context.Context) bool {
 
 // overrideCancellation gives each message the deadline and cancellation of ctx, but keeps the values of the
 // message's own context. It returns a function that restores the original contexts.
-func overrideCancellation(ctx context.Context, messages []*message.Message) (back func()) {
+func overrideCancellation(ctx context.Context, messages []*message.Message) (restore func()) {
 	own := make([]context.Context, len(messages))
 	for i, m := range messages {
 		own[i] = m.Context()
-		m.SetContext(lent{ctx, context.WithoutCancel(own[i])})
+		m.SetContext(mixedContext{ctx, context.WithoutCancel(own[i])})
 	}
 
 	return func() {
@@ -100,9 +100,10 @@ func overrideCancellation(ctx context.Context, messages []*message.Message) (bac
 	}
 }
 
-type lent struct {
+// mixedContext has the deadline and cancellation of one context, and the values of another.
+type mixedContext struct {
 	context.Context
 	values context.Context
 }
 
-func (l lent) Value(key any) any { return l.values.Value(key) }
+func (c mixedContext) Value(key any) any { return c.values.Value(key) }
