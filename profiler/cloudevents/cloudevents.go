@@ -115,20 +115,20 @@ func Client(step *profiler.Step, c client.Client) client.Client {
 	if step == nil {
 		return c
 	}
-	return &hooked{c, step}
+	return &profiledClient{c, step}
 }
 
 // profiledClient is a client that reports each event that it sends.
-type hooked struct {
+type profiledClient struct {
 	client.Client
 	step *profiler.Step
 }
 
-func (h *hooked) Send(ctx context.Context, e event.Event) protocol.Result {
+func (h *profiledClient) Send(ctx context.Context, e event.Event) protocol.Result {
 	return h.do(ctx, e, func(ctx context.Context) protocol.Result { return h.Client.Send(ctx, e) })
 }
 
-func (h *hooked) Request(ctx context.Context, e event.Event) (answer *event.Event, result protocol.Result) {
+func (h *profiledClient) Request(ctx context.Context, e event.Event) (answer *event.Event, result protocol.Result) {
 	result = h.do(ctx, e, func(ctx context.Context) (r protocol.Result) {
 		answer, r = h.Client.Request(ctx, e)
 		return r
@@ -136,7 +136,7 @@ func (h *hooked) Request(ctx context.Context, e event.Event) (answer *event.Even
 	return answer, result
 }
 
-func (h *hooked) do(ctx context.Context, e event.Event, send func(context.Context) protocol.Result) protocol.Result {
+func (h *profiledClient) do(ctx context.Context, e event.Event, send func(context.Context) protocol.Result) protocol.Result {
 	var result protocol.Result
 	sent := false
 	refused := h.step.Do(ctx, cmp.Or(profiler.ID(ctx), ID(e)), func(ctx context.Context) error {

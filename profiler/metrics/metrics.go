@@ -58,8 +58,8 @@ type Plugin struct {
 	rows map[key]*Row
 
 	// lastStep is the step of the previous event, and lastRow its row. The next event often has the same step.
-	last *profiler.Step
-	row  *Row
+	lastStep *profiler.Step
+	lastRow  *Row
 
 	lost uint64
 }
@@ -83,7 +83,7 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 			continue
 		}
 
-		r := p.of(e.Step, e.ID)
+		r := p.rowOf(e.Step, e.ID)
 		r.Ended[e.Phase]++
 		r.Took += e.Took
 		c, _ := slices.BinarySearch(bounds[:], e.Took)
@@ -99,9 +99,9 @@ func (p *Plugin) Lost(events uint64) {
 }
 
 // rowOf returns the row that counts a step of the message with this id. The caller holds p.mu.
-func (p *Plugin) of(s *profiler.Step, id string) *Row {
-	if s == p.last && !s.Stored() {
-		return p.row
+func (p *Plugin) rowOf(s *profiler.Step, id string) *Row {
+	if s == p.lastStep && !s.Stored() {
+		return p.lastRow
 	}
 
 	k := key{s.Kind(), s.Name(), s.Instance()}
@@ -120,8 +120,8 @@ func (p *Plugin) of(s *profiler.Step, id string) *Row {
 		p.rows[k] = r
 	}
 
-	p.last = s
-	p.row = r
+	p.lastStep = s
+	p.lastRow = r
 	return r
 }
 

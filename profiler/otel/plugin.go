@@ -85,7 +85,7 @@ func (p *Plugin) observe(ev *profiler.Event) {
 			m.spans[ev.Order] = p.start(m, ev)
 		}
 		if ev.Step.Kind() == profiler.Workflow {
-			m.flows++
+			m.workflows++
 		}
 		return
 	}
@@ -97,11 +97,11 @@ func (p *Plugin) observe(ev *profiler.Event) {
 	end(span, ev)
 	delete(m.spans, ev.Order)
 
-	flow := ev.Step.Kind() == profiler.Workflow && started
-	if flow {
-		m.flows--
+	endsWorkflow := ev.Step.Kind() == profiler.Workflow && started
+	if endsWorkflow {
+		m.workflows--
 	}
-	if m.flows == 0 && (flow || len(m.spans) == 0) {
+	if m.workflows == 0 && (endsWorkflow || len(m.spans) == 0) {
 		m.endLost(ev.Time())
 		p.messages.Remove(ev.ID)
 	}
@@ -113,9 +113,9 @@ func (p *Plugin) Close() { p.messages.Purge() }
 
 // message contains the open OpenTelemetry spans of one message in flight.
 type message struct {
-	root  trace.SpanContext // root is the context of the message's first span.
-	spans map[uint32]trace.Span
-	flows int // workflows counts the workflows of the message that have started and not ended.
+	root      trace.SpanContext // root is the context of the message's first span.
+	spans     map[uint32]trace.Span
+	workflows int // workflows counts the workflows of the message that have started and not ended.
 }
 
 // endLost ends the spans that are still open. They never received their end event, so they get the attribute
