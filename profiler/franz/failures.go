@@ -71,7 +71,8 @@ func (r *reader) noteFetch(name partitionName, err error) {
 func (f *failures) notePoll(name partitionName, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if delete(f.polls, name); err != nil {
+	delete(f.polls, name)
+	if err != nil {
 		f.polls[name] = failure{err, time.Now().Add(failureTime)}
 	}
 }

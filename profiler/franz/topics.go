@@ -89,12 +89,14 @@ func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (bef
 	}
 	before = c.byName[orEmpty(answer.Topic)]
 	now = before
-	if now.err = kerr.ErrorForCode(answer.ErrorCode); now.err == nil {
+	now.err = kerr.ErrorForCode(answer.ErrorCode)
+	if now.err == nil {
 		now.cluster, now.id, now.partitions = cluster, answer.TopicID, int32(len(answer.Partitions))
 		now.recreated = now.recreated || differ(before.id, now.id)
 	}
 	if !now.counted && (now.err == nil || now.isMissing()) {
-		now.original, now.counted = now.partitions, true
+		now.original = now.partitions
+		now.counted = true
 	}
 	now.wasRead = now.wasRead && !now.isMissing()
 	c.byName[orEmpty(answer.Topic)] = now
@@ -163,7 +165,8 @@ func (r *reader) listOffsetsWith(
 	byTopic := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	for name, timestamp := range at {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = name.number, timestamp
+		p.Partition = name.number
+		p.Timestamp = timestamp
 		byTopic[name.topic] = append(byTopic[name.topic], p)
 	}
 	request := kmsg.NewPtrListOffsetsRequest()

@@ -25,7 +25,8 @@ type answers struct {
 func (a *answers) note(deliveries uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.at = time.Now(); err == nil || deliveries > 1 {
+	a.at = time.Now()
+	if err == nil || deliveries > 1 {
 		a.err = err
 	}
 }

@@ -35,7 +35,7 @@ func haveSameFilter(a, b *jetstream.ConsumerInfo) bool {
 // covers reports whether one subject of the filter selects all that the given subject matches.
 func (f filter) covers(subject string) bool {
 	tokens := strings.Split(subject, ".")
-	matches := func(own, token string) bool { return own == token || own == "*" && token != everything }
+	matches := func(own, token string) bool { return own == token || (own == "*" && token != everything) }
 	return slices.ContainsFunc(f, func(pattern string) bool {
 		own := strings.Split(pattern, ".")
 		if last := len(own) - 1; own[last] == everything && last < len(tokens) {

@@ -38,7 +38,8 @@ type progress struct {
 
 // noteDelivery records a gap only between two deliveries in a row, because another client may have had the rest.
 func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
-	before, now := p.latest, meta.Sequence
+	before := p.latest
+	now := meta.Sequence
 	inARow := now.Consumer == before.Consumer+1
 	if meta.NumDelivered > 1 {
 		if inARow {
@@ -52,7 +53,8 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
 		}
 	}
-	p.latest, p.backlog = now, meta.NumPending
+	p.latest = now
+	p.backlog = meta.NumPending
 }
 
 // noteCheck compares the state of the consumer with that at the check before, which is nil at first.
@@ -72,7 +74,8 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 	case now.Delivered.Consumer != p.latest.Consumer:
 		p.beginAt(now)
 	default:
-		if p.backlog = now.NumPending; ahead.hadBacklog {
+		p.backlog = now.NumPending
+		if ahead.hadBacklog {
 			p.gaps = append(p.gaps, ahead)
 		}
 	}
@@ -159,7 +162,8 @@ func (d *durable) streamInfo(ctx context.Context) (*jetstream.StreamInfo, error)
 	defer cancel()
 	earlier := d.js.Conn().LastError()
 	stream, err := d.js.Stream(ctx, d.stream)
-	if d.streamErr = d.explain(err, earlier); d.streamErr != nil {
+	d.streamErr = d.explain(err, earlier)
+	if d.streamErr != nil {
 		return nil, d.streamErr
 	}
 	return stream.CachedInfo(), nil

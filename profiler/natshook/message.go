@@ -62,7 +62,8 @@ func (m message) keep() (release func()) {
 
 // handle delivers a message to the workflow, and answers the server.
 func (r *reader) handle(ctx context.Context, m message) {
-	id, log := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID), r.workflow.Log
+	id := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID)
+	log := r.workflow.Log
 	took, err := r.deliver(ctx, m, id)
 	switch tries := int(m.meta.NumDelivered); {
 	case err == nil:
@@ -87,7 +88,8 @@ func (r *reader) handle(ctx context.Context, m message) {
 	if errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
 		err = nil
 	}
-	if r.answers.note(m.meta.NumDelivered, err); err != nil {
+	r.answers.note(m.meta.NumDelivered, err)
+	if err != nil {
 		log.Warn("natshook: the server may have missed the answer, and then delivers again", "id", id, "error", err)
 	}
 }
@@ -102,7 +104,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) (took time.D
 		began := time.Now()
 		err = r.workflow.Try(ctx, id, &delivery.Exchange{Last: m.isLast()}, handle)
 		took = time.Since(began)
-		stays := consumer.IsHandover(err) || isRefusal(err, id) && tries < maxRefusals
+		stays := consumer.IsHandover(err) || (isRefusal(err, id) && tries < maxRefusals)
 		goOn = stays && consumer.Sleep(ctx, consumer.Pause(tries))
 	}
 	if err != nil && ctx.Err() != nil {
@@ -114,5 +116,5 @@ func (r *reader) deliver(ctx context.Context, m message, id string) (took time.D
 // isRefusal reports whether a try has failed through no fault of its handler.
 func isRefusal(err error, id string) bool {
 	busy, ok := errors.AsType[*profiler.DuplicateError](err)
-	return ok && busy.ID == id || errors.Is(err, delivery.ErrUnrecorded)
+	return (ok && busy.ID == id) || errors.Is(err, delivery.ErrUnrecorded)
 }
