@@ -14,11 +14,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// failureTime is for how long the error of a fetch counts. The client repeats a lasting error sooner, and sends no
-// notice when it has ended.
+// failureTime is how long the error of a fetch is reported. The client repeats a lasting error within that time, and
+// sends no notice when the error has ended.
 const failureTime = 15 * time.Second
 
-// leaderErrors are usual while a partition moves. If one of them lasts, the check of the leaders finds it.
+// leaderErrors are normal while a partition moves to another broker. If one of them lasts, checkPartitions reports it.
 var leaderErrors = []error{
 	kerr.NotLeaderForPartition,
 	kerr.LeaderNotAvailable,
@@ -29,18 +29,19 @@ var leaderErrors = []error{
 	kerr.UnknownTopicOrPartition,
 }
 
-// failures has the errors of fetches and commits, which can last although the brokers answer every check.
+// failures records the errors of fetches and commits, which can last although the brokers answer every check.
 type failures struct {
 	// mu guards the fields below. No other lock is taken while it is held.
 	mu sync.Mutex
-	// polls has the errors that polls have returned. Those of the group have no topic.
+	// polls contains the errors that polls have returned. An error of the group has an empty topic.
 	polls map[partitionName]failure
-	// brokers has the brokers that have not answered their latest fetch.
+	// brokers contains the brokers that have not answered their latest fetch, by their ids.
 	brokers map[int32]failure
 	// commit is the error of the latest commit.
 	commit error
 }
 
+// failure is an error, with the time until which it is reported.
 type failure struct {
 	err   error
 	until time.Time
@@ -58,6 +59,8 @@ func (r *reader) noteFetch(name partitionName, err error) {
 	if err != nil {
 		r.workflow.Log.Warn("franz: a fetch has failed", "topic", name.topic, "partition", name.number, "error", err)
 	}
+
+	// After a loss of data, the client reads on by itself.
 	_, goesOn := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
 	case err == nil, goesOn, r.topics.get(name.topic).isMissing():
@@ -65,6 +68,7 @@ func (r *reader) noteFetch(name partitionName, err error) {
 	case name.topic != "":
 		err = fmt.Errorf("fetch %s: %w", name, err)
 	}
+
 	r.failures.notePoll(name, err)
 }
 
@@ -89,27 +93,28 @@ func (f *failures) noteCommit(err error) {
 	f.commit = err
 }
 
-// OnBrokerE2E records the fetches that get no answer, which no poll returns. Only the second one in a row counts,
-// because each restart of a broker cuts one off.
+// OnBrokerE2E records the fetches that get no response, because no poll returns their errors. Only the second such
+// fetch in a row is a failure, because each restart of a broker interrupts one.
 func (f *failures) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, request kgo.BrokerE2E) {
 	err := request.Err()
 	if key != kmsg.Fetch.Int16() || errors.Is(err, context.Canceled) {
 		return
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch _, hasFailed := f.brokers[broker.NodeID]; {
 	case err == nil:
 		delete(f.brokers, broker.NodeID)
 	case hasFailed:
-		until := time.Now().Add(failureTime + request.DurationE2E()) // the next fetch may take as long to fail
+		until := time.Now().Add(failureTime + request.DurationE2E()) // The next fetch may take as long to fail.
 		f.brokers[broker.NodeID] = failure{fmt.Errorf("fetch from broker %d: %w", broker.NodeID, err), until}
 	default:
 		f.brokers[broker.NodeID] = failure{}
 	}
 }
 
-// current returns an error that still counts, or nil.
+// current returns an error that is still to be reported, or nil.
 func (f *failures) current() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

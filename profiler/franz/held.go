@@ -8,9 +8,9 @@ import "time"
 // holdTime is how long a transaction may hold a partition back before that is logged.
 const holdTime = time.Minute
 
-// hold follows the oldest open transaction of a partition. It is zero while there is none.
+// hold tracks the oldest open transaction of a partition. It is zero while there is none.
 type hold struct {
-	// offset is that of the transaction's first record, and since is when it was first seen.
+	// offset is the offset of the transaction's first record, and since is when the transaction was first seen.
 	offset   int64
 	since    time.Time
 	isLogged bool

@@ -64,6 +64,7 @@ func (r *reader) passMarkers(ctx context.Context, timeout time.Duration) {
 			if err != nil { // The check reports a leader that does not answer.
 				r.workflow.Log.Debug("franz: the markers could not be fetched", "broker", leader, "error", err)
 			}
+
 			hasMoved = hasMoved || moved
 		}
 	}
@@ -79,6 +80,7 @@ func (r *reader) tailsByLeader() map[int32][]tail {
 		if !p.hasTail() {
 			continue
 		}
+
 		leader, _, err := r.client.PartitionLeader(name.topic, name.number)
 		if err == nil && leader >= 0 {
 			tails[leader] = append(tails[leader], tail{name: name, topicID: p.topic.id, start: p.position})
@@ -93,6 +95,7 @@ func (r *reader) passTails(ctx context.Context, leader int32, tails []tail) (has
 	if err != nil {
 		return false, err
 	}
+
 	response, err := tailRequest(tails, r.isolation()).RequestWith(ctx, client.Broker(int(leader)))
 	if err != nil {
 		return false, err
@@ -103,6 +106,7 @@ func (r *reader) passTails(ctx context.Context, leader int32, tails []tail) (has
 		name    partitionName
 		topicID [16]byte
 	}
+
 	answers := map[key]*kmsg.FetchResponseTopicPartition{}
 	for _, topic := range response.Topics {
 		for i, p := range topic.Partitions {
@@ -119,6 +123,7 @@ func (r *reader) passTails(ctx context.Context, leader int32, tails []tail) (has
 			hasMoved = true
 		}
 	}
+
 	return hasMoved, nil
 }
 
@@ -153,6 +158,7 @@ func (r *reader) endOfMarkers(t tail, answer *kmsg.FetchResponseTopicPartition) 
 	if r.isolation() != readUncommitted {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}
+
 	fetch, next := kgo.ProcessFetchPartition(opts, answer, kgo.DefaultDecompressor(), nil)
 
 	// The result has no aborted records, so all that precedes its first ordinary record can be passed.

@@ -24,6 +24,7 @@ func (r *reader) claimMembership() (leave func(), _ error) {
 	if r.fixed != nil {
 		return func() {}, nil
 	}
+
 	id := r.client.OptValue(kgo.InstanceID)
 	member := fmt.Sprintf("%q %q %q", r.client.OptValue(kgo.SeedBrokers), r.group, id)
 	topics, _ := r.client.OptValue(kgo.ConsumeTopics).([]string)
@@ -32,6 +33,7 @@ func (r *reader) claimMembership() (leave func(), _ error) {
 	if !taken {
 		return func() { members.Delete(member) }, nil
 	}
+
 	if others, _ := other.([]string); !slices.Equal(others, topics) {
 		return nil, fmt.Errorf("another call reads %q as the member %q of the group %s; pass all topics to one call, "+
 			"or give each call a kgo.InstanceID of its own", others, id, r.group)
@@ -59,13 +61,16 @@ func (r *reader) replaceFormerMember(refusal error) {
 	if !errors.Is(refusal, kerr.UnreleasedInstanceID) || r.hasJoined.Load() {
 		return
 	}
-	r.mu.Lock() // this waits until connect has set the client
+
+	r.mu.Lock() // This waits until connect has set the client.
 	client := r.client
 	r.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(client.Context(), commitTimeout)
 	defer cancel()
 	id, _ := client.OptValue(kgo.InstanceID).(string)
 	log := r.workflow.Log.With("group", r.group, "member", id)
+
 	left, err := kadm.NewClient(client).LeaveGroup(ctx, kadm.LeaveGroup(r.group).InstanceIDs(id))
 	if err := cmp.Or(err, left.Error()); err != nil {
 		log.Warn("franz: the former member could not be removed from the group", "error", err)

@@ -16,8 +16,8 @@ import (
 var errOnceInSession = errors.New("franz: profiler.Once would skip this record after its transaction is aborted: " +
 	"remove profiler.Once from the workflow, because a GroupTransactSession already commits each record's output once")
 
-// inSession reports whether a client belongs to a kgo.GroupTransactSession. A program can give a client of its own the
-// same settings, and commit within its handler. So the only sign is the option that the session's constructor adds.
+// inSession reports whether a client belongs to a kgo.GroupTransactSession. A program can give an ordinary client the
+// same settings, and commit within its handler. So the only sign of a session is the option that its constructor adds.
 func inSession(cl *kgo.Client) bool {
 	return cl.OptValue(kgo.TransactionalID) != "" && slices.ContainsFunc(cl.Opts(), func(opt kgo.Opt) bool {
 		v := reflect.ValueOf(opt)

@@ -45,7 +45,7 @@ func differ(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]b
 
 func createdAnew(topic string) error { return fmt.Errorf("the topic %s was created anew", topic) }
 
-// catalog has the state of each topic.
+// catalog stores the state of each topic.
 type catalog struct {
 	// mu guards byName.
 	mu     sync.Mutex
@@ -71,6 +71,7 @@ func (c *catalog) noteRead(name string) {
 func (c *catalog) withRead(names []string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	names = slices.Clone(names)
 	for name, t := range c.byName {
 		if t.wasRead {
@@ -81,12 +82,14 @@ func (c *catalog) withRead(names []string) []string {
 	return slices.Compact(names)
 }
 
+// update stores a broker's response about a topic, and returns the topic's former and new state.
 func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (before, now topicState) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byName == nil {
 		c.byName = map[string]topicState{}
 	}
+
 	before = c.byName[orEmpty(answer.Topic)]
 	now = before
 	now.err = kerr.ErrorForCode(answer.ErrorCode)
@@ -94,6 +97,7 @@ func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (bef
 		now.cluster, now.id, now.partitions = cluster, answer.TopicID, int32(len(answer.Partitions))
 		now.recreated = now.recreated || differ(before.id, now.id)
 	}
+
 	if !now.counted && (now.err == nil || now.isMissing()) {
 		now.original = now.partitions
 		now.counted = true
@@ -114,14 +118,16 @@ func orEmpty(text *string) string {
 // new id of a topic.
 func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
 	request := kmsg.NewPtrMetadataRequest()
-	request.Topics = []kmsg.MetadataRequestTopic{} // nil would request all topics
+	request.Topics = []kmsg.MetadataRequestTopic{} // A nil list would request all topics.
 	for _, name := range names {
 		request.Topics = append(request.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
+
 	response, err := request.RequestWith(ctx, r.client)
 	if err != nil {
 		return fmt.Errorf("find the topics %v: %w", names[:min(len(names), 5)], err)
 	}
+
 	for _, answer := range response.Topics {
 		switch before, now := r.topics.update(orEmpty(response.ClusterID), answer); {
 		case differ(before.id, now.id):
@@ -140,8 +146,9 @@ const (
 	logStart = -2
 )
 
-// listOffsets returns the offset of each partition at a time, at logStart or at logEnd. The offset is unknown if no
-// record is that late. After an error the result still has the partitions whose leaders have answered.
+// listOffsets returns an offset for each partition in at, whose values are timestamps, logStart or logEnd. The offset
+// is unknown if no record is as late as the timestamp. After an error, the result still contains the partitions whose
+// leaders have answered.
 func (r *reader) listOffsets(ctx context.Context, at map[partitionName]int64) (map[partitionName]int64, error) {
 	return r.listOffsetsWith(ctx, r.isolation(), at)
 }
@@ -162,6 +169,7 @@ func (r *reader) listOffsetsWith(
 	if len(at) == 0 {
 		return found, nil
 	}
+
 	byTopic := map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	for name, timestamp := range at {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
@@ -169,17 +177,20 @@ func (r *reader) listOffsetsWith(
 		p.Timestamp = timestamp
 		byTopic[name.topic] = append(byTopic[name.topic], p)
 	}
+
 	request := kmsg.NewPtrListOffsetsRequest()
 	request.IsolationLevel = isolation
 	for topic, partitions := range byTopic {
 		request.Topics = append(request.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: partitions})
 	}
+
 	for _, shard := range r.client.RequestSharded(ctx, request) {
 		response, ok := shard.Resp.(*kmsg.ListOffsetsResponse)
 		if shard.Err != nil || !ok {
 			err = fmt.Errorf("reach the leader of a partition (broker %d): %w", shard.Meta.NodeID, shard.Err)
 			continue
 		}
+
 		for _, t := range response.Topics {
 			for _, p := range t.Partitions {
 				if name := (partitionName{t.Topic, p.Partition}); p.ErrorCode == 0 {

@@ -9,10 +9,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// idleTime is longer than the usual pauses of a failing message, during which the server may hold the others back.
+// idleTime is how long without an acknowledgement a full consumer counts as blocked. It is longer than the usual pauses
+// of a failing message, during which the server may hold the other messages back.
 const idleTime = 20 * time.Second
 
-// answers finds out whether the server waits in vain for acknowledgements. Requests for messages still succeed then.
+// answers detects that the server waits in vain for acknowledgements. Requests for messages still succeed then.
 type answers struct {
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -21,7 +22,8 @@ type answers struct {
 	err error
 }
 
-// note records an answer. An error counts only if the message has come before, because one answer may get lost.
+// note records an answer to the server, such as an acknowledgement. An error counts only if the message was delivered
+// before, because a single answer may get lost.
 func (a *answers) note(deliveries uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -35,9 +37,11 @@ func (a *answers) note(deliveries uint64, err error) {
 func (a *answers) check(info *jetstream.ConsumerInfo, isBusy bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	limit := info.Config.MaxAckPending
 	holdsBack := info.NumPending > 0 && limit > 0 && info.NumAckPending >= limit
 	isBlocked := holdsBack && !isBusy && time.Since(a.at) > idleTime
+
 	switch {
 	case a.err != nil && info.NumAckPending > 0:
 		return fmt.Errorf("acknowledge a message of the consumer %s: %w", info.Name, a.err)

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 )
 
-// filter has the subjects that a consumer selects, sorted.
+// filter contains the subjects that a consumer selects, sorted.
 type filter []string
 
 // everything is the subject that stands for a missing filter.
@@ -36,6 +36,7 @@ func haveSameFilter(a, b *jetstream.ConsumerInfo) bool {
 func (f filter) covers(subject string) bool {
 	tokens := strings.Split(subject, ".")
 	matches := func(own, token string) bool { return own == token || (own == "*" && token != everything) }
+
 	return slices.ContainsFunc(f, func(pattern string) bool {
 		own := strings.Split(pattern, ".")
 		if last := len(own) - 1; own[last] == everything && last < len(tokens) {
@@ -57,28 +58,32 @@ func (f filter) coversStream(c *jetstream.StreamConfig) bool {
 	return !slices.ContainsFunc(c.Subjects, func(subject string) bool { return !f.covers(subject) })
 }
 
-// compareFilters logs a filter on the server that is not the program's, and returns advice for the status. A program
-// without a filter gets no advice, because it may leave the consumer's settings to an operator.
+// compareFilters logs that the filter on the server differs from the program's, if it does, and returns advice for the
+// status. A program without a filter gets no advice, because it may leave the consumer's settings to an operator.
 func (d *durable) compareFilters(actual filter) (advice string) {
 	wanted := filterOf(&d.config)
 	if slices.Equal(wanted, actual) {
 		return ""
 	}
+
 	command := "nats consumer edit " + shellWord(d.stream) + " " + shellWord(d.config.Durable)
 	for _, subject := range wanted {
 		command += " --filter " + shellWord(subject)
 	}
 	d.log.Warn("natshook: the consumer's filter on the server applies, and differs from the program's",
 		"server", actual, "program", wanted, "command", command)
+
 	if d.config.FilterSubject == "" && len(d.config.FilterSubjects) == 0 {
 		return ""
 	}
+
 	advice = fmt.Sprintf("%s has the filter %v, but the program has %v; correct the program, or run %s",
 		d, actual, wanted, command)
 	// The status cuts and quotes the advice, which must not change the command.
 	if len(advice) <= consumer.MaxAdvice && strconv.Quote(command) == `"`+command+`"` {
 		return advice
 	}
+
 	advice = d.String() + " has another filter than the program, whose log has both, and the command that edits the " +
 		"consumer"
 	if unread := slices.DeleteFunc(slices.Clone(wanted), actual.covers); len(unread) > 0 {

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// This file logs the messages that the server has removed unread. The consumer's progress shows where to look, and the
-// stream's state decides, because filters skip sequence numbers too.
+// This file logs the messages that the server has removed unread. The consumer's progress shows the gaps in the
+// sequence numbers. A filter leaves gaps too, so the stream's state decides whether a gap is a loss.
 
 // gap is a range of the stream's sequence numbers that the consumer has not received.
 type gap struct {
@@ -36,28 +36,32 @@ type progress struct {
 	expectsGaps bool
 }
 
-// noteDelivery records a gap only between two deliveries in a row, because another client may have had the rest.
+// noteDelivery records a delivery. It records a gap only between two consecutive deliveries, because otherwise another
+// client may have received the missing messages.
 func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 	before := p.latest
 	now := meta.Sequence
 	inARow := now.Consumer == before.Consumer+1
+
 	if meta.NumDelivered > 1 {
 		if inARow {
 			p.latest.Consumer++
 		}
 		return
 	}
+
 	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
 		hasShrunk := meta.NumPending+1 < p.backlog
 		if hasShrunk || !p.expectsGaps {
 			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
 		}
 	}
+
 	p.latest = now
 	p.backlog = meta.NumPending
 }
 
-// noteCheck compares the state of the consumer with that at the check before, which is nil at first.
+// noteCheck compares the state of the consumer with its state at the previous check. old is nil at the first check.
 func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 	ahead := gap{first: p.latest.Stream + 1, last: noEnd, hadBacklog: now.NumPending < p.backlog}
 	switch {
@@ -67,10 +71,10 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 		ahead.predecessor = old.Created
 		p.gaps = append(p.gaps, ahead)
 		p.beginAt(now)
-	case !haveSameFilter(old, now): // either filter may explain the gaps
+	case !haveSameFilter(old, now): // Either filter may explain the gaps.
 		p.gaps = nil
 		p.beginAt(now)
-	case now.Cluster != nil && now.Cluster.Leader == "": // only the consumer's leader counts its backlog
+	case now.Cluster != nil && now.Cluster.Leader == "": // Only the consumer's leader counts its backlog.
 	case now.Delivered.Consumer != p.latest.Consumer:
 		p.beginAt(now)
 	default:
@@ -96,9 +100,10 @@ const (
 // state shows no loss. readsAll says that no filter explains a gap.
 func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text string) {
 	state, wasDeleted := &stream.State, !g.predecessor.IsZero()
-	if wasDeleted && stream.Created.After(g.predecessor) { // a new stream uses the same numbers again
+	if wasDeleted && stream.Created.After(g.predecessor) { // A new stream uses the same numbers again.
 		g.first = 1
 	}
+
 	lostInterest := wasDeleted && stream.Config.Retention == jetstream.InterestPolicy
 	// A limit for each subject removes messages from the middle of a stream, and so does interest retention.
 	hasHoles := state.NumDeleted > 0 && stream.Config.Mirror == nil
@@ -108,6 +113,7 @@ func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text stri
 	case !hasHoles || g.last == noEnd:
 		g.last = min(g.last, max(state.FirstSeq, 1)-1)
 	}
+
 	switch {
 	case g.last < g.first:
 	case lostInterest && readsAll && !hasHoles:
@@ -127,6 +133,7 @@ func (d *durable) logLosses(ctx context.Context) {
 	if len(gaps) == 0 || d.info.Config.DeliverPolicy == jetstream.DeliverLastPerSubjectPolicy {
 		return
 	}
+
 	stream, err := d.streamInfo(ctx)
 	if err != nil {
 		d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
@@ -134,17 +141,18 @@ func (d *durable) logLosses(ctx context.Context) {
 		d.logPlainGaps(gaps)
 		return
 	}
+
 	readsAll := filterOf(&d.info.Config).coversStream(&stream.Config)
 	for _, g := range gaps {
 		if lost, text := g.loss(stream, readsAll); text != "" {
 			d.log.Error(text, "first", lost.first, "last", lost.last)
-			d.progress.latest.Stream = max(d.progress.latest.Stream, lost.last) // so that it is logged once
+			d.progress.latest.Stream = max(d.progress.latest.Stream, lost.last) // The loss is then logged only once.
 		}
 	}
 }
 
-// logPlainGaps logs the gaps between two deliveries to a consumer without a filter. Release 0.6.0 has logged those
-// without the stream's state, so an alert may rely on that line where the program may not request the state.
+// logPlainGaps logs the gaps between two deliveries to a consumer without a filter, if the stream's state is not
+// available. Release 0.6.0 logged those gaps without that state, so an alert may rely on the line.
 func (d *durable) logPlainGaps(gaps []gap) {
 	for _, g := range gaps {
 		if !d.progress.expectsGaps && g.last != noEnd {
@@ -153,13 +161,16 @@ func (d *durable) logPlainGaps(gaps []gap) {
 	}
 }
 
-// streamInfo does not repeat a request that was denied, because each one would delay the messages until its timeout.
+// streamInfo requests the stream's state. It does not repeat a request that was denied, because each one would delay
+// the messages until its timeout.
 func (d *durable) streamInfo(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if errors.Is(d.streamErr, nats.ErrPermissionViolation) {
 		return nil, d.streamErr
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 	defer cancel()
+
 	earlier := d.js.Conn().LastError()
 	stream, err := d.js.Stream(ctx, d.stream)
 	d.streamErr = d.explain(err, earlier)

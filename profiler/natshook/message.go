@@ -14,21 +14,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// maxRefusals is how often the cluster may refuse a message outside a planned stop before it returns to the server.
-// The cache may be full, and then only the end of other messages makes room.
+// maxRefusals is how often the cluster may refuse a message outside a planned stop before the message is returned to
+// the server. The cache may be full, and then only the end of other messages makes room.
 const maxRefusals = 6
 
 // message is one delivery by the server.
 type message struct {
 	jetstream.Msg
 	meta *jetstream.MsgMetadata
-	// config has the settings that the consumer has on the server.
+	// config contains the settings that the consumer has on the server.
 	config *jetstream.ConsumerConfig
 	// connErr is the connection's error at the last check before the delivery.
 	connErr error
 }
 
-// defaultID includes the time, because a stream that is created anew uses the same sequence numbers again.
+// defaultID returns the header Nats-Msg-Id, or else an id from the stream's sequence number. That id includes the time,
+// because a stream that is created anew uses the same sequence numbers again.
 func (m message) defaultID(jetstream.Msg) string {
 	if id := m.Headers().Get(jetstream.MsgIDHeader); id != "" {
 		return id
@@ -47,16 +48,18 @@ func (m message) keep() (release func()) {
 	for _, wait := range m.config.BackOff {
 		interval = atMost(interval, wait/3)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
 		for consumer.Sleep(ctx, interval) {
-			_ = m.InProgress() // if it is lost, Deliver refuses the copy
+			_ = m.InProgress() // If this is lost, Deliver refuses the second delivery.
 		}
 	})
+
 	return func() {
 		cancel()
-		keeper.Wait() // a late InProgress would replace the pause before the next try
+		keeper.Wait() // A late InProgress would replace the pause before the next try.
 	}
 }
 
@@ -85,9 +88,11 @@ func (r *reader) handle(ctx context.Context, m message) {
 		log.Warn("natshook: a message has failed, and is tried again", "id", id, "error", err)
 		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
 	}
+
 	if errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
 		err = nil
 	}
+
 	r.answers.note(m.meta.NumDelivered, err)
 	if err != nil {
 		log.Warn("natshook: the server may have missed the answer, and then delivers again", "id", id, "error", err)
@@ -107,13 +112,14 @@ func (r *reader) deliver(ctx context.Context, m message, id string) (took time.D
 		stays := consumer.IsHandover(err) || (isRefusal(err, id) && tries < maxRefusals)
 		goOn = stays && consumer.Sleep(ctx, consumer.Pause(tries))
 	}
+
 	if err != nil && ctx.Err() != nil {
-		<-r.stopped // otherwise the open request would receive the message again
+		<-r.stopped // Otherwise the open request would receive the message again.
 	}
 	return took, err
 }
 
-// isRefusal reports whether a try has failed through no fault of its handler.
+// isRefusal reports whether the cluster has caused the failure of a try, and not the handler.
 func isRefusal(err error, id string) bool {
 	busy, ok := errors.AsType[*profiler.DuplicateError](err)
 	return (ok && busy.ID == id) || errors.Is(err, delivery.ErrUnrecorded)

@@ -14,7 +14,7 @@ const maxPause = 10 * time.Minute
 
 // retries spaces the tries of failing messages. The server sends a message that is due again before any new one, so
 // with fixed pauses a few messages that fail slowly would take all the time. Each failed try therefore books twice its
-// duration, and its message comes again after the earlier bookings.
+// duration on a timeline, and its message comes again only after the earlier bookings have ended.
 type retries struct {
 	// mu guards the fields below.
 	mu sync.Mutex
@@ -24,12 +24,15 @@ type retries struct {
 	longest time.Duration
 }
 
-// pause returns how long a message rests whose try has just failed, after taking so much of the consumer's time.
+// pause returns how long a message waits after a failed try. took is the share of the consumer's time that the try has
+// used.
 func (r *retries) pause(now time.Time, tries int, took time.Duration) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	ahead := min(max(r.booked.Sub(now), -took), maxPause)
 	r.booked = now.Add(ahead + 2*took)
+
 	pause := max(ahead, consumer.Pause(tries))
 	r.longest = max(r.longest, pause)
 	return pause
@@ -41,10 +44,12 @@ func (r *retries) longestWait(info *jetstream.ConsumerInfo) time.Duration {
 	if info.NumAckPending == 0 {
 		return 0
 	}
+
 	wait := info.Config.AckWait
 	for _, backOff := range info.Config.BackOff {
 		wait = max(wait, backOff)
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return wait + r.longest
