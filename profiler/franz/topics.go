@@ -94,7 +94,9 @@ func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (bef
 	now = before
 	now.err = kerr.ErrorForCode(answer.ErrorCode)
 	if now.err == nil {
-		now.cluster, now.id, now.partitions = cluster, answer.TopicID, int32(len(answer.Partitions))
+		now.cluster = cluster
+		now.id = answer.TopicID
+		now.partitions = int32(len(answer.Partitions))
 		now.recreated = now.recreated || differ(before.id, now.id)
 	}
 
@@ -129,12 +131,16 @@ func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
 	}
 
 	for _, answer := range response.Topics {
-		switch before, now := r.topics.update(orEmpty(response.ClusterID), answer); {
+		before, now := r.topics.update(orEmpty(response.ClusterID), answer)
+		hasGrown := before.counted && now.partitions > before.partitions
+		isPermittedAgain := before.isDenied() && now.err == nil
+
+		switch {
 		case differ(before.id, now.id):
 			err = createdAnew(orEmpty(answer.Topic))
 			r.restart(err)
-		case before.counted && now.partitions > before.partitions, before.isDenied() && now.err == nil:
-			r.client.ForceMetadataRefresh() // by default the client would take five minutes
+		case hasGrown, isPermittedAgain:
+			r.client.ForceMetadataRefresh() // By default the client would take five minutes.
 		}
 	}
 	return err

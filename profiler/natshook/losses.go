@@ -87,7 +87,8 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 
 func (p *progress) beginAt(info *jetstream.ConsumerInfo) {
 	p.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
-	p.backlog, p.expectsGaps = info.NumPending, !filterOf(&info.Config).covers(everything)
+	p.backlog = info.NumPending
+	p.expectsGaps = !filterOf(&info.Config).covers(everything)
 }
 
 const (
@@ -99,7 +100,8 @@ const (
 // loss returns the part of a gap that the stream has lost, with the text for the log. The text is empty if the stream's
 // state shows no loss. readsAll says that no filter explains a gap.
 func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text string) {
-	state, wasDeleted := &stream.State, !g.predecessor.IsZero()
+	state := &stream.State
+	wasDeleted := !g.predecessor.IsZero()
 	if wasDeleted && stream.Created.After(g.predecessor) { // A new stream uses the same numbers again.
 		g.first = 1
 	}
@@ -116,14 +118,15 @@ func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text stri
 
 	switch {
 	case g.last < g.first:
+		return g, ""
 	case lostInterest && readsAll && !hasHoles:
-		text = lostToDeletion
+		return g, lostToDeletion
 	case lostInterest:
-		text = lostToDeletion + "; this concerns those that match its filter, and that no other consumer has kept"
+		return g, lostToDeletion + "; this concerns those that match its filter, and that no other consumer has kept"
 	case readsAll, g.hadBacklog:
-		text = lostToLimits
+		return g, lostToLimits
 	}
-	return g, text
+	return g, ""
 }
 
 // logLosses compares the collected gaps with the stream's state, in one request.

@@ -67,8 +67,9 @@ func (m message) keep() (release func()) {
 func (r *reader) handle(ctx context.Context, m message) {
 	id := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID)
 	log := r.workflow.Log
+
 	took, err := r.deliver(ctx, m, id)
-	switch tries := int(m.meta.NumDelivered); {
+	switch {
 	case err == nil:
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
@@ -86,6 +87,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 		err = m.Nak()
 	default:
 		log.Warn("natshook: a message has failed, and is tried again", "id", id, "error", err)
+		tries := int(m.meta.NumDelivered)
 		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
 	}
 
@@ -104,13 +106,16 @@ func (r *reader) handle(ctx context.Context, m message) {
 func (r *reader) deliver(ctx context.Context, m message, id string) (took time.Duration, err error) {
 	defer m.keep()()
 	handle := func(ctx context.Context) error { return r.fn(ctx, m.Msg) }
+
 	err = ctx.Err()
-	for tries, goOn := 1, err == nil; goOn; tries++ {
+	goOn := err == nil
+	for tries := 1; goOn; tries++ {
 		began := time.Now()
 		err = r.workflow.Try(ctx, id, &delivery.Exchange{Last: m.isLast()}, handle)
 		took = time.Since(began)
-		stays := consumer.IsHandover(err) || (isRefusal(err, id) && tries < maxRefusals)
-		goOn = stays && consumer.Sleep(ctx, consumer.Pause(tries))
+
+		keepsMessage := consumer.IsHandover(err) || (isRefusal(err, id) && tries < maxRefusals)
+		goOn = keepsMessage && consumer.Sleep(ctx, consumer.Pause(tries))
 	}
 
 	if err != nil && ctx.Err() != nil {
