@@ -151,7 +151,7 @@ func TestPipe(t *testing.T) {
 	}()
 	answer, result := Client(asker.Producer("ask", profiler.Fence()), requester).Request(t.Context(), order("1"))
 	if !protocol.IsACK(result) || answer == nil || answer.ID() != "answer-1" {
-		t.Errorf("%v, %v", answer, result)
+		t.Errorf("Request returned %v and %v, want the event answer-1 and an ACK", answer, result)
 	}
 	close(in)
 	if err := <-done; err != nil {
@@ -224,7 +224,7 @@ func TestOnce(t *testing.T) {
 	})
 	for _, id := range []string{"new", "done"} {
 		if result := handle(t.Context(), order(id)); !protocol.IsACK(result) {
-			t.Errorf("%s: %v", id, result)
+			t.Errorf("the result for %s is %v, want an ACK", id, result)
 		}
 	}
 	if dup, _ := errors.AsType[*profiler.DuplicateError](again); handled != 1 || dup == nil || dup.ID != "/shop|new" {

@@ -154,7 +154,7 @@ func TestUnary(t *testing.T) {
 				}
 				resp, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{ResponseSize: tt.size})
 				if got := string(resp.GetPayload().GetBody()); err == nil && got != tt.id || (err != nil) != (tt.size != 0) {
-					t.Errorf("%q, %v", got, err)
+					t.Errorf("UnaryCall returned %q and %v, want %q or an error: %t", got, err, tt.id, tt.size != 0)
 				}
 				span.End(nil)
 				profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call "+tt.client, "m1 w completed")
@@ -182,7 +182,7 @@ func TestDuplex(t *testing.T) {
 				t.Fatal(err)
 			}
 			if r, err := stream.Recv(); err != nil || string(r.Payload.Body) != "m2" {
-				t.Fatalf("%v, %v", r, err)
+				t.Fatalf("Recv returned %v and %v, want the payload m2", r, err)
 			}
 		}
 		profilertest.Equal(t, profilertest.Ends(t, cp, &ce))
@@ -237,7 +237,7 @@ func TestOneAnswer(t *testing.T) {
 		}
 	}
 	if r, err := stream.CloseAndRecv(); err != nil || r.AggregatedPayloadSize != 3 {
-		t.Fatalf("%v, %v", r, err)
+		t.Fatalf("CloseAndRecv returned %v and %v, want the size 3", r, err)
 	}
 	span.End(nil)
 	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call completed", "m1 w completed")
@@ -314,7 +314,7 @@ func TestDisabled(t *testing.T) {
 	unasked := UnaryServer(nil, func(context.Context, any, string) string { panic("the id is asked for") })
 	answer := func(context.Context, any) (any, error) { return 1, nil }
 	if got, err := unasked(t.Context(), nil, new(grpc.UnaryServerInfo), answer); got != 1 || err != nil {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("the interceptor returned %v and %v, want 1 and nil", got, err)
 	}
 	cl, impl := dial(t, nil, nil)
 	if _, err := cl.UnaryCall(t.Context(), &testpb.SimpleRequest{}); err != nil {

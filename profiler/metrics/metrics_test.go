@@ -67,7 +67,7 @@ func TestWriteTo(t *testing.T) {
 	var b bytes.Buffer
 	n, err := p.WriteTo(&b)
 	if err != nil || n == 0 {
-		t.Fatal(n, err)
+		t.Fatalf("WriteTo returned %d and %v, want some bytes and nil", n, err)
 	}
 	text := b.String()
 	for _, want := range []string{

@@ -29,7 +29,8 @@ func TestOptionsOfTheConnectionAreRespected(t *testing.T) {
 	} {
 		o := &nats.Options{AllowReconnect: true, MaxReconnect: -1, IgnoreAuthErrorAbort: true}
 		if err := c.option(o); err != nil || canGiveUp(o) != c.givesUp || canChangeServer(o, c.servers) != c.changes {
-			t.Errorf("%s: want %+v: %v", name, c, err)
+			t.Errorf("%s: gives up %t, changes %t, error %v; want %t, %t and nil",
+				name, canGiveUp(o), canChangeServer(o, c.servers), err, c.givesUp, c.changes)
 		}
 	}
 }

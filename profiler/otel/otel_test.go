@@ -274,7 +274,7 @@ func TestHoles(t *testing.T) {
 func TestRegistered(t *testing.T) {
 	plugins, err := profiler.Open("otel", profiler.PluginConfig{})
 	if err != nil || len(plugins) != 1 {
-		t.Fatalf("%v, %v", plugins, err)
+		t.Fatalf("Open returned %v and %v, want one plugin", plugins, err)
 	}
 	if _, ok := plugins[0].(*Plugin); !ok {
 		t.Errorf("got a %T", plugins[0])

@@ -340,7 +340,7 @@ func TestAgain(t *testing.T) {
 	}
 	profilertest.Heard(t, p, &e)
 	if s := p.Stats(); s.Repeated != 0 || s.Late != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("the stats are %+v, want nothing repeated or late", s)
 	}
 }
 
@@ -383,7 +383,7 @@ func TestOnce(t *testing.T) {
 	for _, id := range []string{"new", "done"} {
 		m := message.NewMessage(id, nil)
 		if _, err := handle(m); err != nil {
-			t.Errorf("%s: %v", id, err)
+			t.Errorf("the error for %s is %v, want nil", id, err)
 		}
 		m.Ack()
 	}
