@@ -124,22 +124,24 @@ type profiledClient struct {
 	step *profiler.Step
 }
 
-func (h *profiledClient) Send(ctx context.Context, e event.Event) protocol.Result {
-	return h.do(ctx, e, func(ctx context.Context) protocol.Result { return h.Client.Send(ctx, e) })
+func (c *profiledClient) Send(ctx context.Context, e event.Event) protocol.Result {
+	return c.do(ctx, e, func(ctx context.Context) protocol.Result { return c.Client.Send(ctx, e) })
 }
 
-func (h *profiledClient) Request(ctx context.Context, e event.Event) (answer *event.Event, result protocol.Result) {
-	result = h.do(ctx, e, func(ctx context.Context) (r protocol.Result) {
-		answer, r = h.Client.Request(ctx, e)
+func (c *profiledClient) Request(ctx context.Context, e event.Event) (answer *event.Event, result protocol.Result) {
+	result = c.do(ctx, e, func(ctx context.Context) (r protocol.Result) {
+		answer, r = c.Client.Request(ctx, e)
 		return r
 	})
 	return answer, result
 }
 
-func (h *profiledClient) do(ctx context.Context, e event.Event, send func(context.Context) protocol.Result) protocol.Result {
+func (c *profiledClient) do(
+	ctx context.Context, e event.Event, send func(context.Context) protocol.Result,
+) protocol.Result {
 	var result protocol.Result
 	sent := false
-	refused := h.step.Do(ctx, cmp.Or(profiler.ID(ctx), ID(e)), func(ctx context.Context) error {
+	refused := c.step.Do(ctx, cmp.Or(profiler.ID(ctx), ID(e)), func(ctx context.Context) error {
 		sent = true
 		result = send(ctx)
 		return failureOf(result)
