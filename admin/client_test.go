@@ -67,7 +67,8 @@ func TestClientErrors(t *testing.T) {
 	if !ok || e.Kind != KindNotMaster || e.Detail != "master is b" || e.Mend != "run it there" {
 		t.Errorf("got %#v", err)
 	}
-	if _, err := NewClient(filepath.Join(shortDir(t), "none")).Status(t.Context()); KindOf(err) != KindNotReached {
+	nobody := filepath.Join(system.SocketDir(t), "none")
+	if _, err := NewClient(nobody).Status(t.Context()); KindOf(err) != KindNotReached {
 		t.Errorf("a socket that is not there: %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -82,7 +83,7 @@ func TestClientErrors(t *testing.T) {
 
 // An instance that accepts and never answers is not reached either.
 func TestClientGivesUp(t *testing.T) {
-	path := filepath.Join(shortDir(t), "a.sock")
+	path := filepath.Join(system.SocketDir(t), "a.sock")
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +99,7 @@ func TestClientGivesUp(t *testing.T) {
 // Nor does an order wait for an instance that stands still.
 func TestClientGivesUpOrder(t *testing.T) {
 	system.MostlyWaits(t)
-	path := filepath.Join(shortDir(t), "a.sock")
+	path := filepath.Join(system.SocketDir(t), "a.sock")
 	l, err := net.Listen("unix", path) // and nobody accepts
 	if err != nil {
 		t.Fatal(err)
@@ -138,7 +139,7 @@ func TestClientWaits(t *testing.T) {
 }
 
 func TestFind(t *testing.T) {
-	dir := shortDir(t)
+	dir := system.SocketDir(t)
 	if err := os.Chmod(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}

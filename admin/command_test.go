@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestCommandPort(t *testing.T) {
@@ -14,7 +16,8 @@ func TestCommandPort(t *testing.T) {
 		t.Fatal(err)
 	}
 	node := newFakeNode()
-	s, err := New(Config{Node: node, Steps: &fakeSteps{}, Command: port, SocketPath: filepath.Join(shortDir(t), "c", "a.sock")})
+	socket := filepath.Join(system.SocketDir(t), "c", "a.sock")
+	s, err := New(Config{Node: node, Steps: &fakeSteps{}, Command: port, SocketPath: socket})
 	if err != nil {
 		t.Fatal(err)
 	}

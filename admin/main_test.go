@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -133,21 +132,10 @@ func (n *fakeNode) Maintenance(_ context.Context, d time.Duration) error {
 	return n.order("maintenance " + d.String())
 }
 
-// shortDir is a folder whose name leaves room for a socket's, closed to others.
-func shortDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "ha")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	return dir
-}
-
 // serve runs a server until the test ends, and hands its socket's path back.
 func serve(t *testing.T, node Node, change func(*Server)) (path string, stop func() error) {
 	t.Helper()
-	path = filepath.Join(shortDir(t), "c", "a.sock")
+	path = filepath.Join(system.SocketDir(t), "c", "a.sock")
 	s, err := New(Config{Node: node, SocketPath: path, Log: zerolog.New(zerolog.NewTestWriter(t))})
 	if err != nil {
 		t.Fatal(err)

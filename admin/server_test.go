@@ -89,7 +89,7 @@ func TestSocketPlace(t *testing.T) {
 		}, KindBadSocket, "every user can replace"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			path := filepath.Join(shortDir(t), "c", "a.sock")
+			path := filepath.Join(system.SocketDir(t), "c", "a.sock")
 			if err := os.Mkdir(filepath.Dir(path), 0o700); err != nil {
 				t.Fatal(err)
 			}
@@ -136,7 +136,7 @@ func (i ownedInfo) Sys() any { return &syscall.Stat_t{Uid: uint32(i.uid)} }
 
 // Who owns the folder above the socket's could swap that for another.
 func TestFolderAboveOfAnother(t *testing.T) {
-	dir := shortDir(t)
+	dir := system.SocketDir(t)
 	info, err := os.Stat(dir)
 	if err != nil {
 		t.Fatal(err)

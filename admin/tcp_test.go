@@ -45,7 +45,7 @@ func serveTCP(t *testing.T, cfg Config, tcp TCP, remote bool, change func(*http.
 		tcp.Listen = "127.0.0.1:0"
 	}
 	cfg.TCP = &tcp
-	cfg.SocketPath = filepath.Join(shortDir(t), "c", "a.sock")
+	cfg.SocketPath = filepath.Join(system.SocketDir(t), "c", "a.sock")
 	if cfg.Log.GetLevel() == zerolog.DebugLevel { // the zero value's
 		cfg.Log = zerolog.New(zerolog.NewTestWriter(t))
 	}
@@ -343,7 +343,8 @@ func TestSetToken(t *testing.T) {
 // A token that is set before the API listens counts from its first request on.
 func TestSetTokenEarly(t *testing.T) {
 	const other = "fedcba9876543210fedcba9876543210"
-	s, err := New(Config{Node: newFakeNode(), SocketPath: filepath.Join(shortDir(t), "c", "a.sock"), TCP: &TCP{Listen: "127.0.0.1:0", Token: token}})
+	socket := filepath.Join(system.SocketDir(t), "c", "a.sock")
+	s, err := New(Config{Node: newFakeNode(), SocketPath: socket, TCP: &TCP{Listen: "127.0.0.1:0", Token: token}})
 	if err != nil {
 		t.Fatal(err)
 	}

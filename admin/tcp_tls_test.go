@@ -22,6 +22,8 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // writeCert makes a certificate that signs itself.
@@ -177,7 +179,8 @@ func TestDoorErrors(t *testing.T) {
 		{TCP{Listen: "0.0.0.0:0", Token: token}, "clear text", "failover.admin.tls.cert"},
 		{TCP{Listen: ":0", Token: token}, "clear text", "failover.admin.insecure=true"},
 	} {
-		s, err := New(Config{Node: newFakeNode(), SocketPath: filepath.Join(shortDir(t), "c", "a.sock"), TCP: &tt.tcp})
+		socket := filepath.Join(system.SocketDir(t), "c", "a.sock")
+		s, err := New(Config{Node: newFakeNode(), SocketPath: socket, TCP: &tt.tcp})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
 const (
@@ -179,12 +180,7 @@ func newPlay(cfg Config, tell *teller, dir string) (*play, error) {
 // makeDir creates the temporary folder for the sockets and the state files. It falls back to /tmp if the
 // paths would be too long for a Unix socket.
 func makeDir() (string, error) {
-	const pattern = "ha-demo-"
-	dir, err := os.MkdirTemp("", pattern)
-	if _, tooLong := config.SocketPath(dir, "", "world"); err == nil && tooLong != nil {
-		_ = os.Remove(dir)
-		dir, err = os.MkdirTemp("/tmp", pattern)
-	}
+	dir, err := socketdir.Make("ha-demo-", len("/world.sock"))
 	if err != nil {
 		return "", fmt.Errorf("cannot create a temporary folder: %w", err)
 	}

@@ -17,7 +17,7 @@ import (
 // stand is a world with its socket, and no clock: orders come by source.Make.
 func stand(t *testing.T) *world {
 	t.Helper()
-	w, err := newWorld(newBoard(), filepath.Join(t.TempDir(), "w"))
+	w, err := newWorld(newBoard(), filepath.Join(system.SocketDir(t), "w"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestRunInWarmStandbyWaitsForMastershipFirst(t *testing.T) {
-	socket := fmt.Sprint(os.TempDir(), "/flow-standby-", os.Getpid())
+	socket := system.SocketDir(t) + "/s"
 	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)

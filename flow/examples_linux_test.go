@@ -45,10 +45,7 @@ func TestExamplesSurviveAKill(t *testing.T) {
 }
 
 func runExample(t *testing.T, name string, command []string) string {
-	dir, err := os.MkdirTemp("", "flow")
-	r := &rig{t: t, dir: dir}
-	r.must(err)
-	defer os.RemoveAll(dir)
+	r := &rig{t: t, dir: system.SocketDir(t)}
 	r.startInstance()
 	defer r.stopInstance()
 	addr := system.FreeAddr(t)

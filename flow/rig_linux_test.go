@@ -19,6 +19,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // rig is an instance, a program with workflows, and the receiver of its steps.
@@ -41,10 +42,7 @@ type rig struct {
 
 func newRig(t *testing.T, command []string) *rig {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "flow") // the path of t.TempDir can be too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := system.SocketDir(t)
 	r := &rig{t: t, dir: dir, command: command}
 	r.scripts, r.replies, r.calls = map[string][]op{}, map[string]func(int) reply{}, map[string][]call{}
 	server := httptest.NewServer(r)
@@ -59,7 +57,6 @@ func newRig(t *testing.T, command []string) *rig {
 		r.stopProgram(syscall.SIGKILL)
 		r.stopInstance()
 		server.Close()
-		_ = os.RemoveAll(dir)
 	})
 	return r
 }

@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 	"github.com/interlok-ha/interlok-ha/test/system"
@@ -38,7 +39,21 @@ func TestMain(m *testing.M) {
 	if !system.Wanted() {
 		system.WaitTogether()
 	}
-	goleak.VerifyTestMain(m, leaks.Gossip()...)
+
+	// Without this variable, the socket of a user other than root would be under TMPDIR, which may be too long.
+	sockets, err := socketdir.Make("ilha", system.SocketRoom)
+	if err == nil {
+		err = os.Setenv("XDG_RUNTIME_DIR", sockets)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	exit := goleak.Cleanup(func(code int) {
+		_ = os.RemoveAll(sockets)
+		os.Exit(code)
+	})
+
+	goleak.VerifyTestMain(m, append(leaks.Gossip(), exit)...)
 }
 
 // instance is a program as a user writes it. It takes the flags of interlok-ha run, and -dir: there

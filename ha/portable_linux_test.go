@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 var portable = flag.Bool("portable", false, "run TestPortable and TestPortableDemo, which compile this module once more")
@@ -58,7 +60,7 @@ func TestPortableDemo(t *testing.T) {
 				args = append([]string{"nohup"}, args...)
 			}
 			cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-			cmd.Env = append(os.Environ(), "TMPDIR="+shortDir(t))
+			cmd.Env = append(os.Environ(), "TMPDIR="+system.SocketDir(t))
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 			out, err := cmd.StdoutPipe()
 			if cmd.Stderr = cmd.Stdout; err == nil {
@@ -90,17 +92,6 @@ func TestPortableDemo(t *testing.T) {
 			until(t, "the end of all instances", func() bool { return len(running(binary)) == 0 })
 		})
 	}
-}
-
-// shortDir returns a temporary folder whose path leaves room for the name of a socket.
-func shortDir(t *testing.T) string {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
 }
 
 // running returns the state of each process that runs a binary, by process id. T means stopped.

@@ -2,13 +2,13 @@ package instance
 
 import (
 	"context"
-	"os"
 	"path/filepath"
 	"runtime"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // relay sends the reports of TestHooksModel through a real socket. Client and server run outside the bubble, where
@@ -33,10 +33,7 @@ func newRelay(t *testing.T) *relay {
 	if runtime.GOOS == "windows" {
 		return nil
 	}
-	dir, err := os.MkdirTemp("", "ilha") // the path of t.TempDir is too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := system.SocketDir(t)
 	socket := filepath.Join(dir, "s")
 	r := &relay{
 		sends: make(chan func() error), sent: make(chan error),
@@ -62,7 +59,6 @@ func newRelay(t *testing.T) *relay {
 	t.Cleanup(func() {
 		close(r.sends)
 		<-ran
-		_ = os.RemoveAll(dir)
 	})
 	return r
 }

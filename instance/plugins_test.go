@@ -10,16 +10,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // A wrong plugin is told before anything is opened: there is not even a state
 // directory then.
 func TestUnknownPlugin(t *testing.T) {
-	home, err := os.MkdirTemp("", "ilha") // on macOS the path of t.TempDir is too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(home)
+	home := system.SocketDir(t)
 	cfg := instance.Config{
 		Environ: []string{"HOME=" + home, "XDG_RUNTIME_DIR=" + home},
 		Set:     []string{"failover.name=a", "failover.interface=lo", "com.adaptris.profiler.plugin.factory=log,mine,yours"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 	"github.com/interlok-ha/interlok-ha/node"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -12,7 +13,7 @@ import (
 // A service that runs on one of several instances. This one is alone, finds
 // nothing left behind, handles an order, and ends.
 func ExampleRun() {
-	home, err := os.MkdirTemp("", "example")
+	home, err := socketdir.Make("example", len("/a.sock")) // your program needs no temporary folder
 	if err != nil {
 		panic(err)
 	}

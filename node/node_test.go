@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness/etcd"
 )
 
@@ -77,11 +78,7 @@ func TestExitError(t *testing.T) {
 
 func settings(t *testing.T, sets ...string) *config.Settings {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "node") // short enough for the path of a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	// A pause that is longer than the delay makes a starting instance begin to listen anew.
 	s, err := config.Load(config.Source{Hostname: "a", Sets: append(sets, "failover.cluster=node", "failover.interface=lo",
 		"failover.port=27131", "failover.delay=500", "failover.retries=3", "failover.state.dir="+dir)})

@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
-	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	l, err := net.Listen("unix", filepath.Join(system.SocketDir(t), "s"))
 	if err != nil {
 		t.Fatal(err)
 	}

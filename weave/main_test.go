@@ -82,11 +82,7 @@ type instance struct {
 
 func startInstance(t *testing.T) *instance {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "wv") // short, as a socket's path must be
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	i := &instance{socket: filepath.Join(dir, "s"), fence: &admin.StepsFence{Token: "t", ForMs: 5000}}
 	s, err := admin.New(admin.Config{Node: struct{ admin.Node }{}, Steps: i, SocketPath: i.socket})
 	if err != nil {

@@ -13,15 +13,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // A login session finds the instance of a service.
 func TestFirstInUse(t *testing.T) {
-	root, err := os.MkdirTemp("", "ha") // short, as a socket's path has to be
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(root) })
+	root := system.SocketDir(t)
 	session, system := filepath.Join(root, "user"), filepath.Join(root, "interlok-ha")
 	if got := firstInUse(session, system); got != session {
 		t.Errorf("without an instance: %s, want %s", got, session)
@@ -49,11 +46,7 @@ func TestInstanceOfAnotherUser(t *testing.T) {
 }
 
 func instanceOfAnotherUser(t *testing.T, cluster string) {
-	dir, err := os.MkdirTemp("", "ha") // that of the test is closed itself
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	closed := filepath.Join(dir, "interlok-ha")
 	if err := errors.Join(os.Chmod(dir, 0o755), os.MkdirAll(filepath.Join(closed, cluster), 0o755), os.Chmod(filepath.Join(closed, cluster), 0)); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func (p project) develop() (link string, interrupt func()) {
 func TestDev(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
-	runtime := t.TempDir()
+	runtime := system.SocketDir(t)
 	shop := project{t, filepath.Join(t.TempDir(), strings.Repeat("long é", 20)), runtime}
 	below, blog := project{t, shop.dir + "/src", runtime}, project{t, t.TempDir(), runtime}
 	if err := os.MkdirAll(below.dir, 0o700); err != nil {

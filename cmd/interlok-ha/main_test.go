@@ -65,13 +65,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",
 		Setup: func(env *testscript.Env) error {
-			// Short, since a socket's path has little room.
-			dir, err := os.MkdirTemp("", "ha")
-			if err != nil {
-				return err
-			}
-			env.Defer(func() { os.RemoveAll(dir) })
-			env.Setenv("XDG_RUNTIME_DIR", dir)
+			env.Setenv("XDG_RUNTIME_DIR", system.SocketDir(t))
 			env.Setenv("XDG_STATE_HOME", filepath.Join(env.WorkDir, "state"))
 			env.Setenv("TZ", "UTC")
 			// The race detector sleeps a second at each exit, for programs that

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // TestReadyWithLongLease: an instance that listens for longer than systemd waits for a start
 // is reported as ready before that.
 func TestReadyWithLongLease(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "notify")
+	socket := filepath.Join(system.SocketDir(t), "notify")
 	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
 	if err != nil {
 		t.Fatal(err)

@@ -124,11 +124,7 @@ func (p *process) count(text string) (n int) {
 // TestKilled runs the five processes, kills the master, and ends the next one
 // in order. Each order is charged and shipped once.
 func TestKilled(t *testing.T) {
-	dir, err := os.MkdirTemp("", "orders") // not t.TempDir: socket paths must be short
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	const orders = 150
 	source := start(t, dir, "source", "-listen", filepath.Join(dir, "source"), "-every", "4ms", "-count", fmt.Sprint(orders))
 	sink := start(t, dir, "sink", "-listen", filepath.Join(dir, "sink"))
@@ -178,11 +174,7 @@ func TestKilled(t *testing.T) {
 // TestNoSource has nobody to take orders from: the cause is told, and that is no
 // end of the reign.
 func TestNoSource(t *testing.T) {
-	dir, err := os.MkdirTemp("", "orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	p := start(t, dir, "work", "-name", "a", "-source", filepath.Join(dir, "nobody"), "-sink", filepath.Join(dir, "nobody"),
 		"-set", "failover.interface=lo", "-set", fmt.Sprint("failover.port=", system.FreePort(t)),
 		"-set", "failover.delay=100", "-set", "failover.cluster=another", "-set", "failover.quorum=0")

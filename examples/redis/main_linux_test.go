@@ -97,7 +97,7 @@ func loseNoOrder(t *testing.T, db *redis.Client, endMaster func()) {
 func startRedis(t *testing.T) *redis.Client {
 	system.Test(t)
 	t.Parallel()
-	socket := filepath.Join(t.TempDir(), "redis")
+	socket := filepath.Join(system.SocketDir(t), "redis")
 	server := exec.Command("redis-server", "--port", "0", "--unixsocket", socket, "--save", "")
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := server.Start(); err != nil {

@@ -29,6 +29,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
 // patience is how long a method waits for the cluster before it fails the test.
@@ -63,7 +64,7 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	if cfg.Quorum > n {
 		t.Fatalf("hatest: %d instances never reach the quorum %d; start more, or set Config.Quorum to 0", n, cfg.Quorum)
 	}
-	dir, err := os.MkdirTemp("", "ha") // the path of t.TempDir can be too long for a socket
+	dir, err := socketdir.Make("ha", len("/instance-100.sock"))
 	if err != nil {
 		t.Fatalf("hatest: %v", err)
 	}

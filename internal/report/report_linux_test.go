@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // serve returns the socket of a server that lasts as long as the test.
 func serve(t *testing.T, h http.HandlerFunc) string {
-	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	l, err := net.Listen("unix", filepath.Join(system.SocketDir(t), "s"))
 	if err != nil {
 		t.Fatal(err)
 	}

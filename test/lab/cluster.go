@@ -22,6 +22,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -56,8 +57,7 @@ func New(t testing.TB, set ...string) *Cluster {
 		system.Test(t)
 	}
 	system.DependOnSources()
-	// Not t.TempDir: socket paths must be short.
-	dir, err := os.MkdirTemp("", "ilha")
+	dir, err := socketdir.Make("ilha", system.SocketRoom)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,11 +28,7 @@ import (
 // message in flight, and hands back a client of its socket.
 func master(t *testing.T) *http.Client {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "ha")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := system.SocketDir(t)
 	port := system.FreePort(t)
 	socket := filepath.Join(dir, "a.sock")
 	ctx, cancel := context.WithCancel(context.Background())

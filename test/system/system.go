@@ -1,7 +1,7 @@
 // Package system marks the tests that a busy machine can break: those that
 // start processes, flood sockets, or build programs. `go test` skips them, and
 // SYSTEM_TESTS=1 runs them too. The package also freezes processes, finds
-// free ports, and describes the bridges between network namespaces.
+// free ports and folders for sockets, and describes the bridges between network namespaces.
 package system
 
 import (

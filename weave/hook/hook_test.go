@@ -11,7 +11,6 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/system"
 	"go.uber.org/goleak"
 )
 
@@ -60,10 +60,7 @@ func ok(_ int, w http.ResponseWriter) {
 func use(t *testing.T, answer func(int, http.ResponseWriter)) *server {
 	t.Helper()
 	s := &server{answer: answer}
-	dir, err := os.MkdirTemp("", "hk")
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := system.SocketDir(t)
 	l, err := net.Listen("unix", filepath.Join(dir, "s"))
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +73,6 @@ func use(t *testing.T, answer func(int, http.ResponseWriter)) *server {
 	t.Cleanup(func() {
 		srv.Close()
 		<-done
-		os.RemoveAll(dir)
 	})
 	return s
 }
@@ -195,7 +191,7 @@ func TestGone(t *testing.T) {
 // TestHangup: a connection that the instance closed is made anew, and what was
 // sent is sent again.
 func TestHangup(t *testing.T) {
-	l, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	l, err := net.Listen("unix", filepath.Join(system.SocketDir(t), "s"))
 	if err != nil {
 		t.Fatal(err)
 	}

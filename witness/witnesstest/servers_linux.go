@@ -105,15 +105,12 @@ func Postgres(t testing.TB, addr string, prefix ...string) *Server {
 // unprivileged returns a directory for a server that refuses to run as root, and a prefix for its
 // command that changes the user.
 func unprivileged(t testing.TB, prefix []string) (string, []string) {
-	dir := t.TempDir()
+	dir := system.SocketDir(t)
 	if os.Geteuid() != 0 {
 		return dir, prefix
 	}
 	const nobody = 65534
 	if err := os.Chown(dir, nobody, nobody); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil {
 		t.Fatal(err)
 	}
 	return dir, append(slices.Clone(prefix), "setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "--pdeathsig=KILL")

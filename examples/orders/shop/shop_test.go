@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -184,7 +186,7 @@ func TestSourceRefusesWhoWaits(t *testing.T) {
 // stand serves a source and a sink, and dials them.
 func stand(t *testing.T, s Services) *Client {
 	t.Helper()
-	addr := filepath.Join(t.TempDir(), "s")
+	addr := filepath.Join(system.SocketDir(t), "s")
 	l, err := Listen(addr)
 	if err != nil {
 		t.Fatal(err)

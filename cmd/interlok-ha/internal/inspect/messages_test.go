@@ -16,6 +16,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestRunThatCompensatesIsNotCalledCancelled(t *testing.T) {
@@ -39,13 +40,12 @@ func runMessages(t *testing.T, p admin.MessagePage, format string, args ...strin
 }
 
 func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...string) (stdout, stderr string) {
-	dir, err := os.MkdirTemp("", "list") // the path of a socket has to be short
+	dir := system.SocketDir(t)
+	listener, err := net.Listen("unix", filepath.Join(dir, "s"))
 	must(t, err)
-	defer func() { _ = os.RemoveAll(dir) }()
 	s := httptest.NewUnstartedServer(instance)
 	must(t, s.Listener.Close())
-	s.Listener, err = net.Listen("unix", filepath.Join(dir, "s"))
-	must(t, err)
+	s.Listener = listener
 	s.Start()
 	defer s.Close()
 	var out, notes strings.Builder
