@@ -20,24 +20,42 @@ const leftText = `# Written by interlok-ha leave. While this file exists, subcom
 
 var clusterLine = regexp.MustCompile(`(?m)^[ \t]*failover\.cluster[ \t=:]+(\S+)`)
 
+// clusterIn returns failover.cluster as a file of settings has it, or "" if the file lacks it or cannot be read.
+func clusterIn(file string) string {
+	text, _ := read(file) // an error leaves it empty
+	if line := clusterLine.FindStringSubmatch(text); line != nil {
+		return line[1]
+	}
+	return ""
+}
+
+// FirstCluster reports whether the service of the package is or was set up, and returns the name of its cluster. The
+// name is "" if the caller cannot read it. root is "/", except in tests.
+func FirstCluster(root string) (name string, isSetUp bool) {
+	dir := filepath.Join(root, SystemDir)
+	file := filepath.Join(dir, SettingsFile)
+	text, closed := read(file)
+
+	isEnabled := exists(filepath.Join(root, unitDir, "multi-user.target.wants", Service))
+	wasSetUp := strings.Contains(text, writtenBy) || exists(filepath.Join(dir, leftFile))
+	return clusterIn(file), closed != nil || isEnabled || wasSetUp
+}
+
 // OfFirstCluster returns those of the running instances that a subcommand may mean if it names no cluster. If the
 // service of the package is set up, that is never the instance of a later cluster, even if the first is stopped or was
 // left. The caller need not be allowed to read the settings. root is "/", except in tests.
 func OfFirstCluster(root string, running []admin.Found) []admin.Found {
-	dir := filepath.Join(root, SystemDir)
-	text, closed := read(filepath.Join(dir, SettingsFile))
-	isEnabled := exists(filepath.Join(root, unitDir, "multi-user.target.wants", Service))
-	wasSetUp := strings.Contains(text, writtenBy) || exists(filepath.Join(dir, leftFile))
-	if closed == nil && !isEnabled && !wasSetUp {
+	first, isSetUp := FirstCluster(root)
+	if !isSetUp {
 		return running
 	}
-	line := clusterLine.FindStringSubmatch(text)
-	isOther := func(f admin.Found) bool { return line == nil || f.Cluster != line[1] }
+
+	isOther := func(f admin.Found) bool { return f.Cluster != first }
 	if named := slices.DeleteFunc(slices.Clone(running), isOther); len(named) > 0 {
 		return named
 	}
 	return slices.DeleteFunc(slices.Clone(running), func(f admin.Found) bool {
-		return exists(filepath.Join(dir, f.Cluster))
+		return exists(filepath.Join(root, SystemDir, f.Cluster))
 	})
 }
 

@@ -2,10 +2,12 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -67,4 +69,55 @@ func instanceOfAnotherUser(t *testing.T, cluster string) {
 		}
 	}()
 	<-done
+}
+
+func TestOtherRoots(t *testing.T) {
+	for _, tt := range []struct {
+		runtimeDir, tempDir string
+		want                []string
+	}{
+		{"", "/tmp", []string{"/run/user/7/interlok-ha"}},
+		{"/run/user/7", "/tmp", []string{"/tmp/interlok-ha-7"}},
+		{"/run/user/7", "/scratch", []string{"/scratch/interlok-ha-7", "/tmp/interlok-ha-7"}},
+		{"/sandbox", "/tmp", nil},
+	} {
+		if got := otherRoots(tt.runtimeDir, 7, tt.tempDir); !slices.Equal(got, tt.want) {
+			t.Errorf("with %q and %q the other places are %q, want %q", tt.runtimeDir, tt.tempDir, got, tt.want)
+		}
+	}
+}
+
+func TestLoginFindsTheInstanceOfACronJob(t *testing.T) {
+	t.Setenv("TMPDIR", system.SocketDir(t))
+	cluster := fmt.Sprint("cron-", os.Getpid())
+	root := filepath.Join(os.TempDir(), fmt.Sprint("interlok-ha-", os.Geteuid()))
+	folder := filepath.Join(root, cluster)
+	socket := filepath.Join(folder, "a.sock")
+
+	if err := os.MkdirAll(folder, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+
+	login := &app{environ: []string{"XDG_RUNTIME_DIR=/run/user/nobody"}}
+	for _, tt := range []struct {
+		root, folder os.FileMode
+		want         string
+	}{
+		{0o700, 0o700, socket},
+		{0o755, 0o700, socket},
+		{0o777, 0o700, ""},
+		{0o700, 0o750, ""},
+	} {
+		if err := errors.Join(os.Chmod(root, tt.root), os.Chmod(folder, tt.folder)); err != nil {
+			t.Fatal(err)
+		}
+		if found, err := login.find(cluster, ""); found.Path != tt.want {
+			t.Errorf("with the modes %v and %v it finds %q (%v), want %q", tt.root, tt.folder, found.Path, err, tt.want)
+		}
+	}
 }
