@@ -308,7 +308,7 @@ func TestCompareTellsOfSilent(t *testing.T) {
 	})
 	promote(t, a)
 	a.cfg.Status = func() admin.Status {
-		return admin.Status{Missing: []string{"away"}, Peers: []admin.Peer{{Name: "silent"}}}
+		return admin.Status{Missing: []string{"away"}, Peers: []admin.Peer{{Name: "silent", ID: "01"}}}
 	}
 	all, err := a.Compare(t.Context(), cache.DefaultName)
 	if err != nil {
