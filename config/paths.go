@@ -78,9 +78,14 @@ func homeOr(home string, uid int, tempDir string, canCreate func(dir string) boo
 	return userTemp(uid, tempDir), false
 }
 
+const (
+	systemSockets  = "/run/interlok-ha" // the folder for the sockets of system services
+	userTempPrefix = "interlok-ha-"     // begins the name of a user's folder in the temporary directory
+)
+
 // userTemp returns the folder of a user in the temporary directory.
 func userTemp(uid int, tempDir string) string {
-	return filepath.Join(tempDir, "interlok-ha-"+strconv.Itoa(uid))
+	return filepath.Join(tempDir, userTempPrefix+strconv.Itoa(uid))
 }
 
 // SocketRoot returns the top folder for the instances' Unix sockets, with one subfolder per cluster. In order
@@ -92,9 +97,8 @@ func SocketRoot(environ []string, uid int, tempDir string, canCreate func(dir st
 	if dir := Lookup(environ, "XDG_RUNTIME_DIR"); dir != "" {
 		return filepath.Join(dir, "interlok-ha")
 	}
-	const system = "/run/interlok-ha"
-	if canCreate(system) {
-		return system
+	if canCreate(systemSockets) {
+		return systemSockets
 	}
 	return userTemp(uid, tempDir)
 }
@@ -111,7 +115,27 @@ func SocketPath(root, cluster, name string) (string, error) {
 		most = 103
 	}
 	if len(path) > most {
-		return "", fmt.Errorf("the socket path %s is too long (%d bytes, the limit is %d); choose a shorter failover.name or failover.cluster", path, len(path), most)
+		return "", fmt.Errorf("the socket path %s is too long (%d bytes, the limit is %d); %s",
+			path, len(path), most, shorterSocket(root, most))
 	}
 	return path, nil
+}
+
+// shorterSocket says how to get a socket's path under root down to the given number of bytes.
+func shorterSocket(root string, most int) string {
+	const names = "choose a shorter failover.name or failover.cluster"
+	if root == systemSockets {
+		return names
+	}
+
+	variable := "XDG_RUNTIME_DIR"
+	if strings.HasPrefix(filepath.Base(root), userTempPrefix) {
+		variable = "TMPDIR or XDG_RUNTIME_DIR"
+	}
+	folder := "set " + variable + " to a shorter folder, also for the subcommands that look for this instance"
+
+	if len(root+"/c/n.sock") > most { // even the shortest names do not fit
+		return folder
+	}
+	return names + ", or " + folder
 }

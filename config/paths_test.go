@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -91,6 +92,21 @@ func TestSocketPath(t *testing.T) {
 	}
 	if _, err := SocketPath("/r", "c", strings.Repeat("x", most+1-len("/r/c/.sock"))); err == nil {
 		t.Errorf("a path of %d bytes is accepted", most+1)
+	}
+}
+
+func TestLongSocketPathNamesWhatCanBeShortened(t *testing.T) {
+	long := strings.Repeat("x", 100)
+	for _, tt := range []struct{ root, name, want string }{
+		{"/" + long + "/interlok-ha-7", "a", "); set TMPDIR or XDG_RUNTIME_DIR to a shorter folder"},
+		{"/" + long + "/interlok-ha", "a", "); set XDG_RUNTIME_DIR to a shorter folder"},
+		{"/tmp/interlok-ha-7", long, "failover.cluster, or set TMPDIR"},
+		{"/run/interlok-ha", long, "failover.cluster."},
+	} {
+		_, err := SocketPath(tt.root, "default", tt.name)
+		if got := fmt.Sprint(err) + "."; !strings.Contains(got, tt.want) {
+			t.Errorf("under %s the error is %q, want it to contain %q", tt.root, got, tt.want)
+		}
 	}
 }
 

@@ -202,3 +202,23 @@ func TestNearest(t *testing.T) {
 		}
 	}
 }
+
+func TestXMLInPlaceOfPropertiesGetsAWarning(t *testing.T) {
+	for text, want := range map[string]bool{
+		"\ufeff<?xml version=\"1.0\"?>\n<ehcache/>\n": true,
+		"\n  <ehcache>\n":                   true,
+		"# <ehcache>\nadapter=<adapter/>\n": false,
+	} {
+		in(t, map[string]string{"file": text})
+		src := source()
+		src.File = "file"
+
+		s, err := Load(src)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Contains(strings.Join(s.Warnings, "\n"), "file: it looks like XML"); got != want {
+			t.Errorf("%q has the warnings %q; want one about XML: %v", text, s.Warnings, want)
+		}
+	}
+}
