@@ -144,8 +144,8 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	}
 	err := lines.Err()
 	if errors.Is(err, bufio.ErrTooLong) {
-		err = fmt.Errorf("it has more than %s, which no entry has; an export has one entry on each line",
-			screen.SizeText(maxLine))
+		err = fmt.Errorf("it has more than %s, which no entry has; an export is no JSON array, but has one entry on "+
+			"each line", screen.SizeText(maxLine))
 	}
 	return i.fail(fmt.Sprint("line ", n), err)
 }
