@@ -81,6 +81,9 @@ type Config struct {
 	Cgroup workload.Cgroup
 	// Units runs units of systemd while Command runs. Only the program interlok-ha sets it.
 	Units units.Driver
+	// UnreadFiles are files of settings that the user may have meant, and that were not read. The log and the status
+	// name them. Only the program interlok-ha sets it.
+	UnreadFiles []string
 	// Stdin, Stdout and Stderr are passed to Command if they are files.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

@@ -1,0 +1,36 @@
+package setup
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// UnreadSettings returns the files that a user may have meant who runs an instance with the settings s, and without a
+// FILE. They are the files of this machine's clusters, and those that Interlok finds from the current folder. A file is
+// left out if s names another cluster. root is "/", except in tests.
+func UnreadSettings(root string, s *config.Settings) (unread []string) {
+	dir := filepath.Join(root, SystemDir)
+	ofLaterClusters, _ := filepath.Glob(filepath.Join(dir, "*", SettingsFile)) // fails only for a wrong pattern
+	files := slices.Concat(
+		[]string{filepath.Join(dir, SettingsFile)},
+		ofLaterClusters,
+		[]string{SettingsFile, filepath.Join("config", SettingsFile)},
+	)
+	namesCluster := s.Shown("failover.cluster").Origin != "default"
+
+	for _, name := range files {
+		file, err := filepath.Abs(name)
+		if err != nil || !exists(file) || IsUnused(file) {
+			continue
+		}
+		if namesCluster && clusterIn(file) != s.Cluster {
+			continue
+		}
+		if !slices.Contains(unread, file) { // the current folder may be one of the others
+			unread = append(unread, file)
+		}
+	}
+	return unread
+}
