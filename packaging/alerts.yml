@@ -67,7 +67,7 @@ groups:
             Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
             {{- else if eq $labels.code "unresolved" -}}
             A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.
-            Correct the name, or add each instance to `failover.tcp.peers` of the others.
+            Correct the name, or write addresses if the service is the name server. In protocol 3.3, add each instance to `failover.tcp.peers` of the others.
             {{- else if eq $labels.code "peer-silent" -}}
             No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.
             Start the instance there, open the firewall, or write the address from which it sends. If a member will not return, run `interlok-ha members rm NAME`.
@@ -78,8 +78,8 @@ groups:
             An instance of this cluster has another `failover.cluster.generation`, so the service may run on both sides.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
-            A slave has no stream from the master: a port is closed, or the network is cut.
-            Repair the network, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one.
+            A slave has no stream from the master: a port is closed, or the network is cut or loses packets.
+            Repair the network and its MTU, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one. If no slave reaches the master, run `interlok-ha switchover`.
             {{- else if eq $labels.code "commit" -}}
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
             Start or repair the voters that keep a copy. `promote --force` gives up what only they have.

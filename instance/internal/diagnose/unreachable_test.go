@@ -85,3 +85,23 @@ func TestCopySaysForHowLongNoRecordHasArrived(t *testing.T) {
 		}
 	}
 }
+
+func TestUnreachableCacheNamesTheMTUAndSwitchover(t *testing.T) {
+	slave := well()
+	slave.Cache.Following.Connected = false
+
+	master := well()
+	asMaster(master)
+	master.Cache.Followers = nil
+	master.Cache.Stalled = lease
+
+	for where, got := range map[string]string{
+		"slave":          textOfCode(slave.find(ElectionChecks.transient), admin.ProblemCacheUnreachable),
+		"master":         textOfCode(master.find(ElectionChecks.transient), admin.ProblemCacheUnreachable),
+		"stalled master": textOfCode(master.Problems(), admin.ProblemCommit),
+	} {
+		if !strings.Contains(got, "MTU") || !strings.Contains(got, "interlok-ha switchover") {
+			t.Errorf("the problem of the %s is %q, want it to name the MTU and switchover", where, got)
+		}
+	}
+}

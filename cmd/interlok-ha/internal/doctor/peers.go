@@ -60,7 +60,8 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 	for _, peer := range p.peers() {
 		found, err := setup.Resolve(ctx, s, peer.Host)
 		if err != nil {
-			cs.add(Failed, peer.Host, "correct failover.peers, the name server or /etc/hosts", "%v", err)
+			cs.add(Failed, peer.Host, "correct failover.peers, the name server or /etc/hosts; "+
+				"if the cluster's service is the name server, write addresses", "%v", err)
 		}
 		for _, a := range found {
 			own := setup.IsOwn(a) && peer.Port == s.Network.Port

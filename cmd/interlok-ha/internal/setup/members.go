@@ -128,7 +128,8 @@ func shortName(host string) string {
 func (m *Machine) explainSpare() {
 	s := m.loaded
 	votes, quorum := len(s.Network.Peers), s.Election.Quorum
-	if !m.listed && s.Cache.Advertise.Host == "" {
+	isBeyondPeers := !m.listed && !m.hasUnresolved && s.Cache.Advertise.Host == ""
+	if isBeyondPeers {
 		votes++
 	}
 	if s.Election.Witness != "" {

@@ -94,3 +94,17 @@ func TestJoinTakesTheAdviceAboutAMissingInterface(t *testing.T) {
 		t.Errorf("join takes the addresses %q with the error %v, want %q", got, err, list)
 	}
 }
+
+func TestPeersWithoutAddressesGetAdviceAboutTheNameServer(t *testing.T) {
+	s := settingsWith(t, keyPeers, "192.0.2.1")
+	s.Network.Peers[0].Host = "no..name" // the resolver rejects it without a query
+
+	joining := &Machine{loaded: s}
+	expect(t, "join", joining.checkNetwork(t.Context(), Options{}), "")
+	if !slices.Contains(joining.Notes, nameServerIsDown) || strings.Contains(strings.Join(joining.Notes, " "), "NAT") {
+		t.Errorf("the notes of join are %q, want one about the name server, and none about NAT", joining.Notes)
+	}
+
+	first := &Machine{loaded: s}
+	expect(t, "init", first.checkNetwork(t.Context(), Options{First: true}), "names there have no address")
+}
