@@ -22,7 +22,7 @@ func TestUnknownPlugin(t *testing.T) {
 		Set:     []string{"failover.name=a", "failover.interface=lo", "com.adaptris.profiler.plugin.factory=log,mine,yours"},
 		Plugins: map[string]profiler.Plugin{"mine": nil},
 	}
-	err = instance.Run(context.Background(), cfg, func(context.Context, *instance.Master) error { return nil })
+	err := instance.Run(context.Background(), cfg, func(context.Context, *instance.Master) error { return nil })
 	faults, ok := errors.AsType[config.Faults](err)
 	if !ok || len(faults) != 1 || faults[0].Place != "Config.Set" || !strings.Contains(faults[0].Wrong, `"yours"`) || !strings.Contains(faults[0].Instead, "mine") {
 		t.Errorf("got %v, want one fault that names yours and knows mine", err)
