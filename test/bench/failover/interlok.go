@@ -30,9 +30,25 @@ type interlok struct {
 	retries int
 	library bool
 	asInit  bool // whether it has a key, a quorum, peers and commits on disk, as after `interlok-ha init`
+
+	// database is true if the last node runs etcd as a witness database, in place of an instance. It needs asInit.
+	database bool
 }
 
-func (interlok) missing() string { return "" }
+// instances returns how many nodes run an instance.
+func (p interlok) instances() int {
+	if p.database {
+		return nodes - 1
+	}
+	return nodes
+}
+
+func (p interlok) missing() string {
+	if p.database {
+		return etcd{}.missing()
+	}
+	return ""
+}
 
 func (interlok) version() string {
 	out, err := exec.Command("git", "describe", "--always", "--dirty", "--abbrev=8").Output()
@@ -43,7 +59,23 @@ func (interlok) version() string {
 }
 
 func (p interlok) start(c *cluster) error {
-	for i := 1; i <= nodes; i++ {
+	var peers []string
+	for i := 1; i <= p.instances(); i++ {
+		peers = append(peers, addr(i))
+	}
+
+	var witness string
+	if p.database {
+		server := fmt.Sprintf("%s:%d", addr(nodes), etcdPort)
+		witness = "etcd://" + server + "/witness"
+		err := c.start(nodes, "etcd", "etcd", "--data-dir", filepath.Join(c.dir, "etcd"),
+			"--listen-client-urls", "http://"+server, "--advertise-client-urls", "http://"+server)
+		if err != nil {
+			return err
+		}
+	}
+
+	for i := 1; i <= p.instances(); i++ {
 		set := []string{
 			"failover.name=" + name(i),
 			"failover.cluster=" + clusterName,
@@ -54,8 +86,11 @@ func (p interlok) start(c *cluster) error {
 		}
 		if p.asInit {
 			set = append(set, "failover.key="+strings.Repeat("bench", 9)[:42]+"A=", "failover.quorum=2",
-				"failover.peers="+addr(1)+";"+addr(2)+";"+addr(3),
+				"failover.peers="+strings.Join(peers, ";"),
 				"failover.cache.bind=:2711", "failover.cache.commit=disk")
+		}
+		if p.database {
+			set = append(set, "failover.witness="+witness)
 		}
 		var err error
 		if p.library {
@@ -78,18 +113,22 @@ const clusterName = "bench"
 
 func name(node int) string { return fmt.Sprintf("n%d", node) }
 
-// ready asks the instances: a master that has both slaves in sync, and slaves
+// ready asks the instances: a master that has all slaves in sync, and slaves
 // that hear everybody.
 func (p interlok) ready(c *cluster) bool {
 	masters := 0
-	for i := 1; i <= nodes; i++ {
+	others := p.instances() - 1
+	for i := 1; i <= p.instances(); i++ {
 		s, err := status(c, i)
-		if err != nil || len(s.Peers) != nodes-1 || s.Master == nil {
+		if err != nil || len(s.Peers) != others || s.Master == nil {
+			return false
+		}
+		if p.database && (s.Votes == nil || s.Votes.Heard < nodes) {
 			return false
 		}
 		if s.Instance.State == admin.StateMaster {
 			masters++
-			if s.Cache == nil || len(s.Cache.InSync) != nodes-1 {
+			if s.Cache == nil || len(s.Cache.InSync) != others {
 				return false
 			}
 		}
@@ -105,14 +144,14 @@ func status(c *cluster, node int) (admin.Status, error) {
 }
 
 // beat is when another instance heard it last.
-func (interlok) beat(c *cluster, node int) (at time.Duration, ok bool) {
-	s, err := status(c, node%nodes+1)
+func (p interlok) beat(c *cluster, node int) (at time.Duration, ok bool) {
+	s, err := status(c, node%p.instances()+1)
 	if err != nil {
 		return 0, false
 	}
-	for _, p := range s.Peers {
-		if p.Name == name(node) {
-			return boottime.Now() - time.Duration(p.LastContactMs)*time.Millisecond, true
+	for _, other := range s.Peers {
+		if other.Name == name(node) {
+			return boottime.Now() - time.Duration(other.LastContactMs)*time.Millisecond, true
 		}
 	}
 	return 0, false

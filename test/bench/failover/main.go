@@ -106,6 +106,7 @@ func benchmark(args []string) error {
 	part := f.String("part", "", "measure only the takeovers, or only the pauses")
 	out := f.String("out", "", "folder for pauses.md and failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
+	busy := f.Bool("busy", false, "keep each core busy with an endless loop")
 	seed := f.Uint64("seed", 1, "of the order of trials")
 	root := f.String("root", "../../..", "folder of the repository")
 	if err := f.Parse(args); err != nil {
@@ -157,6 +158,11 @@ func benchmark(args []string) error {
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if *busy {
+		if err := occupyCores(ctx); err != nil {
+			return err
+		}
+	}
 	if *part != "pauses" {
 		err = b.timeTakeovers(ctx, *runs, todo, missing)
 	}

@@ -33,10 +33,12 @@ var pauseLengths = []time.Duration{
 }
 
 const (
-	initDelay = 200 * time.Millisecond
-	// With the README's lease, no pause up to promisedPause may restart the service.
-	readmeDelay   = 800 * time.Millisecond
-	promisedPause = 1500 * time.Millisecond
+	// The manual advises the lease advisedDelay × advisedRetries. No pause up to promisedPause may then restart the
+	// service.
+	advisedDelay   = 200 * time.Millisecond
+	advisedRetries = 15
+	promisedPause  = 2 * time.Second
+
 	// aftermath is how long a cluster is watched after a pause. It is longer than any interval between heartbeats.
 	aftermath = 1200 * time.Millisecond
 )
@@ -44,24 +46,44 @@ const (
 // pauseContenders returns the leases of the manual's table, and keepalived with its defaults.
 func pauseContenders() (list []contender) {
 	const ms = time.Millisecond
-	for _, delay := range []time.Duration{100 * ms, initDelay, 600 * ms, readmeDelay, time.Second} {
-		list = append(list, contender{
+	for _, lease := range []interlok{
+		{delay: 100 * ms, retries: 5},
+		{delay: 200 * ms, retries: 5},
+		{delay: advisedDelay, retries: advisedRetries},
+		{delay: advisedDelay, retries: advisedRetries, database: true},
+		{delay: 800 * ms, retries: 5},
+		{delay: time.Second, retries: 5},
+	} {
+		lease.asInit = true
+		c := contender{
 			name:     "interlok-ha",
-			slug:     fmt.Sprint("init-", delay),
-			settings: fmt.Sprint(delay.Seconds(), " s × 5"),
-			interval: delay,
+			slug:     fmt.Sprint("init-", lease.delay, "-", lease.retries),
+			settings: fmt.Sprint(lease.delay.Seconds(), " s × ", lease.retries),
+			interval: lease.delay,
 			ours:     true,
-			peer:     interlok{delay: delay, retries: 5, asInit: true},
-		})
+			peer:     lease,
+		}
+		if lease.database {
+			c.slug += "-etcd"
+			c.settings += ", two machines and etcd"
+		}
+		list = append(list, c)
 	}
+
 	isOther := func(c contender) bool { return c.slug != "keepalived-1s-3" }
 	return append(list, slices.DeleteFunc(contenders(), isOther)...)
+}
+
+// isAdvised reports whether a contender has the lease that the manual advises.
+func isAdvised(c contender) bool {
+	lease, ok := c.peer.(interlok)
+	return ok && lease.delay == advisedDelay && lease.retries == advisedRetries
 }
 
 // victimsOf returns what is paused for a contender. Two cores cannot carry three clusters for each lease, so most
 // leases get only one.
 func victimsOf(c contender) []string {
-	if c.ours && c.interval != initDelay && c.interval != readmeDelay {
+	if c.ours && !isAdvised(c) {
 		return []string{theMaster}
 	}
 	return []string{theMaster, theOthers, theSwitch}

@@ -14,7 +14,7 @@ import (
 )
 
 // reportPauses prints the table of restarts, and writes pauses.md. It fails if a series is incomplete, or if the
-// README's lease has not outlasted the promised pause.
+// advised lease has not outlasted the promised pause.
 func (b *bench) reportPauses(h header, all []*series, missing []string) error {
 	page := pausesPage(h, all, missing)
 	fmt.Println(page)
@@ -32,7 +32,7 @@ func (b *bench) reportPauses(h header, all []*series, missing []string) error {
 }
 
 func (s *series) verdict() error {
-	hasPromise := s.c.ours && s.c.interval == readmeDelay
+	hasPromise := isAdvised(s.c)
 	for _, length := range pauseLengths {
 		if hasPromise && length <= promisedPause && s.restarts[length] > 0 {
 			return fmt.Errorf("a pause of %v has restarted the service", length)
