@@ -1,4 +1,5 @@
-// This program relies on where franz.Consume of 0.5.0 begins, and on what it commits. It contains its broker.
+// This program relies on where franz.Consume of 0.5.0 begins, on what it commits, and on which records its hooks
+// receive. It contains its broker.
 package main
 
 import (
@@ -6,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -74,5 +76,28 @@ func main() {
 	moved.At, moved.Metadata = 3, mark([16]byte{1})
 	world.Must(0, admin.CommitAllOffsets(ctx, "recreated", kadm.Offsets{"orders": {0: moved}}))
 	readOne(ctx, "recreated", topic)
+
+	// The last record is in a transaction, and the program has hooks for records.
+	till := world.Must(kgo.NewClient(seeds, kgo.TransactionalID("till")))
+	world.Must(0, till.BeginTransaction())
+	world.Must(till.ProduceSync(ctx, &kgo.Record{Topic: "orders", Timestamp: day(4)}).First())
+	world.Must(0, till.EndTransaction(ctx, kgo.TryCommit))
+	hooks := new(recordHooks)
+	readOne(ctx, "hooked", fixed(at.At(4)), kgo.WithHooks(hooks))
+	fmt.Println("the hooks have seen a record:", hooks.sawRecord.Load())
+	fmt.Println("the hooks have seen a marker:", hooks.sawMarker.Load())
 	world.Serve(http.NotFoundHandler())
 }
+
+// recordHooks stands for an interceptor, such as one that decrypts each record.
+type recordHooks struct{ sawRecord, sawMarker atomic.Bool }
+
+func (h *recordHooks) OnFetchRecordBuffered(r *kgo.Record) {
+	if r.Attrs.IsControl() {
+		h.sawMarker.Store(true)
+	} else {
+		h.sawRecord.Store(true)
+	}
+}
+
+func (h *recordHooks) OnFetchRecordUnbuffered(r *kgo.Record, _ bool) { h.OnFetchRecordBuffered(r) }
