@@ -136,7 +136,7 @@ var operations = []operation{
 	{"a new consumer with a backlog is deleted", natsOnly, backlogIsDeleted()},
 	{"a pattern loses access", members, patternLosesAccess},
 	{"a pattern loses its topic", members, patternLosesTopic},
-	{"a server freezes", natsOnly, serverFreezes},
+	{"a server freezes, and the client pings it", natsOnly, pingedServerFreezes},
 	{"the password is wrong for a while", natsOnly, passwordIsWrong},
 	{"the connection gives up", natsOnly, connectionGivesUp},
 	{"fetching is denied", natsOnly, permissionIsMissing("$JS.API.CONSUMER.MSG.NEXT")},
@@ -156,6 +156,7 @@ var operations = []operation{
 
 // slowOperations run only with -full.
 var slowOperations = []operation{
+	{"a server freezes", natsOnly, serverFreezes},
 	{"a server is killed", natsOnly, serverIsKilled},
 	{"a transaction stays open", kafkaOnly, transactionStaysOpen},
 	{"two deployments have one InstanceID", []string{serverSide}, deploymentsShareID},

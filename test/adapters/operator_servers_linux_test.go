@@ -32,14 +32,14 @@ func kill(pids ...int) error { return syscall.Kill(pids[0], syscall.SIGKILL) }
 
 // serverFails stops the server to which the client is connected, and which leads the consumer. To the client, a frozen
 // server is like a machine without power.
-func serverFails(fail func(...int) error) func(*trial) {
+func serverFails(fail func(...int) error, opts ...nats.Option) func(*trial) {
 	return func(s *trial) {
 		n := ownNATS(s, 3, "")
 		leader := must(n.CreateConsumer(s.t.Context(), n.config)).CachedInfo().Cluster.Leader
 		others := slices.Collect(maps.Keys(n.cluster.pids))
 		others = slices.DeleteFunc(others, func(address string) bool { return address == leader })
 		n.cluster.url = strings.Join(append([]string{leader}, others...), ",")
-		n.more = []nats.Option{nats.DontRandomize()}
+		n.more = append([]nats.Option{nats.DontRandomize()}, opts...)
 		n.js = (&natsCluster{url: others[0]}).connect(s.t)
 		release := s.hold("cut off")
 		s.place("before", "cut off", "waiting")
@@ -60,7 +60,12 @@ func serverFails(fail func(...int) error) func(*trial) {
 	}
 }
 
-var serverFreezes, serverIsKilled = serverFails(system.Freeze), serverFails(kill)
+var (
+	serverFreezes  = serverFails(system.Freeze)
+	serverIsKilled = serverFails(kill)
+	// The client leaves the server by itself, while Consume is still waiting for the answer to its own ping.
+	pingedServerFreezes = serverFails(system.Freeze, nats.PingInterval(2*time.Second))
+)
 
 func passwordIsWrong(s *trial) {
 	n := ownNATS(s, 1, "")
