@@ -53,7 +53,8 @@ func (c *Catalog) Add(e Entry) {
 		w.promises = append(w.promises, p)
 	} else if name, loss, ok := parseLoss(e); ok {
 		w := c.count(name, 1)
-		if w.loss = loss; loss.includes(w.unlogged) {
+		w.loss = loss
+		if loss.includes(w.unlogged) {
 			w.unlogged = Loss{}
 		}
 	} else if s := Parse(e.Value); s.Workflow != nil {
@@ -91,7 +92,8 @@ func (c *Catalog) count(name string, change int) *workflow {
 		w = new(workflow)
 		c.workflows[strings.Clone(name)] = w
 	}
-	if w.entries += change; w.entries == 0 {
+	w.entries += change
+	if w.entries == 0 {
 		delete(c.workflows, name)
 	}
 	return w
@@ -166,7 +168,8 @@ type Renewal struct {
 // A short time is written beside a longer one, so that it applies when an operator removes the longer.
 func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Renewal, _ error) {
 	w := c.workflows[name]
-	made, ms := w.allPromises(), d.Milliseconds()
+	made := w.allPromises()
+	ms := d.Milliseconds()
 	byTime := func(a, b promise) int { return cmp.Compare(a.time, b.time) }
 	var p promise
 	switch i := slices.IndexFunc(made, func(p promise) bool { return p.time == ms }); {
@@ -179,8 +182,10 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 	case w == nil && len(c.workflows) >= maxWorkflows:
 		return r, fmt.Errorf("%d other workflows have it, which is the limit", maxWorkflows)
 	case len(made) >= maxPromises: // the longest time stands in for further ones
-		if p = slices.MaxFunc(made, byTime); p.time < ms {
-			r.Remove, p = p.key, promise{}
+		p = slices.MaxFunc(made, byTime)
+		if p.time < ms {
+			r.Remove = p.key
+			p = promise{}
 		}
 	}
 	if p.key == "" {
@@ -203,7 +208,8 @@ func (c *Catalog) CountEnded(name string, n int, now int64) {
 // NoteLoss notes that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the note for the log.
 func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
-		w.unlogged, c.hasUnlogged = l, true
+		w.unlogged = l
+		c.hasUnlogged = true
 	}
 }
 

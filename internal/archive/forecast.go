@@ -32,7 +32,8 @@ func (m *meter) add(now, n int64) {
 		period := max(0, now) / w.period.Milliseconds()
 		b := &m[i][period%(periods+1)]
 		if b.period != period {
-			b.period, b.count = period, 0
+			b.period = period
+			b.count = 0
 		}
 		b.count += n
 	}
@@ -85,7 +86,8 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 		var growth, peak float64
 		for _, w := range c.workflows {
 			g, p := w.demand(i, now)
-			growth, peak = growth+g, peak+p
+			growth = growth + g
+			peak = peak + p
 		}
 		free := max(0, room-float64(b.Archive))
 		if peak <= room || free >= growth*window.horizon.Seconds() {

@@ -109,4 +109,6 @@ func parseLoss(e Entry) (workflow string, _ Loss, ok bool) {
 
 // includes reports whether l makes o redundant: o records no dropped deliveries, or none that ended later than those
 // of l.
-func (l Loss) includes(o Loss) bool { return o.Cause == "" || l.Cause != "" && l.EndedAt >= o.EndedAt }
+func (l Loss) includes(o Loss) bool {
+	return o.Cause == "" || (l.Cause != "" && l.EndedAt >= o.EndedAt)
+}

@@ -31,10 +31,12 @@ func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 		s := Status{Workflow: name, Kept: duration(w.kept(now)), IDs: w.ids, Memory: w.memory}
 		for _, p := range w.promises {
 			if p.until(now) > now && duration(p.time) > s.Promised {
-				s.Promised, s.Key = duration(p.time), p.key
+				s.Promised = duration(p.time)
+				s.Key = p.key
 			}
 		}
-		if s.Shortage = shortages[w]; w.breaksPromise(w.newestLoss(), now) {
+		s.Shortage = shortages[w]
+		if w.breaksPromise(w.newestLoss(), now) {
 			s.Loss = w.newestLoss()
 		}
 		if s.Promised > 0 || s.IDs > 0 {

@@ -29,7 +29,8 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 
 // CheckSkipped returns an error if b has a field that a T which is read from it does not write again.
 func CheckSkipped[T any](b []byte) error {
-	stored, now := treeOf(b), rewritten(json.RawMessage(b), reflect.TypeFor[T]())
+	stored := treeOf(b)
+	now := rewritten(json.RawMessage(b), reflect.TypeFor[T]())
 	return compareFields(stored, now, onlyIn)
 }
 
@@ -38,7 +39,8 @@ func addsFields(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return false
 	}
-	if seen[t] = true; reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
+	seen[t] = true
+	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
 		return true
 	}
 	switch t.Kind() {
