@@ -8,26 +8,33 @@ import (
 
 // Budget describes the memory for which the archive competes. All sizes are in bytes.
 type Budget struct {
-	// Limit is what all entries may take on the smallest copy.
+	// Limit is the memory that all entries may take on the copy with the least memory.
 	Limit int64
-	// Archive, Records and Others are what the archive, the finished messages and all other entries take now.
+
+	// Archive, Records and Others are the present memory of the archive, of the finished messages, and of all other
+	// entries.
 	Archive, Records, Others int64
+
 	// MapLimit is the memory limit of all replicated maps together, or 0 if the program has none. Maps is their
 	// present size, which Others includes.
 	MapLimit, Maps int64
-	// Reserve is what the maps have to leave for messages. Unlike Limit, it does not depend on a witness.
+
+	// Reserve is the memory that the maps have to leave for messages. Unlike Limit, it does not depend on a witness.
 	Reserve int64
-	// Log is what the log may take in the master's memory.
+
+	// Log is the memory that the replication log may take on the master.
 	Log int64
+
 	// Machines has the limit of each copy, by the name of its instance. Room does not need it.
 	Machines map[string]int64
 }
 
-// These are the default size of the log in memory, and about what the default number of records takes. A small machine
-// has less of both, but they grow when its limit is raised.
+// usualLog is the default size of the log in memory, and usualRecords is about the memory of the default number of
+// records. A small machine has less of both, but they grow when its limit is raised.
 const usualLog, usualRecords = 64 << 20, 64 << 20
 
-// Room returns how much the archive may take. That is the free memory, or half of what it shares with the records.
+// Room returns how much memory the archive may take. That is the memory that other entries leave, but at least half of
+// what the archive and the records take together.
 func (b *Budget) Room() int64 {
 	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
 	if b.MapLimit > 0 {
@@ -38,12 +45,14 @@ func (b *Budget) Room() int64 {
 	return room
 }
 
-// limitFor returns a Limit that leaves the given room.
+// limitFor returns a value of Limit that leaves the given room for the archive.
 func (b *Budget) limitFor(room int64) int64 {
 	records := min(room, max(b.Records, usualRecords))
-	if b.Records > b.Limit/3 { // memory may be what limits them, as with large responses, and then they grow with it
+	// Memory may be what limits the records, as with large responses. They then grow with the limit.
+	if b.Records > b.Limit/3 {
 		records = room
 	}
+
 	limit := room + records + b.Others
 	if b.MapLimit > 0 {
 		withReserve := 1 + float64(b.Reserve)/float64(b.MapLimit)

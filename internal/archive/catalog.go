@@ -17,10 +17,10 @@ const (
 )
 
 // promiseLingers is for how long a promise stays after its last delivery was forgotten. Without the promise, the
-// eviction of a record that is younger than this would cause the advice to declare one.
+// eviction of a record that is younger than this would cause the advice to declare a time.
 const promiseLingers = int64(time.Hour / time.Millisecond)
 
-// Catalog is what a copy derives from the entries of its archive.
+// Catalog is the index and the summary that a copy of the cache derives from the entries of its archive.
 type Catalog struct {
 	Index
 	workflows map[string]*workflow
@@ -32,10 +32,14 @@ type Catalog struct {
 type workflow struct {
 	entries  int
 	promises []promise
-	// loss is that of the workflow's note. unlogged is a later one, which only this copy knows so far.
+
+	// loss is the loss in the workflow's note. unlogged is a later loss, which this copy has not written to the log
+	// yet.
 	loss, unlogged Loss
+
 	// ids and memory are the sums over the segments, including their part of the index.
 	ids, memory int64
+
 	// throughput counts the deliveries that have ended while this copy was the master's.
 	throughput meter
 }
@@ -47,7 +51,7 @@ func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} 
 func (c *Catalog) Add(e Entry) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.count(name, 1)
-		if p.kept == 0 { // an operator has written it
+		if p.kept == 0 { // An operator has written the promise.
 			p.kept = w.kept(p.declaredAt)
 		}
 		w.promises = append(w.promises, p)
@@ -69,10 +73,12 @@ func (c *Catalog) Add(e Entry) {
 func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.count(name, -1)
-		i := slices.IndexFunc(w.promises, func(o promise) bool { return o.key == p.key }) // a replacement comes later
+		// If the promise was replaced, its replacement comes later in the list.
+		i := slices.IndexFunc(w.promises, func(o promise) bool { return o.key == p.key })
 		w.promises = slices.Delete(w.promises, i, i+1)
 		return !replaced
 	}
+
 	if name, _, ok := parseLoss(e); ok {
 		if w := c.count(name, -1); !replaced {
 			w.loss = Loss{}
@@ -82,6 +88,7 @@ func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 		w.ids, w.memory = w.ids-int64(s.Len()), w.memory-e.Memory-indexMemory(s.Len())
 		c.remove(e.Number, s)
 	}
+
 	return false
 }
 
@@ -92,6 +99,7 @@ func (c *Catalog) count(name string, change int) *workflow {
 		w = new(workflow)
 		c.workflows[strings.Clone(name)] = w
 	}
+
 	w.entries += change
 	if w.entries == 0 {
 		delete(c.workflows, name)
@@ -115,12 +123,13 @@ func (w *workflow) promisedUntil(writtenAt int64) int64 {
 	return until
 }
 
-// PromisedUntil returns until when a record of the workflow has to be remembered, or the lowest number if it need not.
+// PromisedUntil returns the time until which a record of the workflow has to be remembered. It returns math.MinInt64 if
+// the workflow has no promise.
 func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
 	return c.workflows[string(workflow)].promisedUntil(writtenAt)
 }
 
-// Declares reports whether the program has said for how long it needs a record. That time may be over.
+// Declares reports whether the program has declared for how long it needs a record. That time may be over.
 func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
 	reaches := func(p promise) bool { return writtenAt <= p.reach() }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
@@ -138,14 +147,17 @@ func (c *Catalog) IsFirstPromise(key string) bool {
 	return ok && len(c.workflows[name].allPromises()) == 0
 }
 
-// ExpiresAt returns when an entry expires. One of an unknown format never does, because a later release may need it.
+// ExpiresAt returns when an entry expires. An entry of an unknown format never expires, because a later release may
+// need it.
 func (c *Catalog) ExpiresAt(e Entry) int64 {
 	if _, p, ok := parsePromise(e); ok {
 		return p.reach() + p.time + promiseLingers
 	}
-	if name, _, ok := parseLoss(e); ok { // it lingers too, because an import may bring it before its promise
+	// A loss lingers too, because an import may bring it before its promise.
+	if name, _, ok := parseLoss(e); ok {
 		return max(e.WrittenAt+promiseLingers, c.workflows[name].promisedUntil(e.WrittenAt))
 	}
+
 	s := Parse(e.Value)
 	if s.Workflow == nil {
 		return math.MaxInt64
@@ -153,6 +165,7 @@ func (c *Catalog) ExpiresAt(e Entry) int64 {
 	if w := c.workflows[string(s.Workflow)]; len(w.allPromises()) > 0 {
 		return w.promisedUntil(e.WrittenAt)
 	}
+
 	return e.WrittenAt + s.Keep
 }
 
@@ -163,13 +176,16 @@ type Renewal struct {
 	Remove string
 }
 
-// Renew decides about a call of [Store].Promise. recorded is how far back the cache still has all records.
+// Renew returns what the master has to write for a call of [Store].Promise. recorded is the time, back from now, for
+// which the cache still has all records.
 //
-// A short time is written beside a longer one, so that it applies when an operator removes the longer.
+// A promise with a shorter time is written beside one with a longer time, so that it applies when an operator removes
+// the longer one.
 func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Renewal, _ error) {
 	w := c.workflows[name]
 	made := w.allPromises()
 	ms := d.Milliseconds()
+
 	byTime := func(a, b promise) int { return cmp.Compare(a.time, b.time) }
 	var p promise
 	switch i := slices.IndexFunc(made, func(p promise) bool { return p.time == ms }); {
@@ -181,18 +197,21 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 		p = slices.MaxFunc(made, func(a, b promise) int { return cmp.Compare(a.declaredAt, b.declaredAt) })
 	case w == nil && len(c.workflows) >= maxWorkflows:
 		return r, fmt.Errorf("%d other workflows have it, which is the limit", maxWorkflows)
-	case len(made) >= maxPromises: // the longest time stands in for further ones
+	// The promise with the longest time stands in for any further one.
+	case len(made) >= maxPromises:
 		p = slices.MaxFunc(made, byTime)
 		if p.time < ms {
 			r.Remove = p.key
 			p = promise{}
 		}
 	}
+
 	if p.key == "" {
 		p = promise{key: promisePrefix + duration(ms).String() + "/" + name, time: ms}
 	} else if now <= p.declaredAt+p.period() {
 		return r, nil
 	}
+
 	p.declaredAt, p.kept = now, max(recorded, w.kept(now))
 	r.Put = p.entry()
 	return r, nil
@@ -205,7 +224,7 @@ func (c *Catalog) CountEnded(name string, n int, now int64) {
 	}
 }
 
-// NoteLoss notes that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the note for the log.
+// NoteLoss records that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the note for the log.
 func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
 		w.unlogged = l
@@ -213,11 +232,13 @@ func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	}
 }
 
-// TakeLosses returns the notes that a master has to write. self is its name, for the losses that name no machine.
+// TakeLosses returns the notes of losses that a master has to write. self is the master's name, which is used for a
+// loss that names no machine.
 func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 	if !c.hasUnlogged {
 		return nil
 	}
+
 	for name, w := range c.workflows {
 		if l := w.unlogged; w.breaksPromise(l, now) {
 			l.Machines = cmp.Or(l.Machines, self)
@@ -225,6 +246,7 @@ func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 		}
 		w.unlogged = Loss{}
 	}
+
 	c.hasUnlogged = false
 	return notes
 }
@@ -236,13 +258,14 @@ func (w *workflow) breaksPromise(l Loss, now int64) bool {
 	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
 }
 
-// kept returns how far back the promises have kept all deliveries of w, which may be nil.
+// kept returns the time, back from now, for which the promises have kept all deliveries of w. w may be nil.
 func (w *workflow) kept(now int64) (kept int64) {
 	for _, p := range w.allPromises() {
 		if p.until(now) > now {
 			kept = max(kept, min(p.time, p.kept+now-p.declaredAt))
 		}
 	}
+
 	if w != nil && w.newestLoss().Cause != "" {
 		kept = min(kept, now-w.newestLoss().EndedAt)
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// A burst must not cause advice, and a steady rate must do so early. So a rate counts only if most periods of a window
-// have reached it, and a short window predicts only the near future. The long windows find senders that work in
-// batches, such as once a night.
+// A burst of deliveries must not cause advice, but a steady rate must cause it early. So a rate counts only if most
+// periods of a window have reached it, and a short window predicts only the near future. The long windows detect
+// senders that work in batches, such as once a night.
 
 // periods is how many complete periods a window has.
 const periods = 6
@@ -48,6 +48,7 @@ func (m *meter) rate(window int, now int64) float64 {
 			counts[age-1] += b.count
 		}
 	}
+
 	slices.Sort(counts[:])
 	return float64(counts[(periods-1)/2]) / length.Seconds()
 }
@@ -64,12 +65,14 @@ type Shortage struct {
 	Machines string
 }
 
-// demand returns how many bytes a second w adds at the rate of a window, and how many it will then take at most.
+// demand returns how many bytes a second the workflow adds at the rate of a window, and the most memory that it will
+// then take.
 func (w *workflow) demand(window int, now int64) (growth, peak float64) {
-	// A usual segment is added, so that the first few ids do not decide.
+	// The average includes one usual segment, so that the first few ids do not decide it.
 	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
 	growth = w.throughput.rate(window, now) * idMemory
 	peak = growth * duration(max(now, w.promisedUntil(now))-now).Seconds()
+
 	if peak <= float64(w.memory) {
 		return 0, float64(w.memory)
 	}
@@ -81,6 +84,7 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 	if b == nil {
 		return nil
 	}
+
 	room := float64(b.Room())
 	for i, window := range windows {
 		var growth, peak float64
@@ -89,16 +93,19 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 			growth = growth + g
 			peak = peak + p
 		}
+
 		free := max(0, room-float64(b.Archive))
 		if peak <= room || free >= growth*window.horizon.Seconds() {
 			continue
 		}
+
 		limit := b.limitFor(int64(min(peak*1.2, 1<<56)))
 		all := Shortage{
 			In:       time.Duration(free / growth * float64(time.Second)),
 			MaxBytes: b.maxBytesFor(limit),
 			Machines: b.machinesBelow(limit),
 		}
+
 		short := map[*workflow]*Shortage{}
 		for _, w := range c.workflows {
 			// Eviction divides half of the room among the workflows, and spares what fits into its share. So a
@@ -109,6 +116,7 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 				short[w].Rate = rate
 			}
 		}
+
 		if len(short) > 0 {
 			return short
 		}

@@ -35,7 +35,7 @@ type promise struct {
 	key        string
 	time       int64
 	declaredAt int64
-	// kept is how far back the workflow remembered at declaredAt.
+	// kept is the time, back from declaredAt, for which the workflow had kept all its deliveries.
 	kept int64
 }
 
@@ -48,11 +48,13 @@ func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
 	if !ok {
 		return "", promise{}, false
 	}
+
 	text, workflow, _ := strings.Cut(rest, "/")
 	d, err := time.ParseDuration(text)
 	p := promise{key: strings.Clone(e.Key), time: min(d, MaxTime).Milliseconds(), declaredAt: e.WrittenAt}
+
 	if fields := strings.Fields(string(e.Value)); len(fields) > 1 {
-		kept, _ := strconv.ParseInt(fields[1], 10, 64) // an operator may have written any value
+		kept, _ := strconv.ParseInt(fields[1], 10, 64) // An operator may have written any value.
 		p.kept = max(0, min(kept, p.time))
 	}
 	return workflow, p, err == nil && d >= MinTime
@@ -67,11 +69,11 @@ func IsMalformedPromise(key string) bool {
 // period returns the time after which a delivery renews the promise.
 func (p promise) period() int64 { return min(max(p.time/32, 1000), 60_000) }
 
-// reach returns until when a delivery may end and be kept for the whole time.
+// reach returns the latest time at which a delivery can end, and still be kept for the whole promised time.
 func (p promise) reach() int64 { return p.declaredAt + 2*p.period() }
 
-// until returns until when the promise keeps a record. One that was written beyond its reach is kept too while the
-// promise lasts, because a record can be rewritten long after its delivery has ended.
+// until returns the time until which the promise keeps a record. A record that was written after [promise.reach] is
+// kept too while the promise lasts, because a record can be rewritten long after its delivery has ended.
 func (p promise) until(writtenAt int64) int64 { return min(writtenAt, p.reach()) + p.time }
 
 // Cause says why deliveries were dropped before their time. The words are stored.
@@ -102,6 +104,7 @@ func parseLoss(e Entry) (workflow string, _ Loss, ok bool) {
 	if workflow, ok = strings.CutPrefix(e.Key, lossPrefix); !ok {
 		return "", Loss{}, false
 	}
+
 	_, rest, _ := strings.Cut(string(e.Value), " ")
 	cause, machines, _ := strings.Cut(rest, " ")
 	return workflow, Loss{Cause(cause), e.WrittenAt, machines}, true

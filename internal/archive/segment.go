@@ -35,6 +35,7 @@ func HashOf(id, content string) Hash {
 	var buf [128]byte
 	first := sha256.Sum256(append(buf[:0], id...))
 	h := Hash(first[:])
+
 	if content != "" {
 		second := sha256.Sum256(append(append(buf[:0], first[:]...), content...))
 		copy(h[idSize:], second[:])
@@ -45,7 +46,7 @@ func HashOf(id, content string) Hash {
 // SameID reports whether two hashes stand for one id.
 func (h Hash) SameID(o Hash) bool { return bytes.Equal(h[:idSize], o[:idSize]) }
 
-// Segment lists deliveries of one workflow that have the same outcome. Its entry has the time of the newest.
+// Segment lists deliveries of one workflow that have the same outcome. Its entry has the time of the newest delivery.
 type Segment struct {
 	// Keep is for how long after that time the segment stays if its workflow has no promise. An import can bring a
 	// segment before its promise, and a master of 0.5.0 can evict the promise.
@@ -59,9 +60,11 @@ type Segment struct {
 // Encode returns the value of a segment that is like s, but has the given hashes. It sorts them.
 func (s Segment) Encode(hashes []Hash) []byte {
 	slices.SortFunc(hashes, func(a, b Hash) int { return bytes.Compare(a[:], b[:]) })
+
 	b := binary.AppendUvarint([]byte{version}, uint64(s.Keep))
 	b = append(binary.AppendUvarint(b, uint64(len(s.Workflow))), s.Workflow...)
 	b = append(binary.AppendUvarint(b, uint64(len(s.Outcome))), s.Outcome...)
+
 	b = slices.Grow(b, hashSize*len(hashes))
 	for _, h := range hashes {
 		b = append(b, h[:]...)
@@ -81,10 +84,12 @@ func Parse(value []byte) Segment {
 	if len(value) == 0 || value[0] != version {
 		return Segment{}
 	}
+
 	keep, n := binary.Uvarint(value[1:])
 	if n <= 0 || keep > uint64(MaxTime.Milliseconds()) {
 		return Segment{}
 	}
+
 	workflow, rest := cutText(value[1+n:])
 	outcome, rest := cutText(rest)
 	if outcome == nil || len(rest)%hashSize != 0 {

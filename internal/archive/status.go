@@ -11,14 +11,18 @@ import (
 // Status says how well a workflow's promise is kept.
 type Status struct {
 	Workflow string
-	// Promised is the longest time that is in force, and Key is the key of that promise. Both are empty without one.
+	// Promised is the longest time that is in force, and Key is the key of that promise. Both are empty if the workflow
+	// has no promise.
 	Promised time.Duration
 	Key      string
-	// Kept is how far back all deliveries are recognised. It grows until it equals Promised.
+
+	// Kept is the time, back from now, for which all deliveries are recognised. It grows until it equals Promised.
 	Kept time.Duration
+
 	// IDs counts the archived deliveries, and Memory is how many bytes they take.
 	IDs, Memory int64
-	// Loss is set while deliveries are missing whose time is not over.
+
+	// Loss is set while deliveries are missing whose promised time is not over.
 	Loss Loss
 	// Shortage is set, on the master, if the present rate will cause a loss.
 	Shortage *Shortage
@@ -35,14 +39,17 @@ func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 				s.Key = p.key
 			}
 		}
+
 		s.Shortage = shortages[w]
 		if w.breaksPromise(w.newestLoss(), now) {
 			s.Loss = w.newestLoss()
 		}
+
 		if s.Promised > 0 || s.IDs > 0 {
 			all = append(all, s)
 		}
 	}
+
 	slices.SortFunc(all, func(a, b Status) int { return strings.Compare(a.Workflow, b.Workflow) })
 	return all
 }
@@ -52,12 +59,14 @@ func (s Status) Advice() string {
 	if s.Loss.Cause == "" && s.Shortage == nil {
 		return ""
 	}
+
 	text := fmt.Sprintf("the workflow %s is to remember its deliveries for %v, but ", s.Workflow, s.Promised)
 	lost := fmt.Sprintf(", and one that is older than %v may run again: ", s.Kept.Truncate(time.Second))
 	raise := "raise failover.cache.max.bytes on " + cmp.Or(s.Loss.Machines, "this machine")
 	if f := s.Shortage; f != nil {
 		raise = fmt.Sprintf("raise failover.cache.max.bytes to %dM on %s", f.MaxBytes>>20+1, f.Machines)
 	}
+
 	switch s.Loss.Cause {
 	case "":
 		return text + fmt.Sprintf("at %.1f deliveries a second memory will run out in about %v: %s",
@@ -73,6 +82,7 @@ func (s Status) Advice() string {
 	default:
 		text += "some were dropped" + lost + "see the status of the machine with the newest release"
 	}
+
 	if s.Shortage != nil {
 		text += "; memory will run out too, so " + raise
 	}

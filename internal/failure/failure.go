@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Permanent marks an error that another try would not mend. It returns nil for nil.
+// Permanent marks an error as one that a retry would not fix. It returns nil for nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -33,6 +33,7 @@ func WrapsUnmarked(err, target error) bool {
 	if sameType && (!reflect.ValueOf(target).Comparable() || any(err) == any(target)) {
 		return true
 	}
+
 	switch e := err.(type) { //nolint:errorlint // it visits each error of the tree
 	case permanent:
 	case interface{ Unwrap() error }:

@@ -1,4 +1,5 @@
-// Package storedjson reads the values of workflows and the results of effects, so that no field is lost in silence.
+// Package storedjson decodes the stored values of workflows and the results of effects, and makes sure that no field is
+// lost unnoticed.
 package storedjson
 
 import (
@@ -11,15 +12,19 @@ import (
 // only renamed. That does not apply to the fields which a MarshalJSON method may have added. skipped reports whether
 // there were such fields.
 func Decode[T any](b []byte) (v T, skipped bool, err error) {
-	if bytes.IndexByte(b, '{') < 0 { // it has no fields, and a Decoder would allocate 2 KiB for it
+	// The value has no fields, and a Decoder would allocate 2 KiB for it.
+	if bytes.IndexByte(b, '{') < 0 {
 		err = json.Unmarshal(b, &v)
 		return v, false, err
 	}
+
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
 	if err = dec.Decode(&v); err == nil || !addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
 		return v, false, err
 	}
+
+	// The unknown field may be one that a MarshalJSON method has added.
 	v = *new(T)
 	if err = json.Unmarshal(b, &v); err == nil {
 		err = checkFields(treeOf(b), reflect.TypeFor[T]())
@@ -27,7 +32,7 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 	return v, err == nil, err
 }
 
-// CheckSkipped returns an error if b has a field that a T which is read from it does not write again.
+// CheckSkipped decodes b into a T, and returns an error if b has a field that this T does not encode again.
 func CheckSkipped[T any](b []byte) error {
 	stored := treeOf(b)
 	now := rewritten(json.RawMessage(b), reflect.TypeFor[T]())
@@ -39,10 +44,12 @@ func addsFields(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return false
 	}
+
 	seen[t] = true
 	if reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()) {
 		return true
 	}
+
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return addsFields(t.Elem(), seen)

@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// treeOf returns JSON as maps and slices, or nil if it is not valid.
+// treeOf decodes JSON into maps and slices. It returns nil if the JSON is not valid.
 func treeOf(b []byte) (tree any) {
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.UseNumber()
@@ -25,6 +25,7 @@ func unknownField(name string) error { return fmt.Errorf("json: unknown field %q
 func checkFields(stored any, t reflect.Type) (err error) {
 	object, _ := stored.(map[string]any)
 	list, _ := stored.([]any)
+
 	switch {
 	case len(object)+len(list) == 0, reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
 	case t.Kind() == reflect.Pointer:
@@ -50,7 +51,7 @@ func checkFields(stored any, t reflect.Type) (err error) {
 // fieldType returns the type of the field into which encoding/json reads a name, or nil if the struct t has none.
 func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	structs := []reflect.Type{t}
-	for i := 0; i < len(structs); i++ { // it grows by the embedded ones
+	for i := 0; i < len(structs); i++ { // The list grows by the embedded structs.
 		for field := range structs[i].Fields() {
 			tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 			inner := field.Type
@@ -73,18 +74,21 @@ func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	return found
 }
 
-// rewritten returns what t writes after it has read a stored tree, or nil if that fails.
+// rewritten decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil if
+// that fails.
 func rewritten(stored any, t reflect.Type) any {
-	defer func() { _ = recover() }() // the method may rely on unexported fields, which are not stored
+	// MarshalJSON may panic, because it can rely on unexported fields, which are not stored.
+	defer func() { _ = recover() }()
+
 	v := reflect.New(t).Interface()
 	b, _ := json.Marshal(stored)
-	_ = json.Unmarshal(b, v) // the whole value was read before
+	_ = json.Unmarshal(b, v) // The whole value was decoded before.
 	b, _ = json.Marshal(v)
 	return treeOf(b)
 }
 
-// renamed returns a stored field in whose place a type now writes another one, or "". A field that is merely absent
-// does not count, because a method may add it only at times.
+// renamed returns the name of a stored field in whose place a type now writes another field, or "". A field that is
+// merely absent does not count, because MarshalJSON may add it only at times.
 func renamed(stored, now map[string]any) string {
 	if onlyIn(now, stored) == "" {
 		return ""
@@ -92,7 +96,8 @@ func renamed(stored, now map[string]any) string {
 	return onlyIn(stored, now)
 }
 
-// compareFields returns an error if lostIn names a field for a pair of objects in two trees.
+// compareFields walks two trees together, and returns an error if lostIn returns a field's name for a pair of their
+// objects.
 func compareFields(stored, now any, lostIn func(stored, now map[string]any) string) (err error) {
 	switch stored := stored.(type) {
 	case []any:
@@ -105,6 +110,7 @@ func compareFields(stored, now any, lostIn func(stored, now map[string]any) stri
 		if lost := lostIn(stored, now); lost != "" {
 			return unknownField(lost)
 		}
+
 		for name, value := range stored {
 			err = cmp.Or(err, compareFields(value, now[name], lostIn))
 		}
@@ -112,12 +118,13 @@ func compareFields(stored, now any, lostIn func(stored, now map[string]any) stri
 	return err
 }
 
-// onlyIn returns a name that a has and b lacks in any case of its letters, or "".
+// onlyIn returns the name of a field that a has and b lacks, or "". It ignores the case of letters.
 func onlyIn(a, b map[string]any) (found string) {
 	has := map[string]bool{}
 	for name := range b {
 		has[strings.ToLower(name)] = true
 	}
+
 	for name := range a {
 		if !has[strings.ToLower(name)] {
 			found = max(found, name)

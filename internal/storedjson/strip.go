@@ -6,17 +6,19 @@ import (
 	"reflect"
 )
 
-// Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added. So it stays readable
-// when they add other fields. ok reports whether the value that is read from it equals v, and encodes to b again.
-// The added fields may differ then, because some depend on the clock.
+// Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added. So the stored value
+// stays readable when those methods come to add other fields. ok reports whether the stripped JSON decodes to a value
+// that equals v, and that encodes to b again. The added fields may differ then, because some depend on the clock.
 func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 	t := reflect.TypeFor[T]()
 	stripped = strip(b, t)
+
 	read, _, err := Decode[T](stripped)
 	if err != nil || !survives(reflect.ValueOf(v), reflect.ValueOf(&read)) {
 		return nil, false
 	}
-	again, _ := json.Marshal(rewritten(stripped, t)) // a tree is valid JSON
+
+	again, _ := json.Marshal(rewritten(stripped, t)) // A tree is valid JSON.
 	return stripped, reflect.DeepEqual(treeOf(stripped), treeOf(strip(again, t)))
 }
 
@@ -54,8 +56,9 @@ func readsItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// survives reports whether read has all that v has, also in fields that JSON leaves out. Unlike reflect.DeepEqual, it
-// takes nil for empty, and trusts a type that has read itself, such as time.Time.
+// survives reports whether the decoded value read has everything that the original v has, also in fields that JSON
+// leaves out. Unlike reflect.DeepEqual, it treats nil as equal to empty, and trusts a type that has decoded itself,
+// such as time.Time.
 func survives(v, read reflect.Value) bool {
 	if !v.IsValid() || !read.IsValid() {
 		return v.IsValid() == read.IsValid()
@@ -66,6 +69,7 @@ func survives(v, read reflect.Value) bool {
 	if readsItself(v.Type()) && !read.IsZero() {
 		return true
 	}
+
 	same := true
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
