@@ -63,7 +63,8 @@ func (c *Catalog) Add(e Entry) {
 		}
 	} else if s := Parse(e.Value); s.Workflow != nil {
 		w := c.count(string(s.Workflow), 1)
-		w.ids, w.memory = w.ids+int64(s.Len()), w.memory+e.Memory+indexMemory(s.Len())
+		w.ids += int64(s.Len())
+		w.memory += e.Memory + indexMemory(s.Len())
 		c.add(e.Number, s)
 	}
 }
@@ -80,12 +81,14 @@ func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	}
 
 	if name, _, ok := parseLoss(e); ok {
-		if w := c.count(name, -1); !replaced {
+		w := c.count(name, -1)
+		if !replaced {
 			w.loss = Loss{}
 		}
 	} else if s := Parse(e.Value); s.Workflow != nil {
 		w := c.count(string(s.Workflow), -1)
-		w.ids, w.memory = w.ids-int64(s.Len()), w.memory-e.Memory-indexMemory(s.Len())
+		w.ids -= int64(s.Len())
+		w.memory -= e.Memory + indexMemory(s.Len())
 		c.remove(e.Number, s)
 	}
 
@@ -212,7 +215,8 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 		return r, nil
 	}
 
-	p.declaredAt, p.kept = now, max(recorded, w.kept(now))
+	p.declaredAt = now
+	p.kept = max(recorded, w.kept(now))
 	r.Put = p.entry()
 	return r, nil
 }

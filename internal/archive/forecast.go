@@ -89,9 +89,9 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 	for i, window := range windows {
 		var growth, peak float64
 		for _, w := range c.workflows {
-			g, p := w.demand(i, now)
-			growth = growth + g
-			peak = peak + p
+			itsGrowth, itsPeak := w.demand(i, now)
+			growth += itsGrowth
+			peak += itsPeak
 		}
 
 		free := max(0, room-float64(b.Archive))
@@ -111,7 +111,9 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 			// Eviction divides half of the room among the workflows, and spares what fits into its share. So a
 			// workflow that has stopped growing can lose its deliveries to a small one.
 			rate := w.throughput.rate(i, now)
-			if _, p := w.demand(i, now); rate > 0 && p > room/float64(2*len(c.workflows)) {
+			_, itsPeak := w.demand(i, now)
+			share := room / float64(2*len(c.workflows))
+			if rate > 0 && itsPeak > share {
 				short[w] = new(all)
 				short[w].Rate = rate
 			}

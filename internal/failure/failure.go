@@ -36,6 +36,7 @@ func WrapsUnmarked(err, target error) bool {
 
 	switch e := err.(type) { //nolint:errorlint // it visits each error of the tree
 	case permanent:
+		return false
 	case interface{ Unwrap() error }:
 		return WrapsUnmarked(e.Unwrap(), target)
 	case interface{ Unwrap() []error }:

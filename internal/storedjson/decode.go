@@ -20,13 +20,15 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
-	if err = dec.Decode(&v); err == nil || !addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
+	err = dec.Decode(&v)
+	if err == nil || !addsFields(reflect.TypeFor[T](), map[reflect.Type]bool{}) {
 		return v, false, err
 	}
 
 	// The unknown field may be one that a MarshalJSON method has added.
 	v = *new(T)
-	if err = json.Unmarshal(b, &v); err == nil {
+	err = json.Unmarshal(b, &v)
+	if err == nil {
 		err = checkFields(treeOf(b), reflect.TypeFor[T]())
 	}
 	return v, err == nil, err

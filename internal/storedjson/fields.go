@@ -28,6 +28,7 @@ func checkFields(stored any, t reflect.Type) (err error) {
 
 	switch {
 	case len(object)+len(list) == 0, reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+		return nil
 	case t.Kind() == reflect.Pointer:
 		return checkFields(stored, t.Elem())
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
@@ -54,12 +55,14 @@ func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	for i := 0; i < len(structs); i++ { // The list grows by the embedded structs.
 		for field := range structs[i].Fields() {
 			tag, _, _ := strings.Cut(field.Tag.Get("json"), ",")
-			inner := field.Type
-			if inner.Kind() == reflect.Pointer {
-				inner = inner.Elem()
+			inner := withoutPointer(field.Type)
+			embedded := isEmbeddedStruct(field)
+			isLeftOut := field.Tag.Get("json") == "-" || (!field.IsExported() && !embedded)
+			if isLeftOut {
+				continue
 			}
-			switch embedded := field.Anonymous && inner.Kind() == reflect.Struct; {
-			case field.Tag.Get("json") == "-", !field.IsExported() && !embedded:
+
+			switch {
 			case embedded && tag == "":
 				if !slices.Contains(structs, inner) {
 					structs = append(structs, inner)

@@ -24,29 +24,57 @@ func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 
 // strip removes the fields from b that t does not read.
 func strip(b json.RawMessage, t reflect.Type) json.RawMessage {
-	var object map[string]json.RawMessage
-	var list []json.RawMessage
-	switch kind := t.Kind(); {
-	case readsItself(t):
-	case kind == reflect.Pointer:
-		return strip(b, t.Elem())
-	case (kind == reflect.Slice || kind == reflect.Array) && json.Unmarshal(b, &list) == nil:
-		for i, item := range list {
-			list[i] = strip(item, t.Elem())
-		}
-		b, _ = json.Marshal(list) // its parts are valid JSON
-	case (kind == reflect.Struct || kind == reflect.Map) && json.Unmarshal(b, &object) == nil:
-		for name, value := range object {
-			if kind == reflect.Map {
-				object[name] = strip(value, t.Elem())
-			} else if field := fieldType(t, name); field != nil {
-				object[name] = strip(value, field)
-			} else {
-				delete(object, name)
-			}
-		}
-		b, _ = json.Marshal(object) // its parts are valid JSON
+	if readsItself(t) {
+		return b
 	}
+
+	switch t.Kind() {
+	case reflect.Pointer:
+		return strip(b, t.Elem())
+	case reflect.Slice, reflect.Array:
+		return stripList(b, t)
+	case reflect.Struct, reflect.Map:
+		return stripObject(b, t)
+	default:
+		return b
+	}
+}
+
+// stripList is strip for a slice or an array. It returns b unchanged if that is no list, as for a []byte.
+func stripList(b json.RawMessage, t reflect.Type) json.RawMessage {
+	var list []json.RawMessage
+	err := json.Unmarshal(b, &list)
+	if err != nil {
+		return b
+	}
+
+	for i, item := range list {
+		list[i] = strip(item, t.Elem())
+	}
+
+	b, _ = json.Marshal(list) // Its parts are valid JSON.
+	return b
+}
+
+// stripObject is strip for a struct or a map. It returns b unchanged if that is no object.
+func stripObject(b json.RawMessage, t reflect.Type) json.RawMessage {
+	var object map[string]json.RawMessage
+	err := json.Unmarshal(b, &object)
+	if err != nil {
+		return b
+	}
+
+	for name, value := range object {
+		if t.Kind() == reflect.Map {
+			object[name] = strip(value, t.Elem())
+		} else if field := fieldType(t, name); field != nil {
+			object[name] = strip(value, field)
+		} else {
+			delete(object, name)
+		}
+	}
+
+	b, _ = json.Marshal(object) // Its parts are valid JSON.
 	return b
 }
 
