@@ -22,7 +22,11 @@ request() {
 		ip netns exec d busybox udhcpc -f -q -n -t 40 -T 1 -s /bin/true 2>&1 | grep -o 'lease of [0-9.]*'
 }
 find_master() { for M in a b c; do interlok-ha is-master -q 2>/dev/null && return; done; }
-cut_power() { ip link set veth-$M down && kill -9 $(ip netns pids $M); }
+cut_power() {
+	disown -a # or the shell would report the killed instance in the output of a later command
+	ip link set veth-$M down || return
+	while pids=$(ip netns pids $M) && [ -n "$pids" ]; do kill -9 $pids || true; done
+}
 start_witness() { enter run $M/bootstrap.properties </dev/null >$M/run.log 2>&1 & }`
 
 // TestLeasesInCache follows files.md with the real dnsmasq. No address may be given out twice, first after a power cut
@@ -65,7 +69,7 @@ func TestLeasesInCache(t *testing.T) {
 	request("01", "192.0.2.100")
 	awaitSaved("01", "192.0.2.100")
 
-	// The old lease file has one lease that is still valid, and one that dnsmasq has to delete.
+	// In the old lease file, the lease of 192.0.2.101 never expires, and that of 192.0.2.102 has expired.
 	sh.must(`printf '%s 02:00:00:00:00:%s 192.0.2.%s * *\n' 0 aa 101 1 bb 102 >dnsmasq.leases`)
 	sh.must("(export XDG_RUNTIME_DIR=/run/$M\n" + loadOldLeases + ")")
 
