@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -75,6 +76,10 @@ func TestOnlyALongSilenceForcesAReconnect(t *testing.T) {
 		"a dead server":   {two, time.Hour, 1},
 		"the only server": {one, time.Hour, 0},
 	} {
+		// The client keeps timers in a sync.Pool, which must not pass them to another bubble. Two collections empty it.
+		runtime.GC()
+		runtime.GC()
+
 		synctest.Test(t, func(t *testing.T) {
 			conn, err := nats.Connect(c.servers, nats.SetCustomDialer(&pausingServer{c.pause}))
 			if err != nil {
