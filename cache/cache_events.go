@@ -26,15 +26,17 @@ func (e *eventQueue) put(ev Event) {
 	if e.onEvent == nil {
 		return
 	}
+
 	e.mu.Lock()
 	if len(e.queue) < maxEvents || slices.Contains(electionEvents, ev.Type) {
 		e.queue = append(e.queue, ev)
 	}
 	e.mu.Unlock()
+
 	e.wake.notify()
 }
 
-// electionEvents are the event types that the election or an alarm depends on. They are never dropped.
+// electionEvents are the types of events that the election or an alarm depends on. They are never dropped.
 var electionEvents = []EventType{
 	EventConnected, EventBroken, EventObituary, EventRefused, EventLost, EventDeposed, EventSealed,
 	EventCommits, EventMaybeLost,
@@ -47,6 +49,7 @@ func (e *eventQueue) run(ctx context.Context) {
 		queue := e.queue
 		e.queue = nil
 		e.mu.Unlock()
+
 		for _, ev := range queue {
 			e.onEvent(ev)
 		}

@@ -38,6 +38,7 @@ func (c *core) awaitCondition(ctx context.Context, n *condition) error {
 	next := n.next()
 	c.mu.Unlock()
 	defer c.mu.Lock()
+
 	select {
 	case <-next:
 		return nil

@@ -5,12 +5,12 @@ import (
 	"math"
 )
 
-// A master with Config.Quorum writes to its tables at once, and hides a synchronous put, swap or removal from
-// readers until it is committed. For that it keeps what the write has replaced. A write that nobody waits for,
-// [Named.Write], is visible at once.
+// A master with Config.Quorum writes to its tables at once, but hides a synchronous put, swap or removal from readers
+// until it is committed. Meanwhile readers see the version that the write has replaced. A write that no caller waits
+// for, [Named.Write], is visible at once.
 
-// hiddenWrites has the entries that uncommitted writes have replaced. Most of these versions are dropped before anybody
-// reads, so they are indexed by key only when a reader needs that.
+// hiddenWrites has the entries that uncommitted writes have replaced. Most of these versions are dropped before a
+// reader needs them, so they are indexed by key only at a read.
 type hiddenWrites struct {
 	first, last    *priorVersion              // the list of all versions, in the order of the log
 	firstUnindexed *priorVersion              // first version not yet in committedByKey; nil: none
@@ -58,6 +58,7 @@ func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64
 		v.exists = true
 		v.entry = t.toPublicEntry(old, key, append(v.entry.Value, old.value()...), now)
 	}
+
 	if h.firstUnindexed == nil {
 		h.firstUnindexed = v
 	}
@@ -66,6 +67,7 @@ func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64
 	} else {
 		h.last.next = v
 	}
+
 	h.last = v
 	h.memory += v.memory()
 }
@@ -105,6 +107,7 @@ func (c *master) revealCommittedWrites() {
 	if h.first == nil {
 		return
 	}
+
 	for v := h.first; v != nil && c.isCommitted(v.replacedBy, forPut); v = h.first {
 		switch {
 		case v == h.firstUnindexed:
@@ -116,6 +119,7 @@ func (c *master) revealCommittedWrites() {
 			v.nextOfSameKey.lastOfSameKey = v.lastOfSameKey
 			h.committedByKey[v.tableKey] = v.nextOfSameKey
 		}
+
 		h.memory -= v.memory()
 		h.first = v.next
 		if len(h.freeVersions) < maxFreeVersions && cap(v.entry.Value) <= maxFreeVersionBytes {
@@ -123,6 +127,7 @@ func (c *master) revealCommittedWrites() {
 			h.freeVersions = append(h.freeVersions, v)
 		}
 	}
+
 	if h.first == nil {
 		h.last = nil
 	}
@@ -130,13 +135,13 @@ func (c *master) revealCommittedWrites() {
 	c.logChanged.broadcast()
 }
 
-// dropHiddenWrites ends all hiding, because this instance follows another master's log now.
+// dropHiddenWrites discards all prior versions, because this instance follows another master's log now.
 func (c *master) dropHiddenWrites() {
 	c.hiddenWrites = hiddenWrites{}
 	c.logChanged.broadcast()
 }
 
-// committedVersion returns what readers see of a key that has hidden writes, and otherwise nil.
+// committedVersion returns the version that readers see of a key with hidden writes. For other keys it returns nil.
 func (h *hiddenWrites) committedVersion(t *table, key string) *priorVersion {
 	if h.first == nil {
 		return nil
@@ -166,8 +171,8 @@ func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func
 	return found
 }
 
-// uncommittedLenChange returns what to subtract from t.len() to get the number of entries that readers see. Each
-// uncommitted new entry adds one, and each uncommitted removal takes one away.
+// uncommittedLenChange returns the number to subtract from t.len() to get the number of entries that readers see. Each
+// uncommitted new entry counts as 1, and each uncommitted removal as -1.
 func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	for _, v := range h.index() {
 		if v.t != t {

@@ -21,22 +21,24 @@ type Blocks struct {
 func (n *Named) Blocks() Blocks {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+
 	t := n.table()
 	b := Blocks{Versions: slices.Clone(t.slots.versions), n: n, t: t}
-	b.Versions[0] = 0 // it also has the entries whose removal is not committed
+	b.Versions[0] = 0 // The first block also has the entries whose removal is not committed.
 	for at := range n.c.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
-			b.Versions[e.slot/slotsPerPage] = 0 // the commit changes what readers see, but not the table
+			b.Versions[e.slot/slotsPerPage] = 0 // The commit changes what readers see, but not the table.
 		}
 	}
 	return b
 }
 
 // Walk calls visit for the entries of one block, as [Named.Walk] does for all. It neither copies nor visits an entry
-// for whose key wanted returns false. The cache is locked while wanted runs, so it must be quick. It may be nil.
+// for whose key wanted returns false. wanted may be nil. It must be quick, because the cache is locked while it runs.
 func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
 	copied := batches.Get().(*batch)
 	defer batches.Put(copied)
+
 	for next := 0; next < slotsPerPage; {
 		next = b.copyEntries(copied, block, next, wanted)
 		for i := range copied.entries {
@@ -44,6 +46,7 @@ func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)
 				visit(e)
 			}
 		}
+
 		clear(copied.entries)
 		copied.entries = copied.entries[:0]
 		copied.values = copied.values[:0]
@@ -65,12 +68,14 @@ func (to *batch) add(e Entry) {
 	to.entries = append(to.entries, e)
 }
 
-// copyEntries copies the entries of a block from the given index on, and returns the index at which to go on.
+// copyEntries copies the entries of a block to a batch, beginning at the index next. It returns the index at which the
+// following call continues.
 func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) bool) int {
 	c := b.n.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
+
 	if block == 0 && next == 0 {
 		for at, v := range c.hiddenWrites.index() {
 			if at.t == b.t && v.exists && b.t.peek(at.key) == nil && (wanted == nil || wanted(at.key)) {
@@ -78,12 +83,14 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 			}
 		}
 	}
+
 	for page := b.t.slots.pages[block]; next < slotsPerPage; {
 		e := page[next].e
 		next++
 		if e == nil || (wanted != nil && !wanted(e.key())) {
 			continue
 		}
+
 		if seen, ok := b.committed(e.key(), e, now); ok {
 			to.add(seen)
 		}
@@ -94,7 +101,8 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 	return next
 }
 
-// committed returns what readers see of a key whose entry in the table is e, which may be nil. It copies nothing.
+// committed returns the entry that readers see for a key. e is the key's entry in the table, or nil. committed copies
+// nothing.
 func (b Blocks) committed(key string, e *entry, now int64) (Entry, bool) {
 	if v := b.n.c.hiddenWrites.committedVersion(b.t, key); v != nil {
 		return v.entry, v.exists
@@ -110,6 +118,7 @@ func (b Blocks) Peek(key string) (Entry, bool) {
 	c := b.n.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	e, ok := b.committed(key, b.t.peek(key), c.now())
 	if !ok || b.n.hidesMessage(key, e.Value) {
 		return Entry{}, false
@@ -118,11 +127,12 @@ func (b Blocks) Peek(key string) (Entry, bool) {
 	return e, true
 }
 
-// RunWorkflows returns each NAME for which the cache has a key that begins with flow/NAME/, as the runs of workflows
-// do. It looks at no entry.
+// RunWorkflows returns the names of the workflows that have runs in this cache, that is, each NAME for which a key
+// begins with flow/NAME/. It does not scan the entries.
 func (n *Named) RunWorkflows() []string {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+
 	t := n.table()
 	names := slices.Collect(maps.Keys(t.runsByWorkflow))
 	for at := range n.c.hiddenWrites.index() { // the removal of a workflow's last run may not be committed

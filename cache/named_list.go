@@ -59,6 +59,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 	var found []bucket
 	n.c.mu.Lock()
 	n.c.adoptPendingOrphans()
+
 	for i, slot := range slices.Clone(n.table().inFlight) {
 		n.c.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.highWaterMark { // a snapshot may have replaced the table
@@ -69,6 +70,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 	}
 	found = n.c.hiddenWrites.appendHiddenEntries(found, n.table(), func(_ bucket, e *Entry) bool { return e.InFlight })
 	n.c.mu.Unlock()
+
 	from := walkStart(after)
 	found = slices.DeleteFunc(found, func(p bucket) bool { return p.compare(from) <= 0 })
 	n.visitBatch(found, func(e *Entry) bool { return !e.InFlight || skip(e.Value) || each(e) })
@@ -79,6 +81,7 @@ func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, e
 func (n *Named) visitBatch(found []bucket, each func(*Entry) bool) bool {
 	slices.SortFunc(found, bucket.compare)
 	found = slices.CompactFunc(found, func(a, b bucket) bool { return a.compare(b) == 0 })
+
 	var piece []Entry
 	values := []byte{} // no value may be nil, because nil means "no entry" to Swap
 	for len(found) > 0 {
@@ -97,6 +100,7 @@ func (n *Named) visitBatch(found []bucket, each func(*Entry) bool) bool {
 func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+
 	x := n.table().index
 	first := part
 	for ; part < shardCount && len(found) < walkBatchEntries; part++ {
@@ -106,6 +110,7 @@ func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int)
 			}
 		}
 	}
+
 	inBatch := func(p bucket, _ *Entry) bool {
 		at := int(p.hash >> shardShift)
 		return at >= first && at < part && p.compare(from) > 0
@@ -119,6 +124,7 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 	c := n.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	t := n.table()
 	now := c.now()
 	for len(found) > 0 && len(list) < walkBatchEntries && len(buf) < walkBatchBytes {
@@ -126,6 +132,7 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 		e := t.index.find(found[0].hash, found[0].e.key())
 		v := c.hiddenWrites.committedVersion(t, found[0].e.key())
 		found = found[1:]
+
 		var seen Entry
 		switch {
 		case v != nil && v.exists:
@@ -135,6 +142,7 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 		default:
 			continue
 		}
+
 		at := len(buf)
 		if end := at + len(seen.Value); end > cap(buf) {
 			buf = make([]byte, at, 2*end) // the earlier values stay where they are, so they need no copy
@@ -160,6 +168,7 @@ func (n *Named) List(after string, limit int, keep func(*Entry) bool) []Entry {
 		}
 		return true
 	})
+
 	slices.SortFunc(all, func(a, b Entry) int { return strings.Compare(a.Key, b.Key) })
 	if limit > 0 && len(all) > limit {
 		all = all[:limit]
@@ -167,7 +176,7 @@ func (n *Named) List(after string, limit int, keep func(*Entry) bool) []Entry {
 	return all
 }
 
-// Orphans returns the orphans of this cache, the oldest first. See [Entry].Orphan.
+// Orphans returns the diverged entries of this cache, the oldest first. See [Entry].Orphan.
 func (n *Named) Orphans() []Entry { return n.OrphansOf("") }
 
 // OrphansOf returns the orphans of one key, or all if key is empty.
@@ -175,10 +184,12 @@ func (n *Named) OrphansOf(key string) []Entry {
 	c := n.c
 	c.mu.Lock()
 	c.adoptPendingOrphans()
+
 	orphans := n.table().orphans
 	if key != "" {
 		orphans = map[string][]*orphan{key: orphans[key]}
 	}
+
 	var all []Entry
 	for _, of := range orphans {
 		for _, o := range of {
@@ -187,6 +198,7 @@ func (n *Named) OrphansOf(key string) []Entry {
 		c.yieldLock(uint32(len(all)))
 	}
 	c.mu.Unlock()
+
 	for i := range all { // this needs no lock, because the value of an orphan never changes
 		all[i].Value = bytes.Clone(all[i].Value)
 	}
@@ -217,6 +229,7 @@ func (n *Named) inFlightKeys() []string {
 	for _, slot := range t.inFlight {
 		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
 	}
+
 	isInFlight := func(_ bucket, e *Entry) bool { return e.InFlight }
 	for _, p := range n.c.hiddenWrites.appendHiddenEntries(nil, t, isInFlight) {
 		if e := t.peek(p.e.key()); e == nil || !e.inFlight {
@@ -262,10 +275,12 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
 	n.c.adoptPendingOrphans()
+
 	t := n.table()
 	if t.inFlightChanges == nil {
 		t.inFlightChanges = new(inFlightChangeLog)
 	}
+
 	if cur.log != t.inFlightChanges {
 		changes = FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
@@ -277,6 +292,7 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 			}
 		}
 	}
+
 	*cur = FlightCursor{log: t.inFlightChanges, read: len(t.inFlightChanges.keys)}
 	for v := n.c.hiddenWrites.first; v != nil; v = v.next {
 		if v.t == t {

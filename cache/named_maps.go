@@ -61,6 +61,7 @@ func (n *Named) MessageLimits() (count int, memory int64) {
 func (n *Named) HasMessage(id string) bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+
 	t := n.table()
 	key := t.messageKey(id)
 	if e := t.peek(key); e != nil && e.inFlight && n.c.hiddenWrites.committedVersion(t, key) == nil {
@@ -70,11 +71,12 @@ func (n *Named) HasMessage(id string) bool {
 	return ok
 }
 
-// Replaces reports whether a write of this value would replace another one. With Config.Maps an entry does not replace
-// a message with the same key, nor a message an entry.
+// Replaces reports whether a write of this value would replace another value. With Config.Maps, an entry and a message
+// with the same key do not replace each other.
 func (n *Named) Replaces(key string, value []byte) bool {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
+
 	t := n.table()
 	if is := t.maps.identify(n.name, key, value); is.isMessage {
 		_, ok := n.get(t.messageKey(is.id))

@@ -24,6 +24,7 @@ func (c *Cache) setUpGossip() {
 		Log:      c.cfg.Log,
 		Warn:     c.rejectLog.warn,
 	}
+
 	if group := c.cfg.Beacon; group != nil {
 		c.beacon = &beacon.Beacon{
 			Tag:      cfg.Tag,
@@ -38,6 +39,7 @@ func (c *Cache) setUpGossip() {
 		}
 		cfg.Beacon = c.beacon.Run
 	}
+
 	c.gossip = gossip.New(cfg)
 }
 
@@ -84,6 +86,7 @@ func (c *Cache) onPeerSeen(m gossip.Member) {
 	if !c.cfg.AutoFollow || !m.Master || term.Instance != m.Instance {
 		return
 	}
+
 	c.mu.Lock()
 	newer := term.Outranks(c.promisedTerm) || term == c.promisedTerm
 	c.mu.Unlock()
@@ -107,12 +110,14 @@ func (c *Cache) compareDigest(encoded []byte) {
 	if err != nil {
 		return
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.stream
 	if id != s.sender || !s.followsMaster() || s.state == stateSnapshot {
 		return
 	}
+
 	if own, _ := c.local.digest(); own.Pos == d.Pos && own != d {
 		c.counters.Resyncs++
 		c.emit(Event{Type: EventResync, Peer: id, Detail: "gossip shows that this copy differs from the master's"})

@@ -17,19 +17,21 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// Move makes the cache listen at another address of this host, for example after its address was removed. It
-// keeps the entries and the port number. If that port is in use and [Config].Bind names none, it takes a free one.
-// Open connections are closed, and the slaves reconnect. After an error the cache still listens at the old address.
+// Move makes the cache listen at another address of this host, for example after its address was removed. It keeps the
+// entries and the port number. If that port is in use and [Config].Bind names none, it chooses a free one. Open
+// connections are closed, and the slaves reconnect. After an error the cache still listens at the old address.
 //
 // Gossip announces the new address to the peers, and [Cache.Addr] returns it.
 func (c *Cache) Move(at netip.Addr) error {
 	bind := netip.AddrPortFrom(at, c.Addr().Port())
+
 	c.mu.Lock()
 	further := c.extraListeners[at]
 	c.mu.Unlock()
 	if further != nil {
 		_ = further.Close()
 	}
+
 	l, p, err := c.cfg.Network.Listen(bind)
 	if errors.Is(err, syscall.EADDRINUSE) && c.cfg.Bind.Port() == 0 { // a firewall may require a configured port
 		l, p, err = c.cfg.Network.Listen(netip.AddrPortFrom(at, 0))
@@ -37,11 +39,13 @@ func (c *Cache) Move(at netip.Addr) error {
 	if err != nil {
 		return fmt.Errorf("cache: cannot move to the address %v: %w", bind, err)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return errors.Join(ErrClosed, l.Close(), p.Close())
 	}
+
 	c.port.Replace(l, p)
 	c.gossip.Restart()
 	c.guard.Disconnect()
@@ -72,16 +76,18 @@ func (c *Cache) AcceptAt(ctx context.Context, at netip.Addr) error {
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
 	defer func() { _ = l.Close() }()
+
 	c.mu.Lock()
 	c.extraListeners[at] = l
 	c.mu.Unlock()
+
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	return c.port.AcceptOn(ctx, l, func(conn net.Conn) { c.accept(ctx, conn, wg.Go) })
 }
 
-// rejectLog counts and logs refused connections. So that attackers cannot fill the disk, it logs each cause
-// and address once a minute, and at most maxWarnings lines a minute. It is safe for concurrent use.
+// rejectLog counts and logs refused connections. It logs each cause and address once a minute, and at most maxWarnings
+// lines a minute, so that attackers cannot fill the disk. It is safe for concurrent use.
 type rejectLog struct {
 	log     zerolog.Logger
 	reasons []rejectReason
@@ -159,10 +165,12 @@ func (l *rejectLog) allows(k rejectKey) bool {
 	if k.count != nil {
 		*k.count++
 	}
+
 	if now := time.Now(); now.Sub(l.since) >= warnInterval {
 		clear(l.logged)
 		l.since = now
 	}
+
 	if _, again := l.logged[k]; again || len(l.logged) >= maxWarnings {
 		return false
 	}

@@ -2,9 +2,11 @@ package cache
 
 import "github.com/interlok-ha/interlok-ha/internal/archive"
 
-// After a split without a quorum, the archives of both sides are united.
+// After a split without a quorum, the master merges the archives of both sides. A note is an entry of the archive that
+// stores a promise or a loss (PROTOCOL.md §10.11).
 
-// isArchiveNote reports whether an orphan has to be adopted first, because it decides what is archived of the others.
+// isArchiveNote reports whether a diverged entry is a note of the archive. Notes are adopted first, because they decide
+// which other entries are archived.
 func (o *orphan) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
 
 // archiveNotesFirst returns the orphans in the order in which a master has to adopt them.
@@ -20,7 +22,8 @@ func archiveNotesFirst(all []*orphan) []*orphan {
 	return append(notes, others...)
 }
 
-// adoptArchiveNotes logs the pending orphans that are notes of the archive. They are skipped as duplicates later.
+// adoptArchiveNotes logs the pending diverged entries that are notes of the archive. They stay pending, and are skipped
+// as duplicates later.
 func (c *orphanAdopter) adoptArchiveNotes() {
 	if !c.writable {
 		return
@@ -35,7 +38,8 @@ func (c *orphanAdopter) adoptArchiveNotes() {
 // mergedArchiveEntry is mergedEntry for the archive a.
 func (c *core) mergedArchiveEntry(a *table, o *orphan) []byte {
 	if c.cfg.Quorum && !o.committed {
-		return nil // the evictions that follow it are not committed either, so it could only undo a removal
+		// The evictions that follow this entry are not committed either, so adopting it could only undo a removal.
+		return nil
 	}
 	if e := a.peek(o.key); e != nil && e.writtenAt >= o.writtenAt {
 		return nil

@@ -34,14 +34,15 @@ func newPuller(c *Cache, ruleOff pullrule.Rule) *puller {
 	return &puller{c: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
 }
 
-// pull asks the source for new records, and one other peer if the source has had none for a while. It returns the
-// values for Following.Through and Following.Stuck.
+// pull requests new records from the source, and from one other peer if the source has had none for a while. It returns
+// the values for Following.Through and Following.Stuck.
 func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	if p.source != nil {
 		source := *p.source
 		p.source = nil
 		p.ask(ctx, source, term)
 	}
+
 	others := slices.DeleteFunc(p.c.gossip.Members(), func(m gossip.Member) bool {
 		_, declined := p.declined[m.Instance]
 		isSource := p.source != nil && m.Instance == p.source.Instance
@@ -51,6 +52,7 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 		p.turn++
 		p.ask(ctx, others[p.turn%len(others)], term)
 	}
+
 	pos := p.c.Pos()
 	maps.DeleteFunc(p.declined, func(_ gossip.ID, at Pos) bool { return at != pos })
 	switch {
@@ -62,8 +64,8 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	return "", ""
 }
 
-// ask pulls the records that a peer has and this copy lacks. The peer becomes the source if it is ahead, or if it is
-// level and there is no source.
+// ask pulls the records that a peer has and this copy lacks. The peer becomes the source if it is ahead, or if it is at
+// the same position and there is no source yet.
 //
 // The first request is only for the peer's position. A peer that is behind would answer a request for records by
 // beginning a snapshot.
@@ -73,6 +75,7 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 		return
 	}
 	p.c.guard.Drop(s.conn)
+
 	own := p.c.Pos()
 	if own == s.pos() && p.source == nil {
 		p.source = &peer
@@ -80,6 +83,7 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 	if !own.Less(s.pos()) {
 		return
 	}
+
 	s = p.request(ctx, peer, term, true)
 	if s == nil {
 		return
@@ -90,6 +94,7 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 		p.declined[peer.Instance] = own
 		return
 	}
+
 	s.pulledTerm = term
 	if err := p.c.copyFrom(ctx, s); err != nil {
 		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("A pull from a peer ended early")
@@ -102,19 +107,21 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 // request opens a session with a peer, for its records or only for its position. It returns nil unless the peer
 // answers, and its log ends in the given term.
 func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
-	// A peer serves a pull only if the hello and its term name the same instance. Both name none, because even epoch 0
-	// of an instance would outrank the promise of a peer that has just started.
+	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id, because
+	// even epoch 0 of a real instance would outrank the promise of a peer that has just started.
 	h := p.c.newHello(modePull, Reign{})
 	h.noCopy = !records
 	if p.ruleOff == pullrule.NoTerm {
 		h.term.Instance = h.instance
 	}
 	h.instance = h.term.Instance
+
 	s, err := p.c.dialWith(ctx, peer.Addr, func() hello { return h }, dialTimeout)
 	if err != nil {
 		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("Cannot ask a peer which log records it has")
 		return nil
 	}
+
 	otherTerm := s.welcome.term != term && p.ruleOff != pullrule.SameTerm
 	if otherTerm || s.welcome.instance != peer.Instance { // gossip lists a restarted peer twice for a while
 		p.c.guard.Drop(s.conn)

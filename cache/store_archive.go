@@ -7,17 +7,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// archiveState is what a copy derives from the entries of the archive. The archive's table keeps the notes in its list
-// of messages, so that its list of entries, from which it evicts, has only segments.
+// archiveState is the state that a copy derives from the entries of the archive. The archive's table keeps the notes of
+// promises and losses in its list of messages. So its list of entries, from which it evicts, has only segments.
 type archiveState struct {
 	*archive.Catalog
-	// ahead has the entries of the default cache that this master has archived before their removal, by slot.
+	// ahead has the entries of the default cache that this master has archived ahead of their removal, by slot.
 	ahead map[uint32]archivedEntry
-	// unscheduled is the slot below which entries may expire earlier than the timing wheel expects.
+	// The entries in the slots below unscheduled may expire earlier than the timing wheel expects.
 	unscheduled uint32
 }
 
-// archivedEntry says which segment has an entry. It is valid while both still have these record numbers.
+// archivedEntry says which segment has an entry's hash. It is valid while the entry and the segment still have these
+// record numbers.
 type archivedEntry struct {
 	record, segmentRecord uint64
 	segmentSlot           uint32
@@ -44,6 +45,7 @@ func (t *table) segmentsWith(h archive.Hash) (all []*entry) {
 			}
 		}
 	}
+
 	slices.SortFunc(all, func(a, b *entry) int {
 		return cmp.Or(cmp.Compare(b.writtenAt, a.writtenAt), cmp.Compare(b.recordNumber, a.recordNumber))
 	})
@@ -56,6 +58,7 @@ func (t *table) isArchivedAhead(e *entry) bool {
 	if !ok || known.record != e.recordNumber {
 		return false
 	}
+
 	segment := t.slots.at(known.segmentSlot).e
 	return segment != nil && segment.recordNumber == known.segmentRecord
 }
@@ -71,8 +74,9 @@ func (t *table) rescheduleBatch() (done bool) {
 	return t.archived.unscheduled == 0
 }
 
-// beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, the
-// advice to do so ends. It returns with the next eviction that no such declaration covers.
+// beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, it clears
+// hasForgotten, which ends the status's advice to declare it. The next eviction that no declaration covers sets the
+// flag again.
 func (r *replica) beforeArchivePut(key string) {
 	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
 		t.hasForgotten = false
@@ -87,7 +91,7 @@ func (t *table) workflowOf(e *entry) []byte {
 	return nil
 }
 
-// noteDropped notes that this copy drops a message or a segment, which may break a promise.
+// noteDropped notes that this copy drops a message or a segment that a promise may cover.
 func (r *replica) noteDropped(t *table, e *entry, cause archive.Cause, machines string) {
 	if r.archive != nil {
 		loss := archive.Loss{Cause: cause, EndedAt: e.writtenAt, Machines: machines}
@@ -101,7 +105,9 @@ func (r *replica) trimArchive(most int64) int64 {
 	if r.archive == nil || r.archive.len() == 0 {
 		return most
 	}
-	most += most / 2 // this room is set aside for snapshots; a master archives the surplus, which would be lost here
+	// The copy may also use half of the memory that is set aside for snapshots. A master archives the surplus entries,
+	// which would be lost if they were dropped here.
+	most += most / 2
 	for _, f := range r.entries() {
 		switch {
 		case f.t != r.archive, f.e.isMessage, f.e.inFlight:

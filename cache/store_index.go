@@ -49,6 +49,7 @@ func (x *index) find(hash uint64, key string) *entry {
 	if p.used == 0 {
 		return nil
 	}
+
 	for {
 		s := &p.buckets[at]
 		if s.e == nil {
@@ -84,6 +85,7 @@ func (x *index) add(e *entry) {
 			}
 		}
 	}
+
 	p.put(bucket{hash, e})
 	p.used++
 }
@@ -117,6 +119,7 @@ func (x *index) remove(e *entry) {
 	p, at := x.bucketOf(e)
 	mask := len(p.buckets) - 1
 	p.used--
+
 	// Backward-shift deletion: move later entries into the gap, but never to before their home position,
 	// where a lookup starts probing.
 	for next := (at + 1) & mask; p.buckets[next].e != nil; next = (next + 1) & mask {

@@ -6,11 +6,12 @@ import "math/rand/v2"
 // list is linked by slot numbers, so the garbage collector has no links to trace. Slots are allocated in
 // pages, so growing copies none of them.
 type slots struct {
-	pages         []*[slotsPerPage]slot
-	versions      []uint64 // for each page, the value of changes after its last change; see Blocks
-	changes       uint64   // begins at random, so that a table that replaces another one has other versions
-	firstFree     uint32   // head of the list of free slots, which slot.older links
-	highWaterMark uint32   // the first slot that was never in use
+	pages    []*[slotsPerPage]slot
+	versions []uint64 // for each page, the value of changes after its last change; see Blocks
+	// counts the changes; it begins at random, so that a table that replaces another one has other versions
+	changes       uint64
+	firstFree     uint32 // head of the list of free slots, which slot.older links
+	highWaterMark uint32 // the first slot that was never in use
 	usedCount     int
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
 	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
@@ -65,6 +66,7 @@ func (s *slots) add(e *entry) {
 		}
 		s.highWaterMark++
 	}
+
 	s.at(e.slot).e = e
 	s.usedCount++
 }
@@ -72,6 +74,7 @@ func (s *slots) add(e *entry) {
 // remove frees the slot of an entry, which must not be in the list of finished entries.
 func (s *slots) remove(e *entry) {
 	s.noteChange(e.slot)
+
 	at := s.at(e.slot)
 	at.e = nil
 	at.older = s.firstFree
@@ -116,6 +119,7 @@ func (s *slots) applyRecentUses() {
 		at := s.at(i)
 		s.prefetchSink ^= s.at(at.newer).older ^ s.at(at.older).newer
 	}
+
 	for _, i := range s.recentlyUsed {
 		s.unlink(i)
 		s.linkNewest(entryListHead, i)

@@ -101,11 +101,14 @@ func (b *Beacon) once(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
+
 	var sending sync.WaitGroup
 	defer sending.Wait()
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sending.Go(func() { b.send(ctx, conn) })
+
 	return conn.Run(ctx, func(d []byte, from netip.AddrPort, _ bool) { b.handle(d, from) })
 }
 
@@ -130,7 +133,7 @@ func (b *Beacon) handle(d []byte, from netip.AddrPort) {
 	}
 }
 
-// keyID returns a number that tells the receiver of a beacon which key has signed it.
+// keyID returns the number by which the receiver of a beacon finds the key that has signed it.
 func keyID(key []byte) byte {
 	sum := sha256.Sum256(key)
 	return sum[0] | 1 // 0 means that a beacon is not signed
@@ -145,6 +148,7 @@ func (b *Beacon) datagram() []byte {
 		h.Key = keyID(keys.Beacon[0])
 		h.Size = headSize + macSize
 	}
+
 	d, _ := binary.Append(nil, binary.BigEndian, h) // cannot fail, because h has a fixed size
 	if !keys.SendsPlain {
 		d = append(d, secure.Sum(keys.Beacon[0], d)[:macSize]...)
@@ -158,15 +162,18 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 	if _, err := binary.Decode(d, binary.BigEndian, &h); err != nil || h.Magic != magic || h.Version != version {
 		return id, addr, errNotBeacon
 	}
+
 	if int(h.Size) != len(d) {
 		return id, addr, frame.ErrMalformed
 	}
 	if h.Tag != b.Tag {
 		return id, addr, errCluster
 	}
+
 	if keys := b.Keys(); (h.Key != 0 || !keys.AcceptsPlain) && !signed(d, h.Key, keys.Beacon) {
 		return id, addr, secure.ErrWrongKey
 	}
+
 	return h.Instance, netip.AddrPortFrom(netip.AddrFrom16(h.IP).Unmap(), h.Port), nil
 }
 

@@ -58,6 +58,7 @@ func (r *Reader) Next() (Kind, []byte, error) {
 	if err != nil {
 		return 0, nil, err
 	}
+
 	length, ok := BodyLength(b)
 	if !ok {
 		return 0, nil, ErrChecksum
@@ -66,12 +67,14 @@ func (r *Reader) Next() (Kind, []byte, error) {
 		return 0, nil, fmt.Errorf("%w: a frame has %d bytes, and at most %d are allowed",
 			ErrTooLarge, length, r.Limit)
 	}
+
 	if b, err = r.peek(HeaderSize + length); err != nil {
 		return 0, nil, err
 	}
 	if crc32.Update(0, castagnoli, b[8:]) != binary.BigEndian.Uint32(b[4:]) {
 		return 0, nil, ErrChecksum
 	}
+
 	_, _ = r.in.Discard(len(b)) // cannot fail after Peek
 	return Kind(b[8]), b[HeaderSize:], nil
 }
@@ -87,6 +90,7 @@ func (r *Reader) peek(n int) ([]byte, error) {
 	if n > r.in.Size() {
 		r.in = bufio.NewReaderSize(r.in, max(n, 2*r.in.Size()))
 	}
+
 	b, err := r.in.Peek(n)
 	if errors.Is(err, io.EOF) && len(b) > 0 {
 		err = io.ErrUnexpectedEOF

@@ -85,8 +85,8 @@ type Gossip struct {
 	due     chan struct{} // raised when there may be an address to join
 
 	mu      sync.Mutex // guards the fields below
-	life    *delegate  // the present instance of memberlist; calls from earlier ones are ignored
-	about   string     // text for the other instances, see SetAbout
+	life    *delegate  // the running instance of memberlist; callbacks of earlier ones are ignored
+	about   string     // the text that SetAbout has published
 	there   map[ID]Member
 	targets map[string]*target // addresses to join, by host:port
 }
@@ -104,9 +104,11 @@ func New(cfg Config) *Gossip {
 		there:     map[ID]Member{},
 		targets:   map[string]*target{},
 	}
+
 	for _, p := range cfg.Peers {
 		g.targets[p] = &target{fixed: true}
 	}
+
 	g.keyring, _ = memberlist.NewKeyring(nil, nil) // cannot fail without keys
 	replaceKeys(g.keyring, cfg.Keys().Gossip)
 	return g
@@ -137,24 +139,29 @@ func (g *Gossip) KeysChanged(previous *secure.Keys) {
 
 func (g *Gossip) config(d *delegate, t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name = g.self // new at each start, so that the others do not take this instance for a dead one
+	c.Name = g.self // The name is new at each start, so the peers do not confuse it with a dead one.
 	c.Transport = t
 	c.Label = "ilha1." + hex.EncodeToString(g.cfg.Tag[:])
+
 	c.BindPort = int(g.cfg.Port.Addr().Port())
 	c.AdvertisePort = c.BindPort
+
 	c.Keyring = g.keyring
 	keys := g.cfg.Keys()
 	c.GossipVerifyIncoming = !keys.AcceptsPlain
 	c.GossipVerifyOutgoing = !keys.SendsPlain
+
 	c.EnableCompression = false         // compression is up to ten times slower, and saves nothing
 	c.DeadNodeReclaimTime = time.Second // how long after a member's death the others accept it at another address
 	c.DelegateProtocolVersion = metaVersion
 	c.DelegateProtocolMin = metaVersion
 	c.DelegateProtocolMax = metaVersion
+
 	c.Delegate = d
 	c.Events = d
 	c.Alive = d
 	c.Logger = log.New(debugLog{g.cfg.Log}, "", 0)
+
 	c.TCPTimeout = 5 * time.Second
 	c.SuspicionMult = suspicionMult
 	c.RetransmitMult = retransmitMult
@@ -186,10 +193,12 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	g.mu.Lock()
 	g.life = d
 	g.mu.Unlock()
+
 	m, err := memberlist.Create(g.config(d, &transport{g, open}))
 	if err != nil {
 		return err
 	}
+
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var parts sync.WaitGroup
@@ -197,6 +206,7 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	if g.cfg.Beacon != nil {
 		parts.Go(func() { g.cfg.Beacon(inner) })
 	}
+
 	timeout := leaveTimeout
 	for inner.Err() == nil {
 		select {
@@ -211,10 +221,12 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 			timing.Sleep(ctx, nil, gossipInterval) // limits the updates if the role changes often
 		}
 	}
+
 	hang()
 	parts.Wait()
 	g.goodbye(m, timeout)
 	_ = m.Shutdown() // always returns nil
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.life = nil
@@ -231,16 +243,18 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 // way.
 const byeSize = 1 + len(ID{})
 
-// goodbye tells the other instances that this one leaves.
+// goodbye announces to the other instances that this one is leaving.
 func (g *Gossip) goodbye(m *memberlist.Memberlist, timeout time.Duration) {
 	there := g.Members()
 	if len(there) == 0 {
 		return
 	}
+
 	bye := append([]byte{'B'}, g.cfg.Instance[:]...)
-	for _, p := range there { // if this message is lost, the other instance only dials a few times in vain
+	for _, p := range there { // If this message is lost, the peer only makes a few needless attempts to rejoin.
 		_ = m.SendToAddress(memberlist.Address{Addr: p.gossip.String()}, bye)
 	}
+
 	if err := m.Leave(timeout); err != nil {
 		g.cfg.Log.Debug().Err(err).Msg("The cache stopped before all instances were notified that it is leaving")
 	}
@@ -260,13 +274,16 @@ func replaceKeys(ring *memberlist.Keyring, keys [][]byte) {
 	if len(keys) == 0 {
 		return
 	}
-	_ = ring.AddKey(keys[0]) // these calls fail only for a key of another size, or one that is not in the ring
+
+	_ = ring.AddKey(keys[0]) // These calls fail only for a key of another size, or one that is not in the ring.
 	_ = ring.UseKey(keys[0])
+
 	// Remove the old keys, last one first. For a key in the middle, RemoveKey would shift the later keys in
 	// place, which races with concurrent readers.
 	for old := ring.GetKeys(); len(old) > 1; old = ring.GetKeys() {
 		_ = ring.RemoveKey(old[len(old)-1])
 	}
+
 	for _, k := range keys[1:] {
 		_ = ring.AddKey(k)
 	}

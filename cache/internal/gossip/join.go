@@ -35,12 +35,12 @@ const (
 // target is an address that gossip tries to join.
 type target struct {
 	fixed bool          // the configuration names the address
-	lost  ID            // the member that had this address and is gone
+	lost  ID            // the member that had this address before it disappeared
 	next  time.Time     // when to try the address again
 	wait  time.Duration // the last pause between two tries
 	busy  bool          // a join is under way
 
-	expected ID // the instance that is known to have this address now; zero: any instance will do
+	expected ID // the instance that is known to have this address now; if zero, any instance is accepted
 }
 
 // isMetBy reports whether a member at the target's address makes a join needless.
@@ -59,9 +59,10 @@ func (g *Gossip) Learn(a netip.AddrPort) {
 	g.scheduleJoin(port.Unzoned(a), ID{}, 0)
 }
 
-// Expect is Learn for a known instance. Unless that becomes a member within about a second, gossip joins it, even if an
-// earlier process is still listed at its address. memberlist announces a new member only a few times, and after a
-// rolling restart it sends many of those datagrams to processes that have ended.
+// Expect is like Learn for an instance whose id is known. Unless that instance becomes a member within about a second,
+// gossip joins it, even if an earlier process is still listed at its address. This is needed because memberlist
+// announces a new member only a few times, and after a rolling restart it sends many of those datagrams to processes
+// that have ended.
 func (g *Gossip) Expect(id ID, a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -69,6 +70,7 @@ func (g *Gossip) Expect(id ID, a netip.AddrPort) {
 	if !dialable(a) || a == g.cfg.Port.Addr() || g.there[id].gossip == a {
 		return
 	}
+
 	t := g.addTarget(a, ID{}, 0, timing.Jitter(joinFirst))
 	t.expected = id
 	t.wait = 0
@@ -109,6 +111,7 @@ func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duratio
 		}
 		g.targets[name] = &target{lost: lost, next: now.Add(after)}
 	}
+
 	raise(g.due)
 	return g.targets[name]
 }
@@ -138,16 +141,19 @@ func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 	var joins errgroup.Group
 	defer func() { _ = joins.Wait() }() // no join returns an error
 	joins.SetLimit(joinAtOnce)
+
 	for ctx.Err() == nil {
 		name, pause := g.nextTarget()
 		if name == "" {
 			timing.Sleep(ctx, g.due, pause)
 			continue
 		}
+
 		joins.Go(func() error {
 			g.join(ctx, m, name)
 			return nil
 		})
+
 		if known := len(g.Members()); known > 0 {
 			timing.Sleep(ctx, nil, timing.Jitter(time.Duration(known)*joinPace))
 		}
@@ -180,6 +186,7 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	if err != nil {
 		g.cfg.Warn("resolve "+name).Err(err).Str("peer", name).Msg("Cache peer has no address; trying again")
 	}
+
 	for _, a := range addrs {
 		if !g.needsJoin(name, a) || ctx.Err() != nil {
 			continue
@@ -190,6 +197,7 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 			}
 		}
 	}
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if t := g.targets[name]; t != nil {
@@ -197,6 +205,7 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 		t.wait = min(max(joinFirst, 2*t.wait), joinLast)
 		t.next = time.Now().Add(timing.Jitter(t.wait))
 	}
+
 	if err == nil {
 		g.joined(name)
 	}
@@ -208,11 +217,13 @@ func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	t := g.targets[name]
+
 	for _, m := range g.there {
 		if m.gossip == a && (t == nil || t.isMetBy(m)) {
 			return false
 		}
 	}
+
 	return a != g.cfg.Port.Addr()
 }
 
@@ -220,6 +231,7 @@ func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
 func resolve(ctx context.Context, peer string) (addrs []netip.AddrPort, err error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
+
 	host, service, err := net.SplitHostPort(peer)
 	if err != nil {
 		return nil, err
@@ -228,6 +240,7 @@ func resolve(ctx context.Context, peer string) (addrs []netip.AddrPort, err erro
 	if err != nil {
 		return nil, err
 	}
+
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	for _, ip := range ips {
 		addrs = append(addrs, port.Unzoned(netip.AddrPortFrom(ip, uint16(number))))

@@ -18,7 +18,8 @@ func (g *Gossip) Deliver(b []byte, from net.Addr) {
 	}
 }
 
-// Serve hands over an incoming connection, and waits until gossip has closed it. It fails only if ctx ends first.
+// Serve passes an incoming connection to memberlist, and waits until memberlist has closed it. It fails only if ctx
+// ends first.
 func (g *Gossip) Serve(ctx context.Context, conn net.Conn) error {
 	open, closed := context.WithCancel(ctx)
 	defer closed()
@@ -42,7 +43,7 @@ func (c watchedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// transport lets one instance of memberlist use the port.
+// transport connects one instance of memberlist to the cache's port.
 type transport struct {
 	*Gossip
 	open context.Context // when it ends, the connections that this instance of memberlist has opened are closed
@@ -69,17 +70,20 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(t.open, timeout)
 	defer cancel()
 	conn, err := t.cfg.Dial(ctx, t.cfg.Port.Zoned(to))
 	if err != nil {
 		return nil, err
 	}
+
 	life, end := context.WithTimeout(t.open, 3*timeout) // after that, memberlist no longer needs the connection
 	context.AfterFunc(life, func() {
 		end()
 		_ = conn.Close()
 	})
+
 	// memberlist sets its own deadline only after its first write.
 	return conn, conn.SetDeadline(time.Now().Add(timeout))
 }

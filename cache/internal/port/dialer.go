@@ -17,8 +17,9 @@ const (
 	failureMemory = 5 * time.Minute
 )
 
-// Dialer opens the connections to other caches, and remembers the addresses at which that fails. It sends nothing of
-// its own, and the peer's kernel accepts a connection whichever release runs there. It is safe for concurrent use.
+// Dialer opens the connections to other caches, and remembers the addresses that it cannot connect to. It sends no
+// probes of its own, and its results do not depend on the peer's release, because the kernel accepts the connections.
+// It is safe for concurrent use.
 type Dialer struct {
 	dial func(context.Context, netip.AddrPort) (net.Conn, error)
 
@@ -26,7 +27,7 @@ type Dialer struct {
 	failures map[netip.AddrPort]failures
 }
 
-// failures has the times of the first and the last of the dials that have failed in a row.
+// failures has the times of the first and the last of a series of failed dials.
 type failures struct{ first, last time.Time }
 
 // NewDialer returns a Dialer that connects with dial.
@@ -49,6 +50,7 @@ func (d *Dialer) noteFailure(to netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.failures, func(_ netip.AddrPort, f failures) bool { return time.Since(f.last) > failureMemory })
+
 	f, known := d.failures[to]
 	f.last = time.Now()
 	if !known {

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// BusyWait is how long a new instance waits for a port that is in use. After an instance has crashed, its
-	// helper process keeps the port open until it has stopped the service that the instance ran.
+	// BusyWait is how long a new instance waits for a port that is in use. After an instance has crashed, its keeper
+	// process leaves the port open until it has stopped the instance's service.
 	BusyWait = 6 * time.Second
 	portPoll = 100 * time.Millisecond
 	// portTries is how many port numbers are tried to find one that is free for both TCP and UDP.
@@ -33,7 +33,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interva
 type Host struct {
 	Log  zerolog.Logger
 	Wait time.Duration // how long to wait for a port that is in use
-	// Own returns the address by which the peers know this host, for [source.Dial]. It may be nil.
+	// Own returns the address at which the peers expect this host, for [source.Dial]. It may be nil.
 	Own func() netip.Addr
 }
 
@@ -66,11 +66,13 @@ func listenBoth(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
 	if bind.Addr().Is4() {
 		family = "4"
 	}
+
 	lc := net.ListenConfig{KeepAliveConfig: keepAlive}
 	l, err := lc.Listen(context.Background(), "tcp"+family, bind.String())
 	if err != nil {
 		return nil, nil, fmt.Errorf("listen on %v: %w", bind, err)
 	}
+
 	bind = netip.AddrPortFrom(bind.Addr(), l.Addr().(*net.TCPAddr).AddrPort().Port())
 	p, err := net.ListenUDP("udp"+family, net.UDPAddrFromAddrPort(bind))
 	if err != nil {

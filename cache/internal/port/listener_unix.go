@@ -20,10 +20,12 @@ func listenerFile(l net.Listener) (*os.File, error) {
 	if !ok {
 		return nil, fmt.Errorf("cache: a listener of type %T has no file descriptor", l)
 	}
+
 	raw, err := s.SyscallConn()
 	if err != nil {
 		return nil, err
 	}
+
 	copied := -1
 	var dupErr error
 	err = raw.Control(func(fd uintptr) { copied, dupErr = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) })
@@ -33,8 +35,8 @@ func listenerFile(l net.Listener) (*os.File, error) {
 	return os.NewFile(uintptr(copied), "listener"), nil
 }
 
-// stopListening makes a socket refuse connections in every process that has it. Linux then lets a new listener have
-// its address. Other systems return an error, which does not matter because no keeper runs there.
+// stopListening makes a socket refuse connections in every process that shares it. On Linux a new listener can then
+// bind to its address. Other systems return an error, which does not matter because no keeper process runs there.
 func stopListening(socket *os.File) {
 	if raw, err := socket.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) })

@@ -94,7 +94,8 @@ func (p *Port) Addr() netip.AddrPort {
 	return own
 }
 
-// Own returns the address of the sockets, or the one that other instances use if the sockets have all addresses.
+// Own returns the IP address to which the sockets are bound. If they are bound to all interfaces, it returns the
+// advertised one.
 func (p *Port) Own() netip.Addr {
 	if local := p.Local().Addr(); !local.IsUnspecified() {
 		return local
@@ -102,8 +103,8 @@ func (p *Port) Own() netip.Addr {
 	return p.Addr().Addr()
 }
 
-// Advertise sets the address that other instances use. Port 0 stands for the port of the sockets, and the zero
-// value for their address.
+// Advertise sets the address that other instances use. If its port is 0, they use the port of the sockets. If it is the
+// zero value, they use the sockets' address too.
 func (p *Port) Advertise(at netip.AddrPort) { p.outer.Store(&at) }
 
 // Zoned adds this host's zone to a link-local address. Other instances send such addresses without a
@@ -129,6 +130,7 @@ func (p *Port) backOff(ctx context.Context, what string, err error, fails int) b
 	if errors.Is(err, net.ErrClosed) || (!passes && fails >= maxFails) {
 		return false
 	}
+
 	p.warn(what).Err(err).Msgf("The cache cannot %s at the moment; trying again", what)
 	timing.Sleep(ctx, nil, min(failPause<<min(fails, 10), failPauseMax))
 	return true

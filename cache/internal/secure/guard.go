@@ -52,6 +52,7 @@ func (g *Guard) Keys() *Keys { return g.keys.Load() }
 func (g *Guard) SetKeys(keys *Keys) (previous *Keys) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+
 	previous = g.keys.Swap(keys)
 	for c := range g.conns {
 		if c.known && !g.admits(c) {
@@ -61,8 +62,8 @@ func (g *Guard) SetKeys(keys *Keys) (previous *Keys) {
 	return previous
 }
 
-// admits reports whether the key of a stream is still one of this instance's keys. It admits an unencrypted
-// stream if this instance accepts plaintext.
+// admits reports whether the key of a stream is still one of this instance's keys. For an unencrypted stream, it
+// reports whether this instance accepts plaintext.
 func (g *Guard) admits(c *Conn) bool {
 	keys := g.keys.Load()
 	if c.tls == nil {
@@ -79,6 +80,7 @@ func (g *Guard) Track(c *Conn) error {
 	if g.closed {
 		return ErrClosed
 	}
+
 	strangers := 0
 	oldest := c
 	for o := range g.conns {
@@ -89,6 +91,7 @@ func (g *Guard) Track(c *Conn) error {
 			}
 		}
 	}
+
 	if !c.dialled && strangers >= MaxStrangers {
 		if c.since.Sub(oldest.since) < fairTime {
 			return ErrCrowded
@@ -96,6 +99,7 @@ func (g *Guard) Track(c *Conn) error {
 		delete(g.conns, oldest)
 		_ = oldest.Close()
 	}
+
 	g.conns[c] = struct{}{}
 	return nil
 }

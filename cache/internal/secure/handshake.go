@@ -1,4 +1,5 @@
-// Package secure encrypts and authenticates the connections between caches, and limits those of strangers.
+// Package secure encrypts and authenticates the connections between caches, and limits the number of connections that
+// are not authenticated.
 //
 // If the instances have a key, a stream uses TLS 1.3, and both ends prove inside it that they have the key.
 //
@@ -43,7 +44,7 @@ const (
 // The first byte received on a connection identifies the type of the connection (PROTOCOL.md §10).
 const (
 	FirstGossip = 244  // gossip; memberlist begins its connections with a label
-	FirstStream = 'I'  // an unencrypted stream, or a message that an instance has died, sent by its helper process
+	FirstStream = 'I'  // an unencrypted stream, or a DeathNotice
 	FirstTLS    = 0x16 // an encrypted stream
 )
 
@@ -65,14 +66,17 @@ func (g *Guard) Client(c *Conn) error {
 	if keys.SendsPlain {
 		return nil
 	}
+
 	binding, err := c.encrypt(tls.Client)
 	if err != nil {
 		return err
 	}
+
 	k := keys.stream[0]
 	if _, err := c.Write(slices.Concat(k.id(), k.prove(roleClient, binding))); err != nil {
 		return err
 	}
+
 	var reply [1 + keySize]byte
 	n, err := io.ReadFull(c, reply[:])
 	refused := n > 0 && reply[0] != 1
@@ -80,6 +84,7 @@ func (g *Guard) Client(c *Conn) error {
 	if refused || forged {
 		return ErrWrongKey
 	}
+
 	c.setKey(k)
 	return err
 }
@@ -98,14 +103,17 @@ func (g *Guard) Server(c *Conn, first byte) error {
 		_, _ = c.Write(noKeyAlert[:])
 		return ErrHasNoKey
 	}
+
 	binding, err := c.encrypt(tls.Server, g.cert)
 	if err != nil {
 		return err
 	}
+
 	var proof [keyIDSize + keySize]byte
 	if _, err := io.ReadFull(c, proof[:]); err != nil {
 		return err
 	}
+
 	for _, k := range keys.stream {
 		if hmac.Equal(proof[:], slices.Concat(k.id(), k.prove(roleClient, binding))) {
 			c.setKey(k)
@@ -113,6 +121,7 @@ func (g *Guard) Server(c *Conn, first byte) error {
 			return err
 		}
 	}
+
 	_, _ = c.Write([]byte{0})
 	return ErrWrongKey
 }
@@ -131,12 +140,14 @@ func (c *Conn) encrypt(end func(net.Conn, *tls.Config) *tls.Conn, certs ...tls.C
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 	})
+
 	if err := c.tls.Handshake(); err != nil {
 		if !explained(err) {
 			err = fmt.Errorf("%w: %w", frame.ErrMalformed, err)
 		}
 		return nil, err
 	}
+
 	state := c.tls.ConnectionState()
 	return state.ExportKeyingMaterial(bindingLabel, nil, bindingSize)
 }
@@ -146,7 +157,7 @@ func explained(err error) bool {
 	_, network := errors.AsType[net.Error](err)
 	_, dead := errors.AsType[*DeadError](err)
 	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-	answered := dead || errors.Is(err, ErrHasNoKey) // by something other than TLS
+	answered := dead || errors.Is(err, ErrHasNoKey) // The answer was not TLS.
 	return network || ended || answered
 }
 

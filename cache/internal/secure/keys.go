@@ -36,11 +36,13 @@ func DeriveKeys(cluster string, keys [][32]byte) *Keys {
 		if k == ([32]byte{}) {
 			continue
 		}
+
 		derive := func(purpose string) streamKey {
 			// This fails only for a much longer key.
 			b, _ := hkdf.Key(sha256.New, k[:], []byte(cluster), "interlok-ha/1 "+purpose, len(streamKey{}))
 			return streamKey(b)
 		}
+
 		gossip := derive("gossip-aead")
 		beacon := derive("beacon-mac")
 		s.stream = append(s.stream, derive("stream"))

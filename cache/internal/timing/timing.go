@@ -16,5 +16,6 @@ func Sleep(ctx context.Context, wake <-chan struct{}, d time.Duration) {
 	}
 }
 
-// Jitter returns a random duration from d to 1.5 d, so that instances which start together do not stay in step.
+// Jitter returns a random duration from d to 1.5 d, so that instances which start together do not act at the same
+// times.
 func Jitter(d time.Duration) time.Duration { return d + rand.N(d/2+1) }
