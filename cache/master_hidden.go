@@ -109,16 +109,7 @@ func (c *master) revealCommittedWrites() {
 	}
 
 	for v := h.first; v != nil && c.isCommitted(v.replacedBy, forPut); v = h.first {
-		switch {
-		case v == h.firstUnindexed:
-			h.firstUnindexed = v.next
-		case h.committedByKey[v.tableKey] != v: // a later write of the key was visible at once
-		case v.nextOfSameKey == nil:
-			delete(h.committedByKey, v.tableKey)
-		default:
-			v.nextOfSameKey.lastOfSameKey = v.lastOfSameKey
-			h.committedByKey[v.tableKey] = v.nextOfSameKey
-		}
+		h.unindex(v)
 
 		h.memory -= v.memory()
 		h.first = v.next
@@ -133,6 +124,24 @@ func (c *master) revealCommittedWrites() {
 	}
 	c.roomFreed.broadcast()
 	c.logChanged.broadcast()
+}
+
+// unindex removes the oldest version v from the index, so that readers see the next version of its key.
+func (h *hiddenWrites) unindex(v *priorVersion) {
+	if v == h.firstUnindexed {
+		h.firstUnindexed = v.next
+		return
+	}
+	if h.committedByKey[v.tableKey] != v {
+		return // A later write of the key was visible at once, and has removed v from the index.
+	}
+
+	if v.nextOfSameKey == nil {
+		delete(h.committedByKey, v.tableKey)
+		return
+	}
+	v.nextOfSameKey.lastOfSameKey = v.lastOfSameKey
+	h.committedByKey[v.tableKey] = v.nextOfSameKey
 }
 
 // dropHiddenWrites discards all prior versions, because this instance follows another master's log now.

@@ -78,7 +78,8 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 
 	if block == 0 && next == 0 {
 		for at, v := range c.hiddenWrites.index() {
-			if at.t == b.t && v.exists && b.t.peek(at.key) == nil && (wanted == nil || wanted(at.key)) {
+			isRemovalHidden := at.t == b.t && v.exists && b.t.peek(at.key) == nil
+			if isRemovalHidden && (wanted == nil || wanted(at.key)) {
 				to.add(v.entry)
 			}
 		}

@@ -209,8 +209,13 @@ func (n *Named) OrphansOf(key string) []Entry {
 // toPublicEntry returns the orphan as an Entry for users, without copying its value.
 func (o *orphan) toPublicEntry(now int64) Entry {
 	return Entry{
-		Key: o.key, Value: o.value, N: o.originalRecord, InFlight: o.inFlight, Age: age(o.writtenAt, now),
-		Orphan: &Pos{Epoch: o.term.Epoch, N: o.originalRecord}, From: o.term.Instance,
+		Key:      o.key,
+		Value:    o.value,
+		N:        o.originalRecord,
+		InFlight: o.inFlight,
+		Age:      age(o.writtenAt, now),
+		Orphan:   &Pos{Epoch: o.term.Epoch, N: o.originalRecord},
+		From:     o.term.Instance,
 	}
 }
 

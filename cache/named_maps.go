@@ -93,5 +93,6 @@ func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} 
 // hidesMessage reports whether the value is a message that this view of a map leaves out.
 func (n *Named) hidesMessage(key string, value []byte) bool {
 	maps := n.c.cfg.Maps
-	return n.isMap && maps != nil && n.name == DefaultName && maps.isMessage(key, value)
+	mayHaveMessages := maps != nil && n.name == DefaultName
+	return n.isMap && mayHaveMessages && maps.isMessage(key, value)
 }

@@ -100,7 +100,8 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("A pull from a peer ended early")
 	}
 	if p.c.Pos() != own {
-		p.source, p.searchAt = &peer, p.c.uptime()+sourcePatience
+		p.source = &peer
+		p.searchAt = p.c.uptime() + sourcePatience
 	}
 }
 

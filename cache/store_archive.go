@@ -27,7 +27,8 @@ type archivedEntry struct {
 // useAsArchive makes a new table the archive.
 func (r *replica) useAsArchive(t *table) {
 	t.archived = &archiveState{Catalog: archive.NewCatalog(), ahead: map[uint32]archivedEntry{}}
-	t.maps, t.workflowShares = nil, workflowShares{archive.WorkflowOf, map[string]*uint32{}}
+	t.maps = nil
+	t.workflowShares = workflowShares{archive.WorkflowOf, map[string]*uint32{}}
 	r.archive = t
 }
 
@@ -109,13 +110,16 @@ func (r *replica) trimArchive(most int64) int64 {
 	// which would be lost if they were dropped here.
 	most += most / 2
 	for _, f := range r.entries() {
-		switch {
-		case f.t != r.archive, f.e.isMessage, f.e.inFlight:
-		case r.totals().memory > most:
+		isSegment := f.t == r.archive && !f.e.isMessage && !f.e.inFlight
+		if !isSegment {
+			continue
+		}
+
+		if r.totals().memory > most {
 			r.noteDropped(f.t, f.e, archive.NoMemory, "")
 			f.t.remove(f.e)
 			r.trimmedAtLoad = true
-		default:
+		} else {
 			f.t.makeNewest(f.e)
 		}
 	}

@@ -95,6 +95,7 @@ func (b *Beacon) Run(ctx context.Context) {
 	}
 }
 
+// once joins the multicast group, and sends and receives beacons until the socket fails or ctx ends.
 func (b *Beacon) once(ctx context.Context) error {
 	conn, err := b.Open()
 	if err != nil {
@@ -121,14 +122,18 @@ func (b *Beacon) send(ctx context.Context, conn Conn) {
 	}
 }
 
+// handle processes a received datagram.
 func (b *Beacon) handle(d []byte, from netip.AddrPort) {
 	id, addr, err := b.parse(d)
-	switch {
-	case errors.Is(err, errNotBeacon), errors.Is(err, errCluster):
-		// Other clusters and programs may use the same multicast group.
-	case err != nil:
+	if errors.Is(err, errNotBeacon) || errors.Is(err, errCluster) {
+		return // Other clusters and programs may use the same multicast group.
+	}
+	if err != nil {
 		b.OnReject(net.UDPAddrFromAddrPort(from), err)
-	case id != b.Instance:
+		return
+	}
+
+	if id != b.Instance {
 		b.OnPeer(addr)
 	}
 }
@@ -143,7 +148,15 @@ func keyID(key []byte) byte {
 func (b *Beacon) datagram() []byte {
 	at := b.Addr()
 	keys := b.Keys()
-	h := head{magic, version, 0, headSize, b.Tag, b.Instance, at.Addr().As16(), at.Port()}
+	h := head{
+		Magic:    magic,
+		Version:  version,
+		Size:     headSize,
+		Tag:      b.Tag,
+		Instance: b.Instance,
+		IP:       at.Addr().As16(),
+		Port:     at.Port(),
+	}
 	if !keys.SendsPlain {
 		h.Key = keyID(keys.Beacon[0])
 		h.Size = headSize + macSize
@@ -170,7 +183,9 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 		return id, addr, errCluster
 	}
 
-	if keys := b.Keys(); (h.Key != 0 || !keys.AcceptsPlain) && !signed(d, h.Key, keys.Beacon) {
+	keys := b.Keys()
+	needsSignature := h.Key != 0 || !keys.AcceptsPlain
+	if needsSignature && !signed(d, h.Key, keys.Beacon) {
 		return id, addr, secure.ErrWrongKey
 	}
 

@@ -130,7 +130,9 @@ func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 // and is tried again after joinSettled.
 func (g *Gossip) joined(name string) {
 	if t := g.targets[name]; t != nil && t.fixed {
-		t.expected, t.wait, t.next = ID{}, 0, time.Now().Add(timing.Jitter(joinSettled))
+		t.expected = ID{}
+		t.wait = 0
+		t.next = time.Now().Add(timing.Jitter(joinSettled))
 	} else {
 		delete(g.targets, name)
 	}
@@ -167,14 +169,16 @@ func (g *Gossip) nextTarget() (name string, pause time.Duration) {
 	defer g.mu.Unlock()
 	pause = joinLast
 	for name, t := range g.targets {
-		switch left := time.Until(t.next); {
-		case t.busy:
-		case left > 0:
-			pause = min(pause, left)
-		default:
+		if t.busy {
+			continue
+		}
+
+		left := time.Until(t.next)
+		if left <= 0 {
 			t.busy = true
 			return name, 0
 		}
+		pause = min(pause, left)
 	}
 	return "", pause
 }
@@ -191,8 +195,9 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 		if !g.needsJoin(name, a) || ctx.Err() != nil {
 			continue
 		}
-		if _, e := m.Join([]string{a.String()}); e != nil {
-			if err = e; ctx.Err() == nil {
+		if _, joinErr := m.Join([]string{a.String()}); joinErr != nil {
+			err = joinErr
+			if ctx.Err() == nil {
 				g.cfg.Log.Debug().Err(err).Stringer("peer", a).Msg("Cache peer cannot be joined; trying again")
 			}
 		}

@@ -76,7 +76,7 @@ func listenBoth(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
 	bind = netip.AddrPortFrom(bind.Addr(), l.Addr().(*net.TCPAddr).AddrPort().Port())
 	p, err := net.ListenUDP("udp"+family, net.UDPAddrFromAddrPort(bind))
 	if err != nil {
-		l.Close()
+		_ = l.Close()
 		return nil, nil, fmt.Errorf("listen on %v: %w", bind, err)
 	}
 	_ = p.SetReadBuffer(datagramBuffer) // if this fails, the buffer is only smaller

@@ -146,13 +146,16 @@ func (p *Port) Accept(ctx context.Context, do func(net.Conn)) error {
 func (p *Port) AcceptOn(ctx context.Context, l net.Listener, do func(net.Conn)) error {
 	for fails := 0; ; fails++ {
 		conn, err := l.Accept()
-		switch {
-		case err == nil:
+		if err == nil {
 			fails = -1
 			do(conn)
-		case ctx.Err() != nil:
+			continue
+		}
+
+		if ctx.Err() != nil {
 			return nil
-		case !p.backOff(ctx, "accept connections", err, fails):
+		}
+		if !p.backOff(ctx, "accept connections", err, fails) {
 			return fmt.Errorf("cannot accept on %v: %w", l.Addr(), err)
 		}
 	}
@@ -173,18 +176,21 @@ func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte,
 	buf := make([]byte, maxDatagram)
 	for fails := 0; ; fails++ {
 		n, addr, err := from.ReadFrom(buf)
-		switch {
-		case err == nil:
-			fails = -1
-			if pong := probe.Pong(buf[:n]); pong != nil {
-				_, _ = from.WriteTo(pong, addr) // the sender repeats its ping
-			} else {
-				do(buf[:n], addr)
+		if err != nil {
+			if ctx.Err() != nil {
+				return nil
 			}
-		case ctx.Err() != nil:
-			return nil
-		case !p.backOff(ctx, "receive datagrams", err, fails):
-			return fmt.Errorf("receive on %v: %w", from.LocalAddr(), err)
+			if !p.backOff(ctx, "receive datagrams", err, fails) {
+				return fmt.Errorf("receive on %v: %w", from.LocalAddr(), err)
+			}
+			continue
+		}
+
+		fails = -1
+		if pong := probe.Pong(buf[:n]); pong != nil {
+			_, _ = from.WriteTo(pong, addr) // If this fails, the sender repeats its ping.
+		} else {
+			do(buf[:n], addr)
 		}
 	}
 }

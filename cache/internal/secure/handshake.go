@@ -128,7 +128,10 @@ func (g *Guard) Server(c *Conn, first byte) error {
 
 // setKey records the key with which the peer has authenticated. Only now does the connection get a large read
 // buffer.
-func (c *Conn) setKey(k streamKey) { c.key, c.in = k, bufio.NewReaderSize(c.in, pipeSize) }
+func (c *Conn) setKey(k streamKey) {
+	c.key = k
+	c.in = bufio.NewReaderSize(c.in, pipeSize)
+}
 
 // encrypt begins TLS, as the client or as the server, and returns the channel binding: 32 bytes that only the
 // two ends of this connection have.
