@@ -15,20 +15,20 @@ func (s signal) notify() {
 }
 
 // condition is a condition variable whose waiters can also select on a context. The cache's mutex guards it.
-type condition struct{ c chan struct{} }
+type condition struct{ signalled chan struct{} }
 
 // next returns a channel that is closed by the next call of broadcast.
 func (n *condition) next() <-chan struct{} {
-	if n.c == nil {
-		n.c = make(chan struct{})
+	if n.signalled == nil {
+		n.signalled = make(chan struct{})
 	}
-	return n.c
+	return n.signalled
 }
 
 func (n *condition) broadcast() {
-	if n.c != nil {
-		close(n.c)
-		n.c = nil
+	if n.signalled != nil {
+		close(n.signalled)
+		n.signalled = nil
 	}
 }
 

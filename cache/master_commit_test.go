@@ -189,7 +189,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 	ends(t, put, ErrOutcome)
 
 	a.promote(2)
-	slave := &follower{c: a.Cache, votes: 1}
+	slave := &follower{cache: a.Cache, votes: 1}
 	keeps := func(n uint64) (counted uint64) {
 		a.mu1(func(*replica) {
 			a.followers[slave] = struct{}{}
@@ -311,7 +311,7 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
-		f := &follower{c: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
+		f := &follower{cache: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
 		a.mu1(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {

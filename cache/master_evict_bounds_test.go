@@ -71,7 +71,7 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 	await(t, "what diverged", func() bool {
 		b.Cache.mu.Lock()
 		defer b.Cache.mu.Unlock()
-		return b.stream.orphansSent && len(b.pendingOrphans) == 0
+		return b.stream.divergedSent && len(b.pendingDiverged) == 0
 	})
 	held, most := a.memory()
 	if left := a.named().Len(); held > most || left < before/2 || len(a.named().Orphans()) < before/8 {
@@ -97,8 +97,8 @@ func TestDivergedEntriesAreEvicted(t *testing.T) {
 func TestManyAtOnce(t *testing.T) {
 	a := notRun(t, t.TempDir())
 	for n := range 3 * evictionBatchSize {
-		id := orphanID{DefaultName, name(n), Reign{Epoch: 1, Instance: InstanceID{9}}}
-		a.pendingOrphans[id] = &orphan{orphanID: id, originalRecord: uint64(n + 1)}
+		id := divergedID{DefaultName, name(n), Reign{Epoch: 1, Instance: InstanceID{9}}}
+		a.pendingDiverged[id] = &divergedEntry{divergedID: id, originalRecord: uint64(n + 1)}
 	}
 	a.promote(2)
 	if n := a.Pos().N; n > 10 {
@@ -159,7 +159,7 @@ func TestNamesMakeRoom(t *testing.T) {
 		_ = b.Watch(t.Context(), func(all []Change) { watched.Store(all[len(all)-1].Cache + "=" + string(all[len(all)-1].Value)) })
 	}()
 	await(t, "the watcher", func() (there bool) {
-		b.mu1(func(*replica) { there = b.logChanged.c != nil })
+		b.mu1(func(*replica) { there = b.logChanged.signalled != nil })
 		return there
 	})
 	epoch := uint64(1)

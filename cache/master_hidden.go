@@ -25,8 +25,8 @@ const (
 )
 
 type tableKey struct {
-	t   *table
-	key string
+	table *table
+	key   string
 }
 
 // priorVersion is the state of a key before an uncommitted record changed it: either an entry, or no entry.
@@ -170,7 +170,7 @@ func (h *hiddenWrites) visibleUpTo() uint64 {
 // The table itself may have no entry for such a key.
 func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func(bucket, *Entry) bool) []bucket {
 	for _, v := range h.index() {
-		if v.t != t || !v.exists {
+		if v.table != t || !v.exists {
 			continue
 		}
 		if p := (bucket{hashOf(v.key), newEntry(v.key, 0)}); wanted(p, &v.entry) {
@@ -184,7 +184,7 @@ func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func
 // uncommitted new entry counts as 1, and each uncommitted removal as -1.
 func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	for _, v := range h.index() {
-		if v.t != t {
+		if v.table != t {
 			continue
 		}
 		if t.peek(v.key) != nil {
@@ -201,7 +201,7 @@ func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 // versions may take Config.RingBytes. They use the memory that is set aside for an incoming snapshot, which a master
 // does not need.
 func (n *Named) awaitMemoryForHiddenWrite(ctx context.Context) (*table, error) {
-	c := n.c
+	c := n.cache
 	for {
 		t, err := n.writableTable()
 		if err != nil || !c.hidesWrites(t) || c.hiddenWrites.memory < c.cfg.RingBytes {

@@ -190,7 +190,7 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		})
 	}()
 	await(t, "the watcher waits", func() (waits bool) {
-		a.mu1(func(*replica) { waits = a.logChanged.c != nil })
+		a.mu1(func(*replica) { waits = a.logChanged.signalled != nil })
 		return waits
 	})
 	a.mu1(func(*replica) {

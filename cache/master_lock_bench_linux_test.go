@@ -60,7 +60,7 @@ func BenchmarkLock(b *testing.B) {
 			return func() bool { return c.evictToLimits(t) }
 		}},
 		{"list", Spec{}, func(c *Cache, _ *table) func() bool {
-			n, part := &Named{c: c, name: c.local.tables[0].spec.Name}, 0
+			n, part := &Named{cache: c, name: c.local.tables[0].spec.Name}, 0
 			var found, rest []bucket
 			var piece []Entry
 			var values []byte
@@ -75,7 +75,7 @@ func BenchmarkLock(b *testing.B) {
 			}
 		}},
 		{"snapshot", Spec{}, func(c *Cache, _ *table) func() bool {
-			f := &follower{c: c, sourceCopy: c.local, snapshot: &snapshotCursor{table: -1}}
+			f := &follower{cache: c, sourceCopy: c.local, snapshot: &snapshotCursor{table: -1}}
 			return func() bool {
 				c.mu.Lock()
 				defer c.mu.Unlock()
@@ -94,9 +94,9 @@ func BenchmarkLock(b *testing.B) {
 			next, _ := iter.Pull(func(others func(struct{}) bool) {
 				n := 0
 				pause := func() bool { n++; return n%entriesPerLock > 0 || others(struct{}{}) }
-				all, _ := c.local.findOrphans(newReplica(&c.cfg), 0, pause)
-				c.addPendingOrphans(all, pause)
-				c.prunePendingOrphans(pause)
+				all, _ := c.local.findDiverged(newReplica(&c.cfg), 0, pause)
+				c.addPendingDiverged(all, pause)
+				c.prunePendingDiverged(pause)
 			})
 			return func() bool { _, more := next(); return more }
 		}},

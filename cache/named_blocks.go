@@ -13,19 +13,19 @@ type Blocks struct {
 	// 0 may change without notice.
 	Versions []uint64
 
-	n *Named
-	t *table // stays the same if a snapshot replaces the copy, so that no entry is visited twice
+	named *Named
+	table *table // stays the same if a snapshot replaces the copy, so that no entry is visited twice
 }
 
 // Blocks returns the blocks that the cache has now.
 func (n *Named) Blocks() Blocks {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	b := Blocks{Versions: slices.Clone(t.slots.versions), n: n, t: t}
+	b := Blocks{Versions: slices.Clone(t.slots.versions), named: n, table: t}
 	b.Versions[0] = 0 // The first block also has the entries whose removal is not committed.
-	for at := range n.c.hiddenWrites.index() {
+	for at := range n.cache.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
 			b.Versions[e.slot/slotsPerPage] = 0 // The commit changes what readers see, but not the table.
 		}
@@ -42,7 +42,7 @@ func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)
 	for next := 0; next < slotsPerPage; {
 		next = b.copyEntries(copied, block, next, wanted)
 		for i := range copied.entries {
-			if e := &copied.entries[i]; !b.n.hidesMessage(e.Key, e.Value) {
+			if e := &copied.entries[i]; !b.named.hidesMessage(e.Key, e.Value) {
 				visit(e)
 			}
 		}
@@ -71,22 +71,22 @@ func (to *batch) add(e Entry) {
 // copyEntries copies the entries of a block to a batch, beginning at the index next. It returns the index at which the
 // following call continues.
 func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) bool) int {
-	c := b.n.c
+	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
 
 	if block == 0 && next == 0 {
 		for at, v := range c.hiddenWrites.index() {
-			isRemovalHidden := at.t == b.t && v.exists && b.t.peek(at.key) == nil
+			isRemovalHidden := at.table == b.table && v.exists && b.table.peek(at.key) == nil
 			if isRemovalHidden && (wanted == nil || wanted(at.key)) {
 				to.add(v.entry)
 			}
 		}
 	}
 
-	for page := b.t.slots.pages[block]; next < slotsPerPage; {
-		e := page[next].e
+	for page := b.table.slots.pages[block]; next < slotsPerPage; {
+		e := page[next].entry
 		next++
 		if e == nil || (wanted != nil && !wanted(e.key())) {
 			continue
@@ -105,23 +105,23 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 // committed returns the entry that readers see for a key. e is the key's entry in the table, or nil. committed copies
 // nothing.
 func (b Blocks) committed(key string, e *entry, now int64) (Entry, bool) {
-	if v := b.n.c.hiddenWrites.committedVersion(b.t, key); v != nil {
+	if v := b.named.cache.hiddenWrites.committedVersion(b.table, key); v != nil {
 		return v.entry, v.exists
 	}
 	if e == nil {
 		return Entry{}, false
 	}
-	return b.t.toPublicEntry(e, key, e.value(), now), true
+	return b.table.toPublicEntry(e, key, e.value(), now), true
 }
 
 // Peek returns a copy of an entry. Unlike [Named.Get], it does not count as a use, so it delays no eviction.
 func (b Blocks) Peek(key string) (Entry, bool) {
-	c := b.n.c
+	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	e, ok := b.committed(key, b.t.peek(key), c.now())
-	if !ok || b.n.hidesMessage(key, e.Value) {
+	e, ok := b.committed(key, b.table.peek(key), c.now())
+	if !ok || b.named.hidesMessage(key, e.Value) {
 		return Entry{}, false
 	}
 	e.Value = append([]byte{}, e.Value...)
@@ -131,12 +131,12 @@ func (b Blocks) Peek(key string) (Entry, bool) {
 // RunWorkflows returns the names of the workflows that have runs in this cache, that is, each NAME for which a key
 // begins with flow/NAME/. It does not scan the entries.
 func (n *Named) RunWorkflows() []string {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 
 	t := n.table()
 	names := slices.Collect(maps.Keys(t.runsByWorkflow))
-	for at := range n.c.hiddenWrites.index() { // the removal of a workflow's last run may not be committed
+	for at := range n.cache.hiddenWrites.index() { // the removal of a workflow's last run may not be committed
 		if name, ok := workflowOfRun(at.key); ok && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

@@ -29,8 +29,8 @@ func WalkOrder() string {
 func (n *Named) Walk(after string, each func(*Entry) bool) {
 	from := walkStart(after)
 	var found []bucket
-	for part := int(from.hash >> shardShift); part < shardCount; {
-		found, part = n.nextBatch(found[:0], part, from)
+	for shard := int(from.hash >> shardShift); shard < shardCount; {
+		found, shard = n.nextBatch(found[:0], shard, from)
 		if !n.visitBatch(found, each) {
 			return
 		}
@@ -57,19 +57,20 @@ func (n *Named) WalkInFlight(after string, each func(*Entry) bool) {
 // neither change nor retain the value.
 func (n *Named) WalkInFlightExcept(after string, skip func(value []byte) bool, each func(*Entry) bool) {
 	var found []bucket
-	n.c.mu.Lock()
-	n.c.adoptPendingOrphans()
+	n.cache.mu.Lock()
+	n.cache.adoptPendingDiverged()
 
 	for i, slot := range slices.Clone(n.table().inFlight) {
-		n.c.yieldLock(uint32(i))
+		n.cache.yieldLock(uint32(i))
 		if t := n.table(); slot < t.slots.highWaterMark { // a snapshot may have replaced the table
-			if e := t.slots.at(slot).e; e != nil && e.inFlight && !skip(e.value()) {
+			if e := t.slots.at(slot).entry; e != nil && e.inFlight && !skip(e.value()) {
 				found = append(found, bucket{hashOf(e.key()), e})
 			}
 		}
 	}
-	found = n.c.hiddenWrites.appendHiddenEntries(found, n.table(), func(_ bucket, e *Entry) bool { return e.InFlight })
-	n.c.mu.Unlock()
+	isInFlight := func(_ bucket, e *Entry) bool { return e.InFlight }
+	found = n.cache.hiddenWrites.appendHiddenEntries(found, n.table(), isInFlight)
+	n.cache.mu.Unlock()
 
 	from := walkStart(after)
 	found = slices.DeleteFunc(found, func(p bucket) bool { return p.compare(from) <= 0 })
@@ -97,15 +98,15 @@ func (n *Named) visitBatch(found []bucket, each func(*Entry) bool) bool {
 
 // nextBatch appends Walk's next batch of entries to found, and returns the index shard to scan next. It omits
 // the entries that the walk has already passed.
-func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+func (n *Named) nextBatch(found []bucket, shard int, from bucket) ([]bucket, int) {
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 
 	x := n.table().index
-	first := part
-	for ; part < shardCount && len(found) < walkBatchEntries; part++ {
-		for _, p := range x.shards[part].buckets {
-			if p.e != nil && p.compare(from) > 0 {
+	first := shard
+	for ; shard < shardCount && len(found) < walkBatchEntries; shard++ {
+		for _, p := range x.shards[shard].buckets {
+			if p.entry != nil && p.compare(from) > 0 {
 				found = append(found, p)
 			}
 		}
@@ -113,15 +114,15 @@ func (n *Named) nextBatch(found []bucket, part int, from bucket) ([]bucket, int)
 
 	inBatch := func(p bucket, _ *Entry) bool {
 		at := int(p.hash >> shardShift)
-		return at >= first && at < part && p.compare(from) > 0
+		return at >= first && at < shard && p.compare(from) > 0
 	}
-	return n.c.hiddenWrites.appendHiddenEntries(found, n.table(), inBatch), part
+	return n.cache.hiddenWrites.appendHiddenEntries(found, n.table(), inBatch), shard
 }
 
 // copyBatch copies one batch of the entries in found to list, and returns the rest of found. The copied
 // values share buf. Each key is allocated separately, so that retaining a key does not keep buf alive.
 func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []byte, []bucket) {
-	c := n.c
+	c := n.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -129,8 +130,8 @@ func (n *Named) copyBatch(list []Entry, buf []byte, found []bucket) ([]Entry, []
 	now := c.now()
 	for len(found) > 0 && len(list) < walkBatchEntries && len(buf) < walkBatchBytes {
 		// Look the entry up again, because it may have moved or been removed.
-		e := t.index.find(found[0].hash, found[0].e.key())
-		v := c.hiddenWrites.committedVersion(t, found[0].e.key())
+		e := t.index.find(found[0].hash, found[0].entry.key())
+		v := c.hiddenWrites.committedVersion(t, found[0].entry.key())
 		found = found[1:]
 
 		var seen Entry
@@ -179,35 +180,35 @@ func (n *Named) List(after string, limit int, keep func(*Entry) bool) []Entry {
 // Orphans returns the diverged entries of this cache, the oldest first. See [Entry].Orphan.
 func (n *Named) Orphans() []Entry { return n.OrphansOf("") }
 
-// OrphansOf returns the orphans of one key, or all if key is empty.
+// OrphansOf returns the diverged entries of one key, or all if key is empty.
 func (n *Named) OrphansOf(key string) []Entry {
-	c := n.c
+	c := n.cache
 	c.mu.Lock()
-	c.adoptPendingOrphans()
+	c.adoptPendingDiverged()
 
-	orphans := n.table().orphans
+	byKey := n.table().diverged
 	if key != "" {
-		orphans = map[string][]*orphan{key: orphans[key]}
+		byKey = map[string][]*divergedEntry{key: byKey[key]}
 	}
 
 	var all []Entry
-	for _, of := range orphans {
-		for _, o := range of {
+	for _, ofKey := range byKey {
+		for _, o := range ofKey {
 			all = append(all, o.toPublicEntry(c.now()))
 		}
 		c.yieldLock(uint32(len(all)))
 	}
 	c.mu.Unlock()
 
-	for i := range all { // this needs no lock, because the value of an orphan never changes
+	for i := range all { // this needs no lock, because the value of a diverged entry never changes
 		all[i].Value = bytes.Clone(all[i].Value)
 	}
 	slices.SortFunc(all, func(a, b Entry) int { return a.Orphan.compare(*b.Orphan) })
 	return all
 }
 
-// toPublicEntry returns the orphan as an Entry for users, without copying its value.
-func (o *orphan) toPublicEntry(now int64) Entry {
+// toPublicEntry returns the diverged entry as an Entry for users, without copying its value.
+func (o *divergedEntry) toPublicEntry(now int64) Entry {
 	return Entry{
 		Key:      o.key,
 		Value:    o.value,
@@ -222,9 +223,9 @@ func (o *orphan) toPublicEntry(now int64) Entry {
 // InFlightKeys returns the keys of the entries in flight, in no particular order. It is much cheaper than
 // [Named.WalkInFlight]. A key with an uncommitted write is listed if it is in flight before or after that write.
 func (n *Named) InFlightKeys() []string {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
-	n.c.adoptPendingOrphans()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
+	n.cache.adoptPendingDiverged()
 	return n.inFlightKeys()
 }
 
@@ -232,13 +233,13 @@ func (n *Named) inFlightKeys() []string {
 	t := n.table()
 	keys := make([]string, 0, len(t.inFlight))
 	for _, slot := range t.inFlight {
-		keys = append(keys, strings.Clone(t.slots.at(slot).e.key()))
+		keys = append(keys, strings.Clone(t.slots.at(slot).entry.key()))
 	}
 
 	isInFlight := func(_ bucket, e *Entry) bool { return e.InFlight }
-	for _, p := range n.c.hiddenWrites.appendHiddenEntries(nil, t, isInFlight) {
-		if e := t.peek(p.e.key()); e == nil || !e.inFlight {
-			keys = append(keys, strings.Clone(p.e.key()))
+	for _, p := range n.cache.hiddenWrites.appendHiddenEntries(nil, t, isInFlight) {
+		if e := t.peek(p.entry.key()); e == nil || !e.inFlight {
+			keys = append(keys, strings.Clone(p.entry.key()))
 		}
 	}
 	return keys
@@ -247,13 +248,13 @@ func (n *Named) inFlightKeys() []string {
 // KeysWithPrefix returns the keys that begin with prefix, committed or not, in no particular order. It looks at all
 // keys, but at no value.
 func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 	for i := uint32(0); i < n.table().slots.highWaterMark; i++ {
-		if e := n.table().slots.at(i).e; e != nil && strings.HasPrefix(e.key(), prefix) {
+		if e := n.table().slots.at(i).entry; e != nil && strings.HasPrefix(e.key(), prefix) {
 			keys = append(keys, strings.Clone(e.key()))
 		}
-		n.c.yieldLock(i)
+		n.cache.yieldLock(i)
 	}
 	return keys
 }
@@ -277,9 +278,9 @@ type FlightChanges struct {
 // complete list instead at the first call, after a snapshot, and after about as many changes as there are entries in
 // flight. So the cost is proportional to the number of changes.
 func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
-	n.c.adoptPendingOrphans()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
+	n.cache.adoptPendingDiverged()
 
 	t := n.table()
 	if t.inFlightChanges == nil {
@@ -290,7 +291,7 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 		changes = FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
 		for _, key := range slices.Concat(cur.hidden, cur.log.keys[cur.read:]) {
-			if n.c.hiddenWrites.mayBeInFlight(t, key) {
+			if n.cache.hiddenWrites.mayBeInFlight(t, key) {
 				changes.InFlight = append(changes.InFlight, key)
 			} else {
 				changes.Ended = append(changes.Ended, key)
@@ -299,8 +300,8 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 	}
 
 	*cur = FlightCursor{log: t.inFlightChanges, read: len(t.inFlightChanges.keys)}
-	for v := n.c.hiddenWrites.first; v != nil; v = v.next {
-		if v.t == t {
+	for v := n.cache.hiddenWrites.first; v != nil; v = v.next {
+		if v.table == t {
 			cur.hidden = append(cur.hidden, strings.Clone(v.key))
 		}
 	}

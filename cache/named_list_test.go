@@ -49,7 +49,7 @@ func TestWalkInParts(t *testing.T) {
 func TestWalkOrderOfEqualHashes(t *testing.T) {
 	all := []bucket{{7, newEntry("b", 0)}, {7, newEntry("a", 0)}, {6, newEntry("c", 0)}}
 	slices.SortFunc(all, bucket.compare)
-	if got := all[0].e.key() + all[1].e.key() + all[2].e.key(); got != "cab" {
+	if got := all[0].entry.key() + all[1].entry.key() + all[2].entry.key(); got != "cab" {
 		t.Error(got)
 	}
 }
@@ -57,13 +57,13 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 // An orphan's value is the caller's.
 func TestOrphansAreCopies(t *testing.T) {
 	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
-	id := orphanID{key: "k", term: Reign{Epoch: 1}}
-	rec := (&orphan{orphanID: id, value: []byte("v"), originalRecord: 1}).record(0)
-	if err := x.addOrphan(x.tables[0], rec, 1); err != nil {
+	id := divergedID{key: "k", term: Reign{Epoch: 1}}
+	rec := (&divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 1}).record(0)
+	if err := x.addDiverged(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
-	n := &Named{c: newCache(Config{}), name: x.tables[0].spec.Name}
-	n.c.local = x
+	n := &Named{cache: newCache(Config{}), name: x.tables[0].spec.Name}
+	n.cache.local = x
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
 		if got := list(); len(got) != 1 || string(got[0].Value) != "v" {

@@ -6,16 +6,18 @@ import (
 )
 
 // IsInternal reports whether this is the cache that Maps.Internal names.
-func (n *Named) IsInternal() bool { return n.c.cfg.Maps != nil && n.c.cfg.Maps.Internal == n.name }
+func (n *Named) IsInternal() bool {
+	return n.cache.cfg.Maps != nil && n.cache.cfg.Maps.Internal == n.name
+}
 
 // With Maps.Reserve, 1/messageShareDivisor of the memory for entries stays free for messages.
 const messageShareDivisor = 8
 
 // ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
 func (n *Named) ReserveForMessages() {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
-	if maps := n.c.cfg.Maps; maps != nil {
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
+	if maps := n.cache.cfg.Maps; maps != nil {
 		maps.Reserve = true
 	}
 }
@@ -43,28 +45,28 @@ type MapLoss struct {
 
 // Message is like [Named.Get] for the message with this id. With Config.Maps it may be stored under another key.
 func (n *Named) Message(id string) (Entry, bool) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 	return n.get(n.table().messageKey(id))
 }
 
 // MessageLimits returns how many finished messages the cache keeps, or 0 for any number, and how many bytes of memory
 // all entries may take.
 func (n *Named) MessageLimits() (count int, memory int64) {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 	t := n.table()
-	return cmp.Or(t.maxMessages, t.spec.MaxEntries), n.c.sharedMemoryLimit
+	return cmp.Or(t.maxMessages, t.spec.MaxEntries), n.cache.sharedMemoryLimit
 }
 
 // HasMessage reports whether [Named.Message] would find the message. It does not copy one that is in flight.
 func (n *Named) HasMessage(id string) bool {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 
 	t := n.table()
 	key := t.messageKey(id)
-	if e := t.peek(key); e != nil && e.inFlight && n.c.hiddenWrites.committedVersion(t, key) == nil {
+	if e := t.peek(key); e != nil && e.inFlight && n.cache.hiddenWrites.committedVersion(t, key) == nil {
 		return true
 	}
 	_, ok := n.get(key)
@@ -74,12 +76,12 @@ func (n *Named) HasMessage(id string) bool {
 // Replaces reports whether a write of this value would replace another value. With Config.Maps, an entry and a message
 // with the same key do not replace each other.
 func (n *Named) Replaces(key string, value []byte) bool {
-	n.c.mu.Lock()
-	defer n.c.mu.Unlock()
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	if is := t.maps.identify(n.name, key, value); is.isMessage {
-		_, ok := n.get(t.messageKey(is.id))
+	if identity := t.maps.identify(n.name, key, value); identity.isMessage {
+		_, ok := n.get(t.messageKey(identity.id))
 		return ok
 	}
 	e, ok := n.get(key)
@@ -88,11 +90,11 @@ func (n *Named) Replaces(key string, value []byte) bool {
 
 // Map returns a view of this cache that has only the entries of a map, and no messages; see [Maps]. Its Watch can
 // still report the eviction or removal of a key that the view does not have.
-func (n *Named) Map() *Named { return &Named{c: n.c, name: n.name, isMap: true} }
+func (n *Named) Map() *Named { return &Named{cache: n.cache, name: n.name, isMap: true} }
 
 // hidesMessage reports whether the value is a message that this view of a map leaves out.
 func (n *Named) hidesMessage(key string, value []byte) bool {
-	maps := n.c.cfg.Maps
+	maps := n.cache.cfg.Maps
 	mayHaveMessages := maps != nil && n.name == DefaultName
 	return n.isMap && mayHaveMessages && maps.isMessage(key, value)
 }

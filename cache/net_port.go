@@ -26,10 +26,10 @@ func (c *Cache) Move(at netip.Addr) error {
 	bind := netip.AddrPortFrom(at, c.Addr().Port())
 
 	c.mu.Lock()
-	further := c.extraListeners[at]
+	extra := c.extraListeners[at]
 	c.mu.Unlock()
-	if further != nil {
-		_ = further.Close()
+	if extra != nil {
+		_ = extra.Close()
 	}
 
 	l, p, err := c.cfg.Network.Listen(bind)

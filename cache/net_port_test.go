@@ -34,7 +34,7 @@ func TestPortSilence(t *testing.T) {
 			return c
 		}
 		var silent []net.Conn
-		for range secure.MaxStrangers {
+		for range secure.MaxUnauthenticated {
 			silent = append(silent, dial())
 		}
 		if _, err := dial().Read(make([]byte, 1)); err == nil {
@@ -47,13 +47,13 @@ func TestPortSilence(t *testing.T) {
 		if _, err := dial().Write([]byte(streamMagic)); err != nil {
 			t.Errorf("who speaks is kept out by who does not: %v", err)
 		}
-		gossipPass(2 * secure.StrangerTime)
+		gossipPass(2 * secure.HandshakeTimeout)
 		for _, c := range silent {
 			if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a silent one: %v", err)
 			}
 		}
-		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxStrangers {
+		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxUnauthenticated {
 			t.Errorf("with the one that was pushed out and the one that said too little: %+v", got)
 		}
 		if w := x.log.warnings(t); len(w) != 2 {
@@ -84,15 +84,15 @@ func TestPortLimitsGossip(t *testing.T) {
 			}
 			return size - int(ended.Load())
 		}
-		const many = 10 * secure.MaxStrangers
-		if open := crowd(many); open != secure.MaxStrangers {
-			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxStrangers)
+		const many = 10 * secure.MaxUnauthenticated
+		if open := crowd(many); open != secure.MaxUnauthenticated {
+			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxUnauthenticated)
 		}
 		gossipPass(time.Minute)
-		if open := crowd(secure.MaxStrangers); open != secure.MaxStrangers {
-			t.Errorf("after the first crowd has ended, %d connections are open, want %d", open, secure.MaxStrangers)
+		if open := crowd(secure.MaxUnauthenticated); open != secure.MaxUnauthenticated {
+			t.Errorf("after the first crowd has ended, %d connections are open, want %d", open, secure.MaxUnauthenticated)
 		}
-		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxStrangers); got != want {
+		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
 			t.Errorf("RefusedBusy is %d, want %d", got, want)
 		}
 		gossipPass(time.Minute)
@@ -105,13 +105,13 @@ func TestPortRefusesAtOnce(t *testing.T) {
 		x := gossipStart(t, n.host(1), 1, nil)
 		defer x.stop()
 		started := 0
-		for range 2 * secure.MaxStrangers {
+		for range 2 * secure.MaxUnauthenticated {
 			here, there := net.Pipe()
 			defer there.Close()
 			x.accept(t.Context(), here, func(func()) { started++ })
 		}
-		if started != secure.MaxStrangers {
-			t.Errorf("%d connections got a goroutine, want %d", started, secure.MaxStrangers)
+		if started != secure.MaxUnauthenticated {
+			t.Errorf("%d connections got a goroutine, want %d", started, secure.MaxUnauthenticated)
 		}
 	})
 }

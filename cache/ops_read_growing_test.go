@@ -33,7 +33,7 @@ func TestFrameThatAppearsInPartsIsNoDamage(t *testing.T) {
 			for before := range 8 {
 				for during := range 12 {
 					file := growingFile{slices.Concat(state(0, before), state(part, during), state(len(whole), 1))}
-					if damaged, _ := judgeEnd(&file, 0, io.EOF); damaged {
+					if damaged, _ := classifyUnreadRest(&file, 0, io.EOF); damaged {
 						t.Fatalf("damaged after %d reads of nothing, and %d reads of %d bytes", before, during, part)
 					}
 				}

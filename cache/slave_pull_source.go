@@ -18,7 +18,7 @@ const sourcePatience = 3 * pullInterval
 // puller finds a peer that has more of the master's log, and pulls from it. It lasts while the slave has no stream, and
 // only runPullLoop uses it.
 type puller struct {
-	c       *Cache
+	cache   *Cache
 	ruleOff pullrule.Rule
 
 	source   *gossip.Member // the peer that is asked first; nil: none is known to be useful
@@ -31,7 +31,7 @@ type puller struct {
 }
 
 func newPuller(c *Cache, ruleOff pullrule.Rule) *puller {
-	return &puller{c: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
+	return &puller{cache: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
 }
 
 // pull requests new records from the source, and from one other peer if the source has had none for a while. It returns
@@ -40,20 +40,20 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	if p.source != nil {
 		source := *p.source
 		p.source = nil
-		p.ask(ctx, source, term)
+		p.pullFromPeer(ctx, source, term)
 	}
 
-	others := slices.DeleteFunc(p.c.gossip.Members(), func(m gossip.Member) bool {
+	others := slices.DeleteFunc(p.cache.gossip.Members(), func(m gossip.Member) bool {
 		_, declined := p.declined[m.Instance]
 		isSource := p.source != nil && m.Instance == p.source.Instance
 		return declined || isSource || m.Instance == term.Instance
 	})
-	if len(others) > 0 && (p.source == nil || p.c.uptime() >= p.searchAt) {
+	if len(others) > 0 && (p.source == nil || p.cache.uptime() >= p.searchAt) {
 		p.turn++
-		p.ask(ctx, others[p.turn%len(others)], term)
+		p.pullFromPeer(ctx, others[p.turn%len(others)], term)
 	}
 
-	pos := p.c.Pos()
+	pos := p.cache.Pos()
 	maps.DeleteFunc(p.declined, func(_ gossip.ID, at Pos) bool { return at != pos })
 	switch {
 	case len(p.declined) > 0:
@@ -64,19 +64,19 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	return "", ""
 }
 
-// ask pulls the records that a peer has and this copy lacks. The peer becomes the source if it is ahead, or if it is at
-// the same position and there is no source yet.
+// pullFromPeer pulls the records that a peer has and this copy lacks. The peer becomes the source if it is ahead, or if
+// it is at the same position and there is no source yet.
 //
 // The first request is only for the peer's position. A peer that is behind would answer a request for records by
 // beginning a snapshot.
-func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
+func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reign) {
 	s := p.request(ctx, peer, term, false)
 	if s == nil {
 		return
 	}
-	p.c.guard.Drop(s.conn)
+	p.cache.guard.Drop(s.conn)
 
-	own := p.c.Pos()
+	own := p.cache.Pos()
 	if own == s.pos() && p.source == nil {
 		p.source = &peer
 	}
@@ -88,7 +88,7 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 	if s == nil {
 		return
 	}
-	defer p.c.guard.Drop(s.conn)
+	defer p.cache.guard.Drop(s.conn)
 	// A slave's entries can be incomplete while its log is right, so its snapshot is never accepted.
 	if s.welcome.snapshot && p.ruleOff != pullrule.NoSnapshot {
 		p.declined[peer.Instance] = own
@@ -96,12 +96,12 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 	}
 
 	s.pulledTerm = term
-	if err := p.c.copyFrom(ctx, s); err != nil {
-		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("A pull from a peer ended early")
+	if err := p.cache.copyFrom(ctx, s); err != nil {
+		p.cache.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("A pull from a peer ended early")
 	}
-	if p.c.Pos() != own {
+	if p.cache.Pos() != own {
 		p.source = &peer
-		p.searchAt = p.c.uptime() + sourcePatience
+		p.searchAt = p.cache.uptime() + sourcePatience
 	}
 }
 
@@ -110,22 +110,22 @@ func (p *puller) ask(ctx context.Context, peer gossip.Member, term Reign) {
 func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
 	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id, because
 	// even epoch 0 of a real instance would outrank the promise of a peer that has just started.
-	h := p.c.newHello(modePull, Reign{})
+	h := p.cache.newHello(modePull, Reign{})
 	h.noCopy = !records
 	if p.ruleOff == pullrule.NoTerm {
 		h.term.Instance = h.instance
 	}
 	h.instance = h.term.Instance
 
-	s, err := p.c.dialWith(ctx, peer.Addr, func() hello { return h }, dialTimeout)
+	s, err := p.cache.dialWith(ctx, peer.Addr, func() hello { return h }, dialTimeout)
 	if err != nil {
-		p.c.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("Cannot ask a peer which log records it has")
+		p.cache.cfg.Log.Debug().Err(err).Str("peer", peer.Name).Msg("Cannot ask a peer which log records it has")
 		return nil
 	}
 
 	otherTerm := s.welcome.term != term && p.ruleOff != pullrule.SameTerm
 	if otherTerm || s.welcome.instance != peer.Instance { // gossip lists a restarted peer twice for a while
-		p.c.guard.Drop(s.conn)
+		p.cache.guard.Drop(s.conn)
 		return nil
 	}
 	return s

@@ -39,7 +39,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	await(t, "a watcher", func() bool {
 		a.Cache.mu.Lock()
 		defer a.Cache.mu.Unlock()
-		return a.logChanged.c != nil
+		return a.logChanged.signalled != nil
 	})
 	a.Release()
 	a.Cache.mu.Lock()
@@ -88,7 +88,7 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Cache.mu.Lock()
-	a.logOrphans([]*orphan{{orphanID: orphanID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
+	a.logDiverged([]*divergedEntry{{divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
 		value: []byte("was"), originalRecord: 5, inFlight: true}})
 	a.Cache.mu.Unlock()
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {

@@ -40,7 +40,7 @@ func (e *entry) forCatalog() archive.Entry {
 // segmentsWith returns the segments of the archive t that have the id of h, the newest first.
 func (t *table) segmentsWith(h archive.Hash) (all []*entry) {
 	for slot := range t.archived.Candidates(h) {
-		if e := t.slots.at(slot).e; e != nil && !slices.Contains(all, e) {
+		if e := t.slots.at(slot).entry; e != nil && !slices.Contains(all, e) {
 			if _, ok := archive.Parse(e.value()).Find(h); ok {
 				all = append(all, e)
 			}
@@ -60,7 +60,7 @@ func (t *table) isArchivedAhead(e *entry) bool {
 		return false
 	}
 
-	segment := t.slots.at(known.segmentSlot).e
+	segment := t.slots.at(known.segmentSlot).entry
 	return segment != nil && segment.recordNumber == known.segmentRecord
 }
 
@@ -68,7 +68,7 @@ func (t *table) isArchivedAhead(e *entry) bool {
 func (t *table) rescheduleBatch() (done bool) {
 	for range min(evictionBatchSize, t.archived.unscheduled) {
 		t.archived.unscheduled--
-		if e := t.slots.at(t.archived.unscheduled).e; e != nil {
+		if e := t.slots.at(t.archived.unscheduled).entry; e != nil {
 			t.scheduleExpiry(e)
 		}
 	}
@@ -76,18 +76,18 @@ func (t *table) rescheduleBatch() (done bool) {
 }
 
 // beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, it clears
-// hasForgotten, which ends the status's advice to declare it. The next eviction that no declaration covers sets the
-// flag again.
+// hasEvictedUndeclared, which ends the status's advice to declare it. The next eviction that no declaration covers sets
+// the flag again.
 func (r *replica) beforeArchivePut(key string) {
 	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
-		t.hasForgotten = false
+		t.hasEvictedUndeclared = false
 	}
 }
 
 // workflowOf returns the workflow of a message or a segment in t, and nil for any other entry.
 func (t *table) workflowOf(e *entry) []byte {
-	if of := t.workflowShares.workflowOf; of != nil {
-		return of(e.value())
+	if workflowOf := t.workflowShares.workflowOf; workflowOf != nil {
+		return workflowOf(e.value())
 	}
 	return nil
 }
@@ -102,26 +102,26 @@ func (r *replica) noteDropped(t *table, e *entry, cause archive.Cause, machines 
 
 // trimArchive is the part of trimToFit for the archive. It drops the oldest segments until the copy fits, and returns
 // the limit for the other entries.
-func (r *replica) trimArchive(most int64) int64 {
+func (r *replica) trimArchive(limit int64) int64 {
 	if r.archive == nil || r.archive.len() == 0 {
-		return most
+		return limit
 	}
 	// The copy may also use half of the memory that is set aside for snapshots. A master archives the surplus entries,
 	// which would be lost if they were dropped here.
-	most += most / 2
-	for _, f := range r.entries() {
-		isSegment := f.t == r.archive && !f.e.isMessage && !f.e.inFlight
+	limit += limit / 2
+	for _, ref := range r.entries() {
+		isSegment := ref.table == r.archive && !ref.entry.isMessage && !ref.entry.inFlight
 		if !isSegment {
 			continue
 		}
 
-		if r.totals().memory > most {
-			r.noteDropped(f.t, f.e, archive.NoMemory, "")
-			f.t.remove(f.e)
+		if r.totals().memory > limit {
+			r.noteDropped(ref.table, ref.entry, archive.NoMemory, "")
+			ref.table.remove(ref.entry)
 			r.trimmedAtLoad = true
 		} else {
-			f.t.makeNewest(f.e)
+			ref.table.makeNewest(ref.entry)
 		}
 	}
-	return most
+	return limit
 }

@@ -26,8 +26,8 @@ type shard struct {
 }
 
 type bucket struct {
-	hash uint64
-	e    *entry // nil: the bucket is free
+	hash  uint64
+	entry *entry // nil: the bucket is free
 }
 
 // hashSeed is random in each process, so that nobody can choose keys with equal hashes.
@@ -52,11 +52,11 @@ func (x *index) find(hash uint64, key string) *entry {
 
 	for {
 		s := &p.buckets[at]
-		if s.e == nil {
+		if s.entry == nil {
 			return nil
 		}
-		if s.hash == hash && s.e.key() == key {
-			return s.e
+		if s.hash == hash && s.entry.key() == key {
+			return s.entry
 		}
 		at = (at + 1) & (len(p.buckets) - 1)
 	}
@@ -69,7 +69,7 @@ func (x *index) prefetch(hash uint64) *entry {
 	if p.used == 0 {
 		return nil
 	}
-	return p.buckets[at].e
+	return p.buckets[at].entry
 }
 
 // add adds an entry whose key is not in the index.
@@ -80,7 +80,7 @@ func (x *index) add(e *entry) {
 		old := p.buckets
 		p.buckets = make([]bucket, max(8, 2*len(old)))
 		for _, s := range old {
-			if s.e != nil {
+			if s.entry != nil {
 				p.put(s)
 			}
 		}
@@ -93,7 +93,7 @@ func (x *index) add(e *entry) {
 func (p *shard) put(s bucket) {
 	mask := len(p.buckets) - 1
 	at := int(s.hash) & mask
-	for p.buckets[at].e != nil {
+	for p.buckets[at].entry != nil {
 		at = (at + 1) & mask
 	}
 	p.buckets[at] = s
@@ -102,7 +102,7 @@ func (p *shard) put(s bucket) {
 // bucketOf returns where in the index an entry is. The entry must be in the index.
 func (x *index) bucketOf(e *entry) (p *shard, at int) {
 	p, at = x.locate(hashOf(e.key()))
-	for p.buckets[at].e != e {
+	for p.buckets[at].entry != e {
 		at = (at + 1) & (len(p.buckets) - 1)
 	}
 	return p, at
@@ -111,7 +111,7 @@ func (x *index) bucketOf(e *entry) (p *shard, at int) {
 // replace makes the index point to e instead of old, which has the same key.
 func (x *index) replace(old, e *entry) {
 	p, at := x.bucketOf(old)
-	p.buckets[at].e = e
+	p.buckets[at].entry = e
 }
 
 // remove removes an entry, which must be in the index.
@@ -122,7 +122,7 @@ func (x *index) remove(e *entry) {
 
 	// Backward-shift deletion: move later entries into the gap, but never to before their home position,
 	// where a lookup starts probing.
-	for next := (at + 1) & mask; p.buckets[next].e != nil; next = (next + 1) & mask {
+	for next := (at + 1) & mask; p.buckets[next].entry != nil; next = (next + 1) & mask {
 		home := int(p.buckets[next].hash) & mask
 		if (next-home)&mask >= (next-at)&mask {
 			p.buckets[at] = p.buckets[next]
@@ -137,5 +137,5 @@ func (p bucket) compare(o bucket) int {
 	if p.hash != o.hash { // nearly always true, and quicker than reading the keys
 		return cmp.Compare(p.hash, o.hash)
 	}
-	return strings.Compare(p.e.key(), o.e.key())
+	return strings.Compare(p.entry.key(), o.entry.key())
 }

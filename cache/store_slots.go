@@ -20,7 +20,7 @@ type slots struct {
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
 // oldest entry.
 type slot struct {
-	e            *entry // nil: the slot is free
+	entry        *entry // nil: the slot is free
 	newer, older uint32 // neighbours in the order of use
 	expiryTick   int64  // when the entry is next checked for expiry, in units of wheelTick; 0: never
 }
@@ -67,7 +67,7 @@ func (s *slots) add(e *entry) {
 		s.highWaterMark++
 	}
 
-	s.at(e.slot).e = e
+	s.at(e.slot).entry = e
 	s.usedCount++
 }
 
@@ -76,7 +76,7 @@ func (s *slots) remove(e *entry) {
 	s.noteChange(e.slot)
 
 	at := s.at(e.slot)
-	at.e = nil
+	at.entry = nil
 	at.older = s.firstFree
 	s.firstFree = e.slot
 	e.slot = 0
@@ -100,16 +100,16 @@ func (s *slots) markMessageUsed(i uint32) {
 // oldest returns the least recently used entry that is not in flight, or nil.
 func (s *slots) oldest() *entry {
 	s.applyRecentUses()
-	return s.at(s.at(0).newer).e
+	return s.at(s.at(0).newer).entry
 }
 
 // oldestMessage returns the first in the list of finished messages, or nil.
-func (s *slots) oldestMessage() *entry { return s.at(s.at(messageListHead).newer).e }
+func (s *slots) oldestMessage() *entry { return s.at(s.at(messageListHead).newer).entry }
 
 // newest returns the most recently used entry that is not in flight, or nil.
 func (s *slots) newest() *entry {
 	s.applyRecentUses()
-	return s.at(s.at(0).older).e
+	return s.at(s.at(0).older).entry
 }
 
 // applyRecentUses moves the slots in s.recentlyUsed to the newest end of the LRU list. The first loop only prefetches

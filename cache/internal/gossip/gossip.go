@@ -36,8 +36,8 @@ const (
 	// longer because a peer that misses the leave message still expects the instance at the old address, and
 	// rejects the new one until it has declared the instance dead.
 	moveTimeout = 4 * gossipInterval
-	// leaveSend is a pause after memberlist's Leave, which can return before the last datagram is sent.
-	leaveSend = 10 * time.Millisecond
+	// pauseAfterLeave is a pause after memberlist's Leave, which can return before the last datagram is sent.
+	pauseAfterLeave = 10 * time.Millisecond
 )
 
 // maxDatagrams is the length of the queue of received datagrams.
@@ -80,14 +80,14 @@ type Gossip struct {
 	datagrams chan *memberlist.Packet // received packets that memberlist will read
 	conns     chan net.Conn           // connections that memberlist will read
 
-	changed chan struct{} // raised when this instance's description changes
-	moved   chan struct{} // raised when the cache's address changes, or when plaintext becomes allowed or forbidden
-	due     chan struct{} // raised when there may be an address to join
+	changed chan struct{} // notified when this instance's description changes
+	moved   chan struct{} // notified when the cache's address changes, or when plaintext becomes allowed or forbidden
+	joinDue chan struct{} // notified when there may be an address to join
 
 	mu      sync.Mutex // guards the fields below
-	life    *delegate  // the running instance of memberlist; callbacks of earlier ones are ignored
+	running *delegate  // the running instance of memberlist; callbacks of earlier ones are ignored
 	about   string     // the text that SetAbout has published
-	there   map[ID]Member
+	members map[ID]Member
 	targets map[string]*target // addresses to join, by host:port
 }
 
@@ -100,13 +100,13 @@ func New(cfg Config) *Gossip {
 		conns:     make(chan net.Conn),
 		changed:   make(chan struct{}, 1),
 		moved:     make(chan struct{}, 1),
-		due:       make(chan struct{}, 1),
-		there:     map[ID]Member{},
+		joinDue:   make(chan struct{}, 1),
+		members:   map[ID]Member{},
 		targets:   map[string]*target{},
 	}
 
 	for _, p := range cfg.Peers {
-		g.targets[p] = &target{fixed: true}
+		g.targets[p] = &target{configured: true}
 	}
 
 	g.keyring, _ = memberlist.NewKeyring(nil, nil) // cannot fail without keys
@@ -114,8 +114,8 @@ func New(cfg Config) *Gossip {
 	return g
 }
 
-// raise wakes the goroutine that waits on the channel. Calls before it has woken up count as one.
-func raise(signal chan<- struct{}) {
+// notify wakes the goroutine that waits on the channel. Calls before it has woken up count as one.
+func notify(signal chan<- struct{}) {
 	select {
 	case signal <- struct{}{}:
 	default:
@@ -123,10 +123,10 @@ func raise(signal chan<- struct{}) {
 }
 
 // RoleChanged makes gossip announce what Config.Role returns now. It does not block.
-func (g *Gossip) RoleChanged() { raise(g.changed) }
+func (g *Gossip) RoleChanged() { notify(g.changed) }
 
 // Restart makes this instance leave and rejoin, which is necessary when its address has changed. It does not block.
-func (g *Gossip) Restart() { raise(g.moved) }
+func (g *Gossip) Restart() { notify(g.moved) }
 
 // KeysChanged makes gossip use the keys that Config.Keys returns now, in place of the previous ones.
 func (g *Gossip) KeysChanged(previous *secure.Keys) {
@@ -187,11 +187,11 @@ func (g *Gossip) Run(ctx context.Context) error {
 // runMemberlist starts memberlist and runs it until ctx ends or it needs a restart. A memberlist goroutine
 // that is waiting for a probe reply may outlive the call by a few seconds.
 func (g *Gossip) runMemberlist(ctx context.Context) error {
-	open, hang := context.WithCancel(context.Background())
-	defer hang()
+	open, closeConns := context.WithCancel(context.Background())
+	defer closeConns()
 	d := &delegate{g}
 	g.mu.Lock()
-	g.life = d
+	g.running = d
 	g.mu.Unlock()
 
 	m, err := memberlist.Create(g.config(d, &transport{g, open}))
@@ -222,17 +222,17 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 		}
 	}
 
-	hang()
+	closeConns()
 	parts.Wait()
-	g.goodbye(m, timeout)
+	g.announceLeave(m, timeout)
 	_ = m.Shutdown() // always returns nil
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.life = nil
-	for id := range g.there {
+	g.running = nil
+	for id := range g.members {
 		if ctx.Err() == nil { // memberlist starts anew, and will report the members again
-			g.gone(id, 0)
+			g.removeMember(id, 0)
 		}
 	}
 	return nil
@@ -243,22 +243,22 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 // way.
 const byeSize = 1 + len(ID{})
 
-// goodbye announces to the other instances that this one is leaving.
-func (g *Gossip) goodbye(m *memberlist.Memberlist, timeout time.Duration) {
-	there := g.Members()
-	if len(there) == 0 {
+// announceLeave announces to the other instances that this one is leaving.
+func (g *Gossip) announceLeave(m *memberlist.Memberlist, timeout time.Duration) {
+	members := g.Members()
+	if len(members) == 0 {
 		return
 	}
 
 	bye := append([]byte{'B'}, g.cfg.Instance[:]...)
-	for _, p := range there { // If this message is lost, the peer only makes a few needless attempts to rejoin.
+	for _, p := range members { // If this message is lost, the peer only makes a few needless attempts to rejoin.
 		_ = m.SendToAddress(memberlist.Address{Addr: p.gossip.String()}, bye)
 	}
 
 	if err := m.Leave(timeout); err != nil {
 		g.cfg.Log.Debug().Err(err).Msg("The cache stopped before all instances were notified that it is leaving")
 	}
-	time.Sleep(leaveSend)
+	time.Sleep(pauseAfterLeave)
 }
 
 // Members returns the other instances, sorted by their ids.
@@ -266,7 +266,7 @@ func (g *Gossip) Members() []Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	byID := func(a, b Member) int { return slices.Compare(a.Instance[:], b.Instance[:]) }
-	return slices.SortedFunc(maps.Values(g.there), byID)
+	return slices.SortedFunc(maps.Values(g.members), byID)
 }
 
 // replaceKeys replaces the keys in memberlist's key ring. The first one is used for sending.

@@ -60,7 +60,7 @@ func TestKeysChanged(t *testing.T) {
 func TestDelegate(t *testing.T) {
 	g := newIdle(t, func() *secure.Keys { return derived("") })
 	d := &delegate{g}
-	g.life = d
+	g.running = d
 	sound := func() *memberlist.Node {
 		meta := appendMeta(nil, metaHead{Tag: testTag, Port: 7000}, "x")
 		return &memberlist.Node{Name: nodeName(ID{9}), Addr: []byte{10, 0, 0, 9}, Port: 7000, Meta: meta}

@@ -17,28 +17,28 @@ import (
 // never heal. Gossip therefore keeps retrying three kinds of addresses: configured peers, addresses from
 // heartbeats or beacons, and members that disappeared without announcing it.
 const (
-	joinFirst  = time.Second      // the pause after the first failed join; it doubles from then on
-	joinLast   = 20 * time.Second // the longest pause between two tries; jitter adds up to half of it
-	joinHeard  = 5 * time.Second  // the longest pause while heartbeats or beacons still name the address
-	joinAtOnce = 4
+	minJoinPause       = time.Second      // the pause after the first failed join; it doubles from then on
+	maxJoinPause       = 20 * time.Second // the longest pause between two tries; jitter adds up to half of it
+	announcedJoinPause = 5 * time.Second  // the longest pause while heartbeats or beacons still name the address
+	maxParallelJoins   = 4
 	// joinPace, multiplied by the number of known members, is the pause between two joins. Without it, N
 	// instances that start together would all join each other and exchange N³ member records. A few joins are
 	// enough, because each one transfers the full member list.
 	joinPace = 25 * time.Millisecond
-	// joinSettled is how often a configured peer is resolved again after a successful join, in case its
+	// recheckPause is how often a configured peer is resolved again after a successful join, in case its
 	// address has changed or it is no longer a member.
-	joinSettled    = 30 * time.Second
+	recheckPause   = 30 * time.Second
 	maxTargets     = 256 // maximum number of addresses to join; beyond it, only configured ones are sure to stay
 	resolveTimeout = 2 * time.Second
 )
 
 // target is an address that gossip tries to join.
 type target struct {
-	fixed bool          // the configuration names the address
-	lost  ID            // the member that had this address before it disappeared
-	next  time.Time     // when to try the address again
-	wait  time.Duration // the last pause between two tries
-	busy  bool          // a join is under way
+	configured bool          // the configuration names the address
+	lost       ID            // the member that had this address before it disappeared
+	next       time.Time     // when to try the address again
+	wait       time.Duration // the last pause between two tries
+	busy       bool          // a join is under way
 
 	expected ID // the instance that is known to have this address now; if zero, any instance is accepted
 }
@@ -67,11 +67,11 @@ func (g *Gossip) Expect(id ID, a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	a = port.Unzoned(a)
-	if !dialable(a) || a == g.cfg.Port.Addr() || g.there[id].gossip == a {
+	if !dialable(a) || a == g.cfg.Port.Addr() || g.members[id].gossip == a {
 		return
 	}
 
-	t := g.addTarget(a, ID{}, 0, timing.Jitter(joinFirst))
+	t := g.addTarget(a, ID{}, 0, timing.Jitter(minJoinPause))
 	t.expected = id
 	t.wait = 0
 }
@@ -84,12 +84,12 @@ func (g *Gossip) Seeks(a netip.AddrPort) bool {
 }
 
 // scheduleJoin schedules an attempt to join address a after the given delay. It skips the address of a
-// current member. An attempt that is already scheduled is brought forward, to at most joinHeard from now.
+// current member. An attempt that is already scheduled is brought forward, to at most announcedJoinPause from now.
 func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 	if !dialable(a) || a == g.cfg.Port.Addr() || g.hasMemberAt(a) {
 		return
 	}
-	g.addTarget(a, lost, after, joinHeard)
+	g.addTarget(a, lost, after, announcedJoinPause)
 }
 
 // addTarget returns the target for address a. A new one is due after the given delay, and a known one within atMost.
@@ -105,20 +105,20 @@ func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duratio
 			if len(g.targets) < maxTargets {
 				break
 			}
-			if !t.fixed {
+			if !t.configured {
 				delete(g.targets, old)
 			}
 		}
 		g.targets[name] = &target{lost: lost, next: now.Add(after)}
 	}
 
-	raise(g.due)
+	notify(g.joinDue)
 	return g.targets[name]
 }
 
 // hasMemberAt reports whether a member has this address.
 func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
-	for _, m := range g.there {
+	for _, m := range g.members {
 		if m.gossip == a {
 			return true
 		}
@@ -126,13 +126,13 @@ func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 	return false
 }
 
-// joined removes an address from the join targets after a successful join. A configured peer stays a target,
-// and is tried again after joinSettled.
-func (g *Gossip) joined(name string) {
-	if t := g.targets[name]; t != nil && t.fixed {
+// noteJoined removes an address from the join targets after a successful join. A configured peer stays a target,
+// and is tried again after recheckPause.
+func (g *Gossip) noteJoined(name string) {
+	if t := g.targets[name]; t != nil && t.configured {
 		t.expected = ID{}
 		t.wait = 0
-		t.next = time.Now().Add(timing.Jitter(joinSettled))
+		t.next = time.Now().Add(timing.Jitter(recheckPause))
 	} else {
 		delete(g.targets, name)
 	}
@@ -142,12 +142,12 @@ func (g *Gossip) joined(name string) {
 func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 	var joins errgroup.Group
 	defer func() { _ = joins.Wait() }() // no join returns an error
-	joins.SetLimit(joinAtOnce)
+	joins.SetLimit(maxParallelJoins)
 
 	for ctx.Err() == nil {
 		name, pause := g.nextTarget()
 		if name == "" {
-			timing.Sleep(ctx, g.due, pause)
+			timing.Sleep(ctx, g.joinDue, pause)
 			continue
 		}
 
@@ -167,7 +167,7 @@ func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 func (g *Gossip) nextTarget() (name string, pause time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	pause = joinLast
+	pause = maxJoinPause
 	for name, t := range g.targets {
 		if t.busy {
 			continue
@@ -207,14 +207,14 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	defer g.mu.Unlock()
 	if t := g.targets[name]; t != nil {
 		t.busy = false
-		t.wait = min(max(joinFirst, 2*t.wait), joinLast)
+		t.wait = min(max(minJoinPause, 2*t.wait), maxJoinPause)
 		t.next = time.Now().Add(timing.Jitter(t.wait))
 	}
 
 	if err == nil {
-		g.joined(name)
+		g.noteJoined(name)
 	}
-	raise(g.due)
+	notify(g.joinDue)
 }
 
 // needsJoin reports whether the target with the given name still lacks its member at address a.
@@ -223,7 +223,7 @@ func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
 	defer g.mu.Unlock()
 	t := g.targets[name]
 
-	for _, m := range g.there {
+	for _, m := range g.members {
 		if m.gossip == a && (t == nil || t.isMetBy(m)) {
 			return false
 		}

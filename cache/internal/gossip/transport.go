@@ -78,8 +78,8 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 		return nil, err
 	}
 
-	life, end := context.WithTimeout(t.open, 3*timeout) // after that, memberlist no longer needs the connection
-	context.AfterFunc(life, func() {
+	connCtx, end := context.WithTimeout(t.open, 3*timeout) // after that, memberlist no longer needs the connection
+	context.AfterFunc(connCtx, func() {
 		end()
 		_ = conn.Close()
 	})

@@ -31,37 +31,37 @@ const (
 
 // Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
 type Port struct {
-	now   atomic.Pointer[bound]
-	outer atomic.Pointer[netip.AddrPort] // see Advertise
-	warn  func(subject string) *zerolog.Event
+	current    atomic.Pointer[sockets]
+	advertised atomic.Pointer[netip.AddrPort] // see Advertise
+	warn       func(subject string) *zerolog.Event
 }
 
 // New returns a Port with the given sockets. warn begins a warning about a subject, or returns nil to suppress it.
 func New(l net.Listener, packets net.PacketConn, warn func(subject string) *zerolog.Event) *Port {
 	p := &Port{warn: warn}
-	p.now.Store(newBound(l, packets))
+	p.current.Store(newSockets(l, packets))
 	return p
 }
 
-// bound has the TCP and the UDP socket that are bound to one address.
-type bound struct {
+// sockets has the TCP and the UDP socket that are bound to one address.
+type sockets struct {
 	listener net.Listener
 	packets  net.PacketConn
 	local    netip.AddrPort // address of the sockets, with the zone if it is a link-local IPv6 address
 	addr     netip.AddrPort // address that other instances use, without a zone
 }
 
-func newBound(l net.Listener, p net.PacketConn) *bound {
+func newSockets(l net.Listener, p net.PacketConn) *sockets {
 	a, _ := netip.ParseAddrPort(l.Addr().String()) // after an error the address is invalid, which the cache reports
-	return &bound{listener: l, packets: p, local: a, addr: Unzoned(advertised(a))}
+	return &sockets{listener: l, packets: p, local: a, addr: Unzoned(advertised(a))}
 }
 
-func (b *bound) close() error { return errors.Join(b.listener.Close(), b.packets.Close()) }
+func (b *sockets) close() error { return errors.Join(b.listener.Close(), b.packets.Close()) }
 
 // Replace closes the sockets, and uses the given ones from now on. The copies that ListenerFile has returned stop
 // listening too, so that the old address can be used again.
 func (p *Port) Replace(l net.Listener, packets net.PacketConn) {
-	old := p.now.Swap(newBound(l, packets))
+	old := p.current.Swap(newSockets(l, packets))
 	shared, err := listenerFile(old.listener)
 	_ = old.close()
 	if err == nil {
@@ -71,25 +71,25 @@ func (p *Port) Replace(l net.Listener, packets net.PacketConn) {
 }
 
 // Close closes both sockets.
-func (p *Port) Close() error { return p.now.Load().close() }
+func (p *Port) Close() error { return p.current.Load().close() }
 
 // CloseListener closes the TCP socket only.
-func (p *Port) CloseListener() { _ = p.now.Load().listener.Close() }
+func (p *Port) CloseListener() { _ = p.current.Load().listener.Close() }
 
 // ClosePackets closes the UDP socket only.
-func (p *Port) ClosePackets() { _ = p.now.Load().packets.Close() }
+func (p *Port) ClosePackets() { _ = p.current.Load().packets.Close() }
 
 // ListenerFile returns a copy of the TCP socket for another process. The caller closes it.
-func (p *Port) ListenerFile() (*os.File, error) { return listenerFile(p.now.Load().listener) }
+func (p *Port) ListenerFile() (*os.File, error) { return listenerFile(p.current.Load().listener) }
 
 // Local returns the address of the sockets, with the zone if it is a link-local IPv6 address.
-func (p *Port) Local() netip.AddrPort { return p.now.Load().local }
+func (p *Port) Local() netip.AddrPort { return p.current.Load().local }
 
 // Addr returns the address that other instances use.
 func (p *Port) Addr() netip.AddrPort {
-	own := p.now.Load().addr
-	if outer := p.outer.Load(); outer != nil && outer.Addr().IsValid() {
-		return Unzoned(netip.AddrPortFrom(outer.Addr(), cmp.Or(outer.Port(), own.Port())))
+	own := p.current.Load().addr
+	if override := p.advertised.Load(); override != nil && override.Addr().IsValid() {
+		return Unzoned(netip.AddrPortFrom(override.Addr(), cmp.Or(override.Port(), own.Port())))
 	}
 	return own
 }
@@ -105,13 +105,13 @@ func (p *Port) Own() netip.Addr {
 
 // Advertise sets the address that other instances use. If its port is 0, they use the port of the sockets. If it is the
 // zero value, they use the sockets' address too.
-func (p *Port) Advertise(at netip.AddrPort) { p.outer.Store(&at) }
+func (p *Port) Advertise(at netip.AddrPort) { p.advertised.Store(&at) }
 
 // Zoned adds this host's zone to a link-local address. Other instances send such addresses without a
 // zone, because zones differ from host to host.
 func (p *Port) Zoned(a netip.AddrPort) netip.AddrPort {
 	if a.Addr().Is6() && a.Addr().IsLinkLocalUnicast() && a.Addr().Zone() == "" {
-		return netip.AddrPortFrom(a.Addr().WithZone(p.now.Load().local.Addr().Zone()), a.Port())
+		return netip.AddrPortFrom(a.Addr().WithZone(p.current.Load().local.Addr().Zone()), a.Port())
 	}
 	return a
 }
@@ -126,8 +126,8 @@ func Unzoned(a netip.AddrPort) netip.AddrPort {
 func (p *Port) backOff(ctx context.Context, what string, err error, fails int) bool {
 	noDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 	noMemory := errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.ENOMEM)
-	passes := noDescriptors || noMemory
-	if errors.Is(err, net.ErrClosed) || (!passes && fails >= maxFails) {
+	isTemporary := noDescriptors || noMemory
+	if errors.Is(err, net.ErrClosed) || (!isTemporary && fails >= maxFails) {
 		return false
 	}
 
@@ -139,7 +139,7 @@ func (p *Port) backOff(ctx context.Context, what string, err error, fails int) b
 // Accept accepts connections until the TCP socket is closed, and passes each one to the callback, which must not
 // wait for the other end.
 func (p *Port) Accept(ctx context.Context, do func(net.Conn)) error {
-	return p.withSockets(func(b *bound) error { return p.AcceptOn(ctx, b.listener, do) })
+	return p.withSockets(func(b *sockets) error { return p.AcceptOn(ctx, b.listener, do) })
 }
 
 // AcceptOn is like Accept for any listener.
@@ -163,13 +163,13 @@ func (p *Port) AcceptOn(ctx context.Context, l net.Listener, do func(net.Conn)) 
 
 // Send sends a datagram.
 func (p *Port) Send(b []byte, to netip.AddrPort) error {
-	_, err := p.now.Load().packets.WriteTo(b, net.UDPAddrFromAddrPort(p.Zoned(to)))
+	_, err := p.current.Load().packets.WriteTo(b, net.UDPAddrFromAddrPort(p.Zoned(to)))
 	return err
 }
 
 // Receive passes each datagram to the callback until the UDP socket is closed. The callback must not keep b.
 func (p *Port) Receive(ctx context.Context, do func(b []byte, from net.Addr)) error {
-	return p.withSockets(func(b *bound) error { return p.receive(ctx, b.packets, do) })
+	return p.withSockets(func(b *sockets) error { return p.receive(ctx, b.packets, do) })
 }
 
 func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte, net.Addr)) error {
@@ -197,10 +197,10 @@ func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte,
 
 // withSockets runs the callback on the current sockets. If it fails because Replace has replaced them, it
 // is retried on the new ones.
-func (p *Port) withSockets(do func(*bound) error) error {
+func (p *Port) withSockets(do func(*sockets) error) error {
 	for {
-		b := p.now.Load()
-		if err := do(b); err == nil || p.now.Load() == b {
+		b := p.current.Load()
+		if err := do(b); err == nil || p.current.Load() == b {
 			return err
 		}
 	}

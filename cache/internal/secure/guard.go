@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// These limits keep idle connections from locking out real peers. At most MaxStrangers incoming connections may be in
-// the handshake or carry gossip at once. At the limit, a new connection replaces the oldest one, or is refused if all
-// are younger than fairTime.
+// These limits keep idle connections from locking out real peers. At most MaxUnauthenticated incoming connections may
+// be in the handshake or carry gossip at once. At the limit, a new connection replaces the oldest one, or is refused if
+// all are younger than minHandshakeTime.
 const (
-	StrangerTime = 2 * time.Second        // how long the other end may take for each of its first messages
-	fairTime     = 100 * time.Millisecond // enough for a handshake on a busy machine
-	MaxStrangers = 256                    // enough for a stream and a gossip connection from each of 100 instances
+	HandshakeTimeout   = 2 * time.Second        // how long the other end may take for each of its first messages
+	minHandshakeTime   = 100 * time.Millisecond // enough for a handshake on a busy machine
+	MaxUnauthenticated = 256                    // enough for a stream and gossip from each of 100 instances
 )
 
 // Errors of [Guard.Track].
@@ -55,7 +55,7 @@ func (g *Guard) SetKeys(keys *Keys) (previous *Keys) {
 
 	previous = g.keys.Swap(keys)
 	for c := range g.conns {
-		if c.known && !g.admits(c) {
+		if c.authenticated && !g.admits(c) {
 			_ = c.Close()
 		}
 	}
@@ -72,8 +72,8 @@ func (g *Guard) admits(c *Conn) bool {
 	return slices.Contains(keys.stream, c.key)
 }
 
-// Track registers a connection, so that other goroutines can close it. It also enforces MaxStrangers, the limit on
-// incoming connections that [Guard.Admit] has not admitted.
+// Track registers a connection, so that other goroutines can close it. It also enforces MaxUnauthenticated, the limit
+// on incoming connections that [Guard.Admit] has not admitted.
 func (g *Guard) Track(c *Conn) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -81,19 +81,19 @@ func (g *Guard) Track(c *Conn) error {
 		return ErrClosed
 	}
 
-	strangers := 0
+	unauthenticated := 0
 	oldest := c
 	for o := range g.conns {
-		if !o.known && !o.dialled {
-			strangers++
+		if !o.authenticated && !o.dialled {
+			unauthenticated++
 			if o.since.Before(oldest.since) {
 				oldest = o
 			}
 		}
 	}
 
-	if !c.dialled && strangers >= MaxStrangers {
-		if c.since.Sub(oldest.since) < fairTime {
+	if !c.dialled && unauthenticated >= MaxUnauthenticated {
+		if c.since.Sub(oldest.since) < minHandshakeTime {
 			return ErrCrowded
 		}
 		delete(g.conns, oldest)
@@ -111,7 +111,7 @@ func (g *Guard) Admit(c *Conn) error {
 	if !g.admits(c) {
 		return ErrWrongKey
 	}
-	c.known = true
+	c.authenticated = true
 	return nil
 }
 

@@ -130,7 +130,7 @@ func (g *Guard) Server(c *Conn, first byte) error {
 // buffer.
 func (c *Conn) setKey(k streamKey) {
 	c.key = k
-	c.in = bufio.NewReaderSize(c.in, pipeSize)
+	c.in = bufio.NewReaderSize(c.in, tlsBufferSize)
 }
 
 // encrypt begins TLS, as the client or as the server, and returns the channel binding: 32 bytes that only the
@@ -145,7 +145,7 @@ func (c *Conn) encrypt(end func(net.Conn, *tls.Config) *tls.Conn, certs ...tls.C
 	})
 
 	if err := c.tls.Handshake(); err != nil {
-		if !explained(err) {
+		if !hasKnownCause(err) {
 			err = fmt.Errorf("%w: %w", frame.ErrMalformed, err)
 		}
 		return nil, err
@@ -155,8 +155,8 @@ func (c *Conn) encrypt(end func(net.Conn, *tls.Config) *tls.Conn, certs ...tls.C
 	return state.ExportKeyingMaterial(bindingLabel, nil, bindingSize)
 }
 
-// explained reports whether a failed TLS handshake has another cause than malformed data.
-func explained(err error) bool {
+// hasKnownCause reports whether a failed TLS handshake has another cause than malformed data.
+func hasKnownCause(err error) bool {
 	_, network := errors.AsType[net.Error](err)
 	_, dead := errors.AsType[*DeadError](err)
 	ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)

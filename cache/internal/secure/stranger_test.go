@@ -222,13 +222,13 @@ func TestCrowd(t *testing.T) {
 			}
 		}
 		closed := func(i int) bool { return conns[i].Conn.(*silent).closed }
-		for range MaxStrangers {
+		for range MaxUnauthenticated {
 			enter(false, nil)
-			time.Sleep(fairTime / MaxStrangers / 2)
+			time.Sleep(minHandshakeTime / MaxUnauthenticated / 2)
 		}
 		enter(false, ErrCrowded)
 		enter(true, nil)
-		time.Sleep(fairTime)
+		time.Sleep(minHandshakeTime)
 		enter(false, nil)
 		if !closed(0) || closed(1) || g.Forget(conns[0]) {
 			t.Error("not the oldest was pushed out")

@@ -40,7 +40,7 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.promote(3)
-	b.mu1(func(*replica) { b.adoptPendingOrphans() })
+	b.mu1(func(*replica) { b.adoptPendingDiverged() })
 	if _, ok := b.named().Get("only a"); ok {
 		t.Error("the next term has restored an entry that was removed after the merge")
 	}
@@ -74,8 +74,8 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 		a.mu1(func(r *replica) { r.clockOffset = 1000 })
 		a.promote(2)
 		a.write("done", false, "1", "2")
-		o := &orphan{orphanID: orphanID{DefaultName, "k", Reign{1, InstanceID{9}}}, value: []byte("done")}
-		if err := a.adoptOrphans(o.append(nil)); err != nil {
+		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}}, value: []byte("done")}
+		if err := a.adoptDiverged(o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {

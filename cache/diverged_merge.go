@@ -4,12 +4,12 @@ import "bytes"
 
 // Work that one side of a split has completed stays completed, whichever side remains master. The times of two writes
 // do not show whether an entry in flight repeats completed work by mistake or on purpose, but its value may. So
-// Config.Merge decides about the values that it can decode, before the rules of orphan_revive.go apply. See PROTOCOL.md
-// §10.4.
+// Config.Merge decides about the values that it can decode, before the rules of diverged_revive.go apply. See
+// PROTOCOL.md §10.4.
 
 // mergedEntry merges a diverged entry with the current entry of its key in t, by Config.Merge. The value is nil if the
 // ordinary rules apply. It may share the memory of either entry.
-func (c *core) mergedEntry(t *table, o *orphan) (value []byte, inFlight bool) {
+func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight bool) {
 	if t.isArchive() {
 		return c.mergedArchiveEntry(t, o), false
 	}
@@ -18,7 +18,7 @@ func (c *core) mergedEntry(t *table, o *orphan) (value []byte, inFlight bool) {
 		return nil, false
 	}
 
-	e := t.peek(t.keyOfOrphan(o))
+	e := t.peek(t.keyOfDiverged(o))
 	var current []byte
 	if e != nil {
 		current = e.value()
@@ -38,7 +38,7 @@ func (c *core) mergedEntry(t *table, o *orphan) (value []byte, inFlight bool) {
 }
 
 // mayMerge reports whether Config.Merge applies to a diverged entry of t.
-func (c *core) mayMerge(t *table, o *orphan) bool {
+func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
 	if c.cfg.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {
 		return false
@@ -48,23 +48,23 @@ func (c *core) mayMerge(t *table, o *orphan) bool {
 	return !isMapEntry && !c.wasNeverAcknowledged(t, o)
 }
 
-// mergeOrphan writes the result of mergedEntry to the table. It returns false if there is no result, so that the
+// mergeDiverged writes the result of mergedEntry to the table. It returns false if there is no result, so that the
 // ordinary rules apply.
-func (c *orphanAdopter) mergeOrphan(t *table, o *orphan) bool {
+func (c *divergedAdopter) mergeDiverged(t *table, o *divergedEntry) bool {
 	value, inFlight := c.mergedEntry(t, o)
 	if value == nil {
 		return false
 	}
 
-	key := t.keyOfOrphan(o)
+	key := t.keyOfDiverged(o)
 	if e := t.peek(key); e == nil {
-		c.writeForOrphan(t, key, value, o.writtenAt, inFlight)
+		c.writeForDiverged(t, key, value, o.writtenAt, inFlight)
 	} else if e.inFlight != inFlight || !bytes.Equal(e.value(), value) {
-		c.writeForOrphan(t, key, bytes.Clone(value), max(o.writtenAt, e.writtenAt), inFlight)
+		c.writeForDiverged(t, key, bytes.Clone(value), max(o.writtenAt, e.writtenAt), inFlight)
 	}
 
 	if !inFlight {
-		c.dropInFlightOrphans(t, o.key)
+		c.dropDivergedInFlight(t, o.key)
 		c.roomFreed.broadcast()
 	}
 	return true
@@ -72,7 +72,7 @@ func (c *orphanAdopter) mergeOrphan(t *table, o *orphan) bool {
 
 // isRestoredByMerge reports whether a master with the copy r will merge o in such a way that o becomes the current
 // entry of its key.
-func (c *core) isRestoredByMerge(r *replica, o *orphan) bool {
+func (c *core) isRestoredByMerge(r *replica, o *divergedEntry) bool {
 	t := r.tableNamed(o.table)
 	if t == nil {
 		return false

@@ -85,9 +85,9 @@ func TestFinishedOrphanStays(t *testing.T) {
 	a.put("k", "of a")
 	adopt := func(from byte, value string, inFlight bool) {
 		t.Helper()
-		o := &orphan{orphanID: orphanID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}}, value: []byte(value),
+		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}}, value: []byte(value),
 			originalRecord: 5, inFlight: inFlight}
-		if err := a.adoptOrphans(o.append(nil)); err != nil {
+		if err := a.adoptDiverged(o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,11 +107,11 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	a.mu1(func(r *replica) {
-		o := &orphan{orphanID: orphanID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"),
+		o := &divergedEntry{divergedID: divergedID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"),
 			originalRecord: 5,
 			inFlight:       true}
 		rec := o.record(0)
-		if err := r.addOrphan(r.tables[0], rec, r.log.Append(rec)); err != nil {
+		if err := r.addDiverged(r.tables[0], rec, r.log.Append(rec)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -193,8 +193,8 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	for n := range 100 {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
-	o := &orphan{orphanID: orphanID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, originalRecord: 5, inFlight: true}
-	if err := a.adoptOrphans(o.append(nil)); err != nil {
+	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, originalRecord: 5, inFlight: true}
+	if err := a.adoptDiverged(o.append(nil)); err != nil {
 		t.Fatal(err)
 	}
 	if flying, listed := a.flying(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {

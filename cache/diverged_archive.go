@@ -7,11 +7,11 @@ import "github.com/interlok-ha/interlok-ha/internal/archive"
 
 // isArchiveNote reports whether a diverged entry is a note of the archive. Notes are adopted first, because they decide
 // which other entries are archived.
-func (o *orphan) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
+func (o *divergedEntry) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
 
-// archiveNotesFirst returns the orphans in the order in which a master has to adopt them.
-func archiveNotesFirst(all []*orphan) []*orphan {
-	var notes, others []*orphan
+// archiveNotesFirst returns the diverged entries in the order in which a master has to adopt them.
+func archiveNotesFirst(all []*divergedEntry) []*divergedEntry {
+	var notes, others []*divergedEntry
 	for _, o := range all {
 		if o.isArchiveNote() {
 			notes = append(notes, o)
@@ -24,19 +24,19 @@ func archiveNotesFirst(all []*orphan) []*orphan {
 
 // adoptArchiveNotes logs the pending diverged entries that are notes of the archive. They stay pending, and are skipped
 // as duplicates later.
-func (c *orphanAdopter) adoptArchiveNotes() {
+func (c *divergedAdopter) adoptArchiveNotes() {
 	if !c.writable {
 		return
 	}
-	for _, o := range c.pendingOrphans {
+	for _, o := range c.pendingDiverged {
 		if o.isArchiveNote() {
-			c.logOrphans([]*orphan{o})
+			c.logDiverged([]*divergedEntry{o})
 		}
 	}
 }
 
 // mergedArchiveEntry is mergedEntry for the archive a.
-func (c *core) mergedArchiveEntry(a *table, o *orphan) []byte {
+func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 	if c.cfg.Quorum && !o.committed {
 		// The evictions that follow this entry are not committed either, so adopting it could only undo a removal.
 		return nil
@@ -47,8 +47,8 @@ func (c *core) mergedArchiveEntry(a *table, o *orphan) []byte {
 	return o.value
 }
 
-// wouldArchive reports whether the archive would remember an orphan of the default cache after its eviction.
-func (c *core) wouldArchive(o *orphan) bool {
+// wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction.
+func (c *core) wouldArchive(o *divergedEntry) bool {
 	a := c.local.archive
 	if a == nil || c.summarize == nil {
 		return false

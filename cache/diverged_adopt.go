@@ -1,0 +1,213 @@
+package cache
+
+import (
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// A slave sends its diverged entries to its master, each as a cache name and a log record. The master appends them to
+// its log, so that all slaves receive them. This is called adopting them.
+
+// divergedAdopter is the part of a Cache that brings diverged entries into the present master's log.
+type divergedAdopter struct {
+	*master
+
+	// pendingDiverged has the diverged entries that are not in the log of the present master yet.
+	pendingDiverged map[divergedID]*divergedEntry
+
+	adoptionEvents     [2]Event // events to emit: one for the adopted entries, and one for the refused ones
+	completionIndex    completionIndex
+	revivedAllDiverged bool // reviveAllDiverged has finished in this term
+}
+
+// addPendingDiverged queues diverged entries for delivery to the current master. Before each one it calls pause, which
+// may release c.mu. If pause returns false, addPendingDiverged stops and returns false.
+func (c *divergedAdopter) addPendingDiverged(all []*divergedEntry, pause func() bool) bool {
+	for _, o := range all {
+		if !pause() {
+			return false
+		}
+		if old := c.pendingDiverged[o.divergedID]; old == nil || old.originalRecord < o.originalRecord {
+			c.pendingDiverged[o.divergedID] = o
+		}
+	}
+	return true
+}
+
+// sendDiverged sends diverged entries to the current master. They stay in pendingDiverged until the master has
+// replicated them back to this slave.
+func sendDiverged(conn *secure.Conn, all []*divergedEntry) error {
+	var b []byte
+	for _, o := range archiveNotesFirst(all) {
+		next := o.append(nil)
+		if len(b) > 0 && len(b)+len(next) > oplog.SegmentSize {
+			if err := sendFrame(conn, frame.Orphans, b); err != nil {
+				return err
+			}
+			b = b[:0]
+		}
+		b = append(b, next...)
+	}
+	return sendFrame(conn, frame.Orphans, b)
+}
+
+// adoptDiverged decodes diverged entries, which a slave has sent, and appends them to the replication log.
+// While writing is stopped by [Cache.Seal], it queues up to maxDiverged of them instead.
+func (c *divergedAdopter) adoptDiverged(body []byte) error {
+	var all []*divergedEntry
+	var rec oplog.Record
+	for len(body) > 0 {
+		size := 1 + int(body[0])
+		if len(body) < size {
+			return errMalformed
+		}
+
+		rest, err := rec.Parse(body[size:])
+		if err != nil {
+			return err
+		}
+		o, err := parseDiverged(string(body[1:size]), &rec)
+		if err != nil {
+			return err
+		}
+		all = append(all, o)
+		body = rest
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.writable || len(c.pendingDiverged)+len(all) <= maxDiverged {
+		c.addPendingDiverged(all, func() bool { return true })
+		c.adoptPendingDiverged()
+	}
+	return nil
+}
+
+// logDiverged appends diverged entries to the replication log. It skips duplicates.
+func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
+	adopted := &c.adoptionEvents[0]
+	refused := &c.adoptionEvents[1]
+	refuse := func(format string, a ...any) {
+		*refused = Event{Type: EventOrphans, Count: refused.Count + 1, Detail: "refused: " + fmt.Sprintf(format, a...)}
+	}
+
+	reported := false
+	for _, o := range all {
+		if o.table == archive.Name {
+			_ = c.declareArchive() // without the cache, the diverged entry is refused below
+		}
+
+		t := c.local.tableNamed(o.table)
+		if t == nil || !t.declaredInLog {
+			refuse("there is no cache %q here", o.table)
+			continue
+		}
+		if c.local.knowsDiverged(o) || t.hasValue(o.key, o.value, o.inFlight) {
+			continue
+		}
+
+		needsRoom := t.divergedCount >= maxDiverged && c.local.diverged[o.divergedID] == nil
+		if needsRoom && !c.evictDiverged() {
+			refuse("there are already %d entries of deposed masters in flight; drop those whose work is done",
+				maxDiverged)
+			continue
+		}
+
+		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
+		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
+			if !c.wasNeverAcknowledged(t, o) && !reported {
+				reported = true
+				const detail = "finished ids were evicted, so work that may be done is not resumed from an instance"
+				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
+			}
+			listed := *o
+			// As a finished entry it can be evicted, and no master of any release revives it.
+			listed.inFlight = false
+			o = &listed
+		}
+
+		if !o.inFlight {
+			// The merge is logged first, because a successor that has the diverged entry's record does not merge it
+			// again.
+			c.mergeDiverged(t, o)
+		}
+
+		rec := o.record(t.cacheIndex)
+		_ = c.local.addDiverged(t, rec, c.local.log.Append(rec)) // cannot fail, because rec was encoded above
+		if t.isArchive() {
+			c.clearDiverged(t, o.key) // The entry is merged now, and of no use to an operator.
+			continue
+		}
+
+		c.reviveDiverged(t, o)
+		if adopted.Count == 0 {
+			detail := "the entries are now in this master's log; the key of the first one is " + o.key
+			*adopted = Event{Type: EventOrphans, Peer: o.term.Instance, From: o.term.Epoch, Detail: detail}
+		}
+		adopted.Count++
+	}
+}
+
+// prunePendingDiverged removes the diverged entries from pendingDiverged that the current master already has. The
+// callback pause may release the lock. If it returns false, prunePendingDiverged stops and returns false.
+func (c *divergedAdopter) prunePendingDiverged(pause func() bool) bool {
+	for id, o := range c.pendingDiverged {
+		if !pause() {
+			return false
+		}
+		t := c.local.tableNamed(o.table)
+		if t != nil && (c.local.knowsDiverged(o) || t.hasValue(o.key, o.value, o.inFlight)) {
+			delete(c.pendingDiverged, id)
+		}
+	}
+	return true
+}
+
+// adoptPendingDiverged moves the entries in pendingDiverged to the replication log, if this instance is the master. It
+// releases the lock between batches, so code that must keep the lock, such as Promote, cannot call it.
+func (c *divergedAdopter) adoptPendingDiverged() {
+	if c.writable && !c.revivedAllDiverged {
+		c.reviveAllDiverged()
+	}
+
+	if c.uptime()-c.completionIndex.usedAt > completionIndexLifetime {
+		c.completionIndex = completionIndex{}
+	}
+
+	c.adoptArchiveNotes()
+	for c.writable && len(c.pendingDiverged) > 0 {
+		if !c.indexCompletions() {
+			c.yieldLock(0)
+			continue
+		}
+
+		var some []*divergedEntry
+		size := 0
+		for id, o := range c.pendingDiverged {
+			delete(c.pendingDiverged, id)
+			some = append(some, o)
+			size += len(o.value)
+			if len(some) == evictionBatchSize || size > oplog.SegmentSize {
+				break
+			}
+		}
+
+		c.logDiverged(some)
+		if len(c.pendingDiverged) == 0 {
+			for _, e := range c.adoptionEvents {
+				if e.Count > 0 {
+					c.emit(e)
+				}
+			}
+			c.adoptionEvents = [2]Event{}
+		}
+
+		c.evictToLimits(c.local.tables[0])
+		c.wakeReaders()
+		c.yieldLock(0)
+	}
+}

@@ -1,0 +1,314 @@
+package cache
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+)
+
+// divergedHeader is the header of a diverged entry in a log record. It has the term, record number and flags of the
+// original write.
+type divergedHeader struct {
+	Term  Reign
+	N     uint64
+	Flags uint8
+}
+
+// flagCommitted is the bit in divergedHeader.Flags that stores the field committed. Releases up to 0.2.0 ignore it.
+const flagCommitted = 2
+
+const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
+
+const (
+	// maxDiverged is the maximum number of diverged entries per table. The master reports in an event how many it
+	// refused because of this limit.
+	maxDiverged = 100_000
+	// maxTombstones limits the number of tombstones in a copy. A tombstone marks a dropped diverged entry, so that no
+	// slave sends it to the master again.
+	maxTombstones = 4 * maxDiverged
+)
+
+// divergedID identifies a diverged entry. A key has at most one diverged entry per term: the last value written in that
+// term.
+type divergedID struct {
+	table, key string
+	term       Reign
+}
+
+// divergedEntry is an entry that a former master wrote, and its successor never received. Released names call it an
+// orphan.
+type divergedEntry struct {
+	divergedID
+	value          []byte
+	originalRecord uint64 // number of its record in the former master's log
+	loggedAsRecord uint64 // record that added this diverged entry to the current log; 0 if not known
+	writtenAt      int64
+	inFlight       bool
+	committed      bool // its write is known to have been committed
+	workCompleted  bool // the cluster has completed this work; not sent to peers
+	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
+}
+
+// record encodes a diverged entry as a record for the log or a snapshot. A dropped one becomes a tombstone
+// (oplog.OpDivergedDropped), which only snapshots contain.
+func (o *divergedEntry) record(cache uint8) *oplog.Record {
+	flags := boolByte(o.inFlight)*oplog.FlagInFlight | boolByte(o.committed)*flagCommitted
+	head := divergedHeader{o.term, o.originalRecord, flags}
+	v, _ := binary.Append(make([]byte, 0, divergedHeaderSize+len(o.value)), binary.BigEndian, head)
+
+	rec := &oplog.Record{
+		Op:        oplog.OpDiverged,
+		Cache:     cache,
+		WrittenAt: o.writtenAt,
+		Key:       []byte(o.key),
+		Value:     append(v, o.value...),
+	}
+	if o.dropped {
+		rec.Op = oplog.OpDivergedDropped
+	}
+	return rec
+}
+
+func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
+	var h divergedHeader
+	if _, err := binary.Decode(rec.Value, binary.BigEndian, &h); err != nil {
+		return nil, errMalformed
+	}
+	return &divergedEntry{
+		divergedID:     divergedID{table, string(rec.Key), h.Term},
+		value:          bytes.Clone(rec.Value[divergedHeaderSize:]),
+		originalRecord: h.N,
+		writtenAt:      rec.WrittenAt,
+		inFlight:       h.Flags&oplog.FlagInFlight != 0,
+		committed:      h.Flags&flagCommitted != 0,
+		dropped:        rec.Op == oplog.OpDivergedDropped,
+	}, nil
+}
+
+// unloggedDivergedRecord is the record number on disk of a diverged entry that is not in the replication log yet.
+const unloggedDivergedRecord = 1<<64 - 1
+
+// removeDiverged removes a diverged entry from its table.
+func (r *replica) removeDiverged(o *divergedEntry) {
+	t := r.tableNamed(o.table)
+	t.accountDiverged(o, -1)
+	t.diverged[o.key] = slices.DeleteFunc(t.diverged[o.key], func(x *divergedEntry) bool { return x == o })
+}
+
+// knowsDiverged reports whether this copy has already seen the diverged entry, even if it has since dropped it.
+func (r *replica) knowsDiverged(o *divergedEntry) bool {
+	known := r.diverged[o.divergedID]
+	return known != nil && known.originalRecord >= o.originalRecord
+}
+
+// addDiverged adds the diverged entry in rec to this copy; n is the record's number in the log. If the diverged entry
+// was already dropped, only a tombstone is stored.
+//
+// A diverged entry that was pending when a file was written becomes pending again, so that the later records of that
+// file have the same effect as before the restart. A copy without the map pendingDiverged stores such a diverged entry
+// like the others.
+func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
+	o, err := parseDiverged(t.spec.Name, rec)
+	if err != nil {
+		return err
+	}
+
+	if n == unloggedDivergedRecord && r.pendingDiverged != nil {
+		r.pendingDiverged[o.divergedID] = o
+		return nil
+	}
+	if own := r.pendingDiverged[o.divergedID]; own != nil && own.originalRecord <= o.originalRecord {
+		delete(r.pendingDiverged, o.divergedID)
+	}
+
+	old := r.diverged[o.divergedID]
+	if old == nil && len(r.diverged) >= r.maxTombstones+r.totals().diverged {
+		r.forgetOneTombstone()
+	}
+	if old != nil && !old.dropped {
+		if o.dropped || old.originalRecord >= o.originalRecord {
+			old.loggedAsRecord = min(old.loggedAsRecord, n)
+			return nil
+		}
+		r.removeDiverged(old)
+	}
+
+	o.loggedAsRecord = n
+	r.diverged[o.divergedID] = o
+	if !o.dropped {
+		t.accountDiverged(o, 1)
+		t.diverged[o.key] = append(t.diverged[o.key], o)
+	}
+
+	if !o.dropped && !o.inFlight {
+		if len(r.divergedEvictionOrder) > 2*r.totals().diverged+evictionBatchSize {
+			r.divergedEvictionOrder = slices.DeleteFunc(r.divergedEvictionOrder, r.isObsolete)
+		}
+		r.divergedEvictionOrder = append(r.divergedEvictionOrder, o)
+	}
+	return nil
+}
+
+// forgetOneTombstone deletes an arbitrary tombstone, to make room for another diverged entry.
+func (r *replica) forgetOneTombstone() {
+	for id, o := range r.diverged {
+		if o.dropped {
+			delete(r.diverged, id)
+			return
+		}
+	}
+}
+
+// isObsolete reports whether a diverged entry has been dropped, or replaced by a newer version.
+func (r *replica) isObsolete(o *divergedEntry) bool {
+	return o.dropped || r.diverged[o.divergedID] != o
+}
+
+func (o *divergedEntry) memory() int64 { return entryMemory(len(o.key), len(o.value)) }
+
+// accountDiverged adds a diverged entry to the table's count and memory usage (sign = 1), or subtracts it (sign = -1).
+func (t *table) accountDiverged(o *divergedEntry, sign int64) {
+	t.divergedMemory += sign * o.memory()
+	t.divergedCount += int(sign)
+	if o.inFlight {
+		t.divergedInFlightMemory += sign * o.memory()
+	}
+}
+
+// dropDiverged removes the diverged entries of a key from this copy.
+func (t *table) dropDiverged(key string) {
+	for _, o := range t.diverged[key] {
+		t.accountDiverged(o, -1)
+		o.dropped = true
+		o.loggedAsRecord = 0
+		o.value = nil
+	}
+	delete(t.diverged, key)
+}
+
+// findDiverged returns the entries that would be lost if the copy newer replaced this one. They were written after the
+// record with the number forked, where the two logs diverge. The limit maxDiverged does not apply to entries in flight.
+//
+// It calls pause before each entry. If pause returns false, the copies may have changed, and findDiverged
+// gives up and returns false.
+func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool) (all []*divergedEntry, ok bool) {
+	if r.log.Last() <= forked {
+		return nil, true
+	}
+
+	add := func(o *divergedEntry) {
+		if !newer.knowsDiverged(o) {
+			all = append(all, o)
+		}
+	}
+
+	for _, inFlight := range []bool{true, false} {
+		for _, t := range r.tables {
+			same := newer.tableNamed(t.spec.Name)
+			for i := range t.slots.highWaterMark {
+				if !pause() {
+					return nil, false
+				}
+				e := t.slots.at(i).entry
+				if e == nil || e.inFlight != inFlight || e.recordNumber <= forked {
+					continue
+				}
+
+				hasRoom := inFlight || t.isArchive() || len(all) < maxDiverged
+				if hasRoom && (same == nil || !same.hasValue(e.key(), e.value(), inFlight)) {
+					id := divergedID{t.spec.Name, strings.Clone(e.key()), r.termAt(e.recordNumber)}
+					add(&divergedEntry{
+						divergedID:     id,
+						value:          bytes.Clone(e.value()),
+						originalRecord: e.recordNumber,
+						writtenAt:      e.writtenAt,
+						inFlight:       e.inFlight,
+						committed:      e.recordNumber <= r.knownCommitPoint,
+					})
+				}
+			}
+		}
+	}
+
+	for _, o := range r.diverged {
+		if !pause() {
+			return nil, false
+		}
+		if !o.dropped && (o.loggedAsRecord == 0 || o.loggedAsRecord > forked) {
+			add(o)
+		}
+	}
+	return all, r.markCompletedDiverged(all, newer, forked, pause)
+}
+
+// append encodes o for sending and appends it to b: first the name of its cache, then a log record.
+func (o *divergedEntry) append(b []byte) []byte {
+	return o.record(0).Append(append(append(b, uint8(len(o.table))), o.table...))
+}
+
+// markCompletedDiverged marks a diverged entry as no longer in flight if the cluster has completed its work. That is so
+// if the diverged entry was in flight before the logs diverged, and is missing from the newer copy, because entries in
+// flight are never evicted. The logs diverged at the record with the number fork.
+//
+// The diverged entries stay listed, because this copy may have restarted the work in a record that is no longer in
+// memory. For pause and the result, see findDiverged.
+func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fork uint64, pause func() bool) bool {
+	if len(all) == 0 || fork == 0 || !r.log.HasAllAfter(fork) {
+		return true
+	}
+
+	type work struct{ over, begunSince bool }
+	lacking := map[uint64]*work{}
+	workOf := map[*divergedEntry]*work{}
+	for _, o := range all {
+		own := r.tableNamed(o.table)
+		other := newer.tableNamed(o.table)
+		inThisLog := r.diverged[o.divergedID] != o
+		isDeclared := other != nil && other.declaredInLog
+		replicated := isDeclared && !other.partlyReplicated && !own.partlyReplicated
+		isCandidate := o.inFlight && inThisLog && replicated
+		if isCandidate && other.peek(other.keyOfDiverged(o)) == nil {
+			key := completionKey(own.cacheIndex, o.key)
+			lacking[key] = cmp.Or(lacking[key], new(work))
+			workOf[o] = lacking[key]
+		}
+	}
+
+	for read := uint64(0); len(lacking) > 0 && read < r.log.Last(); {
+		read = r.log.Scan(read, func(rec *oplog.Record, n uint64) {
+			w := lacking[completionKey(rec.Cache, rec.KeyString())]
+			if w == nil {
+				return
+			}
+
+			switch {
+			case rec.CompletesEntry():
+				w.over = true
+			case rec.Op == oplog.OpPut, rec.Op == oplog.OpUpdate && w.over:
+				*w = work{begunSince: n > fork}
+			}
+		})
+		if !pause() {
+			return false
+		}
+	}
+
+	for o, w := range workOf {
+		o.inFlight = w.begunSince
+		o.workCompleted = !w.begunSince
+	}
+	return true
+}
+
+// keyOfDiverged returns the key under which this table stores the current version of a diverged entry. For a message
+// that may be its alternate key.
+func (t *table) keyOfDiverged(o *divergedEntry) string {
+	if t.isMessage(o.key, o.value) {
+		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)
+	}
+	return o.key
+}
