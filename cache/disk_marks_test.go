@@ -165,7 +165,7 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 		cfg.Downgraded = true
 	}
 	if got := opened(t, downgraded).Integrity(); got.Intact || got.Durable {
-		t.Errorf("%+v", got)
+		t.Errorf("integrity after a downgrade = %+v, want neither intact nor durable", got)
 	}
 	if _, err := os.Stat(filepath.Join(dir, intactFileName)); err == nil {
 		t.Error("the file is left for the next start")
@@ -175,6 +175,6 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 // A voter that has lost both files still says that it is durable, so that the others wait for a whole disk.
 func TestDurableWithoutFiles(t *testing.T) {
 	if got := opened(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
-		t.Errorf("%+v", got)
+		t.Errorf("integrity without files = %+v, want durable but not intact", got)
 	}
 }

@@ -85,7 +85,8 @@ func TestFinishedOrphanStays(t *testing.T) {
 	a.put("k", "of a")
 	adopt := func(from byte, value string, inFlight bool) {
 		t.Helper()
-		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}}, value: []byte(value),
+		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}},
+			value:          []byte(value),
 			originalRecord: 5, inFlight: inFlight}
 		if err := a.adoptDiverged(o.append(nil)); err != nil {
 			t.Fatal(err)
@@ -193,7 +194,8 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	for n := range 100 {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
-	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}}, originalRecord: 5, inFlight: true}
+	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}},
+		originalRecord: 5, inFlight: true}
 	if err := a.adoptDiverged(o.append(nil)); err != nil {
 		t.Fatal(err)
 	}

@@ -218,7 +218,7 @@ func TestWholeAgain(t *testing.T) {
 	await(t, "the copies are equal", func() bool { return a.sums() == b.sums() })
 	same(t, b, a)
 	if all, err := b.named().Compare(t.Context()); err != nil || !all.Equal {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("Compare = %+v, %v, want equal copies", all, err)
 	}
 }
 

@@ -52,7 +52,7 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 		"drop orphan": func() error { return a.named().DropOrphan(t.Context(), "before") },
 	} {
 		if err := write(); !errors.Is(err, ErrNotMaster) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s after the lease = %v, want ErrNotMaster", name, err)
 		}
 	}
 	if _, ok := a.named().Get("late"); ok {

@@ -50,7 +50,7 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 	all := []bucket{{7, newEntry("b", 0)}, {7, newEntry("a", 0)}, {6, newEntry("c", 0)}}
 	slices.SortFunc(all, bucket.compare)
 	if got := all[0].entry.key() + all[1].entry.key() + all[2].entry.key(); got != "cab" {
-		t.Error(got)
+		t.Errorf("order of the keys = %s, want cab", got)
 	}
 }
 
@@ -67,10 +67,10 @@ func TestOrphansAreCopies(t *testing.T) {
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
 		if got := list(); len(got) != 1 || string(got[0].Value) != "v" {
-			t.Errorf("%+v", got)
+			t.Errorf("diverged entries after a change of their copies = %+v, want one with the value v", got)
 		}
 	}
 	if got := n.OrphansOf("other"); len(got) != 0 {
-		t.Errorf("%+v", got)
+		t.Errorf("diverged entries of another key = %+v, want none", got)
 	}
 }

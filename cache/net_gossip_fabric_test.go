@@ -272,7 +272,7 @@ func gossipStart(t *testing.T, n Network, id byte, change func(*Config), before 
 	x.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-done; err != nil {
-			t.Errorf("%s: %v", cfg.Name, err)
+			t.Errorf("%s: Run = %v, want nil", cfg.Name, err)
 		}
 	})
 	return x

@@ -90,7 +90,8 @@ func TestPortLimitsGossip(t *testing.T) {
 		}
 		gossipPass(time.Minute)
 		if open := crowd(secure.MaxUnauthenticated); open != secure.MaxUnauthenticated {
-			t.Errorf("after the first crowd has ended, %d connections are open, want %d", open, secure.MaxUnauthenticated)
+			t.Errorf("after the first crowd has ended, %d connections are open, want %d",
+				open, secure.MaxUnauthenticated)
 		}
 		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
 			t.Errorf("RefusedBusy is %d, want %d", got, want)

@@ -101,7 +101,7 @@ func TestCompare(t *testing.T) {
 	for _, i := range []*instance{a, b, c} {
 		got := i.compare()
 		if len(got.Copies) != 3 || got.text() != "equal true" || got.Copies[0].Digest == "" || got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
-			t.Fatalf("%s: %+v", i.cfg.Name, got)
+			t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
 		}
 	}
 	b.plant("k001", "other value")
@@ -156,7 +156,7 @@ func TestCompareMany(t *testing.T) {
 	same(t, a, b, c)
 	b.plant("k0001", "other value")
 	if got := a.compare().text(); got != "equal false; k0001 a5 b11 c5" {
-		t.Errorf("%.300s", got)
+		t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
 	}
 }
 
@@ -196,7 +196,7 @@ func compareUnderLoad(t *testing.T) {
 	for _, i := range []*instance{a, b, c} {
 		was := a.Pos().N
 		if got := i.compare(); got.text() != "equal true" || got.Seq < i.Pos().N-was && got.Seq == 0 {
-			t.Errorf("%s: %s", i.cfg.Name, got.text())
+			t.Errorf("%s: comparison = %s at record %d, want equal copies", i.cfg.Name, got.text(), got.Seq)
 		}
 	}
 	await(t, "b has k0001", func() bool { _, ok := b.named().Get("k0001"); return ok })
@@ -261,7 +261,7 @@ func TestCompareNewcomer(t *testing.T) {
 	b := start(t, "b", func(cfg *Config) { cfg.Peers = []string{a.Addr().String()} })
 	await(t, "a sees b", func() bool { return a.Status().Members == 2 })
 	if got := a.compare().text(); got != "equal true; b: its copy is at record 0" {
-		t.Error(got)
+		t.Errorf("comparison = %q, want it to be equal, with b at record 0", got)
 	}
 	if n := b.Status().Counters.RefusedMalformed; n != 0 {
 		t.Errorf("b refused %d questions as malformed", n)

@@ -73,7 +73,7 @@ func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
 	dir := t.TempDir()
 	for name, whole := range backupAndCopy(t) {
 		if got, info, err := readContent(t, dir, whole); got != want || err != nil || info.Torn {
-			t.Fatalf("%s: %q, %+v, %v", name, got, info, err)
+			t.Fatalf("%s: read %q, %+v, %v, want %q and no torn write", name, got, info, err, want)
 		}
 		for i := range whole {
 			if _, _, err := readContent(t, dir, whole[:i]); err == nil {

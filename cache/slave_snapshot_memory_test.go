@@ -88,8 +88,9 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.Cache.mu.Lock()
-	a.logDiverged([]*divergedEntry{{divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
-		value: []byte("was"), originalRecord: 5, inFlight: true}})
+	a.logDiverged([]*divergedEntry{{
+		divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
+		value:      []byte("was"), originalRecord: 5, inFlight: true}})
 	a.Cache.mu.Unlock()
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")

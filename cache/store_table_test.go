@@ -123,7 +123,7 @@ func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	b.promote(2)
 	b.put("d", "d")
 	if got := fmt.Sprint(b.contents()); got != "map[a:a c:c d:d]" {
-		t.Fatal(got)
+		t.Fatalf("contents = %s, want a, c and d", got)
 	}
 }
 

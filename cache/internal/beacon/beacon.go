@@ -22,7 +22,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 )
 
-// head begins a beacon. The fields by offset and size:
+// header begins a beacon. The fields by offset and size:
 //
 //	 0  4  "ILHB"
 //	 4  1  version, 1
@@ -37,7 +37,7 @@ import (
 //
 // Numbers are big endian. A beacon is only a hint: the receiver dials the address, and authenticates the
 // peer on that connection. So a replayed beacon costs only one dial.
-type head struct {
+type header struct {
 	Magic        [4]byte
 	Version, Key uint8
 	Size         uint16
@@ -49,7 +49,7 @@ type head struct {
 
 const (
 	version    = 1
-	headSize   = 50
+	headerSize = 50
 	macSize    = 16
 	firstPause = 250 * time.Millisecond // the pause after the first beacon; it doubles up to lastPause
 	lastPause  = 5 * time.Second
@@ -87,7 +87,7 @@ type Beacon struct {
 // Run sends and receives beacons until ctx ends. If there is no network, it tries again later.
 func (b *Beacon) Run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := b.once(ctx); ctx.Err() == nil {
+		if err := b.runOnce(ctx); ctx.Err() == nil {
 			b.Warn("beacon").Err(err).
 				Msg("Cache beacon has no network, so this cache cannot announce itself by multicast; trying again")
 			timing.Sleep(ctx, nil, timing.Jitter(retryPause))
@@ -95,8 +95,8 @@ func (b *Beacon) Run(ctx context.Context) {
 	}
 }
 
-// once joins the multicast group, and sends and receives beacons until the socket fails or ctx ends.
-func (b *Beacon) once(ctx context.Context) error {
+// runOnce joins the multicast group, and sends and receives beacons until the socket fails or ctx ends.
+func (b *Beacon) runOnce(ctx context.Context) error {
 	conn, err := b.Open()
 	if err != nil {
 		return err
@@ -148,10 +148,10 @@ func keyID(key []byte) byte {
 func (b *Beacon) datagram() []byte {
 	at := b.Addr()
 	keys := b.Keys()
-	h := head{
+	h := header{
 		Magic:    magic,
 		Version:  version,
-		Size:     headSize,
+		Size:     headerSize,
 		Tag:      b.Tag,
 		Instance: b.Instance,
 		IP:       at.Addr().As16(),
@@ -159,7 +159,7 @@ func (b *Beacon) datagram() []byte {
 	}
 	if !keys.SendsPlain {
 		h.Key = keyID(keys.Beacon[0])
-		h.Size = headSize + macSize
+		h.Size = headerSize + macSize
 	}
 
 	d, _ := binary.Append(nil, binary.BigEndian, h) // cannot fail, because h has a fixed size
@@ -171,7 +171,7 @@ func (b *Beacon) datagram() []byte {
 
 // parse decodes and checks a beacon.
 func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
-	var h head
+	var h header
 	if _, err := binary.Decode(d, binary.BigEndian, &h); err != nil || h.Magic != magic || h.Version != version {
 		return id, addr, errNotBeacon
 	}
@@ -195,7 +195,7 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 // signed reports whether a beacon is signed with one of the keys.
 func signed(d []byte, id byte, keys [][]byte) bool {
 	end := len(d) - macSize
-	return end >= headSize && slices.ContainsFunc(keys, func(k []byte) bool {
+	return end >= headerSize && slices.ContainsFunc(keys, func(k []byte) bool {
 		return keyID(k) == id && hmac.Equal(secure.Sum(k, d[:end])[:macSize], d[end:])
 	})
 }

@@ -46,7 +46,7 @@ func TestBeaconParse(t *testing.T) {
 	plain, _ := newBeacon(1)
 	signed, _ := newBeacon(1, 7)
 	p, s := plain.datagram(), signed.datagram()
-	if len(s) != headSize+macSize {
+	if len(s) != headerSize+macSize {
 		t.Fatalf("a signed one has %d bytes", len(s))
 	}
 	with := func(b []byte, i int, v byte) []byte {
@@ -55,9 +55,9 @@ func TestBeaconParse(t *testing.T) {
 		return c
 	}
 	longer := func(b []byte) []byte {
-		c := append(bytes.Clone(b[:headSize]), 1, 2, 3)
+		c := append(bytes.Clone(b[:headerSize]), 1, 2, 3)
 		c[7] += 3
-		return append(c, b[headSize:]...)
+		return append(c, b[headerSize:]...)
 	}
 	for _, tt := range []struct {
 		name string
@@ -80,7 +80,7 @@ func TestBeaconParse(t *testing.T) {
 		{"wrong length", append(bytes.Clone(p), 0), nil, frame.ErrMalformed},
 		{"other version", with(p, 4, 2), nil, errNotBeacon},
 		{"heartbeat", with(p, 3, 'A'^'B'), nil, errNotBeacon},
-		{"cut", p[:headSize-1], nil, errNotBeacon},
+		{"cut", p[:headerSize-1], nil, errNotBeacon},
 		{"empty", nil, nil, errNotBeacon},
 	} {
 		b, _ := newBeacon(2, tt.keys...)
@@ -103,7 +103,7 @@ func FuzzBeacon(f *testing.F) {
 		if _, _, err := signed.parse(d); err == nil && !bytes.Equal(d, signed.datagram()) {
 			t.Errorf("forged: %x", d)
 		}
-		if _, _, err := plain.parse(d); err == nil && len(d) < headSize {
+		if _, _, err := plain.parse(d); err == nil && len(d) < headerSize {
 			t.Errorf("short: %x", d)
 		}
 	})

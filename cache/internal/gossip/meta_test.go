@@ -50,7 +50,7 @@ func TestMetaBytes(t *testing.T) {
 			t.Errorf("%s: %v, want %v", tt.name, err, tt.err)
 		}
 		if err == nil && (got != m || name != "bob") {
-			t.Errorf("%s: %+v", tt.name, got)
+			t.Errorf("%s: parsed %+v with the name %q, want %+v and bob", tt.name, got, name, m)
 		}
 	}
 	if got := appendMeta(nil, m, strings.Repeat("x", 300)); len(got) != metaMin+nameMax {
@@ -89,7 +89,7 @@ func TestNodeName(t *testing.T) {
 		{"", false},
 	} {
 		if got, ok := parseInstance(tt.name); ok != tt.ok || ok && got != id {
-			t.Errorf("%q: %v, %v", tt.name, got, ok)
+			t.Errorf("parseInstance(%q) = %v, %v, want %v, and the id %v if valid", tt.name, got, ok, tt.ok, id)
 		}
 	}
 }

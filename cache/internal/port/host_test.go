@@ -75,7 +75,7 @@ func TestAdvertised(t *testing.T) {
 		{"[fd00::1]:5", "[fd00::1]:5"},
 	} {
 		if got := advertised(netip.MustParseAddrPort(tt.bound)); got.String() != tt.want {
-			t.Errorf("%s: %v", tt.bound, got)
+			t.Errorf("advertised(%s) = %v, want %s", tt.bound, got, tt.want)
 		}
 	}
 	got := advertised(netip.MustParseAddrPort("0.0.0.0:5"))

@@ -30,7 +30,7 @@ func TestIntroduceKey(t *testing.T) {
 		for _, pair := range [][2]*Guard{{a, b}, {b, a}} {
 			s := handshake(t, pair[0], pair[1])
 			if err := errors.Join(s.clientErr, s.serverErr); err != nil {
-				t.Fatalf("%v: %v", step, err)
+				t.Fatalf("the handshake at step %v has failed: %v", step, err)
 			}
 			secure := s.client.tls != nil
 			if pair[0] == a && secure != step.secure {
