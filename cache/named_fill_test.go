@@ -1,0 +1,40 @@
+package cache
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
+	// In this test a message has the value "id=" and its key.
+	messageID := func(value []byte) []byte {
+		if id, isMessage := bytes.CutPrefix(value, []byte("id=")); isMessage {
+			return id
+		}
+		return nil
+	}
+	ownLimit := func(cfg *Config) {
+		cfg.WorkflowOf = messageID
+		cfg.MaxMessages = 10
+	}
+
+	for _, tt := range []struct {
+		name   string
+		change func(*Config)
+		want   int
+	}{
+		{"a shared limit", nil, 3},
+		{"a limit of their own", ownLimit, 1},
+		{"maps", func(cfg *Config) { cfg.Maps = &Maps{MessageID: messageID} }, 1},
+	} {
+		a := start(t, "a", tt.change)
+		a.promote(1)
+		a.put("order", "id=order")
+		a.put("x", "1")
+		a.put("y", "2")
+
+		if got, _, _ := a.named().MessageFill(); got != tt.want {
+			t.Errorf("with %s, %d entries count towards the limit of messages, want %d", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package cache
+
+import "testing"
+
+func TestPeekingAtAMessageDoesNotDelayItsEviction(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, MaxEntries: 2}} })
+	a.promote(1)
+	a.put("oldest", "1")
+	a.put("newer", "2")
+	if value, _ := a.named().PeekMessage("oldest"); string(value) != "1" {
+		t.Fatalf("PeekMessage = %q, want 1", value)
+	}
+
+	a.put("newest", "3")
+	if value, age := a.named().PeekMessage("oldest"); value != nil || age != 0 {
+		t.Errorf("PeekMessage after the next put = %q, %v, want the oldest message to be evicted", value, age)
+	}
+}
