@@ -1,0 +1,129 @@
+//go:build linux
+
+package compat
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// changedWaits are the runs of the programs waits and pywaits that are in a wait when the second release comes.
+var changedWaits = []string{
+	"longer", "shorter", "computed", "renamed", "endless", "hurried", "widened", "many", "added",
+}
+
+func TestOutcomesOfChangedWaitsInGo(t *testing.T) {
+	compareOutcomes(t, userProgram{name: "waits", since: release060, unordered: true}, func(r *trial) {
+		// Each of these runs receives a text where it reads a number.
+		mistyped := map[string][]string{"keyless": nil, "keyed": {"--key", "event-1"}, "mended": nil, "alone": nil}
+		for id, flags := range mistyped {
+			r.startRun("prices", id)
+			r.do(append([]string{"messages", "send", id, "cents", `"15"`}, flags...)...)
+			r.awaitEnd(id)
+			if id != "alone" {
+				r.do("messages", "send", id, "cents", "16")
+			}
+		}
+
+		r.changeWaits()
+
+		for id := range mistyped {
+			r.do("messages", "retry", id)
+			r.awaitEnd(id)
+		}
+	})
+}
+
+func TestOutcomesOfChangedWaitsInPython(t *testing.T) {
+	compareOutcomes(t, userProgram{name: "pywaits", since: release060, unordered: true}, (*trial).changeWaits)
+}
+
+// changeWaits deploys the second release while the runs wait, and notes which of them keep their deadlines.
+func (r *trial) changeWaits() {
+	r.startRun("orders", "expired")
+	r.awaitEnd("expired")
+	before := r.startWaits()
+
+	r.create("second-release")
+	r.restart(syscall.SIGTERM)
+	for id, m := range r.wakeWaits(before) {
+		r.note("%s keeps its deadline: %t", id, deadlineOf(m).Equal(deadlineOf(before[id])))
+	}
+
+	r.endWaits()
+	r.do("messages", "retry", "expired")
+	r.awaitEnd("expired")
+}
+
+// startRun starts a run through the API, which is quicker than a subcommand.
+func (r *trial) startRun(workflow, id string) {
+	client := admin.NewFlowClient(r.cluster.Socket("a"))
+	defer client.CloseIdleConnections()
+	check(client.Start(r.t.Context(), flowapi.Run{Workflow: workflow, ID: id, Input: []byte("0")}))
+}
+
+// sendSignal sends a signal to a run of the workflow orders. Its value is its name.
+func (r *trial) sendSignal(id, name string) {
+	client := admin.NewFlowClient(r.cluster.Socket("a"))
+	defer client.CloseIdleConnections()
+	signal := flowapi.Signal{Workflow: "orders", ID: id, Name: name, Key: rand.Text(), Value: must(json.Marshal(name))}
+	check(client.Send(r.t.Context(), signal))
+}
+
+func deadlineOf(m admin.Message) time.Time {
+	if m.Wakes == nil {
+		return time.Time{}
+	}
+	return m.Wakes.Time
+}
+
+// startWaits starts the runs of changedWaits, and returns them once they wait.
+func (r *trial) startWaits() map[string]admin.Message {
+	for _, id := range changedWaits {
+		r.startRun("orders", id)
+	}
+	return r.awaitWaits(nil)
+}
+
+// wakeWaits makes the present code resume the waiting runs, and returns them once they wait again.
+func (r *trial) wakeWaits(before map[string]admin.Message) map[string]admin.Message {
+	for _, id := range changedWaits {
+		r.sendSignal(id, "unawaited")
+	}
+	return r.awaitWaits(before)
+}
+
+// awaitWaits returns the runs of changedWaits once each waits, and has had more attempts than before.
+func (r *trial) awaitWaits(before map[string]admin.Message) map[string]admin.Message {
+	waiting := map[string]admin.Message{}
+	lab.Wait(r.t, "the waits of all runs", time.Minute, func() bool {
+		for _, m := range r.messages("?phase=waiting") {
+			if m.Attempts > before[m.ID].Attempts {
+				waiting[m.ID] = m
+			}
+		}
+		return len(waiting) == len(changedWaits)
+	})
+	return waiting
+}
+
+// endWaits sends the signals for which the second release waits, and waits for the end of the runs.
+func (r *trial) endWaits() {
+	for _, id := range changedWaits {
+		if slices.Contains([]string{"renamed", "endless", "hurried", "added"}, id) {
+			r.sendSignal(id, "settled")
+		}
+		if !slices.Contains([]string{"renamed", "endless", "hurried"}, id) {
+			r.sendSignal(id, "paid")
+		}
+	}
+	r.awaitEnd(changedWaits...)
+}
