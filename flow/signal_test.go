@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -26,5 +27,21 @@ func TestTimeoutOfAChildShowsOnlyInAWaitWithoutOne(t *testing.T) {
 		if got, err := flowtest.Run(t, parent, timeout, flowtest.With(child)); got != want {
 			t.Errorf("with the timeout %v the error is ErrFailed, EOF and ErrTimeout: %s, %v", timeout, got, err)
 		}
+	}
+}
+
+func TestReplayFindsAChangingStepAfterATimeout(t *testing.T) {
+	var calls int
+	w := flow.Define("unsteady", func(ctx context.Context, _ int) (int, error) {
+		if _, err := flow.Signal[int]("answer").Receive(ctx, time.Hour); !errors.Is(err, flow.ErrTimeout) {
+			return 0, err
+		}
+		calls++
+		return flow.Step(ctx, fmt.Sprint("step-", calls), func(context.Context) (int, error) { return 0, nil })
+	})
+
+	const want = "it calls another step each time"
+	if _, err := flowtest.Run(t, w, 0, flowtest.Replay()); !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("the run ends with %v, want %q in the error", err, want)
 	}
 }

@@ -40,6 +40,8 @@ function traceRows(m, end) {
       machine = e.instance;
     } else if (!e.step) {
       if (["error", "retried", "cancelling"].includes(e.type)) run.bars.push({ ...bar, kind: "mark " + bar.kind });
+    } else if (e.ignored || e.type === "reopened") {
+      continue; // only the table of events has these
     } else if (e.type === "signal" && !e.step.includes("#")) {
       rowOf("signal " + e.step, "signal " + e.step).bars.push({ ...bar, kind: "mark" });
     } else if (!e.step.startsWith("(items)#")) {
@@ -50,6 +52,7 @@ function traceRows(m, end) {
         endPause(e.step, from);
         pause(row, e.step, from, "busy", "the child runs");
       } else if (e.type === "sleep") {
+        endPause(e.step, from); // a wait can begin anew
         pause(row, e.step, from, "", e.until ? "waits until " + clock(e.until) : "waits");
       } else if (e.type === "signal") { // the end of a child
         const outcome = { kind: "wait " + (e.error ? "bad" : "good"), words: e.error || "done" };

@@ -74,8 +74,16 @@ func (e *engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 		_, err := e.Engine.Report(ctx, flowapi.Report{Op: flowapi.OpGiveUp, Attempt: r.Attempt, Error: why})
 		return flowapi.Answer{}, err
 	}
-	if e.replays != nil && !e.replays.admit(&r) {
+	if e.replays == nil {
+		return e.Engine.Report(ctx, r)
+	}
+
+	if !e.replays.admit(&r) {
 		return flowapi.Answer{}, nil
 	}
-	return e.Engine.Report(ctx, r)
+	answer, err := e.Engine.Report(ctx, r)
+	if r.Op == flowapi.OpSleep && answer.Proceed {
+		e.replays.noteOver(r)
+	}
+	return answer, err
 }

@@ -20,6 +20,7 @@ type replays struct {
 // rehearsal has what the attempts of one run have requested.
 type rehearsal struct {
 	repeated map[string]bool // by step
+	over     map[string]bool // the sleeps and waits that have ended
 	end      string
 	futile   int  // attempts since a step was last repeated
 	erred    bool // a step has failed, so parallel ones may be skipped
@@ -34,7 +35,7 @@ func (p *replays) begin(t flowapi.Task) {
 	defer p.mu.Unlock()
 	run := [2]string{t.Workflow, t.ID}
 	if p.byRun[run] == nil {
-		p.byRun[run] = &rehearsal{repeated: map[string]bool{}}
+		p.byRun[run] = &rehearsal{repeated: map[string]bool{}, over: map[string]bool{}}
 	}
 	p.byAttempt[t.Attempt] = p.byRun[run]
 	p.byRun[run].futile++
@@ -48,6 +49,7 @@ func (p *replays) admit(r *flowapi.Report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch h := p.byAttempt[r.Attempt]; {
+	case r.Op == flowapi.OpSleep && h.over[r.Step]: // a replay asks again for a timeout, which is no progress
 	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
 		_, seen := h.repeated[r.Step]
 		h.repeated[r.Step] = seen
@@ -62,6 +64,13 @@ func (p *replays) admit(r *flowapi.Report) bool {
 		*r = h.checkEnd(*r)
 	}
 	return true
+}
+
+// noteOver records that the sleep or wait of a report has ended.
+func (p *replays) noteOver(r flowapi.Report) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.byAttempt[r.Attempt].over[r.Step] = true
 }
 
 func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {

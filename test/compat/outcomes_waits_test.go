@@ -5,7 +5,9 @@ package compat
 import (
 	"crypto/rand"
 	"encoding/json"
+	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // changedWaits are the runs of the programs waits and pywaits that are in a wait when the second release comes.
@@ -126,4 +129,46 @@ func (r *trial) endWaits() {
 		}
 	}
 	r.awaitEnd(changedWaits...)
+}
+
+// The machines are upgraded, put back and upgraded again, while the runs wait.
+func TestWaitsGoOnAcrossReleases(t *testing.T) {
+	system.Test(t)
+	latest := strings.TrimSpace(latestRelease)
+	released, releasedSource := programOf(t, latest), sourceOf(t, latest)
+	t.Parallel()
+
+	script := must(filepath.Abs(filepath.Join(programsDir, "pywaits", "main.py")))
+	library := filepath.Join(releasedSource, "clients/python/src")
+	command := []string{"env", "PYTHONPATH=" + library, "python3", "-uB", script}
+
+	for name, last := range map[string]string{"today finishes": lab.Binary(), "the release finishes": released} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newTrial(t, userProgram{}, released, command)
+			r.start()
+			begun := r.startWaits()
+
+			r.create("second-release")
+			r.binary = lab.Binary()
+			r.restart(syscall.SIGTERM)
+			resumed := r.wakeWaits(begun)
+			if got := time.Until(deadlineOf(resumed["added"])); got <= time.Hour {
+				t.Errorf("the added wait ends in %v, want its own two hours", got)
+			}
+
+			r.binary = last
+			r.restart(syscall.SIGKILL)
+			for id, m := range r.wakeWaits(resumed) {
+				if got, want := deadlineOf(m), deadlineOf(resumed[id]); !got.Equal(want) {
+					t.Errorf("the wait of %s ends at %v, want %v", id, got, want)
+				}
+			}
+
+			r.endWaits()
+			if got, want := r.count("orders/"), len(changedWaits)+1; got != want {
+				t.Errorf("the runs have announced %d signals, want %d: %q", got, want, r.printed())
+			}
+		})
+	}
 }

@@ -56,13 +56,15 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	return awaits
 }
 
+// maxAwaited is how many signals of a wait the journal names.
+const maxAwaited = 4
+
 // firstFew shortens a list of signals. A loop that waits for any of n children would otherwise store n² names.
 func firstFew(signals []string) []string {
-	const most = 4
-	if len(signals) <= most {
+	if len(signals) <= maxAwaited {
 		return signals
 	}
-	return append(signals[:most:most], flowapi.MoreSignals+"#1")
+	return append(signals[:maxAwaited:maxAwaited], flowapi.MoreSignals+"#1")
 }
 
 // Awaited returns the names of the first few signals that the open waits of a journal wait for. A child appears as
@@ -74,10 +76,9 @@ func Awaited(events []Event) (names []string) {
 		if e.Type == EventCompleted || e.Type == EventError {
 			ended[e.Step] = true
 		}
-		for _, signal := range e.Awaits {
-			if !ended[e.Step] {
-				open = append(open, signal)
-			}
+		if e.Type == EventSleep && !ended[e.Step] {
+			open = append(open, e.Awaits...)
+			ended[e.Step] = true // this wait has replaced any earlier one at its position
 		}
 	}
 	for _, signal := range firstFew(open) {

@@ -12,7 +12,7 @@ import urllib.parse
 from collections.abc import Callable
 
 from .._attempt import LEVEL, TRANSACTION, VALIDATED
-from .._errors import CANCELLED, log_given_up
+from .._errors import CANCELLED, log, log_given_up
 from .._socket import Json
 
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
@@ -20,6 +20,8 @@ MAX_ID = 700  # bytes
 MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
 MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
 MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches can cause a few
+MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
+TIMEOUT_TOLERANCE = 1000  # milliseconds by which two timeouts may differ and still count as equal
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
 
@@ -40,6 +42,14 @@ class Step:
     error: str = ""
     waits: bool = False
     signals: list[str] = dataclasses.field(default_factory=list)
+    awaited: list[str] = dataclasses.field(default_factory=list)  # the signals with which its wait began
+    timeout: float = 0  # the milliseconds with which its wait began
+
+    def is_replaced_by(self, report: Json) -> bool:
+        """Return whether a report is about another wait, which shares no signal with this one and lasts longer."""
+        if not 0 < len(self.awaited) <= MAX_AWAITED or _timeout(report) <= self.timeout + TIMEOUT_TOLERANCE:
+            return False
+        return _names(self.awaited).isdisjoint(_names(report.get("signals", [])))
 
 
 class Run:
@@ -55,6 +65,8 @@ class Run:
         self.outcome: Json = {"state": "running"}
         self.steps: dict[str, Json] = {}  # the outcomes, in their order
         self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
+        self.timeouts: dict[str, Step] = {}  # the waits that have timed out, and that no step has followed
+        self.held: dict[str, Step] = {}  # those of them that the attempt in progress has not reached
         self.letters: dict[str, Json] = {}  # the signals by NAME#n, in their order
         self.keys = collections.defaultdict[str, set[str]](set)  # of the signals, by name
         self.attempts = 0
@@ -79,6 +91,14 @@ class Run:
     def wake(self) -> float:
         """Return when the next attempt is due."""
         return min((self.ready_at(step) for step in self.open.values() if step.waits), default=0)
+
+    def pass_timeouts(self, slot: str) -> None:
+        """Make the timeouts final that a step follows. Those that the attempt has not reached no longer count."""
+        for wait in [wait for wait in self.timeouts if not _are_parallel(wait, slot)]:
+            del self.timeouts[wait]
+            if wait in self.held:
+                self.open[wait] = self.held.pop(wait)
+                del self.steps[wait]
 
     def key(self, slot: str) -> str:
         key = f"{self.workflow}/{self.id}/" + slot.replace("%", "%25").replace("/", "%2F")
@@ -144,7 +164,11 @@ class Engine:
         for step in run.open.values():
             step.waits = False
         task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
-        run.post(task | {"input": run.input, "form": run.form, "steps": dict(run.steps)})
+
+        # The program reports these waits again, because its code may now have other waits at their positions.
+        run.held = dict(run.timeouts)
+        steps = {slot: outcome for slot, outcome in run.steps.items() if slot not in run.held}
+        run.post(task | {"input": run.input, "form": run.form, "steps": steps})
 
     def release(self, run: Run) -> None:
         """End the attempt of a run."""
@@ -294,23 +318,44 @@ class Engine:
         if len(run.steps) >= MAX_STEPS:
             why = f"a run in a test may have {MAX_STEPS} steps; test an endless one with Instance.advance()"
             return self._give_up(run, why)
+        if slot in run.timeouts and not run.timeouts[slot].is_replaced_by(report):
+            run.held.pop(slot, None)
+            return {"proceed": True, "outcome": run.steps[slot]}
         if self.closed or self._rehearse(run, slot, report.get("digest")):
             return STOP
+        run.pass_timeouts(slot)
         step, sleeps = run.open[slot], report["op"] == "sleep"
         step.signals, run.compensates = report.get("signals", []), report.get("raiseCancelled", False)
         if run.cancelling and not report.get("compensation"):
             return self._raise_cancel(run, slot)
-        if sleeps and not step.due:
-            step.due = self.now() + ms if (ms := max(0, report.get("ms", 0))) < ENDLESS else math.inf
+        if sleeps:
+            self._begin_sleep(run, slot, report)
         if self._passes_in_place(run, slot):
             self.skip_to(step.due)
         step.waits = run.ready_at(step) > self.now()
         if step.waits:
             return STOP | {"parked": _parks(slot, step)}
         if sleeps:
+            if step.signals and not run.winner(step):
+                run.timeouts[slot] = step
             return self._settle(run, slot, run.letters.get(run.winner(step), {}))
         step.began, self._starters[run.key(slot)] = self.now(), run
         return {"proceed": True, "key": run.key(slot)}
+
+    def _begin_sleep(self, run: Run, slot: str, report: Json) -> None:
+        """Begin a sleep or wait, unless that has begun before."""
+        step = run.open[slot]
+        if step.is_replaced_by(report):
+            log.info(
+                "The run %s of %s waits for other signals than before, so the wait begins anew with its own timeout",
+                run.id,
+                run.workflow,
+            )
+        elif step.due:
+            return
+        step.awaited = step.signals
+        step.timeout = _timeout(report)
+        step.due = self.now() + step.timeout
 
     def _passes_in_place(self, run: Run, slot: str) -> bool:
         if run.attempts <= MAX_REPLAYS or not self._hurried() or _path(slot):
@@ -360,6 +405,23 @@ def _shortened(key: str) -> str:
 
 def _path(slot: str) -> str:
     return slot.rpartition("#")[2].rstrip("0123456789")
+
+
+def _are_parallel(slot: str, other: str) -> bool:
+    """Return whether two steps are in different branches of one scope."""
+    for i, (a, b) in enumerate(zip(_path(slot).split("."), _path(other).split("."), strict=False)):
+        if a != b:
+            return i % 2 == 1
+    return False
+
+
+def _timeout(report: Json) -> float:
+    ms: float = max(0, report.get("ms", 0))
+    return ms if ms < ENDLESS else math.inf
+
+
+def _names(signals: list[str]) -> set[str]:
+    return {signal.rpartition("#")[0] for signal in signals}
 
 
 def _parks(slot: str, step: Step) -> bool:

@@ -1,0 +1,189 @@
+package runs
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// All waits have the same name, so only its position identifies a wait in the journal. A release that adds a wait can
+// therefore put it at the position of one that has begun. This file keeps the added wait from inheriting the deadline
+// of the other one, or its timeout.
+
+// timeoutToleranceMs is by how much two timeouts may differ and still count as equal. The journal does not have the
+// timeout itself, but the deadline and the time at which that was recorded.
+const timeoutToleranceMs = 1000
+
+// timeoutOf returns the timeout of a wait, or the length of a sleep, in milliseconds.
+func timeoutOf(r flowapi.Report) int64 { return min(max(0, r.Ms), maxWaitMs) }
+
+// noteSleep records that the sleep or wait of an event has begun, when the run had so many signals.
+func (s *step) noteSleep(e Event, signals int) {
+	s.due = e.Until
+	s.earlier = signals
+	s.timeoutMs = e.Until - e.At
+
+	s.awaited = e.Awaits
+	if len(e.Awaits) > maxAwaited {
+		s.awaited = nil
+	}
+}
+
+// isReplacedBy reports whether r is about another wait than the one that has begun at its position. That is so if the
+// two share no signal, and r has the longer timeout.
+func (s *step) isReplacedBy(r flowapi.Report) bool {
+	if len(s.awaited) == 0 || timeoutOf(r) <= s.timeoutMs+timeoutToleranceMs {
+		return false
+	}
+
+	for _, awaited := range s.awaited {
+		hasItsName := func(signal string) bool { return nameOf(signal) == nameOf(awaited) }
+		if slices.ContainsFunc(r.Signals, hasItsName) {
+			return false
+		}
+	}
+	return true
+}
+
+// beginSleep records the beginning of a sleep or wait, unless that has begun before.
+func (t *term) beginSleep(a *attempt, r flowapi.Report) {
+	s := a.step(r.Step)
+	if s.isReplacedBy(r) {
+		t.cfg.Log.Info().Str("run", a.run.key).Str("step", r.Step).
+			Strs("before", s.awaited).Strs("now", firstFew(r.Signals)).
+			Msg("A run waits for other signals than before, so the wait begins anew with its own timeout")
+	} else if s.due != 0 {
+		return
+	}
+
+	now := time.Now().UnixMilli()
+	sleep := Event{
+		Type:   EventSleep,
+		At:     now,
+		Step:   r.Step,
+		Until:  now + 1 + timeoutOf(r),
+		Began:  a.stamp(),
+		Awaits: firstFew(r.Signals),
+	}
+	s.noteSleep(sleep, a.inbox.total)
+	t.record(a.run, sleep)
+	_ = t.save(a.run) // the next commit tries again
+}
+
+// heldTimeout is a stored timeout that no later step of its branch has followed. The task leaves it out, so that the
+// program reports the wait again, and the engine can see whether that is still the same wait.
+type heldTimeout struct {
+	slot      string
+	wait      *step
+	confirmed bool // whether the program has received the timeout in this attempt
+}
+
+// holdTimeouts removes those timeouts from a task that no step has followed. timedOut has the waits by slot.
+func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, events []Event) {
+	if len(timedOut) == 0 {
+		return
+	}
+
+	a.held = map[string]*heldTimeout{}
+	for slot := range lastCompleted(events) {
+		if wait := timedOut[slot]; wait != nil {
+			a.held[flowapi.PathOf(slot)] = &heldTimeout{slot: slot, wait: wait}
+			delete(task.Steps, slot)
+		}
+	}
+}
+
+// confirmTimeout reports whether r is about a wait whose held timeout still counts.
+func (a *attempt) confirmTimeout(r flowapi.Report) bool {
+	held := a.held[flowapi.PathOf(r.Step)]
+	if held == nil || held.slot != r.Step || held.wait.isReplacedBy(r) {
+		return false
+	}
+
+	held.confirmed = true
+	return true
+}
+
+// reopenWaits withdraws the held timeouts that the program has not received on its way to a step. The step comes before
+// those waits in the code, or replaces one. In the journal it would seem to follow from their timeouts.
+func (t *term) reopenWaits(a *attempt, slot string) {
+	reopen := func(branch string) {
+		if held := a.held[branch]; held != nil && !held.confirmed {
+			t.record(a.run, Event{Type: EventReopened, Step: held.slot})
+			a.steps[held.slot] = held.wait
+			delete(a.held, branch)
+		}
+	}
+
+	path := flowapi.PathOf(slot)
+	reopen(path)
+	for branch := range scopesAround(path) {
+		reopen(branch)
+	}
+}
+
+// lastCompleted returns the completed steps and waits that no later step of their branch has followed.
+func lastCompleted(events []Event) map[string]bool {
+	last := map[string]bool{}
+	later := laterSteps{}
+	for _, e := range slices.Backward(events) {
+		if !e.isOfStep() {
+			continue
+		}
+		if e.Type == EventCompleted && !later.follow(e.Step) {
+			last[e.Step] = true
+		}
+		later.add(e.Step)
+	}
+	return last
+}
+
+// laterSteps summarises the steps in the rest of a journal, so that a run with many branches needs no comparison of
+// each step with each other one. For each branch that has such steps, it has the one scope that contains them all, or
+// else severalPlaces.
+type laterSteps map[string]string
+
+const severalPlaces = "*"
+
+func (l laterSteps) add(slot string) {
+	path := flowapi.PathOf(slot)
+	l[path] = severalPlaces
+
+	for branch, scope := range scopesAround(path) {
+		if l[branch] == "" {
+			l[branch] = scope
+		} else if l[branch] != scope {
+			l[branch] = severalPlaces
+		}
+	}
+}
+
+// follow reports whether one of the steps is not parallel to the given one; see [flowapi.Parallel].
+func (l laterSteps) follow(slot string) bool {
+	path := flowapi.PathOf(slot)
+	for branch, scope := range scopesAround(path) {
+		if l[branch] != "" && l[branch] != scope {
+			return true
+		}
+	}
+	return l[path] != ""
+}
+
+// scopesAround yields the path of each branch above the given one, with the path of its scope that leads there. For
+// "2.7.1.3." those are "" with "2.", and "2.7." with "2.7.1.".
+func scopesAround(path string) iter.Seq2[string, string] {
+	return func(yield func(branch, scope string) bool) {
+		branch, rest := "", path
+		for rest != "" {
+			scope, afterScope, _ := strings.Cut(rest, ".")
+			if !yield(branch, branch+scope+".") {
+				return
+			}
+			_, rest, _ = strings.Cut(afterScope, ".")
+			branch = path[:len(path)-len(rest)]
+		}
+	}
+}
