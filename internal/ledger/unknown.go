@@ -54,14 +54,25 @@ func (r *reservation) flagUnknown(end *Call) {
 func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
 
 // coveredIDs says for each id whether an undo has succeeded with it, and exactly one other effect has it.
-func (r *reservation) coveredIDs() map[string]bool {
-	covered, effects := map[string]bool{}, map[string]int{}
+func (r *Record) coveredIDs() map[string]bool {
+	undos := r.Undos()
+	if len(undos) == 0 {
+		return nil
+	}
+
+	isUndo := map[effectName]bool{}
+	for _, undo := range undos {
+		isUndo[effectName{undo.Name, undo.ID}] = true
+	}
+	effects := map[string]int{}
 	for _, e := range r.Effects {
-		if !r.isExempt(effectName{e.Name, e.ID}) {
+		if !e.IsMark() && !isUndo[effectName{e.Name, e.ID}] {
 			effects[e.ID]++
 		}
 	}
-	for _, undo := range r.Undos() {
+
+	covered := map[string]bool{}
+	for _, undo := range undos {
 		if undo.ID != "" && undo.State == EffectCompleted {
 			covered[undo.ID] = effects[undo.ID] == 1
 		}

@@ -77,6 +77,7 @@ func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {
 	lab.Wait(t, "Cancel works", soon, func() bool { return p.eval("at('cancel').disabled") == "false" })
 	p.confirm("cancel")
 	p.see("message-state", "cancelled")
+	p.see("message-answer", "may have happened")
 	if p.eval("at('retry').hidden") != "false" {
 		t.Error("a cancelled delivery offers no Retry")
 	}

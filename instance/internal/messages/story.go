@@ -31,18 +31,23 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
 	}
 
+	changed := &admin.Time{Time: d.Updated.Add(-m.Rested)}
+
 	var before uint32
 	for _, a := range story.Attempts {
 		all = appendMissing(all, int(a.Number)-int(before)-1)
 		before = a.Number
 		isLast := a.Number == m.Attempts
-		all = appendAttempt(all, &a, isLast && m.Runs)
+		all = appendAttempt(all, &a, isLast && m.IsUnderWay())
 		end := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
 		switch {
 		case isLast && m.Runs:
 			continue
 		case isLast && m.State == ledger.StateDone:
-			end.Type, end.Time = admin.MessageDone, &d.Updated
+			if m.OverruledCancel != 0 {
+				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: timeOf(m.OverruledCancel)})
+			}
+			end.Type, end.Time = admin.MessageDone, changed
 		case a.Error != "":
 			end.Type, end.Time, end.Error = admin.MessageFailed, timeOf(a.Ended), a.Error
 		}
@@ -50,9 +55,9 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	}
 	switch {
 	case m.State == ledger.StateCancelled:
-		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: &d.Updated})
+		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
 	case m.InFlight && m.Since == 0:
-		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: &d.Updated})
+		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})
 	}
 	return all
 }

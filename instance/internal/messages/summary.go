@@ -38,10 +38,11 @@ type traits struct {
 	workflow, state          string
 	run, inFlight, mayRepeat bool
 	mayBeUnfinished          bool
+	mayBeInDoubt             bool
 }
 
 func traitsOf(e *cache.Entry, m *mirror.Message) traits {
-	return traits{m.Workflow, stateOf(m), m.Flow(), e.InFlight, mayRepeat(m), mayBeUnfinished(e, m)}
+	return traits{m.Workflow, stateOf(m), m.Flow(), e.InFlight, mayRepeat(m), mayBeUnfinished(e, m), mayBeInDoubt(m)}
 }
 
 // summarise returns the blocks of the cache and their summaries. Those are incomplete if ctx has ended, and the next
@@ -87,13 +88,14 @@ type estimate struct {
 
 // estimate applies a filter that is not restricted to the messages in flight.
 func (s *summary) estimate(f *filter, now int64) estimate {
-	e := estimate{exact: f.Search == "" && !f.onlyRepeated && !f.onlyUnfinished, newest: math.MinInt64}
+	readsMessages := f.onlyRepeated || f.onlyUnfinished || f.onlyInDoubt
+	e := estimate{exact: f.Search == "" && !readsMessages, newest: math.MinInt64}
 	minAge, maxAge := f.OlderMs, cmp.Or(f.NewerMs, math.MaxInt64)
 	for _, g := range s.groups {
 		least, most := max(0, now-g.newest), max(0, now-g.oldest) // the ages of the group
 		switch {
 		case cmp.Or(f.Workflow, g.workflow) != g.workflow, cmp.Or(f.State, g.state) != g.state:
-		case f.onlyRepeated && !g.mayRepeat, f.onlyUnfinished && !g.mayBeUnfinished:
+		case f.onlyRepeated && !g.mayRepeat, f.onlyUnfinished && !g.mayBeUnfinished, f.onlyInDoubt && !g.mayBeInDoubt:
 		case most < minAge, least > maxAge:
 		default:
 			e.count, e.newest = e.count+g.count, max(e.newest, g.newest)

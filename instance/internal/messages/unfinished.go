@@ -20,6 +20,10 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	}
 	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
 	known.Age, known.Diverged = e.Age+a.ahead, e.Orphan != nil
+	if e.InFlight {
+		known.Age = known.Rest()
+	}
+
 	switch {
 	case !e.InFlight:
 	case a.cfg.Runs.Leads():
@@ -28,6 +32,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
 		}
 	default: // a slave knows only whether the last attempt began in the present term
+		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
 	}
 	if e.InFlight && !known.Runs && !known.Delivered {
@@ -61,23 +66,23 @@ func (a *API) LooseEnds() stuck.Findings {
 		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Loose, now.Sub(e.At)
 		for _, t := range stuck.Classify(&m, now).Troubles {
 			t.Loose = e
+			t.Doubt = e.Doubt
 			report.Add(t)
 		}
 	}
 	return report.Findings()
 }
 
-// FindLooseEnds lets a new master find the loose ends of earlier terms. No delivery waits for it.
+// FindLooseEnds lets a new master find the loose ends and the doubts of earlier terms. No delivery waits for it.
 func (a *API) FindLooseEnds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readPatience)
 	defer cancel()
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
 		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
+		a.cfg.Ledger.FindDoubts(a.doubtKeys)
+		a.cfg.Ledger.SettleParts()
 	}
 }
-
-// Acknowledge ends the advice about loose ends, also for later masters. It does nothing on a slave.
-func (a *API) Acknowledge() { a.cfg.Ledger.Acknowledge(a.looseKeys) }
 
 // looseKeys yields the keys of the messages that may have a loose end. It decodes no other entry.
 func (a *API) looseKeys(yield func(key string) bool) {

@@ -136,3 +136,24 @@ func TestOnlyTheListSearchesDeeply(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelNamesTheEffectsThatMayHaveHappened(t *testing.T) {
+	cancelled := admin.Message{ID: "o-1", EffectsInDoubt: &[]admin.MessageEffect{{Name: "ship", Key: "k-1"}}}
+	answer := func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(cancelled) }
+
+	got, _ := runAgainst(t, answer, "table", "cancel", "o-1")
+	want := "o-1 is cancelled\n  the effect \"ship\" with the key k-1 may have happened"
+	if !strings.HasPrefix(got, want) {
+		t.Errorf("cancel prints %q, want it to begin with %q", got, want)
+	}
+}
+
+func TestMessagesInDoubtAreChangedOnlyByTheirIDs(t *testing.T) {
+	for _, name := range []string{"cancel", "retry"} {
+		q := messageFilter{MessageQuery: admin.MessageQuery{State: "in-doubt"}}
+		err := q.checkSelection(&cobra.Command{Use: name}, nil)
+		if err == nil || !strings.Contains(err.Error(), name+" takes only ids") {
+			t.Errorf("%s --state in-doubt returns %v, want an error that asks for ids", name, err)
+		}
+	}
+}

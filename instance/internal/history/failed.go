@@ -1,0 +1,60 @@
+package history
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// A request that fails after an effect stays in flight for a day, so that its caller can repeat it. This file keeps
+// such requests out of the messages that a takeover has interrupted.
+
+// withoutEarlierFailures removes the requests that had failed before the end of the previous term from ids. That term
+// had the given epoch, which is 0 if it is not known. A takeover waits for it, so it copies no entry.
+func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch uint64) []string {
+	failed := map[string]bool{}
+	messages.WalkInFlightExcept("", func(value []byte) bool {
+		if hadFailed(value, previousEpoch) {
+			failed[string(mirror.ID(value))] = true
+		}
+		return true
+	}, nil)
+
+	return slices.DeleteFunc(ids, func(id string) bool { return failed[id] })
+}
+
+// hadFailed reports whether a value of the cache is a delivery whose caller had got an error before the takeover.
+func hadFailed(value []byte, previousEpoch uint64) bool {
+	if mirror.FlowPayload(value) != nil {
+		return false
+	}
+	m, _ := mirror.Unmarshal(value) // any other value is no delivery
+	if !m.Delivered() {
+		return false
+	}
+
+	// The new master goes on with the messages of a broker, and with those of Resume.
+	r := m.Record()
+	if r.Open || r.IsConsumed() || r.Resumed {
+		return false
+	}
+
+	// A planned stop ends the attempts that it interrupts.
+	isUnrecorded := strings.HasSuffix(r.Error, delivery.ErrUnrecorded.Error())
+	wasInterrupted := isUnrecorded && !strings.Contains(r.Error, ledger.ErrUndoOwed.Error())
+	return !wasInterrupted || m.Epoch < previousEpoch
+}
+
+// previousEpoch returns the epoch of the term before the present one, or 0 if there was none.
+func (h *History) previousEpoch() uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.Terms) < 2 {
+		return 0
+	}
+	return h.Terms[len(h.Terms)-2].Epoch
+}

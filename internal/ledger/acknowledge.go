@@ -1,0 +1,40 @@
+package ledger
+
+import "iter"
+
+// Acknowledge ends the listed loose ends and doubts, and those of the records with these keys. It does not wait for the
+// commit.
+func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
+	if l.lease(l.term.Load()) == 0 {
+		return
+	}
+
+	defer l.loose.reset() // the next search finds what has come meanwhile, or could not be saved
+	l.doubts.reset(true)
+	for key := range keys {
+		l.acknowledge(key)
+	}
+}
+
+func (l *Ledger) acknowledge(key string) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	r := l.load(key)
+	isLoose := r.HasLooseEnd()
+	hasDoubt := r.NeedsCheck() || r.HasOverruledCancel()
+	if l.Holds(key) || (!isLoose && !hasDoubt) {
+		return
+	}
+
+	acknowledged := r
+	acknowledged.Acknowledged = r.Acknowledged || hasDoubt
+	acknowledged.dropLooseEnd()
+	// An exhausted message gets new time in flight, in which its source can deliver it again.
+	acknowledged.Tidied = !isLoose || r.State != StateInFlight
+
+	if l.store.Save(&acknowledged) == nil {
+		r = acknowledged
+	}
+	l.doubts.update(&r, r.Age)
+}

@@ -1,0 +1,165 @@
+package ledger
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"time"
+)
+
+// An effect that has failed with an ordinary error, or was interrupted, may have happened. This file finds such
+// effects, and lists the ended messages about which the master has advice. The list is in memory, so that it also
+// has the messages that were evicted in this term.
+
+// maxDoubts limits the list of doubts, which then takes about 25 MB.
+const maxDoubts = 100_000
+
+// EffectsInDoubt returns the effects that may have happened, and that no undo covers. Of a message that is done it
+// returns only those of [Record.Unknown], because its handler has ignored the others on purpose.
+func (r *Record) EffectsInDoubt() (all []Effect) {
+	if r.State == StateDone {
+		return r.Unknown()
+	}
+
+	covered := r.coveredIDs()
+	for _, e := range r.Effects {
+		if !e.isSettled() && !e.IsMark() && !e.Retried && !covered[e.ID] {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// NeedsCheck reports whether an operator has yet to check the message at its receivers, unless it still succeeds.
+func (r *Record) NeedsCheck() bool {
+	if r.State == StateDone || r.Acknowledged {
+		return false
+	}
+	return r.IsReplaced() || len(r.EffectsInDoubt()) > 0
+}
+
+// HasOverruledCancel reports whether the message is done despite a cancel, and no operator has acknowledged that.
+func (r *Record) HasOverruledCancel() bool { return r.OverruledCancel != 0 && !r.Acknowledged }
+
+// KeyOf returns the idempotency key of one of the message's effects.
+func (r *Record) KeyOf(e Effect) string { return Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) }
+
+// conflictError is the error of a request that httphook.Middleware has answered with 409. Released programs declare
+// that status in no other way.
+const conflictError = "status 409"
+
+// IsSettledConflict reports whether the last attempt of a request has run to its end and answered 409, its undos have
+// succeeded, and all outcomes are known. That status is not final, but a further delivery would change nothing.
+func (r *Record) IsSettledConflict() bool {
+	isConflict := r.Conflict || (r.Fingerprint != "" && r.Error == conflictError)
+	if !isConflict || r.Open {
+		return false
+	}
+
+	isUndone := len(r.Undos()) > 0 && r.OwedUndo() == ""
+	return isUndone && len(r.EffectsInDoubt()) == 0
+}
+
+// Doubt describes a message for which [Record.NeedsCheck] or [Record.HasOverruledCancel] is true.
+type Doubt struct {
+	Key, Workflow string
+	At            time.Time
+	// Effect and EffectKey are the name and the key of the effect that advice names. They may be empty.
+	Effect, EffectKey string
+	// Replaced is the result of [Record.IsReplaced], and Overruled that of [Record.HasOverruledCancel].
+	Replaced, Overruled bool
+}
+
+// Doubt describes the record of a message that last changed at the given time. An effect that was interrupted comes
+// before one that has failed.
+func (r *Record) Doubt(at time.Time) Doubt {
+	d := Doubt{Key: r.Key, Workflow: r.Workflow, At: at, Replaced: r.IsReplaced(), Overruled: r.HasOverruledCancel()}
+
+	effects := r.EffectsInDoubt()
+	if len(effects) > 0 {
+		interrupted := slices.IndexFunc(effects, func(e Effect) bool { return e.State == EffectBegun })
+		first := effects[max(0, interrupted)]
+		d.Effect, d.EffectKey = first.Name, r.KeyOf(first)
+	}
+	return d
+}
+
+// doubtList has the doubts about the messages that are not in flight. It begins anew with each term.
+type doubtList struct {
+	// mu guards the fields below. It is locked after the store.
+	mu     sync.Mutex
+	doubts map[string]Doubt
+	// searched says that the store was searched in this term, and overflowed that a doubt has found no room.
+	searched, overflowed bool
+}
+
+// update lists or removes a record whose message has changed age ago.
+func (list *doubtList) update(r *Record, age time.Duration) {
+	belongs := r.State != StateInFlight && (r.NeedsCheck() || r.HasOverruledCancel())
+
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	delete(list.doubts, r.Key)
+
+	switch {
+	case !belongs:
+	case len(list.doubts) < maxDoubts:
+		list.doubts[r.Key] = r.Doubt(time.Now().Add(-age))
+	default:
+		list.overflowed = true
+	}
+}
+
+// reset empties the list. searched says whether the store needs no search.
+func (list *doubtList) reset(searched bool) {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	list.doubts = map[string]Doubt{}
+	list.searched = searched
+	list.overflowed = false
+}
+
+// beginSearch reports whether the store has yet to be searched in this term.
+func (list *doubtList) beginSearch() (needed bool) {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	needed = !list.searched
+	list.searched = true
+	return needed
+}
+
+// VisitDoubts calls visit for each listed doubt, and reports whether there are more than the list has room for. Those
+// of earlier terms need [Ledger.FindDoubts]. Deliveries wait meanwhile, so visit must be quick.
+func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
+	l.doubts.mu.Lock()
+	defer l.doubts.mu.Unlock()
+	for _, d := range l.doubts.doubts {
+		visit(d)
+	}
+	return l.doubts.overflowed
+}
+
+// FindDoubts lists the doubts among the records with these keys. It reads the keys once in a term. It only peeks, or
+// these records would outlast younger done ids.
+func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
+	if !l.doubts.beginSearch() {
+		return
+	}
+
+	for key := range keys {
+		l.store.Lock()
+		if !l.Holds(key) {
+			r := l.store.Peek(key)
+			l.doubts.update(&r, r.Age)
+		}
+		l.store.Unlock()
+	}
+}
+
+// NoteGivenUp lists the doubt about a message that the master has just ended without the ledger, if there is one.
+func (l *Ledger) NoteGivenUp(key string) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	r := l.load(key)
+	l.doubts.update(&r, 0)
+}

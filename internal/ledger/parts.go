@@ -1,0 +1,131 @@
+package ledger
+
+import "slices"
+
+// A handler may go on after the cluster has refused one of its inner deliveries. Its message then gets the loose end
+// Incomplete. This file keeps the names of those parts, and ends the loose end when all of them are done.
+
+// maxPartBytes limits the names of a message's refused parts. A message with more of them lists none.
+const maxPartBytes = 4 << 10
+
+// Part names a message that the handler of another one delivers.
+type Part struct {
+	Workflow string `json:"workflow"`
+	ID       string `json:"id"`
+}
+
+// limitedParts returns the parts if they can all be stored, and otherwise nil.
+func limitedParts(parts []Part) []Part {
+	size := 0
+	for _, p := range parts {
+		size += len(p.Workflow) + len(p.ID) + 2
+	}
+
+	if size > maxPartBytes {
+		return nil
+	}
+	return parts
+}
+
+func (r *Record) hasIncompleteEffect() bool {
+	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
+}
+
+// inheritParts is called before the record changes for the next attempt. That attempt calls the inner deliveries again,
+// except for those inside completed effects. An attempt that was interrupted has not reported its parts.
+func (r *reservation) inheritParts() {
+	skipsParts := r.hasIncompleteEffect()
+	r.lacksParts = skipsParts && (r.Open || len(r.Parts) == 0)
+	if !skipsParts || r.lacksParts {
+		r.Parts = nil
+	}
+}
+
+// partsAtEnd returns the refused parts with which a delivery ends, or nil unless they are all known and needed.
+func (r *reservation) partsAtEnd(end *Call) []Part {
+	reported := limitedParts(end.Parts)
+	isUnreported := end.Incomplete && len(reported) == 0
+	mayRunAgain := r.State != StateDone && !r.isFinal()
+	isNeeded := r.Loose.Incomplete || (mayRunAgain && r.hasIncompleteEffect())
+	if r.lacksParts || isUnreported || !isNeeded {
+		return nil
+	}
+
+	parts := slices.Clone(r.Parts)
+	for _, p := range reported {
+		if !slices.Contains(parts, p) {
+			parts = append(parts, p)
+		}
+	}
+	return limitedParts(parts)
+}
+
+// SettleParts ends the listed loose ends whose refused parts are all done by now. It does not wait for the commit.
+func (l *Ledger) SettleParts() {
+	for _, end := range l.LooseEnds() {
+		if len(end.Parts) > 0 {
+			l.settleParts(end)
+		}
+	}
+}
+
+func (l *Ledger) settleParts(end LooseEnd) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	missing := end.Parts
+	for len(missing) > 0 && l.isDone(missing[0]) {
+		missing = missing[1:]
+	}
+	if len(missing) > 0 {
+		l.loose.setParts(end.Key, missing)
+		return
+	}
+
+	// The record may have been evicted, or retried since it was listed.
+	r := l.load(end.Key)
+	if !r.Loose.Incomplete || l.Holds(end.Key) {
+		l.loose.dropIncomplete(end.Key)
+		return
+	}
+
+	r.dropLooseEnd()
+	r.Loose.Effect = r.firstUnknown().Name
+	r.Tidied = true
+	if l.store.Save(&r) == nil {
+		l.loose.dropIncomplete(end.Key)
+		l.loose.add(&r, 0)
+	}
+}
+
+// isDone reports whether a part is done. It does not delay the eviction of its record.
+func (l *Ledger) isDone(p Part) bool {
+	return slices.ContainsFunc([]string{p.ID, SecondKey(p.Workflow, p.ID)}, func(key string) bool {
+		r := l.store.Peek(key)
+		return r.isDoneBy(p.Workflow)
+	})
+}
+
+// setParts replaces the parts of a listed loose end.
+func (list *looseList) setParts(key string, parts []Part) {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	for _, kind := range list.kinds {
+		end := kind.ends[key]
+		if end.Loose.Incomplete {
+			end.Parts = parts
+			kind.ends[key] = end
+		}
+	}
+}
+
+// dropIncomplete removes the loose end Incomplete of a message from the list.
+func (list *looseList) dropIncomplete(key string) {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+	for _, kind := range list.kinds {
+		if kind.ends[key].Loose.Incomplete {
+			delete(kind.ends, key)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package mirror
+
+import (
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {
+	withTinyMaster(t, nil, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		time.Sleep(time.Second)
+		succeeds(t, a.ship("o-17", nil))
+		done, _ := a.mirror.Get("o-17")
+		before, _ := done.MarshalBinary()
+
+		store := &records{m: a.mirror}
+		for range 2 {
+			time.Sleep(3 * time.Second)
+			store.Lock()
+			r := store.Load("o-17")
+			r.Tidied = true
+			succeeds(t, store.Save(&r))
+			store.Unlock()
+		}
+
+		tidied, _ := a.mirror.Get("o-17")
+		changed := tidied.Updated - tidied.Record().Rested.Milliseconds()
+		if tidied.Updated != time.Now().UnixMilli() || changed != done.Updated {
+			t.Errorf("written at %d and changed at %d, want now and %d", tidied.Updated, changed, done.Updated)
+		}
+		after, _ := tidied.MarshalBinary()
+		if len(after) > len(before) {
+			t.Errorf("the record has grown from %d to %d bytes", len(before), len(after))
+		}
+	})
+}
+
+func TestAcknowledgedMessageKeepsItsRestUntilItsNextDelivery(t *testing.T) {
+	withTinyMaster(t, nil, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
+		rested := func() time.Duration {
+			msg, _ := a.mirror.Get("o-17")
+			return msg.Record().Rested
+		}
+
+		_ = a.ship("o-17", io.EOF)
+		time.Sleep(3 * time.Second)
+		a.mirror.ledger.Acknowledge(slices.Values([]string{"o-17"}))
+		if got := rested(); got < 3*time.Second {
+			t.Errorf("after acknowledge it has rested for %v, want 3s", got)
+		}
+
+		_ = a.ship("o-17", io.EOF)
+		if got := rested(); got != 0 {
+			t.Errorf("after a delivery it has rested for %v, want 0s", got)
+		}
+	})
+}
+
+func TestReplacedRecordStaysOutOfTheArchive(t *testing.T) {
+	j := ledger.Journal{Final: true, Effects: []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}}
+	value, _ := Message{ID: "t/0/1 (replaced 7)", Stamp: "7", State: Failed, journal: j.Append(nil)}.MarshalBinary()
+
+	item, _ := summarize(value)
+	if item.Outcome != nil {
+		t.Errorf("the archive gets %q, want nothing", item.Outcome)
+	}
+}

@@ -1,0 +1,85 @@
+package profiler
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// A release of the program may change the type of a result that is stored already. An HTTP handler turns the error into
+// a status, so this file also passes it to the log and to the record of the message.
+
+// misfit is a stored result that could not be read.
+type misfit struct {
+	// err is what Effect has returned. Its text may quote the result, which may be a secret.
+	err error
+	// text says the same without any part of the result.
+	text string
+}
+
+// noteMisfit remembers why the stored result of an effect could not be decoded as t, and returns the error for that.
+func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
+	what := fmt.Sprintf("profiler: the stored result of the effect %q does not fit the type %v", n.name, t)
+	m := &misfit{err: fmt.Errorf("%s: %w", what, why), text: what + ": " + withoutValue(why)}
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.misfits == nil {
+		a.misfits = map[effectName]*misfit{}
+	}
+	a.misfits[n] = m
+	return m.err
+}
+
+// withoutValue describes an error of decoding, and quotes no value.
+func withoutValue(err error) string {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		plain := *mismatch
+		plain.Value, _, _ = strings.Cut(plain.Value, " ") // "number 12.5" becomes "number"
+		return plain.Error()
+	}
+
+	if strings.HasPrefix(err.Error(), "json: unknown field ") {
+		return err.Error()
+	}
+	return fmt.Sprintf("decoding has failed with an error of the type %T", err)
+}
+
+// unreadMisfit returns a result that the handler could not read, and has not read with another type since, or nil.
+func (a *attempt) unreadMisfit() *misfit {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for n, m := range a.misfits {
+		if !a.called[n] {
+			return m
+		}
+	}
+	return nil
+}
+
+// reportMisfit logs a result that the handler could not read, and adds it to the error with which the delivery ends.
+func (a *attempt) reportMisfit(end *ledger.Call) {
+	m := a.unreadMisfit()
+	if m == nil {
+		return
+	}
+	slog.Warn("profiler: a delivery cannot read a stored result; let the type of the result accept its former JSON too",
+		"workflow", a.workflow.name, "id", a.id, "error", m.text)
+
+	// A further Deliver returns the text of a permanent error, whereas a repeated request gets its stored response.
+	isRequest := a.x != nil && a.x.Fingerprint != ""
+	isReplayed := end.Mode == ledger.Permanent && !isRequest
+	switch {
+	case end.Mode == ledger.Completed, isReplayed:
+	case strings.Contains(end.Error, m.err.Error()):
+		end.Error = strings.ReplaceAll(end.Error, m.err.Error(), m.text)
+	default:
+		end.Error += ", after: " + m.text
+	}
+	end.Error = ledger.Cut(end.Error, ledger.MaxError)
+}
