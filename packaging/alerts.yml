@@ -133,7 +133,7 @@ groups:
             Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`. `interlok-ha acknowledge` gives up the messages that have used up `MaxDeliver`. A handler gives one up on purpose by returning `profiler.Permanent`.
             {{- else if eq $labels.code "source" -}}
             A consumer of Kafka or NATS has not been able to read, commit or acknowledge for a minute. That includes a deleted topic or stream, a paused consumer, and messages that nobody handles but that fill `MaxAckPending`. Only the master reports it.
-            Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. If only the master is cut off from the broker, run `interlok-ha switchover`.
+            Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several servers of NATS have one name, connect with `nats.PingInterval`, as the guide's program does.
             {{- else if eq $labels.code "workflow" -}}
             Runs of a workflow do not go on: they were given up, no program defines their workflow, their progress cannot be committed, or they wait for a slot or memory in vain. Or a step has been open for very long, or a candidate is too old to resume them.
             Remove the cause that `interlok-ha messages show ID` names. A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.
