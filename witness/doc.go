@@ -28,6 +28,7 @@ type Store interface {
 	// succeeds only once the result is durable.
 	//
 	// If old equals value, Swap changes nothing, but must still fail if the database does not accept writes.
+	// If both are "" and the database contains a value, Swap should not hold up the writes of other instances.
 	Swap(ctx context.Context, old, value string) (State, error)
 	Close() error
 }

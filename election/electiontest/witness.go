@@ -1,6 +1,7 @@
 package electiontest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -24,6 +25,9 @@ type store struct {
 	full    bool            // it can be read, and takes no writes
 	connect time.Duration   // what a connection takes after an error
 	cut     map[string]bool // who does not reach it
+
+	writeTime   time.Duration // how long a write locks the register
+	lockedUntil time.Duration // when the last of the waiting writes ends
 }
 
 func newStore(s *sim) *store {
@@ -44,6 +48,17 @@ func (st *store) swap(c witness.Call) witness.State {
 	return st.at
 }
 
+// commitTime returns when a call that arrives at the given time is done. Writes wait for each other. A read does not
+// wait, and neither does a test write for a value that the store does not have.
+func (st *store) commitTime(c witness.Call, arrival time.Duration) time.Duration {
+	takesLock := c.Old != c.New || (c.Writes() && c.Old == st.at.Value)
+	if st.writeTime == 0 || !takesLock {
+		return arrival
+	}
+	st.lockedUntil = max(st.lockedUntil, arrival) + st.writeTime
+	return st.lockedUntil
+}
+
 // Read, Swap and Close are what witness.Init needs.
 func (st *store) Read(context.Context) (witness.State, error) { return st.at, nil }
 func (st *store) Swap(_ context.Context, old, value string) (witness.State, error) {
@@ -57,6 +72,8 @@ func (st *store) Close() error { return nil }
 //	store cut NODE    that one does not reach it
 //	store other NODE  that one asks another store, an empty one
 //	store copy NODE   that one asks another server, which has a copy of the register
+//	store old NODE    that one keeps this store from its next start on, and the others get a new, empty one
+//	store busy        a write takes a second, and holds up the other writes
 //	store slow        in two seconds
 //	store hang        or in half a minute
 //	store gone        or not at all
@@ -68,7 +85,7 @@ func (st *store) Close() error { return nil }
 //	store back        it is as its standby, and does not tell that it was restored
 //	store restore     it is as it was a while ago
 //	store empty       it is empty
-//	store init        an operator orders a register
+//	store init [NODE] an operator orders a register, in the store that this node asks
 func (st *store) act(verb string, nodes []*node) {
 	lost := func(value string) {
 		st.life++
@@ -78,6 +95,7 @@ func (st *store) act(verb string, nodes []*node) {
 	switch verb {
 	case "ok":
 		st.slow, st.hang, st.gone, st.full, st.connect = 10*time.Millisecond, 0, false, false, 0
+		st.writeTime = 0
 		clear(st.cut)
 	case "cut":
 		st.cut[nodes[0].spec.Name] = true
@@ -87,6 +105,13 @@ func (st *store) act(verb string, nodes []*node) {
 		other := newStore(st.s)
 		other.at.Value, other.at.Server = st.at.Value, "second"
 		nodes[0].asker.store = other
+	case "old":
+		for _, n := range nodes {
+			n.oldStore = st
+		}
+		st.s.store = newStore(st.s)
+	case "busy":
+		st.writeTime = time.Second
 	case "slow":
 		st.slow = 2 * time.Second
 	case "hang":
@@ -117,6 +142,9 @@ func (st *store) act(verb string, nodes []*node) {
 	case "empty":
 		lost("")
 	case "init":
+		if len(nodes) > 0 {
+			st = nodes[0].asker.store
+		}
 		_, _ = witness.Init(context.Background(), st)
 	}
 }
@@ -133,8 +161,15 @@ type asker struct {
 }
 
 func newAsker(n *node, cfg *election.Config) *asker {
-	return &asker{n: n, store: n.s.store, v: witness.NewVoter(witness.Config{Self: cfg.Self, Delay: cfg.Delay, Retries: cfg.Retries, Quorum: cfg.Quorum,
-		Register: n.register, Off: n.s.sc.StoreOff})}
+	voter := witness.NewVoter(witness.Config{
+		Self:     cfg.Self,
+		Delay:    cfg.Delay,
+		Retries:  cfg.Retries,
+		Quorum:   cfg.Quorum,
+		Register: n.register,
+		Off:      n.s.sc.StoreOff,
+	})
+	return &asker{n: n, store: cmp.Or(n.oldStore, n.s.store), v: voter}
 }
 
 var errDeadline = errors.New("no answer")
@@ -193,7 +228,8 @@ func (a *asker) next() {
 	if st.gone || st.cut[n.spec.Name] || s.now < a.ready || st.full && c.Writes() {
 		return
 	}
-	s.push(item{at: s.now + s.upTo(st.slow) + s.upTo(st.hang), kind: itemStore, call: func() {
+	arrival := s.now + s.upTo(st.slow) + s.upTo(st.hang)
+	s.push(item{at: st.commitTime(c, arrival), kind: itemStore, call: func() {
 		if at := st.swap(c); !st.gone {
 			a.later(s.upTo(st.slow), func() { answer(at, nil) })
 		}

@@ -197,7 +197,7 @@ func testGalera(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, s := range []*Store{a, b} {
 			wg.Go(func() {
-				if _, err := s.Swap(t.Context(), "", ""); err != nil {
+				if _, err := s.Swap(t.Context(), "earlier", "earlier"); err != nil {
 					t.Errorf("writes to both members at once: %v", err)
 				}
 			})

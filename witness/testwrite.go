@@ -1,0 +1,48 @@
+package witness
+
+import (
+	"errors"
+	"time"
+)
+
+// An idle instance tests now and then that it could write to the database. Writing the register again locks it until
+// the commit. In a slow database that delays the holder's renewal, which ends the term of a master that depends on the
+// witness. Where that could happen, the test swaps "" for "". That tests the right to write but not the commit, and
+// leaves the register alone. See PROTOCOL.md §6.8.
+
+// slowFor is how long the database counts as slow after a test write has taken half a heartbeat interval.
+const slowFor = time.Minute
+
+// testWrite returns a request that changes nothing, and fails if this instance cannot write.
+func (v *Voter) testWrite(now time.Duration) Call {
+	c := Call{proves: true, began: now}
+
+	lastWriteFailed := v.write != nil && !errors.Is(v.write, errUnasked)
+	if lastWriteFailed || !v.lockMayEndTerm(now) {
+		c.Old, c.New = v.at.Value, v.at.Value
+	}
+	return c
+}
+
+// lockMayEndTerm reports whether another instance may be renewing the witness's vote, and may need it before a write of
+// this instance has ended. A dead holder counts for two leases, so that no test write is in the way of the takeover.
+func (v *Voter) lockMayEndTerm(now time.Duration) bool {
+	hasOtherHolder := v.reg.Holder != "" && v.reg.Holder != v.self
+	mayBeRenewed := hasOtherHolder && now-v.since < 2*v.takeoverWait()
+
+	// Each peer is assumed to have one vote.
+	s := &v.sent
+	votesForHolder := s.votes > 0 && s.votesFor.String() == v.reg.Holder
+	machinesSuffice := votesForHolder && s.votes+len(s.heard) >= int(v.cfg.Quorum)
+
+	// The votes of the machines can cease while a slow write is under way.
+	isSlow := now < v.slowUntil
+	return mayBeRenewed && (isSlow || !machinesSuffice)
+}
+
+// measureTestWrite notes whether the request c was a slow test write.
+func (v *Voter) measureTestWrite(now time.Duration, c Call) {
+	if c.proves && now-c.began > v.cfg.Delay/2 {
+		v.slowUntil = now + slowFor
+	}
+}
