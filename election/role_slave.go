@@ -78,6 +78,10 @@ func (m *Machine) tickSlave() {
 		}
 		return
 	}
+	if m.waitsForMachineOfInit() {
+		return
+	}
+
 	kind := claimAfterSilence
 	switch {
 	case m.masterProvedDead():

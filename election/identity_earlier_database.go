@@ -1,0 +1,130 @@
+package election
+
+import (
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// One old machine and a witness database are a quorum, so a restored cluster would always give way to them. But a
+// register votes for one master at a time. If the old machine reads the register on which the restored cluster depends,
+// only one of the two can run the service, and the restored cluster may go on. See PROTOCOL.md §6.11.
+
+// databaseNode identifies the witness database in lists of voters. It equals witness.Node.
+var databaseNode = heartbeat.NewNodeID("", "(witness)")
+
+// databaseIDOf returns the id under which an instance lists its witness database in Packet.Heard. Package witness
+// derives the id in the same way.
+func databaseIDOf(instance heartbeat.InstanceID) [8]byte {
+	sum := sha256.Sum256(append([]byte("witness"), instance[:]...))
+	return [8]byte(sum[:8])
+}
+
+// databaseEvidence is what the packets of one run of an old machine have shown about the register that it reads.
+type databaseEvidence struct {
+	// register is the mark of the register from which it has learned that this instance is master, or 0.
+	register uint16
+	// hadPeers is true if it has received packets of other machines, from which it may have learned that too.
+	hadPeers bool
+	// dueAt is until when this master waits for the evidence. It is 0 unless the old machine has just started.
+	dueAt time.Duration
+}
+
+// databaseEvidenceOf adds what the packet p of an old machine shows to what was known of that machine before.
+//
+// The old machine drops the heartbeats of the restored master. If it names that master all the same, and receives from
+// nobody but its database, it has seen the master renew the register. Comparing the seats would prove nothing: a new
+// register has another mark, whether it has replaced the old one or lies in a second database.
+func (m *leadership) databaseEvidenceOf(p *heartbeat.Packet, before oldMachine) databaseEvidence {
+	e := databaseEvidence{dueAt: never}
+	if before.instance == p.Instance {
+		e = before.database
+	}
+
+	database := databaseIDOf(p.Instance)
+	isMachine := func(h heartbeat.Heard) bool { return h.Instance != database }
+	e.hadPeers = e.hadPeers || slices.ContainsFunc(p.Heard, isMachine)
+
+	if p.Master.Instance == m.cfg.Self && !e.hadPeers && m.hasDatabaseVote() {
+		e.register = m.database().Mark
+	}
+
+	e.dueAt = min(e.dueAt, m.latestStepDownFor(p))
+	return e
+}
+
+// latestStepDownFor returns when this master has to step down, so that its work has ended before the sender of p can
+// claim. An instance listens for one lease after its start, and the number of its packet limits how long ago that was.
+func (m *membership) latestStepDownFor(p *heartbeat.Packet) time.Duration {
+	if p.State != heartbeat.StateListening || p.Seq > uint64(p.Retries) {
+		return 0
+	}
+
+	longestInterval := p.Delay + p.Delay/20
+	listened := time.Duration(p.Seq-1) * longestInterval
+	timeToStopWork := m.timers.Down - m.timers.Lease
+	return m.now + p.Lease() - listened - timeToStopWork
+}
+
+// evidenceDueAt returns when this instance next stops waiting for the evidence of an old machine.
+func (m *membership) evidenceDueAt() time.Duration {
+	next := never
+	for _, o := range m.oldMachines {
+		if o.database.dueAt > m.now {
+			next = min(next, o.database.dueAt)
+		}
+	}
+	return next
+}
+
+// discountsDatabase reports whether the vote of the witness database is left out of those of the old machines. Each of
+// them must read this instance's register, or have just started beside a master that has the register's vote.
+func (m *leadership) discountsDatabase() bool {
+	database := m.database()
+	if database == nil || !m.dependsOnDatabase() {
+		return false
+	}
+
+	for _, o := range m.oldMachines {
+		readsSameRegister := o.database.register == database.Mark
+		isAwaited := m.now < o.database.dueAt && m.hasDatabaseVote()
+		if !readsSameRegister && !isAwaited {
+			return false
+		}
+	}
+	return true
+}
+
+// database returns the peer that stands for the witness database, or nil.
+func (m *membership) database() *peer {
+	i := slices.IndexFunc(m.peers, (*peer).isWitness)
+	if i < 0 {
+		return nil
+	}
+	return m.peers[i]
+}
+
+// hasDatabaseVote reports whether this instance is master, and has a vote of the database that has not expired.
+func (m *leadership) hasDatabaseVote() bool {
+	database := m.database()
+	if database == nil || !m.state.Reigns() {
+		return false
+	}
+
+	askedAt, ok := m.sentAt(database.votedOnSeq)
+	return ok && m.now < askedAt+m.lease()
+}
+
+// dependsOnDatabase reports whether this instance has the vote of the database, or cannot be master without it.
+func (m *leadership) dependsOnDatabase() bool {
+	votes := int(m.cfg.Votes)
+	for _, p := range m.peers {
+		isRestoredMachine := !p.isWitness() && p.Voters.Epoch == 0
+		if isRestoredMachine && m.isHeard(p) {
+			votes += int(p.seat().Votes)
+		}
+	}
+	return m.hasDatabaseVote() || votes < int(m.voters.Quorum)
+}
