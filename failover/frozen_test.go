@@ -31,6 +31,45 @@ func (w *lostWork) Stop(planned bool) {
 	}
 }
 
+// scripted is a machine that answers every input with the same events.
+type scripted struct {
+	Machine
+	events []election.Event
+}
+
+func (s scripted) Step(time.Duration, election.Input) election.Output {
+	return election.Output{Events: s.events}
+}
+
+// frozenWork lets a second pass whenever it is stopped.
+type frozenWork struct {
+	lostWork
+	now *time.Duration
+}
+
+func (w *frozenWork) Stop(bool) { *w.now += time.Second }
+
+// The history takes the end of a term from Event.Ago, so that has to include a pause after the step.
+func TestFrozenBeforeTheEvent(t *testing.T) {
+	now := time.Hour
+	lost := election.Event{Type: election.EventLost, Ago: time.Minute}
+	var observed election.Event
+	m, err := New(Config{
+		NewMachine: func(time.Duration) (Machine, error) { return scripted{events: []election.Event{lost}}, nil },
+		Work:       &frozenWork{now: &now},
+		Now:        func() time.Duration { return now },
+		Observe:    func(e election.Event) { observed = e },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	m.step(election.Wake{})
+	if want := time.Minute + time.Second; observed.Ago != want {
+		t.Errorf("the term ended %v ago, want %v", observed.Ago, want)
+	}
+}
+
 // A master that was frozen after it had decided to send a heartbeat, and woken
 // after its lease, does not send it.
 func TestFrozenBeforeTheSend(t *testing.T) {

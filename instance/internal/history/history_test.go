@@ -94,6 +94,27 @@ func TestEndWithoutResignation(t *testing.T) {
 	}
 }
 
+// A process under a CPU limit records its events late.
+func TestTermEndsWhenItHappened(t *testing.T) {
+	for name, end := range map[string]election.Event{
+		"the lease ends":  {Type: election.EventLost, Cause: election.CauseLease},
+		"it hands over":   {Type: election.EventState, State: heartbeat.StateSlave},
+		"the epoch grows": {Type: election.EventEpoch, Epoch: 2},
+	} {
+		h := open(t.TempDir(), "a", heartbeat.InstanceID{1})
+		h.Observe(election.Event{Type: election.EventOpened, Epoch: 1, Ago: 3 * time.Hour})
+		end.Ago = time.Hour
+		h.Observe(end)
+		h.Close()
+
+		term := h.View().Terms[0]
+		began, ended := time.Since(term.From.Time).Round(time.Hour), time.Since(term.To.Time).Round(time.Hour)
+		if began != 3*time.Hour || ended != time.Hour {
+			t.Errorf("%s: the term began %v ago and ended %v ago, want 3h and 1h", name, began, ended)
+		}
+	}
+}
+
 func TestHistoryIsKept(t *testing.T) {
 	dir := t.TempDir()
 	a, b := heartbeat.InstanceID{1}, heartbeat.InstanceID{2}

@@ -64,7 +64,8 @@ func (h *History) NoteMaster(id heartbeat.InstanceID, name string, epoch uint64)
 		last.Instance = name
 		h.write()
 	case last == nil || last.To != nil && last.Epoch < epoch:
-		h.begin(id, name, epoch, false)
-		h.end("", 0) // a heartbeat of that master reopens the term
+		now := time.Now()
+		h.begin(id, name, epoch, false, now)
+		h.end("", now) // a heartbeat of that master reopens the term
 	}
 }
