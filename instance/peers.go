@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
@@ -21,6 +22,7 @@ func (n *Node) answerPeer() []byte {
 		Members: n.members.List(),
 		Report:  new(n.ownReport(n.keyring.ReadEdits())),
 	}
+	a.Report.OtherMasters = diagnose.OtherMasters(n.view())
 	if n.manager.Guard().Open() {
 		a.Profile = new(n.counter.Profile())
 	}

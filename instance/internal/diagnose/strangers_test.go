@@ -1,10 +1,14 @@
 package diagnose
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 func TestEntriesAtRisk(t *testing.T) {
@@ -30,5 +34,60 @@ func TestEntriesAtRisk(t *testing.T) {
 		if got := entriesAtRisk(describe(tt.own, "w", "a"), describe(tt.other, "b")); got != tt.want {
 			t.Errorf("%q beside %q: %s, want %s", tt.own, tt.other, got, tt.want)
 		}
+	}
+}
+
+func TestTwoClustersAfterRestore(t *testing.T) {
+	restoredLog := heartbeat.LogPos{Epoch: 10_000_001, N: 5}
+	reportsOtherMaster := func(f *Facts) {
+		f.Reports = map[heartbeat.InstanceID]peerinfo.Report{idB: {OtherMasters: []string{"x at 10.0.0.9"}}}
+	}
+
+	for name, tt := range map[string]struct {
+		change func(*Facts)
+		want   string
+	}{
+		"the restored machine has given way": {func(f *Facts) {
+			f.View.Strangers = []election.Stranger{{Name: "x", Agreed: true, Old: true}}
+		}, "was restored from a backup, but the old cluster still runs on x"},
+		"the old machine follows the restored master": {func(f *Facts) {
+			f.View.Peers, f.View.Follow.Epoch = nil, restoredLog.Epoch
+			f.View.Strangers = []election.Stranger{{Name: "x", Master: true, Restored: true, Log: restoredLog}}
+		}, "promote --force in this group would"},
+		"the old machine has a master of its own": {func(f *Facts) {
+			f.View.Strangers = []election.Stranger{{Name: "x", Master: true, Restored: true, Log: restoredLog}}
+		}, "the service runs in both: to go on from the backup, stop all instances of this group"},
+		"only a slave receives from the other master": {func(f *Facts) {
+			f.View.State = heartbeat.StateMaster
+			reportsOtherMaster(f)
+		}, "b receives heartbeats of the other cluster's master, x at 10.0.0.9"},
+		"that slave has fallen silent": {func(f *Facts) {
+			f.View.State, f.View.Peers[1].Age = heartbeat.StateMaster, 2*lease
+			reportsOtherMaster(f)
+		}, ""},
+		"this instance is another slave": {reportsOtherMaster, ""},
+	} {
+		f := well()
+		tt.change(f)
+
+		var got string
+		for _, problem := range f.find([]check{strangers, masterCacheUnreachable}) {
+			got += problem.Text
+		}
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") || strings.Contains(got, "repair") {
+			t.Errorf("%s: the problem is %q, want one with %q", name, got, tt.want)
+		}
+	}
+}
+
+func TestOtherMasters(t *testing.T) {
+	own, other := netip.MustParseAddrPort("10.0.0.1:1"), netip.MustParseAddrPort("10.0.0.9:1")
+	v := well().View
+	v.Peers[0].Addr = own
+	v.Strangers = []election.Stranger{
+		{Name: "m", Addr: own, Master: true}, {Name: "x", Addr: other, Master: true}, {Name: "y", Addr: other},
+	}
+	if got, want := OtherMasters(v), []string{"x at 10.0.0.9"}; !slices.Equal(got, want) {
+		t.Errorf("the other masters are %q, want %q", got, want)
 	}
 }

@@ -21,6 +21,8 @@ type Report struct {
 	Jobs map[string]time.Time `json:"jobs,omitempty"`
 	// ManualStop is a recent stop by hand that has ended a term. It is not compared either.
 	ManualStop units.ManualStop `json:"manualStop,omitzero"`
+	// OtherMasters has the names and addresses of the masters of another cluster whose heartbeats reach the instance.
+	OtherMasters []string `json:"otherMasters,omitempty"`
 }
 
 // Files is the state of an instance's files of settings and keys.
