@@ -1,14 +1,11 @@
 package electiontest
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
 // TestOldMachines restores a backup on a, while other machines keep the state of the earlier cluster.
 func TestOldMachines(t *testing.T) {
 	const (
-		settings = "seed %d; delay 200ms; alone 2s; cache sync; durable true; snapshot 200ms; barrier 100ms; " +
+		settings = "delay 200ms; alone 2s; cache sync; durable true; snapshot 200ms; barrier 100ms; " +
 			"node a position=1; node b position=2; "
 		restore = "10s crash all; 10s wipe a b; 10s backup a; "
 		// The restored cluster reuses two of the three machines.
@@ -55,15 +52,10 @@ func TestOldMachines(t *testing.T) {
 			"10s store cut a; 10s store cut b; " + works + "20s start x; 20.3s expect none",
 		"one reports a master": old + "10s cut a=x; 10s cut b=x; 10s cut a=y; 10s cut b=y; 10s backup a; " +
 			"10s cut a>z; 10s cut b>z; 11s start a b; 30s expect master x",
+		"the restored cluster has agreed on its voters": "node c; " + replaced + "11s start a b c; " +
+			"19s expect voters a,b,c; 20s start x; " + goesOn + "30s expect at-most voters 6",
 		"one is forced": replaced + works + "20s start x; 25s promote x; 30s expect master x",
 	} {
-		t.Run(name, func(t *testing.T) {
-			for seed := range 3 {
-				sc := parse(strings.ReplaceAll(settings+story, "; ", "\n"), seed+1)
-				if r := mustRun(t, sc); len(r.Violations) > 0 {
-					t.Fatalf("%v\n%v", r.Violations, sc)
-				}
-			}
-		})
+		t.Run(name, func(t *testing.T) { playStory(t, 3, settings+story) })
 	}
 }
