@@ -26,8 +26,10 @@ const (
 // spelling. The value of an unset one is empty. Commands and URLs are in secret, because they can contain passwords.
 // Unlike with [Settings.Shared], a difference may be intended.
 func (s *Settings) Compared() (plain, secret map[string]string) {
-	plain, secret = map[string]string{}, map[string]string{}
-	keys, special := keysOf(s), s.specialTexts()
+	plain = map[string]string{}
+	secret = map[string]string{}
+	keys := keysOf(s)
+	special := s.specialTexts()
 	for _, k := range keys {
 		switch text, isSpecial := special[k.Name]; {
 		case !s.isIn(k.scope) || !s.uses(k, keys):

@@ -46,7 +46,8 @@ func (l *loader) readEhcache(file string, b []byte) {
 		l.fault(file+":"+strconv.Itoa(line), "", bad)
 		return
 	}
-	x, root := &ehcache{loader: l, file: file, names: make(map[string]bool)}, roots[0]
+	x := &ehcache{loader: l, file: file, names: make(map[string]bool)}
+	root := roots[0]
 	x.provider(x.factory(root, "cacheManagerPeerProviderFactory"))
 	x.listener(x.factory(root, "cacheManagerPeerListenerFactory"))
 	root.kids = slices.DeleteFunc(root.kids, func(e *element) bool {
@@ -67,7 +68,8 @@ func (l *loader) readEhcache(file string, b []byte) {
 	if len(x.names) > 0 && !x.names[failoverCache] {
 		l.warnAt(file, "", "no cache is called %s; it is added, with the values of the failover.cache.* keys", failoverCache)
 	}
-	if slices.Sort(x.idle); len(x.idle) > 0 {
+	slices.Sort(x.idle)
+	if len(x.idle) > 0 {
 		idle := slices.Compact(x.idle)
 		l.warnAt(file, "", "without effect here: %s", strings.Join(idle[:min(len(idle), 50)], ", "))
 	}
@@ -167,7 +169,9 @@ func (x *ehcache) collectIgnored(e *element) {
 // provider applies the <cacheManagerPeerProviderFactory> element, which selects how caches discover each
 // other: by multicast or from a list of addresses.
 func (x *ehcache) provider(e *element) {
-	c, ttl, discovery := &x.s.Cache, x.s.Cache.TTL, "automatic"
+	c := &x.s.Cache
+	ttl := x.s.Cache.TTL
+	discovery := "automatic"
 	x.setKey(x.loader, e, "multicastGroupAddress", "failover.cache.group")
 	x.setKey(x.loader, e, "multicastGroupPort", cachePort)
 	x.set(e, "timeToLive", integer(0, 255, &ttl))
@@ -175,7 +179,8 @@ func (x *ehcache) provider(e *element) {
 		c.TTL = ttl
 	}
 	x.set(e, "peerDiscovery", enum(&discovery, "automatic", "manual"))
-	if c.Manual = discovery == "manual"; c.Manual {
+	c.Manual = discovery == "manual"
+	if c.Manual {
 		x.set(e, "rmiUrls", value("URLs", &c.Peers, parseRMI))
 	}
 	x.collectIgnored(e)
@@ -202,11 +207,12 @@ func parseRMI(v string) (peers []Peer, bad *Fault) {
 // replication.
 func (x *ehcache) listener(e *element) {
 	x.setKey(x.loader, e, "socketTimeoutMillis", cacheTimeout)
-	name, number := "", 0
+	name := ""
+	number := 0
 	x.set(e, "hostName", value("host", &name, parseHost))
 	x.set(e, "port", integer(0, math.MaxUint16, &number))
 	x.collectIgnored(e)
-	if name == "" && number == 0 || x.has(cacheBind) {
+	if (name == "" && number == 0) || x.has(cacheBind) {
 		return
 	}
 	address, err := netip.ParseAddr(name)
@@ -226,7 +232,9 @@ func (x *ehcache) listener(e *element) {
 // cache reads the settings of one <cache> element. For the default cache (FAILOVER_CACHE), the
 // failover.cache.* keys override them.
 func (x *ehcache) cache(e *element) {
-	c, name, l := &x.s.Cache, "", x.loader
+	c := &x.s.Cache
+	name := ""
+	l := x.loader
 	e.attrs["name"] += "" // adds an empty name if there is none, so that the fault is reported
 	x.set(e, "name", value("name", &name, func(v string) (string, *Fault) {
 		if x.names[v] {
@@ -234,11 +242,12 @@ func (x *ehcache) cache(e *element) {
 		}
 		return v, checkName(v, 255, failoverCache)
 	}))
-	if name == "" || name != failoverCache && len(c.Caches) == maxCaches {
+	if name == "" || (name != failoverCache && len(c.Caches) == maxCaches) {
 		x.idle = append(x.idle, "cache "+quoteKey(name))
 		return
 	}
-	if x.names[name] = true; name != failoverCache {
+	x.names[name] = true
+	if name != failoverCache {
 		l = newLoader(Source{})
 	}
 	if _, ok := e.attrs["eternal"]; !ok {
@@ -256,14 +265,18 @@ func (x *ehcache) cache(e *element) {
 	r := x.factory(e, "cacheEventListenerFactory")
 	x.setKey(l, r, "replicateAsynchronously", "failover.cache.replicate.asynchronously")
 	replicated := r.name != "" || name == failoverCache
-	puts, updates, removals := replicated, replicated, replicated
+	puts := replicated
+	updates := replicated
+	removals := replicated
 	x.set(r, "replicatePuts", boolean(&puts))
 	x.set(r, "replicateUpdates", boolean(&updates))
 	x.set(r, "replicateRemovals", boolean(&removals))
 	x.collectIgnored(e)
 	x.collectIgnored(r)
 	spec := l.s.Cache.spec(name)
-	spec.LocalPuts, spec.LocalUpdates, spec.LocalRemovals = !puts, !updates, !removals
+	spec.LocalPuts = !puts
+	spec.LocalUpdates = !updates
+	spec.LocalRemovals = !removals
 	if name == failoverCache {
 		c.Caches = c.Caches[1:] // removes the FAILOVER_CACHE that was added before the file was read
 	}

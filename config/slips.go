@@ -91,7 +91,7 @@ func fold(key string) string {
 // edits of a known key, or if its first component is within two edits of "failover".
 func resemblesKey(folded string) bool {
 	family, _, dotted := strings.Cut(folded, ".")
-	return dotted && near(family, "failover") || slices.ContainsFunc(spellings, func(known string) bool { return near(folded, known) })
+	return (dotted && near(family, "failover")) || slices.ContainsFunc(spellings, func(known string) bool { return near(folded, known) })
 }
 
 func near(a, b string) bool {

@@ -90,7 +90,7 @@ func (a *app) readBackup(
 
 // replaceFile gives a file the content that fill writes, or leaves it as it is. Only its owner can read it.
 func replaceFile(name string, fill func(io.Writer) error) error {
-	if info, err := os.Lstat(name); name == "" || name == "-" || err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Lstat(name); name == "" || name == "-" || (err == nil && !info.Mode().IsRegular()) {
 		return cli.UsageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
 	}
 	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
@@ -117,7 +117,8 @@ type syncingFile struct {
 
 func (f *syncingFile) Write(b []byte) (int, error) {
 	n, err := f.file.Write(b)
-	if f.unsynced += n; err == nil && f.unsynced >= 8<<20 {
+	f.unsynced += n
+	if err == nil && f.unsynced >= 8<<20 {
 		f.unsynced, err = 0, f.file.Sync()
 	}
 	return n, err

@@ -58,7 +58,8 @@ cluster's key, so change that if you no longer trust the machine.`,
 func printMembers(out *screen.Page, list admin.Members) {
 	rows := [][]string{{"NAME", "ADDRESS", "VOTE", "VERSION", "LAST CONTACT"}}
 	for _, m := range list.Members {
-		vote, contact := "no", "now"
+		vote := "no"
+		contact := "now"
 		if m.Vote {
 			vote = "yes"
 		}

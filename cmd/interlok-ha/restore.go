@@ -40,7 +40,8 @@ SETTINGS is ` + systemFile + ` unless another is named.`,
 			file = filepath.Join(file, setup.SettingsFile)
 			files[0] = file
 		} else if err != nil && len(args) == 1 && a.hasSettings(*sets) {
-			file, files = "", nil
+			file = ""
+			files = nil
 		}
 		s, err := a.load(*sets, files, true)
 		if err != nil {

@@ -89,8 +89,11 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 // which does no harm.
 func (a *app) goCommand(cfg weave.Config, args []string, signals chan os.Signal) error {
 	cmd := exec.Command("go", args...)
-	cmd.Dir, cmd.Env = cfg.Dir, cfg.Environ
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.stdin, a.stdout, a.stderr
+	cmd.Dir = cfg.Dir
+	cmd.Env = cfg.Environ
+	cmd.Stdin = a.stdin
+	cmd.Stdout = a.stdout
+	cmd.Stderr = a.stderr
 	if err := cmd.Start(); err != nil {
 		return err
 	}

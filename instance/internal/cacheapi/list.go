@@ -29,7 +29,9 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	walk, from, l := n.Walk, q.After, entryPage{limit: q.Limit}
+	walk := n.Walk
+	from := q.After
+	l := entryPage{limit: q.Limit}
 	ordered := false // whether walk visits the entries in the order of the page
 	if q.Orphans {
 		q.Order = "" // entries of deposed masters are always sorted by key
@@ -48,7 +50,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 			return nil, err
 		}
 	}
-	if ordered = ordered || q.Order != ""; !ordered && !q.Orphans {
+	ordered = ordered || q.Order != ""
+	if !ordered && !q.Orphans {
 		walk = func(_ string, visit func(*cache.Entry) bool) { l.walkRange(n, &q, visit) }
 	}
 	recent := lastChanges(n, q.LastMs)
@@ -61,7 +64,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	if q.Order == "" {
 		l.cut()
 	}
-	known, master := a.cfg.Status(), a.cfg.Cache.Status().Master
+	known := a.cfg.Status()
+	master := a.cfg.Cache.Status().Master
 	list := make([]admin.CacheEntry, len(l.all))
 	for i, e := range l.all {
 		if o := e.Orphan; o != nil {
@@ -88,7 +92,8 @@ func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	n.Walk("", func(e *cache.Entry) bool {
 		if e.N >= record {
 			if m, err := mirror.Unmarshal(e.Value); err == nil {
-				newest, record = m, e.N
+				newest = m
+				record = e.N
 			}
 		}
 		return true

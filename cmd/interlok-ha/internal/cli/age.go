@@ -32,7 +32,8 @@ var errAge = errors.New("write a time of at most 290 years, such as 90s, 5m, 7d 
 func ParseAge(text string) (time.Duration, error) {
 	days, rest, hasDays := strings.Cut(text, "d")
 	if !hasDays {
-		days, rest = "0", text
+		days = "0"
+		rest = text
 	} else if strings.Trim(days, "0123456789.") != "" || strings.ContainsAny(rest, "+-") {
 		return 0, errAge
 	} else if rest == "" {

@@ -119,9 +119,11 @@ var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
 
 // checkHere passes on what `config check` has found on this machine.
 func (p Patient) checkHere(cs *Checks) {
-	s, warned := p.Settings, map[string]bool{}
+	s := p.Settings
+	warned := map[string]bool{}
 	for _, warning := range p.Warnings {
-		name, result := "settings", Failed
+		name := "settings"
+		result := Failed
 		if m := keyOfWarning.FindStringSubmatch(warning); m != nil {
 			name = strings.TrimPrefix(m[1], "workload.")
 		}
@@ -200,7 +202,8 @@ func (p Patient) checkInstance(cs *Checks) {
 
 // startedWithOthers reports whether the timing or the quorum in the status differs from the file's.
 func (p Patient) startedWithOthers() bool {
-	have, want := p.Status.Settings, p.Settings.Election
+	have := p.Status.Settings
+	want := p.Settings.Election
 	return p.Settings.Design == config.Design306 &&
 		(have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum)
 }

@@ -179,7 +179,8 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 		at:   netip.AddrPortFrom(r.Own, v.at.Port()),
 		from: v.from,
 	}
-	if p.probeAt(ctx, &second); second.report != nil && second.report.Name == r.Name {
+	p.probeAt(ctx, &second)
+	if second.report != nil && second.report.Name == r.Name {
 		*v = second
 	}
 }
@@ -195,7 +196,8 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 		v.cachePort = q.CachePort
 	}
 	guess := netip.AddrPortFrom(v.at.Addr(), v.cachePort)
-	if v.ports = probe.Reach(ctx, v.from, v.at, guess); v.ports.Heartbeat != probe.Answered {
+	v.ports = probe.Reach(ctx, v.from, v.at, guess)
+	if v.ports.Heartbeat != probe.Answered {
 		return
 	}
 	var keys probe.Keys
@@ -204,7 +206,8 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 	}
 	asked := time.Now()
 	r, err := probe.Ask(ctx, v.from, v.at, keys, q)
-	if v.err = err; err != nil {
+	v.err = err
+	if err != nil {
 		return
 	}
 	v.report, v.skew = &r, max(time.Until(r.Time), 0)+min(r.Time.Sub(asked), 0)

@@ -42,7 +42,8 @@ func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show f
 		return fmt.Errorf("the result has no empty list %q", field)
 	}
 	out := bufio.NewWriterSize(p.Out, flushBytes) // it keeps its first error, and Flush returns that
-	pending, end := (before + form.open + form.first)[1:], (before + form.empty)[1:]
+	pending := (before + form.open + form.first)[1:]
+	end := (before + form.empty)[1:]
 	for item := range items {
 		text.Reset()
 		if err := form.write(text, item); err != nil {
@@ -52,7 +53,8 @@ func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show f
 		if _, err := out.WriteString(pending + lines); err != nil {
 			return err
 		}
-		pending, end = form.next, form.close
+		pending = form.next
+		end = form.close
 	}
 	_, _ = out.WriteString(end + after)
 	return out.Flush()

@@ -67,7 +67,8 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	if len(columns) == 0 {
 		return
 	}
-	headings, widths := make([]string, len(head)), make([]int, len(columns))
+	headings := make([]string, len(head))
+	widths := make([]int, len(columns))
 	for i, c := range columns {
 		headings[c.index], widths[i] = out.Faint(c.name), c.widthUpTo(maxColumnWidth)
 	}
@@ -134,7 +135,8 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 	widths := []int{columns[0].widthUpTo(out.Columns / 2)}
 	used := widths[0] + len(gap)
 	for i, c := range columns[1:] {
-		w, room := c.widthUpTo(1<<30), out.Columns-used
+		w := c.widthUpTo(1 << 30)
+		room := out.Columns - used
 		if isLast := i == len(columns)-2; isLast && room >= minWrapWidth {
 			w = min(w, room)
 		}
@@ -144,7 +146,8 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 		widths = append(widths, w)
 		used += w + len(gap)
 	}
-	last, isHeading := len(widths)-1, true
+	last := len(widths) - 1
+	isHeading := true
 	for row := range rows {
 		first := columns[0].cell(row)
 		if textWidth(first) > widths[0] {
@@ -205,7 +208,8 @@ func (out *Page) Wrapped(label, text string) {
 			at = breakAt(text, max(2, out.Columns-indent))
 		}
 		out.Line(label + text[:at])
-		if text = strings.TrimPrefix(text[at:], " "); text == "" {
+		text = strings.TrimPrefix(text[at:], " ")
+		if text == "" {
 			return
 		}
 	}
@@ -214,12 +218,14 @@ func (out *Page) Wrapped(label, text string) {
 // breakAt returns how many bytes of a text go on a line of the given width. The line ends at a space if it has one in
 // its second half.
 func breakAt(text string, room int) int {
-	used, space := 0, 0
+	used := 0
+	space := 0
 	for i, r := range text {
 		if r == ' ' && used > room/2 {
 			space = i
 		}
-		if used += firstWidth(text[i:]); used > room {
+		used += firstWidth(text[i:])
+		if used > room {
 			return cmp.Or(space, i)
 		}
 	}

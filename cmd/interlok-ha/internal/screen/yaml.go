@@ -44,11 +44,15 @@ func readNode(in *json.Decoder) (*yaml.Node, error) {
 	case json.Number:
 		n.Value = yamlNumber(string(v))
 	case string:
-		if n.Tag, n.Value = "!!str", v; needsQuotes(v) {
+		n.Tag = "!!str"
+		n.Value = v
+		if needsQuotes(v) {
 			n.Style = yaml.DoubleQuotedStyle
 		}
 	case json.Delim:
-		if n.Kind, n.Value = yaml.SequenceNode, ""; v == '{' {
+		n.Kind = yaml.SequenceNode
+		n.Value = ""
+		if v == '{' {
 			n.Kind = yaml.MappingNode
 		}
 		for in.More() {
