@@ -10,8 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// Interlok finds its files on Java's class path, which in its guides has the folder of the installation and the folder
-// config in it. This file looks in the same two places.
+// Interlok finds its files on Java's class path. In its guides, that path has the folder of the installation and its
+// subfolder config. This file looks in the same two places.
 
 const (
 	configFolder = "config"
@@ -36,6 +36,7 @@ func (l *loader) warnOfUnreadEhcache() {
 	if full, err := filepath.Abs(dir); err == nil && filepath.Base(full) == configFolder {
 		other = filepath.Join(dir, "..", ehcacheName)
 	}
+
 	if b, _, err := smallfile.Read(other); err == nil && bytes.Contains(b, []byte(failoverCache)) {
 		full, _ := filepath.Abs(other)
 		l.warnAt(other, "", "it is not read, because it is not beside the settings; to apply it, "+

@@ -22,12 +22,13 @@ const (
 	ofMachine
 )
 
-// Compared returns the settings that this instance uses and that are normally the same on its peers, each in one
-// spelling. The value of an unset one is empty. Commands and URLs are in secret, because they can contain passwords.
-// Unlike with [Settings.Shared], a difference may be intended.
+// Compared returns the settings that this instance uses and that are normally the same on its peers, each in a
+// canonical spelling. An unset setting has an empty value. Commands and URLs are returned in secret, because they can
+// contain passwords. Unlike with [Settings.Shared], a difference may be intended.
 func (s *Settings) Compared() (plain, secret map[string]string) {
 	plain = map[string]string{}
 	secret = map[string]string{}
+
 	keys := keysOf(s)
 	special := s.specialTexts()
 	for _, k := range keys {
@@ -59,11 +60,13 @@ func (s *Settings) uses(k Key, keys []Key) bool {
 	if k.Design != "" && k.Design != s.Design {
 		return false
 	}
+
 	name, want, needsValue := strings.Cut(k.needs, "=")
 	i := slices.IndexFunc(keys, func(other Key) bool { return other.Name == name })
 	if i < 0 {
 		return true
 	}
+
 	have := keys[i].kind.text()
 	if needsValue {
 		return have == want
@@ -71,20 +74,23 @@ func (s *Settings) uses(k Key, keys []Key) bool {
 	return have != keys[i].Default
 }
 
-// specialTexts returns the values that are not simply those of a field. A default that follows another setting is
-// empty, so that one difference is not reported twice.
+// specialTexts returns the values to compare for the settings that do not simply correspond to one field. A default
+// that follows another setting is empty, so that one difference is not reported twice.
 func (s *Settings) specialTexts() map[string]string {
 	const jobTimeout, promoteWait = "failover.workload.job.timeout", "failover.cache.promote.wait"
 	texts := s.Shared()
+
 	texts[jobTimeout] = s.JobLimit().String()
 	if s.JobLimit() == s.Workload.StopTimeout {
 		texts[jobTimeout] = ""
 	}
+
 	if s.Cache.PromoteWaitForever {
 		texts[promoteWait] = "block"
 	} else if s.Cache.PromoteWaitUnset {
 		texts[promoteWait] = ""
 	}
+
 	if s.Cache.MaxBytes == 0 {
 		texts[cacheBytes] = ""
 	}
@@ -101,11 +107,12 @@ func (c *Cache) describeCaches() string {
 		lines = append(lines, fmt.Sprintln(spec.Name, spec.MaxEntries, spec.Eternal, spec.TimeToIdle, spec.TimeToLive,
 			spec.Synchronous, spec.LocalPuts, spec.LocalUpdates, spec.LocalRemovals))
 	}
+
 	slices.Sort(lines)
 	return fmt.Sprintf("caches with the checksum %.4x", sha256.Sum256([]byte(strings.Join(lines, ""))))
 }
 
-// textOf spells the value of a field. Instances of different releases compare these texts, so they must not change.
+// textOf formats the value of a field. Instances of different releases compare these texts, so they must not change.
 func textOf(value any) string {
 	words, isList := value.([]string)
 	switch {

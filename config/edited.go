@@ -11,12 +11,13 @@ type loaded struct {
 	values map[string]string // by Key.Name
 }
 
-// snapshot returns what the loader has read, or nil without a file that can be read again, which a pipe cannot. It
-// must be called before the defaults are filled in.
+// snapshot returns the values that the loader has read. It returns nil if there is no file, or if the file cannot be
+// read again, as with a pipe. It must be called before the defaults are filled in.
 func (l *loader) snapshot() *loaded {
 	if info, err := os.Stat(l.src.File); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
+
 	s := &loaded{src: l.src, values: map[string]string{}}
 	for _, k := range l.keys {
 		s.values[k.Name] = l.valueOf(k)
@@ -42,6 +43,7 @@ func (s *Settings) Edited() (keys []string, err error) {
 	if s.loaded == nil {
 		return nil, nil
 	}
+
 	l := newLoader(s.loaded.src)
 	if err := l.read(); err != nil {
 		return nil, err
@@ -49,11 +51,13 @@ func (s *Settings) Edited() (keys []string, err error) {
 	if len(l.faults) > 0 {
 		return nil, l.faults
 	}
+
 	for _, k := range l.keys {
 		if l.valueOf(k) != s.loaded.values[k.Name] {
 			keys = append(keys, k.Name)
 		}
 	}
+
 	if len(keys) > 0 {
 		if _, err := Load(s.loaded.src); err != nil {
 			return nil, err

@@ -46,16 +46,19 @@ func (l *loader) readEhcache(file string, b []byte) {
 		l.fault(file+":"+strconv.Itoa(line), "", bad)
 		return
 	}
+
 	x := &ehcache{loader: l, file: file, names: make(map[string]bool)}
 	root := roots[0]
 	x.provider(x.factory(root, "cacheManagerPeerProviderFactory"))
 	x.listener(x.factory(root, "cacheManagerPeerListenerFactory"))
+
 	root.kids = slices.DeleteFunc(root.kids, func(e *element) bool {
 		if e.name == "cache" {
 			x.cache(e)
 		}
 		return e.name == "cache"
 	})
+
 	// The overall memory limit defaults to the sum of the per-cache limits. Limits given as percentages are
 	// ignored, because they refer to the Java heap.
 	if root.attrs[maxHeap] == "" && x.heap > 0 {
@@ -64,10 +67,12 @@ func (l *loader) readEhcache(file string, b []byte) {
 	if n, ok := parseSize(root.attrs[maxHeap]); ok && n >= minCacheBytes {
 		x.setKey(l, root, maxHeap, cacheBytes)
 	}
+
 	x.collectIgnored(root)
 	if len(x.names) > 0 && !x.names[failoverCache] {
 		l.warnAt(file, "", "no cache is called %s; it is added, with the values of the failover.cache.* keys", failoverCache)
 	}
+
 	slices.Sort(x.idle)
 	if len(x.idle) > 0 {
 		idle := slices.Compact(x.idle)
@@ -95,22 +100,27 @@ func (x *ehcache) factory(parent *element, name string) *element {
 		}
 		return known
 	})
+
 	separator := cmp.Or(e.attrs["propertySeparator"], ",")
 	var lines []string
 	for item := range strings.SplitSeq(missingSeparator.ReplaceAllString(e.attrs["properties"], separator+"$1"), separator) {
 		lines = append(lines, strings.Join(strings.Fields(item), " "))
 	}
+
 	props, err := parseProperties([]byte(strings.Join(lines, "\n")))
 	if err != nil {
 		x.faultIn(e, "properties", complain("write name=value with commas between them", "%v", err))
 	}
+
 	e.attrs = make(map[string]string)
 	for _, p := range props {
 		if p.value != "" {
 			e.attrs[p.key] = p.value
 		}
 	}
-	if i := slices.IndexFunc(props, func(p property) bool { return p.bad != nil }); i >= 0 { // reports only the first fault, because all properties are in the same attribute
+
+	// Only the first error is reported, because all properties are in the same attribute.
+	if i := slices.IndexFunc(props, func(p property) bool { return p.bad != nil }); i >= 0 {
 		x.faultIn(e, "properties", props[i].bad)
 	}
 	return e
@@ -126,6 +136,7 @@ func (x *ehcache) set(e *element, name string, k kind) {
 	if !ok {
 		return
 	}
+
 	delete(e.attrs, name)
 	v = strings.TrimSpace(v)
 	var bad *Fault
@@ -148,6 +159,7 @@ func (x *ehcache) setKey(l *loader, e *element, name, key string) {
 		delete(e.attrs, name)
 		return
 	}
+
 	x.set(e, name, l.key(key).kind)
 	l.given[key] = given{place: x.file + ":" + e.lineOf(name), written: name, value: strings.TrimSpace(v)}
 }
@@ -159,6 +171,7 @@ func (x *ehcache) collectIgnored(e *element) {
 			x.idle = append(x.idle, quoteKey(what))
 		}
 	}
+
 	for _, kid := range e.kids {
 		if class := kid.attrs["class"]; !slices.Contains(harmless, kid.name) {
 			x.idle = append(x.idle, quoteKey(cmp.Or(class[strings.LastIndexByte(class, '.')+1:], kid.name)))
@@ -172,17 +185,20 @@ func (x *ehcache) provider(e *element) {
 	c := &x.s.Cache
 	ttl := x.s.Cache.TTL
 	discovery := "automatic"
+
 	x.setKey(x.loader, e, "multicastGroupAddress", "failover.cache.group")
 	x.setKey(x.loader, e, "multicastGroupPort", cachePort)
 	x.set(e, "timeToLive", integer(0, 255, &ttl))
 	if !x.has("failover.ttl") {
 		c.TTL = ttl
 	}
+
 	x.set(e, "peerDiscovery", enum(&discovery, "automatic", "manual"))
 	c.Manual = discovery == "manual"
 	if c.Manual {
 		x.set(e, "rmiUrls", value("URLs", &c.Peers, parseRMI))
 	}
+
 	x.collectIgnored(e)
 }
 
@@ -196,6 +212,7 @@ func parseRMI(v string) (peers []Peer, bad *Fault) {
 		if !ok || bad != nil || h == "" || port <= 0 {
 			return nil, complain(instead, "%s is not //host:port/cache", quote(url))
 		}
+
 		if p := (Peer{Host: h, Port: uint16(port)}); !slices.Contains(peers, p) {
 			peers = append(peers, p)
 		}
@@ -212,17 +229,21 @@ func (x *ehcache) listener(e *element) {
 	x.set(e, "hostName", value("host", &name, parseHost))
 	x.set(e, "port", integer(0, math.MaxUint16, &number))
 	x.collectIgnored(e)
+
 	if (name == "" && number == 0) || x.has(cacheBind) {
 		return
 	}
+
 	address, err := netip.ParseAddr(name)
 	if address.IsMulticast() {
 		x.faultIn(e, "hostName", complain("write an address of this host", "%s is a multicast address", quote(name)))
 	}
+
 	x.s.Cache.Bind = netip.AddrPortFrom(address.Unmap(), uint16(number))
 	if err != nil {
 		x.s.Cache.Host = name
 	}
+
 	if number != 0 {
 		name = net.JoinHostPort(name, strconv.Itoa(number))
 	}
@@ -235,6 +256,7 @@ func (x *ehcache) cache(e *element) {
 	c := &x.s.Cache
 	name := ""
 	l := x.loader
+
 	e.attrs["name"] += "" // adds an empty name if there is none, so that the fault is reported
 	x.set(e, "name", value("name", &name, func(v string) (string, *Fault) {
 		if x.names[v] {
@@ -242,17 +264,21 @@ func (x *ehcache) cache(e *element) {
 		}
 		return v, checkName(v, 255, failoverCache)
 	}))
+
 	if name == "" || (name != failoverCache && len(c.Caches) == maxCaches) {
 		x.idle = append(x.idle, "cache "+quoteKey(name))
 		return
 	}
+
 	x.names[name] = true
 	if name != failoverCache {
 		l = newLoader(Source{})
 	}
+
 	if _, ok := e.attrs["eternal"]; !ok {
 		e.attrs["eternal"] = "false" // Ehcache's default
 	}
+
 	x.setKey(l, e, "eternal", "failover.cache.eternal")
 	x.setKey(l, e, "maxEntriesLocalHeap", cacheEntries)
 	x.setKey(l, e, "maxElementsInMemory", cacheEntries) // older name of maxEntriesLocalHeap
@@ -262,6 +288,7 @@ func (x *ehcache) cache(e *element) {
 		x.heap += n
 		delete(e.attrs, maxHeap)
 	}
+
 	r := x.factory(e, "cacheEventListenerFactory")
 	x.setKey(l, r, "replicateAsynchronously", "failover.cache.replicate.asynchronously")
 	replicated := r.name != "" || name == failoverCache
@@ -271,12 +298,15 @@ func (x *ehcache) cache(e *element) {
 	x.set(r, "replicatePuts", boolean(&puts))
 	x.set(r, "replicateUpdates", boolean(&updates))
 	x.set(r, "replicateRemovals", boolean(&removals))
+
 	x.collectIgnored(e)
 	x.collectIgnored(r)
+
 	spec := l.s.Cache.spec(name)
 	spec.LocalPuts = !puts
 	spec.LocalUpdates = !updates
 	spec.LocalRemovals = !removals
+
 	if name == failoverCache {
 		c.Caches = c.Caches[1:] // removes the FAILOVER_CACHE that was added before the file was read
 	}

@@ -21,6 +21,7 @@ func mounted(info fs.FileInfo, marks ...string) bool {
 	if !ok || syscall.Stat("/", &top) != nil || file.Dev == top.Dev {
 		return false
 	}
+
 	return slices.ContainsFunc(marks, func(mark string) bool {
 		_, err := os.Stat(mark)
 		return err == nil

@@ -73,10 +73,12 @@ func parseCgroup(v string) (string, *Fault) {
 	if !unitName.MatchString(strings.ReplaceAll(p, "/", "-")) || strings.Contains("/"+p+"/", "/../") {
 		return v, complain("write a name such as orders.slice, as docker run --cgroup-parent has it", "%s is not the name of a cgroup", quote(v))
 	}
+
 	p = filepath.ToSlash(filepath.Clean(p))
 	if slices.Contains([]string{"system.slice", "user.slice", "machine.slice", "init.scope"}, p) {
 		return v, complain("name a cgroup for the containers alone, such as orders.slice", "%s has processes of the whole machine, which would be killed", quote(v))
 	}
+
 	if name, ok := strings.CutSuffix(p, ".slice"); ok && !strings.Contains(p, "/") {
 		parts := strings.Split(name, "-")
 		for i := range parts {

@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// Shared returns the settings that have to be the same on all instances, each in one spelling. It contains no
-// secret, and is short enough for a datagram. An instance that never becomes master leaves out those about the work.
+// Shared returns the settings that have to be the same on all instances, each in a canonical spelling. The result
+// contains no secret, and fits into a datagram. An instance that never becomes master leaves out the settings of the
+// service.
 func (s *Settings) Shared() map[string]string {
 	list := func(items []string) string {
 		text := strings.Join(slices.Sorted(slices.Values(items)), ";")
@@ -17,6 +18,7 @@ func (s *Settings) Shared() map[string]string {
 		}
 		return text
 	}
+
 	scheme, _, _ := strings.Cut(s.Election.Witness, ":") // the rest may have a password
 	shared := map[string]string{
 		"failover.cluster":            s.Cluster,
@@ -27,9 +29,11 @@ func (s *Settings) Shared() map[string]string {
 		"failover.voters":             list(s.Election.Voters),
 		"failover.witness":            scheme,
 	}
+
 	if s.Cache.Copy {
 		shared[cacheCommit] = string(s.Cache.Commit)
 	}
+
 	if s.Election.Candidate {
 		var addresses []string
 		for _, a := range s.Network.Addresses {

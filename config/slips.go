@@ -22,8 +22,10 @@ func unexpanded(k *Key, value, path string) *Fault {
 	if variable != "" && k.kind.name != commandKind {
 		return complain("write the value itself, or give it with --set or "+k.Env(), "%s is not expanded", quote(variable))
 	}
+
 	if k.kind.name == pathKind && strings.HasPrefix(value+"/", "~/") {
-		if _, err := os.Stat(path); err != nil { // a folder that is really called ~ is accepted, because it may have the state of an earlier start
+		// A folder that is really called ~ is accepted, because it may have the state of an earlier start.
+		if _, err := os.Stat(path); err != nil {
 			return complain("write the whole path, such as /home/me/state", "~ is not expanded")
 		}
 	}
@@ -108,6 +110,7 @@ func meantByEnv(name string, environ []string) string {
 	if prefix == nil {
 		return ""
 	}
+
 	key, value := folded[len(prefix[0]):], Lookup(environ, name)
 	switch {
 	case strings.HasPrefix(value, "tcp://"), strings.HasPrefix(value, "udp://"):
@@ -153,6 +156,7 @@ func distance(a, b string) int {
 	for j := range row {
 		row[j] = j
 	}
+
 	for i := range len(a) {
 		last := row[0]
 		row[0] = i + 1

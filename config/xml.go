@@ -35,8 +35,11 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 	if bad != nil {
 		return nil, 1, bad
 	}
+
 	d := xml.NewDecoder(strings.NewReader(text))
-	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // decodeXML has already converted the text to UTF-8
+	// decodeXML has already converted the text to UTF-8.
+	d.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil }
+
 	open := []*element{{}}
 	for {
 		token, err := d.Token()
@@ -47,6 +50,7 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 		if err != nil {
 			return nil, line, complain("correct the XML", "%v", err)
 		}
+
 		switch t := token.(type) {
 		case xml.StartElement:
 			tag := text[:d.InputOffset()]
@@ -60,6 +64,7 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 				}
 				e.attrs[a.Name.Local] = a.Value
 			}
+
 			parent := open[len(open)-1]
 			parent.kids = append(parent.kids, e)
 			open = append(open, e)
@@ -74,9 +79,11 @@ var declaredEncoding = regexp.MustCompile(`^\s*<\?xml\s[^>]*?\bencoding\s*=\s*["
 // decodeXML converts an XML text to UTF-8 with LF at the ends of lines. A byte order mark overrides the
 // encoding that the text declares.
 func decodeXML(b []byte) (string, *Fault) {
-	var decoder transform.Transformer = transform.Nop // leaves the text as it is; the XML parser reports bytes that are not UTF-8
+	// Without a declared encoding the text stays as it is, and the XML parser reports bytes that are not UTF-8.
+	var decoder transform.Transformer = transform.Nop
 	if m := declaredEncoding.FindSubmatch(b[:min(len(b), 1000)]); m != nil {
-		name := strings.NewReplacer("_", "-", "latin-", "latin").Replace(strings.ToLower(string(m[1]))) // spellings that Java accepts
+		// Java accepts these spellings too.
+		name := strings.NewReplacer("_", "-", "latin-", "latin").Replace(strings.ToLower(string(m[1])))
 		e, err := htmlindex.Get(name)
 		if err != nil {
 			return "", complain("save it as text in UTF-8", "the encoding %s is not known here", quote(name))
@@ -85,6 +92,7 @@ func decodeXML(b []byte) (string, *Fault) {
 			decoder = e.NewDecoder()
 		}
 	}
+
 	b, _, err := transform.Bytes(unicode.BOMOverride(decoder), b)
 	if err != nil {
 		return "", complain("save it as text in UTF-8", "%v", err)

@@ -46,6 +46,7 @@ It is not encrypted, and has neither the key nor the settings.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
+
 		name := cmd.Flags().Arg(0)
 		var r backupResult
 		err := replaceFile(name, func(w io.Writer) error {
@@ -54,6 +55,7 @@ It is not encrypted, and has neither the key nor the settings.`,
 				return err
 			})
 		})
+
 		if admin.KindOf(err) == admin.KindUnknown {
 			return &admin.Error{Kind: admin.KindRefused, Detail: "the instance runs a release without backups",
 				Mend: "restart it with this release"}
@@ -61,6 +63,7 @@ It is not encrypted, and has neither the key nor the settings.`,
 		if err != nil {
 			return err
 		}
+
 		return a.printer.Print(r, func(out *screen.Page) { out.Line("saved " + r.String()) })
 	})
 }
@@ -71,6 +74,7 @@ func (a *app) readBackup(
 ) (backupResult, error) {
 	p := a.progressOf(ctx, in)
 	defer p.clear()
+
 	b, err := cache.NewBackupReader(p)
 	if err == nil {
 		p.total = b.Bytes
@@ -79,6 +83,7 @@ func (a *app) readBackup(
 	if err != nil {
 		return backupResult{}, fmt.Errorf("%s: %w", name, err)
 	}
+
 	return backupResult{
 		File:     name,
 		Entries:  b.Entries,
@@ -88,11 +93,13 @@ func (a *app) readBackup(
 	}, nil
 }
 
-// replaceFile gives a file the content that fill writes, or leaves it as it is. Only its owner can read it.
+// replaceFile replaces a file with the content that fill writes. After an error the file is unchanged. Only the owner
+// can read the new file.
 func replaceFile(name string, fill func(io.Writer) error) error {
 	if info, err := os.Lstat(name); name == "" || name == "-" || (err == nil && !info.Mode().IsRegular()) {
 		return cli.UsageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
 	}
+
 	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", name, err)
@@ -100,6 +107,7 @@ func replaceFile(name string, fill func(io.Writer) error) error {
 	if err = cmp.Or(fill(&syncingFile{file: file}), file.Sync(), file.Close()); err == nil {
 		err = os.Rename(file.Name(), name)
 	}
+
 	if err != nil {
 		_ = os.Remove(file.Name())
 	} else if dir, failed := os.Open(filepath.Dir(name)); failed == nil {

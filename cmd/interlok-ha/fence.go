@@ -26,6 +26,7 @@ may write to a shared disk and destroy its file system.`,
 		s, err := c.ConfirmFence(cmd.Context(), name)
 		return s, "no longer waits for the fence of " + name, err
 	})
+
 	cmd := &cobra.Command{Use: "fence", Short: "Confirm by hand that the previous master is off"}
 	cmd.AddCommand(confirm)
 	return cmd

@@ -10,8 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 )
 
-// prepareImageCmd makes the folders of the container image, which has no other program to do that. A new named
-// volume inherits the mode of /state, and root, whose state is below /var/lib, finds it there by a link.
+// prepareImageCmd returns the subcommand that creates the folders of the container image, which has no other program to
+// do that. A new named volume inherits the mode of /state. The state of root is below /var/lib, so that becomes a link
+// to /state.
 func prepareImageCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "image-dirs",

@@ -22,6 +22,7 @@ func (a *app) membersCmd() *cobra.Command {
 		}
 		return a.printer.Print(list, func(out *screen.Page) { printMembers(out, list) })
 	})
+
 	var yes bool
 	rm := a.instanceCommand(&cobra.Command{
 		Use:   "rm NAME [--yes]",
@@ -37,12 +38,14 @@ cluster's key, so change that if you no longer trust the machine.`,
 		if err != nil {
 			return err
 		}
+
 		return a.printer.Print(list, func(out *screen.Page) {
 			text := out.Bold(name) + " is removed; if its instance still runs, stop and disable it"
 			if slices.ContainsFunc(list.Members, func(m admin.Member) bool { return m.Name == name }) {
 				text = "the former " + out.Bold(name) + " is removed, and the one that runs now stays; " +
 					"to remove that too, add --yes"
 			}
+
 			out.Line(text)
 			out.Line("")
 			printMembers(out, list)
@@ -50,6 +53,7 @@ cluster's key, so change that if you no longer trust the machine.`,
 	})
 	rm.Flags().BoolVar(&yes, "yes", false,
 		"remove a running member although it has no spare, or has replaced one of the same name")
+
 	cmd := &cobra.Command{Use: "members", Short: "List the machines of the cluster, or remove one"}
 	cmd.AddCommand(ls, rm)
 	return cmd
@@ -66,6 +70,7 @@ func printMembers(out *screen.Page, list admin.Members) {
 		if !m.Live {
 			contact = out.Yellow(m.LastContact.Local().Format(time.DateTime))
 		}
+
 		rows = append(rows, []string{m.Name, m.Address, vote, cmp.Or(m.Version, "-"), contact})
 	}
 	out.Table(rows)

@@ -21,10 +21,12 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 	if socket == "" {
 		return
 	}
+
 	every := time.Second
 	if us, err := strconv.Atoi(a.getenv("WATCHDOG_USEC")); err == nil && us > 0 {
 		every = min(every, time.Duration(us)*time.Microsecond/3)
 	}
+
 	began := time.Now()
 	for {
 		s := status()
@@ -38,10 +40,12 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 		if s.Instance.State != admin.StateListening || time.Since(began) >= maxReadyDelay {
 			text += "\nREADY=1"
 		}
+
 		if c, err := net.Dial("unixgram", socket); err == nil {
 			_, _ = c.Write([]byte(text))
 			_ = c.Close()
 		}
+
 		select {
 		case <-time.After(every):
 		case <-ctx.Done():
@@ -50,7 +54,7 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 	}
 }
 
-// extendStop asks systemd for the given time to stop, if TimeoutStopSec= of the unit allows less.
+// extendStop requests the given time to stop from systemd, in case TimeoutStopSec= of the unit allows less.
 func (a *app) extendStop(needed time.Duration) {
 	if c, err := net.Dial("unixgram", a.getenv("NOTIFY_SOCKET")); err == nil {
 		_, _ = c.Write([]byte("EXTEND_TIMEOUT_USEC=" + strconv.FormatInt(needed.Microseconds(), 10)))

@@ -34,6 +34,7 @@ more than 100 %. To see the steps of one message, use messages show.`,
 		} else if err != nil {
 			return err
 		}
+
 		return a.printer.Print(p, func(out *screen.Page) { printProfile(out, p, time.Now()) })
 	})
 }
@@ -44,6 +45,7 @@ func printProfile(out *screen.Page, p admin.Profile, now time.Time) {
 		out.Line("no workflow has run on " + p.Instance + " since " + since)
 		return
 	}
+
 	rows := [][]string{{"WORKFLOW", "STEP", ">RUNS", ">FAILED", ">OPEN", ">P50", ">P99", ">MAX", ">SHARE"}}
 	for _, r := range p.Steps {
 		share := ""
@@ -56,6 +58,7 @@ func printProfile(out *screen.Page, p admin.Profile, now time.Time) {
 			stepTime(r.P50Us), stepTime(r.P99Us), stepTime(r.MaxUs), share,
 		})
 	}
+
 	out.Table(rows)
 	out.Line(out.Faint("measured on " + p.Instance + " since " + since))
 	if p.Lost > 0 {

@@ -32,8 +32,10 @@ func (p *progress) Read(b []byte) (int, error) {
 	if err := p.interrupted(); err != nil {
 		return 0, err
 	}
+
 	n, err := p.in.Read(b)
 	p.read += int64(n)
+
 	if p.terminal != nil && p.total > 0 && time.Since(p.shown) >= 100*time.Millisecond {
 		p.shown = time.Now()
 		fmt.Fprintf(p.terminal, "%s%d%% of %s", clearLine, min(100, 100*p.read/p.total), screen.SizeText(p.total))

@@ -32,6 +32,7 @@ SETTINGS is ` + systemFile + ` unless another is named.`,
 		Example: "  interlok-ha restore orders.backup conf/bootstrap.properties",
 		Args:    cobra.RangeArgs(1, 2),
 	}
+
 	sets := settingsFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		file := append(args, systemFile)[1]
@@ -43,10 +44,12 @@ SETTINGS is ` + systemFile + ` unless another is named.`,
 			file = ""
 			files = nil
 		}
+
 		s, err := a.load(*sets, files, true)
 		if err != nil {
 			return err
 		}
+
 		r, err := a.restore(cmd.Context(), args[0], s, file)
 		if err != nil {
 			return err
@@ -66,8 +69,10 @@ func (a *app) restore(ctx context.Context, name string, s *config.Settings, file
 		return backupResult{}, fmt.Errorf("cannot read the backup: %w", err)
 	}
 	defer func() { _ = in.Close() }()
+
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	var service map[string]string
 	if unit := setup.ServiceOf(file); unit != "" {
 		service = setup.ServiceProperties(ctx, unit)
@@ -80,6 +85,7 @@ func (a *app) restoreForInit(cmd *cobra.Command, m *setup.Machine) (*backupResul
 	if !cmd.Flags().Changed("restore") {
 		return nil, nil
 	}
+
 	s, err := m.Settings()
 	if err != nil {
 		return nil, err
@@ -113,7 +119,7 @@ func restoreArguments(command []string) (files []string) {
 	return files
 }
 
-// backupPrefix begins the backups of every release.
+// backupPrefix is the text with which the backups of every release begin.
 const backupPrefix = "ILHBACK"
 
 // isBackup reports whether a file begins like a backup. The rest of the file may be damaged.
@@ -121,11 +127,13 @@ func isBackup(name string) bool {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // opening a pipe could block
 		return false
 	}
+
 	in, err := os.Open(name)
 	if err != nil {
 		return false
 	}
 	defer func() { _ = in.Close() }()
+
 	head := make([]byte, len(backupPrefix))
 	_, err = io.ReadFull(in, head)
 	return err == nil && string(head) == backupPrefix

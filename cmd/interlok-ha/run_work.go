@@ -25,7 +25,8 @@ type masterWork struct {
 	units   units.Driver // nil unless failover.workload.unit is set
 }
 
-// workOf checks that this instance can end what it runs: the command, its containers, or the units.
+// workOf returns what this instance runs as master. It returns an error unless the instance could also end that: the
+// command, its containers, or the units.
 func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
 	w = masterWork{command: command, environ: a.environ}
 	switch {
@@ -50,16 +51,19 @@ func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 	if err != nil {
 		return err
 	}
+
 	driver, err := openUnits(ctx, s)
 	if err != nil {
 		return err
 	}
+
 	w.cgroup = systemd.CgroupOf(driver.Plan().Slice)
 	if err := w.cgroup.Check(); err != nil {
 		driver.Close()
 		return cli.UsageError(fmt.Sprintf("the units could not be ended: %v", err),
 			"start the instance with systemctl, as the user of its unit")
 	}
+
 	w.units = driver
 	w.command = append([]string{self, "unit", "run"}, s.Units...)
 	w.environ = append(slices.Clone(w.environ), gateVariable+"="+w.cgroup.Gate)
@@ -72,16 +76,19 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 		return cgroup, cli.UsageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),
 			"boot with systemd.unified_cgroup_hierarchy=1")
 	}
+
 	own, _, _ := smallfile.Read("/proc/self/cgroup")
 	runsIn := func(name string) bool {
 		return bytes.Contains(bytes.ReplaceAll(own, []byte("\n"), []byte("/")), []byte("0::/"+name+"/"))
 	}
+
 	cgroup.Dir = systemd.CgroupFolder(name)
 	if runsIn(name) {
 		return cgroup, cli.UsageError("failover.workload.cgroup: this instance runs in "+cgroup.Dir+
 			", and would kill itself and all else there",
 			"name a cgroup for the containers alone, such as orders.slice")
 	}
+
 	if twin := dockerTwin(name); twin != "" && !runsIn(twin) {
 		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
 		// An instance that is not root may have been given the named cgroup alone.
@@ -89,6 +96,7 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 			cgroup.Twin = systemd.CgroupFolder(twin)
 		}
 	}
+
 	if err := cgroup.Check(); err != nil {
 		return cgroup, cli.UsageError(fmt.Sprintf("failover.workload.cgroup: its processes could not be ended: %v",
 			err),
@@ -97,9 +105,9 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	return cgroup, nil
 }
 
-// dockerTwin returns where the containers for the named cgroup lie with Docker's driver cgroupfs, which takes a
-// name without a leading slash as relative to the slice of the daemon. It returns "" if that place could belong to
-// a unit of the machine.
+// dockerTwin returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup. That driver
+// treats a name without a leading slash as relative to the slice of the daemon. The result is "" if that cgroup could
+// belong to a unit of the machine.
 func dockerTwin(name string) string {
 	base := path.Base(name)
 	switch ext := path.Ext(base); {

@@ -12,6 +12,7 @@ func printComparison(out *screen.Page, c *admin.Agreement) {
 	if c == nil || len(c.Compared)+len(c.Unknown) < 2 {
 		return
 	}
+
 	if c.Same {
 		keys := "commands and URLs are not compared without a key"
 		if len(c.Keys) > 0 {
@@ -20,12 +21,14 @@ func printComparison(out *screen.Page, c *admin.Agreement) {
 		out.Field("settings", "the same on "+strings.Join(c.Compared, ", ")+"; "+keys)
 		return
 	}
+
 	var parts []string
 	add := func(text string, names []string) {
 		if len(names) > 0 {
 			parts = append(parts, text+" "+strings.Join(names, ", "))
 		}
 	}
+
 	add("a file has an error on", c.Invalid)
 	add("edited but not loaded on", c.Edited)
 	add("different in", c.Differing)

@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// A master of release 0.2.0 or earlier gives way to a slave with more units, and does not stop a unit that it does not
+// A master of release 0.2.0 or earlier hands over to a slave with more units, and does not stop a unit that it does not
 // list. So no unit may be added while such a candidate runs.
 
 // checkUpgraded returns an error if units are added to a running cluster that has such a candidate.
@@ -20,6 +20,7 @@ func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Memb
 	if len(added) == 0 || s.Cluster == "" {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	found, _ := instancesWith(systemSockets, s) // a machine is usually prepared before its instance runs
@@ -31,11 +32,13 @@ func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Memb
 	return nil
 }
 
-// refuseMixed decides for checkUpgraded. A unit that the running instance lists may always be prepared again.
+// refuseMixed returns the error of checkUpgraded for the status of a running instance. A unit that this instance lists
+// may always be prepared again.
 func refuseMixed(s admin.Status, added []systemd.Member) error {
 	i := slices.IndexFunc(added, func(m systemd.Member) bool {
 		return s.Workload == nil || !slices.Contains(s.Workload.Command, m.Root)
 	})
+
 	var old []string
 	self := admin.Peer{Name: s.Instance.Name, Version: s.Instance.Version, Candidate: s.Instance.Candidate}
 	for _, p := range append([]admin.Peer{self}, s.Peers...) {
@@ -44,6 +47,7 @@ func refuseMixed(s admin.Status, added []systemd.Member) error {
 			old = append(old, p.Name)
 		}
 	}
+
 	if i < 0 || len(old) == 0 {
 		return nil
 	}

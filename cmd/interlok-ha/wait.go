@@ -31,21 +31,25 @@ wait returns, or after it fails, works at the same time as the master.`,
   eval "$vars"
   exec serve --token "$INTERLOK_HA_TOKEN"`,
 	}
+
 	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
 		defer func() {
 			if err != nil && a.printer.Format == "table" && !screen.IsTerminal(a.stdout) {
 				fmt.Fprintln(a.stdout, "exit 1") // ends the script that runs eval "$(interlok-ha wait)"
 			}
 		}()
+
 		if a.getenv("INTERLOK_HA_SOCKET") == "" {
 			return cli.UsageError(
 				"INTERLOK_HA_SOCKET is not set: `wait` works only in a COMMAND started by `interlok-ha run`",
 				"see `interlok-ha wait --help`")
 		}
+
 		c, err := a.client(cmd)
 		if err != nil {
 			return err
 		}
+
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM, os.Interrupt, syscall.SIGHUP)
 		defer stop()
 		env, err := c.Wait(ctx)
@@ -55,9 +59,11 @@ wait returns, or after it fails, works at the same time as the master.`,
 		if err != nil {
 			return err
 		}
+
 		if a.printer.Format != "table" {
 			return a.printer.Print(env, nil)
 		}
+
 		for _, k := range slices.Sorted(maps.Keys(env)) {
 			if _, err := io.WriteString(a.stdout, "export "+k+"='"+strings.ReplaceAll(env[k], "'", `'\''`)+"'\n"); err != nil {
 				return err

@@ -36,9 +36,11 @@ error if no slave does. go test does not run vet on such code.`,
   interlok-ha weave --show go test ./...`,
 		Args: weaveArgs,
 	}
+
 	cmd.Flags().BoolVar(&fence, "fence", false, "fence every producer")
 	cmd.Flags().BoolVar(&show, "show", false, "list on standard error where hooks were added, and which id each uses")
 	cmd.Flags().SetInterspersed(false)
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.weave(cmd.Context(), weave.Config{Args: args[1:], Environ: a.environ, Fence: fence}, show)
 	}
@@ -59,14 +61,17 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 		return err
 	}
 	defer os.RemoveAll(temp)
+
 	// Catch signals, so that the temporary folder is removed before the program ends.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
 
 	cfg.Temp = temp
-	weaving, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM) // a signal also stops `go list`, which Weave runs
+	// A signal also stops `go list`, which Weave runs.
+	weaving, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	woven, err := weave.Weave(weaving, cfg)
 	if cause := context.Cause(weaving); cause != nil {
 		return fmt.Errorf("stopped: %w", cause)
@@ -74,6 +79,7 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 	if err != nil {
 		return err
 	}
+
 	for _, w := range woven.Warnings {
 		screen.PrintLine(a.stderr, "interlok-ha: warning: "+w.String())
 	}
@@ -82,6 +88,7 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 			screen.PrintLine(a.stderr, "interlok-ha: "+p.String()+"; "+p.IDOrigin)
 		}
 	}
+
 	return a.goCommand(cfg, woven.Args, signals)
 }
 
@@ -94,19 +101,24 @@ func (a *app) goCommand(cfg weave.Config, args []string, signals chan os.Signal)
 	cmd.Stdin = a.stdin
 	cmd.Stdout = a.stdout
 	cmd.Stderr = a.stderr
+
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+
 	go func() {
 		for s := range signals {
 			_ = cmd.Process.Signal(s) // fails if the process has just ended
 		}
 	}()
+
 	err := cmd.Wait()
 	signal.Stop(signals)
 	close(signals)
+
 	if e, ok := errors.AsType[*exec.ExitError](err); ok {
-		if s, ok := e.Sys().(syscall.WaitStatus); ok && s.Signaled() { // a shell reports a signal as 128 plus its number
+		// A shell reports a signal as 128 plus its number.
+		if s, ok := e.Sys().(syscall.WaitStatus); ok && s.Signaled() {
 			return cli.Exit{Code: 128 + int(s.Signal())}
 		}
 		return cli.Exit{Code: e.ExitCode()}

@@ -56,13 +56,14 @@ func matchCopies(copies []cache.ComparedCopy, status admin.Status) []cache.Compa
 		switch {
 		case byAddress && i >= 0:
 			copies[i].Instance = peer.Name
-		case byAddress && isJava(peer): // its cache is no copy of ours
+		case byAddress && isJava(peer): // a Java instance has no copy that could be compared
 		default:
 			unmatched = append(unmatched, peer)
 		}
 	}
 
-	// A peer whose name is listed is the earlier process of that instance. But running peers can share an address.
+	// An unmatched peer whose name is already listed is normally an earlier process of the same instance. In protocol
+	// 3.3, however, two running peers can have the same address.
 	for _, peer := range unmatched {
 		isAnotherInstance := byAddress && peer.State != "silent"
 		if isAnotherInstance || !isListed(peer.Name) {

@@ -26,11 +26,13 @@ func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
 		return apierror.New(admin.KindRefused, "this instance has no copy of the cache, so the export would be empty",
 			"run it on the master, or on a slave that interlok-ha status shows as in sync")
 	}
+
 	a.cfg.Cache.Export(name, visit)
 	return nil
 }
 
-// BeginPut is like Put, but leaves the wait for the commit to the function that it returns, if there is one.
+// BeginPut is like Put, but does not wait for the commit. It returns a function that waits, or nil if the put was
+// skipped.
 func (a API) BeginPut(
 	ctx context.Context, name, key string, value []byte, inFlight bool,
 ) (func(context.Context) error, error) {
@@ -41,6 +43,7 @@ func (a API) BeginPut(
 	if keep, err := keepsRun(n, key, value); keep {
 		return nil, err
 	}
+
 	wait, err := n.BeginPut(ctx, key, value, inFlight)
 	return func(ctx context.Context) error { return a.writeError(wait(ctx)) }, a.writeError(err)
 }

@@ -29,12 +29,15 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Choose how to visit the entries.
 	walk := n.Walk
 	from := q.After
 	l := entryPage{limit: q.Limit}
 	ordered := false // whether walk visits the entries in the order of the page
 	if q.Orphans {
-		q.Order = "" // entries of deposed masters are always sorted by key
+		// diverged entries are always sorted by key
+		q.Order = ""
 		walk = func(_ string, visit func(*cache.Entry) bool) {
 			for _, o := range n.Orphans() {
 				visit(&o)
@@ -50,10 +53,12 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 			return nil, err
 		}
 	}
+
 	ordered = ordered || q.Order != ""
 	if !ordered && !q.Orphans {
 		walk = func(_ string, visit func(*cache.Entry) bool) { l.walkRange(n, &q, visit) }
 	}
+
 	recent := lastChanges(n, q.LastMs)
 	walk(from, func(e *cache.Entry) bool {
 		if recent(e) {
@@ -64,6 +69,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	if q.Order == "" {
 		l.cut()
 	}
+
 	known := a.cfg.Status()
 	master := a.cfg.Cache.Status().Master
 	list := make([]admin.CacheEntry, len(l.all))
@@ -81,12 +87,13 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	return list, nil
 }
 
-// lastChanges returns the filter for [admin.CacheQuery].LastMs. It compares only times that one instance wrote, because
-// the clocks of the machines may differ.
+// lastChanges returns the filter for [admin.CacheQuery].LastMs. The filter compares only timestamps from the same
+// instance, because the clocks of the machines may differ.
 func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	if ms == 0 {
 		return func(*cache.Entry) bool { return true }
 	}
+
 	var newest mirror.Message
 	var record uint64
 	n.Walk("", func(e *cache.Entry) bool {
@@ -98,18 +105,19 @@ func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 		}
 		return true
 	})
+
 	return func(e *cache.Entry) bool {
 		m, err := mirror.Unmarshal(e.Value)
 		return err == nil && m.Instance == newest.Instance && newest.Updated-m.Updated <= ms
 	}
 }
 
-// entryPage collects one page of a listing: of the entries added, it keeps those with the smallest keys. A
-// key can have several entries from deposed masters. These stay on one page, even beyond its limit.
+// entryPage collects one page of a listing. Of the entries that are added, it keeps those with the smallest keys. A key
+// can have several diverged entries, which stay on one page even beyond its limit.
 type entryPage struct {
 	limit int
 	all   []keyed
-	bound string // entries with keys greater than this are dropped; empty if none are dropped yet
+	bound string // entries with greater keys are dropped; it is empty until the page has overflowed
 }
 
 type keyed struct {
@@ -138,6 +146,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 	if !l.inRange(e.Key, q) {
 		return
 	}
+
 	if d := describe(e); q.Fits(&d) {
 		l.all = append(l.all, keyed{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
@@ -152,6 +161,7 @@ func (l *entryPage) cut() {
 	if len(l.all) <= l.limit {
 		return
 	}
+
 	l.bound = l.all[l.limit-1].key
 	l.all = slices.DeleteFunc(l.all, func(k keyed) bool { return k.key > l.bound })
 }

@@ -10,36 +10,38 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// listingLife is for how long the sorted keys serve the further pages of a listing.
+// listingLife is how long the sorted keys of a listing are reused for its further pages.
 const listingLife = 10 * time.Second
 
-// listings keeps the sorted keys in flight from one page to the next, so that a page costs only as much as it has
-// entries. A listing has every entry that is in flight from its first page to its last.
+// listings keeps the sorted keys of the entries in flight between the requests for pages, so that the cost of a page
+// depends only on its size. A listing contains every entry that stays in flight from its first page to its last.
 type listings struct {
 	mu     sync.Mutex // guards byName
 	byName map[string]*listing
 }
 
-// listing has the keys of one cache. They do not change.
+// listing has the sorted keys of the entries that were in flight in one cache when its first page was requested.
 type listing struct {
 	keys    []string
 	sorted  time.Time
 	reached string // the greatest key that a page has reached
 }
 
-// walk visits the entries in flight behind the given key in the order of their keys, until visit returns false.
-// It leaves out the keys that do not begin with prefix.
+// walk visits the entries in flight whose keys are greater than after and begin with prefix. It visits them in the
+// order of their keys, until visit returns false.
 func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit func(*cache.Entry) bool) {
 	list := l.take(name, after)
 	if list == nil {
 		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sorted: time.Now()}
 		slices.Sort(list.keys)
 	}
+
 	from, _ := slices.BinarySearch(list.keys, max(after+"\x00", prefix))
 	for _, key := range list.keys[from:] {
 		if !strings.HasPrefix(key, prefix) {
 			return
 		}
+
 		if e, ok := n.Get(key); ok && e.InFlight && !visit(&e) {
 			list.reached = max(list.reached, key)
 			l.mu.Lock()
@@ -50,12 +52,15 @@ func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit
 	}
 }
 
-// take removes the listing of a cache, and returns it if a page behind the given key continues it.
+// take removes the stored listing of a cache. It returns that listing if the page after the given key continues it, and
+// nil otherwise.
 func (l *listings) take(name, after string) *listing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+
 	list := l.byName[name]
 	delete(l.byName, name)
+
 	if list == nil || after == "" {
 		return nil
 	}

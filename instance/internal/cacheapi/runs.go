@@ -10,8 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// keepsRun reports whether a put has to be left out, because it would replace a record of a workflow. An import would
-// set the run back, so that completed steps ran again, and it skips the record. Any other value is an error.
+// keepsRun reports whether a put must be skipped, because it would replace the record of a workflow's run. If the new
+// value is such a record too, it comes from an import, and would make completed steps run again; it is skipped without
+// an error. Any other value is an error.
 func keepsRun(n *cache.Named, key string, value []byte) (bool, error) {
 	if !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) {
 		return false, nil
@@ -19,6 +20,7 @@ func keepsRun(n *cache.Named, key string, value []byte) (bool, error) {
 	if old, ok := n.Message(key); !ok || !isFlow(old.Value) || !n.Replaces(key, value) {
 		return false, nil
 	}
+
 	if isFlow(value) {
 		return true, nil
 	}

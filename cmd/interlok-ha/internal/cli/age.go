@@ -39,6 +39,7 @@ func ParseAge(text string) (time.Duration, error) {
 	} else if rest == "" {
 		rest = "0"
 	}
+
 	asHours, errDays := time.ParseDuration(days + "h")
 	age, errRest := time.ParseDuration(rest)
 	if errDays != nil || errRest != nil || asHours > (math.MaxInt64-max(0, age))/24 {

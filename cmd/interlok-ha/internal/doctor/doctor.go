@@ -1,5 +1,6 @@
-// Package doctor has the checks of `interlok-ha doctor`. Start with [Patient.Examine]. What `config check` and
-// `status` find is passed in; this package adds the disk, the service, and the view from and of each peer.
+// Package doctor has the checks of `interlok-ha doctor`. Start with [Patient.Examine]. The caller passes in the
+// findings of `config check` and `status`. This package adds checks of the disk and the service, and probes the
+// connection to each peer in both directions.
 package doctor
 
 import (
@@ -16,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// Result says how a check came out.
+// Result is the outcome of a check.
 type Result string
 
 // The values of [Result].
@@ -48,18 +49,19 @@ func (cs Checks) Failed() int {
 	return len(slices.DeleteFunc(slices.Clone(cs), func(c Check) bool { return c.Result != Failed }))
 }
 
-// Patient is what is known about this machine before the examination.
+// Patient is what the caller knows about this machine before the checks run.
 type Patient struct {
-	Settings    *config.Settings
-	File        string            // path of the settings; empty: they come from the environment
-	Version     string            // of this program
-	Warnings    []string          // of `config check` about this machine
-	Witness     string            // what the witness database has answered
-	Service     map[string]string // properties of the service that reads File; nil: there is none
-	Command     []string          // that this service gives to the instance
-	Status      *admin.Status     // nil if no instance answers here
-	Members     []admin.Member    // as that instance has stored them
-	StatusError error             // why an instance that may run here does not answer
+	Settings *config.Settings
+	File     string            // path of the settings; empty: they come from the environment
+	Version  string            // the version of this program
+	Warnings []string          // the warnings of `config check` about this machine
+	Witness  string            // what the witness database has answered
+	Service  map[string]string // properties of the service that reads File; nil: there is none
+	Command  []string          // the command that this service passes to the instance
+
+	Status      *admin.Status  // nil if no instance answers here
+	Members     []admin.Member // the members that this instance has stored
+	StatusError error          // why an instance that may run here does not answer
 }
 
 // Unreadable returns the checks for settings that cannot be loaded.
@@ -101,9 +103,11 @@ func (p Patient) checkSettings(cs *Checks) {
 	for _, warning := range s.Warnings {
 		cs.add(Warning, "settings", "", "%s", warning)
 	}
+
 	if s.Design == config.Design33 || s.Network.Interface == "lo" {
 		return
 	}
+
 	if s.Election.Quorum == 0 {
 		cs.add(Warning, "quorum", "write failover.quorum=2, with a third machine or failover.witness",
 			"without a quorum, machines that cannot reach each other all run the service")
@@ -117,10 +121,11 @@ func (p Patient) checkSettings(cs *Checks) {
 // keyOfWarning finds the setting that a warning of `config check` is about.
 var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
 
-// checkHere passes on what `config check` has found on this machine.
+// checkHere turns the findings of `config check` on this machine into checks.
 func (p Patient) checkHere(cs *Checks) {
 	s := p.Settings
 	warned := map[string]bool{}
+
 	for _, warning := range p.Warnings {
 		name := "settings"
 		result := Failed
@@ -130,12 +135,15 @@ func (p Patient) checkHere(cs *Checks) {
 		if name == "votes" || name == "quorum" { // this is about the settings of other machines
 			result = Warning
 		}
+
 		warned[name] = true
 		cs.add(result, name, "", "%s", warning)
 	}
+
 	if p.Witness != "" {
 		cs.ok("witness", "%s", p.Witness)
 	}
+
 	if len(s.Units) > 0 && s.Election.Candidate && !warned["unit"] {
 		cs.ok("unit", "%s can run here, and only on the master", strings.Join(s.Units, " "))
 	}
@@ -144,7 +152,7 @@ func (p Patient) checkHere(cs *Checks) {
 	}
 }
 
-// checkInstance says whether the instance runs, and passes on the problems of its status.
+// checkInstance reports whether the instance runs, and turns the problems and the advice of its status into checks.
 func (p Patient) checkInstance(cs *Checks) {
 	enabled, unit := p.Service["UnitFileState"] == "enabled", strings.TrimSuffix(p.Service["Id"], ".service")
 	switch {
@@ -164,6 +172,7 @@ func (p Patient) checkInstance(cs *Checks) {
 	if p.Status == nil {
 		return
 	}
+
 	for _, problem := range p.Status.Problems {
 		cs.add(Failed, problem.Code, "", "%s", problem.Text)
 	}
@@ -172,10 +181,12 @@ func (p Patient) checkInstance(cs *Checks) {
 			cs.add(Failed, "health", "the instance's log has the output of failover.health.command", "%s", reason.Text)
 		}
 	}
+
 	if p.version() != p.Version {
 		cs.add(Warning, "instance", "restart it, one machine at a time",
 			"it runs version %s, and this program has %s", p.version(), p.Version)
 	}
+
 	for _, advice := range p.Status.Advice {
 		switch advice.Code {
 		case admin.AdviceSettingsDiffer:
@@ -188,13 +199,16 @@ func (p Patient) checkInstance(cs *Checks) {
 			cs.add(Warning, "address", "", "%s", advice.Text)
 		}
 	}
+
 	for _, advice := range p.Status.Advice {
 		if advice.Code == admin.AdviceRestartDue {
 			cs.add(Warning, "instance", "", "%s", advice.Text)
 			return
 		}
 	}
-	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() { // 0.2.0 does not compare its file
+
+	// Release 0.2.0 does not notice that its file was edited.
+	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() {
 		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,
 			info.ModTime().Format("2006-01-02 15:04"))
 	}

@@ -21,24 +21,27 @@ import (
 // maxSkew is how far clocks may differ. Leases do not depend on them, but the expiry of entries and the history do.
 const maxSkew = 2 * time.Second
 
-// visit is what the probes of one peer have shown.
+// visit has the results of probing one peer.
 type visit struct {
-	host      string // as in the settings
+	host      string // the peer as the settings name it
 	at        netip.AddrPort
 	from      netip.Addr // the address by which the peers know this machine; zero if it is not listed
 	cachePort uint16
-	ports     probe.Ports
-	report    *probe.Report // nil if there is none
-	err       error         // why there is no report from an instance that answers pings
-	skew      time.Duration // by how much the peer's clock is at least ahead, or behind if negative
+
+	ports  probe.Ports
+	report *probe.Report // nil if there is none
+	err    error         // why there is no report from an instance that answers pings
+	skew   time.Duration // by how much the peer's clock is at least ahead, or behind if negative
 }
 
-// peers returns whom to examine. With a cluster id, failover.peers is outdated once the voters are agreed on.
+// peers returns the peers to probe. With a cluster id, they are the stored members once the voters are agreed on,
+// because failover.peers may then be outdated.
 func (p Patient) peers() (list []config.Peer) {
 	agreed := p.Status != nil && p.Status.Votes != nil && p.Status.Votes.Agreed
 	if p.Settings.ClusterID == "" || !agreed || len(p.Members) == 0 {
 		return p.Settings.Network.Peers
 	}
+
 	for _, m := range p.Members {
 		if at, err := netip.ParseAddrPort(m.Address); err == nil && m.Name != p.name() {
 			list = append(list, config.Peer{Host: at.Addr().String(), Port: at.Port()})
@@ -54,6 +57,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		p.checkHeard(&cs)
 		return cs
 	}
+
 	listed := setup.ListedAddress(ctx, s)
 	var visits []*visit
 	var wg sync.WaitGroup
@@ -71,6 +75,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 			if advertised := s.Cache.Advertise.Host; own || advertised == peer.Host || advertised == a.String() {
 				continue
 			}
+
 			v := &visit{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port), from: listed}
 			if peer.Port != s.Network.Port {
 				v.host = v.at.String()
@@ -80,6 +85,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		}
 	}
 	wg.Wait()
+
 	names := map[string]string{p.name(): "this machine"}
 	for _, v := range visits {
 		p.judge(&cs, v)
@@ -92,13 +98,14 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		}
 		names[v.report.Name] = v.host
 	}
+
 	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.report == nil }) {
 		p.checkUnlisted(&cs, names)
 	}
 	return cs
 }
 
-// checkUnlisted names the instances that are heard, and are not among those that have reported.
+// checkUnlisted warns of the instances whose heartbeats arrive, but that are not among the peers that sent a report.
 func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
 	if p.Status == nil {
 		return
@@ -117,7 +124,7 @@ func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
 	}
 }
 
-// version returns that of the instance which runs here, or else that of this program.
+// version returns the version of the instance that runs here, or else the version of this program.
 func (p Patient) version() string {
 	if p.Status == nil {
 		return p.Version
@@ -125,12 +132,13 @@ func (p Patient) version() string {
 	return cmp.Or(p.Status.Instance.Version, p.Version)
 }
 
-// ignoresPings reports whether an instance is silent because its release is older than doctor. Its TCP port then
-// still shows that the way is open.
+// ignoresPings reports whether an instance does not answer because its release is older than doctor. Its TCP port then
+// still shows that the network path is open.
 func (p Patient) ignoresPings(version string, ports probe.Ports) bool {
 	if p.Status == nil || p.Status.Instance.Version == "" { // the instances of a Go program state no version
 		return false
 	}
+
 	silent := ports.Heartbeat == probe.Silent && ports.CacheUDP != probe.Answered && ports.CacheTCP != probe.Silent
 	return silent && slices.Contains([]string{"", "(devel)", "0.1.0"}, version)
 }
@@ -142,7 +150,7 @@ func (p Patient) name() string {
 	return p.Settings.Name
 }
 
-// checkHeard lists the peers of the status, where the settings name none that could be probed.
+// checkHeard lists the peers of the status. It is used if the settings name no peers that could be probed.
 func (p Patient) checkHeard(cs *Checks) {
 	if p.Status == nil || len(p.Status.Peers) == 0 {
 		cs.add(Warning, "peers", "where the network has no multicast, as in most clouds, name them in failover.peers",
@@ -170,10 +178,12 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 	if r == nil || r.Chosen {
 		return
 	}
+
 	hasOtherAddress := r.Own.IsValid() && !r.Own.IsLinkLocalUnicast() && r.Own != v.at.Addr()
 	if !hasOtherAddress {
 		return
 	}
+
 	second := visit{
 		host: strings.Replace(v.host, v.at.Addr().String(), r.Own.String(), 1),
 		at:   netip.AddrPortFrom(r.Own, v.at.Port()),
@@ -185,25 +195,29 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 	}
 }
 
-// probeAt tries the ports at the address of a visit, and asks for a report.
+// probeAt probes the ports at the address of a visit, and requests a report from the peer.
 func (p Patient) probeAt(ctx context.Context, v *visit) {
 	s := p.Settings
 	q := probe.Query{Port: s.Network.Port}
 	if bound := s.Cache.Bind.Addr(); !bound.IsValid() || bound.IsUnspecified() || p.isListed(bound) {
 		q.CachePort = p.ownCachePort() // otherwise the cache has a network of its own
 	}
+
 	if v.at.Port() == s.Network.Port { // the peer probably has the same file
 		v.cachePort = q.CachePort
 	}
+
 	guess := netip.AddrPortFrom(v.at.Addr(), v.cachePort)
 	v.ports = probe.Reach(ctx, v.from, v.at, guess)
 	if v.ports.Heartbeat != probe.Answered {
 		return
 	}
+
 	var keys probe.Keys
 	for _, k := range s.Keys {
 		keys = append(keys, k)
 	}
+
 	asked := time.Now()
 	r, err := probe.Ask(ctx, v.from, v.at, keys, q)
 	v.err = err
@@ -211,6 +225,7 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 		return
 	}
 	v.report, v.skew = &r, max(time.Until(r.Time), 0)+min(r.Time.Sub(asked), 0)
+
 	cache := netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())
 	if r.Chosen {
 		cache = r.Cache
@@ -256,6 +271,7 @@ func (p Patient) judge(cs *Checks, v *visit) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
 	}
+
 	heard := p.heardFrom(v.at)
 	switch {
 	case heard != nil && p.ignoresPings(heard.Version, v.ports):
@@ -272,6 +288,7 @@ func (p Patient) judge(cs *Checks, v *visit) {
 	default:
 		cs.ok(v.host, "it answers at %s", with(probe.Answered))
 	}
+
 	switch {
 	case errors.Is(v.err, probe.ErrOtherKey):
 		cs.add(Failed, v.host, "give all machines the same key: init runs on one of them, and join on the others",
@@ -287,11 +304,12 @@ func (p Patient) judge(cs *Checks, v *visit) {
 	}
 }
 
-// judgeWayBack reports how the peer has reached this machine.
+// judgeWayBack turns the peer's probes of this machine into checks.
 func (p Patient) judgeWayBack(cs *Checks, v *visit) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.report.Back, p.Settings.Network.Port, p.ownCachePort(), outcomes...)
 	}
+
 	switch {
 	case p.ignoresPings(p.version(), v.report.Back):
 		cs.add(Warning, v.host, "restart the instance here with the new release",
@@ -316,6 +334,7 @@ func (p Patient) compare(cs *Checks, v *visit) {
 				"%s is %q there and %q here", key, there, own[key])
 		}
 	}
+
 	if r.Version != p.version() && r.Version != "" {
 		cs.add(Warning, v.host, "finish the upgrade", "it runs version %s, and this is %s", r.Version, p.version())
 	}
@@ -326,6 +345,7 @@ func (p Patient) compare(cs *Checks, v *visit) {
 		cs.add(Warning, v.host, fmt.Sprintf("if that is NAT, write failover.cache.advertise=%v there",
 			netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())), "its cache announces another address, %v", r.Cache)
 	}
+
 	if len(*cs) == before {
 		cs.ok(v.host, "%s %s", r.Name, p.describeEqualSettings(r.Name))
 	}
@@ -338,6 +358,7 @@ func (p Patient) describeEqualSettings(peer string) string {
 	if p.Status == nil || p.Status.Comparison == nil || !slices.Contains(p.Status.Comparison.Compared, peer) {
 		return probed + "; most other settings were not compared"
 	}
+
 	switch c := p.Status.Comparison; {
 	case len(slices.Concat(c.Differing, c.Edited, c.Invalid)) > 0:
 		return probed + "; for the other settings, see interlok-ha status"

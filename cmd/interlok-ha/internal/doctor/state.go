@@ -20,18 +20,20 @@ import (
 // serviceStateHome is where the services of the package keep their state. It is a variable for the tests.
 var serviceStateHome = "/var/lib"
 
-// checkState finds a state directory for which a start would be refused: the instance's own, or one beside it. That
-// depends on the user, so it looks as the user of the service, if there is one.
+// checkState reports whether a start would be refused because of a state directory, either the instance's own or one
+// beside it. The answer depends on the user, so it checks as the user of the service, if there is one.
 func (p Patient) checkState(cs *Checks) {
 	nearest := nearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
 	if runs && p.Service["ActiveState"] != "active" { // something else has started it, perhaps as another user
 		p.Service = nil
 	}
+
 	isChosen := p.Settings.Shown("failover.state.dir").Origin != "default" // the default differs between users
 	_, lockErr := os.Stat(filepath.Join(p.Settings.StateDir, "lock"))
 	mayBeInUse := runs && !errors.Is(lockErr, fs.ErrNotExist) // otherwise it is the directory of the next start
 	isNext := isChosen && !mayBeInUse
+
 	if isNext && p.isReadOnlyForService() {
 		remedy := fmt.Sprintf("create it for the service's user, and add it to ReadWritePaths= with: systemctl edit %s",
 			p.Service["Id"])
@@ -43,11 +45,13 @@ func (p Patient) checkState(cs *Checks) {
 			p.Service["User"], p.Settings.StateDir)
 		return
 	}
+
 	owner, _ := ownerOf(nearest)
 	mayBeOtherUser := p.Service == nil && os.Geteuid() == 0 && owner != "0"
 	if runs && (nearest != p.Settings.StateDir || mayBeOtherUser) { // it runs under another name, or as another user
 		return
 	}
+
 	var err error
 	setup.AsUserOf(p.Service, func() { err = instance.CheckState(p.Settings) })
 	switch {
@@ -68,6 +72,7 @@ func (p Patient) cannotCreateState(nearest string) bool {
 	if nearest == p.Settings.StateDir || p.Service["User"] == "" || p.startCorrectsOwners() {
 		return false
 	}
+
 	var err error
 	setup.AsUserOf(p.Service, func() { _, err = timeWrite(nearest) })
 	return errors.Is(err, fs.ErrPermission)
@@ -79,6 +84,7 @@ func (p Patient) isReadOnlyForService() bool {
 	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) {
 		writable = append(writable, filepath.Join(serviceStateHome, name))
 	}
+
 	return p.Service["ProtectSystem"] == "strict" && !slices.ContainsFunc(writable, func(entry string) bool {
 		return slices.ContainsFunc(strings.Split(strings.TrimLeft(entry, "-+"), ":"), p.hasStateBelow)
 	})
@@ -98,6 +104,7 @@ func (p Patient) startCorrectsOwners() bool {
 			return !p.belongsToService(top)
 		}
 	}
+
 	isTemplate := strings.Contains(p.Service["Id"], "@")
 	return p.Service != nil && !isTemplate && p.hasStateBelow(filepath.Join(serviceStateHome, "interlok-ha"))
 }
@@ -108,10 +115,12 @@ func (p Patient) belongsToService(path string) bool {
 	if err != nil {
 		return false
 	}
+
 	wantGroup := cmp.Or(p.Service["Group"], account.Gid)
 	if group, err := user.LookupGroup(wantGroup); err == nil {
 		wantGroup = group.Gid
 	}
+
 	uid, gid := ownerOf(path)
 	return uid == account.Uid && gid == wantGroup
 }

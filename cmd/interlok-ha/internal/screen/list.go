@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// PrintList is like [Printer.Print] for a result with a long list, and writes that list item by item. The JSON of v is
-// an object, in which the named field is an empty list. The items take its place.
+// PrintList is like [Printer.Print] for a result with a long list, and writes that list item by item. The JSON of v
+// must be an object in which the named field is an empty list. The items are inserted into that list.
 func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show func(*Page)) error {
 	var form listForm
 	switch p.Format {
@@ -33,6 +33,8 @@ func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show f
 	default:
 		return p.Print(v, show)
 	}
+
+	// Split the encoded result at its empty list.
 	text := bytes.NewBufferString("\n") // so that the first field begins like the others
 	if err := form.write(text, v); err != nil {
 		return err
@@ -41,21 +43,26 @@ func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show f
 	if !ok {
 		return fmt.Errorf("the result has no empty list %q", field)
 	}
+
 	out := bufio.NewWriterSize(p.Out, flushBytes) // it keeps its first error, and Flush returns that
 	pending := (before + form.open + form.first)[1:]
 	end := (before + form.empty)[1:]
+
 	for item := range items {
 		text.Reset()
 		if err := form.write(text, item); err != nil {
 			return err
 		}
+
 		lines := strings.ReplaceAll(strings.TrimSuffix(text.String(), "\n"), "\n", form.indent)
 		if _, err := out.WriteString(pending + lines); err != nil {
 			return err
 		}
+
 		pending = form.next
 		end = form.close
 	}
+
 	_, _ = out.WriteString(end + after)
 	return out.Flush()
 }
@@ -69,8 +76,8 @@ type listForm struct {
 	write       func(io.Writer, any) error
 }
 
-// NoteAlways prints a remark that also matters to programs, such as that a list is cut. It is left out only where it
-// would end up among their JSON or YAML.
+// NoteAlways prints a remark that also matters to programs, such as that a list is truncated. The remark is omitted
+// only if standard error would mix it into their JSON or YAML.
 func (p *Printer) NoteAlways(text string) {
 	if p.Format == "table" || IsTerminal(p.Err) || !isSameFile(p.Out, p.Err) {
 		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))

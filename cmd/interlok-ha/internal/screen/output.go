@@ -26,9 +26,10 @@ func (p *Printer) Print(v any, show func(*Page)) error { return p.encode(v, "  "
 
 // Follow prints each item of a stream as a line of JSON, a document of YAML, or a line of a table.
 func Follow[T any](p *Printer, items iter.Seq2[T, error], head string, line func(T, Style) string) error {
-	if p.Format == "table" { // before the first item, which may take long
+	if p.Format == "table" { // the heading is printed at once, because the first item may take long
 		PrintLine(p.Out, StyleOf(p.Out, p.Getenv).Faint(strings.TrimRight(head, " ")))
 	}
+
 	for item, err := range items {
 		if err == nil {
 			err = p.encode(item, "", "---\n", func(s *Page) { s.Line(line(item, s.Style)) })
@@ -44,6 +45,7 @@ func Follow[T any](p *Printer, items iter.Seq2[T, error], head string, line func
 // YAML is preceded by yamlPrefix, and tables are drawn by the callback.
 func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (err error) {
 	s := &Page{Style: StyleOf(p.Out, p.Getenv), Columns: columnsOf(p.Out), to: p.Out}
+
 	switch p.Format {
 	case "json":
 		err = writeJSON(s, v, indent)
@@ -56,6 +58,7 @@ func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (er
 	if err != nil {
 		return err
 	}
+
 	s.flush()
 	return s.err
 }
@@ -76,8 +79,8 @@ type Page struct {
 	Style
 	Columns int // the width that tables have to fit; 0 if there is no limit
 
-	to  io.Writer // nil: the content stays in the buffer
-	err error     // of the first write that has failed
+	to  io.Writer // receives the content; if it is nil, the content stays in the buffer
+	err error     // the error of the first write that has failed
 }
 
 func (out *Page) flush() {
@@ -164,7 +167,7 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// stat fails if w is not a file.
+// stat returns information about the file behind w, or an error if w is not a file.
 func stat(w io.Writer) (os.FileInfo, error) {
 	f, _ := w.(*os.File)
 	return f.Stat()

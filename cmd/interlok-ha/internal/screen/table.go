@@ -27,11 +27,11 @@ const UsualColumns = 80
 // column is one column of a table.
 type column struct {
 	name   string
-	index  int // of its cell in a row
+	index  int // the position of the column's cell in a row
 	right  bool
 	cut    bool
-	filled bool         // some row has a cell in it
-	widths map[int]bool // of its heading and its cells
+	filled bool         // whether any row has a cell in this column
+	widths map[int]bool // the set of the widths of the heading and the cells
 }
 
 // widthUpTo returns the width of the widest cell that is not wider than most.
@@ -67,16 +67,19 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	if len(columns) == 0 {
 		return
 	}
+
 	headings := make([]string, len(head))
 	widths := make([]int, len(columns))
 	for i, c := range columns {
 		headings[c.index], widths[i] = out.Faint(c.name), c.widthUpTo(maxColumnWidth)
 	}
+
 	all := func(yield func([]string) bool) {
 		if yield(headings) {
 			rows(yield)
 		}
 	}
+
 	lineOf := func(row []string) (line string) {
 		for i, c := range columns {
 			cell := c.cell(row)
@@ -87,6 +90,8 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 		}
 		return strings.TrimRight(line, " ")
 	}
+
+	// Fold the table if any row is wider than the terminal.
 	if out.Columns > 0 {
 		for row := range all {
 			if textWidth(lineOf(row)) > out.Columns {
@@ -95,6 +100,7 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 			}
 		}
 	}
+
 	for row := range all {
 		out.Line(lineOf(row))
 	}
@@ -110,6 +116,7 @@ func measure(head []string, rows iter.Seq[[]string]) []*column {
 		c.widths = map[int]bool{textWidth(c.name): true}
 		columns[i] = c
 	}
+
 	hasRows := false
 	for row := range rows {
 		hasRows = true
@@ -118,6 +125,7 @@ func measure(head []string, rows iter.Seq[[]string]) []*column {
 			c.widths[textWidth(c.cell(row))] = true
 		}
 	}
+
 	return slices.DeleteFunc(columns, func(c *column) bool { return hasRows && !c.filled })
 }
 
@@ -146,6 +154,7 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 		widths = append(widths, w)
 		used += w + len(gap)
 	}
+
 	last := len(widths) - 1
 	isHeading := true
 	for row := range rows {
@@ -154,6 +163,7 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 			out.Wrapped("", first)
 			first = ""
 		}
+
 		line := columns[0].pad(first, widths[0])
 		for i := 1; i <= last; i++ {
 			switch c, cell := columns[i], columns[i].cell(row); {
@@ -166,9 +176,11 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 				line = ""
 			}
 		}
+
 		if strings.TrimSpace(line) != "" {
 			out.Line(line)
 		}
+
 		if !isHeading {
 			out.belowRow(columns[last+1:], row)
 		}
@@ -187,6 +199,7 @@ func (out *Page) belowRow(columns []*column, row []string) {
 		if c.cut {
 			cell = shorten(cell, max(2, out.Columns-textWidth(gap+c.name+": ")))
 		}
+
 		next := out.Faint(strings.ToLower(c.name)+":") + " " + cell
 		if line != "" && textWidth(gap+line+next) > out.Columns {
 			out.Wrapped(gap, strings.TrimSpace(line))
@@ -194,6 +207,7 @@ func (out *Page) belowRow(columns []*column, row []string) {
 		}
 		line += next + gap
 	}
+
 	if line != "" {
 		out.Wrapped(gap, strings.TrimSpace(line))
 	}
@@ -224,6 +238,7 @@ func breakAt(text string, room int) int {
 		if r == ' ' && used > room/2 {
 			space = i
 		}
+
 		used += firstWidth(text[i:])
 		if used > room {
 			return cmp.Or(space, i)
@@ -249,6 +264,7 @@ func firstWidth(text string) int {
 	case size == 1, unicode.In(r, unicode.Mn, unicode.Me):
 		return 0
 	}
+
 	if kind := width.LookupRune(r).Kind(); kind == width.EastAsianWide || kind == width.EastAsianFullwidth {
 		return 2
 	}

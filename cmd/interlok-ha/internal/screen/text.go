@@ -24,6 +24,7 @@ func CopyText(c *admin.CacheCopy) string {
 	if c.NoCopy {
 		return "no copy here"
 	}
+
 	text := "copy of " + c.Of + ", "
 	switch {
 	case c.Snapshot:
@@ -35,13 +36,14 @@ func CopyText(c *admin.CacheCopy) string {
 	default:
 		text += Count(c.Behind, "record", "records") + " behind"
 	}
+
 	if c.LastContactMs > 0 {
 		text += ", heard " + AgeText(c.LastContactMs) + " ago"
 	}
 	return text
 }
 
-// PullText returns the clause that says what the peers do for a copy without a stream, or "".
+// PullText returns a clause that says whether a slave without a stream updates its copy from its peers, or "".
 func PullText(c *admin.CacheCopy) string {
 	switch {
 	case c == nil:

@@ -20,12 +20,14 @@ func writeYAML(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
+
 	in := json.NewDecoder(bytes.NewReader(b))
 	in.UseNumber()
 	doc, err := readNode(in)
 	if err != nil {
 		return err
 	}
+
 	enc := yaml.NewEncoder(w)
 	enc.SetIndent(2)
 	return enc.Encode(doc)
@@ -37,6 +39,7 @@ func readNode(in *json.Decoder) (*yaml.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n := &yaml.Node{Kind: yaml.ScalarNode, Value: "null"}
 	switch v := token.(type) {
 	case bool:
@@ -55,6 +58,7 @@ func readNode(in *json.Decoder) (*yaml.Node, error) {
 		if v == '{' {
 			n.Kind = yaml.MappingNode
 		}
+
 		for in.More() {
 			child, err := readNode(in)
 			if err != nil {
@@ -73,16 +77,19 @@ func yamlNumber(text string) string {
 	if !ok {
 		return text
 	}
+
 	if !strings.Contains(digits, ".") {
 		digits += ".0"
 	}
 	if exponent[0] != '-' && exponent[0] != '+' {
 		exponent = "+" + exponent
 	}
+
 	return digits + "e" + exponent
 }
 
-// notText matches the plain scalars that are no text in YAML 1.1 or 1.2. The encoder quotes only some of them.
+// notText matches the unquoted scalars that YAML 1.1 or 1.2 does not read as strings. The encoder quotes only some of
+// them.
 var notText = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?i:` + strings.Join([]string{
 		`y|n|yes|no|on|off|true|false|null|~|=|<<|`,
@@ -94,8 +101,8 @@ var notText = sync.OnceValue(func() *regexp.Regexp {
 	}, "|") + `)$`)
 })
 
-// needsQuotes reports whether a text has to be in double quotes. Only those can escape line breaks and control
-// characters, on which the two versions disagree.
+// needsQuotes reports whether a string must be in double quotes. Only double quotes can escape line breaks and control
+// characters, which YAML 1.1 and 1.2 read differently.
 func needsQuotes(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) || notText().MatchString(text)
 }
