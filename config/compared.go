@@ -32,8 +32,12 @@ func (s *Settings) Compared() (plain, secret map[string]string) {
 	keys := keysOf(s)
 	special := s.specialTexts()
 	for _, k := range keys {
-		switch text, isSpecial := special[k.Name]; {
-		case !s.isIn(k.scope) || !s.uses(k, keys):
+		if !s.isIn(k.scope) || !s.uses(k, keys) {
+			continue
+		}
+
+		text, isSpecial := special[k.Name]
+		switch {
 		case k.Secret || k.kind.name == commandKind:
 			secret[k.Name] = k.kind.text()
 		case isSpecial:

@@ -70,7 +70,8 @@ func (l *loader) readEhcache(file string, b []byte) {
 
 	x.collectIgnored(root)
 	if len(x.names) > 0 && !x.names[failoverCache] {
-		l.warnAt(file, "", "no cache is called %s; it is added, with the values of the failover.cache.* keys", failoverCache)
+		l.warnAt(file, "", "no cache is called %s; it is added, with the values of the failover.cache.* keys",
+			failoverCache)
 	}
 
 	slices.Sort(x.idle)
@@ -102,8 +103,9 @@ func (x *ehcache) factory(parent *element, name string) *element {
 	})
 
 	separator := cmp.Or(e.attrs["propertySeparator"], ",")
+	list := missingSeparator.ReplaceAllString(e.attrs["properties"], separator+"$1")
 	var lines []string
-	for item := range strings.SplitSeq(missingSeparator.ReplaceAllString(e.attrs["properties"], separator+"$1"), separator) {
+	for item := range strings.SplitSeq(list, separator) {
 		lines = append(lines, strings.Join(strings.Fields(item), " "))
 	}
 
@@ -209,7 +211,8 @@ func parseRMI(v string) (peers []Peer, bad *Fault) {
 		address, ok := strings.CutPrefix(strings.TrimPrefix(url, "rmi:"), "//")
 		address, _, _ = strings.Cut(address, "/")
 		h, port, bad := hostPort(address, instead)
-		if !ok || bad != nil || h == "" || port <= 0 {
+		hasHostAndPort := bad == nil && h != "" && port > 0
+		if !ok || !hasHostAndPort {
 			return nil, complain(instead, "%s is not //host:port/cache", quote(url))
 		}
 
@@ -260,7 +263,8 @@ func (x *ehcache) cache(e *element) {
 	e.attrs["name"] += "" // adds an empty name if there is none, so that the fault is reported
 	x.set(e, "name", value("name", &name, func(v string) (string, *Fault) {
 		if x.names[v] {
-			return "", complain("choose another name, or remove one of the two", "there is a cache %s already", quote(v))
+			return "", complain("choose another name, or remove one of the two", "there is a cache %s already",
+				quote(v))
 		}
 		return v, checkName(v, 255, failoverCache)
 	}))

@@ -13,15 +13,17 @@ import (
 
 // parseLabel checks the name of an instance or a cluster, which becomes part of packets and paths.
 func parseLabel(v string) (string, *Fault) {
-	bad := checkName(v, 63, "node-a")
-	switch {
-	case bad != nil:
-	case v == "." || v == "..":
-		bad = complain("choose another name, such as node-a", "%s cannot be the name of a file", quote(v))
-	case strings.ContainsAny(v, ";,"):
-		bad = accept("leave it out if it ends the name", "a ; or a , is part of a name")
+	if bad := checkName(v, 63, "node-a"); bad != nil {
+		return v, bad
 	}
-	return v, bad
+
+	switch {
+	case v == "." || v == "..":
+		return v, complain("choose another name, such as node-a", "%s cannot be the name of a file", quote(v))
+	case strings.ContainsAny(v, ";,"):
+		return v, accept("leave it out if it ends the name", "a ; or a , is part of a name")
+	}
+	return v, nil
 }
 
 // checkName returns a fault if v is empty, is too long, or contains a slash or an unprintable character.
@@ -52,9 +54,12 @@ var unitName = regexp.MustCompile(`^[A-Za-z0-9_\\][A-Za-z0-9:_.@\\-]*?(\.(servic
 
 func parseUnit(u string) (string, *Fault) {
 	m := unitName.FindStringSubmatch(u)
+	isTemplate := strings.Contains(u, "@.") || strings.HasSuffix(u, "@")
+
 	switch {
-	case m == nil || len(u) > 200 || strings.Contains(u, "@.") || strings.HasSuffix(u, "@"):
-		return u, complain("write the name that systemctl shows, such as nginx.service", "%s is not the name of a unit", quote(u))
+	case m == nil || len(u) > 200 || isTemplate:
+		return u, complain("write the name that systemctl shows, such as nginx.service",
+			"%s is not the name of a unit", quote(u))
 	case m[1] != "":
 		return u, nil
 	case otherUnit.MatchString(u):
@@ -71,12 +76,14 @@ var otherUnit = regexp.MustCompile(`\.(automount|swap|slice|scope|device)$`)
 func parseCgroup(v string) (string, *Fault) {
 	p := strings.Trim(strings.TrimPrefix(strings.TrimPrefix(v, "/sys/fs/cgroup/"), "unified/"), "/")
 	if !unitName.MatchString(strings.ReplaceAll(p, "/", "-")) || strings.Contains("/"+p+"/", "/../") {
-		return v, complain("write a name such as orders.slice, as docker run --cgroup-parent has it", "%s is not the name of a cgroup", quote(v))
+		return v, complain("write a name such as orders.slice, as docker run --cgroup-parent has it",
+			"%s is not the name of a cgroup", quote(v))
 	}
 
 	p = filepath.ToSlash(filepath.Clean(p))
 	if slices.Contains([]string{"system.slice", "user.slice", "machine.slice", "init.scope"}, p) {
-		return v, complain("name a cgroup for the containers alone, such as orders.slice", "%s has processes of the whole machine, which would be killed", quote(v))
+		return v, complain("name a cgroup for the containers alone, such as orders.slice",
+			"%s has processes of the whole machine, which would be killed", quote(v))
 	}
 
 	if name, ok := strings.CutSuffix(p, ".slice"); ok && !strings.Contains(p, "/") {
@@ -91,8 +98,10 @@ func parseCgroup(v string) (string, *Fault) {
 
 // parseWord checks the name of an interface or a plugin.
 func parseWord(v string) (string, *Fault) {
-	if !plain(v) && (runtime.GOOS != "windows" || !plain(strings.ReplaceAll(v, " ", ""))) { // Windows has names like "Ethernet 2"
-		return v, complain("write one name such as eth0, or several with commas between them", "%s has a space, a / or a control character", quote(v))
+	isWindowsName := runtime.GOOS == "windows" && plain(strings.ReplaceAll(v, " ", "")) // such as "Ethernet 2"
+	if !plain(v) && !isWindowsName {
+		return v, complain("write one name such as eth0, or several with commas between them",
+			"%s has a space, a / or a control character", quote(v))
 	}
 	return v, nil
 }

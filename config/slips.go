@@ -20,7 +20,8 @@ func unexpanded(k *Key, value, path string) *Fault {
 			"it seems to contain a variable, which is not expanded")
 	}
 	if variable != "" && k.kind.name != commandKind {
-		return complain("write the value itself, or give it with --set or "+k.Env(), "%s is not expanded", quote(variable))
+		return complain("write the value itself, or give it with --set or "+k.Env(),
+			"%s is not expanded", quote(variable))
 	}
 
 	if k.kind.name == pathKind && strings.HasPrefix(value+"/", "~/") {
@@ -44,6 +45,7 @@ var nested = regexp.MustCompile(`failover\.[a-z.]+\s*[=:]`)
 func slipHint(k *Key, value string) string {
 	switch {
 	case k.kind.name == commandKind: // a command may contain quotes, # and =
+		return ""
 	case strings.Contains(value, " #"), strings.Contains(value, "\t#"):
 		return "a # after a value is part of it: put comments on lines of their own"
 	case nested.MatchString(value):
@@ -86,14 +88,18 @@ var ownKey = regexp.MustCompile(`failover\.[a-z.]+`)
 // fold normalizes a key for fuzzy matching. It strips a leading -D, converts to lower case, and replaces
 // underscores and dashes with dots.
 func fold(key string) string {
-	return strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(strings.TrimPrefix(strings.TrimSpace(key), "-D")))
+	key = strings.TrimPrefix(strings.TrimSpace(key), "-D")
+	return strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(key))
 }
 
 // resemblesKey reports whether a normalized key is probably a typo. That is the case if it is within two
 // edits of a known key, or if its first component is within two edits of "failover".
 func resemblesKey(folded string) bool {
 	family, _, dotted := strings.Cut(folded, ".")
-	return (dotted && near(family, "failover")) || slices.ContainsFunc(spellings, func(known string) bool { return near(folded, known) })
+	if dotted && near(family, "failover") {
+		return true
+	}
+	return slices.ContainsFunc(spellings, func(known string) bool { return near(folded, known) })
 }
 
 func near(a, b string) bool {
@@ -111,7 +117,8 @@ func meantByEnv(name string, environ []string) string {
 		return ""
 	}
 
-	key, value := folded[len(prefix[0]):], Lookup(environ, name)
+	key := folded[len(prefix[0]):]
+	value := Lookup(environ, name)
 	switch {
 	case strings.HasPrefix(value, "tcp://"), strings.HasPrefix(value, "udp://"):
 		return "" // Kubernetes sets these for a service called interlok-ha

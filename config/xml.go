@@ -54,13 +54,19 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 		switch t := token.(type) {
 		case xml.StartElement:
 			tag := text[:d.InputOffset()]
-			e := &element{name: t.Name.Local, attrs: make(map[string]string), tag: tag[strings.LastIndexByte(tag, '<'):], line: line}
+			e := &element{
+				name:  t.Name.Local,
+				attrs: make(map[string]string),
+				tag:   tag[strings.LastIndexByte(tag, '<'):],
+				line:  line,
+			}
 			for _, a := range t.Attr {
 				if a.Name.Space != "" || a.Name.Local == "xmlns" {
 					continue
 				}
 				if _, twice := e.attrs[a.Name.Local]; twice {
-					return nil, line, complain("keep one of the two", "<%s> has the attribute %s twice", e.name, a.Name.Local)
+					return nil, line, complain("keep one of the two", "<%s> has the attribute %s twice",
+						e.name, a.Name.Local)
 				}
 				e.attrs[a.Name.Local] = a.Value
 			}

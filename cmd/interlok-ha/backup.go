@@ -96,7 +96,9 @@ func (a *app) readBackup(
 // replaceFile replaces a file with the content that fill writes. After an error the file is unchanged. Only the owner
 // can read the new file.
 func replaceFile(name string, fill func(io.Writer) error) error {
-	if info, err := os.Lstat(name); name == "" || name == "-" || (err == nil && !info.Mode().IsRegular()) {
+	info, err := os.Lstat(name)
+	isSpecial := err == nil && !info.Mode().IsRegular()
+	if name == "" || name == "-" || isSpecial {
 		return cli.UsageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
 	}
 
@@ -127,7 +129,8 @@ func (f *syncingFile) Write(b []byte) (int, error) {
 	n, err := f.file.Write(b)
 	f.unsynced += n
 	if err == nil && f.unsynced >= 8<<20 {
-		f.unsynced, err = 0, f.file.Sync()
+		f.unsynced = 0
+		err = f.file.Sync()
 	}
 	return n, err
 }

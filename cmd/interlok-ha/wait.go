@@ -65,7 +65,8 @@ wait returns, or after it fails, works at the same time as the master.`,
 		}
 
 		for _, k := range slices.Sorted(maps.Keys(env)) {
-			if _, err := io.WriteString(a.stdout, "export "+k+"='"+strings.ReplaceAll(env[k], "'", `'\''`)+"'\n"); err != nil {
+			line := "export " + k + "='" + strings.ReplaceAll(env[k], "'", `'\''`) + "'\n"
+			if _, err := io.WriteString(a.stdout, line); err != nil {
 				return err
 			}
 		}

@@ -60,7 +60,7 @@ func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(temp)
+	defer func() { _ = os.RemoveAll(temp) }()
 
 	// Catch signals, so that the temporary folder is removed before the program ends.
 	signals := make(chan os.Signal, 1)

@@ -73,11 +73,13 @@ func Unreadable(err error) (cs Checks) {
 		}
 		cs.add(Failed, "settings", f.Instead, "%s", strings.TrimSuffix(f.Error(), "; "+f.Instead))
 	}
-	switch {
-	case len(faults) > 0:
-	case errors.Is(err, fs.ErrNotExist):
+	if len(faults) > 0 {
+		return cs
+	}
+
+	if errors.Is(err, fs.ErrNotExist) {
 		cs.add(Failed, "settings", "run interlok-ha init or join first, or name the FILE that run has", "%v", err)
-	default:
+	} else {
 		cs.add(Failed, "settings", "correct that, or run doctor as the user of the instance", "%v", err)
 	}
 	return cs
@@ -154,12 +156,15 @@ func (p Patient) checkHere(cs *Checks) {
 
 // checkInstance reports whether the instance runs, and turns the problems and the advice of its status into checks.
 func (p Patient) checkInstance(cs *Checks) {
-	enabled, unit := p.Service["UnitFileState"] == "enabled", strings.TrimSuffix(p.Service["Id"], ".service")
+	unit := strings.TrimSuffix(p.Service["Id"], ".service")
+	enabled := p.Service["UnitFileState"] == "enabled"
+	shouldRun := p.Service != nil && (enabled || p.Service["ActiveState"] != "inactive")
+
 	switch {
 	case p.StatusError != nil:
 		cs.add(Failed, "instance", "run doctor as root; if that is no different, restart the instance",
 			"it does not answer: %v", p.StatusError)
-	case p.Status == nil && p.Service != nil && (enabled || p.Service["ActiveState"] != "inactive"):
+	case p.Status == nil && shouldRun:
 		cs.add(Failed, "instance", fmt.Sprintf("journalctl -u %s says why; then systemctl start %[1]s", unit),
 			"it does not run, and its service is %s", p.Service["ActiveState"])
 	case p.Status == nil:
@@ -218,6 +223,6 @@ func (p Patient) checkInstance(cs *Checks) {
 func (p Patient) startedWithOthers() bool {
 	have := p.Status.Settings
 	want := p.Settings.Election
-	return p.Settings.Design == config.Design306 &&
-		(have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum)
+	differs := have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum
+	return p.Settings.Design == config.Design306 && differs
 }

@@ -111,13 +111,16 @@ func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
 		return
 	}
 	for _, peer := range p.Status.Peers {
+		_, hasReported := reported[peer.Name]
+		if hasReported || peer.State == "silent" {
+			continue
+		}
+
 		isMember := slices.ContainsFunc(p.Members, func(m admin.Member) bool { return m.Name == peer.Name })
-		switch _, ok := reported[peer.Name]; {
-		case ok, peer.State == "silent":
-		case len(p.Members) > 0 && !isMember:
+		if len(p.Members) > 0 && !isMember {
 			cs.add(Warning, peer.Name, "if it was removed, stop and disable it", "it runs at %s, but is no member",
 				peer.Address)
-		default:
+		} else {
 			cs.add(Warning, peer.Name, "add it there", "its heartbeats arrive from %s, but it was not checked, "+
 				"because failover.peers does not lead to it", peer.Address)
 		}
@@ -224,14 +227,16 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 	if err != nil {
 		return
 	}
-	v.report, v.skew = &r, max(time.Until(r.Time), 0)+min(r.Time.Sub(asked), 0)
+	v.report = &r
+	v.skew = max(time.Until(r.Time), 0) + min(r.Time.Sub(asked), 0)
 
 	cache := netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())
 	if r.Chosen {
 		cache = r.Cache
 	}
 	if cache != guess {
-		v.cachePort, v.ports = cache.Port(), probe.Reach(ctx, v.from, v.at, cache)
+		v.cachePort = cache.Port()
+		v.ports = probe.Reach(ctx, v.from, v.at, cache)
 	}
 }
 
@@ -327,7 +332,9 @@ func (p Patient) judgeWayBack(cs *Checks, v *visit) {
 
 // compare reports what differs between the peer and this machine.
 func (p Patient) compare(cs *Checks, v *visit) {
-	r, own, before := v.report, p.Settings.Shared(), len(*cs)
+	r := v.report
+	own := p.Settings.Shared()
+	before := len(*cs)
 	for _, key := range slices.Sorted(maps.Keys(own)) {
 		if there, sent := r.Settings[key]; sent && there != own[key] {
 			cs.add(Failed, v.host, "write the same on both, and restart the instance that changes",

@@ -54,8 +54,12 @@ func (p Patient) checkState(cs *Checks) {
 
 	var err error
 	setup.AsUserOf(p.Service, func() { err = instance.CheckState(p.Settings) })
+	isCorrectedAtStart := errors.Is(err, fs.ErrPermission) && p.startCorrectsOwners()
+	if err == nil || isCorrectedAtStart {
+		return
+	}
+
 	switch {
-	case err == nil, errors.Is(err, fs.ErrPermission) && p.startCorrectsOwners():
 	case mayBeOtherUser:
 		cs.add(Warning, "state", "if the instance has another user, run doctor as that one",
 			"a start as root would be refused: %v", err)

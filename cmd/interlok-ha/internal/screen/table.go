@@ -71,7 +71,8 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	headings := make([]string, len(head))
 	widths := make([]int, len(columns))
 	for i, c := range columns {
-		headings[c.index], widths[i] = out.Faint(c.name), c.widthUpTo(maxColumnWidth)
+		headings[c.index] = out.Faint(c.name)
+		widths[i] = c.widthUpTo(maxColumnWidth)
 	}
 
 	all := func(yield func([]string) bool) {
@@ -166,7 +167,9 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 
 		line := columns[0].pad(first, widths[0])
 		for i := 1; i <= last; i++ {
-			switch c, cell := columns[i], columns[i].cell(row); {
+			c := columns[i]
+			cell := c.cell(row)
+			switch {
 			case textWidth(cell) <= widths[i]:
 				line += c.pad(cell, widths[i])
 			case c.cut:

@@ -47,6 +47,7 @@ func CopyText(c *admin.CacheCopy) string {
 func PullText(c *admin.CacheCopy) string {
 	switch {
 	case c == nil:
+		return ""
 	case c.UnchangedMs > 0:
 		return "; mirrored through " + c.Through + ", but no record has arrived for " + AgeText(c.UnchangedMs)
 	case c.Through != "":
