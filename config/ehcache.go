@@ -15,10 +15,10 @@ import (
 // understands from the XML tree, and reports the rest in one warning.
 type ehcache struct {
 	*loader
-	file  string
-	names map[string]bool // names of the caches in the file
-	heap  float64         // sum of the memory limits of single caches, in bytes
-	idle  []string        // attributes and elements that have no effect here
+	file    string
+	names   map[string]bool // names of the caches in the file
+	heap    float64         // sum of the memory limits of single caches, in bytes
+	ignored []string        // attributes and elements that have no effect here
 }
 
 // harmless lists the attributes and elements of an ehcache.xml that are ignored without a warning. Some
@@ -52,7 +52,7 @@ func (l *loader) readEhcache(file string, b []byte) {
 	x.provider(x.factory(root, "cacheManagerPeerProviderFactory"))
 	x.listener(x.factory(root, "cacheManagerPeerListenerFactory"))
 
-	root.kids = slices.DeleteFunc(root.kids, func(e *element) bool {
+	root.children = slices.DeleteFunc(root.children, func(e *element) bool {
 		if e.name == "cache" {
 			x.cache(e)
 		}
@@ -74,9 +74,9 @@ func (l *loader) readEhcache(file string, b []byte) {
 			failoverCache)
 	}
 
-	slices.Sort(x.idle)
-	if len(x.idle) > 0 {
-		idle := slices.Compact(x.idle)
+	slices.Sort(x.ignored)
+	if len(x.ignored) > 0 {
+		idle := slices.Compact(x.ignored)
 		l.warnAt(file, "", "without effect here: %s", strings.Join(idle[:min(len(idle), 50)], ", "))
 	}
 }
@@ -93,7 +93,7 @@ var missingSeparator = regexp.MustCompile(`\n\s*([\w.]+\s*=)`)
 // It removes all RMI factories with the given element name from parent, and uses the last one.
 func (x *ehcache) factory(parent *element, name string) *element {
 	e := new(element)
-	parent.kids = slices.DeleteFunc(parent.kids, func(kid *element) bool {
+	parent.children = slices.DeleteFunc(parent.children, func(kid *element) bool {
 		class := kid.attrs["class"]
 		known := kid.name == name && (class == "" || strings.Contains(class, "RMICache"))
 		if known {
@@ -170,13 +170,13 @@ func (x *ehcache) setKey(l *loader, e *element, name, key string) {
 func (x *ehcache) collectIgnored(e *element) {
 	for name, v := range e.attrs {
 		if what := name + "=" + v; !slices.Contains(harmless, name) && !slices.Contains(harmless, what) {
-			x.idle = append(x.idle, quoteKey(what))
+			x.ignored = append(x.ignored, quoteKey(what))
 		}
 	}
 
-	for _, kid := range e.kids {
+	for _, kid := range e.children {
 		if class := kid.attrs["class"]; !slices.Contains(harmless, kid.name) {
-			x.idle = append(x.idle, quoteKey(cmp.Or(class[strings.LastIndexByte(class, '.')+1:], kid.name)))
+			x.ignored = append(x.ignored, quoteKey(cmp.Or(class[strings.LastIndexByte(class, '.')+1:], kid.name)))
 		}
 	}
 }
@@ -270,7 +270,7 @@ func (x *ehcache) cache(e *element) {
 	}))
 
 	if name == "" || (name != failoverCache && len(c.Caches) == maxCaches) {
-		x.idle = append(x.idle, "cache "+quoteKey(name))
+		x.ignored = append(x.ignored, "cache "+quoteKey(name))
 		return
 	}
 

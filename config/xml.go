@@ -15,11 +15,11 @@ import (
 
 // element is an XML element with its attributes and child elements.
 type element struct {
-	name  string
-	attrs map[string]string
-	kids  []*element
-	tag   string // start tag as written in the file
-	line  int    // line on which the start tag ends
+	name     string
+	attrs    map[string]string
+	children []*element
+	tag      string // start tag as written in the file
+	line     int    // line on which the start tag ends
 }
 
 // lineOf returns the line number at which name appears in the element's start tag.
@@ -45,7 +45,7 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 		token, err := d.Token()
 		line, _ := d.InputPos()
 		if errors.Is(err, io.EOF) {
-			return open[0].kids, line, nil
+			return open[0].children, line, nil
 		}
 		if err != nil {
 			return nil, line, complain("correct the XML", "%v", err)
@@ -72,7 +72,7 @@ func parseXML(b []byte) (roots []*element, line int, bad *Fault) {
 			}
 
 			parent := open[len(open)-1]
-			parent.kids = append(parent.kids, e)
+			parent.children = append(parent.children, e)
 			open = append(open, e)
 		case xml.EndElement:
 			open = open[:len(open)-1]

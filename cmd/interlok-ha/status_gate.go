@@ -7,10 +7,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// whyNotCounting returns why the cluster cannot rely on this instance yet, or "" if it can. The status does not report
+// whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. The status does not report
 // this as a problem, because it happens after each start and soon ends. But a script that waits for `status
 // --exit-code` must not stop the next machine yet.
-func whyNotCounting(s admin.Status) string {
+func whyNotReliable(s admin.Status) string {
 	unready := func(code string) bool {
 		return slices.ContainsFunc(s.Instance.Unready.Items(), func(f admin.Finding) bool { return f.Code == code })
 	}

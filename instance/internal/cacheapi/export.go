@@ -40,7 +40,7 @@ func (a API) BeginPut(
 	if err != nil {
 		return nil, err
 	}
-	if keep, err := keepsRun(n, key, value); keep {
+	if keep, err := wouldReplaceRun(n, key, value); keep {
 		return nil, err
 	}
 

@@ -64,7 +64,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		if recent(e) {
 			l.add(e, &q)
 		}
-		return !ordered || len(l.all) < q.Limit
+		return !ordered || len(l.entries) < q.Limit
 	})
 	if q.Order == "" {
 		l.cut()
@@ -72,8 +72,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 
 	known := a.cfg.Status()
 	master := a.cfg.Cache.Status().Master
-	list := make([]admin.CacheEntry, len(l.all))
-	for i, e := range l.all {
+	list := make([]admin.CacheEntry, len(l.entries))
+	for i, e := range l.entries {
 		if o := e.Orphan; o != nil {
 			o.Name = diagnose.NameOf(known, o.Master)
 			e.Instance = cmp.Or(e.Instance, o.Name)
@@ -115,12 +115,12 @@ func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 // entryPage collects one page of a listing. Of the entries that are added, it keeps those with the smallest keys. A key
 // can have several diverged entries, which stay on one page even beyond its limit.
 type entryPage struct {
-	limit int
-	all   []keyed
-	bound string // entries with greater keys are dropped; it is empty until the page has overflowed
+	limit   int
+	entries []pageEntry
+	bound   string // entries with greater keys are dropped; it is empty until the page has overflowed
 }
 
-type keyed struct {
+type pageEntry struct {
 	key string
 	id  string // id of the message; it differs from the key if an entry of a map has that key
 	admin.CacheEntry
@@ -148,20 +148,20 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 	}
 
 	if d := describe(e); q.Fits(&d) {
-		l.all = append(l.all, keyed{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
+		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
-	if len(l.all) >= 2*l.limit+64 {
+	if len(l.entries) >= 2*l.limit+64 {
 		l.cut()
 	}
 }
 
 // cut sorts the entries by key and drops those that do not fit on the page.
 func (l *entryPage) cut() {
-	slices.SortStableFunc(l.all, func(a, b keyed) int { return strings.Compare(a.key, b.key) })
-	if len(l.all) <= l.limit {
+	slices.SortStableFunc(l.entries, func(a, b pageEntry) int { return strings.Compare(a.key, b.key) })
+	if len(l.entries) <= l.limit {
 		return
 	}
 
-	l.bound = l.all[l.limit-1].key
-	l.all = slices.DeleteFunc(l.all, func(k keyed) bool { return k.key > l.bound })
+	l.bound = l.entries[l.limit-1].key
+	l.entries = slices.DeleteFunc(l.entries, func(k pageEntry) bool { return k.key > l.bound })
 }

@@ -22,9 +22,9 @@ type listings struct {
 
 // listing has the sorted keys of the entries that were in flight in one cache when its first page was requested.
 type listing struct {
-	keys    []string
-	sorted  time.Time
-	reached string // the greatest key that a page has reached
+	keys     []string
+	sortedAt time.Time
+	reached  string // the greatest key that a page has reached
 }
 
 // walk visits the entries in flight whose keys are greater than after and begin with prefix. It visits them in the
@@ -32,7 +32,7 @@ type listing struct {
 func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit func(*cache.Entry) bool) {
 	list := l.take(name, after)
 	if list == nil {
-		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sorted: time.Now()}
+		list = &listing{keys: slices.DeleteFunc(n.InFlightKeys(), mirror.IsPart), sortedAt: time.Now()}
 		slices.Sort(list.keys)
 	}
 
@@ -64,7 +64,7 @@ func (l *listings) take(name, after string) *listing {
 	if list == nil || after == "" {
 		return nil
 	}
-	if after > list.reached || time.Since(list.sorted) > listingLife {
+	if after > list.reached || time.Since(list.sortedAt) > listingLife {
 		return nil
 	}
 	return list

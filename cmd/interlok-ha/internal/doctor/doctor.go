@@ -213,14 +213,14 @@ func (p Patient) checkInstance(cs *Checks) {
 	}
 
 	// Release 0.2.0 does not notice that its file was edited.
-	if info, err := os.Stat(p.File); err == nil && p.startedWithOthers() {
+	if info, err := os.Stat(p.File); err == nil && p.runsWithOtherSettings() {
 		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,
 			info.ModTime().Format("2006-01-02 15:04"))
 	}
 }
 
-// startedWithOthers reports whether the timing or the quorum in the status differs from the file's.
-func (p Patient) startedWithOthers() bool {
+// runsWithOtherSettings reports whether the timing or the quorum in the status differs from the file's.
+func (p Patient) runsWithOtherSettings() bool {
 	have := p.Status.Settings
 	want := p.Settings.Election
 	differs := have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum

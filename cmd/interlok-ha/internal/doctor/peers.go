@@ -54,7 +54,7 @@ func (p Patient) peers() (list []config.Peer) {
 func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 	s := p.Settings
 	if s.Design == config.Design33 || len(s.Network.Peers) == 0 {
-		p.checkHeard(&cs)
+		p.listStatusPeers(&cs)
 		return cs
 	}
 
@@ -88,7 +88,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 
 	names := map[string]string{p.name(): "this machine"}
 	for _, v := range visits {
-		p.judge(&cs, v)
+		p.checkVisit(&cs, v)
 		if v.report == nil {
 			continue
 		}
@@ -153,8 +153,8 @@ func (p Patient) name() string {
 	return p.Settings.Name
 }
 
-// checkHeard lists the peers of the status. It is used if the settings name no peers that could be probed.
-func (p Patient) checkHeard(cs *Checks) {
+// listStatusPeers lists the peers of the status. It is used if the settings name no peers that could be probed.
+func (p Patient) listStatusPeers(cs *Checks) {
 	if p.Status == nil || len(p.Status.Peers) == 0 {
 		cs.add(Warning, "peers", "where the network has no multicast, as in most clouds, name them in failover.peers",
 			"no other instance is known")
@@ -258,8 +258,8 @@ func portsWith(p probe.Ports, port, cachePort uint16, outcomes ...probe.Outcome)
 	return strings.Join(names, ", ")
 }
 
-// heardFrom returns the peer of the status whose heartbeats come from an address, if there is one.
-func (p Patient) heardFrom(at netip.AddrPort) *admin.Peer {
+// livePeerAt returns the peer of the status whose heartbeats come from an address, if there is one.
+func (p Patient) livePeerAt(at netip.AddrPort) *admin.Peer {
 	if p.Status == nil {
 		return nil
 	}
@@ -271,13 +271,13 @@ func (p Patient) heardFrom(at netip.AddrPort) *admin.Peer {
 	return nil
 }
 
-// judge turns a visit into checks.
-func (p Patient) judge(cs *Checks, v *visit) {
+// checkVisit turns a visit into checks.
+func (p Patient) checkVisit(cs *Checks, v *visit) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
 	}
 
-	heard := p.heardFrom(v.at)
+	heard := p.livePeerAt(v.at)
 	switch {
 	case heard != nil && p.ignoresPings(heard.Version, v.ports):
 		cs.add(Warning, v.host, "upgrade it", "its heartbeats arrive, but its release does not answer doctor")
@@ -304,13 +304,13 @@ func (p Patient) judge(cs *Checks, v *visit) {
 	case v.err != nil:
 		cs.add(Failed, v.host, "look for lost packets, or too small an MTU", "it sends no report: %v", v.err)
 	case v.report != nil:
-		p.judgeWayBack(cs, v)
+		p.checkReturnPath(cs, v)
 		p.compare(cs, v)
 	}
 }
 
-// judgeWayBack turns the peer's probes of this machine into checks.
-func (p Patient) judgeWayBack(cs *Checks, v *visit) {
+// checkReturnPath turns the peer's probes of this machine into checks.
+func (p Patient) checkReturnPath(cs *Checks, v *visit) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.report.Back, p.Settings.Network.Port, p.ownCachePort(), outcomes...)
 	}

@@ -67,7 +67,7 @@ func TestJudge(t *testing.T) {
 			report: &probe.Report{Version: "1", Settings: s.Shared(), Own: at.Addr(), Back: all(probe.Answered)}}
 		change(&p, v)
 		var cs Checks
-		p.judge(&cs, v)
+		p.checkVisit(&cs, v)
 		var got []string
 		for _, c := range cs {
 			if c.Result != OK && c.Remedy != "" {

@@ -26,12 +26,12 @@ const UsualColumns = 80
 
 // column is one column of a table.
 type column struct {
-	name   string
-	index  int // the position of the column's cell in a row
-	right  bool
-	cut    bool
-	filled bool         // whether any row has a cell in this column
-	widths map[int]bool // the set of the widths of the heading and the cells
+	name        string
+	index       int // the position of the column's cell in a row
+	alignRight  bool
+	mayTruncate bool
+	filled      bool         // whether any row has a cell in this column
+	widths      map[int]bool // the set of the widths of the heading and the cells
 }
 
 // widthUpTo returns the width of the widest cell that is not wider than most.
@@ -50,7 +50,7 @@ func (c *column) cell(row []string) string { return escape.Text(cmp.Or(row[c.ind
 // pad fills a text up to the given width, and adds the gap to the next column.
 func (c *column) pad(text string, to int) string {
 	fill := strings.Repeat(" ", max(0, to-textWidth(text)))
-	if c.right {
+	if c.alignRight {
 		return fill + text + gap
 	}
 	return text + fill + gap
@@ -84,7 +84,7 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	lineOf := func(row []string) (line string) {
 		for i, c := range columns {
 			cell := c.cell(row)
-			if c.cut && out.Columns > 0 {
+			if c.mayTruncate && out.Columns > 0 {
 				cell = shorten(cell, max(minWrapWidth, out.Columns-textWidth(line)))
 			}
 			line += c.pad(cell, widths[i])
@@ -112,8 +112,8 @@ func measure(head []string, rows iter.Seq[[]string]) []*column {
 	columns := make([]*column, len(head))
 	for i, name := range head {
 		c := &column{index: i}
-		name, c.right = strings.CutPrefix(name, ">")
-		c.name, c.cut = strings.CutPrefix(name, "~")
+		name, c.alignRight = strings.CutPrefix(name, ">")
+		c.name, c.mayTruncate = strings.CutPrefix(name, "~")
 		c.widths = map[int]bool{textWidth(c.name): true}
 		columns[i] = c
 	}
@@ -172,7 +172,7 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 			switch {
 			case textWidth(cell) <= widths[i]:
 				line += c.pad(cell, widths[i])
-			case c.cut:
+			case c.mayTruncate:
 				line += shorten(cell, widths[i])
 			default:
 				out.Wrapped(line, cell)
@@ -199,7 +199,7 @@ func (out *Page) belowRow(columns []*column, row []string) {
 		if cell == "" || cell == "-" {
 			continue
 		}
-		if c.cut {
+		if c.mayTruncate {
 			cell = shorten(cell, max(2, out.Columns-textWidth(gap+c.name+": ")))
 		}
 
