@@ -1,6 +1,6 @@
 // Package config reads the settings of one instance from ehcache.xml, bootstrap.properties (with
-// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Each of those sources overrides those
-// before it, and all override the built-in defaults.
+// adp-profiler.properties beside it), INTERLOK_HA_* variables and --set arguments. Each of those sources overrides
+// those before it, and all override the built-in defaults.
 //
 // In the design of Interlok's failover, this package is the configuration. It reads Interlok's own files unchanged:
 // failover.group, failover.port, failover.delay and failover.retries configure the heartbeats, and ehcache.xml

@@ -128,7 +128,7 @@ func TestEhcacheValues(t *testing.T) {
 			value, want, _ := strings.Cut(c, "→")
 			s, err := loadEhcache(t, text(value))
 			if err != nil {
-				t.Errorf("%s=%s: %v", tt.name, value, err)
+				t.Errorf("%s=%s is refused: %v", tt.name, value, err)
 				continue
 			}
 			var got string
@@ -281,7 +281,8 @@ func TestEhcacheMemory(t *testing.T) {
 		text += ">" + fmt.Sprintf(cache, failoverCache, tt.one) + "\n" + fmt.Sprintf(cache, "b", tt.other) + "</ehcache>"
 		s, err := loadEhcache(t, strings.ReplaceAll(text, " maxBytesLocalHeap=''", ""))
 		if err != nil || s.Cache.MaxBytes != tt.want || !match(s.Warnings, tt.warn) {
-			t.Errorf("%+v: %d, %q, %v", tt, s.Cache.MaxBytes, s.Warnings, err)
+			t.Errorf("got the limit %d, the warnings %q and the error %v, want %+v",
+				s.Cache.MaxBytes, s.Warnings, err, tt)
 		}
 	}
 }
@@ -302,7 +303,7 @@ func TestEhcacheProperties(t *testing.T) {
 	} {
 		s, err := loadEhcache(t, wrap(fmt.Sprintf(provider, tt.list)))
 		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: the file is refused: %v", tt.name, err)
 			continue
 		}
 		if got := fmt.Sprint(s.Cache.Group, s.Cache.Port); got != tt.want || len(s.Warnings) > 0 {
@@ -356,7 +357,7 @@ func TestEhcacheConsequences(t *testing.T) {
 	} {
 		s, err := loadEhcache(t, tt.text)
 		if err != nil {
-			t.Errorf("%s: %v", tt.name, err)
+			t.Errorf("%s: the file is refused: %v", tt.name, err)
 			continue
 		}
 		if got := fmt.Sprintf("%v %s: %v", s.Cache.Peers, s.Cache.Host, s.Cache.Caches); got != tt.want {
@@ -381,7 +382,7 @@ func TestKeysOverEhcache(t *testing.T) {
 	} {
 		s, err := loadEhcache(t, text, strings.Fields(tt.sets)...)
 		if err != nil {
-			t.Errorf("%s: %v", tt.sets, err)
+			t.Errorf("%s: the file is refused: %v", tt.sets, err)
 			continue
 		}
 		c := s.Cache

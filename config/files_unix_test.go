@@ -112,7 +112,7 @@ func TestOwnGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		if info, err := os.Stat("f"); err != nil || ownGroup(info) != tt.want {
-			t.Errorf("%d:%d: %v, %v", tt.uid, tt.gid, !tt.want, err)
+			t.Errorf("%d:%d: ownGroup = %v (%v), want %v", tt.uid, tt.gid, !tt.want, err, tt.want)
 		}
 	}
 }

@@ -76,7 +76,7 @@ func TestRereadKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := s.RereadKeys(); err == nil || !strings.Contains(err.Error(), "failover.key.file") {
-			t.Errorf("%v: %v", set, err)
+			t.Errorf("%v: the error is %v, want one that names failover.key.file", set, err)
 		}
 	}
 }

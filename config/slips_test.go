@@ -159,7 +159,7 @@ func TestSlips(t *testing.T) {
 			continue
 		}
 		if err != nil {
-			t.Errorf("%s: %v", tt.line, err)
+			t.Errorf("%s is refused: %v", tt.line, err)
 			continue
 		}
 		got := strings.Join(s.Warnings, "\n")

@@ -16,7 +16,7 @@ func loadWitness(url string) error {
 func TestWitnessSchemesNeedNoDriver(t *testing.T) {
 	for _, scheme := range []string{"postgres", "postgresql", "mysql", "etcd"} {
 		if err := loadWitness(scheme + "://host/orders"); err != nil {
-			t.Errorf("%s: %v", scheme, err)
+			t.Errorf("the scheme %s is refused: %v", scheme, err)
 		}
 	}
 }

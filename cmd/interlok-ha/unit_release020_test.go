@@ -24,7 +24,7 @@ func TestNoUnitIsAddedToAMixedCluster(t *testing.T) {
 			Workload: &admin.Workload{Command: []string{"interlok-ha", "unit", "run", "web.service"}},
 		}, []systemd.Member{{Root: tt.unit}})
 		if (err != nil) != tt.refused {
-			t.Errorf("%+v: %v", tt, err)
+			t.Errorf("%+v: the error is %v, want a refusal: %v", tt, err, tt.refused)
 		}
 	}
 }

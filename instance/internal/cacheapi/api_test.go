@@ -41,7 +41,7 @@ func openCache(t *testing.T, name string, change func(*cache.Config)) API {
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("the cache of %s has ended with an error: %v", name, err)
 		}
 	})
 	return New(Config{
@@ -78,7 +78,7 @@ func TestCacheAPI(t *testing.T) {
 		put("m-1", m, false), put("p/1", []byte("x"), true), put("p/2", nil, true), put("k\xff", []byte("v"), false),
 	} {
 		if err != nil {
-			t.Fatal(i, err)
+			t.Fatalf("put %d has failed: %v", i, err)
 		}
 	}
 	s := a.Stats()
@@ -328,7 +328,7 @@ func TestCompareTellsOfSilent(t *testing.T) {
 	}
 	for name, want := range map[string]admin.Kind{"none": admin.KindUnknown, "local": admin.KindRefused} {
 		if _, err := a.Compare(t.Context(), name); admin.KindOf(err) != want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("comparing %s returns %v, want the kind %s", name, err, want)
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 func TestAgesMayHaveDays(t *testing.T) {
 	for text, hours := range map[string]time.Duration{"7d": 168, "1d12h": 36, "0.5d": 12, "2h": 2, "0": 0, "-1h": -1} {
 		if got, err := ParseAge(text); got != hours*time.Hour || err != nil {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("ParseAge(%q) = %v, %v, want %v", text, got, err, hours*time.Hour)
 		}
 	}
 	for _, text := range []string{"", "d", "7", "1d2", "1d-1h", "-1d", "1h1d", "1d1d", "106752d", "106751d24h",
@@ -26,7 +26,7 @@ func FuzzParseAge(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		got, err := ParseAge(text)
 		if want, bad := time.ParseDuration(text); bad == nil && (err != nil || got != want) || bad != nil && got < 0 {
-			t.Errorf("%q: %v, %v", text, got, err)
+			t.Errorf("ParseAge(%q) = %v, %v, while time.ParseDuration returns %v, %v", text, got, err, want, bad)
 		}
 	})
 }

@@ -123,7 +123,7 @@ func TestHeardInstancesThatWereNotChecked(t *testing.T) {
 	var cs Checks
 	Patient{Status: &admin.Status{Peers: peers}}.checkUnlisted(&cs, map[string]string{"b": "192.0.2.2"})
 	if len(cs) != 1 || cs[0].Name != "c" {
-		t.Errorf("%+v", cs)
+		t.Errorf("the checks are %+v, want one about c", cs)
 	}
 }
 
@@ -136,7 +136,7 @@ func TestCommandThatASlaveLacks(t *testing.T) {
 	} {
 		var cs Checks
 		if p.checkCommand(t.Context(), &cs); cs.Failed() != 1 {
-			t.Errorf("%+v", cs)
+			t.Errorf("the checks are %+v, want one that has failed", cs)
 		}
 	}
 }

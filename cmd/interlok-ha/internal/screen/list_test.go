@@ -80,7 +80,7 @@ func TestCutIsNotedUnlessThatWouldSpoilTheData(t *testing.T) {
 		p := &Printer{Out: open("out"), Err: open(tt.stderr), Format: tt.format, Getenv: noEnv}
 		p.NoteAlways("cut")
 		if info, err := stat(p.Err); err != nil || (info.Size() > 0) != tt.noted {
-			t.Errorf("%+v: %v, %v", tt, info, err)
+			t.Errorf("%+v: standard error is %v (%v), want a note: %v", tt, info, err, tt.noted)
 		}
 	}
 }
