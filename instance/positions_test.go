@@ -60,6 +60,15 @@ func TestRunPositions(t *testing.T) {
 	for s := status(); len(s.PromotionOrder) == 0 || s.Cache == nil || len(s.Cache.InSync) == 0; s = status() {
 		time.Sleep(10 * time.Millisecond)
 	}
+
+	verified, err := client.CacheVerify(ctx, admin.DefaultCache)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if copies, want := verified.Copies, status().Peers[0].Name; len(copies) != 2 || copies[1].Instance != want {
+		t.Errorf("the compared copies are %+v, want those of a and %s", copies, want)
+	}
+
 	if _, err := client.Switchover(ctx, "", 0); err != nil {
 		t.Fatal(err)
 	}
