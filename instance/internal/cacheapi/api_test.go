@@ -293,7 +293,8 @@ func TestLowest(t *testing.T) {
 		l.cut()
 		got := l.entries
 		want := min((limit+1)/2*2, 3000)
-		if len(got) != want || !slices.IsSortedFunc(got, func(a, b pageEntry) int { return cmp.Compare(a.key, b.key) }) ||
+		byKey := func(a, b pageEntry) int { return cmp.Compare(a.key, b.key) }
+		if len(got) != want || !slices.IsSortedFunc(got, byKey) ||
 			got[0].Key != "0000" || got[len(got)-1].Key != fmt.Sprintf("%04d", want/2-1) {
 			t.Errorf("limit %d: %d entries from %s to %s, want %d", limit, len(got), got[0].Key, got[len(got)-1].Key,
 				want)

@@ -10,9 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// wouldReplaceRun reports whether a put must be skipped, because it would replace the record of a workflow's run. If the new
-// value is such a record too, it comes from an import, and would make completed steps run again; it is skipped without
-// an error. Any other value is an error.
+// wouldReplaceRun reports whether a put must be skipped, because it would replace the record of a workflow's run. If
+// the new value is such a record too, it comes from an import, and would make completed steps run again; it is skipped
+// without an error. Any other value is an error.
 func wouldReplaceRun(n *cache.Named, key string, value []byte) (bool, error) {
 	if !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) {
 		return false, nil
