@@ -35,11 +35,17 @@
 //
 // # Random programs
 //
-// TestRandomPrograms builds testdata/programs/random against the release and against today's code. That program draws
-// its handlers and its history from a seed. Thousands of seeds run with package profilertest. A few run on real
-// instances with a cache of 100 entries, and meet kills and planned stops during a long list. Both builds have to print
-// the same; of an error they print what errors.Is and IsPermanent find, but not its text. The real instances also
-// change their version with each term, so that each version reads the journals, undos and archive of the other.
+// TestRandomPrograms builds testdata/programs/random against the release and against today's code, and also against
+// release 0.6.0. That program draws its handlers, the types of their results, and its history from a seed.
+//
+//   - Thousands of seeds run with package profilertest.
+//   - A few run on real instances with a cache of 100 entries, and meet kills and planned stops during a long list. In
+//     the end the program prints what each --state selects for `messages cancel` and `retry`. The instances also change
+//     their version with each term, so that each version reads the journals, undos and archive of the other.
+//   - One fills a cache that memory limits, with messages that fail before they succeed. Today's code has to remember
+//     97 % as many ids as the release, and each version then opens the cache of the other.
+//
+// Both builds have to print the same; of an error they print what errors.Is and IsPermanent find, but not its text.
 //
 // A failure shows the seed, the first line that differs, and the command that repeats it. If the difference is
 // intended, add a rule to random_intended_test.go. With -between OLD..NEW the test compares two commits.

@@ -14,13 +14,14 @@ var intended = []rule{
 		after: `(?s)${1}: undo ${2} is called.*${1}: the handler begins.*` +
 			`${1}: undo ${2} is called, and its context has an error[^\n]*$`,
 	},
-	// The records of a long list of refusals evicted the messages that had ended, which then ran again.
+	// The records of a long list of refusals evicted the messages that had ended, which then ran again. With Remember
+	// they went to the archive, which keeps no errors, and which lists leave out.
 	{
 		name:     "the refusals of a stop evict no ended message",
 		releases: []string{release060},
-		was:      `^(\S+): the handler begins`,
-		is:       `: Deliver returns (nil|a permanent)`,
-		after:    `long-stop[^\n]*Graceful:false Remember:false Resume:true`,
+		was:      `^\S+: (the handler begins|Deliver returns a permanent error$|--state (done|failed) leaves it out)`,
+		is:       `: Deliver returns (nil|a permanent)|--state (done|failed) selects it`,
+		after:    `long-stop[^\n]*Graceful:false Remember:\w+ Resume:true`,
 	},
 	// Once overwrote the record, so the refund was forgotten and the order could be shipped.
 	{
@@ -29,5 +30,37 @@ var intended = []rule{
 		was:      `^(\S+): Do with Once runs`,
 		is:       `Do with Once skips.*duplicate`,
 		after:    `${1}: undo \w+ is called`,
+	},
+	// An operator has to check an effect without a known outcome if an undo or a later delivery has given it up.
+	{
+		name:     "an effect that was given up makes a failed message unfinished",
+		releases: []string{release060},
+		was:      `^(\S+): --state unfinished leaves it out`,
+		is:       `selects it for retry`,
+		after:    `(?s)${1}: undo \w+ is called|${1}: effect \w+ reaches.*${1}: the handler begins`,
+	},
+	// That also holds for a done message, which neither cancel nor retry changes.
+	{
+		name:     "an effect that was given up makes a done message unfinished",
+		releases: []string{release060},
+		was:      `--state unfinished leaves it out`,
+		is:       `selects it for ls alone`,
+	},
+	// An effect that 0.6.0 has stored cannot be told from a nested one of 0.5.0, so a later delivery need not reach it.
+	{
+		name:     "a skipped effect of an earlier release is not reported",
+		releases: []string{release060},
+		was:      `^(\S+): --state unfinished selects it`,
+		is:       `leaves it out`,
+		after:    `(?s)${1}: effect \w+ reaches.*${1}: the handler begins`,
+	},
+	// Scripts pass the unfinished messages to retry, which charged and shipped an order that had been declined.
+	{
+		name:     "a declined order is not unfinished",
+		releases: []string{release070},
+		was:      `^(\S+): --state unfinished selects it for retry`,
+		is:       `leaves it out`,
+		after:    `${1}: effect \w+ returns .* and a permanent error`,
+		unless:   `${1}: undo \w+ reaches its receiver`,
 	},
 }

@@ -37,6 +37,8 @@ type rule struct {
 	was, is string
 	// after is a regular expression for the earlier lines of the story. In it, ${1} stands for the first group of was.
 	after string
+	// unless is like after, but the rule does not apply if it matches. It may be empty.
+	unless string
 }
 
 func (r rule) covers(d difference) bool {
@@ -44,11 +46,15 @@ func (r rule) covers(d difference) bool {
 	if groups == nil || !regexp.MustCompile(r.is).MatchString(d.is) {
 		return false
 	}
-	after := r.after
-	for i, group := range groups {
-		after = strings.ReplaceAll(after, fmt.Sprintf("${%d}", i), regexp.QuoteMeta(group))
+
+	matchesStory := func(pattern string) bool {
+		for i, group := range groups {
+			pattern = strings.ReplaceAll(pattern, fmt.Sprintf("${%d}", i), regexp.QuoteMeta(group))
+		}
+		return regexp.MustCompile(pattern).MatchString(strings.Join(d.before, "\n"))
 	}
-	return regexp.MustCompile(after).MatchString(strings.Join(d.before, "\n"))
+	isExempt := r.unless != "" && matchesStory(r.unless)
+	return matchesStory(r.after) && !isExempt
 }
 
 // comparison compares what the random programs print with a release and with a later version.
@@ -114,7 +120,14 @@ func stories(printed string) map[string][]string {
 
 func TestComparisonOfStories(t *testing.T) {
 	rules := []rule{
-		{name: "refund", releases: []string{"old"}, was: `^keep-(.)$`, is: `^refund`, after: `charge-${1}$`},
+		{
+			name:     "refund",
+			releases: []string{"old"},
+			was:      `^keep-(.)$`,
+			is:       `^refund`,
+			after:    `charge-${1}$`,
+			unless:   `ship-${1}`,
+		},
 		{name: "anything", releases: []string{"older"}},
 	}
 	printed := strings.NewReplacer(":", "\t", " ", "\n").Replace
@@ -125,6 +138,7 @@ func TestComparisonOfStories(t *testing.T) {
 		{"1:a", "2:a", "1: a, the story ends; 2: the story ends, a; unused [refund]"},
 		{"1:charge-x 1:keep-x 1:a 2:a", "1:charge-x 1:refund 1:b 2:b", "2: a, b; unused []"},
 		{"1:charge-y 1:keep-x", "1:charge-y 1:refund", "1: keep-x, refund; unused [refund]"},
+		{"1:ship-x 1:charge-x 1:keep-x", "1:ship-x 1:charge-x 1:refund", "1: keep-x, refund; unused [refund]"},
 		{"1:charge-x 1:keep-x", "1:charge-x 1:ship", "1: keep-x, ship; unused [refund]"},
 	} {
 		c, got := comparison{release: "old", rules: rules}, ""

@@ -18,7 +18,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-const dailySeeds, dailyInstances = 2000, 8
+const (
+	dailySeeds     = 2000
+	dailyInstances = 8
+	// instancesPerFullCache is odd, so that the seeds of the full caches are odd and even in turns.
+	instancesPerFullCache = 9
+)
 
 var (
 	firstSeed = flag.Int("seed", 0, "the first seed of the random programs")
@@ -41,39 +46,80 @@ func TestRandomPrograms(t *testing.T) {
 	}
 }
 
+// contest compares the random programs of a release with those of a later version.
+type contest struct {
+	comparison
+	// pair names both versions in the form of the flag -between.
+	pair    string
+	was, is randomBuild
+}
+
 // compareRandomPrograms compares the two versions that pair names in the form of the flag -between.
 func compareRandomPrograms(t *testing.T, pair string) {
 	release, later, _ := strings.Cut(pair, "..")
-	was, is := buildRandom(t, release, release), buildRandom(t, later, release)
-	c, began := &comparison{release: release, rules: intended}, time.Now()
-	expectEqual := func(t *testing.T, old, now, where, flags string) {
-		if found := c.compare(old, now); len(found) > 0 {
-			t.Errorf("%d stories differ %s; repeat one with: SYSTEM_TESTS=1 go test ./test/compat "+
-				"-run TestRandomPrograms -between %s -seed %s %s\n%v",
-				len(found), where, pair, found[0].seed(), flags, found[0])
-		}
+	c := &contest{
+		comparison: comparison{release: release, rules: intended},
+		pair:       pair,
+		was:        buildRandom(t, release, release),
+		is:         buildRandom(t, later, release),
 	}
-	for done := 0; done < *seeds && !t.Failed(); done += dailySeeds {
-		first, n := *firstSeed+done, min(dailySeeds, *seeds-done)
-		expectEqual(t, was.inMemory(t, first, n), is.inMemory(t, first, n), "in memory", "-seeds 1 -instances 0")
-	}
-	t.Run("instances", func(t *testing.T) {
-		for seed := *firstSeed; seed < *firstSeed+*instances; seed++ {
-			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				t.Parallel()
-				if old, now, mixed := playSeed(t, seed, was, is); !t.Failed() {
-					expectEqual(t, old, now, "on real instances", "-seeds 0 -instances 1")
-					expectEqual(t, old, mixed, "when the versions take turns", "-seeds 0 -instances 1")
-				}
-			})
+	t.Parallel() // The builds take turns, but the instances mostly wait.
+
+	t.Cleanup(func() {
+		t.Logf("%d lines were equal; rules for intended differences have ended these stories: %v", c.equal, c.used)
+		isWhole := *seeds >= dailySeeds && *instances >= dailyInstances
+		if isWhole && later == "" {
+			for _, name := range c.unusedRules() {
+				t.Errorf("the intended difference %q does not occur", name)
+			}
 		}
 	})
-	t.Logf("%d lines were equal in %v; rules for intended differences have ended these stories: %v",
-		c.equal, time.Since(began).Round(time.Second), c.used)
-	if isWhole := *seeds >= dailySeeds && *instances >= dailyInstances; isWhole && later == "" {
-		for _, name := range c.unusedRules() {
-			t.Errorf("the intended difference %q does not occur", name)
+
+	start := func(name string, test func(*testing.T)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t)
+		})
+	}
+	start("memory", c.compareInMemory)
+	for seed := *firstSeed; seed < *firstSeed+*instances; seed++ {
+		start(fmt.Sprint("instances/", seed), func(t *testing.T) { c.compareOnInstances(t, seed) })
+
+		if (seed-*firstSeed)%instancesPerFullCache == 0 {
+			start(fmt.Sprint("full-cache/", seed), func(t *testing.T) { compareFullCaches(t, seed, c.was, c.is) })
 		}
+	}
+}
+
+func (c *contest) compareInMemory(t *testing.T) {
+	// Release 0.7.0 hangs if a result has a cycle, so only the other releases can say what has to happen then.
+	cycles := fmt.Sprint("-cycles=", c.release != release070)
+
+	for done := 0; done < *seeds && !t.Failed(); done += dailySeeds {
+		first := *firstSeed + done
+		n := min(dailySeeds, *seeds-done)
+		old := c.was.inMemory(t, first, n, cycles)
+		now := c.is.inMemory(t, first, n, cycles)
+		c.expectEqual(t, old, now, "in memory", "-seeds 1 -instances 0")
+	}
+}
+
+func (c *contest) compareOnInstances(t *testing.T, seed int) {
+	old, now, mixed := playSeed(t, seed, c.was, c.is)
+	if !t.Failed() {
+		c.expectEqual(t, old, now, "on real instances", "-seeds 0 -instances 1")
+		c.expectEqual(t, old, mixed, "when the versions take turns", "-seeds 0 -instances 1")
+	}
+}
+
+// expectEqual fails the test if the stories differ, and names the flags that repeat the shortest of them.
+func (c *contest) expectEqual(t *testing.T, old, now, where, flags string) {
+	t.Helper()
+	found := c.compare(old, now)
+	if len(found) > 0 {
+		t.Errorf("%d stories differ %s; repeat one with: SYSTEM_TESTS=1 go test ./test/compat "+
+			"-run TestRandomPrograms -between %s -seed %s %s\n%v",
+			len(found), where, c.pair, found[0].seed(), flags, found[0])
 	}
 }
 
@@ -96,11 +142,11 @@ func buildRandom(t *testing.T, commit, release string) randomBuild {
 	return randomBuild{[]string{p.build(t, source, binary), fmt.Sprint("-only050=", release == release050)}, binary}
 }
 
-func (b randomBuild) inMemory(t *testing.T, first, n int) string {
-	args := []string{fmt.Sprint("-seed=", first), fmt.Sprint("-seeds=", n)}
+func (b randomBuild) inMemory(t *testing.T, first, n int, cycles string) string {
+	args := []string{cycles, fmt.Sprint("-seed=", first), fmt.Sprint("-seeds=", n)}
 	out, code := call(t, "sh", slices.Concat([]string{"-c", `exec "$@" 2>&1`, "sh"}, b.command, args)...)
 	if code != 0 || !strings.Contains("\n"+out, fmt.Sprintf("\n%d\t", first+n-1)) {
-		t.Fatalf("the program for %s exits with %d after:\n%s", b.binary, code, out[max(0, len(out)-8000):])
+		t.Fatalf("the program for %s exits with %d after:\n%s", b.binary, code, out[max(0, len(out)-3000):])
 	}
 	return out
 }
@@ -110,7 +156,7 @@ func (b randomBuild) inMemory(t *testing.T, first, n int) string {
 func playSeed(t *testing.T, seed int, was, is randomBuild) (old, now, mixed string) {
 	var plays sync.WaitGroup
 	start := func(name string, printed *string, builds ...randomBuild) {
-		plays.Go(func() { t.Run(name, func(t *testing.T) { *printed = playTerms(t, seed, builds) }) })
+		plays.Go(func() { t.Run(name, func(t *testing.T) { *printed = playTerms(t, seed, hundredEntries, builds) }) })
 	}
 	start("was", &old, was)
 	start("is", &now, is)
@@ -119,12 +165,13 @@ func playSeed(t *testing.T, seed int, was, is randomBuild) (old, now, mixed stri
 	return old, now, mixed
 }
 
+// hundredEntries limits the cache of a history on real instances.
+var hundredEntries = []string{"failover.cache.max.entries=100"}
+
 // playTerms starts the next build for each term, and ends the term as the program requests. With an odd seed the
 // program embeds its instance.
-func playTerms(t *testing.T, seed int, builds []randomBuild) string {
-	settings := []string{
-		"failover.cache.max.entries=100", "failover.workload.stop.timeout=2m", "failover.alone.wait=0",
-	}
+func playTerms(t *testing.T, seed int, limits []string, builds []randomBuild) string {
+	settings := append([]string{"failover.workload.stop.timeout=2m", "failover.alone.wait=0"}, limits...)
 	r := newTrial(t, userProgram{settings: settings}, "", nil)
 	for term := 1; ; term++ {
 		b := builds[(term-1)%len(builds)]

@@ -106,21 +106,16 @@ func (d delivery) execute(ctx context.Context, s statement) (err error) {
 	return err
 }
 
-// receipt is the result of an effect. It shows which delivery has reached the receiver.
-type receipt struct {
-	Round  string
-	Amount any
-}
-
 // effect calls first and then the receiver, both inside an effect.
 func (d delivery) effect(ctx context.Context, name string, first func(context.Context) error) error {
-	got, err := profiler.Effect(ctx, name[:1], name[1:], func(ctx context.Context, key string) (receipt, error) {
-		if err := first(ctx); err != nil {
-			return receipt{}, err
+	result, err := d.runEffect(ctx, name, func(ctx context.Context, key string) error {
+		err := first(ctx)
+		if err != nil {
+			return err
 		}
-		return receipt{d.round, 7}, d.receive(ctx, "effect "+name, key)
+		return d.receive(ctx, "effect "+name, key)
 	})
-	d.print("effect %s returns %q, %T and %s", name, got.Round, got.Amount, describe(err))
+	d.print("effect %s returns %s and %s", name, result, describe(err))
 	return err
 }
 

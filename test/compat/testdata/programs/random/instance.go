@@ -38,26 +38,43 @@ func isEmbedded() bool { return embedded.Name != "" }
 func playOnInstance() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
+
+	play := playTerm
+	if *fullCache {
+		play = playFullCache
+	}
+
 	if !isEmbedded() {
-		playTerm(ctx, world.Must(profiler.Connect(ctx)))
+		play(ctx, world.Must(profiler.Connect(ctx)))
 		return
 	}
 	embedded.Work = func(ctx context.Context, m *instance.Master) error {
-		playTerm(ctx, m.Profiler())
+		play(ctx, m.Profiler())
 		return ctx.Err()
 	}
 	<-world.Must(ha.Join(ctx, embedded)).Done()
 }
 
-func hasOrdersInFlight() bool {
+// messageList is a page of the instance's list of messages.
+type messageList struct {
+	Messages []admin.Message
+	Matches  int
+}
+
+func listMessages(query string) (list messageList) {
 	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", *socket) }
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
-	response := world.Must(client.Get("http://localhost/v1/messages?limit=1000"))
+	response := world.Must(client.Get("http://localhost/v1/messages?" + query))
 	defer response.Body.Close()
-	var list struct{ Messages []admin.Message }
-	if err := json.NewDecoder(response.Body).Decode(&list); err != nil || response.StatusCode != http.StatusOK {
-		panic("the list of messages cannot be read: " + response.Status)
+
+	err := json.NewDecoder(response.Body).Decode(&list)
+	if err != nil || response.StatusCode != http.StatusOK {
+		panic("the list of messages for " + query + " cannot be read: " + response.Status)
 	}
+	return list
+}
+
+func hasOrdersInFlight() bool {
 	isOpen := func(m admin.Message) bool { return m.Workflow == "orders" && m.InFlight }
-	return slices.ContainsFunc(list.Messages, isOpen)
+	return slices.ContainsFunc(listMessages("limit=1000").Messages, isOpen)
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,15 +19,41 @@ import (
 
 // playInMemory plays each seed as one story. Its clock advances only when all goroutines wait, so a sleep is a gate.
 func playInMemory() {
+	var playing atomic.Int64
+	go exitIfHanging(&playing)
+
 	play := func(t *testing.T) {
 		out := bufio.NewWriter(os.Stdout)
 		for i := range *seeds {
+			playing.Store(int64(*seed + i))
 			synctest.Test(t, func(t *testing.T) { playHistory(t, *seed+i, out) })
 			_ = out.Flush()
 		}
 	}
 	matchAll := func(_, _ string) (bool, error) { return true, nil }
 	testing.Main(matchAll, []testing.InternalTest{{Name: "Histories", F: play}}, nil, nil)
+}
+
+// exitIfHanging ends the program once it has computed for a thousand times as long as usual on one seed. It counts the
+// time of the processor, so a busy machine does no harm.
+func exitIfHanging(playing *atomic.Int64) {
+	const limit = 5 * time.Second
+
+	watched, began := playing.Load(), processorTime()
+	for range time.Tick(100 * time.Millisecond) {
+		if playing.Load() != watched {
+			watched, began = playing.Load(), processorTime()
+		} else if processorTime()-began > limit {
+			fmt.Fprintf(os.Stderr, "seed %d hangs: it has computed for %v\n", watched, limit)
+			os.Exit(1)
+		}
+	}
+}
+
+func processorTime() time.Duration {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // It fails only for wrong arguments.
+	return time.Duration(usage.Utime.Nano())
 }
 
 var orderIDs = []string{"o-1", "o-2", "o-3"}

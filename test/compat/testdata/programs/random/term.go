@@ -66,6 +66,7 @@ func playTerm(ctx context.Context, p *profiler.Profiler) {
 
 	switch end := ends[*termNumber-1]; end {
 	case "finish":
+		t.printSelections()
 		if !t.Resume {
 			t.repeatEvicted(ctx)
 		}

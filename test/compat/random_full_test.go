@@ -1,0 +1,49 @@
+//go:build linux
+
+package compat
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// leastMemory makes the memory limit a cache, long before its number of entries does.
+var leastMemory = []string{"failover.cache.max.bytes=16M"}
+
+// compareFullCaches lets each version fill a cache with messages that fail before they succeed. The later version has
+// to remember about as many ids as the release.
+func compareFullCaches(t *testing.T, seed int, was, is randomBuild) {
+	var old, now int
+	var fills sync.WaitGroup
+	fills.Go(func() { t.Run("was", func(t *testing.T) { old = fillCache(t, seed, was, is) }) })
+	fills.Go(func() { t.Run("is", func(t *testing.T) { now = fillCache(t, seed, is, was) }) })
+	fills.Wait()
+	if t.Failed() {
+		return
+	}
+
+	t.Logf("seed %d: the release remembers %d ids, and the later version %d", seed, old, now)
+	if 100*now < 97*old {
+		t.Errorf("seed %d: a full cache remembers %d ids, want at least 97 %% of the release's %d", seed, now, old)
+	}
+}
+
+// fillCache returns how many ids the writer's cache remembers when it has been full for long. The reader then opens
+// that cache, and has to recognise its newest messages.
+func fillCache(t *testing.T, seed int, writer, reader randomBuild) (remembered int) {
+	builds := []randomBuild{writer, reader}
+	for i := range builds {
+		builds[i].command = append(slices.Clip(builds[i].command), "-full-cache")
+	}
+	printed := playTerms(t, seed, leastMemory, builds)
+
+	const format = "the cache remembers %d ids\nplease kill\nplease finish\n"
+	_, err := fmt.Sscanf(printed, format, &remembered)
+	if err != nil || remembered == 0 {
+		t.Fatalf("seed %d: the program has printed\n%.2000s\nwant\n%s", seed, printed, strings.TrimSpace(format))
+	}
+	return remembered
+}
