@@ -65,7 +65,7 @@ type Step struct {
 	// Error says why the step failed.
 	Error string `json:"error,omitempty"`
 	// TookUs is how many microseconds the step has taken, up to a year. Only the report of an end can have it.
-	// Without it, the time between the arrivals of start and end counts. An instance of 0.4.0 rejects the field.
+	// Without it, the time between the arrivals of start and end counts.
 	TookUs *int64 `json:"tookUs,omitempty"`
 	// Fence makes the request wait until the step is committed. Set it only at the start of a producer step,
 	// which publishes the message, and publish only after a successful response. After a failover, the new
@@ -79,8 +79,7 @@ type Step struct {
 	// the step has completed, the message lists it in [CacheEntry].Digests.
 	Digest string `json:"digest,omitempty"`
 	// Parcel, at the start of a producer, is the id of what it publishes, if that is not the message itself. The
-	// message lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too. An instance of 0.4.0 rejects
-	// the field.
+	// message lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.
