@@ -43,7 +43,7 @@ func TestReference(t *testing.T) {
 		"An instance also reports `joining` about itself while its vote does not count: " +
 		"for one lease after its start, and until the master has admitted it.\n\n" +
 		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
-		"(../setup.md#the-same-service-everywhere). " +
+		"(cluster.md#the-same-service-everywhere). " +
 		"It is the only reason that leaves `/readyz` at 200, so that a rollout can go on.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
