@@ -25,7 +25,8 @@ func Example() {
 	}
 	conn, err := nats.Connect("nats://127.0.0.1:4222",
 		nats.MaxReconnects(-1), nats.RetryOnFailedConnect(true), nats.IgnoreAuthErrorAbort(),
-		nats.PingInterval(10*time.Second), nats.MaxPingsOutstanding(3))
+		nats.PingInterval(10*time.Second), nats.MaxPingsOutstanding(3),
+		nats.FlusherTimeout(30*time.Second), nats.ReconnectOnFlusherError())
 	if err != nil {
 		log.Print(err)
 		return
