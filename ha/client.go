@@ -28,7 +28,8 @@ var proxyHeaders = []string{"Forwarded", forHeader, hostHeader, protoHeader}
 // describeClient sets the headers of a forwarded request that say where it came from. secret is empty if the master
 // runs an earlier release.
 func describeClient(p *httputil.ProxyRequest, secret string) {
-	in, out := p.In.Header, p.Out.Header
+	in := p.In.Header
+	out := p.Out.Header
 	p.SetXForwarded()
 	original := url.Values{"addr": {p.In.RemoteAddr}}
 	for _, name := range proxyHeaders {
@@ -67,7 +68,8 @@ func asReceived(r *http.Request, secret string) *http.Request {
 		original.Set(protoHeader, "https") // nothing else would show that the client has used TLS
 	}
 	for _, name := range proxyHeaders {
-		if r.Header.Del(name); original.Has(name) {
+		r.Header.Del(name)
+		if original.Has(name) {
 			r.Header[name] = original[name]
 		}
 	}

@@ -202,7 +202,8 @@ func (cfg *Config) explain(err error) error {
 		faults[i].Place = "Config.Set"
 		for _, f := range cfg.fields() {
 			if f.key == fault.Key {
-				faults[i].Place, faults[i].Key = f.name, ""
+				faults[i].Place = f.name
+				faults[i].Key = ""
 			}
 		}
 	}

@@ -87,11 +87,12 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			if c.hold(r.Context(), kindOf(r), serve) {
 				return
 			}
-			if over || returnable && len(targets) > 0 {
+			if over || (returnable && len(targets) > 0) {
 				break
 			}
 			for i := 0; i < len(targets) && len(hops) < maxHops; i++ {
-				if obstacle = c.forward(w, r, targets[i], hops); obstacle == nil {
+				obstacle = c.forward(w, r, targets[i], hops)
+				if obstacle == nil {
 					return
 				}
 			}
@@ -162,7 +163,8 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 		Transport: c.peers,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL = originalURL(p.In)
-			p.Out.URL.Scheme, p.Out.URL.Host = target.Scheme, target.Host
+			p.Out.URL.Scheme = target.Scheme
+			p.Out.URL.Host = target.Host
 			p.Out.Header[forwardedHeader] = append(hops[:len(hops):len(hops)], c.self.Name)
 			p.Out.Trailer = p.In.Trailer // gets its values at the end of the body
 			if len(p.In.Trailer) > 0 && p.Out.Body != nil {
@@ -211,7 +213,8 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 // fail answers with an error. If the cause is the program's own limit for bodies, the status says that instead.
 func fail(w http.ResponseWriter, what string, err error, status int) {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		what, status = "cannot read the request", http.StatusRequestEntityTooLarge
+		what = "cannot read the request"
+		status = http.StatusRequestEntityTooLarge
 	}
 	http.Error(w, "ha: "+what+": "+err.Error(), status)
 }

@@ -24,9 +24,10 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 	go func() {
 		for ctx.Err() == nil {
 			c.mu.Lock()
-			t, changed := c.drained, c.changed
+			t := c.drained
+			changed := c.changed
 			// A job need not pass its context on, and one of Every has none. So any call may be that of an overdue job.
-			holdsUp := t != nil && (own == t || t.lasts.Err() != nil && t.calls[job] > 0)
+			holdsUp := t != nil && (own == t || (t.lasts.Err() != nil && t.calls[job] > 0))
 			c.mu.Unlock()
 			if holdsUp {
 				cancel(ErrNotMaster)

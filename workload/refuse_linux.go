@@ -23,7 +23,8 @@ func RefuseClients(environ []string) (stop func()) {
 		_, _ = r.Close(), w.Close()
 		return func() {}
 	}
-	done, sockets := make(chan struct{}), set
+	done := make(chan struct{})
+	sockets := set
 	set = append(set, unix.PollFd{Fd: int32(r.Fd())}) // when stop closes w, Poll reports a hang-up of this pipe, and the loop ends
 	go func() {
 		defer close(done)

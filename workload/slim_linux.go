@@ -21,7 +21,8 @@ func Slim() {
 		// A mapping begins with a line of this form: start-end perms offset device inode path
 		fields := bytes.Fields(line)
 		if from, to, ok := bytes.Cut(fields[0], []byte("-")); ok && len(fields) >= 5 {
-			start, end = 0, 0
+			start = 0
+			end = 0
 			if perms := string(fields[1]); (perms == "r-xp" || perms == "r--p") && string(fields[4]) != "0" {
 				start, _ = strconv.ParseUint(string(from), 16, 64)
 				end, _ = strconv.ParseUint(string(to), 16, 64)

@@ -80,7 +80,8 @@ func startStarter() error {
 	inherited() // marks the files inherited from systemd close-on-exec, so that no program gets them through the starter
 	defer timerslack.Restore()()
 	err = cmd.Start()
-	if _ = its.Close(); err != nil {
+	_ = its.Close()
+	if err != nil {
 		_ = own.Close()
 		return fmt.Errorf("cannot start the helper process that starts programs: %w", err)
 	}
@@ -159,7 +160,8 @@ func startChild(c child, files ...*os.File) (*os.Process, error) {
 
 // request creates the process through the starter, a helper process, or directly if no starter is running.
 func (c child) request(fds []int) (pid int, err error) {
-	if _ = startStarter(); starter.conn == nil {
+	_ = startStarter()
+	if starter.conn == nil {
 		return c.fork(fds, 0)
 	}
 	if c.Death != 0 {

@@ -57,7 +57,7 @@ func (r *Reporter) storesParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
 	s := streams[r.c.socket]
-	return r.parcels.Load() || s != nil && s.features.has(FeatureParcel)
+	return r.parcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
 // groupsParcels reports whether there is a stream on which parcels do not wait for a commit each.

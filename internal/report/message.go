@@ -105,7 +105,8 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		}
 		m.failure = cmp.Or(failure, m.failure)
 	}
-	if m.runs--; m.runs > 0 {
+	m.runs--
+	if m.runs > 0 {
 		return nil
 	}
 	m.known.message = nil
@@ -147,7 +148,9 @@ func Interrupted(failure string) bool { return strings.HasPrefix(failure, ErrNoT
 
 // endOf returns the report for the end of a step, which has completed if failure is empty.
 func endOf(start Event, failure string, owed bool) Event {
-	start.Phase, start.Error, start.Owed = Completed, failure, owed
+	start.Phase = Completed
+	start.Error = failure
+	start.Owed = owed
 	if failure != "" {
 		start.Phase = Failed
 	}

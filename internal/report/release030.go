@@ -20,7 +20,8 @@ func (c *client) rejectsExtras(a reply, batch []Event) bool {
 func withoutExtras(batch []Event) []Event {
 	kept := batch[:0]
 	for i, e := range batch {
-		if e.Extras = (Extras{}); e.Phase == Running {
+		e.Extras = (Extras{})
+		if e.Phase == Running {
 			answer(batch[i:i+1], verdict{})
 		} else {
 			kept = append(kept, e)

@@ -59,7 +59,8 @@ func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
 	m := sp.Message
-	if sp.outside = !m.Open.Load(); sp.outside && !sp.woven {
+	sp.outside = !m.Open.Load()
+	if sp.outside && !sp.woven {
 		sp.Err = cmp.Or(m.err, ErrEnded)
 		return
 	}
@@ -92,13 +93,16 @@ func (sp *Span) step() *openStep {
 
 // Fence waits until the instance permits the producer to run. The caller has to end the span also after an error.
 func (sp *Span) Fence(ctx context.Context, alone bool) error {
-	m, e := sp.Message, sp.start
-	e.Alone, e.Stamp = alone, sp.parcel
+	m := sp.Message
+	e := sp.start
+	e.Alone = alone
+	e.Stamp = sp.parcel
 	trackMu.Lock()
 	for _, fn := range m.onFence {
 		fn()
 	}
-	m.fenced, m.onFence = true, nil
+	m.fenced = true
+	m.onFence = nil
 	if e.Stamp != "" && m.parcels == nil {
 		m.parcels = make(chan struct{}, 1)
 	}
@@ -140,11 +144,13 @@ const OnlyParcel = "(parcel)"
 // CompleteParcel reports the id of its own, if a fenced step has one, as a message that is done. A woven step
 // does so only if the instance has stored the start of that id, which 0.4.0 does not.
 func (sp *Span) CompleteParcel() {
-	e, r := sp.start, sp.Message.Reporter
-	if sp.parcel == "" || sp.Permit() == nil || sp.woven && !r.storesParcels() {
+	e := sp.start
+	r := sp.Message.Reporter
+	if sp.parcel == "" || sp.Permit() == nil || (sp.woven && !r.storesParcels()) {
 		return
 	}
-	e.ID, e.Kind = sp.parcel, "workflow"
+	e.ID = sp.parcel
+	e.Kind = "workflow"
 	if sp.woven {
 		e.Instance = OnlyParcel
 	}
@@ -162,7 +168,8 @@ func (sp *Span) End(failure string, commit bool) (wait func() []error, ended boo
 	if sp.over {
 		return nil, false
 	}
-	if sp.over = true; sp.start.ID != "" {
+	sp.over = true
+	if sp.start.ID != "" {
 		sp.endStep(failure)
 	}
 	if !sp.IsWorkflow() {
@@ -207,9 +214,11 @@ func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, en
 func (sp *Span) endStep(failure string) {
 	sp.endPermit(failure != "")
 	m, step := sp.Message, sp.step()
-	step.recorded, step.owed = step.recorded || sp.recorded, step.owed || !sp.dropped
+	step.recorded = step.recorded || sp.recorded
+	step.owed = step.owed || !sp.dropped
 	step.failure = cmp.Or(step.failure, failure)
-	if step.runs--; step.runs > 0 {
+	step.runs--
+	if step.runs > 0 {
 		return
 	}
 	if step.recorded && (m.Open.Load() || sp.outside) { // a late end would count for the next attempt

@@ -109,7 +109,8 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	if sp.Err != nil {
 		m.err = sp.Err
 	} else if number > m.accepted {
-		m.workflow, m.accepted = sp.workflow, number
+		m.workflow = sp.workflow
+		m.accepted = number
 		m.Open.Store(true)
 	}
 	return sp
@@ -118,11 +119,13 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 // BeginNested reports a woven workflow as a service of the open message m. If a woven workflow has begun m too, the
 // message stays open until this one has ended, because it may run in a goroutine of its own.
 func (t Tracker) BeginNested(m *Message, e Event) *Span {
-	sp, service := t.In(m), e
+	sp := t.In(m)
+	service := e
 	service.Kind = "service"
 	trackMu.Lock()
 	if m.woven && m.runs > 0 {
-		sp.workflow, sp.nested = e.name(), true
+		sp.workflow = e.name()
+		sp.nested = true
 		m.known.workflows++
 		m.runs++
 	}

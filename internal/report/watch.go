@@ -56,7 +56,8 @@ func WatchStep(ctx context.Context, producer bool) (context.Context, *Watch) {
 	ctx, outer := Unwatch(ctx)
 	if outer != nil {
 		w, _ := ctx.(*Watch)
-		w.outer, w.producer = outer, producer
+		w.outer = outer
+		w.producer = producer
 		return w, w
 	}
 	if producer && ctx != nil {
@@ -111,7 +112,7 @@ func (w *Watch) Note() { w.add(1) }
 // Used reports whether the holder of the context can have noticed its end. Steps without an error result do not count
 // in a request that has published, because programs of 0.5.0 rely on such a request not running again.
 func (w *Watch) Used() bool {
-	return w != nil && (w.uses.Load() > 0 || w.unchecked.Load() > 0 && !w.published.Load())
+	return w != nil && (w.uses.Load() > 0 || (w.unchecked.Load() > 0 && !w.published.Load()))
 }
 
 // Complete takes back the uses of a step that has completed. Later uses of its context count again.
