@@ -12,8 +12,9 @@ import (
 )
 
 // A slave forwards a request as any proxy does, so that the master's access log and middleware find the client in
-// X-Forwarded-For. OnMaster undoes that before it calls the handler. What it needs for this is in clientHeader, which
-// the slave signs with a secret from the master's greeting, so that no client can choose its own RemoteAddr.
+// X-Forwarded-For. OnMaster restores the original request before it calls the handler. The original values travel in
+// clientHeader. The slave signs that header with a secret from the master's greeting, so that no client can choose its
+// own RemoteAddr.
 const (
 	clientHeader = "Interlok-Ha-Client"
 
@@ -31,6 +32,7 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 	in := p.In.Header
 	out := p.Out.Header
 	p.SetXForwarded()
+
 	original := url.Values{"addr": {p.In.RemoteAddr}}
 	for _, name := range proxyHeaders {
 		if values := in.Values(name); len(values) > 0 {
@@ -43,6 +45,7 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 	if p.In.TLS != nil {
 		original.Set("tls", "")
 	}
+
 	if secret != "" {
 		text := original.Encode()
 		out.Set(clientHeader, sign(secret, text)+" "+text)
@@ -54,19 +57,23 @@ func asReceived(r *http.Request, secret string) *http.Request {
 	if r.Header.Get(forwardedHeader) == "" {
 		return r
 	}
+
 	signature, text, _ := strings.Cut(r.Header.Get(clientHeader), " ")
 	r = r.WithContext(r.Context()) // Clone would copy the trailers before they have arrived
 	r.Header = r.Header.Clone()
 	r.Header.Del(forwardedHeader)
 	r.Header.Del(clientHeader)
+
 	original, err := url.ParseQuery(text)
 	if err != nil || !hmac.Equal([]byte(signature), []byte(sign(secret, text))) {
 		return r
 	}
+
 	r.RemoteAddr = original.Get("addr")
 	if original.Has("tls") && r.TLS == nil && !original.Has(protoHeader) {
 		original.Set(protoHeader, "https") // nothing else would show that the client has used TLS
 	}
+
 	for _, name := range proxyHeaders {
 		r.Header.Del(name)
 		if original.Has(name) {

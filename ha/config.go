@@ -70,20 +70,20 @@ var defaults = []string{
 	"INTERLOK_HA_FAILOVER_CACHE_MAX_ENTRIES=0",
 }
 
-// Config.Lease is divided into leaseBeats heartbeats, which have to be 10 ms to an hour apart.
+// Config.Lease is divided into leaseBeats heartbeats, which have to be between 10 ms and an hour apart.
 const (
 	leaseBeats = 5
 	leastLease = leaseBeats * 10 * time.Millisecond
 	mostLease  = leaseBeats * time.Hour
 )
 
-// Limits of Config.Maps.
+// These constants limit the number of Config.Maps, and the length of their names.
 const (
 	maxMaps    = cache.MaxCaches - 2 // the default map and the addresses are caches too
 	maxMapName = 255
 )
 
-// field is a field of Config, and a setting that it stands for.
+// field pairs a field of Config with a setting that the field stands for.
 type field struct{ name, key, value string }
 
 // fields returns the settings of the fields that are set.
@@ -93,6 +93,7 @@ func (cfg *Config) fields() (all []field) {
 			all = append(all, field{"Config." + name, key, value})
 		}
 	}
+
 	add(cfg.Cluster != "", "Cluster", "failover.cluster", cfg.Cluster)
 	add(cfg.Name != "", "Name", "failover.name", cfg.Name)
 	add(cfg.Quorum != 0, "Quorum", "failover.quorum", strconv.Itoa(cfg.Quorum))
@@ -111,13 +112,16 @@ func (cfg *Config) validate() error {
 			faults = append(faults, fmt.Errorf("ha: "+format, args...))
 		}
 	}
+
 	if err := flow.Check(cfg.Workflows); len(cfg.Workflows) > 0 {
 		refuse(err != nil, "Config.Workflows: %w", err)
 	}
+
 	own, err := parseAddr(cfg.Addr)
 	if cfg.Addr != "" {
 		faults = append(faults, err)
 	}
+
 	for i, name := range cfg.Maps {
 		refuse(name == "" || name == addresses || name == cache.DefaultName || slices.Contains(cfg.Maps[:i], name),
 			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
@@ -126,14 +130,17 @@ func (cfg *Config) validate() error {
 	}
 	refuse(len(cfg.Maps) > maxMaps, "Config.Maps: %d maps are more than %d; let some share a map, with a prefix in "+
 		"their keys", len(cfg.Maps), maxMaps)
+
 	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
 		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)
 	refuse(cfg.Lease > mostLease, "Config.Lease: %v is more than %v; write a duration such as time.Second",
 		cfg.Lease, mostLease)
+
 	for _, peer := range cfg.Peers {
 		refuse(err == nil && strings.HasSuffix(peer, ":"+own.Port()),
 			"Config.Peers: %q has the port of the HTTP server; write the host alone", peer)
 	}
+
 	for _, f := range cfg.fields() {
 		overrides := f.name == "Config.Cluster" || f.name == "Config.Name" // as in earlier releases
 		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool {
@@ -151,6 +158,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	for _, f := range cfg.fields() {
 		set = append(set, f.key+"="+f.value)
 	}
+
 	host, _ := os.Hostname() // if the host name is not known, Load requires a name
 	s, err := config.Load(config.Source{
 		Environ:  environ,
@@ -162,19 +170,23 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range s.Warnings {
 		for _, f := range cfg.fields() {
 			s.Warnings[i] = strings.Replace(s.Warnings[i], "--set: "+f.key+":", f.name+":", 1)
 		}
 		s.Warnings[i] = strings.Replace(s.Warnings[i], "--set:", "Config.Set:", 1)
 	}
+
 	if own, err := parseAddr(cfg.Addr); err == nil && own.Port() == "0" { // harmless for an instance that is alone
 		s.Warnings = append(s.Warnings, "Config.Addr: no request can be forwarded to port 0; listen first, and "+
 			"write the address of the listener")
 	}
+
 	if commitsOnDisk(s) {
 		s.Cache.Commit = config.CommitDisk
 	}
+
 	like := s.Cache.Caches[0] // the default cache; all maps get its settings
 	for _, name := range append([]string{addresses}, cfg.Maps...) {
 		like.Name = name
@@ -194,6 +206,7 @@ func (cfg *Config) explain(err error) error {
 	if errors.Is(err, ErrRunning) {
 		return fmt.Errorf("ha: Config.Name: %q %w; choose another name", cfg.Name, ErrRunning)
 	}
+
 	faults, _ := errors.AsType[config.Faults](err)
 	for i, fault := range faults {
 		if fault.Place != "--set" {

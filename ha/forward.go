@@ -37,8 +37,9 @@ const (
 	farewell = 3 * time.Second
 	// maxTransit is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
 	maxTransit = time.Second
-	// idleTimeout is shorter than that of any usual server. A request that meets a connection which the master is
-	// closing cannot be told from one that made the handler panic, so it gets 502.
+	// idleTimeout is how long an idle connection to the master stays open. It is shorter than the timeout of any usual
+	// server. If the master closed a connection just as a request was sent, that would look like a panic of its
+	// handler, and the client would get 502.
 	idleTimeout = 500 * time.Millisecond
 )
 
@@ -71,16 +72,19 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 		if len(hops) > 0 && !c.isTarget.Load() {
 			c.isTarget.Store(true)
 		}
-		// The sender gets such a request back, because a detour over a former master would end when that one stops.
+		// If this instance is not master, it returns such a request to the instance that has forwarded it. Forwarding
+		// it once more would send it through a former master, and fail when that one stops.
 		returnable := r.Header.Get(clientHeader) != "" && repeatable(r)
 		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body
 		serve := func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }
+
 		limit := reachTimeout
 		if returnable {
 			limit = returnTimeout
 		}
 		patience, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
+
 		var obstacle error
 		for patience.Err() == nil {
 			targets, changed, over := c.targets()
@@ -90,18 +94,21 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			if over || (returnable && len(targets) > 0) {
 				break
 			}
+
 			for i := 0; i < len(targets) && len(hops) < maxHops; i++ {
 				obstacle = c.forward(w, r, targets[i], hops)
 				if obstacle == nil {
 					return
 				}
 			}
+
 			select {
 			case <-changed:
 			case <-time.After(50 * time.Millisecond): // no change is announced if a lease is renewed or a server starts
 			case <-patience.Done():
 			}
 		}
+
 		if len(hops) > 0 {
 			w.Header().Set(unhandledHeader, c.unhandled())
 		}
@@ -127,6 +134,7 @@ func (c *Cluster) whyUnhandled(obstacle error) string {
 	if left {
 		return "this instance has left the cluster; send it to another one"
 	}
+
 	m := c.Who()
 	text := fmt.Sprintf("no master was elected in time, a hand-over waits for a job or request, "+
 		"or the master cannot be reached at its Config.Addr (master %q, address %q)", m.Name, m.Addr)
@@ -152,11 +160,13 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 	if err != nil {
 		return err
 	}
+
 	rewind, err := keepBody(r)
 	if err != nil {
 		fail(w, "cannot read the request", err, http.StatusBadRequest)
 		return nil
 	}
+
 	var sent atomic.Bool // whether the master may have received the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}
 	proxy := httputil.ReverseProxy{
@@ -166,7 +176,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			p.Out.URL.Scheme = target.Scheme
 			p.Out.URL.Host = target.Host
 			p.Out.Header[forwardedHeader] = append(hops[:len(hops):len(hops)], c.self.Name)
-			p.Out.Trailer = p.In.Trailer // gets its values at the end of the body
+			p.Out.Trailer = p.In.Trailer // The server fills in the trailer's values at the end of the body.
 			if len(p.In.Trailer) > 0 && p.Out.Body != nil {
 				p.Out.ContentLength = -1 // unlike HTTP/2, HTTP/1.1 has trailers only in a body of unknown size
 			}
@@ -179,6 +189,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			if answer.Header.Get(unhandledHeader) != "" && rewind != nil {
 				return errUnhandled
 			}
+
 			answer.Header.Del(unhandledHeader)
 			for name := range answer.Header { // middleware has run here too, and its headers must not be doubled
 				w.Header().Del(name)
@@ -193,16 +204,19 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops 
 			fail(w, "the master may have handled the request, but did not answer", err, http.StatusBadGateway)
 		},
 	}
+
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	go func() {
 		defer cancel()
 		c.awaitDeposed(ctx, m.Master)
 	}()
+
 	out := r.WithContext(httptrace.WithClientTrace(context.WithValue(ctx, sentKey{}, &sent), trace))
 	if r.Body != nil {
 		out.Body = io.NopCloser(r.Body) // the body stays open for another attempt
 	}
+
 	proxy.ServeHTTP(w, out)
 	if rewind != nil {
 		rewind()
@@ -250,6 +264,7 @@ func keepBody(r *http.Request) (rewind func(), err error) {
 	if !repeatable(r) {
 		return nil, nil
 	}
+
 	body := make([]byte, r.ContentLength)
 	_, err = io.ReadFull(r.Body, body)
 	rewind = func() { r.Body = io.NopCloser(bytes.NewReader(body)) }
@@ -287,6 +302,7 @@ func newTransport() *http.Transport {
 	dialer := net.Dialer{Timeout: time.Second, KeepAliveConfig: keepAlive}
 	var protocols http.Protocols
 	protocols.SetHTTP1(true) // HTTP/2 repeats requests without asking refuseRepeat
+
 	return &http.Transport{
 		Protocols:           &protocols,
 		Proxy:               refuseRepeat,
@@ -303,6 +319,7 @@ func parseAddr(addr string) (*url.URL, error) {
 	if !strings.Contains(addr, "://") {
 		whole = "http://" + addr
 	}
+
 	u, err := url.Parse(whole)
 	if err == nil {
 		err = checkAddr(u)

@@ -16,8 +16,8 @@ func (c *Cluster) hostWorkflows() (err error) {
 	return err
 }
 
-// limitWait returns a context that ends once a call of a workflow's Wait holds up the end of a term. The run would wait
-// for the next master, that master for the call, and the call for the run.
+// limitWait returns a context that ends once a call of a workflow's Wait holds up the end of a term. Otherwise there
+// would be a deadlock: the run waits for the next master, that master for the call, and the call for the run.
 func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := ctx.Value(termKey{c})
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -26,12 +26,15 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 			c.mu.Lock()
 			t := c.drained
 			changed := c.changed
+
 			// A job need not pass its context on, and one of Every has none. So any call may be that of an overdue job.
 			holdsUp := t != nil && (own == t || (t.lasts.Err() != nil && t.calls[job] > 0))
 			c.mu.Unlock()
+
 			if holdsUp {
 				cancel(ErrNotMaster)
 			}
+
 			select {
 			case <-changed:
 			case <-ctx.Done():
@@ -46,12 +49,14 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 func (c *Cluster) serveWorkflows(ctx, lasts context.Context) (drain func() <-chan struct{}) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
+
 	go func() {
 		defer close(done)
 		if c.flows != nil {
 			_ = c.flows.Serve(ctx, lasts) // fails only when the term ends, because Join has checked the workflows
 		}
 	}()
+
 	return func() <-chan struct{} {
 		cancel()
 		return done

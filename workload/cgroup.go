@@ -18,11 +18,13 @@ func (c Cgroup) Check() error {
 	if c.Dir == "" {
 		return nil
 	}
+
 	if c.Gate == "" {
 		if err := os.MkdirAll(c.Dir, 0o755); err != nil {
 			return err
 		}
 	}
+
 	f, err := os.OpenFile(filepath.Join(c.Dir, "cgroup.kill"), os.O_WRONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%w; killing all processes of a cgroup needs Linux 5.14 or later", err)
@@ -54,7 +56,8 @@ func (c Cgroup) limit(most string) {
 	}
 }
 
-// slowDeath is the pause from which the keeper no longer waits for killed processes before it removes the addresses.
+// slowDeath is how long killed processes may take to exit before the keeper removes the addresses without waiting for
+// them. It is compared with the growing pause between two checks.
 const slowDeath = 10 * time.Millisecond
 
 // End kills all processes in the cgroup, and keeps new ones from starting there. It returns when none is
@@ -66,10 +69,12 @@ func (c Cgroup) end(slow func()) (killed bool) {
 	if c.Dir == "" { // there is no cgroup to end
 		return false
 	}
+
 	_ = os.Remove(c.Gate) // fails if there is none
 	c.limit("0")
 	killed = c.twin().End()
 	c.Twin = ""
+
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		if c.Empty() {
 			if c.Gate == "" {
@@ -79,6 +84,7 @@ func (c Cgroup) end(slow func()) (killed bool) {
 				return killed
 			}
 		}
+
 		killed = true
 		_ = os.WriteFile(filepath.Join(c.Dir, "cgroup.kill"), []byte("1"), 0)
 		if pause > slowDeath {

@@ -15,12 +15,14 @@ func (t *procTable) ownChildren(yield func(pid int) bool) {
 	var name [32]byte
 	self := os.Getpid()
 	file := append(strconv.AppendInt(append(name[:0], "/task/"...), int64(self), 10), "/children"...)
+
 	for list := t.stat[:t.slurp(self, string(file), t.stat[:])]; ; {
 		id, rest, isWhole := bytes.Cut(list, []byte{' '})
 		if !isWhole {
 			return
 		}
 		list = rest
+
 		// Check that the id is a child's. If /proc belongs to another pid namespace, it may be a stranger's.
 		const peek = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT | unix.WALL
 		if pid := number(id); unix.Waitid(unix.P_PID, pid, nil, peek, nil) == nil && !yield(pid) {

@@ -23,6 +23,7 @@ var inherited = sync.OnceValue(func() []*os.File {
 			numbers = append(numbers, fd)
 		}
 	}
+
 	slices.Sort(numbers)
 	files := make([]*os.File, len(numbers))
 	for i, fd := range numbers {
@@ -38,6 +39,7 @@ func foregroundGroup(stdin *os.File) int {
 	if stdin == nil {
 		return 0
 	}
+
 	group, err := unix.IoctlGetInt(int(stdin.Fd()), unix.TIOCGPGRP)
 	switch {
 	case err != nil:

@@ -1,5 +1,5 @@
 package workload
 
-// NotifyEnviron returns the environment of a notification, which is that of COMMAND: base, and the variables of r.
-// The keeper gives the same to the notification that it runs after the death of the instance.
+// NotifyEnviron returns the environment of a notification. It is the same as for COMMAND: base, and the variables that
+// describe the term. The keeper uses it too, for the notification that it runs after the instance has died.
 func (r Reign) NotifyEnviron(base []string) []string { return r.environ(base, "") }

@@ -17,10 +17,12 @@ func (p *Process) pidfd() (*os.File, error) {
 	if err := p.cfg.Obituary.validate(); err != nil {
 		return nil, fmt.Errorf("obituary: %w", err)
 	}
+
 	self, err := unix.PidfdOpen(os.Getpid(), 0) // the kernel marks a pidfd close-on-exec
 	if err == nil {
 		return os.NewFile(uintptr(self), "pidfd"), nil
 	}
+
 	err = fmt.Errorf("obituary: %w", os.NewSyscallError("pidfd_open", err))
 	if p.bare() {
 		return nil, err

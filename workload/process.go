@@ -24,22 +24,24 @@ type Process struct {
 	cfg    Config
 	reign  Reign
 	keeper *os.Process
-	run    string   // random value of INTERLOK_HA_RUN, which marks the processes of this run
-	group  int      // COMMAND's process group if it may use the terminal, else 0 or -1; see foregroundGroup
-	born   uint64   // when the keeper process started, in clock ticks since boot; all processes of this run are younger
-	conn   *os.File // socket to the keeper process
+	run    string   // run is the random value of INTERLOK_HA_RUN, which marks the processes of this run.
+	group  int      // group is the result of foregroundGroup: the terminal's process group, or 0 or -1.
+	born   uint64   // born is when the keeper started, in clock ticks since boot. Its processes are younger.
+	conn   *os.File // conn is the socket to the keeper process.
 
 	started  chan struct{}
 	bounded  chan struct{}
 	done     chan struct{}
 	pid      atomic.Int64
 	lastEcho atomic.Int64
-	waiting  atomic.Bool // whether the keeper was started by Prepare, and Begin was not called yet
-	result   Result      // how the run ended; valid once done is closed
+	waiting  atomic.Bool // waiting is true after Prepare, until Begin is called.
+	result   Result      // result says how the run ended. It is valid once done is closed.
 
-	mu    sync.Mutex // guards the fields below
-	seq   uint64     // sequence number of the last frame to the keeper process
-	asked Cause      // CauseStopped or CauseKilled once Stop or Kill was called, else 0; becomes the cause in the Result if the keeper process dies without a report
+	mu  sync.Mutex // mu guards the fields below.
+	seq uint64     // seq is the sequence number of the last frame to the keeper.
+	// asked is CauseStopped or CauseKilled once Stop or Kill was called, and otherwise 0. It becomes the cause in the
+	// Result if the keeper process dies without a report.
+	asked Cause
 }
 
 // Start runs COMMAND under a keeper, a helper process that kills COMMAND at the given deadline. The deadline
@@ -127,7 +129,10 @@ func (p *Process) killAfter(cause Cause, d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asked = max(p.asked, cause)
-	time.AfterFunc(d, func() { _ = p.keeper.Kill() }) // when the keeper is dead, the method watch kills COMMAND and its descendants; if the keeper has already ended, Kill does nothing
+
+	// When the keeper is dead, the method watch kills COMMAND and its descendants. If the keeper has already ended,
+	// Kill does nothing.
+	time.AfterFunc(d, func() { _ = p.keeper.Kill() })
 }
 
 // Signal sends a signal to COMMAND's own process.

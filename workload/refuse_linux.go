@@ -18,14 +18,17 @@ func RefuseClients(environ []string) (stop func()) {
 			set = append(set, unix.PollFd{Fd: int32(f.Fd()), Events: unix.POLLIN})
 		}
 	}
+
 	r, w, err := os.Pipe()
 	if len(set) == 0 || err != nil {
 		_, _ = r.Close(), w.Close()
 		return func() {}
 	}
+
 	done := make(chan struct{})
 	sockets := set
-	set = append(set, unix.PollFd{Fd: int32(r.Fd())}) // when stop closes w, Poll reports a hang-up of this pipe, and the loop ends
+	// When stop closes w, Poll reports a hang-up of this pipe, and the loop ends.
+	set = append(set, unix.PollFd{Fd: int32(r.Fd())})
 	go func() {
 		defer close(done)
 		defer func() { _ = r.Close() }()
@@ -38,11 +41,12 @@ func RefuseClients(environ []string) (stop func()) {
 			}
 		}
 	}()
+
 	return func() {
 		_ = w.Close()
 		select {
 		case <-done:
-		case <-time.After(refusePause): // refuseClient may block in accept, because another process has accepted the connection first
+		case <-time.After(refusePause): // refuseClient may block, if another process has accepted the connection first.
 		}
 	}
 }

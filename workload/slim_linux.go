@@ -16,7 +16,8 @@ func Slim() {
 	if err != nil {
 		return
 	}
-	var start, end uint64 // address range of the mapping to release; empty if the mapping must stay in memory
+
+	var start, end uint64 // This is the address range to release. It is empty if the mapping must stay in memory.
 	for line := range bytes.Lines(maps) {
 		// A mapping begins with a line of this form: start-end perms offset device inode path
 		fields := bytes.Fields(line)
@@ -28,6 +29,7 @@ func Slim() {
 				end, _ = strconv.ParseUint(string(to), 16, 64)
 			}
 		}
+
 		switch string(fields[0]) {
 		case "Anonymous:": // a mapping with changed pages must stay, for example one that the program loader wrote to
 			if string(fields[1]) != "0" {

@@ -27,17 +27,21 @@ import (
 // only the child waits for the disk.
 
 const (
-	ownProgram  = "/proc/self/exe" // the running program, even if its file was replaced
-	starterWord = "starter"        // argument of the starter, the helper process that starts programs for the instance
-	childWord   = "child"          // argument of a process that executes another program and is killed when its parent ends
+	// ownProgram is the running program, even if its file was replaced.
+	ownProgram = "/proc/self/exe"
+	// starterWord is the argument that makes a process the starter.
+	starterWord = "starter"
+	// childWord is the argument of a process that executes another program, and is killed when its parent ends.
+	childWord = "child"
 	// starterPatience is how long the instance waits for the starter process to start a program.
 	starterPatience = 5 * time.Second
 )
 
-var starter struct { // the helper process that starts programs; guarded by the mutex in the variable children
+// starter describes the helper process that starts programs. The mutex in the variable children guards it.
+var starter struct {
 	wanted  bool
 	process *os.Process
-	conn    *os.File // socket to the starter process; nil = there is none, and this process starts programs itself
+	conn    *os.File // conn is the socket to the starter. If it is nil, this process starts programs itself.
 }
 
 // ForkElsewhere makes a helper process launch all programs from now on, so that a hanging disk cannot block
@@ -67,26 +71,32 @@ func startStarter() error {
 	if !starter.wanted || starter.conn != nil {
 		return nil
 	}
+
 	own, its, err := socketPair(0)
 	if err != nil {
 		return err
 	}
+
 	// Use socket timeouts rather than Go deadlines. If this process is frozen past a deadline, Go fails the
 	// read even though the answer has arrived. With a socket timeout, the kernel returns the answer.
 	for _, timeout := range []int{unix.SO_RCVTIMEO, unix.SO_SNDTIMEO} {
 		_ = unix.SetsockoptTimeval(int(own.Fd()), unix.SOL_SOCKET, timeout, new(unix.NsecToTimeval(int64(starterPatience))))
 	}
+
 	cmd := &exec.Cmd{Path: ownProgram, Args: []string{argv0, verb, starterWord}, Env: []string{}, ExtraFiles: []*os.File{its}}
 	inherited() // marks the files inherited from systemd close-on-exec, so that no program gets them through the starter
 	defer timerslack.Restore()()
+
 	err = cmd.Start()
 	_ = its.Close()
 	if err != nil {
 		_ = own.Close()
 		return fmt.Errorf("cannot start the helper process that starts programs: %w", err)
 	}
+
 	children.known[cmd.Process.Pid], starter.process, starter.conn = true, cmd.Process, own
-	_, err = starterAnswer(nil) // the first answer proves that the new process runs starterMain and not another main function
+	// The first answer proves that the new process runs starterMain, and not another main function.
+	_, err = starterAnswer(nil)
 	return err
 }
 
@@ -101,10 +111,12 @@ func starterAnswer(err error) (int, error) {
 	if err != nil {
 		_, _ = starter.process.Kill(), starter.conn.Close()
 		starter.conn = nil
-		delete(children.known, starter.process.Pid) // Wait4 does not block; if the starter has not ended yet, ReapOrphans reaps it later
+		// Wait4 does not block. If the starter has not ended yet, ReapOrphans reaps it later.
+		delete(children.known, starter.process.Pid)
 		_, _ = unix.Wait4(starter.process.Pid, nil, unix.WNOHANG, nil)
 		return 0, fmt.Errorf("the helper process that starts programs does not answer: %w", err)
 	}
+
 	if pid < 0 {
 		return 0, syscall.Errno(-pid)
 	}
@@ -138,14 +150,17 @@ func startChild(c child, files ...*os.File) (*os.Process, error) {
 		return nil, err
 	}
 	defer func() { _ = null.Close() }()
+
 	var fds []int
 	for _, f := range files {
 		fds = append(fds, int(cmp.Or(f, null).Fd()))
 	}
+
 	c.Env = (&exec.Cmd{Env: c.Env}).Environ() // of several variables with one name only the last remains
 	children.Lock()
 	defer children.Unlock()
 	pid, err := c.request(fds)
+
 	// If the helper process that starts programs was dead, retry once with a new one. Never retry after a
 	// timeout: the helper might still start the program, which would then run twice.
 	if errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET) {
@@ -154,6 +169,7 @@ func startChild(c child, files ...*os.File) (*os.Process, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	children.known[pid] = true
 	return os.FindProcess(pid)
 }
@@ -164,9 +180,11 @@ func (c child) request(fds []int) (pid int, err error) {
 	if starter.conn == nil {
 		return c.fork(fds, 0)
 	}
+
 	if c.Death != 0 {
 		c.Death, c.Path, c.Args = 0, ownProgram, append([]string{argv0, verb, childWord, strconv.Itoa(os.Getpid()), c.Path}, c.Args...)
 	}
+
 	if err = unix.Sendmsg(int(starter.conn.Fd()), []byte{0}, unix.UnixRights(fds...), nil, unix.MSG_NOSIGNAL); err == nil {
 		text, _ := json.Marshal(c.convert(strconv.Quote)) // numbers and text can always be encoded
 		_, err = starter.conn.Write(text)
@@ -180,6 +198,7 @@ func (c child) fork(fds []int, flags uintptr) (pid int, err error) {
 	for _, fd := range fds {
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
+
 	defer timerslack.Restore()()
 	return syscall.ForkExec(c.Path, c.Args, attr)
 }
@@ -187,18 +206,22 @@ func (c child) fork(fds []int, flags uintptr) (pid int, err error) {
 // starterMain is the main function of the starter process. It serves requests until the instance exits. A
 // request is one byte with file descriptors attached, followed by a JSON value of the type child.
 func starterMain() int {
-	notifyAll(make(chan os.Signal, 1)) // a signal to the process group must not end the starter, which ends with the instance
+	// A signal to the process group must not end the starter, which ends with the instance.
+	notifyAll(make(chan os.Signal, 1))
 	unix.CloseOnExec(fdNodeConn)
 	Slim()
+
 	conn := os.NewFile(fdNodeConn, "instance")
 	rights := make([]byte, unix.CmsgSpace(4*253)) // 253 is SCM_MAX_FD, the most that one message can pass
 	for pid := 0; binary.Write(conn, binary.NativeEndian, int32(pid)) == nil; {
 		var c child
-		_, space, _, _, err := unix.Recvmsg(fdNodeConn, make([]byte, 1), rights, unix.MSG_CMSG_CLOEXEC) // the kernel repeats the call after a signal
+		// The kernel repeats this call after a signal.
+		_, space, _, _, err := unix.Recvmsg(fdNodeConn, make([]byte, 1), rights, unix.MSG_CMSG_CLOEXEC)
 		messages, _ := unix.ParseSocketControlMessage(rights[:space])
 		if err != nil || len(messages) != 1 || json.NewDecoder(conn).Decode(&c) != nil {
 			break
 		}
+
 		fds, _ := unix.ParseUnixRights(&messages[0]) // the instance sends no other kind of message
 		pid, err = c.convert(func(s string) string { s, _ = strconv.Unquote(s); return s }).fork(fds, unix.CLONE_PARENT)
 		if errno, ok := errors.AsType[syscall.Errno](err); ok {
@@ -225,6 +248,7 @@ func execProgram(mode string, args, environ []string) int {
 		}
 		args = args[1:]
 	}
+
 	err := syscall.Exec(args[0], args[1:], environ)
 	fmt.Fprintf(os.Stderr, "interlok-ha: cannot start command %q: %v\n", args[0], err)
 	return 126

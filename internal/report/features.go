@@ -10,19 +10,20 @@ import (
 // reports of 0.4.0. PROTOCOL.md §12.1 describes it.
 const FeaturesHeader = "Interlok-Ha-Features"
 
-// FeatureTook is the name of the field tookUs in that list.
+// FeatureTook says that the instance accepts the field tookUs.
 const FeatureTook = "tookUs"
 
-// FeatureParcel is the name of the field parcel in that list.
+// FeatureParcel says that the instance accepts the field parcel. A parcel is a message that a producer publishes under
+// an id of its own.
 const FeatureParcel = "parcel"
 
-// FeatureParcelGroups says that the parcels which wait on a stream share a commit.
+// FeatureParcelGroups says that the instance commits the waiting parcels of a stream together.
 const FeatureParcelGroups = "parcelGroups"
 
 // MaxTook is the longest time that a report can have.
 const MaxTook = 365 * 24 * time.Hour
 
-// features is the list of an instance. That of 0.4.0 or an earlier release is empty.
+// features lists the features of an instance. The list is empty for 0.4.0 and earlier releases.
 type features []string
 
 func featuresOf(h header) features {
@@ -33,7 +34,7 @@ func featuresOf(h header) features {
 
 func (f features) has(name string) bool { return slices.Contains(f, name) }
 
-// fit returns the event without what the instance would reject.
+// fit returns the event without the fields that the instance would reject.
 func (f features) fit(e Event) Event {
 	if e.Took != 0 && !f.has(FeatureTook) {
 		e.Took = 0
@@ -60,7 +61,7 @@ func (r *Reporter) storesParcels() bool {
 	return r.parcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
-// groupsParcels reports whether there is a stream on which parcels do not wait for a commit each.
+// groupsParcels reports whether there is a stream on which parcels need not wait for one commit each.
 func (r *Reporter) groupsParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()

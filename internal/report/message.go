@@ -15,29 +15,29 @@ import (
 type Message struct {
 	ID       string
 	Reporter *Reporter
-	Open     atomic.Bool // whether a workflow has begun the message and not ended
+	Open     atomic.Bool // Open is true if a workflow has begun the message, and not ended.
 
-	known *trackedID // nil if no workflow has begun the message
-	woven bool       // whether the first workflow is woven
+	known *trackedID // known is nil if no workflow has begun the message.
+	woven bool       // woven is true if the first workflow is woven.
 	began time.Time
 
-	// published is the field of that name in the Watch of the message's handler, or nil.
+	// published points to the field Watch.published of the message's handler, or is nil.
 	published atomic.Pointer[atomic.Bool]
 
 	// trackMu guards the fields below.
-	runs      int     // how many workflows are running
-	starts    int     // how many workflows have begun
-	accepted  int     // number of the last of them that the instance has accepted
-	owed      bool    // whether a start was queued
-	err       error   // why the instance has refused one
-	failure   string  // the last error of a workflow
-	workflow  Event   // start of the workflow that the instance considers open
-	completed []Event // the starts of the workflows that have completed
+	runs      int     // runs counts the workflows that are running.
+	starts    int     // starts counts the workflows that have begun.
+	accepted  int     // accepted is the number of the last start that the instance has accepted.
+	owed      bool    // owed is true if a start was queued, so that the end has to be queued too.
+	err       error   // err says why the instance has refused a start.
+	failure   string  // failure is the last error of a workflow.
+	workflow  Event   // workflow is the start of the workflow that the instance considers open.
+	completed []Event // completed has the starts of the workflows that have completed.
 
-	steps   []openStep    // the steps that are running
-	expired []Event       // the fenced steps whose last run has failed after its permit had expired
-	parcels chan struct{} // has a value while the fence of a parcel waits
-	fenced  bool          // whether a step has requested a fence
+	steps   []openStep    // steps has the steps that are running.
+	expired []Event       // expired has the fenced steps that have failed after their permit had expired.
+	parcels chan struct{} // parcels has a value while the fence of a parcel waits.
+	fenced  bool          // fenced is true once a step has requested a fence.
 	onFence []func()
 	atEnd   map[*func()]struct{}
 }
@@ -50,10 +50,12 @@ func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
 	if !m.Open.Load() {
 		return nil, false
 	}
+
 	if m.atEnd == nil {
 		m.atEnd = map[*func()]struct{}{}
 	}
 	m.atEnd[&fn] = struct{}{}
+
 	return func() {
 		trackMu.Lock()
 		defer trackMu.Unlock()
@@ -105,17 +107,21 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		}
 		m.failure = cmp.Or(failure, m.failure)
 	}
+
 	m.runs--
 	if m.runs > 0 {
 		return nil
 	}
+
 	m.known.message = nil
 	for fn := range m.atEnd { // a wrapped workflow has outlived the woven one, and cannot wait here
 		go (*fn)()
 	}
+
 	if !m.Open.Swap(false) {
 		return nil
 	}
+
 	if slices.Contains(m.completed, m.workflow) {
 		m.failure = ""
 	}
@@ -126,6 +132,7 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 			ends = append(ends, m.endOf(other, ""))
 		}
 	}
+
 	// Woven functions need not pass their context on, so the workflows that have completed may be parts of this one.
 	if sp.woven && failure != "" && len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow) {
 		ends = append(ends, m.endOf(sp.workflow, failure))

@@ -3,7 +3,7 @@ package report
 // An instance of 0.3.0 or earlier offers no stream, and rejects a whole request for a field of [Extras]. The reporter
 // then leaves these fields out, so that the program behaves as one of 0.3.0 does.
 
-// rejectsExtras reports whether a is the answer of such an instance to a batch with extras.
+// rejectsExtras reports whether a reply comes from such an old instance, which has rejected a batch for its extras.
 func (c *client) rejectsExtras(a reply, batch []Event) bool {
 	if a.status != 400 || c.offered {
 		return false
@@ -16,7 +16,8 @@ func (c *client) rejectsExtras(a reply, batch []Event) bool {
 	return false
 }
 
-// withoutExtras returns the batch as such an instance accepts it. It answers the events of which nothing is left.
+// withoutExtras returns the batch in the form that such an old instance accepts. An event that only carries extras is
+// left out, and answered at once.
 func withoutExtras(batch []Event) []Event {
 	kept := batch[:0]
 	for i, e := range batch {

@@ -13,32 +13,32 @@ import (
 // Span is one run of a workflow, of a step, or of a fenced workflow, which is both.
 type Span struct {
 	Message *Message
-	Err     error // why the instance has not recorded the workflow
+	Err     error // Err says why the instance has not recorded the workflow.
 
 	woven    bool
-	over     bool  // whether End has been called
-	workflow Event // its ID is empty unless the span keeps its message open
-	nested   bool  // whether that workflow is reported only as a step
+	over     bool  // over is true once End has been called.
+	workflow Event // workflow has an empty ID unless the span keeps its message open.
+	nested   bool  // nested is true if that workflow is reported only as a step.
 
-	start    Event     // its ID is empty unless the span is a step
-	own      *openStep // nil if the run is one of Message.steps
-	outside  bool      // whether the step began outside of any workflow
-	recorded bool      // whether the instance may have received the start of the step
-	dropped  bool      // whether the queue had no room for that start
-	parcel   string    // the id of its own that the producer has
-	noTime   bool      // whether the fence has failed with ErrNoTime
-	counted  bool      // whether trackedID.permits counts the span
+	start    Event     // start has an empty ID unless the span is a step.
+	own      *openStep // own is nil if the run belongs to one of Message.steps.
+	outside  bool      // outside is true if the step began outside of any workflow.
+	recorded bool      // recorded is true if the instance may have received the start of the step.
+	dropped  bool      // dropped is true if the queue had no room for that start.
+	parcel   string    // parcel is the id of what the producer publishes, if that is not the message.
+	noTime   bool      // noTime is true if the fence has failed with ErrNoTime.
+	counted  bool      // counted is true if trackedID.permits counts the span.
 	permit   atomic.Pointer[Permit]
 }
 
 // openStep stands for the overlapping runs of one step with one message. It has completed only if all of them have.
 type openStep struct {
 	start    Event
-	began    time.Time // when the first run began
+	began    time.Time // began is when the first run began.
 	runs     int
-	recorded bool   // whether the instance may have received a start
-	owed     bool   // whether a start was queued
-	failure  string // the first error of a run
+	recorded bool   // recorded is true if the instance may have received a start.
+	owed     bool   // owed is true if a start was queued.
+	failure  string // failure is the first error of a run.
 }
 
 // IsWorkflow reports whether the span has begun a workflow.
@@ -58,12 +58,14 @@ var ErrEnded = errors.New("its message has ended")
 func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
+
 	m := sp.Message
 	sp.outside = !m.Open.Load()
 	if sp.outside && !sp.woven {
 		sp.Err = cmp.Or(m.err, ErrEnded)
 		return
 	}
+
 	sp.start = e
 	if sp.IsProducer() && len(parcel) <= MaxName && utf8.ValidString(parcel) {
 		sp.parcel, e.Stamp = parcel, parcel
@@ -71,6 +73,7 @@ func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
 	if sp.woven && !sp.IsProducer() { // each run is counted and timed; only a publish must stay open for the others
 		sp.own = &openStep{began: time.Now()}
 	}
+
 	sp.step().runs++
 	if !fenced {
 		sp.dropped = !m.Reporter.Add(e)
@@ -97,6 +100,7 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	e := sp.start
 	e.Alone = alone
 	e.Stamp = sp.parcel
+
 	trackMu.Lock()
 	for _, fn := range m.onFence {
 		fn()
@@ -109,7 +113,8 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	turn := m.parcels
 	trackMu.Unlock()
 
-	// Where the instance commits parcels one by one they take turns, because a renewal must not wait for all of them.
+	// If the instance commits parcels one by one, their fences take turns. A renewal would otherwise wait for all of
+	// them.
 	if e.Stamp != "" && !m.Reporter.groupsParcels() {
 		select {
 		case turn <- struct{}{}:
@@ -122,7 +127,9 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 			defer func() { <-turn }()
 		}
 	}
+
 	permit, recorded, err := m.Reporter.Fence(ctx, e)
+
 	trackMu.Lock()
 	defer trackMu.Unlock()
 	sp.permit.Store(permit)
@@ -134,21 +141,22 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	return err
 }
 
-// TakePermit makes the step go on with the permission of own, which is the same step in another message.
+// TakePermit replaces the step's permit with that of own, which is the same step in another message.
 func (sp *Span) TakePermit(own *Span) { sp.permit.Swap(own.permit.Load()).Stop() }
 
 // OnlyParcel is the Instance of a workflow whose end counts only if its id is stored as a parcel. The argument of a
 // woven producer can be any message, such as an order that has failed and about which it sends a mail.
 const OnlyParcel = "(parcel)"
 
-// CompleteParcel reports the id of its own, if a fenced step has one, as a message that is done. A woven step
-// does so only if the instance has stored the start of that id, which 0.4.0 does not.
+// CompleteParcel reports the parcel of a fenced step, if it has one, as a message that is done. A woven step does so
+// only if the instance has stored the parcel's start, which 0.4.0 does not.
 func (sp *Span) CompleteParcel() {
 	e := sp.start
 	r := sp.Message.Reporter
 	if sp.parcel == "" || sp.Permit() == nil || (sp.woven && !r.storesParcels()) {
 		return
 	}
+
 	e.ID = sp.parcel
 	e.Kind = "workflow"
 	if sp.woven {
@@ -164,10 +172,12 @@ func (sp *Span) CompleteParcel() {
 func (sp *Span) End(failure string, commit bool) (wait func() []error, ended bool) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
+
 	m := sp.Message
 	if sp.over {
 		return nil, false
 	}
+
 	sp.over = true
 	if sp.start.ID != "" {
 		sp.endStep(failure)
@@ -175,14 +185,17 @@ func (sp *Span) End(failure string, commit bool) (wait func() []error, ended boo
 	if !sp.IsWorkflow() {
 		return nil, false
 	}
+
 	if !sp.woven {
 		return sp.endAwaited(failure, commit)
 	}
+
 	m.prepareEnd()
 	ends := m.endWorkflow(sp, failure)
 	for _, e := range ends {
 		m.Reporter.Add(e)
 	}
+
 	m.known.workflows--
 	m.known.dropIfUnused()
 	return nil, len(ends) > 0
@@ -197,11 +210,13 @@ func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, en
 		e.Commit = commit && i == len(ends)-1
 		answers[i] = m.Reporter.Send(e)
 	}
+
 	return func() []error {
 		errs := make([]error, len(answers))
 		for i, answer := range answers {
 			errs[i] = answer()
 		}
+
 		trackMu.Lock()
 		defer trackMu.Unlock()
 		m.known.workflows--
@@ -213,6 +228,7 @@ func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, en
 // endStep reports the end of the step if this was its last run. The caller holds trackMu.
 func (sp *Span) endStep(failure string) {
 	sp.endPermit(failure != "")
+
 	m, step := sp.Message, sp.step()
 	step.recorded = step.recorded || sp.recorded
 	step.owed = step.owed || !sp.dropped
@@ -221,11 +237,13 @@ func (sp *Span) endStep(failure string) {
 	if step.runs > 0 {
 		return
 	}
+
 	if step.recorded && (m.Open.Load() || sp.outside) { // a late end would count for the next attempt
 		end := endOf(sp.start, step.failure, step.owed)
 		end.Took = time.Since(step.began)
 		m.Reporter.Add(end)
 	}
+
 	m.steps = slices.DeleteFunc(m.steps, func(s openStep) bool { return s.runs == 0 })
 }
 
@@ -235,12 +253,14 @@ func (sp *Span) endPermit(failed bool) {
 	if permit == nil && !sp.noTime {
 		return
 	}
+
 	run := sp.start
 	run.Stamp = sp.parcel
 	m.expired = slices.DeleteFunc(m.expired, func(e Event) bool { return e == run })
 	if failed && (sp.noTime || permit.expired()) {
 		m.expired = append(m.expired, run)
 	}
+
 	if permit != nil {
 		permit.Stop()
 	}

@@ -26,9 +26,11 @@ func Unquote(field []byte) (_ string, ok bool) {
 	if last <= 0 || field[0] != '"' || field[last] != '"' {
 		return "", false
 	}
+
 	if !needsDecoder(field[1:last]) {
 		return string(field[1:last]), true
 	}
+
 	var text string
 	err := json.Unmarshal(field, &text)
 	return text, err == nil

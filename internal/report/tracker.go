@@ -23,16 +23,16 @@ type trackedKey struct{ socket, id string }
 type trackedID struct {
 	key       trackedKey
 	reporter  *Reporter
-	message   *Message // nil if no workflow is running
-	workflows int      // how many workflows are running, or wait for the answer to their end
-	permits   int      // how many fenced steps are running, also of messages that have ended
-	failed    bool     // whether the last message has failed
+	message   *Message // message is nil if no workflow is running.
+	workflows int      // workflows counts those that are running, or wait for the answer to their end.
+	permits   int      // permits counts the running fenced steps, also of messages that have ended.
+	failed    bool     // failed is true if the last message has failed.
 }
 
 // Tracker translates the runs of steps into reports. The instance has one open workflow for each message, and one open
 // step of each name. So runs that overlap are reported as one, which ends with the last of them.
 type Tracker struct {
-	// Reporters have the same socket. A new id gets the one that has the fewest.
+	// Reporters all have the same socket. A new id gets the reporter that has the fewest ids.
 	Reporters []*Reporter
 	// Woven is for steps that the program's author has not placed, and that must not slow it down. Their workflows wait
 	// for no answer, and their steps are reported also outside of any workflow.
@@ -78,16 +78,19 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	sp := &Span{woven: t.Woven, workflow: e.name()}
 	trackMu.Lock()
 	defer trackMu.Unlock()
+
 	known := t.acquire(e.ID)
 	lingers := known.message == nil && known.failed && known.permits > 0
 	if known.message == nil {
 		known.message = &Message{ID: e.ID, Reporter: known.reporter, known: known, woven: t.Woven, began: time.Now()}
 	}
+
 	m := known.message
 	sp.Message = m
 	m.runs++
 	m.starts++
 	number := m.starts
+
 	switch {
 	case len(e.ID) > MaxName || !utf8.ValidString(e.ID):
 		sp.Err = fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it", e.ID, MaxName)
@@ -106,6 +109,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 		trackMu.Lock()
 		m.owed = m.owed || sp.Err == nil
 	}
+
 	if sp.Err != nil {
 		m.err = sp.Err
 	} else if number > m.accepted {
@@ -122,6 +126,7 @@ func (t Tracker) BeginNested(m *Message, e Event) *Span {
 	sp := t.In(m)
 	service := e
 	service.Kind = "service"
+
 	trackMu.Lock()
 	if m.woven && m.runs > 0 {
 		sp.workflow = e.name()
@@ -130,6 +135,7 @@ func (t Tracker) BeginNested(m *Message, e Event) *Span {
 		m.runs++
 	}
 	trackMu.Unlock()
+
 	sp.BeginStep(service, false, "")
 	return sp
 }
@@ -139,12 +145,13 @@ func (t Tracker) Settle(id string) {
 	if id == "" || len(id) > MaxName || !utf8.ValidString(id) {
 		return
 	}
+
 	for _, r := range t.Reporters { // without a stream, the end of a parcel uses the connection of its message
 		if r.isSending() {
 			r.Flush(answerTime)
 		}
 	}
-	_ = t.Reporters[0].Send(CommitOf(id))() // after an error the instance has what it can have
+	_ = t.Reporters[0].Send(CommitOf(id))() // After an error there is nothing left to wait for.
 }
 
 // CommitOf returns a report that records nothing, and is answered when all reports so far are committed.

@@ -10,9 +10,9 @@ import (
 // to a handler, to find out whether the handler may have given up. Each step gets a Watch of its own, whose uses count
 // for the handler unless the step completes. The methods that context.Context lacks do nothing if the Watch is nil.
 type Watch struct {
-	context.Context                 // has the values and the deadline
-	source          context.Context // ends at the same time, and can be used without being counted
-	outer           *Watch          // also counts the uses of this Watch; may be nil
+	context.Context                 // Context provides the values and the deadline.
+	source          context.Context // source ends at the same time, but its uses are not counted.
+	outer           *Watch          // outer also counts the uses of this Watch. It may be nil.
 	uses            atomic.Int64
 
 	// own counts only what the step itself does with a context that its fence has derived from this one. It may be nil.
@@ -37,6 +37,7 @@ func NewWatch(ctx context.Context) *Watch {
 	if !ok {
 		published = new(atomic.Bool)
 	}
+
 	if m := From(ctx); m.Open.Load() {
 		m.published.Store(published)
 	}
@@ -60,6 +61,7 @@ func WatchStep(ctx context.Context, producer bool) (context.Context, *Watch) {
 		w.producer = producer
 		return w, w
 	}
+
 	if producer && ctx != nil {
 		if request, ok := ctx.Value(watchKey{}).(*Watch); ok { // as after context.WithoutCancel
 			w := &Watch{Context: ctx, source: ctx, producer: true, published: request.published}
@@ -75,10 +77,12 @@ func Unwatch(ctx context.Context) (context.Context, *Watch) {
 	if ctx == nil {
 		return nil, nil
 	}
+
 	outer, _ := ctx.Value(watchKey{}).(*Watch)
 	if outer == nil || ctx.Done() != outer.source.Done() {
 		return ctx, nil
 	}
+
 	outer.add(-1) // the comparison has called its Done
 	return &Watch{Context: ctx, source: outer.source, published: outer.published}, outer
 }
@@ -115,11 +119,12 @@ func (w *Watch) Used() bool {
 	return w != nil && (w.uses.Load() > 0 || (w.unchecked.Load() > 0 && !w.published.Load()))
 }
 
-// Complete takes back the uses of a step that has completed. Later uses of its context count again.
+// Complete subtracts the uses of a step that has completed. Later uses of its context count again.
 func (w *Watch) Complete() {
 	if w == nil {
 		return
 	}
+
 	w.outer.add(-w.uses.Swap(0))
 	w.outer.addUnchecked(-w.unchecked.Swap(0))
 	if w.producer {
@@ -134,11 +139,12 @@ func (w *Watch) CompleteUnchecked() {
 		w.Complete()
 		return
 	}
+
 	w.outer.addUnchecked(1)
 	w.outer.add(-w.uses.Swap(0))
 }
 
-// Fenced wraps the context that a fence has derived from w, so that the fence's use is not taken for the step's.
+// Fenced wraps the context that a fence has derived from w, so that the fence's use does not count as the step's.
 func (w *Watch) Fenced(ctx context.Context) context.Context {
 	if w == nil {
 		return ctx
