@@ -36,7 +36,8 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 	original := url.Values{"addr": {p.In.RemoteAddr}}
 	for _, name := range proxyHeaders {
 		if values := in.Values(name); len(values) > 0 {
-			out[name], original[name] = values, values
+			out[name] = values
+			original[name] = values
 		}
 	}
 	if ip, _, err := net.SplitHostPort(p.In.RemoteAddr); err == nil && original.Has(forHeader) {

@@ -123,7 +123,8 @@ func (cfg *Config) validate() error {
 	}
 
 	for i, name := range cfg.Maps {
-		refuse(name == "" || name == addresses || name == cache.DefaultName || slices.Contains(cfg.Maps[:i], name),
+		isReserved := name == addresses || name == cache.DefaultName
+		refuse(name == "" || isReserved || slices.Contains(cfg.Maps[:i], name),
 			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
 		refuse(len(name) > maxMapName, "Config.Maps: the name %.20q... has more than %d bytes; choose a shorter one",
 			name, maxMapName)

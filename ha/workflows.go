@@ -27,8 +27,10 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 			t := c.drained
 			changed := c.changed
 
-			// A job need not pass its context on, and one of Every has none. So any call may be that of an overdue job.
-			holdsUp := t != nil && (own == t || (t.lasts.Err() != nil && t.calls[job] > 0))
+			// A job need not pass its context on, and a job of Every has none. So any call may belong to an
+			// overdue job.
+			hasOverdueJob := t != nil && t.lasts.Err() != nil && t.calls[job] > 0
+			holdsUp := (t != nil && own == t) || hasOverdueJob
 			c.mu.Unlock()
 
 			if holdsUp {

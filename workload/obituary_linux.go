@@ -27,6 +27,7 @@ func (p *Process) pidfd() (*os.File, error) {
 	if p.bare() {
 		return nil, err
 	}
-	p.cfg.Log.Warn().Err(err).Msg("If this instance dies, its peers cannot be notified, and will notice it only by missing heartbeats")
+	p.cfg.Log.Warn().Err(err).
+		Msg("If this instance dies, its peers cannot be notified, and will notice it only by missing heartbeats")
 	return nil, nil
 }

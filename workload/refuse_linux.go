@@ -21,7 +21,8 @@ func RefuseClients(environ []string) (stop func()) {
 
 	r, w, err := os.Pipe()
 	if len(set) == 0 || err != nil {
-		_, _ = r.Close(), w.Close()
+		_ = r.Close()
+		_ = w.Close()
 		return func() {}
 	}
 

@@ -80,11 +80,17 @@ func startStarter() error {
 	// Use socket timeouts rather than Go deadlines. If this process is frozen past a deadline, Go fails the
 	// read even though the answer has arrived. With a socket timeout, the kernel returns the answer.
 	for _, timeout := range []int{unix.SO_RCVTIMEO, unix.SO_SNDTIMEO} {
-		_ = unix.SetsockoptTimeval(int(own.Fd()), unix.SOL_SOCKET, timeout, new(unix.NsecToTimeval(int64(starterPatience))))
+		patience := unix.NsecToTimeval(int64(starterPatience))
+		_ = unix.SetsockoptTimeval(int(own.Fd()), unix.SOL_SOCKET, timeout, &patience)
 	}
 
-	cmd := &exec.Cmd{Path: ownProgram, Args: []string{argv0, verb, starterWord}, Env: []string{}, ExtraFiles: []*os.File{its}}
-	inherited() // marks the files inherited from systemd close-on-exec, so that no program gets them through the starter
+	cmd := &exec.Cmd{
+		Path:       ownProgram,
+		Args:       []string{argv0, verb, starterWord},
+		Env:        []string{},
+		ExtraFiles: []*os.File{its},
+	}
+	inherited() // This marks systemd's files close-on-exec, so that no program gets them through the starter.
 	defer timerslack.Restore()()
 
 	err = cmd.Start()
@@ -94,7 +100,9 @@ func startStarter() error {
 		return fmt.Errorf("cannot start the helper process that starts programs: %w", err)
 	}
 
-	children.known[cmd.Process.Pid], starter.process, starter.conn = true, cmd.Process, own
+	children.known[cmd.Process.Pid] = true
+	starter.process = cmd.Process
+	starter.conn = own
 	// The first answer proves that the new process runs starterMain, and not another main function.
 	_, err = starterAnswer(nil)
 	return err
@@ -109,7 +117,8 @@ func starterAnswer(err error) (int, error) {
 		err = binary.Read(starter.conn, binary.NativeEndian, &pid)
 	}
 	if err != nil {
-		_, _ = starter.process.Kill(), starter.conn.Close()
+		_ = starter.process.Kill()
+		_ = starter.conn.Close()
 		starter.conn = nil
 		// Wait4 does not block. If the starter has not ended yet, ReapOrphans reaps it later.
 		delete(children.known, starter.process.Pid)
@@ -138,7 +147,9 @@ func (c child) convert(f func(string) string) child {
 	for i, text := range all {
 		all[i] = f(text)
 	}
-	c.Path, c.Dir, c.Args, c.Env = all[0], all[1], all[2:2+len(c.Args)], all[2+len(c.Args):]
+	argsEnd := 2 + len(c.Args)
+	c.Path, c.Dir = all[0], all[1]
+	c.Args, c.Env = all[2:argsEnd], all[argsEnd:]
 	return c
 }
 
@@ -182,10 +193,13 @@ func (c child) request(fds []int) (pid int, err error) {
 	}
 
 	if c.Death != 0 {
-		c.Death, c.Path, c.Args = 0, ownProgram, append([]string{argv0, verb, childWord, strconv.Itoa(os.Getpid()), c.Path}, c.Args...)
+		c.Args = append([]string{argv0, verb, childWord, strconv.Itoa(os.Getpid()), c.Path}, c.Args...)
+		c.Path = ownProgram
+		c.Death = 0
 	}
 
-	if err = unix.Sendmsg(int(starter.conn.Fd()), []byte{0}, unix.UnixRights(fds...), nil, unix.MSG_NOSIGNAL); err == nil {
+	err = unix.Sendmsg(int(starter.conn.Fd()), []byte{0}, unix.UnixRights(fds...), nil, unix.MSG_NOSIGNAL)
+	if err == nil {
 		text, _ := json.Marshal(c.convert(strconv.Quote)) // numbers and text can always be encoded
 		_, err = starter.conn.Write(text)
 	}
@@ -194,7 +208,11 @@ func (c child) request(fds []int) (pid int, err error) {
 
 // fork starts the process directly. flags are extra flags for clone(2).
 func (c child) fork(fds []int, flags uintptr) (pid int, err error) {
-	attr := &syscall.ProcAttr{Dir: c.Dir, Env: c.Env, Sys: &syscall.SysProcAttr{Cloneflags: flags, Setsid: c.Session, Setpgid: !c.Session, Pdeathsig: c.Death}}
+	attr := &syscall.ProcAttr{
+		Dir: c.Dir,
+		Env: c.Env,
+		Sys: &syscall.SysProcAttr{Cloneflags: flags, Setsid: c.Session, Setpgid: !c.Session, Pdeathsig: c.Death},
+	}
 	for _, fd := range fds {
 		attr.Files = append(attr.Files, uintptr(fd))
 	}
@@ -243,7 +261,8 @@ func execProgram(mode string, args, environ []string) int {
 		environ = slices.DeleteFunc(environ, isListenPid)
 		environ = append(environ, "LISTEN_PID="+strconv.Itoa(os.Getpid()))
 	case childWord:
-		if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil || strconv.Itoa(os.Getppid()) != args[0] {
+		err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)
+		if err != nil || strconv.Itoa(os.Getppid()) != args[0] {
 			return 1 // the instance has ended, or the kernel refuses to set the parent-death signal
 		}
 		args = args[1:]

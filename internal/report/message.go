@@ -134,7 +134,8 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 	}
 
 	// Woven functions need not pass their context on, so the workflows that have completed may be parts of this one.
-	if sp.woven && failure != "" && len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow) {
+	othersHaveCompleted := len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow)
+	if sp.woven && failure != "" && othersHaveCompleted {
 		ends = append(ends, m.endOf(sp.workflow, failure))
 	}
 	m.known.failed = ends[len(ends)-1].Phase == Failed

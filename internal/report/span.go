@@ -68,7 +68,8 @@ func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
 
 	sp.start = e
 	if sp.IsProducer() && len(parcel) <= MaxName && utf8.ValidString(parcel) {
-		sp.parcel, e.Stamp = parcel, parcel
+		sp.parcel = parcel
+		e.Stamp = parcel
 	}
 	if sp.woven && !sp.IsProducer() { // each run is counted and timed; only a publish must stay open for the others
 		sp.own = &openStep{began: time.Now()}
@@ -89,7 +90,8 @@ func (sp *Span) step() *openStep {
 	m := sp.Message
 	i := slices.IndexFunc(m.steps, func(s openStep) bool { return s.start == sp.start })
 	if i < 0 {
-		i, m.steps = len(m.steps), append(m.steps, openStep{start: sp.start, began: time.Now()})
+		i = len(m.steps)
+		m.steps = append(m.steps, openStep{start: sp.start, began: time.Now()})
 	}
 	return &m.steps[i]
 }
@@ -133,7 +135,8 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	trackMu.Lock()
 	defer trackMu.Unlock()
 	sp.permit.Store(permit)
-	sp.recorded, sp.noTime = sp.recorded || recorded, errors.Is(err, ErrNoTime)
+	sp.recorded = sp.recorded || recorded
+	sp.noTime = errors.Is(err, ErrNoTime)
 	if err == nil && m.known != nil && !sp.counted {
 		sp.counted = true
 		m.known.permits++
@@ -153,7 +156,10 @@ const OnlyParcel = "(parcel)"
 func (sp *Span) CompleteParcel() {
 	e := sp.start
 	r := sp.Message.Reporter
-	if sp.parcel == "" || sp.Permit() == nil || (sp.woven && !r.storesParcels()) {
+	if sp.parcel == "" || sp.Permit() == nil {
+		return
+	}
+	if sp.woven && !r.storesParcels() {
 		return
 	}
 
@@ -229,7 +235,8 @@ func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, en
 func (sp *Span) endStep(failure string) {
 	sp.endPermit(failure != "")
 
-	m, step := sp.Message, sp.step()
+	m := sp.Message
+	step := sp.step()
 	step.recorded = step.recorded || sp.recorded
 	step.owed = step.owed || !sp.dropped
 	step.failure = cmp.Or(step.failure, failure)
@@ -249,7 +256,8 @@ func (sp *Span) endStep(failure string) {
 
 // endPermit stops the permit of the step, and notes whether its expiry has made it fail. The caller holds trackMu.
 func (sp *Span) endPermit(failed bool) {
-	m, permit := sp.Message, sp.Permit()
+	m := sp.Message
+	permit := sp.Permit()
 	if permit == nil && !sp.noTime {
 		return
 	}

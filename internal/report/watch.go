@@ -116,7 +116,10 @@ func (w *Watch) Note() { w.add(1) }
 // Used reports whether the holder of the context can have noticed its end. Steps without an error result do not count
 // in a request that has published, because programs of 0.5.0 rely on such a request not running again.
 func (w *Watch) Used() bool {
-	return w != nil && (w.uses.Load() > 0 || (w.unchecked.Load() > 0 && !w.published.Load()))
+	if w == nil {
+		return false
+	}
+	return w.uses.Load() > 0 || (w.unchecked.Load() > 0 && !w.published.Load())
 }
 
 // Complete subtracts the uses of a step that has completed. Later uses of its context count again.
