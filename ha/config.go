@@ -106,10 +106,10 @@ func (cfg *Config) fields() (all []field) {
 
 // validate reports the errors that package config cannot see.
 func (cfg *Config) validate() error {
-	var faults []error
+	var errs []error
 	refuse := func(when bool, format string, args ...any) {
 		if when {
-			faults = append(faults, fmt.Errorf("ha: "+format, args...))
+			errs = append(errs, fmt.Errorf("ha: "+format, args...))
 		}
 	}
 
@@ -119,7 +119,7 @@ func (cfg *Config) validate() error {
 
 	own, err := parseAddr(cfg.Addr)
 	if cfg.Addr != "" {
-		faults = append(faults, err)
+		errs = append(errs, err)
 	}
 
 	for i, name := range cfg.Maps {
@@ -150,7 +150,7 @@ func (cfg *Config) validate() error {
 		})
 		refuse(inSet && !overrides, "Config.Set: %s is also set by %s; keep one of the two", f.key, f.name)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // load returns the settings of the instance.

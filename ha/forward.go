@@ -33,8 +33,8 @@ const (
 	reachTimeout = 10 * time.Second
 	// returnTimeout replaces reachTimeout for a forwarded request that its sender can repeat.
 	returnTimeout = 500 * time.Millisecond
-	// farewell is how long an instance goes on forwarding after it has left the cluster.
-	farewell = 3 * time.Second
+	// forwardAfterLeaving is how long an instance goes on forwarding after it has left the cluster.
+	forwardAfterLeaving = 3 * time.Second
 	// maxTransit is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
 	maxTransit = time.Second
 	// idleTimeout is how long an idle connection to the master stays open. It is shorter than the timeout of any usual
@@ -82,13 +82,13 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 		if returnable {
 			limit = returnTimeout
 		}
-		patience, cancel := context.WithTimeout(r.Context(), limit)
+		reaching, cancel := context.WithTimeout(r.Context(), limit)
 		defer cancel()
 
 		var obstacle error
-		for patience.Err() == nil {
+		for reaching.Err() == nil {
 			targets, changed, over := c.targets()
-			if c.hold(r.Context(), kindOf(r), serve) {
+			if c.runAsMaster(r.Context(), kindOf(r), serve) {
 				return
 			}
 			if over || (returnable && len(targets) > 0) {
@@ -105,7 +105,7 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 			select {
 			case <-changed:
 			case <-time.After(50 * time.Millisecond): // no change is announced if a lease is renewed or a server starts
-			case <-patience.Done():
+			case <-reaching.Done():
 			}
 		}
 
@@ -145,7 +145,7 @@ func (c *Cluster) whyUnhandled(obstacle error) string {
 }
 
 // kindOf classifies a request: a stream lasts until its client ends it, and other requests end by themselves.
-func kindOf(r *http.Request) kind {
+func kindOf(r *http.Request) callKind {
 	events := r.Method == http.MethodGet && r.Header.Get("Accept") == "text/event-stream"
 	if events || strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		return stream
@@ -155,7 +155,7 @@ func kindOf(r *http.Request) kind {
 
 // forward sends a request to the master's HTTP server and copies the answer to w. hops names the instances that have
 // forwarded it before. If the request was not handled and can be sent again, forward writes nothing and returns why.
-func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m known, hops []string) (obstacle error) {
+func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m masterInfo, hops []string) (obstacle error) {
 	target, err := parseAddr(m.Addr)
 	if err != nil {
 		return err

@@ -35,7 +35,7 @@ func TestForwardToAMasterThatDiesInTheHandler(t *testing.T) {
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, tt.path, nil)
 		r.Header.Set("Idempotency-Key", "1")
-		sent := c.forward(w, r, known{Master: Master{Addr: server.URL}}, nil) == nil
+		sent := c.forward(w, r, masterInfo{Master: Master{Addr: server.URL}}, nil) == nil
 		if sent != tt.sent || w.Code != tt.code {
 			t.Errorf("%s: sent is %v with status %d, want %v with %d", tt.path, sent, w.Code, tt.sent, tt.code)
 		}
@@ -47,7 +47,7 @@ func TestForwardToAnUnknownCertificate(t *testing.T) {
 	defer server.Close()
 	c := &Cluster{peers: newTransport()}
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
-	if err := c.forward(w, r, known{Master: Master{Addr: server.URL}}, nil); err == nil {
+	if err := c.forward(w, r, masterInfo{Master: Master{Addr: server.URL}}, nil); err == nil {
 		t.Errorf("a request that was never sent has the answer %d %s", w.Code, w.Body)
 	}
 }
@@ -63,7 +63,7 @@ func TestForwardedBody(t *testing.T) {
 	c := &Cluster{peers: newTransport()}
 	defer c.peers.CloseIdleConnections()
 	slave := httptest.NewServer(http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = c.forward(w, r, known{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
+		_ = c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
 	}), 5))
 	defer slave.Close()
 	for _, tt := range []struct {
@@ -100,7 +100,7 @@ func TestTrailerOfHTTP2(t *testing.T) {
 	c := &Cluster{peers: newTransport()}
 	defer c.peers.CloseIdleConnections()
 	slave := serveBy(t, "HTTP/2", func(w http.ResponseWriter, r *http.Request) {
-		_ = c.forward(w, r, known{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
+		_ = c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
 	})
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, slave.URL, strings.NewReader("body"))
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"slices"
 )
 
-// records is an io.Writer that forwards JSON log lines to a slog.Logger. Each Write must be one line.
-type records struct{ to *slog.Logger }
+// slogWriter is an io.Writer that forwards JSON log lines to a slog.Logger. Each Write must be one line.
+type slogWriter struct{ to *slog.Logger }
 
-func (r records) Write(line []byte) (int, error) {
+func (r slogWriter) Write(line []byte) (int, error) {
 	var fields map[string]any
 	if err := json.Unmarshal(line, &fields); err != nil {
 		return 0, err

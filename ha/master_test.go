@@ -15,7 +15,7 @@ import (
 // closed. The request ends some time after another master is known, and not before.
 func TestForwardToDeadMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dead := known{Master: Master{Name: "a", Addr: "192.0.2.1:80"}}
+		dead := masterInfo{Master: Master{Name: "a", Addr: "192.0.2.1:80"}}
 		c := &Cluster{master: dead, changed: make(chan struct{}), peers: &http.Transport{
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				here, there := net.Pipe()

@@ -37,7 +37,7 @@ func TestForwardToAHandlerThatPanics(t *testing.T) {
 			}
 			defer c.peers.CloseIdleConnections()
 			slave := serveBy(t, protocol, func(w http.ResponseWriter, r *http.Request) {
-				if err := c.forward(w, r, known{Master: Master{Addr: master.URL}}, nil); err != nil {
+				if err := c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil); err != nil {
 					t.Errorf("OnMaster would send the request again: %v", err)
 				}
 			})
@@ -94,7 +94,7 @@ func TestSlaveClosesIdleConnections(t *testing.T) {
 	defer master.Close()
 	c := &Cluster{peers: newTransport()}
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
-	if err := c.forward(httptest.NewRecorder(), r, known{Master: Master{Addr: master.URL}}, nil); err != nil {
+	if err := c.forward(httptest.NewRecorder(), r, masterInfo{Master: Master{Addr: master.URL}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	select {

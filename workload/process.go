@@ -22,7 +22,7 @@ const anyEpoch = 1<<64 - 1
 // methods may be called from any goroutine, at any time, and do not block.
 type Process struct {
 	cfg    Config
-	reign  Reign
+	term   Reign
 	keeper *os.Process
 	run    string   // run is the random value of INTERLOK_HA_RUN, which marks the processes of this run.
 	group  int      // group is the result of foregroundGroup: the terminal's process group, or 0 or -1.
@@ -49,23 +49,23 @@ type Process struct {
 //
 // Start returns as soon as the keeper runs. It fails if the program is missing or not executable. Later
 // errors are reported in the [Result], once [Process.Done] is closed.
-func Start(cfg Config, reign Reign, deadline time.Duration) (*Process, error) {
-	return start(cfg, reign, func(p *Process) { p.Feed(reign.Epoch, deadline) })
+func Start(cfg Config, term Reign, deadline time.Duration) (*Process, error) {
+	return start(cfg, term, func(p *Process) { p.Feed(term.Epoch, deadline) })
 }
 
 // Prepare starts the keeper (the helper process that runs COMMAND) in advance, so that [Process.Begin] is
 // fast once this instance becomes master. If [Config.Standby] is set, COMMAND itself also starts now. To
 // discard a prepared Process, call Kill. Prepare returns the same errors as Start.
-func Prepare(cfg Config, reign Reign) (*Process, error) {
-	return start(cfg, reign, func(p *Process) { p.waiting.Store(true) })
+func Prepare(cfg Config, term Reign) (*Process, error) {
+	return start(cfg, term, func(p *Process) { p.waiting.Store(true) })
 }
 
-func start(cfg Config, reign Reign, beforeStart func(*Process)) (*Process, error) {
+func start(cfg Config, term Reign, beforeStart func(*Process)) (*Process, error) {
 	path, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	return launch(cfg, reign, path, beforeStart)
+	return launch(cfg, term, path, beforeStart)
 }
 
 // Begin starts COMMAND after [Prepare]. COMMAND may run until the given deadline, a CLOCK_BOOTTIME time.
@@ -73,7 +73,7 @@ func start(cfg Config, reign Reign, beforeStart func(*Process)) (*Process, error
 // [Start] in that case.
 func (p *Process) Begin(epoch uint64, deadline time.Duration) bool {
 	p.lastEcho.Store(int64(boottime.Now()))
-	if p.reign.Epoch > 0 && epoch != p.reign.Epoch {
+	if p.term.Epoch > 0 && epoch != p.term.Epoch {
 		return false
 	}
 	p.waiting.Store(false)
@@ -85,12 +85,12 @@ func (p *Process) Begin(epoch uint64, deadline time.Duration) bool {
 // closed once the keeper runs, and [Process.Pid] stays 0.
 //
 // [Process.Feed] need not be called. If it is, the keeper removes the addresses each time the lease expires.
-func StartBare(cfg Config, reign Reign) (*Process, error) {
+func StartBare(cfg Config, term Reign) (*Process, error) {
 	if cfg.Obituary == nil && len(cfg.Addresses) == 0 {
 		return nil, errors.New("cannot start keeper: the Config has neither a Command nor an Obituary")
 	}
 	cfg.Command = nil
-	return launch(cfg, reign, "", func(*Process) {})
+	return launch(cfg, term, "", func(*Process) {})
 }
 
 // bare reports whether p was created by StartBare, and so runs no COMMAND.

@@ -57,7 +57,7 @@ func ForkElsewhere() error {
 }
 
 // socketPair returns the two ends of a new socket, one for this process and one for a helper process.
-func socketPair(flags int) (own, its *os.File, err error) {
+func socketPair(flags int) (own, other *os.File, err error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|flags, 0)
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
@@ -72,7 +72,7 @@ func startStarter() error {
 		return nil
 	}
 
-	own, its, err := socketPair(0)
+	own, other, err := socketPair(0)
 	if err != nil {
 		return err
 	}
@@ -88,13 +88,13 @@ func startStarter() error {
 		Path:       ownProgram,
 		Args:       []string{argv0, verb, starterWord},
 		Env:        []string{},
-		ExtraFiles: []*os.File{its},
+		ExtraFiles: []*os.File{other},
 	}
 	inherited() // This marks systemd's files close-on-exec, so that no program gets them through the starter.
 	defer timerslack.Restore()()
 
 	err = cmd.Start()
-	_ = its.Close()
+	_ = other.Close()
 	if err != nil {
 		_ = own.Close()
 		return fmt.Errorf("cannot start the helper process that starts programs: %w", err)

@@ -10,7 +10,7 @@ import (
 
 func TestRenewalOvertakesPacedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &stream{open: map[int64]*sent{}, pace: make(chan struct{}, maxUnread), gone: make(chan struct{})}
+		s := &stream{open: map[int64]*sentEvent{}, pace: make(chan struct{}, maxUnread), gone: make(chan struct{})}
 		s.writing = true // so the lines stay in s.lines
 		const calls = 3 * maxUnread
 		errs := make(chan error, calls+1)

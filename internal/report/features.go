@@ -57,7 +57,7 @@ func (e *Event) tookUs() int64 { return min(e.Took, MaxTook).Round(time.Microsec
 func (r *Reporter) storesParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
-	s := streams[r.c.socket]
+	s := streams[r.client.socket]
 	return r.parcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
@@ -65,6 +65,6 @@ func (r *Reporter) storesParcels() bool {
 func (r *Reporter) groupsParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
-	s := streams[r.c.socket]
+	s := streams[r.client.socket]
 	return s != nil && (s.features.has(FeatureParcelGroups) || !s.features.has(FeatureParcel))
 }

@@ -17,9 +17,9 @@ type Message struct {
 	Reporter *Reporter
 	Open     atomic.Bool // Open is true if a workflow has begun the message, and not ended.
 
-	known *trackedID // known is nil if no workflow has begun the message.
-	woven bool       // woven is true if the first workflow is woven.
-	began time.Time
+	tracked *trackedID // tracked is nil if no workflow has begun the message.
+	woven   bool       // woven is true if the first workflow is woven.
+	began   time.Time
 
 	// published points to the field Watch.published of the message's handler, or is nil.
 	published atomic.Pointer[atomic.Bool]
@@ -113,7 +113,7 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		return nil
 	}
 
-	m.known.message = nil
+	m.tracked.message = nil
 	for fn := range m.atEnd { // a wrapped workflow has outlived the woven one, and cannot wait here
 		go (*fn)()
 	}
@@ -138,7 +138,7 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 	if sp.woven && failure != "" && othersHaveCompleted {
 		ends = append(ends, m.endOf(sp.workflow, failure))
 	}
-	m.known.failed = ends[len(ends)-1].Phase == Failed
+	m.tracked.failed = ends[len(ends)-1].Phase == Failed
 	return ends
 }
 

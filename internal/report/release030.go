@@ -4,8 +4,8 @@ package report
 // then leaves these fields out, so that the program behaves as one of 0.3.0 does.
 
 // rejectsExtras reports whether a reply comes from such an old instance, which has rejected a batch for its extras.
-func (c *client) rejectsExtras(a reply, batch []Event) bool {
-	if a.status != 400 || c.offered {
+func (c *client) rejectsExtras(response reply, batch []Event) bool {
+	if response.status != 400 || c.offered {
 		return false
 	}
 	for i := range batch {

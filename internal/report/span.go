@@ -137,9 +137,9 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	sp.permit.Store(permit)
 	sp.recorded = sp.recorded || recorded
 	sp.noTime = errors.Is(err, ErrNoTime)
-	if err == nil && m.known != nil && !sp.counted {
+	if err == nil && m.tracked != nil && !sp.counted {
 		sp.counted = true
-		m.known.permits++
+		m.tracked.permits++
 	}
 	return err
 }
@@ -202,8 +202,8 @@ func (sp *Span) End(failure string, commit bool) (wait func() []error, ended boo
 		m.Reporter.Add(e)
 	}
 
-	m.known.workflows--
-	m.known.dropIfUnused()
+	m.tracked.workflows--
+	m.tracked.dropIfUnused()
 	return nil, len(ends) > 0
 }
 
@@ -225,8 +225,8 @@ func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, en
 
 		trackMu.Lock()
 		defer trackMu.Unlock()
-		m.known.workflows--
-		m.known.dropIfUnused()
+		m.tracked.workflows--
+		m.tracked.dropIfUnused()
 		return errs
 	}, len(ends) > 0
 }
@@ -273,7 +273,7 @@ func (sp *Span) endPermit(failed bool) {
 		permit.Stop()
 	}
 	if sp.counted {
-		m.known.permits--
-		m.known.dropIfUnused()
+		m.tracked.permits--
+		m.tracked.dropIfUnused()
 	}
 }

@@ -39,7 +39,7 @@ type Tracker struct {
 	Woven bool
 }
 
-func (t Tracker) key(id string) trackedKey { return trackedKey{t.Reporters[0].c.socket, id} }
+func (t Tracker) key(id string) trackedKey { return trackedKey{t.Reporters[0].client.socket, id} }
 
 // Find returns the message with this id that a workflow of this process is running, or nil.
 func (t Tracker) Find(id string) *Message {
@@ -55,9 +55,9 @@ func (t Tracker) Find(id string) *Message {
 func (t Tracker) acquire(id string) *trackedID {
 	known := tracked[t.key(id)]
 	if known == nil {
-		idlest := slices.MinFunc(t.Reporters, func(a, b *Reporter) int { return cmp.Compare(a.ids, b.ids) })
-		idlest.ids++
-		known = &trackedID{key: t.key(id), reporter: idlest}
+		leastUsed := slices.MinFunc(t.Reporters, func(a, b *Reporter) int { return cmp.Compare(a.ids, b.ids) })
+		leastUsed.ids++
+		known = &trackedID{key: t.key(id), reporter: leastUsed}
 		tracked[known.key] = known
 	}
 	known.workflows++
@@ -65,10 +65,10 @@ func (t Tracker) acquire(id string) *trackedID {
 }
 
 // dropIfUnused removes the entry from the table once nothing uses it. The caller holds trackMu.
-func (known *trackedID) dropIfUnused() {
-	if known.workflows+known.permits == 0 && tracked[known.key] == known {
-		known.reporter.ids--
-		delete(tracked, known.key)
+func (entry *trackedID) dropIfUnused() {
+	if entry.workflows+entry.permits == 0 && tracked[entry.key] == entry {
+		entry.reporter.ids--
+		delete(tracked, entry.key)
 	}
 }
 
@@ -82,7 +82,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	known := t.acquire(e.ID)
 	lingers := known.message == nil && known.failed && known.permits > 0
 	if known.message == nil {
-		known.message = &Message{ID: e.ID, Reporter: known.reporter, known: known, woven: t.Woven, began: time.Now()}
+		known.message = &Message{ID: e.ID, Reporter: known.reporter, tracked: known, woven: t.Woven, began: time.Now()}
 	}
 
 	m := known.message
@@ -131,7 +131,7 @@ func (t Tracker) BeginNested(m *Message, e Event) *Span {
 	if m.woven && m.runs > 0 {
 		sp.workflow = e.name()
 		sp.nested = true
-		m.known.workflows++
+		m.tracked.workflows++
 		m.runs++
 	}
 	trackMu.Unlock()
