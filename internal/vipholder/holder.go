@@ -252,7 +252,9 @@ func (h *Holder) Release() {
 	hold.stop()
 	h.sets.Wait()
 	if err := h.remove(); err != nil {
-		h.cfg.Log.Error().Err(err).Msg("A floating address cannot be removed; waiting until the kernel removes it at the end of its lifetime")
+		h.cfg.Log.Error().Err(err).
+			Msg("A floating address cannot be removed; " +
+				"waiting until the kernel removes it at the end of its lifetime")
 		time.Sleep(h.expires - h.now())
 	}
 }

@@ -37,7 +37,10 @@ func check(list []vip.Address) error {
 	hdr, caps := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	const need = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
 	if err := unix.Capget(&hdr, &caps[0]); err == nil && caps[0].Effective&need != need {
-		return errors.New("floating addresses need the capabilities CAP_NET_ADMIN and CAP_NET_RAW; run as root, or use systemctl edit to add these lines to [Service]: 'AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW', 'CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW' and 'RestrictAddressFamilies=AF_PACKET'")
+		return errors.New("floating addresses need the capabilities CAP_NET_ADMIN and CAP_NET_RAW; " +
+			"run as root, or use systemctl edit to add these lines to [Service]: " +
+			"'AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW', 'CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW' " +
+			"and 'RestrictAddressFamilies=AF_PACKET'")
 	}
 	return CheckPlace(list)
 }

@@ -67,7 +67,8 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", what, look(), want)
 		}
 	}
-	v4, v6 := vip.Address{netip.MustParsePrefix("192.0.2.10/24"), "eth0"}, vip.Address{netip.MustParsePrefix("2001:db8::10/64"), "eth0"}
+	v4 := vip.Address{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "eth0"}
+	v6 := vip.Address{Prefix: netip.MustParsePrefix("2001:db8::10/64"), Interface: "eth0"}
 	own4, _ := netlink.ParseAddr("192.0.2.1/24")
 	own6, _ := netlink.ParseAddr("2001:db8::1/64")
 	own6.Flags = unix.IFA_F_NODAD
