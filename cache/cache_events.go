@@ -22,6 +22,7 @@ type eventQueue struct {
 
 const maxEvents = 4096
 
+// put queues an event, or drops it if the queue is full. It does not block.
 func (e *eventQueue) put(ev Event) {
 	if e.onEvent == nil {
 		return

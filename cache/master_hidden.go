@@ -13,7 +13,7 @@ import (
 // reader needs them, so they are indexed by key only at a read.
 type hiddenWrites struct {
 	first, last    *priorVersion              // the list of all versions, in the order of the log
-	firstUnindexed *priorVersion              // first version not yet in committedByKey; nil: none
+	firstUnindexed *priorVersion              // first version not yet in committedByKey, or nil
 	committedByKey map[tableKey]*priorVersion // the committed version of each key with uncommitted writes
 	memory         int64                      // bytes that all versions take
 	freeVersions   []*priorVersion            // dropped versions, whose memory is used again

@@ -61,6 +61,7 @@ type batch struct {
 
 var batches = sync.Pool{New: func() any { return &batch{values: []byte{}} }}
 
+// add appends an entry to the batch, and copies its value into the batch's buffer.
 func (to *batch) add(e Entry) {
 	at := len(to.values)
 	to.values = append(to.values, e.Value...)

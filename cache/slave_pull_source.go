@@ -21,7 +21,7 @@ type puller struct {
 	cache   *Cache
 	ruleOff pullrule.Rule
 
-	source   *gossip.Member // the peer that is asked first; nil: none is known to be useful
+	source   *gossip.Member // the peer that is asked first; nil if no useful peer is known
 	searchAt time.Duration  // from this time on, other peers are asked too
 	turn     int            // selects the next of those peers
 

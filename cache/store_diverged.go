@@ -73,6 +73,7 @@ func (o *divergedEntry) record(cache uint8) *oplog.Record {
 	return rec
 }
 
+// parseDiverged decodes a diverged entry of the named cache from a record. It copies the key and the value.
 func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
 	var h divergedHeader
 	if _, err := binary.Decode(rec.Value, binary.BigEndian, &h); err != nil {

@@ -27,7 +27,7 @@ type shard struct {
 
 type bucket struct {
 	hash  uint64
-	entry *entry // nil: the bucket is free
+	entry *entry // nil if the bucket is free
 }
 
 // hashSeed is random in each process, so that nobody can choose keys with equal hashes.

@@ -20,9 +20,9 @@ type slots struct {
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
 // oldest entry.
 type slot struct {
-	entry        *entry // nil: the slot is free
+	entry        *entry // nil if the slot is free
 	newer, older uint32 // neighbours in the order of use
-	expiryTick   int64  // when the entry is next checked for expiry, in units of wheelTick; 0: never
+	expiryTick   int64  // when the entry is next checked for expiry, in units of wheelTick; 0 means never
 }
 
 const (

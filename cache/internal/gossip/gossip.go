@@ -137,6 +137,7 @@ func (g *Gossip) KeysChanged(previous *secure.Keys) {
 	}
 }
 
+// config returns the configuration for one instance of memberlist.
 func (g *Gossip) config(d *delegate, t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.self // The name is new at each start, so the peers do not confuse it with a dead one.

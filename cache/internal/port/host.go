@@ -60,6 +60,7 @@ func (h Host) Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error) 
 	}
 }
 
+// listenBoth opens a TCP socket, and then a UDP socket with the same port number.
 func listenBoth(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
 	bind = netip.AddrPortFrom(bind.Addr().Unmap(), bind.Port())
 	family := "6"

@@ -32,7 +32,7 @@ const (
 // Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
 type Port struct {
 	current    atomic.Pointer[sockets]
-	advertised atomic.Pointer[netip.AddrPort] // see Advertise
+	advertised atomic.Pointer[netip.AddrPort] // the address that Advertise has set, or nil
 	warn       func(subject string) *zerolog.Event
 }
 
