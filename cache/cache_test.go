@@ -57,6 +57,15 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 	return i
 }
 
+// idleCache returns a cache without sockets, files or goroutines, for a test that calls its methods itself.
+func idleCache() *Cache {
+	return newCache(Config{
+		Caches:    []Spec{{Name: DefaultName, Eternal: true}},
+		MaxBytes:  minBytes,
+		RingBytes: 1 << 20,
+	})
+}
+
 func (i *instance) saw(typ EventType) int {
 	i.mu.Lock()
 	defer i.mu.Unlock()

@@ -198,3 +198,15 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 		}
 	})
 }
+
+// Without a slave in sync no ack will come, so only watchSlaves can notice that the put needs lent votes.
+func TestWaitingPutWakesTheWatcherOnlyWithoutSlaves(t *testing.T) {
+	for slavesInSync, want := range []bool{true, false} {
+		c := idleCache()
+		c.slavesInSync = slavesInSync
+		c.joinCommitGroup(1)
+		if woken := len(c.wakeSlaveWatcher) > 0; woken != want {
+			t.Errorf("with %d slaves in sync the watcher was woken: %v, want %v", slavesInSync, woken, want)
+		}
+	}
+}

@@ -16,3 +16,14 @@ func TestPeekingAtAMessageDoesNotDelayItsEviction(t *testing.T) {
 		t.Errorf("PeekMessage after the next put = %q, %v, want the oldest message to be evicted", value, age)
 	}
 }
+
+func TestPeekingFindsNoMessageWhoseFirstWriteIsNotCommitted(t *testing.T) {
+	a := notRun(t, "")
+	a.promote(1)
+	a.put("order", "1")
+	a.hideWrite(a.local.tableNamed(DefaultName), "order", nil, a.Pos().N, a.now())
+
+	if value, _ := a.named().PeekMessage("order"); value != nil {
+		t.Errorf("PeekMessage = %#v, want nil", value)
+	}
+}

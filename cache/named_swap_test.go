@@ -64,3 +64,17 @@ func TestSwapEmptyValue(t *testing.T) {
 		return true
 	})
 }
+
+func TestSwapInAMapComparesWithItsEntry(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }} })
+	a.promote(1)
+	a.put("k", "old")
+	entries := a.named().Map()
+
+	if err := entries.Swap(t.Context(), "k", nil, []byte("new")); !errors.Is(err, ErrChanged) {
+		t.Errorf("a swap that expects no entry = %v, want ErrChanged", err)
+	}
+	if err := entries.Swap(t.Context(), "k", []byte("old"), []byte("new")); err != nil {
+		t.Errorf("a swap that expects the present value = %v, want nil", err)
+	}
+}

@@ -267,3 +267,15 @@ func TestCompareNewcomer(t *testing.T) {
 		t.Errorf("b refused %d questions as malformed", n)
 	}
 }
+
+func TestSearchForDifferencesSkipsACopyThatHasNotAnswered(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(1)
+	const reason = "its copy is at record 0"
+	result := &Comparison{Copies: []ComparedCopy{{Digest: "1"}, {Fault: reason, addr: a.Addr()}}}
+
+	a.named().findDifferences(t.Context(), result)
+	if got := result.Copies[1].Fault; got != reason {
+		t.Errorf("fault after the search = %q, want %q", got, reason)
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
@@ -85,5 +87,23 @@ func TestSalvageByIdentity(t *testing.T) {
 			}
 		}
 		_ = a.Close()
+	}
+}
+
+func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	a.put("k", "v")
+	a.disk.save(true)
+
+	body := make([]byte, oplog.BatchHeaderSize)
+	header := oplog.BatchHeader{Epoch: 1, First: a.Pos().N + 1, Count: 1}
+	header.Put(body)
+	record := oplog.Record{Op: oplog.OpPut, Cache: MaxCaches, Key: []byte("bad")}
+	file := append(read(t, filepath.Join(a.cfg.Dir, copyFileName)), frame.New(frame.Live, record.Append(body))...)
+
+	lost, _, err := Salvage(bytes.NewReader(file), nil, 0)
+	if err != nil || len(lost) != 1 || lost[0].Key != "k" {
+		t.Errorf("Salvage = %+v, %v, want only the entry k", lost, err)
 	}
 }

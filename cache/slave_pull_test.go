@@ -4,23 +4,23 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"net/netip"
 	"os"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 )
 
 // followedTerm is the term of the master in these tests.
 var followedTerm = Reign{Epoch: 1, Instance: InstanceID{9}}
 
-// idleSlave returns a slave that follows a master, but has no sockets or goroutines. The test calls its methods itself.
+// idleSlave returns an idleCache that follows a master.
 func idleSlave() *Cache {
-	c := newCache(Config{
-		Caches:    []Spec{{Name: DefaultName, Eternal: true}},
-		MaxBytes:  minBytes,
-		RingBytes: 1 << 20,
-	})
+	c := idleCache()
 	c.masterTerm = followedTerm
 	c.promisedTerm = followedTerm
 	c.masterAddr = netip.MustParseAddrPort("127.0.0.1:1")
@@ -154,5 +154,27 @@ func TestCancelledPullLeavesTheStatusAlone(t *testing.T) {
 	c.pullOnce(ctx, newPuller(c, ""))
 	if c.pull.stuck != "" {
 		t.Errorf("reason after the pulls were stopped = %q, want none", c.pull.stuck)
+	}
+}
+
+func TestPeerThatFailsAfterItsFirstAnswerIsNoSource(t *testing.T) {
+	peer := start(t, "b", nil)
+	peer.promote(1)
+	peer.put("k", "v")
+
+	a := notRun(t, "")
+	dials := 0
+	a.dialer = port.NewDialer(func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		dials++
+		if dials > 1 {
+			return nil, os.ErrDeadlineExceeded
+		}
+		return port.Host{}.Dial(ctx, to)
+	})
+
+	p := newPuller(a.Cache, "")
+	p.pullFromPeer(t.Context(), gossip.Member{Instance: peer.Instance(), Addr: peer.Addr()}, peer.term(1))
+	if dials != 2 || p.source != nil {
+		t.Errorf("after %d dials the source is %+v, want 2 dials and no source", dials, p.source)
 	}
 }
