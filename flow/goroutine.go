@@ -32,7 +32,8 @@ func returnAddress(as func(func())) uintptr {
 func goroutine() string {
 	var pcs [64]uintptr
 	for skip, n := 0, len(pcs); n == len(pcs); skip += n {
-		switch n = runtime.Callers(skip, pcs[:]); {
+		n = runtime.Callers(skip, pcs[:])
+		switch {
 		case slices.Contains(pcs[:n], workflowPC):
 			return ofWorkflow
 		case slices.Contains(pcs[:n], stepPC):

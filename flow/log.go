@@ -13,7 +13,8 @@ func logGivenUp(t flowapi.Task, why string) {
 
 // logFailure logs the error in a report, if it has one. A replay sends no reports, so each error is logged once.
 func (a *attempt) logFailure(r flowapi.Report) {
-	level, text := slog.LevelError, "flow: a workflow has failed"
+	level := slog.LevelError
+	text := "flow: a workflow has failed"
 	switch {
 	case r.Op == flowapi.OpGiveUp:
 		logGivenUp(a.task, r.Error)
@@ -21,7 +22,8 @@ func (a *attempt) logFailure(r flowapi.Report) {
 	case r.Op != flowapi.OpFail, r.Error == flowapi.CancelledText:
 		return
 	case r.Step != "":
-		level, text = slog.LevelWarn, "flow: a step has failed"
+		level = slog.LevelWarn
+		text = "flow: a step has failed"
 	}
 	log := slog.With("workflow", a.task.Workflow, "id", a.task.ID)
 	if r.Step != "" {

@@ -96,7 +96,8 @@ func Schedule(cron, zone string) Option {
 		if w.Cron != "" || slices.Contains([]string{cron, zone}, "") {
 			return errors.New("a workflow has one schedule at most, with a cron expression and a time zone")
 		}
-		w.Cron, w.Zone = cron, zone
+		w.Cron = cron
+		w.Zone = zone
 		return nil
 	})
 }

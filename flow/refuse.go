@@ -31,7 +31,8 @@ func (a *attempt) refuse(ctx context.Context, e *entry) error {
 		loop += " " + e.name
 	}
 	r := a.refused[loop]
-	if r.count++; r.count <= ignoredAfter {
+	r.count++
+	if r.count <= ignoredAfter {
 		r.since = time.Now()
 	}
 	a.refused[loop] = r

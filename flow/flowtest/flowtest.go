@@ -105,7 +105,8 @@ func (i *Instance) Context() context.Context { return i.ctx }
 func (i *Instance) Advance(d time.Duration) {
 	for i.ctx.Err() == nil {
 		skipped, busy, _ := i.engine.Skip(max(0, d)) // a run that is stuck is at rest too
-		if d -= skipped; d < time.Millisecond && !busy {
+		d -= skipped
+		if d < time.Millisecond && !busy {
 			return
 		}
 		time.Sleep(pollEvery)
@@ -144,7 +145,8 @@ func (i *Instance) serve() {
 }
 
 func (i *Instance) close() {
-	if i.cancel(); i.served != nil {
+	i.cancel()
+	if i.served != nil {
 		<-i.served
 	}
 	i.host.Close()

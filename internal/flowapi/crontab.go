@@ -22,11 +22,12 @@ func withSundayAsZero(expression string) string {
 		if !isRange {
 			to = from
 		}
-		first, last := weekday(from), weekday(to)
+		first := weekday(from)
+		last := weekday(to)
 		if first == 7 && last > 0 && last < 7 {
 			items[i] = "0" + item[len(from):]
 		}
-		endsWeek := last == 7 || last == 0 && first > 0
+		endsWeek := last == 7 || (last == 0 && first > 0)
 		if !endsWeek || first < 0 || step < 1 {
 			continue
 		}
@@ -99,7 +100,8 @@ func (w Workflow) ScheduleWarning() string {
 	} else if len(fields) == 5 {
 		fields = slices.Insert(fields, 0, "0")
 	}
-	day, weekdays := fields[3], fields[5]
+	day := fields[3]
+	weekdays := fields[5]
 	restricts := func(field string) bool { return !slices.Contains([]string{"*", "?", "*/1"}, field) }
 	switch {
 	case endsWithYear(strings.Fields(w.Cron)):

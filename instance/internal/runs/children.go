@@ -38,7 +38,7 @@ func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
 	}
 	events, _ := t.store.journal(old) // without a journal its input counts as another
 	sameInput := len(events) > 0 && bytes.Equal(appendLine(nil, events[0].Value), appendLine(nil, n.Input))
-	if sameInput && (old.State == flowapi.Done || old.State == flowapi.Running && !old.Cancelling) {
+	if sameInput && (old.State == flowapi.Done || (old.State == flowapi.Running && !old.Cancelling)) {
 		return false
 	}
 	// The clocks of two masters may differ, so the journal has the last word.
@@ -78,7 +78,8 @@ func (t *term) expect(parent string, e Event) error {
 	if r == nil {
 		return err
 	}
-	r.rec.Format, r.rec.Parent = formatScopes, true
+	r.rec.Format = formatScopes
+	r.rec.Parent = true
 	t.record(r, e)
 	if err := t.save(r); err != nil {
 		return err
@@ -158,7 +159,8 @@ func (s store) children(rec *Record) (all []*child) {
 	for _, open := range rec.Message.Open() {
 		events = append(events, Event{Type: EventInDoubt, Step: open.Name, Began: rec.Began[open.Name]})
 	}
-	bySignal, failures := map[string]*child{}, unhandled{}
+	bySignal := map[string]*child{}
+	failures := unhandled{}
 	var cancels []string // the steps and waits that have received a cancel
 	for _, e := range events {
 		switch c := bySignal[cmp.Or(nameOf(e.Signal), e.Step)]; {
@@ -169,11 +171,15 @@ func (s store) children(rec *Record) (all []*child) {
 			cancels = append(cancels, e.Step)
 		case c == nil:
 		case e.Type == EventRecalled:
-			c.ended, c.failed = false, false
+			c.ended = false
+			c.failed = false
 		case e.Type == EventSignal && !c.ended:
-			c.ended, c.failed = true, e.Error != ""
+			c.ended = true
+			c.failed = e.Error != ""
 		case e.Signal != "" && c.failed: // the wait counts like a step that has failed
-			c.waits, e.Type, e.Permanent = append(c.waits, e.Step), EventError, true
+			c.waits = append(c.waits, e.Step)
+			e.Type = EventError
+			e.Permanent = true
 		}
 		failures.note(&e)
 	}
@@ -184,7 +190,7 @@ func (s store) children(rec *Record) (all []*child) {
 	// A run that has failed or compensated no longer needs a child whose error it has not received.
 	needless := rec.State == flowapi.Failed || slices.ContainsFunc(cancels, handled)
 	for _, c := range all {
-		c.handled = slices.ContainsFunc(c.waits, handled) || needless && len(c.waits) == 0
+		c.handled = slices.ContainsFunc(c.waits, handled) || (needless && len(c.waits) == 0)
 	}
 	return all
 }

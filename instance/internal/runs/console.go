@@ -36,7 +36,8 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 	s = e.stateOf(r.ID, &m, &h)
 	_, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
 	events, err := e.store.journal(&Record{Header: h, Message: m, tail: tail})
-	s.Result, s.Partial = h.Result, err != nil
+	s.Result = h.Result
+	s.Partial = err != nil
 	for _, event := range events {
 		switch {
 		case event.Type == EventStarted:
@@ -116,13 +117,15 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
 	oldest := int64(math.MinInt64) // a run that was started earlier does not make it into the list
 	trim := func() {
-		if slices.SortFunc(l.Runs, newestFirst); len(l.Runs) > limit {
-			oldest, l.Runs = l.Runs[limit].StartedMs, l.Runs[:limit]
+		slices.SortFunc(l.Runs, newestFirst)
+		if len(l.Runs) > limit {
+			oldest = l.Runs[limit].StartedMs
+			l.Runs = l.Runs[:limit]
 		}
 	}
 	e.walkRuns(ctx, q, func(m *mirror.Message) {
 		state, created, _ := PeekHeader(m)
-		if cmp.Or(q.State, state) != state || created < oldest || q.After != "" && created > after.StartedMs {
+		if cmp.Or(q.State, state) != state || created < oldest || (q.After != "" && created > after.StartedMs) {
 			return
 		}
 		name, h, ok := HeaderOf(m)

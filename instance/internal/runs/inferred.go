@@ -50,7 +50,8 @@ func (t trace) before(u trace) bool {
 
 // traces returns the trace of each step in a journal.
 func traces(events []Event) map[string]trace {
-	all, attempt := map[string]trace{}, 0
+	all := map[string]trace{}
+	attempt := 0
 	for _, e := range events {
 		switch {
 		case e.Type == EventAttempt:
@@ -76,9 +77,11 @@ func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string
 	for name, t := range traces(events) {
 		_, known := outcomes[name]
 		if known && settled.before(t) {
-			lastSettled, settled = name, t
+			lastSettled = name
+			settled = t
 		} else if !known && t.open && open.before(t) {
-			slot, open = name, t
+			slot = name
+			open = t
 		}
 	}
 	if open.before(settled) {

@@ -60,7 +60,8 @@ func (in *inbox) replacementsFor(signal string) (later []flowapi.Outcome) {
 // skipSignal ends a wait again, with the replacement that the program has chosen. If a step has followed the wait, then
 // earlier code has acted on the signal, and the run is given up instead.
 func (t *term) skipSignal(a *attempt, r flowapi.Report) {
-	misfit, replacement := r.Signals[0], r.Signals[1]
+	misfit := r.Signals[0]
+	replacement := r.Signals[1]
 	offered := a.replacements[misfit]
 	chosen := slices.IndexFunc(offered, func(o flowapi.Outcome) bool { return o.Signal == replacement })
 	if chosen < 0 || a.followed[r.Step] {

@@ -73,7 +73,9 @@ func (t *term) startDue(q *queue, now time.Time) {
 		return
 	}
 	if len(q.workers) == 0 && !s.stored.IsZero() && !t.store.has(cursorKey(q)) { // an operator has ended the schedule
-		q.settings.Cron, q.settings.Zone, q.schedule = "", "", schedule{}
+		q.settings.Cron = ""
+		q.settings.Zone = ""
+		q.schedule = schedule{}
 		return
 	}
 	before := s.next
@@ -122,7 +124,8 @@ func (t *term) warnOnce(q *queue, now time.Time) {
 
 // skipMissed moves a schedule past its missed due times, if its workflow has that option.
 func (t *term) skipMissed(q *queue, now time.Time) {
-	s, from := &q.schedule, q.schedule.next
+	s := &q.schedule
+	from := q.schedule.next
 	if !q.settings.SkipMissed || from.IsZero() || from.After(now) {
 		return
 	}
@@ -142,7 +145,8 @@ func (t *term) writeCursor(q *queue, now time.Time) {
 	s := &q.schedule
 	payload := appendLine(nil, cursor{format, q.settings.Cron, q.settings.Zone, s.next})
 	if at, err := t.store.write(mirror.Message{ID: cursorKey(q), Payload: payload}, false); err == nil {
-		s.stored, s.record = now, at.N
+		s.stored = now
+		s.record = at.N
 	}
 }
 
@@ -168,18 +172,21 @@ func (t *term) readCursor(q *queue, now time.Time) time.Time {
 // hour, or too many were missed.
 func (t *term) firstDue(q *queue, now time.Time) time.Time {
 	s := &q.schedule
-	times, next := s.times, s.next
+	times := s.times
+	next := s.next
 	if now.Sub(s.checked).Abs() < time.Minute {
 		return next
 	}
-	if s.checked = now; next.After(times.Next(now.Add(time.Hour))) {
+	s.checked = now
+	if next.After(times.Next(now.Add(time.Hour))) {
 		return times.Next(now)
 	}
 	after := func(skipped int) time.Time { return next.Add(time.Duration(skipped-1) * time.Second) }
 	skipped := sort.Search(int(now.Sub(next).Seconds()), func(skipped int) bool {
 		due := after(skipped)
 		for range maxMissed + 1 {
-			if due = times.Next(due); due.IsZero() || due.After(now) {
+			due = times.Next(due)
+			if due.IsZero() || due.After(now) {
 				return true
 			}
 		}

@@ -51,7 +51,8 @@ func (s *sleepers) remove(r *run) bool {
 // sleep lets a run into its queue at the time wake.
 func (t *term) sleep(r *run, wake int64) {
 	r.wake = wake
-	if heap.Push(&t.asleep, r); r.heapPlace == 1 {
+	heap.Push(&t.asleep, r)
+	if r.heapPlace == 1 {
 		t.setAlarm()
 	}
 }

@@ -176,7 +176,8 @@ func (l laterSteps) follow(slot string) bool {
 // "2.7.1.3." those are "" with "2.", and "2.7." with "2.7.1.".
 func scopesAround(path string) iter.Seq2[string, string] {
 	return func(yield func(branch, scope string) bool) {
-		branch, rest := "", path
+		branch := ""
+		rest := path
 		for rest != "" {
 			scope, afterScope, _ := strings.Cut(rest, ".")
 			if !yield(branch, branch+scope+".") {
