@@ -11,9 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// The id of a child contains that of its parent, so the ids in a chain of runs grow. Where one would exceed the limit,
-// an alias replaces the part that names the parent. Such a child has its parent's key in the first event of its
-// journal, which release 0.3.0 preserves, unlike a field of the header.
+// The id of a child contains the id of its parent, so the ids in a chain of runs grow. Where an id would exceed the
+// limit, an alias replaces the part that names the parent. Such a child has its parent's key in the first event of its
+// journal, because release 0.3.0 preserves events but drops unknown fields of the header.
 
 // maxOrigin is how many bytes of the first run's id an alias repeats, so that an operator recognises the chain.
 const maxOrigin = 100
@@ -29,6 +29,7 @@ func aliasOf(head string) string {
 			break
 		}
 	}
+
 	sum := sha256.Sum256([]byte(head))
 	return fmt.Sprintf("%s~%x", strings.ToValidUTF8(origin[:min(len(origin), maxOrigin)], ""), sum[:16])
 }
@@ -39,6 +40,7 @@ func (a *attempt) key(slot string) string {
 	if len(key) <= flowapi.MaxID || !startsChild(slot) {
 		return key
 	}
+
 	cut := strings.LastIndexByte(key, '/')
 	alias := aliasOf(key[:cut])
 	if !slices.Contains(a.aliases, alias) {
@@ -47,7 +49,7 @@ func (a *attempt) key(slot string) string {
 	return alias + key[cut:]
 }
 
-// aliasIn returns the alias in the key of a child, flow/WORKFLOW/ALIAS/STEP, or "" if that names its parent.
+// aliasIn returns the alias in the key of a child, flow/WORKFLOW/ALIAS/STEP, or "" if the key names the parent itself.
 func aliasIn(child string) string {
 	if strings.Count(child, "/") != 3 { // the key of a parent adds a workflow and an id
 		return ""
@@ -55,7 +57,7 @@ func aliasIn(child string) string {
 	return strings.Split(child, "/")[2]
 }
 
-// starterOf returns the key of the run that is starting a child. It is not that of any run if there is none.
+// starterOf returns the key of the run that is starting a child. If no run does, the result is the key of no run.
 func (t *term) starterOf(child string) string {
 	if alias := aliasIn(child); alias != "" {
 		for _, a := range t.attempts {
@@ -68,7 +70,8 @@ func (t *term) starterOf(child string) string {
 	return parent
 }
 
-// parent returns the key of the run that has started a child. It is not that of any run if that is no longer known.
+// parent returns the key of the run that has started a child. If that is no longer known, the result is the key of no
+// run.
 func (s store) parent(child *Record) string {
 	if aliasIn(child.Message.ID) != "" {
 		if events, _ := s.journal(child); len(events) > 0 && events[0].Key != "" {
@@ -93,8 +96,8 @@ func (s store) parentByKey(child string) string {
 // ParentOf returns the key of the run that has started the child with this key.
 func (e *Engine) ParentOf(child string) string { return e.store.parentByKey(child) }
 
-// reportEndUnder030 sends the end of a child to its parent if a master of release 0.3.0 may have failed to, because it
-// cannot read an alias.
+// reportEndUnder030 sends the end of a child with an alias to its parent. A master of release 0.3.0 may have failed to
+// do so, because it cannot read an alias.
 func (t *term) reportEndUnder030(parent, child string) {
 	if aliasIn(child) == "" {
 		return

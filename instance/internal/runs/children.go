@@ -20,6 +20,7 @@ func (t *term) startChild(n flowapi.Run) error {
 	} else if !rec.pinned() || rec.Cancelling {
 		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
 	}
+
 	if old, _ := t.newest(key); old != nil && t.obsolete(old, rec, n) {
 		err = t.replaceChild(old, n, parent)
 	} else {
@@ -31,21 +32,25 @@ func (t *term) startChild(n flowapi.Run) error {
 	return t.expect(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
 }
 
-// obsolete reports whether a child was left by a removed run with the id of this parent, and cannot serve as n.
+// obsolete reports whether an existing child was left by a removed run with the id of this parent, and cannot serve as
+// the child n.
 func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
 	if old.Created >= parent.Created {
 		return false
 	}
-	events, _ := t.store.journal(old) // without a journal its input counts as another
+
+	events, _ := t.store.journal(old) // without a journal the input counts as different
 	sameInput := len(events) > 0 && bytes.Equal(appendLine(nil, events[0].Value), appendLine(nil, n.Input))
 	if sameInput && (old.State == flowapi.Done || (old.State == flowapi.Running && !old.Cancelling)) {
 		return false
 	}
+
 	// The clocks of two masters may differ, so the journal has the last word.
 	return !slices.ContainsFunc(t.store.children(parent), func(c *child) bool { return c.key == old.Message.ID })
 }
 
-// replaceChild cancels an obsolete child, and starts n in its place. It fails until that child has come to rest.
+// replaceChild cancels an obsolete child, and starts n in its place. It fails until the old child has finished its
+// steps and compensations.
 func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	key := keyOf(n)
 	if old.pinned() {
@@ -56,11 +61,13 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	if old.pinned() {
 		return refuse(key, old, "it is the child of a removed run, and has to finish its compensations first")
 	}
+
 	signal := signalOf(key)
 	r, err := t.open(parent)
 	if r == nil {
 		return cmp.Or(err, unknown(parent))
 	}
+
 	r.rec.Format = formatScopes
 	t.record(r, Event{Type: EventRecalled, Step: signal, Key: key}) // its end may have reached the new parent
 	if r.attempt != nil {
@@ -69,21 +76,25 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	if err := t.save(r); err != nil {
 		return err
 	}
+
 	return t.overwrite(n, parent)
 }
 
-// expect records that a parent awaits the end of the child e.Key. If the child has ended, it repeats that end.
+// expect records that a parent awaits the end of the child e.Key. If the child has ended already, it sends that end
+// again.
 func (t *term) expect(parent string, e Event) error {
 	r, err := t.open(parent)
 	if r == nil {
 		return err
 	}
+
 	r.rec.Format = formatScopes
 	r.rec.Parent = true
 	t.record(r, e)
 	if err := t.save(r); err != nil {
 		return err
 	}
+
 	child, err := t.newest(e.Key)
 	if child == nil || child.pinned() {
 		return err
@@ -97,9 +108,10 @@ func (t *term) expect(parent string, e Event) error {
 // reportEnd sends the end of a child to its parent.
 func (t *term) reportEnd(child *Record) error {
 	parent := t.store.parent(child)
-	if child.Cancelling { // ancestors wait for no other end, and a chain has thousands of them
+	if child.Cancelling { // ancestors wait only for cancelled children, and a chain has thousands of ancestors
 		t.wakeAncestors(parent)
 	}
+
 	end := Event{Type: EventSignal, Step: signalOf(child.Message.ID), Value: child.Result, Error: child.Message.Error}
 	end.Form = child.Form
 	return t.signal(parent, end)
@@ -114,22 +126,25 @@ func (t *term) reportRemoved(parent, child string) {
 	}
 }
 
-// inherited is a parent that may have missed the removal of a child, because its master died just then.
+// inherited is a parent that may have missed the removal of a child, because the last master died at that moment.
 type inherited struct {
 	key   string
 	since time.Time
 }
 
-// checkInherited looks for the children of some such parents. It waits first, because an import has no order.
+// checkInherited checks for a few inherited parents whether their children still exist. It first waits for importWait,
+// because an import brings the runs in any order.
 func (t *term) checkInherited() {
 	const perTick = 20
 	for range perTick {
 		if len(t.inherited) == 0 || time.Since(t.inherited[0].since) < importWait {
 			return
 		}
+
 		parent := t.inherited[0].key
 		rec, _ := t.newest(parent)
 		t.inherited = t.inherited[1:]
+
 		for _, c := range t.store.children(rec) {
 			switch {
 			case c.ended:
@@ -146,19 +161,21 @@ func (t *term) checkInherited() {
 type child struct {
 	key, signal   string
 	ended, failed bool
-	waits         []string // those that have received its error
+	waits         []string // the parent's waits that have received the child's error
 	handled       bool     // the parent has gone on after the failure, so that a retry must not undo it
 }
 
-// children returns the children of a run, which may be nil, in the order of their starts.
+// children returns the children of a run in the order of their starts. rec may be nil.
 func (s store) children(rec *Record) (all []*child) {
 	if rec == nil || !rec.Parent {
 		return nil
 	}
+
 	events, _ := s.journal(rec) // without its journal the run cannot go on anyway
 	for _, open := range rec.Message.Open() {
 		events = append(events, Event{Type: EventInDoubt, Step: open.Name, Began: rec.Began[open.Name]})
 	}
+
 	bySignal := map[string]*child{}
 	failures := unhandled{}
 	var cancels []string // the steps and waits that have received a cancel
@@ -183,10 +200,12 @@ func (s store) children(rec *Record) (all []*child) {
 		}
 		failures.note(&e)
 	}
+
 	handled := func(slot string) bool {
 		_, open := failures[slot]
 		return !open
 	}
+
 	// A run that has failed or compensated no longer needs a child whose error it has not received.
 	needless := rec.State == flowapi.Failed || slices.ContainsFunc(cancels, handled)
 	for _, c := range all {
@@ -221,6 +240,7 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 		if c.settled(parent) {
 			continue
 		}
+
 		rec, _ := s.load(c.key)
 		if rec != nil && matches(rec) {
 			return strings.SplitN(c.key, "/", 3)[2] // flow/WORKFLOW/ID
@@ -238,12 +258,14 @@ func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
 		if c.settled(parent) || !t.store.has(c.key) {
 			continue
 		}
+
 		if c.failed {
 			e := Event{Type: EventRecalled, Step: c.signal, Key: c.key}
 			if err := t.expect(parent.Message.ID, e); err != nil {
 				return false, err
 			}
 		}
+
 		did, err := t.retry(c.key)
 		if err != nil {
 			return false, err

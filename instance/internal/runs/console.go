@@ -22,22 +22,26 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 	if err := r.Check(); err != nil {
 		return s, invalid(err)
 	}
+
 	key := keyOf(r)
 	for began := time.Now(); !e.store.has(key) && !e.Leads() && time.Since(began) < copyLag; {
 		if !pause(ctx, pollEvery) {
 			break
 		}
 	}
+
 	m, _ := e.store.get(key)
 	_, h, ok := HeaderOf(&m)
 	if !ok {
 		return s, unknown(key)
 	}
+
 	s = e.stateOf(r.ID, &m, &h)
 	_, tail, _ := bytes.Cut(m.Payload, []byte("\n"))
 	events, err := e.store.journal(&Record{Header: h, Message: m, tail: tail})
 	s.Result = h.Result
 	s.Partial = err != nil
+
 	for _, event := range events {
 		switch {
 		case event.Type == EventStarted:
@@ -68,7 +72,7 @@ func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunSta
 		UpdatedMs: m.Updated,
 		WakesMs:   h.WakesAt(),
 	}
-	if s.State == flowapi.Running && s.Phase != flowapi.Retrying { // the run has got past that error
+	if s.State == flowapi.Running && s.Phase != flowapi.Retrying { // the run has recovered from its last error
 		s.Error = ""
 	}
 	return s
@@ -81,12 +85,14 @@ func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*m
 	if q.Workflow != "" {
 		prefix += q.Workflow + "/"
 	}
+
 	isWanted := func(key string) bool { return strings.HasPrefix(key, prefix) }
 	var m mirror.Message
 	read := func(entry *cache.Entry) {
-		m, _ = mirror.Unmarshal(entry.Value) // what is no message has no header either
+		m, _ = mirror.Unmarshal(entry.Value) // a value that is no message has no header, so visit skips it
 		visit(&m)
 	}
+
 	if q.Phase != "" || (&Header{State: q.State}).pinned() {
 		e.store.named.WalkInFlight("", func(entry *cache.Entry) bool {
 			if isWanted(entry.Key) {
@@ -96,6 +102,7 @@ func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*m
 		})
 		return
 	}
+
 	blocks := e.store.named.Blocks()
 	for i := len(blocks.Versions) - 1; i >= 0 && ctx.Err() == nil; i-- { // later blocks tend to have newer runs
 		blocks.Walk(i, isWanted, read)
@@ -107,12 +114,14 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 	if err := q.Check(); err != nil {
 		return l, invalid(err)
 	}
+
 	var after flowapi.RunState
 	if q.After != "" {
 		if after, err = e.State(ctx, flowapi.Run{Workflow: q.Workflow, ID: q.After}); err != nil {
 			return l, err
 		}
 	}
+
 	l.Runs = []flowapi.RunState{}
 	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
 	oldest := int64(math.MinInt64) // a run that was started earlier does not make it into the list
@@ -123,6 +132,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 			l.Runs = l.Runs[:limit]
 		}
 	}
+
 	e.walkRuns(ctx, q, func(m *mirror.Message) {
 		state, created, _ := PeekHeader(m)
 		if cmp.Or(q.State, state) != state || created < oldest || (q.After != "" && created > after.StartedMs) {
@@ -137,6 +147,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 			trim()
 		}
 	})
+
 	trim()
 	return l, ctx.Err()
 }
@@ -175,6 +186,7 @@ func (e *Engine) Defined() map[string]bool {
 	if t == nil {
 		return nil
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	names := map[string]bool{}

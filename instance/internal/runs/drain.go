@@ -14,8 +14,10 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 		close(done)
 		return done
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	workers := map[*worker]bool{}
 	for _, q := range t.queues {
 		for _, w := range q.workers {
@@ -25,6 +27,7 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 	for w := range workers {
 		w.post(flowapi.Task{Type: flowapi.TaskDrain})
 	}
+
 	go func() {
 		defer close(done)
 		for t.ctx.Err() == nil && t.hasSteps() {
@@ -40,8 +43,10 @@ func (e *Engine) WatchSteps() (unfinished func() bool) {
 	if t == nil {
 		return func() bool { return false }
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	var checks []func() bool
 	for _, a := range t.attempts {
 		for slot, s := range a.steps {
@@ -55,6 +60,7 @@ func (e *Engine) WatchSteps() (unfinished func() bool) {
 			checks = append(checks, func() bool { return !s.began.IsZero() })
 		}
 	}
+
 	return func() bool {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -62,11 +68,11 @@ func (e *Engine) WatchSteps() (unfinished func() bool) {
 	}
 }
 
-// needsSignal reports whether the program has a package of release 0.2.0, which sends no fingerprint. It learns of a
-// hand-over only by the signal, and then waits for its steps itself.
+// needsSignal reports whether the program has a package of release 0.2.0, which sends no fingerprint. Such a program
+// learns of a handover only by the stop signal, and then waits for its steps itself.
 func (a *attempt) needsSignal() bool { return a.run.rec != nil && a.run.rec.Code == "" }
 
-// hasSteps reports whether a hand-over has to wait for a step, also one that has outlived its run. It locks mu.
+// hasSteps reports whether a handover has to wait for a step, including one that has outlived its run. It locks mu.
 func (t *term) hasSteps() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

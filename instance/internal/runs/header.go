@@ -16,6 +16,7 @@ func HeaderOf(m *mirror.Message) (name flowapi.Run, h Header, ok bool) {
 	if !named || !m.Flow() {
 		return name, h, false
 	}
+
 	name.Workflow, name.ID, _ = strings.Cut(rest, "/")
 	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
 	err := json.Unmarshal(line, &h)
@@ -28,6 +29,7 @@ func PeekHeader(m *mirror.Message) (state string, created int64, ok bool) {
 	if !strings.HasPrefix(m.ID, mirror.RunPrefix) || !m.Flow() {
 		return "", 0, false
 	}
+
 	rest := bytes.TrimLeft(m.Payload[len(mirror.FlowMark):], "0123456789")
 	rest, hasState := bytes.CutPrefix(rest, []byte(`,"state":"`))
 	word, rest, _ := bytes.Cut(rest, []byte(`"`))
@@ -36,6 +38,7 @@ func PeekHeader(m *mirror.Message) (state string, created int64, ok bool) {
 	if hasState && hasCreated && err == nil {
 		return string(word), created, true
 	}
+
 	_, h, ok := HeaderOf(m)
 	return h.State, h.Created, ok
 }

@@ -10,10 +10,10 @@ import (
 
 // This file serves programs for release 0.2.0, whose parallel steps are in no declared branches. It gets no new rule.
 //
-// A group of parallel steps skips some of them when one fails permanently, and a refund may follow. Which ones it skips
-// is a matter of timing, so a later attempt could run one of them after the refund. A completed refund prevents that,
-// because no step begins until the function has reached all completed ones. This file finds a refund that has only
-// begun, so that the program can treat it alike.
+// When one of a group of parallel steps fails permanently, the group skips some of the others, and a refund may follow.
+// Which steps it skips is a matter of timing, so a later attempt could run one of them after the refund. A completed
+// refund prevents that, because no step begins until the function has reached all completed steps. This file finds a
+// refund that has only begun, so that the program can treat it like a completed one.
 
 // stamp returns the time that the journal records for a step that begins now, or 0 if its order does not matter. The
 // stamps of an attempt grow, even if the clock is set back.
@@ -36,7 +36,7 @@ func hasError(outcomes map[string]flowapi.Outcome) bool {
 	return false
 }
 
-// trace is the last that a journal says of a step.
+// trace is the latest information in a journal about a step.
 type trace struct {
 	attempt int
 	at      int64 // when the step began, or failed permanently
@@ -60,7 +60,7 @@ func traces(events []Event) map[string]trace {
 			maps.DeleteFunc(all, func(_ string, t trace) bool { return t.sleep })
 		case e.Type == EventError && e.Permanent:
 			all[e.Step] = trace{attempt: attempt, at: e.At}
-		case e.Type == EventCompleted && all[e.Step].sleep: // it began with its other event
+		case e.Type == EventCompleted && all[e.Step].sleep: // a sleep keeps the time of its EventSleep
 		case e.Type == EventCompleted:
 			all[e.Step] = trace{attempt: attempt, at: e.began()}
 		case e.Type == EventSleep, e.leavesOpen():
@@ -84,6 +84,7 @@ func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string
 			open = t
 		}
 	}
+
 	if open.before(settled) {
 		return lastSettled
 	}

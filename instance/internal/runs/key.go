@@ -19,6 +19,7 @@ func (r *Record) stepKey(slot string) string {
 	if valid || !r.ASCIIKeys {
 		return key
 	}
+
 	encoded := []byte{'/'}
 	for _, c := range []byte(key) {
 		if c > unicode.MaxASCII || c == '%' {
@@ -30,8 +31,9 @@ func (r *Record) stepKey(slot string) string {
 	return string(encoded)
 }
 
-// parentOf returns the key of a child's parent, and the signal with which that receives the child's end. The id of a
-// child is the key of the step that has started it. If that has an alias, parent is the key of no run; see chain.go.
+// parentOf returns the key of a child's parent, and the signal with which the parent receives the child's end. The id
+// of a child is the idempotency key of the step that has started it. If the id has an alias, parent is the key of no
+// run; see chain.go.
 func parentOf(child string) (parent, signal string) {
 	_, id, _ := strings.Cut(child[len(mirror.RunPrefix):], "/")
 	return SplitStepKey(id)

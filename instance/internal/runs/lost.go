@@ -26,6 +26,7 @@ func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
 			}
 		}
 	}
+
 	for slot, repeat := range repeats {
 		if o := outcomes[slot]; o.State == flowapi.Done {
 			o.Repeat = repeat

@@ -20,6 +20,7 @@ func PeekJournal(m *mirror.Message, blocks func() cache.Blocks) (all Lines) {
 	if !bytes.Contains(header, []byte(`"pages":`)) {
 		return tail
 	}
+
 	_, h, _ := HeaderOf(m)
 	from := blocks()
 	for n := 1; n <= h.Pages; n++ {
@@ -42,7 +43,8 @@ func (l Lines) MayHaveSetback() bool {
 	return false
 }
 
-// hasType relies on the type being the first field of an event, as it is in all releases.
+// hasType reports whether a line is an event of the given type. It relies on the type being the first field of an
+// event, as it is in all releases.
 func hasType(line []byte, name string) bool {
 	return bytes.HasPrefix(line, []byte(`{"type":"`+name+`"`))
 }
@@ -64,6 +66,7 @@ func (l Lines) HasError(matches func(text string) bool) bool {
 		if !hasType(line, EventError) {
 			continue
 		}
+
 		var e struct{ Error string }
 		if json.Unmarshal(line, &e) == nil && matches(e.Error) {
 			return true
@@ -83,6 +86,7 @@ func Unsettled(events []Event) (last []Event) {
 			delete(at, e.Step)
 		}
 	}
+
 	for _, i := range slices.Sorted(maps.Values(at)) {
 		last = append(last, events[i])
 	}

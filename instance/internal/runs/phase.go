@@ -40,16 +40,18 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	if paged != nil {
 		lines = append(paged, lines...)
 	}
+
 	for line := range bytes.Lines(lines) {
 		if !bytes.Contains(line, []byte(EventError)) && !bytes.Contains(line, []byte(EventRetried)) {
 			continue
 		}
+
 		var event Event
 		_ = json.Unmarshal(line, &event) // a line that cannot be read has no type
 		switch event.Type {
 		case EventError:
 			awaits = awaits || event.Until > time.Now().UnixMilli()
-		case EventRetried: // that has ended all pauses
+		case EventRetried: // a retry ends the pauses of all steps
 			awaits = false
 		}
 	}
@@ -81,6 +83,7 @@ func Awaited(events []Event) (names []string) {
 			ended[e.Step] = true // this wait has replaced any earlier one at its position
 		}
 	}
+
 	for _, signal := range firstFew(open) {
 		names = append(names, nameOf(signal))
 	}

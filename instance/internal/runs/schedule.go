@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// maxMissed limits how many due times are made up for after a pause. The newest ones count.
+	// maxMissed limits how many missed runs are started after an outage. The newest due times are kept.
 	maxMissed = 1000
-	// maxLate is how late a run still starts if missed times are skipped. A take-over is no reason to skip one.
+	// maxLate is how late a run still starts if missed times are skipped. A takeover is no reason to skip a run.
 	maxLate = time.Minute
-	// Without a due time a cursor is written again after this time, or this many other records. That keeps it among
-	// the newest entries, which are the last to be evicted. It is not in flight, because it would stay so for ever.
+	// Even without a due time, a cursor is written again after this time, or after this many other records. That keeps
+	// it among the newest entries, which are the last to be evicted. A cursor is not in flight, because it would stay
+	// so for ever.
 	cursorEvery   = 10 * time.Second
 	cursorRecords = 1000
 )
@@ -28,7 +29,7 @@ type schedule struct {
 	times   *flowapi.Schedule // nil if the workflow has no schedule
 	next    time.Time         // the first due time without a run; zero until the cursor was read
 	stored  time.Time         // when the cursor was last written
-	record  uint64            // its number in the log
+	record  uint64            // the number of that write in the log
 	checked time.Time         // when next was last compared with the clock
 	warned  bool              // whether the expression was checked for a likely mistake
 	refusal error             // why the run for next could not be started; nil if it was not tried
@@ -46,12 +47,13 @@ const cursorPrefix = mirror.PartPrefix + "schedule/"
 
 func cursorKey(q *queue) string { return cursorPrefix + q.name }
 
-// adoptSchedules takes over the schedules that no program has defined in this term so far. That keeps their cursors
-// from eviction, and makes it a problem when one is due. It locks mu.
+// adoptSchedules takes over the stored schedules that no program has defined in this term so far. That protects their
+// cursors from eviction, and lets the status report a problem when one is due. It locks mu.
 func (t *term) adoptSchedules() {
 	keys := t.store.named.KeysWithPrefix(cursorPrefix)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	for _, key := range keys {
 		q := t.queue(key[len(cursorPrefix):])
 		c := t.loadCursor(q)
@@ -66,28 +68,32 @@ func (t *term) adoptSchedules() {
 func (s *schedule) overdue() bool { return !s.next.IsZero() && s.next.Before(time.Now()) }
 
 // startDue starts the runs of a schedule that are due. A run precedes its cursor in the log, and its id is the due
-// time, so a take-over neither omits nor repeats it.
+// time, so a takeover neither omits nor repeats a run.
 func (t *term) startDue(q *queue, now time.Time) {
 	s := &q.schedule
 	if s.times == nil || t.ctx.Err() != nil {
 		return
 	}
+
 	if len(q.workers) == 0 && !s.stored.IsZero() && !t.store.has(cursorKey(q)) { // an operator has ended the schedule
 		q.settings.Cron = ""
 		q.settings.Zone = ""
 		q.schedule = schedule{}
 		return
 	}
+
 	before := s.next
 	if s.next.IsZero() {
 		s.next = t.readCursor(q, now)
 	}
+
 	starts := len(q.workers) > 0 && !t.stopping()
 	if starts {
 		t.warnOnce(q, now)
 		t.skipMissed(q, now)
 		s.next = t.firstDue(q, now)
 	}
+
 	for starts && !s.next.IsZero() && !s.next.After(now) {
 		id := s.next.UTC().Format(time.RFC3339)
 		s.refusal = t.start(flowapi.Run{Workflow: q.name, ID: id, Input: json.RawMessage(strconv.Quote(id))})
@@ -96,6 +102,7 @@ func (t *term) startDue(q *queue, now time.Time) {
 		}
 		s.next = s.times.Next(s.next)
 	}
+
 	records := min(cursorRecords, cmp.Or(t.store.named.Spec().MaxEntries/4, cursorRecords))
 	aged := now.Sub(s.stored).Abs() > cursorEvery || t.cfg.Cache.Pos().N > s.record+uint64(records)
 	if aged || !s.next.Equal(before) {
@@ -113,6 +120,7 @@ func (t *term) warnOnce(q *queue, now time.Time) {
 	if why == "" {
 		return
 	}
+
 	zone, _ := time.LoadLocation(q.settings.Zone) // the schedule has loaded it before
 	var next []string
 	for due := q.schedule.times.Next(now); !due.IsZero() && len(next) < 5; due = q.schedule.times.Next(due) {
@@ -129,12 +137,14 @@ func (t *term) skipMissed(q *queue, now time.Time) {
 	if !q.settings.SkipMissed || from.IsZero() || from.After(now) {
 		return
 	}
+
 	if now.Sub(from) > maxLate {
 		s.next = s.times.Next(now.Add(-maxLate))
 	}
 	for due := s.next; !due.IsZero() && !due.After(now); due = s.times.Next(due) {
 		s.next = due
 	}
+
 	if !s.next.Equal(from) {
 		t.cfg.Log.Info().Str("workflow", q.name).Time("from", from).Time("next", s.next).
 			Msg("A schedule skips the due times that it has missed")
@@ -168,8 +178,8 @@ func (t *term) readCursor(q *queue, now time.Time) time.Time {
 	return c.Next
 }
 
-// firstDue returns the next due time to start. That is the cursor's, unless the clock has been set back by more than an
-// hour, or too many were missed.
+// firstDue returns the next due time to start. That is the cursor's time, unless the clock has been set back by more
+// than an hour, or more than maxMissed times were missed.
 func (t *term) firstDue(q *queue, now time.Time) time.Time {
 	s := &q.schedule
 	times := s.times
@@ -177,10 +187,13 @@ func (t *term) firstDue(q *queue, now time.Time) time.Time {
 	if now.Sub(s.checked).Abs() < time.Minute {
 		return next
 	}
+
 	s.checked = now
 	if next.After(times.Next(now.Add(time.Hour))) {
 		return times.Next(now)
 	}
+
+	// Search for the fewest seconds to skip so that at most maxMissed due times remain.
 	after := func(skipped int) time.Time { return next.Add(time.Duration(skipped-1) * time.Second) }
 	skipped := sort.Search(int(now.Sub(next).Seconds()), func(skipped int) bool {
 		due := after(skipped)
@@ -195,6 +208,7 @@ func (t *term) firstDue(q *queue, now time.Time) time.Time {
 	if skipped <= 0 {
 		return next
 	}
+
 	t.cfg.Log.Warn().Str("workflow", q.name).Time("from", next).Time("to", after(skipped)).
 		Msgf("A schedule has missed more than %d due times, so the oldest ones are left out", maxMissed)
 	return times.Next(after(skipped))

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// clockEvery is how often the sleeping runs are compared with the clock, which timers ignore when it is set or the
-// machine sleeps.
+// clockEvery is how often the sleeping runs are compared with the clock. A timer does not notice when the clock is set,
+// or when the machine sleeps.
 const clockEvery = time.Minute
 
 // wakeAtOnce is how many runs are woken without releasing term.mu.
@@ -48,7 +48,7 @@ func (s *sleepers) remove(r *run) bool {
 	return true
 }
 
-// sleep lets a run into its queue at the time wake.
+// sleep puts a run among the sleeping ones, from where it enters its queue at the time wake.
 func (t *term) sleep(r *run, wake int64) {
 	r.wake = wake
 	heap.Push(&t.asleep, r)
@@ -72,6 +72,7 @@ func (t *term) setAlarm() {
 func (t *term) wakeDue() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	s := &t.asleep
 	for woken := 0; s.Len() > 0 && t.ctx.Err() == nil; woken++ {
 		if woken == wakeAtOnce || s.runs[0].wake > time.Now().UnixMilli() {

@@ -37,12 +37,14 @@ func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string)
 	if s.steps == nil {
 		s.steps = map[spanName]*profiler.Step{}
 	}
+
 	if s.steps[n] == nil && len(s.steps) >= maxNames {
 		n.name = "(other)"
 	}
 	if s.steps[n] == nil {
 		s.steps[n] = s.profiler.Step(kind, escape.Text(n.name, ""), profiler.Stored())
 	}
+
 	ctx, sp := s.steps[n].Begin(ctx, key)
 	return span{ctx: ctx, Span: sp}
 }
@@ -60,12 +62,13 @@ func firstAttempt(events []Event) (at time.Time) {
 	return at
 }
 
-// end reports the end, as a failure if there is a text.
+// end reports the end of the span, as a failure unless the text is empty.
 func (s *span) end(failure string) {
 	var err error
 	if failure != "" {
 		err = errors.New(failure)
 	}
+
 	if s.began.IsZero() {
 		s.End(&err)
 	} else {
