@@ -41,7 +41,8 @@ func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
 
 	events, _ := t.store.journal(old) // without a journal the input counts as different
 	sameInput := len(events) > 0 && bytes.Equal(appendLine(nil, events[0].Value), appendLine(nil, n.Input))
-	if sameInput && (old.State == flowapi.Done || (old.State == flowapi.Running && !old.Cancelling)) {
+	isUsable := old.State == flowapi.Done || (old.State == flowapi.Running && !old.Cancelling)
+	if sameInput && isUsable {
 		return false
 	}
 
@@ -146,12 +147,13 @@ func (t *term) checkInherited() {
 		t.inherited = t.inherited[1:]
 
 		for _, c := range t.store.children(rec) {
-			switch {
-			case c.ended:
-			case !t.store.has(c.key):
-				t.reportRemoved(parent, c.key)
-			default:
+			if c.ended {
+				continue
+			}
+			if t.store.has(c.key) {
 				t.reportEndUnder030(parent, c.key)
+			} else {
+				t.reportRemoved(parent, c.key)
 			}
 		}
 	}
@@ -216,7 +218,8 @@ func (s store) children(rec *Record) (all []*child) {
 
 // settled reports whether a retry of the parent leaves the child as it is.
 func (c *child) settled(parent *Record) bool {
-	return c.ended && (!c.failed || c.handled || parent.State == flowapi.Running)
+	needsRetry := c.failed && !c.handled && parent.State != flowapi.Running
+	return c.ended && !needsRetry
 }
 
 // GivenUpChild returns the id of a descendant that a run still needs and that is given up, or "".

@@ -135,12 +135,15 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 
 	e.walkRuns(ctx, q, func(m *mirror.Message) {
 		state, created, _ := PeekHeader(m)
-		if cmp.Or(q.State, state) != state || created < oldest || (q.After != "" && created > after.StartedMs) {
+		beforePage := q.After != "" && created > after.StartedMs
+		if cmp.Or(q.State, state) != state || created < oldest || beforePage {
 			return
 		}
+
 		name, h, ok := HeaderOf(m)
 		s := e.stateOf(name.ID, m, &h)
-		if ok && cmp.Or(q.Phase, s.Phase) == s.Phase && (q.After == "" || newestFirst(after, s) < 0) {
+		followsCursor := q.After == "" || newestFirst(after, s) < 0
+		if ok && cmp.Or(q.Phase, s.Phase) == s.Phase && followsCursor {
 			l.Runs = append(l.Runs, s)
 		}
 		if len(l.Runs) > 2*limit {

@@ -9,7 +9,8 @@ import (
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.
 // The programs receive flowapi.TaskDrain, because a step or a request that waits for a run would wait in vain.
 func (e *Engine) AwaitSteps() <-chan struct{} {
-	done, t := make(chan struct{}), e.current()
+	done := make(chan struct{})
+	t := e.current()
 	if t == nil {
 		close(done)
 		return done

@@ -9,8 +9,8 @@ import (
 // markRepeats lets the program repeat the steps whose results could not be stored, if an operator has retried the run
 // after it was given up for such a result. The reason names only one step, but the retry is meant for all of them.
 func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
-	repeats := map[string]bool{}
-	needed := false // by step; false until that retry
+	repeats := map[string]bool{} // the steps with lost results; each is false until that retry
+	needed := false              // whether the run was last given up for a lost result
 	for _, e := range events {
 		switch {
 		case e.Type == EventCompleted && flowapi.IsLost(e.Value):

@@ -59,7 +59,8 @@ func (t *term) adoptSchedules() {
 		c := t.loadCursor(q)
 		settings := flowapi.Workflow{Name: q.name, Cron: c.Cron, Zone: c.Zone}
 		if times, _ := settings.Schedule(); times != nil && q.settings.Name == "" {
-			q.settings, q.schedule = settings, schedule{times: times, next: c.Next, stored: time.Now()}
+			q.settings = settings
+			q.schedule = schedule{times: times, next: c.Next, stored: time.Now()}
 		}
 	}
 }

@@ -24,7 +24,8 @@ func (s *sleepers) Less(i, j int) bool { return s.runs[i].wake < s.runs[j].wake 
 
 func (s *sleepers) Swap(i, j int) {
 	s.runs[i], s.runs[j] = s.runs[j], s.runs[i]
-	s.runs[i].heapPlace, s.runs[j].heapPlace = i+1, j+1
+	s.runs[i].heapPlace = i + 1
+	s.runs[j].heapPlace = j + 1
 }
 
 func (s *sleepers) Push(r any) {
@@ -35,7 +36,9 @@ func (s *sleepers) Push(r any) {
 func (s *sleepers) Pop() any {
 	last := len(s.runs) - 1
 	r := s.runs[last]
-	s.runs[last], s.runs, r.heapPlace = nil, s.runs[:last], 0
+	s.runs[last] = nil
+	s.runs = s.runs[:last]
+	r.heapPlace = 0
 	return r
 }
 
