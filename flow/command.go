@@ -22,6 +22,7 @@ func dial() (*admin.FlowClient, error) {
 		return nil, errors.New("INTERLOK_HA_SOCKET is not set; start this program with: interlok-ha run -- PROGRAM, " +
 			"or while you develop it: interlok-ha dev -- PROGRAM")
 	}
+
 	c, ok := clients.Load(path)
 	if !ok {
 		c, _ = clients.LoadOrStore(path, admin.NewFlowClient(path))
@@ -31,7 +32,7 @@ func dial() (*admin.FlowClient, error) {
 
 // Run runs the workflows in a program that is the command of `interlok-ha run`, beginning with the runs that the last
 // master has left. When ctx ends, Run waits for the steps in progress, and returns nil. Let SIGTERM end ctx, so that a
-// planned hand-over takes place between steps. Start and Wait work in such a program with and without Run.
+// planned handover takes place between steps. Start and Wait work in such a program with and without Run.
 //
 // In warm standby Run declares the program ready, as `interlok-ha wait` does, so call it when the program has loaded.
 // Before the first step it adds the variables of the term, such as INTERLOK_HA_TOKEN, to the environment.
@@ -41,14 +42,17 @@ func Run(ctx context.Context, workflows ...Definition) error {
 		return fmt.Errorf("flow: %w", err)
 	}
 	defer client.CloseIdleConnections()
+
 	h, err := NewHost(HostConfig{Workflows: workflows, Engine: client, Leads: func() bool { return true }})
 	if err != nil {
 		return err
 	}
 	defer h.Close()
+
 	if report.Standby() {
 		awaitMastership(ctx)
 	}
+
 	for ctx.Err() == nil {
 		err := h.Serve(ctx, context.WithoutCancel(ctx))
 		if ctx.Err() != nil {
@@ -57,13 +61,16 @@ func Run(ctx context.Context, workflows ...Definition) error {
 		if err != nil {
 			return fmt.Errorf("flow: %w", err)
 		}
+
+		// This instance is no longer master. If the process keeps running, poll until it is master again.
 		pause(ctx, 100*time.Millisecond) // the term has ended, and a program that lives on waits for the next
 	}
 	return nil
 }
 
-// awaitMastership returns when a command in warm standby may work, or ctx has ended. It ignores errors. A process that
-// is not the command is refused and need not wait, and Serve reports an instance that does not answer.
+// awaitMastership returns when a command in warm standby may work, or ctx has ended. It ignores errors, for two
+// reasons. The instance refuses a process that is not its command, and such a process need not wait. And if the
+// instance does not answer, Serve reports that.
 func awaitMastership(ctx context.Context) {
 	env, _ := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET")).Wait(ctx)
 	for name, value := range env {

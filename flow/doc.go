@@ -1,4 +1,4 @@
-// Package flow has workflows that resume where they stopped, after an error, a crash or a take-over.
+// Package flow has workflows that resume where they stopped, after an error, a crash or a takeover.
 //
 // A workflow is a plain function, and each of its effects is a [Step]. The result of a step is committed in the
 // cluster's cache. When the function is called again, on this machine or on the next master, a step that has

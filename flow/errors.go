@@ -27,8 +27,8 @@ var (
 	// ErrCancelled is returned by the steps and waits of a cancelled run; see [ReturnCancelled].
 	ErrCancelled = errors.New(flowapi.CancelledText)
 
-	// ErrSuspended is returned by Step and Sleep when the workflow's function has to return, for example for a
-	// hand-over or a long wait. No further step runs in this call, and what the function returns is ignored.
+	// ErrSuspended is returned by Step and Sleep when the workflow's function has to return, for example for a handover
+	// or a long wait. No further step runs in this call, and what the function returns is ignored.
 	ErrSuspended = errors.New("flow: the run is suspended; return this error from the workflow")
 )
 

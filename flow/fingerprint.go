@@ -19,6 +19,7 @@ var fingerprint = sync.OnceValue(func() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		sum.Write([]byte(info.String()))
 	}
+
 	path, _ := os.Executable()
 	for _, name := range []string{"/proc/self/exe", path} { // a deployment may have replaced the file at path
 		if f, err := os.Open(name); err == nil {
@@ -30,7 +31,7 @@ var fingerprint = sync.OnceValue(func() string {
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 })
 
-// codeFits reports whether this program has begun the run's last step, or an operator has accepted it.
+// codeFits reports whether the run's last step was begun by this same code, or an operator has accepted the code.
 func (a *attempt) codeFits() bool {
 	return a.task.Code == fingerprint() || a.task.Code == flowapi.AnyCode
 }

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Contexts cannot tell goroutines apart, because they share one. The number of a goroutine costs a printed stack, so
-// the two usual kinds are known by a function that is on their stacks.
+// A context cannot tell goroutines apart, because they can share it. Reading the number of a goroutine needs a printed
+// stack, which is slow. So the two usual kinds of goroutine are recognised by a function that is on their stacks.
 const (
 	ofWorkflow = "workflow"
 	ofStep     = "step"
@@ -21,7 +21,7 @@ func asStep(fn func()) { fn() }
 
 var workflowPC, stepPC = returnAddress(asWorkflow), returnAddress(asStep)
 
-// returnAddress returns what the stack has while as calls its argument.
+// returnAddress returns the program counter that is on the stack while as calls its argument.
 func returnAddress(as func(func())) uintptr {
 	var pc [1]uintptr
 	as(func() { runtime.Callers(2, pc[:]) })
@@ -40,6 +40,7 @@ func goroutine() string {
 			return ofStep
 		}
 	}
+
 	buf := make([]byte, 32)
 	number, _, _ := strings.Cut(strings.TrimPrefix(string(buf[:runtime.Stack(buf, false)]), "goroutine "), " ")
 	return number

@@ -25,6 +25,7 @@ func (a *attempt) logFailure(r flowapi.Report) {
 		level = slog.LevelWarn
 		text = "flow: a step has failed"
 	}
+
 	log := slog.With("workflow", a.task.Workflow, "id", a.task.ID)
 	if r.Step != "" {
 		log = log.With("step", r.Step)

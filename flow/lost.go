@@ -9,11 +9,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// lostPrefix begins what stands for the result of a step that has completed, if that result cannot be stored.
+// lostPrefix begins the mark that is stored for a completed step whose result cannot be stored.
 const lostPrefix = flowapi.LostInGo + `"value":`
 
-// encodeStep returns what records that a step has completed. It never fails, because only an operator may have the
-// effect repeated.
+// encodeStep returns the result of a step as JSON, or else the mark for a lost result. It never fails, because a
+// failure would repeat the step's effect, which only an operator may decide.
 func encodeStep(slot string, v any) json.RawMessage {
 	b, err := encode("the result of the step "+slot, v)
 	if err != nil {
@@ -26,7 +26,7 @@ func encodeStep(slot string, v any) json.RawMessage {
 // needsResult reports whether the caller of a step with this type of result cannot go on without it.
 func needsResult[T any]() bool { return reflect.TypeFor[T]() != reflect.TypeFor[struct{}]() }
 
-// outcome returns the recorded outcome of a call, unless that has to be repeated. The caller holds mu.
+// outcome returns the recorded outcome of a call, unless the call has to be repeated. The caller holds mu.
 func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool) {
 	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needed) {
 		return o, true
@@ -34,7 +34,7 @@ func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool)
 	return flowapi.Outcome{}, false
 }
 
-// decodeStep returns the result of a step. A lost one fits only the type struct{}.
+// decodeStep returns the result of a step. A lost result fits only the type struct{}.
 func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 	if !bytes.HasPrefix(b, []byte(lostPrefix)) {
 		if v, err = decode[T](b); err != nil {
@@ -42,9 +42,11 @@ func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 		}
 		return v, err
 	}
+
 	if !needsResult[T]() {
 		return v, nil
 	}
+
 	var lost struct{ Value string }
 	_ = json.Unmarshal(b, &lost) // the advice holds without the reason too
 	return v, fmt.Errorf("%s%s: mend its result and retry the run, which calls it again with the same key; "+

@@ -102,8 +102,8 @@ func Schedule(cron, zone string) Option {
 	})
 }
 
-// SkipMissed keeps a [Schedule] from making up for the due times at which no master ran the program. A due time is left
-// out once it is a minute old, or the next one has come.
+// SkipMissed keeps a [Schedule] from starting the runs that were due while no master ran the program. A due time is
+// left out once it is a minute old, or the next one has come.
 func SkipMissed() Option {
 	return option(func(w *flowapi.Workflow) error {
 		w.SkipMissed = true

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// A goroutine ignores ErrSuspended if it has received that so often, and still calls steps so long afterwards.
+// A goroutine counts as ignoring ErrSuspended if it has received that error ignoredAfter times, and still calls steps
+// ignoredFor later.
 const (
 	ignoredAfter = 10
 	ignoredFor   = 2 * time.Second
@@ -16,7 +17,7 @@ const (
 // refusals are the calls of one goroutine that have returned ErrSuspended.
 type refusals struct {
 	count int
-	since time.Time // of the call with the number ignoredAfter
+	since time.Time // the time of the call with the number ignoredAfter
 }
 
 // refuse returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as
@@ -26,10 +27,12 @@ func (a *attempt) refuse(ctx context.Context, e *entry) error {
 	if e.open {
 		a.noteUnfinished(ctx, e.name)
 	}
+
 	loop := e.goroutine
-	if loop != ofWorkflow { // a worker of a pool has a name for each item, and ends by itself
+	if loop != ofWorkflow { // a worker of a pool uses another step name for each item, and ends by itself
 		loop += " " + e.name
 	}
+
 	r := a.refused[loop]
 	r.count++
 	if r.count <= ignoredAfter {
@@ -37,6 +40,7 @@ func (a *attempt) refuse(ctx context.Context, e *entry) error {
 	}
 	a.refused[loop] = r
 	a.mu.Unlock()
+
 	if r.count > ignoredAfter && time.Since(r.since) > ignoredFor {
 		slog.Warn("flow: a goroutine is ended, because it ignores ErrSuspended; return the errors of Step and Sleep",
 			"workflow", a.task.Workflow, "id", a.task.ID, "step", e.name)

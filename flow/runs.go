@@ -135,6 +135,7 @@ func runState(s flowapi.RunState) RunState {
 		Result:  s.Result,
 		Partial: s.Partial,
 	}
+
 	if s.WakesMs != 0 {
 		state.Wakes = time.UnixMilli(s.WakesMs)
 	}

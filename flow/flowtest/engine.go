@@ -16,7 +16,7 @@ import (
 const (
 	pollEvery = 200 * time.Microsecond
 	glance    = 950 * time.Millisecond // a shorter wait only looks at a run, so no time is skipped for it
-	maxSkips  = 2000                   // in one wait, so that an endless loop fails its test
+	maxSkips  = 2000                   // how often one wait skips time at most, so that an endless loop fails its test
 )
 
 // engine is the real engine as a test sees it.
@@ -31,22 +31,26 @@ func (e *engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, erro
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < glance {
 		return e.Engine.Wait(ctx, r)
 	}
+
 	for moved, skips := time.Now(), 0; skips <= maxSkips && ctx.Err() == nil; time.Sleep(pollEvery) {
-		// The run may end until all are at rest, and no time must be skipped after that.
+		// The run can end at any moment until all runs are at rest, and no time must be skipped after its end.
 		_, busy, stuck := e.Skip(0)
 		if !e.Unfinished(r) {
 			return e.Engine.Wait(ctx, r)
 		}
+
 		if stuck == nil {
 			moved = time.Now()
 		} else if time.Since(moved) >= e.patience {
 			return flowapi.Outcome{}, fmt.Errorf("no run can go on: %w", stuck)
 		}
+
 		if !busy && stuck == nil {
-			_, _, _ = e.Skip(flow.Forever) // the next round sees an error
+			_, _, _ = e.Skip(flow.Forever) // if this fails, the next round receives the error
 			skips++
 		}
 	}
+
 	if ctx.Err() != nil {
 		return flowapi.Outcome{State: flowapi.Running}, nil
 	}
@@ -59,6 +63,7 @@ func (e *engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 	for i, f := range w.Workflows {
 		w.Workflows[i] = flowapi.Workflow{Name: f.Name, Concurrency: f.Concurrency, Retry: f.Retry}
 	}
+
 	return e.Engine.Work(ctx, w, func(t flowapi.Task) error {
 		if e.replays != nil && t.Type == flowapi.TaskRun {
 			e.replays.begin(t)
@@ -74,6 +79,7 @@ func (e *engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 		_, err := e.Engine.Report(ctx, flowapi.Report{Op: flowapi.OpGiveUp, Attempt: r.Attempt, Error: why})
 		return flowapi.Answer{}, err
 	}
+
 	if e.replays == nil {
 		return e.Engine.Report(ctx, r)
 	}

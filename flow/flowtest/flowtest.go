@@ -63,6 +63,7 @@ func Run[In, Out any](t testing.TB, w *flow.Workflow[In, Out], in In, options ..
 	i := open(t, append([]Option{With(w)}, options...))
 	defer i.close()
 	i.host.Close() // only the context leads to this engine, so a parallel test with New is not disturbed
+
 	if err := w.Start(i.ctx, runID, in); err != nil {
 		return out, err
 	}
@@ -71,6 +72,7 @@ func Run[In, Out any](t testing.TB, w *flow.Workflow[In, Out], in In, options ..
 			return out, err
 		}
 	}
+
 	i.serve()
 	return w.Wait(i.ctx, runID)
 }
@@ -119,14 +121,17 @@ func open(t testing.TB, options []Option) *Instance {
 	for _, o := range options {
 		o(&i.settings)
 	}
+
 	inner, err := enginetest.Open()
 	if err != nil {
 		t.Fatalf("flowtest: %v", err)
 	}
+
 	i.engine = &engine{Engine: inner}
 	if i.replay {
 		i.engine.replays = newReplays()
 	}
+
 	cfg := flow.HostConfig{Workflows: i.workflows, Cluster: fmt.Sprintf("%p", i), Engine: i.engine, Leads: inner.Leads}
 	if i.host, err = flow.NewHost(cfg); err != nil {
 		_ = inner.Close()

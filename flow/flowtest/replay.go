@@ -10,7 +10,7 @@ import (
 // maxFutile is how many attempts in a row may call only new steps. Parallel branches can cause a few.
 const maxFutile = 200
 
-// replays lets a step begin, or a run end, only when a second attempt has come to the same.
+// replays lets a step begin, or a run end, only when a second attempt has sent the same report.
 type replays struct {
 	mu        sync.Mutex // guards the maps, and all that they point to
 	byRun     map[[2]string]*rehearsal
@@ -19,11 +19,11 @@ type replays struct {
 
 // rehearsal has what the attempts of one run have requested.
 type rehearsal struct {
-	repeated map[string]bool // by step
+	repeated map[string]bool // whether a second attempt has requested each step
 	over     map[string]bool // the sleeps and waits that have ended
 	end      string
 	futile   int  // attempts since a step was last repeated
-	erred    bool // a step has failed, so parallel ones may be skipped
+	erred    bool // whether a step has failed, so that parallel ones may be skipped
 }
 
 func newReplays() *replays {
@@ -33,10 +33,12 @@ func newReplays() *replays {
 func (p *replays) begin(t flowapi.Task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	run := [2]string{t.Workflow, t.ID}
 	if p.byRun[run] == nil {
 		p.byRun[run] = &rehearsal{repeated: map[string]bool{}, over: map[string]bool{}}
 	}
+
 	p.byAttempt[t.Attempt] = p.byRun[run]
 	p.byRun[run].futile++
 	for _, o := range t.Steps {
@@ -44,10 +46,11 @@ func (p *replays) begin(t flowapi.Task) {
 	}
 }
 
-// admit returns whether the engine is to receive a report, which it may replace.
+// admit reports whether the engine is to receive a report. It may replace the report.
 func (p *replays) admit(r *flowapi.Report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	switch h := p.byAttempt[r.Attempt]; {
 	case r.Op == flowapi.OpSleep && h.over[r.Step]: // a replay asks again for a timeout, which is no progress
 	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
@@ -78,6 +81,7 @@ func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
 	if r.Op == flowapi.OpComplete {
 		end = string(r.Result)
 	}
+
 	if h.end == "" {
 		h.end = end
 		return flowapi.Report{Attempt: r.Attempt, Op: flowapi.OpSuspend}
@@ -85,6 +89,7 @@ func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
 	if h.end != end {
 		return differs(r, fmt.Sprintf("it returns %.200s, and not %.200s", end, h.end))
 	}
+
 	for slot, repeated := range h.repeated {
 		if !repeated && !h.erred && r.Op == flowapi.OpComplete {
 			return differs(r, "it does not call "+slot)

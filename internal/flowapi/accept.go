@@ -1,7 +1,8 @@
 package flowapi
 
-// AcceptAdvice ends the reason of an OpGiveUp if the run would have gone on with the same fingerprint. After a retry of
-// such a run Task.Code is [AnyCode]. No other retry has that effect, because a renamed step would run twice.
+// AcceptAdvice ends the reason of an OpGiveUp if the run would have gone on had the program's fingerprint been the
+// same. After a retry of such a run, Task.Code is [AnyCode]. No other retry has that effect, because a renamed step
+// would run twice.
 const AcceptAdvice = "; if no step was renamed or removed, retry the run, which accepts the present code"
 
 // AnyCode is a Task.Code that fits every program.

@@ -1,5 +1,5 @@
 package flowapi
 
-// EngineKey is the key of an [Engine] in a context. Package flow uses that one in place of those that the workflow is
-// registered with, so that parallel tests can each have their own.
+// EngineKey is the key of an [Engine] in a context. Package flow uses that engine in place of those with which the
+// workflow is registered, so that each parallel test can have its own.
 type EngineKey struct{}

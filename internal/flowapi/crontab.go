@@ -15,6 +15,7 @@ func withSundayAsZero(expression string) string {
 	if len(fields) < 5 {
 		return strings.TrimSpace(expression)
 	}
+
 	items := strings.Split(fields[len(fields)-1], ",")
 	for i, item := range items {
 		span, step := splitStep(item)
@@ -22,21 +23,25 @@ func withSundayAsZero(expression string) string {
 		if !isRange {
 			to = from
 		}
+
 		first := weekday(from)
 		last := weekday(to)
 		if first == 7 && last > 0 && last < 7 {
 			items[i] = "0" + item[len(from):]
 		}
+
 		endsWeek := last == 7 || (last == 0 && first > 0)
 		if !endsWeek || first < 0 || step < 1 {
 			continue
 		}
+
 		var days []string
 		for day := first; day <= 7; day += min(step, 8) {
 			days = append(days, strconv.Itoa(day%7))
 		}
 		items[i] = strings.Join(days, ",")
 	}
+
 	fields[len(fields)-1] = strings.Join(items, ",")
 	return strings.Join(fields, " ")
 }
@@ -73,6 +78,7 @@ func explainCron(expression string, err error) error {
 	fields := strings.Fields(expression)
 	rest, unread := strings.CutPrefix(err.Error(), "failed to parse int from ") // the parser has no types of errors
 	word, _, _ := strings.Cut(rest, ": ")
+
 	switch {
 	case endsWithYear(fields):
 		return errors.New(noYear)
@@ -100,6 +106,7 @@ func (w Workflow) ScheduleWarning() string {
 	} else if len(fields) == 5 {
 		fields = slices.Insert(fields, 0, "0")
 	}
+
 	day := fields[3]
 	weekdays := fields[5]
 	restricts := func(field string) bool { return !slices.Contains([]string{"*", "?", "*/1"}, field) }
@@ -121,6 +128,7 @@ func stepWarning(fields []string) string {
 		name string
 		size int
 	}{{"minute", 60}, {"hour", 60}, {"day", 24}, {"month", 31}, {"year", 12}, {"week", 7}}
+
 	for i, period := range periods {
 		for item := range strings.SplitSeq(fields[i], ",") {
 			span, step := splitStep(item)
