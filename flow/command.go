@@ -63,7 +63,7 @@ func Run(ctx context.Context, workflows ...Definition) error {
 		}
 
 		// This instance is no longer master. If the process keeps running, poll until it is master again.
-		pause(ctx, 100*time.Millisecond) // the term has ended, and a program that lives on waits for the next
+		pause(ctx, 100*time.Millisecond)
 	}
 	return nil
 }

@@ -51,8 +51,12 @@ func (p *replays) admit(r *flowapi.Report) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	switch h := p.byAttempt[r.Attempt]; {
-	case r.Op == flowapi.OpSleep && h.over[r.Step]: // a replay asks again for a timeout, which is no progress
+	h := p.byAttempt[r.Attempt]
+	if r.Op == flowapi.OpSleep && h.over[r.Step] { // a replay asks again for a timeout, which is no progress
+		return true
+	}
+
+	switch {
 	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
 		_, seen := h.repeated[r.Step]
 		h.repeated[r.Step] = seen

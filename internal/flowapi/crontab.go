@@ -103,7 +103,8 @@ func (w Workflow) ScheduleWarning() string {
 	fields := strings.Fields(w.Cron)
 	if len(fields) < 5 {
 		return ""
-	} else if len(fields) == 5 {
+	}
+	if len(fields) == 5 {
 		fields = slices.Insert(fields, 0, "0")
 	}
 
