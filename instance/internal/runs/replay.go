@@ -1,0 +1,98 @@
+package runs
+
+import "github.com/interlok-ha/interlok-ha/internal/flowapi"
+
+// replay reads the journal, and returns the task for the attempt.
+func (a *attempt) replay(events []Event) flowapi.Task {
+	task := flowapi.Task{
+		Type:     flowapi.TaskRun,
+		Level:    flowapi.Level,
+		Attempt:  a.id,
+		Workflow: a.run.queue.name,
+		ID:       a.run.id(),
+		Steps:    map[string]flowapi.Outcome{},
+	}
+
+	failed := unhandled{}
+	unsure := false     // whether a step may have followed an error without leaving a trace, because its master died
+	var sleeps []string // the sleeps that followed an error; after a retry, their numbers may belong to other sleeps
+	timedOut := map[string]*step{}
+
+	for _, e := range events {
+		failed.note(&e)
+		// an earlier release has run the failed step again
+		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed {
+			delete(task.Steps, e.Step)
+		}
+
+		switch {
+		case e.Type == EventStarted:
+			task.Input = e.Value
+			task.Form = e.Form
+		case e.Type == EventSignal:
+			a.inbox.add(e)
+		case e.Type == EventRecalled:
+			for _, slot := range a.inbox.recall(e.Step) {
+				delete(task.Steps, slot)
+			}
+		case e.Signal != "":
+			a.inbox.noteReader(e.Signal, e.Step)
+			task.Steps[e.Step] = a.inbox.letters[e.Signal].Outcome
+			delete(timedOut, e.Step)
+			delete(a.steps, e.Step)
+		case e.Type == EventCompleted:
+			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value, Call: e.Call}
+			if s := a.steps[e.Step]; s != nil && len(s.awaited) > 0 {
+				timedOut[e.Step] = s
+			}
+			delete(a.steps, e.Step)
+		case e.Type == EventReopened && timedOut[e.Step] != nil:
+			a.steps[e.Step] = timedOut[e.Step]
+			delete(timedOut, e.Step)
+			delete(task.Steps, e.Step)
+		case e.Type == EventError && e.Permanent:
+			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Failed, Error: e.Error, Call: e.Call}
+		case e.Type == EventError:
+			a.step(e.Step).failures++
+			a.step(e.Step).due = e.Until
+		case e.Type == EventSleep:
+			a.step(e.Step).noteSleep(e, a.inbox.total)
+			if failed.precede(e.Step) {
+				sleeps = append(sleeps, e.Step)
+			}
+		case e.Type == EventInterrupted:
+			unsure = len(failed) > 0
+		case e.Type == flowapi.Failed: // the function has called all steps that follow the error
+			unsure = false
+		case e.Type == EventRetried:
+			if !unsure && len(failed) > 0 {
+				for slot := range failed {
+					delete(task.Steps, slot)
+				}
+				for _, slot := range sleeps {
+					delete(a.steps, slot)
+				}
+			}
+			sleeps = nil
+			for _, s := range a.steps {
+				if s.failures > 0 {
+					*s = step{}
+				}
+			}
+		}
+	}
+
+	a.holdTimeouts(&task, timedOut, events)
+	return task
+}
+
+// triedCalls returns the last recorded call of each step that has no outcome.
+func triedCalls(events []Event, outcomes map[string]flowapi.Outcome) map[string]flowapi.Call {
+	calls := map[string]flowapi.Call{}
+	for _, e := range events {
+		if _, settled := outcomes[e.Step]; !settled && e.Digest != "" {
+			calls[e.Step] = e.Call
+		}
+	}
+	return calls
+}
