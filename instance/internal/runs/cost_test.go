@@ -24,7 +24,7 @@ func BenchmarkRun(b *testing.B) {
 	must(c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
 	m, _ := mirror.New(mirror.Config{Cache: c})
 	e, _ := New(Config{Cache: c, Get: m.Get, Master: func() bool { return true }, Other: func() string { return "" }})
-	e.store.held = func(context.Context, cache.Pos) error { return nil }
+	e.store.awaitCommit = func(context.Context, cache.Pos) error { return nil }
 	e.Open()
 	defer e.End()
 	ctx, tasks := b.Context(), make(chan flowapi.Task, 1)

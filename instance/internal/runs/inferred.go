@@ -19,7 +19,7 @@ import (
 // stamps of an attempt grow, even if the clock is set back.
 func (a *attempt) stamp() int64 {
 	now := time.Now().UnixMilli()
-	if !a.erred {
+	if !a.hasPermanentError {
 		a.latest = max(a.latest, now)
 		return 0
 	}

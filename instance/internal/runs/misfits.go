@@ -50,9 +50,9 @@ func retriedMisfits(events []Event) (signals []string) {
 // replacementsFor returns the later signals of a name that a wait can reach by skipping only those without a key.
 func (in *inbox) replacementsFor(signal string) (later []flowapi.Outcome) {
 	name, number := flowapi.SplitSignal(signal)
-	for ; in.letters[signal].keyless && number < in.count[name]; number++ {
+	for ; in.signals[signal].keyless && number < in.count[name]; number++ {
 		signal = name + "#" + strconv.Itoa(number+1)
-		later = append(later, in.letters[signal].Outcome)
+		later = append(later, in.signals[signal].Outcome)
 	}
 	return later
 }

@@ -37,7 +37,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 			}
 		case e.Signal != "":
 			a.inbox.noteReader(e.Signal, e.Step)
-			task.Steps[e.Step] = a.inbox.letters[e.Signal].Outcome
+			task.Steps[e.Step] = a.inbox.signals[e.Signal].Outcome
 			delete(timedOut, e.Step)
 			delete(a.steps, e.Step)
 		case e.Type == EventCompleted:

@@ -23,7 +23,7 @@ func timeoutOf(r flowapi.Report) int64 { return min(max(0, r.Ms), maxWaitMs) }
 // noteSleep records that the sleep or wait of an event has begun, when the run had so many signals.
 func (s *step) noteSleep(e Event, signals int) {
 	s.due = e.Until
-	s.earlier = signals
+	s.earlierSignals = signals
 	s.timeoutMs = e.Until - e.At
 
 	s.awaited = e.Awaits
@@ -87,10 +87,10 @@ func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, ev
 		return
 	}
 
-	a.held = map[string]*heldTimeout{}
+	a.heldTimeouts = map[string]*heldTimeout{}
 	for slot := range lastCompleted(events) {
 		if wait := timedOut[slot]; wait != nil {
-			a.held[flowapi.PathOf(slot)] = &heldTimeout{slot: slot, wait: wait}
+			a.heldTimeouts[flowapi.PathOf(slot)] = &heldTimeout{slot: slot, wait: wait}
 			delete(task.Steps, slot)
 		}
 	}
@@ -98,7 +98,7 @@ func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, ev
 
 // confirmTimeout reports whether r is about a wait whose held timeout still counts.
 func (a *attempt) confirmTimeout(r flowapi.Report) bool {
-	held := a.held[flowapi.PathOf(r.Step)]
+	held := a.heldTimeouts[flowapi.PathOf(r.Step)]
 	if held == nil || held.slot != r.Step || held.wait.isReplacedBy(r) {
 		return false
 	}
@@ -111,10 +111,10 @@ func (a *attempt) confirmTimeout(r flowapi.Report) bool {
 // those waits in the code, or replaces one. In the journal it would seem to follow from their timeouts.
 func (t *term) reopenWaits(a *attempt, slot string) {
 	reopen := func(branch string) {
-		if held := a.held[branch]; held != nil && !held.confirmed {
+		if held := a.heldTimeouts[branch]; held != nil && !held.confirmed {
 			t.record(a.run, Event{Type: EventReopened, Step: held.slot})
 			a.steps[held.slot] = held.wait
-			delete(a.held, branch)
+			delete(a.heldTimeouts, branch)
 		}
 	}
 
