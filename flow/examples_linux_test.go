@@ -21,7 +21,7 @@ func TestExamplesSurviveAKill(t *testing.T) {
 	const source = "../examples/workflows/"
 	built := t.TempDir() + "/"
 	if out, err := exec.Command("go", "build", "-o", built, source+"...").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the examples do not build: %v\n%s", err, out)
 	}
 	var all sync.WaitGroup
 	for name, want := range map[string]string{

@@ -140,7 +140,7 @@ func TestResultOfASuspendedCallIsIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := w.Wait(t.Context(), "1"); got != 0.5 {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("the run returns %v, %v; want 0.5", got, err)
 	}
 }
 

@@ -18,7 +18,7 @@ func TestComputedFieldsAreReadBack(t *testing.T) {
 	}
 	b, _ := encode("it", cart{Prices: map[string][]price{"a": {{5}}}})
 	if got, err := decode[cart](b); err != nil || got.Prices["a"][0].Cents != 5 {
-		t.Error(got, err)
+		t.Errorf("the cart is read as %+v, %v; want a price of 5 cents", got, err)
 	}
 	if _, err := decode[struct{ Renamed int }]([]byte(`{"Cents":5}`)); err == nil {
 		t.Error("a field was lost without an error")
@@ -44,7 +44,7 @@ func TestComputedFieldsHideNoRenamedOne(t *testing.T) {
 	} {
 		_, err := decode[order]([]byte(stored))
 		if (err != nil) != lost || lost && err.Error() != `json: unknown field "Amount"` {
-			t.Errorf("%s: %v", stored, err)
+			t.Errorf("decoding %s gives the error %v; want one about the field Amount: %t", stored, err, lost)
 		}
 	}
 }

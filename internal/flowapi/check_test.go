@@ -28,7 +28,7 @@ func TestScheduleWhenTheClocksChange(t *testing.T) {
 			due = append(due, at.UTC().Format("02 15:04"))
 		}
 		if got := strings.Join(due, ", "); got != tt.want {
-			t.Errorf("%+v: %s", tt, got)
+			t.Errorf("the due times of %+v are %s, want %s", tt, got, tt.want)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func FuzzPeekHeaderAgreesWithHeaderOf(f *testing.F) {
 		m.Payload, _ = json.Marshal(Header{Format: format, State: state, Created: created, Result: []byte("1")})
 		m.Payload = m.Payload[:len(m.Payload)-1] // only the quick way can read this
 		if gotState, gotCreated, ok := PeekHeader(&m); !ok || gotState != state || gotCreated != created {
-			t.Errorf("%s: %q, %d", m.Payload, gotState, gotCreated)
+			t.Errorf("PeekHeader(%s) = %q, %d; want %q, %d", m.Payload, gotState, gotCreated, state, created)
 		}
 	})
 }

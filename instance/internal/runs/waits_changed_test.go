@@ -84,7 +84,9 @@ func TestChangedWaitKeepsItsDeadlineUnlessItIsAnotherOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var s ledger
-				code := func(w wait) part { return waitFor(w.timeout, s.step("close", nil), strings.Fields(w.signals)...) }
+				code := func(w wait) part {
+					return waitFor(w.timeout, s.step("close", nil), strings.Fields(w.signals)...)
+				}
 				l, _, deploy := deployed(t, code(tt.before))
 				time.Sleep(time.Second)
 
