@@ -131,6 +131,43 @@ func (n *tinyNode) story(id string) ledger.Story {
 	return record.Story()
 }
 
+// fillTwice stores done messages until the cache has been full for as long as it took to fill it. It returns how many
+// the cache had after its first eviction, and how many it has in the end.
+func (n *tinyNode) fillTwice(store func(id string)) (atFirst, inTheEnd int) {
+	for i := 0; atFirst == 0 || i < 2*atFirst; i++ {
+		store(fmt.Sprintf("order-%06d", i))
+
+		inTheEnd = n.mirror.fill().Records
+		if atFirst == 0 && inTheEnd <= i {
+			atFirst = inTheEnd
+		}
+	}
+	return atFirst, inTheEnd
+}
+
+func TestStoriesDisplaceNoIDs(t *testing.T) {
+	var want int
+	withSmallMemory(t, 0, func(a *tinyNode) {
+		a.shipAfterFailures("sample", 1)
+		sample, _ := a.mirror.Get("sample")
+		sample.story = nil
+
+		_, want = a.fillTwice(func(id string) {
+			sample.ID = id
+			_, err := a.mirror.put(&sample)
+			succeeds(a.t, err)
+		})
+	})
+
+	withSmallMemory(t, 100_000, func(a *tinyNode) {
+		atFirst, inTheEnd := a.fillTwice(func(id string) { a.shipAfterFailures(id, 2) })
+		if 100*atFirst < 97*want || 100*inTheEnd < 98*want {
+			t.Errorf("the cache had %d ids when it became full and %d in the end, want about %d",
+				atFirst, inTheEnd, want)
+		}
+	})
+}
+
 func TestStoryIsKeptWhileMemoryIsAmple(t *testing.T) {
 	const messages = 600
 	for name, c := range map[string]struct {
