@@ -15,6 +15,7 @@ func TestExamples(t *testing.T) {
 	shown := map[string]bool{
 		"Step_Name": true, "Step_Instance": true, "Step_Kind": true, "Step_Fenced": true, "Step_String": true,
 		"Step_Once": true, "Kind_String": true, "Phase_String": true,
+		"Step_ForAdapter": true, // only the project's adapters call it
 	}
 	var want []string
 	entries, err := os.ReadDir(".")
