@@ -44,14 +44,14 @@ func (r *Record) HasOverruledCancel() bool { return r.OverruledCancel != 0 && !r
 // KeyOf returns the idempotency key of one of the message's effects.
 func (r *Record) KeyOf(e Effect) string { return Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) }
 
-// conflictError is the error of a request that httphook.Middleware has answered with 409. Released programs declare
+// ConflictError is the error of a request that httphook.Middleware has answered with 409. Released programs declare
 // that status in no other way.
-const conflictError = "status 409"
+const ConflictError = "status 409 Conflict"
 
 // IsSettledConflict reports whether the last attempt of a request has run to its end and answered 409, its undos have
 // succeeded, and all outcomes are known. That status is not final, but a further delivery would change nothing.
 func (r *Record) IsSettledConflict() bool {
-	isConflict := r.Conflict || (r.Fingerprint != "" && r.Error == conflictError)
+	isConflict := r.Conflict || (r.Fingerprint != "" && r.Error == ConflictError)
 	if !isConflict || r.Open {
 		return false
 	}

@@ -131,7 +131,7 @@ func (o *lossyOrder) handle(ctx context.Context) error {
 	if profiler.Undo(ctx, "refund", "payment", refund) == nil && !o.unanswered["refund"] {
 		o.refunded = true
 	}
-	return []error{profiler.Permanent(err), errors.New("status 409")}[o.dice.IntN(2)]
+	return []error{profiler.Permanent(err), errors.New("status 409 Conflict")}[o.dice.IntN(2)]
 }
 
 func (o *lossyOrder) effect(ctx context.Context, name, id string) error {

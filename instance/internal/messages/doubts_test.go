@@ -224,11 +224,11 @@ func TestRefundedRequestWithAConflictNeedsNoOperator(t *testing.T) {
 		status           string
 		isReported       bool
 	}{
-		"sold out":               {errDeclined, nil, "status 409", false},
+		"sold out":               {errDeclined, nil, "status 409 Conflict", false},
 		"another status":         {errDeclined, nil, "status 502", true},
-		"an unknown outcome":     {io.EOF, nil, "status 409", true},
-		"a refund that fails":    {errDeclined, io.EOF, "status 409", true},
-		"an interrupted attempt": {errDeclined, errCutOff, "status 409", true},
+		"an unknown outcome":     {io.EOF, nil, "status 409 Conflict", true},
+		"a refund that fails":    {errDeclined, io.EOF, "status 409 Conflict", true},
+		"an interrupted attempt": {errDeclined, errCutOff, "status 409 Conflict", true},
 	} {
 		m := newMaster(t)
 		request := delivery.WithExchange(t.Context(), &delivery.Exchange{Fingerprint: "f"})
