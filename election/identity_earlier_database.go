@@ -68,33 +68,39 @@ func (m *membership) latestStepDownFor(p *heartbeat.Packet) time.Duration {
 	return m.now + p.Lease() - listened - timeToStopWork
 }
 
-// evidenceDueAt returns when this instance next stops waiting for the evidence of an old machine.
-func (m *membership) evidenceDueAt() time.Duration {
-	next := never
+// evidenceDueAt returns until when this master may work without the evidence for which it waits. That limits its guard,
+// because the work has to end in time also if this process is paused.
+func (m *leadership) evidenceDueAt() time.Duration {
+	dueAt := never
+	if m.votersAgreed() || !m.needsVotes() {
+		return dueAt
+	}
+
 	for _, o := range m.oldMachines {
-		if o.database.dueAt > m.now {
-			next = min(next, o.database.dueAt)
+		isAwaited := m.now < o.database.dueAt && !m.readsSameRegister(o)
+		if isAwaited && m.oldVotesSuffice(o, false) {
+			dueAt = min(dueAt, o.database.dueAt)
 		}
 	}
-	return next
+	return dueAt
+}
+
+// readsSameRegister reports whether the old machine o was seen to read the register that this instance uses now.
+func (m *membership) readsSameRegister(o oldMachine) bool {
+	database := m.database()
+	return database != nil && o.database.register == database.Mark
 }
 
 // discountsDatabase reports whether the vote of the witness database is left out of those of the old machines. Each of
 // them must read this instance's register, or have just started beside a master that has the register's vote.
 func (m *leadership) discountsDatabase() bool {
-	database := m.database()
-	if database == nil || !m.dependsOnDatabase() {
-		return false
-	}
-
 	for _, o := range m.oldMachines {
-		readsSameRegister := o.database.register == database.Mark
 		isAwaited := m.now < o.database.dueAt && m.hasDatabaseVote()
-		if !readsSameRegister && !isAwaited {
+		if !isAwaited && !m.readsSameRegister(o) {
 			return false
 		}
 	}
-	return true
+	return m.dependsOnDatabase()
 }
 
 // database returns the peer that stands for the witness database, or nil.

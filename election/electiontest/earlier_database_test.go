@@ -48,6 +48,7 @@ func TestOldMachineWithDatabase(t *testing.T) {
 		"the old database survives":                   otherDatabase + boots + "21.1s expect none; 30s expect master b",
 		"the old machine falls silent as it boots": otherDatabase + boots + "20.1s cut b>a; 21.1s expect none; " +
 			"21.1s crash a",
+		"the master is paused while it waits": otherDatabase + boots + "20.75s pause a 2s; 21.1s expect none",
 		"the first packets of the old machine are lost": otherDatabase + works + "20s cut b>a; 20s start b; " +
 			"20.5s heal; 20.7s cut b>a; 21.1s expect none; 21.1s crash a",
 		"a peer relays the master": "node c witness; " + otherDatabase + relay + works + "19s start c; 20s start b; " +
