@@ -97,5 +97,5 @@ func TestReference(t *testing.T) {
 	for _, a := range attackers {
 		page += manual.Row(a.name, manual.Code(a.shows))
 	}
-	manual.Generated(t, "docs/reference/attacks.md", page)
+	manual.Generated(t, "docs/dev/attacks.md", page)
 }

@@ -36,5 +36,5 @@ func TestReference(t *testing.T) {
 		slices.Sort(imports[dir])
 		page += manual.Row(manual.Code(dir), purposes[dir], manual.Code(slices.Compact(imports[dir])...))
 	}
-	manual.Generated(t, "docs/reference/packages.md", page)
+	manual.Generated(t, "docs/dev/packages.md", page)
 }
