@@ -109,7 +109,7 @@ func (r *trial) awaitWaits(before map[string]admin.Message) map[string]admin.Mes
 	waiting := map[string]admin.Message{}
 	lab.Wait(r.t, "the waits of all runs", time.Minute, func() bool {
 		for _, m := range r.messages("?phase=waiting") {
-			if m.Attempts > before[m.ID].Attempts {
+			if m.Workflow == "orders" && m.Attempts > before[m.ID].Attempts {
 				waiting[m.ID] = m
 			}
 		}
@@ -131,16 +131,13 @@ func (r *trial) endWaits() {
 	r.awaitEnd(changedWaits...)
 }
 
-// The machines are upgraded, put back and upgraded again, while the runs wait.
+// The release begins the runs, and today's instance resumes them with changed code. Then either of them finishes.
 func TestWaitsGoOnAcrossReleases(t *testing.T) {
 	system.Test(t)
 	latest := strings.TrimSpace(latestRelease)
-	released, releasedSource := programOf(t, latest), sourceOf(t, latest)
+	released := programOf(t, latest)
+	command := []string{userProgram{name: "waits"}.build(t, must(filepath.Abs("../..")), lab.Binary())}
 	t.Parallel()
-
-	script := must(filepath.Abs(filepath.Join(programsDir, "pywaits", "main.py")))
-	library := filepath.Join(releasedSource, "clients/python/src")
-	command := []string{"env", "PYTHONPATH=" + library, "python3", "-uB", script}
 
 	for name, last := range map[string]string{"today finishes": lab.Binary(), "the release finishes": released} {
 		t.Run(name, func(t *testing.T) {
@@ -148,6 +145,9 @@ func TestWaitsGoOnAcrossReleases(t *testing.T) {
 			r := newTrial(t, userProgram{}, released, command)
 			r.start()
 			begun := r.startWaits()
+			r.startRun("prices", "held")
+			r.do("messages", "send", "held", "cents", `"15"`)
+			r.awaitEnd("held")
 
 			r.create("second-release")
 			r.binary = lab.Binary()
@@ -157,14 +157,22 @@ func TestWaitsGoOnAcrossReleases(t *testing.T) {
 				t.Errorf("the added wait ends in %v, want its own two hours", got)
 			}
 
+			r.do("messages", "send", "held", "cents", "16")
+			r.do("messages", "retry", "held")
+			lab.Wait(t, "the skipped signal", time.Minute, func() bool {
+				return strings.Contains(r.do("messages", "show", "held"), "signal, skipped")
+			})
+
 			r.binary = last
-			r.restart(syscall.SIGKILL)
+			r.restart(syscall.SIGTERM)
 			for id, m := range r.wakeWaits(resumed) {
 				if got, want := deadlineOf(m), deadlineOf(resumed[id]); !got.Equal(want) {
 					t.Errorf("the wait of %s ends at %v, want %v", id, got, want)
 				}
 			}
 
+			r.do("messages", "send", "held", "released")
+			r.await("prices/held/announce#1 16", 1)
 			r.endWaits()
 			if got, want := r.count("orders/"), len(changedWaits)+1; got != want {
 				t.Errorf("the runs have announced %d signals, want %d: %q", got, want, r.printed())

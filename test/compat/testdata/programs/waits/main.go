@@ -82,7 +82,7 @@ var orders = flow.Define("orders", func(ctx context.Context, _ int) (bool, error
 	return true, nil
 }, flow.Attempts(1))
 
-// prices reads a number. In the second release, the run "mended" also reads a text.
+// prices reads a number. In the second release, the run "mended" also reads a text. The run "held" then waits again.
 var prices = flow.Define("prices", func(ctx context.Context, _ int) (_ bool, err error) {
 	var cents any
 	if isSecondRelease && flow.ID(ctx) == "mended" {
@@ -92,6 +92,12 @@ var prices = flow.Define("prices", func(ctx context.Context, _ int) (_ bool, err
 	}
 	if err != nil {
 		return false, err
+	}
+
+	if flow.ID(ctx) == "held" {
+		if _, err := flow.Signal[any]("released").Receive(ctx, time.Hour); err != nil {
+			return false, err
+		}
 	}
 	return true, announce(ctx, cents)
 })
