@@ -27,7 +27,8 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		at = own
 		n.own.Store(&own)
 	case at.IsUnspecified():
-		if at = netip.IPv6Unspecified(); own.Is4() {
+		at = netip.IPv6Unspecified()
+		if own.Is4() {
 			at = netip.IPv4Unspecified()
 		}
 		advertise = netip.AddrPortFrom(own, 0)

@@ -29,7 +29,8 @@ func (n *Node) watchFounding(ctx context.Context) error {
 		n.tell(n.founders())
 		return n.view().Founded
 	})
-	if n.founded.Store(founded); founded {
+	n.founded.Store(founded)
+	if founded {
 		_ = os.Remove(statedir.Founder(n.s.StateDir)) // only the machine of init has the file
 	}
 	return nil

@@ -50,9 +50,13 @@ func throttledTime(root string) (total time.Duration) {
 		// A line is ID:CONTROLLERS:PATH, and names no controllers for version 2 of cgroups.
 		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
 		controllers, path, _ := strings.Cut(line, ":")
-		dir, key, unit := filepath.Join(root, "sys/fs/cgroup"), "\nthrottled_usec ", time.Microsecond
+		dir := filepath.Join(root, "sys/fs/cgroup")
+		key := "\nthrottled_usec "
+		unit := time.Microsecond
 		if slices.Contains(strings.Split(controllers, ","), "cpu") {
-			dir, key, unit = filepath.Join(dir, "cpu"), "\nthrottled_time ", time.Nanosecond
+			dir = filepath.Join(dir, "cpu")
+			key = "\nthrottled_time "
+			unit = time.Nanosecond
 		} else if controllers != "" {
 			continue
 		}

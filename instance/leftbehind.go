@@ -58,5 +58,5 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 // hasMastersLog reports whether this instance is the master, or has received the beginning of its master's term.
 func (n *Node) hasMastersLog() bool {
 	s := n.cache.Status()
-	return s.Master || s.Following.Connected && s.Reign == s.Following.Reign
+	return s.Master || (s.Following.Connected && s.Reign == s.Following.Reign)
 }

@@ -53,8 +53,10 @@ func (w *LogWriter) Write(line []byte) (int, error) {
 // w.missed with their number.
 func (w *LogWriter) write() {
 	w.mu.Lock()
-	lines, gap := w.lines, w.gap
-	w.lines, w.gap = nil, 0
+	lines := w.lines
+	gap := w.gap
+	w.lines = nil
+	w.gap = 0
 	w.mu.Unlock()
 	for line := range bytes.Lines(lines) {
 		if _, err := w.out.Write(line); err != nil {

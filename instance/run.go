@@ -134,7 +134,8 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	for _, warning := range cfg.Settings.Warnings {
 		cfg.Log.Warn().Msg(warning)
 	}
-	cfg.Work, cfg.Stderr = work, os.Stderr
+	cfg.Work = work
+	cfg.Stderr = os.Stderr
 	return New(cfg)
 }
 
@@ -183,7 +184,8 @@ func CheckHere(s *config.Settings) (warnings []string) {
 	}
 	p := protocol.New(protocol.Config{Settings: s})
 	group, port := p.Group()
-	names, what := mcast.Names(s.Network.Interface), "fail"
+	names := mcast.Names(s.Network.Interface)
+	what := "fail"
 	if len(names) > 1 {
 		what = "do without it"
 	}
@@ -208,13 +210,16 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		_, err := exec.LookPath(s.Health.Command[0])
 		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)
 	}
-	e, key, votes := s.Election, "failover.votes", "votes"
+	e := s.Election
+	key := "failover.votes"
+	votes := "votes"
 	if e.Quorum == 1 {
-		key, votes = "failover.quorum", "vote"
+		key = "failover.quorum"
+		votes = "vote"
 	}
 	total := 2*e.Quorum - 1
 	hasMostVotes := e.Quorum > 0 && 2*e.Votes > total && e.Votes <= total
-	votesWithOthers := len(e.Voters) == 0 || len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name)
+	votesWithOthers := len(e.Voters) == 0 || (len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name))
 	warn(p.Features().Voting && hasMostVotes && votesWithOthers, key,
 		"failover.quorum=%d allows %d %s in all: where a second instance has %d too, "+
 			"the one that starts last does not vote",

@@ -84,7 +84,7 @@ func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerVie
 // multicast works. Nobody is excused if more hosts react than there are such peers, because one of them is no peer.
 func (s *senders) excuse(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
 	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
-		return o == probe.Silent || o == probe.Refused && !multicast
+		return o == probe.Silent || (o == probe.Refused && !multicast)
 	})
 	if len(outcomes) > unlisted {
 		return
@@ -105,7 +105,8 @@ func (n *Node) screenPacket(from netip.AddrPort, p *heartbeat.Packet) (drop bool
 // addresses of peers that may be these hosts. Only one goroutine may call it.
 func (n *Node) silentPeers() (silent, unlisted []string) {
 	hosts := n.broadcast.Configured()
-	if silent, _ = n.senders.silent(hosts, nil); len(silent) == 0 {
+	silent, _ = n.senders.silent(hosts, nil)
+	if len(silent) == 0 {
 		return nil, nil
 	}
 	// The list may contain this instance, whose own packets are dropped.

@@ -157,7 +157,8 @@ func (n *Node) reportForgetting() {
 	w := n.witness
 	w.mu.Lock()
 	before, seen := w.reported, w.voter.Forgetting()
-	if w.reported = seen; seen.Times > before.Times {
+	w.reported = seen
+	if seen.Times > before.Times {
 		w.forgotAt = time.Now()
 	}
 	w.mu.Unlock()

@@ -37,7 +37,8 @@ var settingNames = sync.OnceValue(func() (names []string) {
 // Differences compares the reports, which are given by the names of their instances. Each setting is compared among
 // those that use it, so a witness also finds a difference between two candidates.
 func Differences(reports map[string]peerinfo.Report) (list []Difference) {
-	names, key := slices.Sorted(maps.Keys(reports)), CommonKey(reports)
+	names := slices.Sorted(maps.Keys(reports))
+	key := CommonKey(reports)
 	for _, setting := range settingNames() {
 		var groups []group
 		for _, name := range names {
@@ -64,7 +65,8 @@ func CommonKey(reports map[string]peerinfo.Report) string {
 	accepted := map[string]int{}
 	for _, r := range reports {
 		for key := range r.Sums {
-			if accepted[key]++; accepted[key] == len(reports) {
+			accepted[key]++
+			if accepted[key] == len(reports) {
 				return key
 			}
 		}

@@ -23,7 +23,8 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 	plain, secret := s.Compared()
 	r := peerinfo.Report{Settings: plain, Sums: map[string]map[string]string{}}
 	for name, value := range secret {
-		if r.Settings[name] = ""; value != "" {
+		r.Settings[name] = ""
+		if value != "" {
 			r.Settings[name] = isSet
 		}
 	}
@@ -35,7 +36,8 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 			r.Keys = append(r.Keys, noKey)
 			continue
 		}
-		fingerprint, sums := checksum(key, "", "")[:8], map[string]string{}
+		fingerprint := checksum(key, "", "")[:8]
+		sums := map[string]string{}
 		for name, value := range secret {
 			sums[name] = checksum(key, name, value)
 		}

@@ -159,7 +159,8 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 }
 
 func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
-	streams, connected := slices.Clone(st.Followers), false
+	streams := slices.Clone(st.Followers)
+	connected := false
 	if f := st.Following; !st.Master && !f.Reign.Instance.IsZero() {
 		id := f.Reign.Instance
 		streams = append(streams, cache.Follower{

@@ -51,7 +51,8 @@ func (l *CacheLog) Report(e cache.Event) {
 		delete(l.missed, e.Name)
 		delete(l.missed, "")
 	}
-	log, who := l.cfg.Log.WithLevel(line.level), "peer"
+	log := l.cfg.Log.WithLevel(line.level)
+	who := "peer"
 	if line.text != "" {
 		l.cfg.Feed.Publish(e.Type.String(), e.Name, e.Detail)
 	} else { // event types without a text in cacheLines are not published, and are logged at level debug only

@@ -24,7 +24,8 @@ type storedGap struct {
 func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pauses.Lease) {
 	var retries string
 	if lease.Retries < pauses.MinRetries {
-		lease.Retries, retries = 5, " with failover.retries=5"
+		lease.Retries = 5
+		retries = " with failover.retries=5"
 	}
 	g := storedGap{Time: time.Now(), Lease: h.cfg.Lease, Remedy: lease.DelayFor(gap.Length)}
 	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s; "+

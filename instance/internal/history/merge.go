@@ -106,5 +106,5 @@ func sameTerm(a, b admin.Term) bool {
 	if a.ID != b.ID || a.Epoch != b.Epoch {
 		return false
 	}
-	return a.Epoch > 0 || a.From.Before(endOf(b)) && b.From.Before(endOf(a))
+	return a.Epoch > 0 || (a.From.Before(endOf(b)) && b.From.Before(endOf(a)))
 }

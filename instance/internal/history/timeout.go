@@ -28,6 +28,7 @@ func (h *History) StopTimeout() string {
 func (h *History) Acknowledge() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.TimedOut, h.Gaps = "", nil
+	h.TimedOut = ""
+	h.Gaps = nil
 	h.write()
 }

@@ -63,7 +63,7 @@ func (h *History) NoteMaster(id heartbeat.InstanceID, name string, epoch uint64)
 	case last != nil && last.ID == id.String() && last.Instance == last.ID:
 		last.Instance = name
 		h.write()
-	case last == nil || last.To != nil && last.Epoch < epoch:
+	case last == nil || (last.To != nil && last.Epoch < epoch):
 		now := time.Now()
 		h.begin(id, name, epoch, false, now)
 		h.end("", now) // a heartbeat of that master reopens the term

@@ -84,7 +84,7 @@ func (r *Roster) meant(v election.View, name string, confirmed bool) (gone, runn
 			gone = append(gone, old.Member)
 		}
 	}
-	if len(gone) == 0 || confirmed && len(silent) == 0 {
+	if len(gone) == 0 || (confirmed && len(silent) == 0) {
 		return append(gone, running...), running
 	}
 	return gone, nil

@@ -38,7 +38,8 @@ func (a Answer) Encode() []byte {
 // shorten returns the profile with as many rows as fit into room bytes.
 func shorten(p admin.Profile, room int) *admin.Profile {
 	for i, row := range p.Steps {
-		if room -= len(encode(row)) + len(","); room < 0 {
+		room -= len(encode(row)) + len(",")
+		if room < 0 {
 			p.Steps, p.Omitted = p.Steps[:i], len(p.Steps)-i
 			break
 		}

@@ -103,7 +103,8 @@ func (c *Counter) turnTo(of identity) {
 		return
 	}
 	if last := len(c.spare) - 1; m.open == nil && last >= 0 {
-		m.open, c.spare = c.spare[last], c.spare[:last]
+		m.open = c.spare[last]
+		c.spare = c.spare[:last]
 	}
 	m.identity = of
 }
@@ -141,7 +142,9 @@ func (c *Counter) apply(e *profiler.Event) {
 		c.table.rowOf(at).count(e.Took, e.Phase != profiler.Completed)
 	}
 	if endsMessage(e) || m.workflow == nil {
-		m.id, m.workflow, m.open = "", nil, m.open[:0]
+		m.id = ""
+		m.workflow = nil
+		m.open = m.open[:0]
 	}
 }
 

@@ -60,7 +60,8 @@ func (t *table) rowOf(at place) *row {
 	}
 	v := t.last.next
 	if v == nil || v.place != at {
-		if v = t.places[at]; v == nil {
+		v = t.places[at]
+		if v == nil {
 			v = &visit{place: at, row: t.rowByName(at)}
 			t.places[at] = v
 		}
@@ -82,7 +83,8 @@ func (t *table) rowByName(at place) *row {
 			n.kind = profiler.Service
 		}
 		if t.hasNoRoomFor(n) || n.step == other {
-			n.step, n.kind = other, profiler.Service
+			n.step = other
+			n.kind = profiler.Service
 		}
 		r = t.named(n)
 	}
@@ -111,13 +113,15 @@ func (r *row) count(took time.Duration, failed bool) {
 		return
 	}
 	r.total += float64(took)
-	r.max, r.ranked = max(r.max, took), false
+	r.max = max(r.max, took)
+	r.ranked = false
 	if len(r.recent) < window {
 		r.recent = append(r.recent, took)
 		return
 	}
 	r.recent[r.next] = took
-	if r.next++; r.next == window {
+	r.next++
+	if r.next == window {
 		r.next = 0
 	}
 }
@@ -137,7 +141,8 @@ func (c *Counter) Profile() admin.Profile {
 
 // sorted returns each workflow's row followed by those of its steps, both with the greatest total first.
 func (t *table) sorted() []admin.ProfileRow {
-	list, totals := make([]admin.ProfileRow, 0, len(t.rows)), map[string]int64{}
+	list := make([]admin.ProfileRow, 0, len(t.rows))
+	totals := map[string]int64{}
 	for n, r := range t.rows {
 		list = append(list, r.figures(n))
 		if n.step == "" {

@@ -39,5 +39,5 @@ func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPor
 
 // misleads reports whether an address cannot lead to the sender of a heartbeat. own are the receiver's addresses.
 func misleads(announced, from netip.Addr, own []netip.Addr) bool {
-	return announced.IsUnspecified() || slices.Contains(own, announced) && !slices.Contains(own, from)
+	return announced.IsUnspecified() || (slices.Contains(own, announced) && !slices.Contains(own, from))
 }

@@ -61,7 +61,8 @@ func (r *run) refine() string {
 // resultOf returns how a run has ended, given what it has declared. It adds a failed start to the history, unless
 // the run before it failed in the same way.
 func (w *Command) resultOf(r *run) workload.Result {
-	result, d := r.Result(), r.declaration()
+	result := r.Result()
+	d := r.declaration()
 	if d.State != admin.DeclaredFailed {
 		w.startFailure.Store(nil)
 		return result

@@ -149,7 +149,8 @@ func (w *function) begin() {
 		cancel(nil)
 		w.Post(func() {
 			w.present.Store(nil)
-			result, detail := workload.Result{Cause: workload.CauseExited}, "returned"
+			result := workload.Result{Cause: workload.CauseExited}
+			detail := "returned"
 			if r.err != nil {
 				result.Code = 1
 				detail = r.err.Error()

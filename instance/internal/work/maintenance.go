@@ -18,7 +18,7 @@ func (r *runner) next(result workload.Result) workload.Decision {
 		d = workload.Decision{Action: workload.ActionResign, NoClaimFor: r.cfg.Settings.Workload.Window}
 	}
 	mayRestart := len(r.cfg.Command) > 0 && r.cfg.Settings.Workload.Restart != config.RestartNo
-	givesUp := d.Action == workload.ActionResign || d.Action == workload.ActionGoodbye && mayRestart
+	givesUp := d.Action == workload.ActionResign || (d.Action == workload.ActionGoodbye && mayRestart)
 	if givesUp && r.cfg.InMaintenance() {
 		return workload.Decision{
 			Action: workload.ActionRestart,

@@ -16,7 +16,8 @@ const manualStopLasts = 24 * time.Hour
 
 // stoppedByHand records the stop of a unit, unless the master starts its units again and so keeps its term.
 func (u *unitWork) stoppedByHand(unit string) {
-	s, j := u.cfg.Settings, u.cfg.Jobs
+	s := u.cfg.Settings
+	j := u.cfg.Jobs
 	if s.Workload.Restart != config.RestartAlways {
 		stop := units.ManualStop{Unit: unit, Instance: s.Name, Time: time.Now().Round(0)}
 		j.change(func() { j.lists.ManualStop = stop })

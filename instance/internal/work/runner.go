@@ -137,7 +137,8 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		r.set("waiting")
 		r.timer = time.AfterFunc(d.After, func() { r.Post(r.start) })
 	case workload.ActionResign:
-		what, reason := "fails too often", "the "+r.task.String()+" fails too often"
+		what := "fails too often"
+		reason := "the " + r.task.String() + " fails too often"
 		if errors.Is(result.Err, errStartFailed) {
 			what, reason = "has failed to start", result.Err.Error()
 		} else if r.cfg.Units != nil && result.Err != nil { // the error names the unit
@@ -163,7 +164,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 // hasFailed reports whether an exit is a failure of the service. That includes a command that exits with 0 within
 // failover.workload.restart.window, as a start script does that puts its daemon into the background.
 func (r *runner) hasFailed(result workload.Result) bool {
-	return result.Failed() || len(r.cfg.Command) > 0 && r.now()-r.began < r.cfg.Settings.Workload.Window
+	return result.Failed() || (len(r.cfg.Command) > 0 && r.now()-r.began < r.cfg.Settings.Workload.Window)
 }
 
 // restartStopped restarts a command or function that this instance stopped, because the fencing token changed
