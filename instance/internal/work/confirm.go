@@ -14,7 +14,7 @@ import (
 // awaited is an earlier master for whose fence this master waits.
 type awaited struct {
 	admin.Term
-	ctx context.Context // ends when it is fenced or back, or the wait is given up
+	ctx context.Context // ends when that master is fenced or is back as a slave, or when the wait is abandoned
 	end func()
 }
 
@@ -26,26 +26,30 @@ func (f *Fence) fenceAll(ctx context.Context, terms []admin.Term) {
 		a.ctx, a.end = context.WithCancel(ctx)
 		all = append(all, a)
 	}
+
 	f.mu.Lock()
-	if ctx.Err() == nil { // otherwise the list may be that of a later term
+	if ctx.Err() == nil { // Otherwise f.awaited may already belong to a later term.
 		f.awaited = all
 	}
 	f.mu.Unlock()
+
 	for _, a := range all {
 		f.run(ctx, a)
 		a.end()
 	}
 }
 
-// Confirm takes the operator's word that the machine of an earlier master is off, in place of a fence. That
+// Confirm accepts the operator's confirmation that the machine of an earlier master is off, in place of a fence. It
 // counts only for the present wait, so an old confirmation cannot let a later master skip its fence.
 func (f *Fence) Confirm(name string) error {
 	v, err := f.cfg.View()
 	if err != nil {
 		return apierror.Unavailable(err)
 	}
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
+
 	var named []awaited
 	var others []string
 	for _, a := range f.awaited {
@@ -57,11 +61,13 @@ func (f *Fence) Confirm(name string) error {
 			others = append(others, a.Instance)
 		}
 	}
+
 	isAlive := func(a awaited) bool {
 		return slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 			return p.ID.String() == a.ID && p.Age < f.cfg.Settings.Down()
 		})
 	}
+
 	switch master := roles.Followed(v).Name; {
 	case slices.ContainsFunc(named, isAlive):
 		return apierror.New(admin.KindRefused, name+" is not off: its heartbeats arrive, and its work has not ended",
@@ -79,6 +85,7 @@ func (f *Fence) Confirm(name string) error {
 		return apierror.New(admin.KindRefused, "this instance waits for no fence",
 			"confirm it on the next master, once its status has the problem fence")
 	}
+
 	for _, a := range named {
 		a.end()
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// errStartFailed is in the result of a COMMAND that has declared a failed start.
+// errStartFailed is wrapped by the result's error if COMMAND has declared a failed start.
 var errStartFailed = errors.New("the service has failed to start")
 
-// Declare records what COMMAND says about its state. pid is the calling process. If w is nil, Declare refuses.
+// Declare records the state that COMMAND declares. pid is the calling process. If w is nil, Declare refuses.
 func (w *Command) Declare(pid int, d admin.Declaration) error {
 	var r *run
 	if w != nil {
@@ -25,18 +25,22 @@ func (w *Command) Declare(pid int, d admin.Declaration) error {
 			"only the command of this instance, and the processes that it starts, can declare its state",
 			"send the request from COMMAND: interlok-ha run -- COMMAND")
 	}
+
 	if d.State == admin.DeclaredStopping {
 		r.stopsUntil.Store(int64(w.now() + stopRenewal))
 	}
+
 	<-w.Post(func() {
 		if r.declaration().State == admin.DeclaredFailed { // a failure is final
 			return
 		}
+
 		if d.State == admin.DeclaredFailed {
 			d.Reason = cmp.Or(d.Reason, "it has given no reason")
 			// COMMAND gets some time to exit by itself, with its own exit code.
 			time.AfterFunc(stopRenewal, func() { w.stop(r) })
 		}
+
 		r.declared.Store(&d)
 	})
 	return nil
@@ -58,8 +62,8 @@ func (r *run) refine() string {
 	return "running"
 }
 
-// resultOf returns how a run has ended, given what it has declared. It adds a failed start to the history, unless
-// the run before it failed in the same way.
+// resultOf returns how a run has ended, taking its last declaration into account. It adds a failed start to the
+// history, unless the previous run failed in the same way.
 func (w *Command) resultOf(r *run) workload.Result {
 	result := r.Result()
 	d := r.declaration()
@@ -67,6 +71,7 @@ func (w *Command) resultOf(r *run) workload.Result {
 		w.startFailure.Store(nil)
 		return result
 	}
+
 	err := fmt.Errorf("%w: %s", errStartFailed, d.Reason)
 	if before := w.startFailure.Swap(new(err.Error())); before == nil || *before != err.Error() {
 		w.cfg.Record(err.Error())

@@ -25,7 +25,7 @@ var errHandedOver = errors.New("node: mastership is handed over")
 type function struct {
 	*runner
 	keeper   *noWork // starts the helper process that reports the death of this process
-	endEarly func()  // ends the keeper of package early; nil if none runs; only the keeper's queue uses it
+	endEarly func()  // ends the keeper of package earlykeeper; nil if none runs; used only in the keeper's queue
 	present  atomic.Pointer[workCall]
 }
 
@@ -88,16 +88,18 @@ func (w *function) Run(ctx context.Context) error {
 	return nil
 }
 
-// startKeeper starts the helper process that reports crashes. It prefers the one of package early, which does not
+// startKeeper starts the helper process that reports crashes. It prefers the one of package earlykeeper, which does not
 // initialise the user's packages, but can neither remove floating addresses nor run a command.
 func (w *function) startKeeper(epoch uint64) {
 	if s := w.cfg.Settings; len(s.Network.Addresses) > 0 || len(s.Notify) > 0 {
 		w.keeper.start(epoch)
 		return
 	}
+
 	if !w.cfg.Keeper || w.cfg.Listener == nil || w.endEarly != nil {
 		return
 	}
+
 	var err error
 	if w.endEarly, err = startEarlyKeeper(w.cfg); err != nil {
 		w.cfg.Log.Warn().Err(err).
@@ -118,10 +120,12 @@ func (w *function) Abandon() bool {
 	if !w.leave() {
 		return false
 	}
+
 	r := w.present.Load()
 	if r == nil {
 		return true
 	}
+
 	r.cancel(errHandedOver)
 	return async.Within(r.done, abandonPatience)
 }
@@ -138,17 +142,21 @@ func (w *function) begin() {
 		done:   make(chan struct{}),
 	}
 	r.term.epoch.Store(w.epoch)
+
 	w.present.Store(r)
 	w.cfg.Publish(admin.EventWorkloadStarted, "", "")
+
 	go func() {
 		defer close(r.done)
 		r.err = w.cfg.Function(ctx, r.term)
 	}()
+
 	go func() {
 		w.watch(r)
 		cancel(nil)
 		w.Post(func() {
 			w.present.Store(nil)
+
 			result := workload.Result{Cause: workload.CauseExited}
 			detail := "returned"
 			if r.err != nil {
@@ -159,6 +167,7 @@ func (w *function) begin() {
 				result = workload.Result{Cause: workload.CauseExpired}
 				detail = "mastership was not renewed in time"
 			}
+
 			w.ended(result, detail, r.err)
 		})
 	}()
@@ -170,8 +179,10 @@ func (w *function) begin() {
 func (w *function) watch(r *workCall) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	why := "in time after the hand-over began, so this process ends: make it return when its context ends, " +
 		"or raise failover.workload.stop.timeout"
+
 	// stopDeadline is the time by which Config.Function must return. It is 0 until a planned hand-over begins.
 	// leaseEnd is the last known expiry of this instance's lease.
 	var stopDeadline, leaseEnd time.Duration
@@ -181,6 +192,7 @@ func (w *function) watch(r *workCall) {
 		if until > 0 {
 			leaseEnd = until
 		}
+
 		if stopDeadline > 0 && at >= stopDeadline && r.lingers() {
 			stopDeadline = math.MaxInt64
 			r.cancel(errHandedOver)
@@ -188,6 +200,7 @@ func (w *function) watch(r *workCall) {
 			w.cfg.Log.Warn().Msg("The hand-over has waited for failover.workload.stop.timeout; " +
 				"the contexts of all jobs end now, and the hand-over goes on when the jobs have returned")
 		}
+
 		if stopDeadline > 0 {
 			until = min(until, stopDeadline)
 		}
@@ -195,6 +208,7 @@ func (w *function) watch(r *workCall) {
 			r.expired = stopDeadline == 0
 			break
 		}
+
 		timer.Reset(until - at)
 		select {
 		case <-r.done:
@@ -209,6 +223,7 @@ func (w *function) watch(r *workCall) {
 		case <-timer.C:
 		}
 	}
+
 	budget := time.Duration(0)
 	timedOut := stopDeadline > 0 && w.now() >= stopDeadline
 	if !timedOut {
@@ -219,10 +234,12 @@ func (w *function) watch(r *workCall) {
 			why += "; that counts only up to a fifth of the lease, so raise failover.delay first"
 		}
 	}
+
 	// Mark the start of the shutdown: messages that fail after it stay in flight for the next master. If the
 	// lease has expired, use the expiry time, because Config.Function may have noticed the expiry first.
 	w.cfg.Ending.beginAt(time.Now().Add(min(0, leaseEnd-w.now())))
 	r.cancel(cache.ErrNotMaster)
+
 	if !async.Within(r.done, budget) {
 		if timedOut {
 			w.cfg.TimedOut("killed", w.cfg.Settings.Workload.StopTimeout)
@@ -238,6 +255,7 @@ func (w *function) Status() *admin.Workload {
 	if r == nil {
 		return w.status([]string{}, 0)
 	}
+
 	s := w.status([]string{}, os.Getpid())
 	if r.term != nil && r.term.stopping.Load() {
 		s.State = "stopping"
@@ -262,7 +280,8 @@ type Term struct {
 // Stopping makes the status report that this call no longer works.
 func (t *Term) Stopping() { t.stopping.Store(true) }
 
-// Linger makes a planned hand-over wait for this call for as long as mastership lasts.
+// Linger makes a planned handover wait for this call for as long as this instance is master, even after the stop
+// timeout.
 func (t *Term) Linger() { t.lingers.Store(true) }
 
 // Context returns a context that, unlike that of the function, stays valid during a planned hand-over.

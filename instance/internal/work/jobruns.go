@@ -31,14 +31,14 @@ func (j *Jobs) LastRun(job string) time.Time {
 	return laterRun(j.elsewhere[job], j.lists.Ran[job])
 }
 
-// OwnRuns returns when each job last began a whole run on this machine.
+// OwnRuns returns, for each job, when its last complete run on this machine began.
 func (j *Jobs) OwnRuns() map[string]time.Time {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return maps.Clone(j.lists.Ran)
 }
 
-// MergeRuns adds what [Jobs.OwnRuns] has returned on a peer.
+// MergeRuns adds the runs that [Jobs.OwnRuns] has returned on a peer.
 func (j *Jobs) MergeRuns(runs map[string]time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 type Jobs struct {
 	path   string
 	record func(what string)
-	disk   async.Queue // writes the file in the background, because the disk may not answer
+	disk   async.Queue // writes the file in the background, because the disk may hang
 
 	mu    sync.Mutex // guards lists and elsewhere, and the order of the writes
 	lists units.Jobs
@@ -26,7 +26,7 @@ type Jobs struct {
 	elsewhere map[string]time.Time
 }
 
-// OpenJobs reads the file jobs in a state directory. record adds an event to the history.
+// OpenJobs reads the file named "jobs" in a state directory. The function record adds an event to the history.
 func OpenJobs(dir string, record func(what string)) *Jobs {
 	j := &Jobs{path: filepath.Join(dir, units.JobsFile), record: record, lists: units.ReadJobs(dir)}
 	j.elsewhere = map[string]time.Time{}
@@ -34,14 +34,16 @@ func OpenJobs(dir string, record func(what string)) *Jobs {
 	return j
 }
 
-// change changes the lists and stores them. The returned function waits for the disk, at most for the given time. If
-// the file cannot be written, the lists last until the next restart.
+// change calls edit to change the lists, and stores them. The returned function waits for the write, at most for the
+// given time. If the file cannot be written, the lists are kept in memory until the next restart.
 func (j *Jobs) change(edit func()) (wait func(time.Duration) error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+
 	edit()
 	b, err := json.Marshal(j.lists)
 	done := j.disk.Post(func() { err = smallfile.Replace(j.path, b) })
+
 	return func(patience time.Duration) error {
 		if !async.Within(done, patience) {
 			return errors.New("cannot write " + j.path + ": the disk does not answer")

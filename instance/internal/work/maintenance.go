@@ -8,15 +8,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// next decides what follows the exit of the command or function. During maintenance no other instance takes over,
-// so a restart replaces the hand-over and the shutdown of this instance. A function that has finished is exempt,
-// because its program waits for that, and so is work whose settings forbid any restart.
+// next decides what follows the exit of the command or function. During maintenance no other instance takes over, so a
+// restart replaces both the handover and the shutdown of this instance. There are two exceptions to the latter: a
+// function that has finished, because its program waits for the shutdown, and a command whose settings forbid any
+// restart.
 func (r *runner) next(result workload.Result) workload.Decision {
 	d := r.sup.Next(r.now(), result)
+
 	// A start that has failed would probably fail here again, and each attempt can take minutes.
 	if d.Action == workload.ActionRestart && errors.Is(result.Err, errStartFailed) && r.cfg.HasSuccessor() {
 		d = workload.Decision{Action: workload.ActionResign, NoClaimFor: r.cfg.Settings.Workload.Window}
 	}
+
 	mayRestart := len(r.cfg.Command) > 0 && r.cfg.Settings.Workload.Restart != config.RestartNo
 	givesUp := d.Action == workload.ActionResign || (d.Action == workload.ActionGoodbye && mayRestart)
 	if givesUp && r.cfg.InMaintenance() {

@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// This file explains a term that `systemctl stop` has ended. The instance exits with that term, so it stores the stop,
-// and reports it to its peers after its restart.
+// This file records that `systemctl stop` has ended a term. The instance exits when that term ends, so it stores the
+// stop on disk, and reports it to its peers after its restart.
 
 // manualStopLasts is how long the status reports a stop by hand.
 const manualStopLasts = 24 * time.Hour
@@ -35,11 +35,12 @@ func (j *Jobs) ManualStop() units.ManualStop {
 	return units.ManualStop{}
 }
 
-// MergeManualStop stores what [Jobs.ManualStop] has returned on a peer, if that is news.
+// MergeManualStop stores the stop that [Jobs.ManualStop] has returned on a peer, if it is later than the known one.
 func (j *Jobs) MergeManualStop(stop units.ManualStop) {
 	j.mu.Lock()
 	known := j.lists.ManualStop.Time
 	j.mu.Unlock()
+
 	if laterRun(known, stop.Time).After(known) {
 		j.change(func() { j.lists.ManualStop = stop })
 	}
@@ -50,6 +51,7 @@ func (j *Jobs) adviseManualStop() []units.Advice {
 	if stop.Unit == "" {
 		return nil
 	}
+
 	return []units.Advice{{
 		Kind: units.StoppedByHand,
 		Unit: stop.Unit,

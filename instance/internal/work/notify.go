@@ -21,7 +21,7 @@ import (
 // notice holds the arguments for failover.notify.command: the new role and, on a master, the fencing token.
 type notice struct{ role, token string }
 
-// NotifierConfig has what a Notifier needs of its instance.
+// NotifierConfig holds what a Notifier needs from its instance.
 type NotifierConfig struct {
 	Settings *config.Settings
 	Environ  []string
@@ -43,7 +43,7 @@ type Notifier struct {
 	last notice      // last notice that Observe has sent; only the election's goroutine uses it
 	next chan notice // next notice to report; has a buffer for one
 
-	epoch   atomic.Uint64          // of this instance's last term; 0 if it has had none
+	epoch   atomic.Uint64          // epoch of this instance's last term; 0 if it has had none
 	failure atomic.Pointer[string] // see Failure; nil if there is none
 }
 
@@ -60,10 +60,13 @@ func (t *Notifier) Observe(e election.Event) {
 	default:
 		return
 	}
-	if now == t.last { // no change, for example because a slave has tried in vain to become master
+
+	if now == t.last { // The role may be unchanged, for example because a slave has tried in vain to become master.
 		return
 	}
 	t.last = now
+
+	// Replace a notice that has not been reported yet.
 	select {
 	case <-t.next:
 	default:
@@ -91,6 +94,7 @@ func (t *Notifier) run(now notice, abort <-chan struct{}) {
 	if len(command) == 0 {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), workload.NotifyTimeout)
 	defer cancel()
 	go func() {
@@ -100,12 +104,14 @@ func (t *Notifier) run(now notice, abort <-chan struct{}) {
 		case <-ctx.Done():
 		}
 	}()
+
 	environ := t.cfg.Term(t.epoch.Load()).NotifyEnviron(t.cfg.Environ)
 	err := workload.Notify(ctx, workload.NotifyTimeout, command, environ)
 	if err == nil {
 		t.failure.Store(nil)
 		return
 	}
+
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("it did not end within %v: %w", workload.NotifyTimeout, err)
 	}

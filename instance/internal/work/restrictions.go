@@ -29,10 +29,11 @@ var restrictions = []struct {
 func restrictionsOf(proc fs.FS) string {
 	var found []string
 	for _, r := range restrictions {
-		if text, _ := fs.ReadFile(proc, r.file); r.sign.Match(text) { // other systems have no such file
+		if text, _ := fs.ReadFile(proc, r.file); r.sign.Match(text) { // Systems other than Linux have no such file.
 			found = append(found, r.text)
 		}
 	}
+
 	if len(found) == 0 {
 		return ""
 	}

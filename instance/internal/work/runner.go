@@ -23,7 +23,7 @@ type runner struct {
 	task task
 
 	guard    atomic.Pointer[election.Guard]
-	state    atomic.Value // string with the value for admin.Workload.State
+	state    atomic.Value // holds a string, the value for admin.Workload.State
 	restarts atomic.Int64
 	exit     atomic.Pointer[admin.Exit]
 	left     atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
@@ -73,18 +73,20 @@ func (r *runner) Guard(g election.Guard) {
 
 func (r *runner) Stop(planned bool) {
 	r.Post(func() {
-		// The instance has called this already, but since then a restart of the command or function may have
-		// called Finish.
+		// The instance has called Begin already, but since then a restart of the command or function may have called
+		// Finish.
 		r.cfg.Ending.Begin()
 		r.wanted = false
 		if r.timer != nil {
 			r.timer.Stop()
 		}
+
 		if !r.running {
 			r.set("stopped")
 			r.task.stopped()
 			return
 		}
+
 		r.set("stopping")
 		r.task.end(planned)
 	})
@@ -105,11 +107,13 @@ func (r *runner) start() {
 	if !r.wanted || r.running || r.left.Load() {
 		return
 	}
+
 	r.cfg.Floating.Wait()
 	r.late = !r.guard.Load().Open(r.now())
 	if r.late {
 		return
 	}
+
 	r.running, r.began = true, r.now()
 	r.set("running")
 	r.cfg.Health.Work(true)
@@ -122,13 +126,16 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.running = false
 	r.set("stopped")
 	r.exit.Store(&admin.Exit{Time: admin.Time{Time: time.Now()}, Result: detail})
+
 	r.cfg.Health.Work(false)
 	r.cfg.Exited()
 	r.cfg.Publish(admin.EventWorkloadExited, "", detail)
+
 	if !r.wanted {
 		r.task.stopped()
 		return
 	}
+
 	switch d := r.next(result); d.Action {
 	case workload.ActionRestart:
 		r.cfg.Log.Warn().Str("result", detail).Stringer("after", d.After).
@@ -144,6 +151,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		} else if r.cfg.Units != nil && result.Err != nil { // the error names the unit
 			reason = result.Err.Error()
 		}
+
 		r.cfg.Log.Error().Str("result", detail).Msgf("The %v %s; giving mastership up", r.task, what)
 		r.cfg.Tell(election.Handover{
 			NoClaimFor: d.NoClaimFor,
@@ -152,7 +160,8 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		})
 	case workload.ActionGoodbye:
 		r.cfg.Log.Info().Str("result", detail).Msgf("The %v has ended; leaving the cluster", r.task)
-		if r.hasFailed(result) { // as a planned stop, neither the failback nor the problem flapping would count it
+		// If this passed for a planned stop, neither the failback nor the problem "flapping" would count it.
+		if r.hasFailed(result) {
 			r.cfg.Tell(election.Stop{Cause: election.CauseWorkload})
 		}
 		r.cfg.Quit(d.Code, workErr)
@@ -178,6 +187,7 @@ func (r *runner) restartStopped(result workload.Result) {
 			Msgf("The %v ended because mastership was not renewed in time; "+
 				"it starts again if mastership is renewed", r.task)
 	}
+
 	go func() {
 		r.cfg.Flush()
 		r.Post(func() {

@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// Maintain does the periodic upkeep of COMMAND. While this instance is
-// eligible to become master, Maintain also keeps a helper process ready to start COMMAND.
+// Maintain does the periodic upkeep of COMMAND. While this instance is eligible to become master, Maintain also keeps a
+// helper process ready to start COMMAND.
 func (w *Command) Maintain(why heartbeat.Reasons) {
 	w.Post(func() {
 		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.busy() {
@@ -26,14 +26,17 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 			}
 			w.units.maintain()
 		}
+
 		w.barred = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
 		if w.barred {
 			w.retire()
 		} else {
 			w.prepare()
 		}
+
 		w.lookForProgram()
-		// On a slave too, which is not ready until the file can be written.
+
+		// A slave retries the write too, because it is not ready until the file can be written.
 		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) {
 			w.writeToken()
 		}
@@ -44,7 +47,7 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 // directory on a network disk may not answer.
 type programSearch struct {
 	find    func() error
-	missing atomic.Bool // the last search has failed, or takes too long
+	missing atomic.Bool // whether the last search has failed, or is taking too long
 
 	// Only functions in runner.Queue use the fields below.
 	queue async.Queue
@@ -52,8 +55,8 @@ type programSearch struct {
 	began time.Duration
 }
 
-// lookForProgram finds out whether a keeper waits to start a program that has been removed since, or is no longer
-// executable. In warm standby the program runs already.
+// lookForProgram checks whether the program that a keeper waits to start has been removed, or is no longer executable.
+// Warm standby needs no check, because the program runs already.
 func (w *Command) lookForProgram() {
 	s := &w.program
 	cold := w.ready.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
@@ -75,6 +78,7 @@ func (w *Command) Idle() (waitNotCalled bool, emptyCgroup string) {
 	if r == nil || !r.works.Load() {
 		return r != nil, ""
 	}
+
 	if cgroup := w.cfg.Cgroup; cgroup.Dir != "" && cgroup.Gate == "" && cgroup.Empty() {
 		return false, cgroup.Dir
 	}
@@ -90,13 +94,16 @@ func (w *Command) prepare() {
 	if hasKeeper || needsNone || w.now() < w.pause {
 		return
 	}
+
 	r, err := w.keeper()
-	// Not logged, because there is another attempt when this instance becomes master, and its failure is logged.
+	// The error is not logged, because there is another attempt when this instance becomes master, and a failure of
+	// that one is logged.
 	if err != nil {
 		w.pause = w.now() + w.spare.Next(w.now(), workload.FailedStart(err)).After
 		w.failing.Store(true)
 		return
 	}
+
 	w.ready.Store(r)
 	if r.works.Load() { // with warm standby, COMMAND may still fail until it has called interlok-ha wait
 		w.failing.Store(false)
@@ -117,12 +124,14 @@ func (w *Command) retire() {
 func (w *Command) keeper() (*run, error) {
 	cfg, started := w.cfg.keeperConfig()
 	defer started()
+
 	warm := w.cfg.Settings.Workload.Standby == config.StandbyWarm
 	w.cfg.Port.Renew()
 	term := w.termOf(0)
 	if warm { // COMMAND gets the token later, from interlok-ha wait
 		term.Token = ""
 	}
+
 	cfg.Command = w.cfg.Command
 	cfg.Env = w.cfg.Environ
 	cfg.Cgroup = w.cfg.Cgroup
@@ -131,10 +140,12 @@ func (w *Command) keeper() (*run, error) {
 	cfg.Stdout = w.cfg.Stdout
 	cfg.StopSignal = string(w.cfg.Settings.Workload.StopSignal)
 	cfg.StopMain = w.cfg.Settings.Workload.StopMode == config.StopMixed
+
 	p, err := w.units.launch(cfg, func(cfg workload.Config) (process, error) { return w.launch(cfg, term) })
 	if err != nil {
 		return nil, err
 	}
+
 	r := &run{process: p}
 	r.works.Store(!warm)
 	go func() {
@@ -162,6 +173,7 @@ func (w *Command) keeperExited(r *run) {
 		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
 		w.cfg.Port.Renew()
 		w.reportKill(r)
+
 		hasStarted := r.works.Load() && r.declaration().State != admin.DeclaredStarting
 		switch {
 		case r.replaced:
@@ -170,6 +182,7 @@ func (w *Command) keeperExited(r *run) {
 			// Exit code 0 counts as a failure too, because COMMAND never began to work.
 			result.Code = max(result.Code, 1)
 		}
+
 		w.ended(result, result.String(), nil)
 	case w.ready.Load():
 		w.ready.Store(nil)
@@ -196,8 +209,10 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 			"only the command of this instance, and the processes that it starts, can wait for mastership",
 			"call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
 	}
+
 	r.waits.Store(true)
 	w.failing.Store(false)
+
 	ended := apierror.New(admin.KindRefused, "the command is being ended", "")
 	select {
 	case <-r.Bounded():
@@ -213,16 +228,19 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 		if !current || !w.guard.Load().Open(w.now()) {
 			return
 		}
+
 		if !r.works.Swap(true) {
 			w.cfg.Health.Work(true)
 			w.cfg.Log.Info().Msg("The command works")
 		}
+
 		env = map[string]string{}
 		for _, kv := range w.termOf(w.epoch).Environ() {
 			k, v, _ := strings.Cut(kv, "=")
 			env[k] = v
 		}
 	})
+
 	select {
 	case <-decided:
 	case <-ctx.Done():

@@ -12,7 +12,7 @@ import (
 // suspect says what to do about an earlier master that may still work. The zero value means that the fence command
 // is run.
 type suspect struct {
-	back    bool   // it runs again and does not work, so it need not be fenced
+	back    bool   // whether it is alive again and does not work, so that it need not be fenced
 	refusal string // why the fence command must not be run, or ""
 }
 
@@ -27,8 +27,8 @@ func liveInstances(v election.View, name string, lease time.Duration) []election
 
 // findSuspect compares the master of the term old with the live instances.
 //
-// Nobody knows whether the fence command goes by the name or by the address. So it is not run if a live instance has
-// taken over either, because it could switch the wrong machine off, and report success.
+// It is unknown whether the fence command finds its target by name or by address. So the command is not run if a live
+// instance has taken over either of them, because it could switch the wrong machine off and report success.
 func findSuspect(old admin.Term, live []election.PeerView, lease time.Duration) (s suspect) {
 	var atAddress []election.PeerView
 	for _, p := range live {
@@ -41,7 +41,9 @@ func findSuspect(old admin.Term, live []election.PeerView, lease time.Duration) 
 			atAddress = append(atAddress, p)
 		}
 	}
-	// An instance that already had the address during the term shares the master's machine, and is no successor.
+
+	// An instance that already had the address during the term shares the old master's machine. It has not taken the
+	// address over.
 	shares := func(p election.PeerView) bool { return old.To != nil && p.Known > time.Since(old.To.Time)+lease/2 }
 	switch {
 	case old.Instance == old.ID:
@@ -52,7 +54,7 @@ func findSuspect(old admin.Term, live []election.PeerView, lease time.Duration) 
 	return s
 }
 
-// wasMasterOf reports whether p has the state directory with which the term was held.
+// wasMasterOf reports whether p was the master of the term t, or runs with the state directory of that master.
 func wasMasterOf(t admin.Term, p election.PeerView) bool {
 	was := election.Identity(t.Identity)
 	switch {
@@ -61,12 +63,14 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 	case was == "" || p.Identity == "": // an earlier release has no identity, or has not recorded it
 		return p.Name == t.Instance
 	}
-	// A container that was renamed after a boot has a new mark. Its address tells it from a clone.
+
+	// A container that was renamed after a boot has a new mark in its identity. Its address distinguishes it from a
+	// clone.
 	renamed := was.SameID(p.Identity) && p.Name != t.Instance && hasAddress(p, t.Address)
 	return p.Identity == was || renamed
 }
 
-// hasAddress reports whether p is at the address. A loopback address says nothing, since all instances have it.
+// hasAddress reports whether p is at the address. A loopback address never matches, since all instances have it.
 func hasAddress(p election.PeerView, address string) bool {
 	at := p.Cache.Addr()
 	return at.String() == address && !at.IsLoopback()
