@@ -53,11 +53,12 @@ func (f *Fence) Confirm(name string) error {
 	var named []awaited
 	var others []string
 	for _, a := range f.awaited {
-		switch {
-		case a.ctx.Err() != nil:
-		case a.Instance == name:
+		if a.ctx.Err() != nil {
+			continue
+		}
+		if a.Instance == name {
 			named = append(named, a)
-		default:
+		} else {
 			others = append(others, a.Instance)
 		}
 	}
@@ -68,11 +69,19 @@ func (f *Fence) Confirm(name string) error {
 		})
 	}
 
-	switch master := roles.Followed(v).Name; {
-	case slices.ContainsFunc(named, isAlive):
+	if slices.ContainsFunc(named, isAlive) {
 		return apierror.New(admin.KindRefused, name+" is not off: its heartbeats arrive, and its work has not ended",
 			"switch it off, or see what `interlok-ha status` says there")
-	case len(named) > 0:
+	}
+
+	if len(named) > 0 {
+		for _, a := range named {
+			a.end()
+		}
+		return nil
+	}
+
+	switch master := roles.Followed(v).Name; {
 	case len(others) > 0:
 		return apierror.New(admin.KindRefused, "this master does not wait for the fence of "+name,
 			"it waits for that of "+strings.Join(others, ", "))
@@ -86,8 +95,4 @@ func (f *Fence) Confirm(name string) error {
 			"confirm it on the next master, once its status has the problem fence")
 	}
 
-	for _, a := range named {
-		a.end()
-	}
-	return nil
 }

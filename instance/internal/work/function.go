@@ -266,7 +266,10 @@ func (w *function) Status() *admin.Workload {
 // AwaitsSteps implements [StepWaiter]. The context of the term ends at the stop timeout.
 func (w *function) AwaitsSteps() bool {
 	r := w.present.Load()
-	return r != nil && r.lingers() && r.term.ctx.Err() == nil && !r.term.stopping.Load()
+	if r == nil || !r.lingers() {
+		return false
+	}
+	return r.term.ctx.Err() == nil && !r.term.stopping.Load()
 }
 
 // Term is passed to each call of Config.Function.

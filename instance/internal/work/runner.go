@@ -114,7 +114,8 @@ func (r *runner) start() {
 		return
 	}
 
-	r.running, r.began = true, r.now()
+	r.running = true
+	r.began = r.now()
 	r.set("running")
 	r.cfg.Health.Work(true)
 	r.task.begin()
@@ -147,7 +148,8 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		what := "fails too often"
 		reason := "the " + r.task.String() + " fails too often"
 		if errors.Is(result.Err, errStartFailed) {
-			what, reason = "has failed to start", result.Err.Error()
+			what = "has failed to start"
+			reason = result.Err.Error()
 		} else if r.cfg.Units != nil && result.Err != nil { // the error names the unit
 			reason = result.Err.Error()
 		}
