@@ -34,11 +34,12 @@ var settingNames = sync.OnceValue(func() (names []string) {
 	return names
 })
 
-// Differences compares the reports, which are given by the names of their instances. Each setting is compared among
-// those that use it, so a witness also finds a difference between two candidates.
+// Differences compares the reports, which are keyed by the names of their instances. Each setting is compared among the
+// instances that use it, so a witness also finds a difference between two candidates.
 func Differences(reports map[string]peerinfo.Report) (list []Difference) {
 	names := slices.Sorted(maps.Keys(reports))
 	key := CommonKey(reports)
+
 	for _, setting := range settingNames() {
 		var groups []group
 		for _, name := range names {
@@ -46,12 +47,14 @@ func Differences(reports map[string]peerinfo.Report) (list []Difference) {
 			if !isUsed {
 				continue
 			}
+
 			if i := slices.IndexFunc(groups, func(g group) bool { return g.value == v }); i >= 0 {
 				groups[i].names = append(groups[i].names, name)
 			} else {
 				groups = append(groups, group{v, []string{name}})
 			}
 		}
+
 		if len(groups) > 1 {
 			list = append(list, Difference{Setting: setting, Text: describe(groups)})
 		}
@@ -77,7 +80,7 @@ func CommonKey(reports map[string]peerinfo.Report) string {
 // value is what a report has for one setting. The checksum is never shown, because any local user may read the status.
 type value struct{ text, checksum string }
 
-// group has the instances with one value.
+// group lists the instances that have the same value for a setting.
 type group struct {
 	value
 	names []string

@@ -28,14 +28,17 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 			r.Settings[name] = isSet
 		}
 	}
+
 	if len(keys) == 0 {
 		keys = []config.Secret{{}}
 	}
+
 	for _, key := range keys {
 		if key == (config.Secret{}) { // anybody could test guesses against a checksum with this key
 			r.Keys = append(r.Keys, noKey)
 			continue
 		}
+
 		fingerprint := checksum(key, "", "")[:8]
 		sums := map[string]string{}
 		for name, value := range secret {

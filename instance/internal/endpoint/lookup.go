@@ -35,6 +35,7 @@ func Lookup(ctx context.Context, host, network string) ([]netip.Addr, error) {
 func Peers(s *config.Settings) []netip.AddrPort {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTime)
 	defer cancel()
+
 	all := make([][]netip.AddrPort, len(s.Network.Peers))
 	var wg sync.WaitGroup
 	for i, p := range s.Network.Peers {
@@ -46,5 +47,6 @@ func Peers(s *config.Settings) []netip.AddrPort {
 		})
 	}
 	wg.Wait()
+
 	return slices.SortedFunc(slices.Values(slices.Concat(all...)), netip.AddrPort.Compare)
 }

@@ -18,7 +18,7 @@ import (
 // sentence in the state directory, so that neither a hand-over nor a restart hides the loss.
 type LossRecord struct {
 	path string
-	disk async.Queue // changes the file in the background, because the disk may not answer
+	disk async.Queue // changes the file in the background, because the disk may hang
 	text atomic.Pointer[string]
 }
 
@@ -45,9 +45,10 @@ func (r *LossRecord) Set(text string) {
 	r.disk.Post(func() { _ = os.WriteFile(r.path, []byte(text+"\n"), 0o600) })
 }
 
-// SetOnce is like Set for a loss that each start finds again. Each of findings is one line that identifies a part of
-// the loss. SetOnce returns false and does nothing if the last loss that it recorded had them all, even in an earlier
-// process, so that an acknowledgement lasts while the parts are cleared away. It reads the disk.
+// SetOnce is like Set, for a loss that is found again at each start. Each of findings is one line that identifies a
+// part of the loss. If the last loss that SetOnce recorded had all these findings, even in an earlier process, it does
+// nothing and returns false. So an acknowledgement stays valid while the parts are cleared away. SetOnce reads from the
+// disk.
 func (r *LossRecord) SetOnce(text string, findings []string) bool {
 	last := r.path + ".last"
 	b, _, _ := smallfile.Read(last) // without the file, every finding is new
@@ -55,6 +56,7 @@ func (r *LossRecord) SetOnce(text string, findings []string) bool {
 	if !slices.ContainsFunc(findings, func(f string) bool { return !slices.Contains(known, f) }) {
 		return false
 	}
+
 	r.Set(text)
 	// If this write fails, the next start reports the loss again.
 	r.disk.Post(func() { _ = os.WriteFile(last, []byte(strings.Join(findings, "\n")), 0o600) })
@@ -67,18 +69,21 @@ func (r *LossRecord) Clear() error {
 	if *seen == "" {
 		return nil
 	}
+
 	var err error
 	removed := r.disk.Post(func() {
 		if r.text.Load() == seen {
 			err = os.Remove(r.path)
 		}
 	})
+
 	if !async.Within(removed, diskPatience) {
 		return errors.New("cannot remove " + r.path + ": the disk does not answer")
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	r.text.CompareAndSwap(seen, new(""))
 	return nil
 }

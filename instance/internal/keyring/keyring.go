@@ -20,7 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-// Config has what a Keyring needs of its instance.
+// Config holds what a Keyring needs from its instance.
 type Config struct {
 	Settings *config.Settings
 	// UsesKeys is false if the protocol does not sign its packets.
@@ -42,7 +42,7 @@ type Keyring struct {
 	// snapshot is replaced as a whole, and only by Reload.
 	snapshot atomic.Pointer[Snapshot]
 
-	// disk reads the files in the background, because the disk may not answer.
+	// disk reads the files in the background, because the disk may hang.
 	disk async.Queue
 	// reading is true while a read is queued or running.
 	reading atomic.Bool
@@ -119,6 +119,7 @@ func (k *Keyring) Reload() error {
 	s := k.cfg.Settings
 	hasToken := s.TokenFile() != ""
 	hasKeys := s.KeyFile() != "" || !hasToken
+
 	var keys []config.Secret
 	var ids []byte
 	var token string
@@ -129,6 +130,7 @@ func (k *Keyring) Reload() error {
 	if hasToken {
 		token, tokenErr = s.RereadToken()
 	}
+
 	if hasKeys && keysErr == nil && tokenErr == nil {
 		ids, keysErr = k.cfg.ApplyKeys(keys)
 	}
@@ -136,12 +138,14 @@ func (k *Keyring) Reload() error {
 		k.recordFailure(keysErr, tokenErr)
 		return err
 	}
+
 	next := k.Snapshot()
 	next.Reloads++
 	next.Unusable = nil
 	if hasKeys {
 		next.Keys, next.Report, next.reloadedAt = keys, compare.NewReport(s, keys), time.Now()
 	}
+
 	if hasToken {
 		k.cfg.ApplyToken(token)
 	}
@@ -163,6 +167,7 @@ func (k *Keyring) recordFailure(keysErr, tokenErr error) {
 	s, next := k.cfg.Settings, k.Snapshot()
 	next.FailedReloads++
 	next.Unusable = nil
+
 	if keysErr != nil && s.KeyFile() != "" { // Without a file there is nothing to correct.
 		next.Unusable = append(next.Unusable, s.KeyFile())
 	}

@@ -24,10 +24,12 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	if err != nil {
 		return apierror.Unavailable(err)
 	}
+
 	if at := r.runningAt(v, name); len(at) > 1 {
 		return apierror.New(admin.KindRefused, "instances named "+name+" run at "+strings.Join(at, " and "),
 			"stop the one that is to go, and run this again")
 	}
+
 	gone, running := r.meant(v, name, confirmed)
 	if len(gone) == 0 {
 		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
@@ -35,6 +37,7 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	if err := checkRemoval(v, name, running, confirmed); err != nil {
 		return err
 	}
+
 	if err := r.declareGone(v, gone, Removal{Final: true, List: v.List}); err != nil {
 		return err
 	}
@@ -42,13 +45,14 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	return r.awaitRemoval(ctx, name, gone)
 }
 
-// Forget takes the silent members of a name off the list until they return, and reports whether there were any. With
-// endsSeniority they return as spares.
+// Forget takes the silent members with this name off the list until they return, and reports whether there were any. If
+// endsSeniority is set, they return as spares.
 func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found bool, _ error) {
 	silent, _ := r.named(v, name)
 	if len(silent) == 0 {
 		return false, nil
 	}
+
 	var kind Removal
 	if endsSeniority {
 		kind.List = v.List
@@ -56,7 +60,7 @@ func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found
 	return true, r.declareGone(v, silent, kind)
 }
 
-// runningAt returns the addresses of the instances of a name that are in contact, and were not removed.
+// runningAt returns the addresses of the instances with this name that are in contact, and were not removed.
 func (r *Roster) runningAt(v election.View, name string) (at []string) {
 	if name == r.cfg.Name && !v.Removed {
 		at = append(at, v.Cache.Addr().String())
@@ -70,27 +74,30 @@ func (r *Roster) runningAt(v election.View, name string) (at []string) {
 }
 
 // meant returns the members that `members rm` removes, and those of them that are running. A running machine that has
-// replaced another of the same name is meant only if the operator has confirmed that.
+// replaced another of the same name is included only if the operator has confirmed that.
 func (r *Roster) meant(v election.View, name string, confirmed bool) (gone, running []Member) {
 	silent, running := r.named(v, name)
 	gone = silent
+
 	for _, m := range slices.Concat(silent, running) {
 		if !m.Replaces.IsZero() && !includes(r.present(v), m.Replaces) {
 			gone = append(gone, Member{ID: m.Replaces, Name: name})
 		}
 	}
+
 	for _, old := range r.List().Removals {
 		if old.Name == name && !includes(r.List().Members, old.ID) {
 			gone = append(gone, old.Member)
 		}
 	}
+
 	if len(gone) == 0 || (confirmed && len(silent) == 0) {
 		return append(gone, running...), running
 	}
 	return gone, nil
 }
 
-// named returns the members of a name.
+// named returns the members with this name, divided into silent and running ones.
 func (r *Roster) named(v election.View, name string) (silent, running []Member) {
 	present := r.present(v)
 	for _, m := range r.List().Observe(present).Members {
@@ -129,6 +136,7 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 	if len(running) == 0 {
 		return nil
 	}
+
 	votes, candidates := remaining(v, name, running)
 	switch {
 	case votes < v.Needed:
@@ -146,18 +154,21 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 	return nil
 }
 
-// remaining counts the votes and the candidates that are present without the members gone. A spare counts as one vote.
+// remaining counts the votes and the candidates that would be present without the members in gone. A spare counts as
+// one vote.
 func remaining(v election.View, name string, gone []Member) (votes, candidates int) {
 	for _, s := range v.Voters {
 		if s.Heard && !includes(gone, s.Member) {
 			votes += s.Votes
 		}
 	}
+
 	for _, spare := range v.Spares {
 		if spare != name {
 			votes++
 		}
 	}
+
 	self := election.PeerView{Member: v.Member, Confirmed: true, Why: v.Why}
 	for _, p := range append([]election.PeerView{self}, v.Peers...) {
 		stays := !p.Removed && !includes(gone, p.Member)
@@ -171,6 +182,7 @@ func remaining(v election.View, name string, gone []Member) (votes, candidates i
 func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) error {
 	ctx, cancel := context.WithTimeout(ctx, spreadTime+3*r.cfg.Lease)
 	defer cancel()
+
 	var pending string
 	done := async.Poll(ctx, r.cfg.Interval/4, func() bool {
 		v, err := r.cfg.View()
@@ -184,17 +196,19 @@ func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) e
 		"look at: interlok-ha status", ctx.Err())
 }
 
-// pending says what a removal still waits for, or returns "".
+// pending describes what a removal still waits for, or returns "".
 func (r *Roster) pending(v election.View, gone []Member) string {
 	if names := r.differing(v); len(names) > 0 {
 		return "these instances have not stored it yet: " + strings.Join(names, ", ")
 	}
+
 	master := election.PeerView{Member: v.Member, Digest: r.List().Digest()}
 	if i := slices.IndexFunc(v.Peers, func(p election.PeerView) bool { return p.ID == v.Follow.Instance }); i >= 0 {
 		master = v.Peers[i]
 	} else if !v.State.Reigns() {
 		return "there is no master yet"
 	}
+
 	isGone := func(s election.VoterView) bool { return includes(gone, s.Member) }
 	switch {
 	case includes(gone, master.Member):

@@ -1,6 +1,6 @@
-// Package members stores who belongs to the cluster, and replicates that list. Each instance adds the peers that it
-// is in contact with, and merges the list of any peer whose heartbeats have another digest. So the list needs no
-// master, and has no bearing on who may be elected, except for its removals. See PROTOCOL.md §6.12.
+// Package members stores who belongs to the cluster, and replicates that list. Each instance adds the peers that it is
+// in contact with, and merges the list of any peer whose heartbeats have another digest. So the list needs no master.
+// Only its removals affect who may be elected. See PROTOCOL.md §6.12.
 package members
 
 import (
@@ -20,7 +20,7 @@ import (
 )
 
 type (
-	// List is what the state directory has about the members.
+	// List is the list of members as the state directory stores it.
 	List = statedir.List
 	// Member is an entry of a List.
 	Member = statedir.Member
@@ -28,13 +28,13 @@ type (
 	Removal = statedir.Removal
 )
 
-// Config has what a Roster needs of its instance.
+// Config holds what a Roster needs from its instance.
 type Config struct {
 	Dir      string // the state directory
-	Stored   List   // what Dir had at the start
+	Stored   List   // the list that Dir had at the start
 	Name     string
 	Version  string
-	Port     uint16 // of the heartbeats
+	Port     uint16 // port for heartbeats
 	Interval time.Duration
 	Lease    time.Duration
 	// Contacts says whether heartbeats go to the stored addresses too.
@@ -78,22 +78,26 @@ func (r *Roster) Unheard() []Member {
 // Run records the peers and merges their lists, until ctx ends.
 func (r *Roster) Run(ctx context.Context) error {
 	r.contact(r.List())
+
 	var asked time.Time
-	var differed time.Duration // for how long asking has not made the digests equal
+	var differed time.Duration // how long the digests have differed despite requests
 	async.Watch(ctx, r.cfg.Interval, r.cfg.View, func(v election.View) {
 		if v.Needed == 0 { // no quorum is configured
 			return
 		}
+
 		r.heard.Store(v.Member.Node, true)
 		for _, p := range v.Peers {
 			r.heard.Store(p.Member.Node, true)
 		}
-		// The problem disk reports a directory that cannot be written, and the next look tries again.
+
+		// If the write fails, the problem "disk" reports that, and the next round tries again.
 		_ = r.update(func(l List) List { return l.Observe(r.present(v)) })
 		if len(r.differing(v)) == 0 {
 			differed = 0
 			return
 		}
+
 		differed += r.cfg.Interval
 		if differed > r.cfg.Interval && time.Since(asked) >= min(differed/4, maxPause) {
 			r.fetch(ctx)
@@ -103,7 +107,8 @@ func (r *Roster) Run(ctx context.Context) error {
 	return nil
 }
 
-// maxPause is the longest time between two requests for a list that differs, as behind a closed port.
+// maxPause is the longest time between two requests for a list that keeps differing, for example because a port is
+// closed.
 const maxPause = 10 * time.Second
 
 // present returns this instance and the peers that it is in contact with.
@@ -111,6 +116,7 @@ func (r *Roster) present(v election.View) []Member {
 	now := time.Now().Round(0)
 	own := netip.AddrPortFrom(v.Cache.Addr(), r.cfg.Port)
 	list := []Member{{ID: v.Member, Name: r.cfg.Name, Addr: own, Version: r.cfg.Version, Seen: now}}
+
 	for _, p := range v.Peers {
 		if p.Confirmed && p.State != heartbeat.StateFault {
 			list = append(list, Member{
@@ -136,7 +142,8 @@ func (r *Roster) differing(v election.View) (names []string) {
 	return names
 }
 
-// fetch merges the lists of the peers. Gossip may know instances of a separately founded cluster, which it skips.
+// fetch merges the lists of the peers. It skips the instances of a separately founded cluster, which gossip may know
+// too.
 func (r *Roster) fetch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, max(r.cfg.Lease, time.Second))
 	defer cancel()
@@ -146,7 +153,9 @@ func (r *Roster) fetch(ctx context.Context) {
 		if err != nil || !slices.ContainsFunc(v.Peers, isSender) {
 			continue
 		}
-		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) }) // see Run
+
+		// Run explains why the error is ignored.
+		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) })
 		if len(r.differing(v)) == 0 {
 			return
 		}
@@ -157,6 +166,7 @@ func (r *Roster) fetch(ctx context.Context) {
 func (r *Roster) update(change func(List) List) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	l := change(r.List())
 	if r.needsSave(l) {
 		if err := l.Write(r.cfg.Dir); err != nil {
@@ -166,12 +176,14 @@ func (r *Roster) update(change func(List) List) error {
 		r.cfg.Tell(l.ForElection())
 		r.contact(l)
 	}
+
 	r.current.Store(&l)
 	return nil
 }
 
-// A time of contact is saved when it is saveSeenAfter later than the stored one, or when the member has fallen silent.
-// A new address waits for saveAddrAfter, because a peer with two networks sends from both.
+// The time of the last contact with a member is saved when it is saveSeenAfter later than the stored one, or when the
+// member has fallen silent. A new address is saved only after saveAddrAfter, because a peer with two networks sends
+// from both.
 const (
 	saveSeenAfter = 10 * time.Minute
 	saveAddrAfter = 2 * time.Second
@@ -204,6 +216,7 @@ func (r *Roster) Show(v election.View) admin.Members {
 	if v.Needed > 0 {
 		list = r.List().Observe(present).Members
 	}
+
 	for _, m := range list {
 		shown.Members = append(shown.Members, admin.Member{
 			Name:        m.Name,

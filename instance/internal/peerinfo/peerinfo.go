@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// Answer is what an instance says about itself. See PROTOCOL.md §6.12.
+// Answer is the information that an instance sends about itself. See PROTOCOL.md §6.12.
 type Answer struct {
 	// History also has the name and the id of the instance.
 	admin.History

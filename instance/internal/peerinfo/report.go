@@ -8,7 +8,7 @@ import (
 
 // Report has the settings and keys of an instance. It contains no secret. See PROTOCOL.md §6.12.
 type Report struct {
-	// Settings has the values of config.Settings.Compared. That of a command or URL is only "set" or empty.
+	// Settings has the values of config.Settings.Compared. The value of a command or URL is only "set" or empty.
 	Settings map[string]string `json:"settings"`
 	// Keys has the fingerprints of the accepted keys, beginning with the one that signs.
 	Keys []string `json:"keys"`
@@ -17,7 +17,7 @@ type Report struct {
 	Sums map[string]map[string]string `json:"sums,omitempty"`
 	// Files says whether the instance runs with what its files contain.
 	Files Files `json:"files,omitempty"`
-	// Jobs says when each job of a timer last began a whole run on that machine. It is not compared.
+	// Jobs has, for each job of a timer, when its last complete run on that machine began. It is not compared.
 	Jobs map[string]time.Time `json:"jobs,omitempty"`
 	// ManualStop is a recent stop by hand that has ended a term. It is not compared either.
 	ManualStop units.ManualStop `json:"manualStop,omitzero"`

@@ -17,7 +17,7 @@ import (
 type Config struct {
 	Instance   string                // the name of this instance
 	Running    func(id string) bool  // reports whether the profiler has this message in progress
-	Delivering func(key string) bool // does so for the key of a delivery, which Running does not know
+	Delivering func(key string) bool // like Running, for the key of a delivery, which Running does not cover
 	Dropped    func() uint64         // returns how many events the profiler has dropped
 }
 
@@ -28,16 +28,17 @@ type Counter struct {
 
 	mu      sync.Mutex // guards the fields below
 	since   time.Time
-	dropped uint64 // before since
+	dropped uint64 // number of events that were dropped before the counting began
 	table   table
 
-	// Most messages begin and end without an event of another one between, and never enter the map.
+	// Most messages begin and end with no event of another message in between. Those stay in current, and never enter
+	// the map others.
 	current message
 	others  map[identity]message
-	spare   [][]span // of messages that have ended
+	spare   [][]span // lists of messages that have ended, for reuse
 
-	doubtful bool // whether ends may have been lost since the last sweep
-	swept    int  // how many messages the last sweep has left
+	doubtful bool // whether end events may have been lost since the last sweep
+	swept    int  // number of messages that remained after the last sweep
 }
 
 // identity distinguishes the open messages. The id alone does not, because two workflows may deliver it at once.
@@ -46,11 +47,11 @@ type identity struct {
 	id     string // empty if there is no message
 }
 
-// message is one that has begun and not ended.
+// message is a message that has begun and not ended.
 type message struct {
 	identity
-	workflow *profiler.Step // the one that began last
-	open     []span         // sorted by their order
+	workflow *profiler.Step // the workflow that began last
+	open     []span         // spans in progress, sorted by span.order
 }
 
 // span is a workflow or step in progress.
@@ -67,7 +68,7 @@ func NewCounter(cfg Config) *Counter {
 	return &Counter{cfg: cfg, since: time.Now(), others: map[identity]message{}}
 }
 
-// Reset begins the figures of a new term.
+// Reset clears the figures at the start of a new term.
 func (c *Counter) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,6 +95,7 @@ func (c *Counter) turnTo(of identity) {
 	if m.id != "" {
 		c.park()
 	}
+
 	if known, ok := c.others[of]; ok {
 		delete(c.others, of)
 		if len(c.spare) < maxSpare && m.open != nil && cap(m.open) <= maxSpare {
@@ -102,6 +104,7 @@ func (c *Counter) turnTo(of identity) {
 		*m = known
 		return
 	}
+
 	if last := len(c.spare) - 1; m.open == nil && last >= 0 {
 		m.open = c.spare[last]
 		c.spare = c.spare[:last]
@@ -122,6 +125,7 @@ func (c *Counter) apply(e *profiler.Event) {
 	if e.Parent > 0 {
 		at = place{m.workflowOf(e.Parent), e.Step}
 	}
+
 	if e.Phase == profiler.Started {
 		if e.Parent == 0 {
 			m.workflow = e.Step
@@ -131,16 +135,19 @@ func (c *Counter) apply(e *profiler.Event) {
 		}
 		return
 	}
+
 	if i, ok := m.find(e.Order); ok {
 		at = m.open[i].place
-		if i < len(m.open)-1 { // copying nothing would cost a call too
+		if i < len(m.open)-1 { // The test saves a call when there is nothing to copy.
 			copy(m.open[i:], m.open[i+1:])
 		}
 		m.open = m.open[:len(m.open)-1]
 	}
-	if at.workflow != nil { // or else the start of its workflow was dropped
+
+	if at.workflow != nil { // It is nil if the start event of the workflow was dropped.
 		c.table.rowOf(at).count(e.Took, e.Phase != profiler.Completed)
 	}
+
 	if endsMessage(e) || m.workflow == nil {
 		m.id = ""
 		m.workflow = nil
@@ -173,16 +180,17 @@ func (c *Counter) Lost(uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.doubtful = true
-	if len(c.others) > 2*c.swept+maxSpare { // so a sweep costs little for each message
+	if len(c.others) > 2*c.swept+maxSpare { // This threshold keeps the cost of sweeps low for each message.
 		c.sweep()
 	}
 }
 
-// sweep forgets the messages whose ends were lost.
+// sweep removes the messages whose end events were lost.
 func (c *Counter) sweep() {
 	if c.current.id != "" {
 		c.park()
 	}
+
 	maps.DeleteFunc(c.others, func(_ identity, m message) bool { return !c.inProgress(&m) })
 	ids := map[string]bool{}
 	for of := range c.others {
@@ -205,9 +213,11 @@ func (c *Counter) countOpen() {
 	if c.doubtful {
 		c.sweep()
 	}
+
 	for _, r := range c.table.rows {
 		r.open = 0
 	}
+
 	count := func(m message) {
 		for _, s := range m.open {
 			c.table.rowOf(s.place).open++

@@ -8,13 +8,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-// OfMaster returns the profile in the master's answer. It travels there because that request needs no key.
+// OfMaster returns the profile from the master's answer to a peerinfo request. The profile is sent in that answer
+// because the request needs no key.
 func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer]) (admin.Profile, error) {
 	for a := range answers {
 		// With protocol 3.3 the master's id or name may differ from that in its history, so either one counts.
 		if a.ID != master.ID && a.Instance != master.Name {
 			continue
 		}
+
 		if a.Profile == nil {
 			return admin.Profile{}, apierror.New(admin.KindRefused,
 				"the master "+master.Name+" keeps no profile: it runs 0.4.0 or earlier, or has just stepped down",
@@ -22,6 +24,7 @@ func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer]) (admin.Pro
 		}
 		return *a.Profile, nil
 	}
+
 	return admin.Profile{}, apierror.New(admin.KindTimeout,
 		"the master "+master.Name+" has not sent its profile", "try again, or run the command on "+master.Name)
 }

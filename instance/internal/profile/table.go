@@ -12,10 +12,14 @@ import (
 )
 
 const (
-	maxRows   = 1000      // further names count as other, because a name may contain an id
-	other     = "(other)" // each workflow may have this row beyond maxRows
-	maxPlaces = 8192      // how many places are remembered, because a program may make a new step for each message
-	window    = 1000      // how many of a row's last times the percentiles cover
+	// maxRows limits the rows, because a name may contain an id. Further names are counted under other.
+	maxRows = 1000
+	// other names the row that each workflow may have beyond maxRows.
+	other = "(other)"
+	// maxPlaces limits the cached places, because a program may create a new step for each message.
+	maxPlaces = 8192
+	// window is the number of a row's most recent durations that the percentiles cover.
+	window = 1000
 )
 
 // place is a step in a workflow. The step is nil for the workflow itself.
@@ -30,15 +34,15 @@ type name struct {
 // table has the rows of one term. The zero value is empty.
 type table struct {
 	rows   map[name]*row
-	places map[place]*visit // saves hashing the names
+	places map[place]*visit // cache of the rows, which saves hashing the names
 	last   *visit
 }
 
-// visit is a place with its row. Steps mostly end in the same order, so next usually saves a look into the map.
+// visit is a place with its row. Steps mostly end in the same order, so next usually saves a lookup in the map.
 type visit struct {
 	place
 	row  *row
-	next *visit // the one that followed this one last
+	next *visit // the visit that followed this one the last time
 }
 
 type row struct {
@@ -46,11 +50,11 @@ type row struct {
 	open           int
 	total          float64 // in nanoseconds; many runs that sleep for days would overflow a Duration
 	max            time.Duration
-	recent         []time.Duration // the last times, as a ring
-	next           int             // the index of the oldest one, once the ring is full
+	recent         []time.Duration // the most recent durations, as a ring buffer
+	next           int             // index of the oldest duration, once the ring buffer is full
 
 	p50, p99 time.Duration
-	ranked   bool // whether p50 and p99 are those of recent
+	ranked   bool // whether p50 and p99 are up to date with recent
 }
 
 // rowOf returns the row of a place, which it adds if necessary.
@@ -58,6 +62,7 @@ func (t *table) rowOf(at place) *row {
 	if t.last == nil || len(t.places) >= maxPlaces {
 		t.places, t.last = map[place]*visit{}, new(visit)
 	}
+
 	v := t.last.next
 	if v == nil || v.place != at {
 		v = t.places[at]
@@ -67,6 +72,7 @@ func (t *table) rowOf(at place) *row {
 		}
 		t.last.next = v
 	}
+
 	t.last = v
 	return v.row
 }
@@ -76,12 +82,14 @@ func (t *table) rowByName(at place) *row {
 	if t.hasNoRoomFor(n) {
 		n.workflow = other
 	}
+
 	r := t.named(n)
 	if at.step != nil {
 		n.step, n.kind = cmp.Or(at.step.Name(), "unnamed"), at.step.Kind()
-		if n.kind == profiler.Workflow { // inside another one, as a program under `run` reports it
+		if n.kind == profiler.Workflow { // A nested workflow counts as a service, as it does for a program under `run`.
 			n.kind = profiler.Service
 		}
+
 		if t.hasNoRoomFor(n) || n.step == other {
 			n.step = other
 			n.kind = profiler.Service
@@ -103,22 +111,26 @@ func (t *table) named(n name) *row {
 	return t.rows[n]
 }
 
-// count adds a run. It has no time if took is 0.
+// count adds a run. If took is 0, its duration is unknown.
 func (r *row) count(took time.Duration, failed bool) {
 	r.runs++
 	if failed {
 		r.failures++
 	}
+
 	if took <= 0 {
 		return
 	}
+
 	r.total += float64(took)
 	r.max = max(r.max, took)
 	r.ranked = false
+
 	if len(r.recent) < window {
 		r.recent = append(r.recent, took)
 		return
 	}
+
 	r.recent[r.next] = took
 	r.next++
 	if r.next == window {
@@ -149,11 +161,13 @@ func (t *table) sorted() []admin.ProfileRow {
 			totals[n.workflow] = list[len(list)-1].TotalUs
 		}
 	}
+
 	for i, r := range list {
 		if total := totals[r.Workflow]; total > 0 {
 			list[i].Share = float64(r.TotalUs) / float64(total)
 		}
 	}
+
 	depth := func(r admin.ProfileRow) int { return min(len(r.Step), 1) }
 	slices.SortFunc(list, func(a, b admin.ProfileRow) int {
 		return cmp.Or(
@@ -178,9 +192,11 @@ func (r *row) figures(n name) admin.ProfileRow {
 		Open:     r.open,
 		TotalUs:  int64(math.Round(r.total / float64(time.Microsecond))),
 	}
+
 	if len(r.recent) == 0 {
 		return f
 	}
+
 	if !r.ranked {
 		times := slices.Clone(r.recent)
 		slices.Sort(times)

@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-// listedConn is the connection of a cluster that lists its peers and has an id. Its methods make package listen
-// ignore all others in the multicast group. A new machine is not affected, because it sends by unicast.
+// listedConn is the connection of a cluster that lists its peers and has an id. Its methods make package listen ignore
+// all other senders in the multicast group. A new machine is not affected, because it sends by unicast.
 type listedConn struct {
 	listen.Conn
 	members func() statedir.List
@@ -50,7 +50,7 @@ func (c listedConn) IsMember(p *heartbeat.Packet) bool {
 		// A sender without a checksum may be a member that has no id yet, or that runs 0.3.0 or earlier.
 		return p.Members == c.idChecksum || p.Members == 0
 	}
-	// The mark counts too, because a neighbour that was made from the same manifest has the same names.
+	// The mark is compared too, because a neighbouring cluster that was made from the same manifest has the same names.
 	sender := heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	return slices.ContainsFunc(c.members().Members, func(m statedir.Member) bool { return m.ID == sender })
 }

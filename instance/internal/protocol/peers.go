@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// Upkeep keeps the addresses of the configured peers up to date. An instance that receives nothing resolves their
-// names again, because containers that were made anew have other addresses.
+// Upkeep keeps the addresses of the configured peers up to date. An instance that receives nothing resolves their names
+// again, because recreated containers have new addresses.
 func (p *elections) Upkeep(election.View) {
 	if targets := p.network.Broadcast.Targets(); len(targets) > 0 {
 		p.conn.SetPeers(targets)
@@ -28,6 +28,7 @@ func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPor
 		if at := announced.Addr(); !at.IsValid() || at == from || !misleads(at, from, p.conn.Addrs()) {
 			return announced
 		}
+
 		once.Do(func() {
 			p.cfg.Log.Warn().Stringer("peer", from).Stringer("announced", announced).
 				Msg("A peer announces an address for its cache that does not lead to it, so the source address of " +

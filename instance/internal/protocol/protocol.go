@@ -24,7 +24,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-// Config has what a protocol needs of its instance. The functions are first called after New has returned.
+// Config holds what a protocol needs from its instance. The functions are first called after New has returned.
 type Config struct {
 	Settings *config.Settings
 	ID       heartbeat.InstanceID // random bytes; see [Protocol.ID]

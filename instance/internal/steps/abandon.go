@@ -4,6 +4,7 @@ package steps
 // report that workflow later, and so put a cancelled message in flight again.
 func (s *Tracker) Abandon(id string, why error) {
 	exited := s.cfg.Exited()
+
 	s.mu.Lock()
 	m := s.open[id]
 	left := m != nil && m.began.Before(exited)
@@ -11,6 +12,7 @@ func (s *Tracker) Abandon(id string, why error) {
 		delete(s.open, id)
 	}
 	s.mu.Unlock()
+
 	if left {
 		m.span.End(&why)
 	}

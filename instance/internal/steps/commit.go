@@ -30,8 +30,8 @@ func (s *Tracker) commitAll(ctx context.Context) error {
 	return s.commit(ctx, from)
 }
 
-// commit waits until all reports so far are committed. Like [delivery.Delivery.Wait] it gives up without an error if
-// the time is over or too few slaves are in sync, once the lease is renewed, because the work is done. It fails if the
+// commit waits until all reports so far are committed. If the time is over or too few slaves are in sync, it behaves
+// like [delivery.Delivery.Wait]: once the lease is renewed, it returns nil, because the work is done. It fails if the
 // term ends, or the instance stops.
 func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
 	from.Guard()
