@@ -44,7 +44,8 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 		for name, value := range secret {
 			sums[name] = checksum(key, name, value)
 		}
-		r.Keys, r.Sums[fingerprint] = append(r.Keys, fingerprint), sums
+		r.Keys = append(r.Keys, fingerprint)
+		r.Sums[fingerprint] = sums
 	}
 	return r
 }

@@ -143,7 +143,9 @@ func (k *Keyring) Reload() error {
 	next.Reloads++
 	next.Unusable = nil
 	if hasKeys {
-		next.Keys, next.Report, next.reloadedAt = keys, compare.NewReport(s, keys), time.Now()
+		next.Keys = keys
+		next.Report = compare.NewReport(s, keys)
+		next.reloadedAt = time.Now()
 	}
 
 	if hasToken {
@@ -164,7 +166,8 @@ func (k *Keyring) Reload() error {
 
 // recordFailure counts a failed reload, and stores which files have caused it.
 func (k *Keyring) recordFailure(keysErr, tokenErr error) {
-	s, next := k.cfg.Settings, k.Snapshot()
+	s := k.cfg.Settings
+	next := k.Snapshot()
 	next.FailedReloads++
 	next.Unusable = nil
 

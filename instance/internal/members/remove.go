@@ -101,11 +101,12 @@ func (r *Roster) meant(v election.View, name string, confirmed bool) (gone, runn
 func (r *Roster) named(v election.View, name string) (silent, running []Member) {
 	present := r.present(v)
 	for _, m := range r.List().Observe(present).Members {
-		switch {
-		case m.Name != name:
-		case slices.ContainsFunc(present, func(p Member) bool { return p.ID == m.ID }):
+		if m.Name != name {
+			continue
+		}
+		if includes(present, m.ID) {
 			running = append(running, m)
-		default:
+		} else {
 			silent = append(silent, m)
 		}
 	}
@@ -145,8 +146,7 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 			joinFirst+", or lower failover.quorum on all machines")
 	case candidates == 0:
 		return apierror.New(admin.KindRefused, "without "+name+" no instance could be master", joinFirst)
-	case confirmed:
-	case votes < v.Votes, candidates == 1:
+	case !confirmed && (votes < v.Votes || candidates == 1):
 		return apierror.New(admin.KindRefused,
 			name+" is running, and no spare can take its place, so the cluster would survive fewer failures",
 			joinFirst+", or add --yes")
@@ -213,7 +213,8 @@ func (r *Roster) pending(v election.View, gone []Member) string {
 	switch {
 	case includes(gone, master.Member):
 		return "it has not handed over yet"
-	case master.Digest == 0, v.Votes < v.Needed: // a master of 0.2.0, or a forced one, waits for a spare
+	case master.Digest == 0, v.Votes < v.Needed:
+		return "" // A master of 0.2.0, or a forced one, waits for a spare.
 	case slices.ContainsFunc(v.Voters, isGone):
 		return "the master has not taken its vote yet"
 	}

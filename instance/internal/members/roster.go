@@ -196,7 +196,8 @@ func (r *Roster) needsSave(l List) bool {
 		relabelled := m.ID != old.ID || m.Name != old.Name || m.Version != old.Version
 		moved := m.Addr != old.Addr && advance > saveAddrAfter
 		fellSilent := advance > time.Second && time.Since(m.Seen) > 2*r.cfg.Lease
-		return relabelled || moved || fellSilent || advance > saveSeenAfter
+		seenIsOutdated := fellSilent || advance > saveSeenAfter
+		return relabelled || moved || seenIsOutdated
 	})
 }
 
@@ -211,7 +212,8 @@ func (r *Roster) contact(l List) {
 
 // Show returns the members for `members ls`.
 func (r *Roster) Show(v election.View) admin.Members {
-	shown, present := admin.Members{Members: []admin.Member{}}, r.present(v)
+	shown := admin.Members{Members: []admin.Member{}}
+	present := r.present(v)
 	list := present
 	if v.Needed > 0 {
 		list = r.List().Observe(present).Members

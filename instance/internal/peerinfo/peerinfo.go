@@ -40,7 +40,8 @@ func shorten(p admin.Profile, room int) *admin.Profile {
 	for i, row := range p.Steps {
 		room -= len(encode(row)) + len(",")
 		if room < 0 {
-			p.Steps, p.Omitted = p.Steps[:i], len(p.Steps)-i
+			p.Omitted = len(p.Steps) - i
+			p.Steps = p.Steps[:i]
 			break
 		}
 	}

@@ -72,7 +72,9 @@ func NewCounter(cfg Config) *Counter {
 func (c *Counter) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.since, c.dropped, c.table = time.Now(), c.cfg.Dropped(), table{}
+	c.since = time.Now()
+	c.dropped = c.cfg.Dropped()
+	c.table = table{}
 }
 
 // Observe counts the ends of workflows and steps. It ignores steps outside of any message.
@@ -196,7 +198,10 @@ func (c *Counter) sweep() {
 	for of := range c.others {
 		ids[of.id] = true
 	}
-	c.doubtful, c.swept = len(ids) < len(c.others), len(c.others) // of two with one id, only one may be running
+
+	// If two messages share an id, only one of them may be running, so the doubt remains.
+	c.doubtful = len(ids) < len(c.others)
+	c.swept = len(c.others)
 }
 
 // inProgress reports whether somebody still works on a message with the id of m.

@@ -60,7 +60,8 @@ type row struct {
 // rowOf returns the row of a place, which it adds if necessary.
 func (t *table) rowOf(at place) *row {
 	if t.last == nil || len(t.places) >= maxPlaces {
-		t.places, t.last = map[place]*visit{}, new(visit)
+		t.places = map[place]*visit{}
+		t.last = new(visit)
 	}
 
 	v := t.last.next
@@ -85,7 +86,8 @@ func (t *table) rowByName(at place) *row {
 
 	r := t.named(n)
 	if at.step != nil {
-		n.step, n.kind = cmp.Or(at.step.Name(), "unnamed"), at.step.Kind()
+		n.step = cmp.Or(at.step.Name(), "unnamed")
+		n.kind = at.step.Kind()
 		if n.kind == profiler.Workflow { // A nested workflow counts as a service, as it does for a program under `run`.
 			n.kind = profiler.Service
 		}
@@ -200,9 +202,13 @@ func (r *row) figures(n name) admin.ProfileRow {
 	if !r.ranked {
 		times := slices.Clone(r.recent)
 		slices.Sort(times)
-		r.p50, r.p99, r.ranked = percentile(times, 50), percentile(times, 99), true
+		r.p50 = percentile(times, 50)
+		r.p99 = percentile(times, 99)
+		r.ranked = true
 	}
-	f.P50Us, f.P99Us, f.MaxUs = micros(r.p50), micros(r.p99), micros(r.max)
+	f.P50Us = micros(r.p50)
+	f.P99Us = micros(r.p99)
+	f.MaxUs = micros(r.max)
 	return f
 }
 

@@ -146,9 +146,9 @@ type wire interface {
 // matchingPeers returns the peers that match. If some of them are preferred, it returns only those.
 func matchingPeers(v election.View, match, prefer func(election.PeerView) bool) []election.PeerView {
 	list := slices.DeleteFunc(slices.Clone(v.Peers), func(p election.PeerView) bool { return !match(p) })
-	if better := slices.DeleteFunc(slices.Clone(list),
-		func(p election.PeerView) bool { return !prefer(p) }); len(better) > 0 {
-		return better
+	preferred := slices.DeleteFunc(slices.Clone(list), func(p election.PeerView) bool { return !prefer(p) })
+	if len(preferred) > 0 {
+		return preferred
 	}
 	return list
 }

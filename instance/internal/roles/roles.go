@@ -25,10 +25,13 @@ func Name(s heartbeat.State) string {
 // stateWords has the names that the API uses for the states of the election. StateSlave is not in the map,
 // because its name also depends on drains and maintenance; see StateWord.
 var stateWords = map[heartbeat.State]string{
-	heartbeat.StateListening: admin.StateListening, heartbeat.StateFault: admin.StateFault,
-	heartbeat.StateClaiming: admin.StateClaiming, heartbeat.StateOpening: admin.StateClaiming,
-	heartbeat.StateDraining: admin.StateDraining, heartbeat.StateStopping: admin.StateDraining,
-	heartbeat.StateMaster: admin.StateMaster,
+	heartbeat.StateListening: admin.StateListening,
+	heartbeat.StateFault:     admin.StateFault,
+	heartbeat.StateClaiming:  admin.StateClaiming,
+	heartbeat.StateOpening:   admin.StateClaiming,
+	heartbeat.StateDraining:  admin.StateDraining,
+	heartbeat.StateStopping:  admin.StateDraining,
+	heartbeat.StateMaster:    admin.StateMaster,
 }
 
 // StateWord returns the name that the API uses for a state of the election.
