@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 )
 
-// cacheAddresses returns where the cache listens, and what it announces if that is something else. own is the
-// address of the heartbeats, which stands in wherever the settings name no single address.
+// cacheAddresses returns the address at which the cache listens, and the address that it advertises if that differs.
+// own is the source address of the heartbeats. It is used wherever the settings name no single address.
 func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, err error) {
 	s := &n.s.Cache
 	at := s.Bind.Addr()
@@ -22,6 +22,7 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		}
 		at = found[0]
 	}
+
 	switch {
 	case !at.IsValid():
 		at = own
@@ -34,6 +35,7 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		advertise = netip.AddrPortFrom(own, 0)
 		n.own.Store(&own)
 	}
+
 	if host := s.Advertise.Host; host != "" {
 		found, err := endpoint.Lookup(context.Background(), host, endpoint.Family(own))
 		if err == nil && found[0].IsLoopback() && !own.IsLoopback() {
@@ -45,6 +47,7 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		}
 		advertise = netip.AddrPortFrom(found[0], s.Advertise.Port)
 	}
+
 	return netip.AddrPortFrom(at, cmp.Or(s.Bind.Port(), s.Advertise.Port)), advertise, nil
 }
 

@@ -17,6 +17,7 @@ func (n *Node) answerDoctor() {
 	if n.links == nil || !n.protocol.Features().Keys {
 		return
 	}
+
 	r := &probe.Responder{
 		Keys: func() probe.Keys { return cacheKeys(n.keyring.Snapshot().Keys) },
 		Listed: func(a netip.Addr) bool {

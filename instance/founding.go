@@ -12,7 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// founding returns when this instance may found its cluster.
+// founding returns the condition under which this instance may found its cluster.
 func (n *Node) founding() election.Founding {
 	switch _, err := os.Stat(statedir.Founder(n.s.StateDir)); {
 	case !n.hasClusterID(), err == nil:
@@ -29,9 +29,10 @@ func (n *Node) watchFounding(ctx context.Context) error {
 		n.tell(n.founders())
 		return n.view().Founded
 	})
+
 	n.founded.Store(founded)
 	if founded {
-		_ = os.Remove(statedir.Founder(n.s.StateDir)) // only the machine of init has the file
+		_ = os.Remove(statedir.Founder(n.s.StateDir)) // Only the machine on which `interlok-ha init` ran has the file.
 	}
 	return nil
 }
@@ -41,6 +42,7 @@ func (n *Node) founders() (f election.Founders) {
 		card, _ := mcast.CardOf(a)
 		return card != "" || a.IsLoopback() || a == n.cache.Advertised().Addr()
 	}
+
 	for _, addrs := range n.broadcast.Configured() {
 		if !slices.ContainsFunc(addrs, isOwn) {
 			f.Others = append(f.Others, addrs)

@@ -13,26 +13,30 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// The throttled time is only a total, so it is sampled. The samples reach back to before the start of a gap.
+// The kernel reports only the total time for which the CPU was throttled, so that total is sampled. Enough samples are
+// kept to reach back to before the start of a gap.
 const (
 	throttleInterval = 5 * time.Second
 	throttleSamples  = 16
 )
 
-// watchGaps adds each silence that has ended a term needlessly to the history, until ctx ends.
+// watchGaps records in the history each gap in the heartbeats that has ended a term needlessly, until ctx ends.
 func (n *Node) watchGaps(ctx context.Context) error {
 	type sample struct{ at, throttled time.Duration }
 	var samples []sample // the newest first
 	var recorded pauses.Gap
+
 	e := n.s.Election
 	lease := pauses.Lease{Delay: e.Delay, Retries: e.Retries, HasQuorum: e.Quorum > 0}
 	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
 		if len(samples) == 0 || now()-samples[0].at >= throttleInterval {
 			samples = slices.Insert(samples[:min(len(samples), throttleSamples)], 0, sample{now(), throttledTime("/")})
 		}
+
 		if v.Gap == recorded {
 			return
 		}
+
 		var throttled time.Duration
 		if i := slices.IndexFunc(samples, func(s sample) bool { return s.at <= v.Gap.Since }); i >= 0 {
 			throttled = throttledTime("/") - samples[i].throttled
@@ -42,14 +46,15 @@ func (n *Node) watchGaps(ctx context.Context) error {
 	})
 }
 
-// throttledTime returns for how long the CPU limits of this process's cgroup and its parents have held them up in all.
-// It returns 0 if that is unknown. root is the root of the file system.
+// throttledTime returns the total time for which CPU limits have throttled this process's cgroup and its parents. It
+// returns 0 if that is unknown. root is the root of the file system.
 func throttledTime(root string) (total time.Duration) {
 	own, _, _ := smallfile.Read(filepath.Join(root, "proc/self/cgroup"))
 	for line := range strings.Lines(string(own)) {
 		// A line is ID:CONTROLLERS:PATH, and names no controllers for version 2 of cgroups.
 		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
 		controllers, path, _ := strings.Cut(line, ":")
+
 		dir := filepath.Join(root, "sys/fs/cgroup")
 		key := "\nthrottled_usec "
 		unit := time.Microsecond
@@ -60,6 +65,7 @@ func throttledTime(root string) (total time.Duration) {
 		} else if controllers != "" {
 			continue
 		}
+
 		for name := range strings.SplitSeq(strings.TrimSuffix(path, "/"), "/") {
 			dir = filepath.Join(dir, name)
 			stat, _, _ := smallfile.Read(filepath.Join(dir, "cpu.stat"))

@@ -29,6 +29,7 @@ func (n *Node) useKeys(keys []config.Secret) (ids []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	n.listen.SetCodec(in) // the receiver gets the keys first, so that it accepts every key with which the sender signs
 	n.broadcast.SetCodec(out)
 	return out.KeyIDs(), nil

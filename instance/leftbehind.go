@@ -19,8 +19,8 @@ import (
 // start describes how this instance has found its state directory.
 type start struct {
 	named     failover.Named
-	inherited bool // it has taken over the directory of another name
-	hadPeers  bool // an earlier run may have known other instances
+	inherited bool // whether it has taken over the directory of another name
+	hadPeers  bool // whether an earlier run may have known other instances
 }
 
 // lookForMaster is the interval at which checkLeftBehind tests whether this instance has a master's log.
@@ -33,18 +33,21 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
+
 	var findings []string
 	for _, dir := range n.start.named.Idle() {
 		switch gap, written, err := n.cache.CompareDir(dir); {
 		case err != nil && n.start.inherited:
 			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
 		case gap == cache.GapOfTerms,
-			// Under a chosen name, the end of a term belongs to another instance, and the election judges its loss.
+			// If the name was configured, the end of a term belongs to another instance, and the election judges its
+			// loss.
 			gap == cache.GapInTerm && n.start.named.ByHost:
 			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
 			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))
 		}
 	}
+
 	// Only the operator can choose among the directories: those of other machines may be later, and epochs can repeat.
 	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
 		"master restores missing ones, but may not repeat updates and removals; import only the latest directory of "+

@@ -84,8 +84,8 @@ func (m *Master) Cache(name string) (*cache.Named, error) { return m.n.Cache(nam
 // function. The limit after a loss of mastership stays.
 func (m *Master) Linger() { m.term.Linger() }
 
-// Stopping says that the work function takes no more work, and is about to return. From then on the status reports
-// that the service does not work.
+// Stopping declares that the work function accepts no more work, and is about to return. From then on the status
+// reports that the service does not work.
 func (m *Master) Stopping() { m.term.Stopping() }
 
 // Profiler returns the running profiler, which is the same in every term. Create a workflow with it, and pass each
@@ -125,11 +125,13 @@ func (n *Node) abort(why string) {
 	if n.o.Abort == nil { // set the timer first, because writing to the log may block
 		time.AfterFunc(abortWait, func() { os.Exit(exitWorkRemains) })
 	}
+
 	n.o.Log.Error().Str("why", why).Msg("Aborting")
 	if n.o.Abort != nil {
 		n.o.Abort(why)
 		return
 	}
+
 	fmt.Fprintln(os.Stderr, "interlok-ha: "+why)
 	os.Exit(exitWorkRemains)
 }

@@ -40,6 +40,7 @@ func (w *LogWriter) Write(line []byte) (int, error) {
 	if len(w.lines) == 0 && w.gap == 0 {
 		w.writes.Post(w.write)
 	}
+
 	if w.gap > 0 || len(w.lines)+len(line) > logRoom {
 		w.gap++
 		w.dropped.Add(1)
@@ -58,11 +59,13 @@ func (w *LogWriter) write() {
 	w.lines = nil
 	w.gap = 0
 	w.mu.Unlock()
+
 	for line := range bytes.Lines(lines) {
 		if _, err := w.out.Write(line); err != nil {
 			w.dropped.Add(1)
 		}
 	}
+
 	if gap > 0 && w.missed != nil {
 		w.missed(gap)
 	}

@@ -33,16 +33,19 @@ const (
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
 	n.machine.hasNoVolume.Store(volume.IsMissing(n.s))
+
 	var writes async.Queue
 	async.Poll(ctx, lookAtMachine, func() bool {
 		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
 		n.machine.full.Store(isFull(info))
+
 		var fault *string
 		wrote := writes.Post(func() {
 			if err := n.store.Try(); err != nil {
 				fault = new(err.Error())
 			}
 		})
+
 		if !async.Within(wrote, diskPatience) {
 			n.machine.disk.Store(new(fmt.Sprintf("a write takes longer than %v", diskPatience)))
 			n.machine.hangs.Store(true)
@@ -52,6 +55,7 @@ func (n *Node) watchMachine(ctx context.Context) error {
 				return true
 			}
 		}
+
 		n.machine.hangs.Store(false)
 		n.machine.disk.Store(fault)
 		return false

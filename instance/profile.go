@@ -21,6 +21,7 @@ func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 	case st.Master.ID != st.Instance.ID:
 		return profile.OfMaster(*st.Master, a.askPeers(ctx))
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, profileFlush)
 	defer cancel()
 	_ = a.profiler.Flush(ctx) // after an error the figures are only a little older

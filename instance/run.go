@@ -125,15 +125,18 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 			faults[i].Place = strings.Replace(f.Place, "--set", "Config.Set", 1)
 		}
 	}()
+
 	if work == nil {
 		return nil, errors.New("node: no function to run is configured")
 	}
 	if err := cfg.complete(); err != nil {
 		return nil, err
 	}
+
 	for _, warning := range cfg.Settings.Warnings {
 		cfg.Log.Warn().Msg(warning)
 	}
+
 	cfg.Work = work
 	cfg.Stderr = os.Stderr
 	return New(cfg)
@@ -144,6 +147,7 @@ func (c *Config) complete() (err error) {
 	if home, err := os.UserHomeDir(); c.Environ == nil && err == nil {
 		c.Environ = []string{"HOME=" + home}
 	}
+
 	if c.Settings == nil {
 		host, _ := os.Hostname() // if the host name is not known, Load requires the setting failover.name
 		c.Settings, err = config.Load(config.Source{
@@ -155,6 +159,7 @@ func (c *Config) complete() (err error) {
 			Home:     config.Home,
 		})
 	}
+
 	if err == nil && c.SocketPath == "" {
 		root := config.SocketRoot(c.Environ, os.Geteuid(), os.TempDir(), config.CanCreate)
 		c.SocketPath, err = config.SocketPath(root, c.Settings.Cluster, c.Settings.Name)
@@ -182,8 +187,10 @@ func CheckHere(s *config.Settings) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%s: %s: ", originOf(s, key), key)+fmt.Sprintf(text, args...))
 		}
 	}
+
 	p := protocol.New(protocol.Config{Settings: s})
 	group, port := p.Group()
+
 	names := mcast.Names(s.Network.Interface)
 	what := "fail"
 	if len(names) > 1 {
@@ -199,6 +206,7 @@ func CheckHere(s *config.Settings) (warnings []string) {
 				ifi.Addr, other.Addr, other.Name)
 		}
 	}
+
 	if host, _, err := net.SplitHostPort(s.Admin.Listen); err == nil {
 		a, err := netip.ParseAddr(host)
 		card, unknown := mcast.CardOf(a)
@@ -206,10 +214,12 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		warn(specific && card == "" && unknown == nil,
 			"failover.admin.listen", "on this machine run would fail: it does not have the address %v", a)
 	}
+
 	if len(s.Health.Command) > 0 {
 		_, err := exec.LookPath(s.Health.Command[0])
 		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)
 	}
+
 	e := s.Election
 	key := "failover.votes"
 	votes := "votes"
@@ -217,6 +227,7 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		key = "failover.quorum"
 		votes = "vote"
 	}
+
 	total := 2*e.Quorum - 1
 	hasMostVotes := e.Quorum > 0 && 2*e.Votes > total && e.Votes <= total
 	votesWithOthers := len(e.Voters) == 0 || (len(e.Voters) > 1 && slices.Contains(e.Voters, s.Name))

@@ -57,9 +57,9 @@ func (s *senders) from(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
 	return ids
 }
 
-// silent returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback addresses
-// are exempt, because many systems resolve their own host name to one.
-// It also returns the addresses of the peers that receive this instance's heartbeats, and send from no listed address.
+// silent returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback addresses are
+// exempt, because many systems resolve their own host name to one. It also returns the addresses of the unlisted peers:
+// those that receive this instance's heartbeats, and send from no listed address.
 func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerView) (silent, unlisted []string) {
 	var listed []heartbeat.InstanceID
 	for _, host := range slices.Sorted(maps.Keys(hosts)) {
@@ -70,6 +70,7 @@ func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerVie
 			silent = append(silent, host)
 		}
 	}
+
 	for _, p := range peers {
 		if p.Confirmed && !slices.Contains(listed, p.ID) {
 			unlisted = append(unlisted, plainAddr(p.Addr.Addr()).String())
@@ -79,13 +80,15 @@ func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerVie
 	return silent, slices.Compact(unlisted)
 }
 
-// excuse records the silent hosts that are second addresses of the unlisted peers. Such an address answers a probe, or
-// refuses it if the peer listens only at its first one. In that case the entry is useless, which is harmless only if
-// multicast works. Nobody is excused if more hosts react than there are such peers, because one of them is no peer.
+// excuse marks those silent hosts as seen that are second addresses of the unlisted peers. Such an address answers a
+// probe, or refuses it if the peer listens only at its first address. After a refusal the entry in failover.peers is
+// useless, which is harmless only if multicast works. No host is excused if more hosts react than there are unlisted
+// peers, because then one of them is no peer.
 func (s *senders) excuse(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
 	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
 		return o == probe.Silent || (o == probe.Refused && !multicast)
 	})
+
 	if len(outcomes) > unlisted {
 		return
 	}
@@ -109,6 +112,7 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 	if len(silent) == 0 {
 		return nil, nil
 	}
+
 	// The list may contain this instance, whose own packets are dropped.
 	n.senders.add(n.id, n.cache.Advertised().Addr())
 	own, _ := net.InterfaceAddrs() // after an error the next call tries again
@@ -117,6 +121,7 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 			n.senders.add(n.id, prefix.Addr())
 		}
 	}
+
 	silent, unlisted = n.senders.silent(hosts, n.view().Peers)
 	if len(silent) > 0 && len(unlisted) > 0 && time.Since(n.senders.probed) >= probeSilentEvery {
 		n.senders.probed = time.Now()
@@ -132,12 +137,14 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 func (n *Node) probeSilent(targets []netip.AddrPort, unlisted int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
+
 	results := make([]probe.Outcome, len(targets))
 	var wg sync.WaitGroup
 	for i, to := range targets {
 		wg.Go(func() { results[i] = probe.Reach(ctx, n.ownAddress(), to, netip.AddrPort{}).Heartbeat })
 	}
 	wg.Wait()
+
 	outcomes := map[netip.Addr]probe.Outcome{}
 	for i, to := range targets {
 		outcomes[to.Addr()] = results[i]

@@ -29,6 +29,7 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	if s.Generation > 0 {
 		name += fmt.Sprint("/", s.Generation)
 	}
+
 	if store, err = witness.Open(s.Election.Witness, name); err != nil {
 		instead := "write " + schemes.URLs()
 		if errors.Is(err, witness.ErrNoDriver) {
@@ -52,7 +53,7 @@ type witnessed struct {
 
 	mu       sync.Mutex // guards the fields below
 	voter    *witness.Voter
-	reported witness.Forgetting // what reportForgetting has seen last
+	reported witness.Forgetting // what reportForgetting saw at its last call
 	forgotAt time.Time          // when the database was last seen to have forgotten writes
 }
 
@@ -66,15 +67,18 @@ func (n *Node) openWitness() error {
 		return errors.New(
 			"failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
 	}
+
 	for _, warning := range schemes.Warnings(n.o.Witness) {
 		n.o.Log.Warn().Msg(warning)
 	}
+
 	w := &witnessed{
 		Sender: n.broadcast,
 		store:  n.o.Witness,
 		known:  filepath.Join(n.s.StateDir, "witness"),
 		sent:   make(chan struct{}, 1),
 	}
+
 	register, _, _ := smallfile.Read(w.known) // without this file, other instances have to confirm the id of the row
 	w.voter = witness.NewVoter(witness.Config{
 		Self:     n.id,
@@ -83,6 +87,7 @@ func (n *Node) openWitness() error {
 		Quorum:   uint8(e.Quorum),
 		Register: strings.TrimSpace(string(register)),
 	})
+
 	n.witness = w
 	return nil
 }
@@ -90,6 +95,7 @@ func (n *Node) openWitness() error {
 // Send sends a heartbeat to all peers, and passes it on to the witness.
 func (w *witnessed) Send(p *heartbeat.Packet) error {
 	err := w.Sender.Send(p)
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.voter.Sent(p)
@@ -97,6 +103,7 @@ func (w *witnessed) Send(p *heartbeat.Packet) error {
 	case w.sent <- struct{}{}:
 	default:
 	}
+
 	if w.voter.Err() == nil {
 		return nil // the witness receives the heartbeats, so it is no error if no peer does
 	}
@@ -123,6 +130,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 		if err != nil {
 			return nil // the election has ended
 		}
+
 		w.mu.Lock()
 		for _, p := range view.Peers {
 			if p.Addr.IsValid() && p.Age < n.s.Down() { // leave out silent peers, and the witness, which has no address
@@ -131,6 +139,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 		}
 		call, at := w.voter.Next(now())
 		w.mu.Unlock()
+
 		if wait := at - now(); wait > 0 {
 			select {
 			case <-w.sent:
@@ -139,11 +148,14 @@ func (n *Node) runWitness(ctx context.Context) error {
 			}
 			continue
 		}
+
 		answer := w.do(ctx, call)
 		w.mu.Lock()
 		master, name, epoch := w.voter.Master()
 		w.mu.Unlock()
-		n.history.NoteMaster(master, name, epoch) // before the vote is passed on, so that a new master fences that one
+		// This comes before the vote is passed on, so that a new master fences the master that the witness names.
+		n.history.NoteMaster(master, name, epoch)
+
 		n.reportForgetting()
 		if answer != nil {
 			n.tell(election.Received{Packet: answer})
@@ -162,6 +174,7 @@ func (n *Node) reportForgetting() {
 		w.forgotAt = time.Now()
 	}
 	w.mu.Unlock()
+
 	if seen.Times > before.Times {
 		n.o.Log.Warn().
 			Msg("The witness's database has forgotten writes, as after a restore or an asynchronous failover")
@@ -189,11 +202,13 @@ func (w *witnessed) do(ctx context.Context, call witness.Call) *heartbeat.Packet
 	ctx, cancel := context.WithTimeout(ctx, w.voter.Patience())
 	defer cancel()
 	st, err := call.Do(ctx, w.store)
+
 	w.mu.Lock()
 	register := w.voter.Register()
 	answer := w.voter.Answered(now(), call, st, err)
 	id := w.voter.Register()
 	w.mu.Unlock()
+
 	if id != register {
 		_ = workload.WriteTokenFile(w.known, id)
 	}

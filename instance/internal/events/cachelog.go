@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// CacheLogConfig has what a CacheLog needs of its instance.
+// CacheLogConfig holds what a CacheLog needs from its instance.
 type CacheLogConfig struct {
 	Name   string
 	ID     heartbeat.InstanceID
@@ -35,6 +35,7 @@ func (l *CacheLog) Report(e cache.Event) {
 	if e.Type == cache.EventObituary || e.Type == cache.EventRefused || e.Type == cache.EventCommits {
 		return // not logged here, because the log shows how the election reacts to these events
 	}
+
 	e.Name = l.cacheName(e)
 	line := cacheLines[e.Type] // an event that is not in the map gets level debug, the zero value
 	switch e.Type {
@@ -51,6 +52,7 @@ func (l *CacheLog) Report(e cache.Event) {
 		delete(l.missed, e.Name)
 		delete(l.missed, "")
 	}
+
 	log := l.cfg.Log.WithLevel(line.level)
 	who := "peer"
 	if line.text != "" {
@@ -62,6 +64,7 @@ func (l *CacheLog) Report(e cache.Event) {
 			log.Stringer("addr", e.Addr)
 		}
 	}
+
 	if e.Name != "" {
 		log.Str(who, e.Name)
 	}
