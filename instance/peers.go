@@ -45,6 +45,8 @@ func (n *Node) newPeerReports() *compare.Peers {
 // ownReport returns what this instance reports to its peers.
 func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r := n.keyring.Snapshot().Report
-	r.Files, r.Jobs, r.ManualStop = edits.Files, n.jobs.OwnRuns(), n.jobs.ManualStop()
+	r.Files = edits.Files
+	r.Jobs = n.jobs.OwnRuns()
+	r.ManualStop = n.jobs.ManualStop()
 	return r
 }

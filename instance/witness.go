@@ -168,7 +168,8 @@ func (n *Node) runWitness(ctx context.Context) error {
 func (n *Node) reportForgetting() {
 	w := n.witness
 	w.mu.Lock()
-	before, seen := w.reported, w.voter.Forgetting()
+	before := w.reported
+	seen := w.voter.Forgetting()
 	w.reported = seen
 	if seen.Times > before.Times {
 		w.forgotAt = time.Now()

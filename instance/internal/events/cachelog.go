@@ -81,8 +81,11 @@ func (l *CacheLog) Report(e cache.Event) {
 // peer's id, the name comes from an earlier event or from the election.
 func (l *CacheLog) cacheName(e cache.Event) string {
 	name := cmp.Or(e.Name, l.names[e.Peer])
+	if e.Peer.IsZero() {
+		return name
+	}
+
 	switch {
-	case e.Peer.IsZero():
 	case e.Type == cache.EventMemberGone:
 		delete(l.names, e.Peer)
 	case name != "":
