@@ -54,6 +54,7 @@ func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 	m.Value(1, "cluster", st.Cluster, "instance", i.Name, "id", i.ID, "version", i.Version,
 		"design", st.Settings.Design)
 	m.OneGauge("start_time_seconds", "When the instance started, in Unix time.", float64(f.Started.UnixMilli())/1000)
+
 	m.OneFlag("master", "1 if this instance is master.", i.Role == admin.RoleMaster)
 	m.Gauge("role", "1 for the role that this instance has.")
 	m.Flag(i.Role == admin.RoleMaster, "role", admin.RoleMaster)
@@ -62,17 +63,20 @@ func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 	for _, state := range allStates {
 		m.Flag(i.State == state, "state", state)
 	}
+
 	m.OneGauge("role_since_seconds", "When the present role began, in Unix time.", float64(i.Since.UnixMilli())/1000)
 	m.OneGauge("epoch", "Epoch of the present master, which may be this instance.", float64(i.Epoch))
 	m.OneGauge("position",
 		"Place in the order of succession: 1 becomes master next. 0 for a master, or without a place.",
 		float64(i.Position))
+
 	m.OneFlag("master_known", "1 if a master is known, this instance or another.", st.Master != nil)
 	m.OneGauge("peers", "Other instances whose heartbeats arrived lately.", float64(len(st.Peers)))
 	m.OneGauge("alarms",
 		"Number of present problems, which interlok-ha status lists. A missing key does not count, "+
 			"see interlok_ha_authenticated.",
 		float64(len(st.Problems)))
+
 	m.Gauge("problem", "1 for each present problem, by its code in interlok-ha status.")
 	for _, code := range admin.Problems() {
 		m.Flag(slices.ContainsFunc(st.Problems, func(p admin.Finding) bool { return p.Code == code }), "code", code)
@@ -86,11 +90,13 @@ func writeProcess(m *admin.Metrics, st admin.Status, c Counters) {
 	m.OneCounter("command_restarts_total",
 		"How often the command, or the work of a library, was started again after it had ended by itself.",
 		uint64(w.Restarts))
+
 	if c.LogDropped != nil {
 		m.OneCounter("log_dropped_total",
 			"Lines of the log that were lost because they could not be written, or because their reader was too slow.",
 			*c.LogDropped)
 	}
+
 	m.OneGauge("process_memory_bytes", "Memory that the Go runtime has from the system.", float64(c.Memory))
 	m.OneGauge("process_heap_bytes",
 		"Memory of all objects, including those that the garbage collector has not freed yet.", float64(c.Heap))
@@ -107,6 +113,7 @@ func (f *Facts) writeElection(m *admin.Metrics, st admin.Status, c Counters) {
 	m.OneGauge("voters", "Instances that have a vote, including the witness and those that are missing.",
 		float64(len(votes.Voters.Items())))
 	m.OneGauge("spares", "Instances without a vote that can replace a lost voter.", float64(len(votes.Spares.Items())))
+
 	counters(m, "master_changes_total",
 		"Changes of master since this instance started, by the cause if it became master itself, "+
 			"otherwise \"another\".",
@@ -142,6 +149,7 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 			m.Value(value(c), "cache", c.Spec.Name)
 		}
 	}
+
 	each("cache_entries", "Entries, including those in flight.",
 		func(c cache.NamedStatus) float64 { return float64(c.Entries) })
 	each("cache_in_flight", "Entries in flight.",
@@ -152,6 +160,7 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 		func(c cache.NamedStatus) float64 { return float64(c.Bytes) })
 	each("cache_retention_seconds", "How far back the ids of finished runs and messages are recognised.",
 		func(c cache.NamedStatus) float64 { return c.Retention.Seconds() })
+
 	m.OneGauge("cache_seq", "Number of the last record of the cache's log on this instance.", float64(st.Pos.N))
 	m.OneGauge("cache_members", "Instances whose caches know each other, including this one.", float64(st.Members))
 	m.OneGauge("cache_ring_bytes", "Memory with records that a slave which lags behind may still need.",
@@ -172,12 +181,14 @@ func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
 		})
 		connected = f.Connected
 	}
+
 	ofEach := func(name, help string, value func(cache.Follower) float64) {
 		m.Gauge(name, help)
 		for _, f := range streams { // two instances may have the same name, so the id is a label too
 			m.Value(value(f), "peer", f.Name, "id", f.Instance.String())
 		}
 	}
+
 	ofEach("replication_lag_records",
 		"On the master: how many records a slave has not acknowledged. On a slave: how many it lacks, "+
 			"as of the last frame.",
@@ -210,6 +221,7 @@ func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
 		"How often a copy of the cache differed from the master's and was replaced.", c.Resyncs)
 	m.OneCounter("replication_cuts_total", "How often a slave lagged too far behind and needed a complete copy.",
 		c.Cuts)
+
 	counters(m, "cache_comparisons_total",
 		"How often the copies were compared from here, as cache verify does, by result.", "result",
 		map[string]uint64{"equal": c.Compared - c.Differed, "different": c.Differed})
@@ -221,6 +233,7 @@ func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
 		"hit":    c.Hits,
 		"miss":   c.Misses,
 	})
+
 	counters(m, "cache_refused_total", "Connections and gossip packets that the cache refused, by cause.", "cause",
 		map[string]uint64{
 			"key":       c.RefusedKey,

@@ -13,8 +13,9 @@ import (
 // A request that fails after an effect stays in flight for a day, so that its caller can repeat it. This file keeps
 // such requests out of the messages that a takeover has interrupted.
 
-// withoutEarlierFailures removes the requests that had failed before the end of the previous term from ids. That term
-// had the given epoch, which is 0 if it is not known. A takeover waits for it, so it copies no entry.
+// withoutEarlierFailures removes from ids the requests that had failed before the end of the previous term.
+// previousEpoch is the epoch of that term, or 0 if it is not known. A takeover waits for this function, so it copies no
+// entry.
 func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch uint64) []string {
 	failed := map[string]bool{}
 	messages.WalkInFlightExcept("", func(value []byte) bool {
@@ -27,11 +28,12 @@ func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch u
 	return slices.DeleteFunc(ids, func(id string) bool { return failed[id] })
 }
 
-// hadFailed reports whether a value of the cache is a delivery whose caller had got an error before the takeover.
+// hadFailed reports whether a value of the cache is a delivery whose caller had received an error before the takeover.
 func hadFailed(value []byte, previousEpoch uint64) bool {
 	if mirror.FlowPayload(value) != nil {
 		return false
 	}
+
 	m, _ := mirror.Unmarshal(value) // any other value is no delivery
 	if !m.Delivered() {
 		return false

@@ -11,7 +11,7 @@ import (
 // gapAdviceLasts is how long the status reports a needless restart.
 const gapAdviceLasts = 24 * time.Hour
 
-// storedGap is a needless restart that no operator has acknowledged.
+// storedGap is a gap in the heartbeats that has caused a needless restart, and that no operator has acknowledged.
 type storedGap struct {
 	Time   time.Time     `json:"time"`
 	Text   string        `json:"text"`
@@ -19,28 +19,31 @@ type storedGap struct {
 	Remedy time.Duration `json:"remedy"` // the value of failover.delay that would have been long enough
 }
 
-// RecordGap records a silence that has ended a term needlessly. throttled is how long a CPU limit held this process up
-// at about that time.
+// RecordGap records a gap in the heartbeats that has ended a term needlessly. throttled is how long a CPU limit
+// throttled this process at about that time.
 func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pauses.Lease) {
 	var retries string
 	if lease.Retries < pauses.MinRetries {
 		lease.Retries = 5
 		retries = " with failover.retries=5"
 	}
+
 	g := storedGap{Time: time.Now(), Lease: h.cfg.Lease, Remedy: lease.DelayFor(gap.Length)}
 	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s; "+
 		"failover.delay=%dms%s would have outlasted it",
 		gap.Length.Round(10*time.Millisecond), gap.Master, h.causeOf(gap, throttled), g.Remedy.Milliseconds(), retries)
+
 	h.mu.Lock()
 	// An earlier gap matters only while it calls for a longer delay, so the list stays short, with the worst gap first.
 	h.Gaps = slices.DeleteFunc(h.Gaps, func(old storedGap) bool { return !h.isOpen(old) || old.Remedy <= g.Remedy })
 	h.Gaps = append(h.Gaps, g)
 	h.mu.Unlock()
+
 	h.RecordChange(g.Text)
 }
 
-// causeOf says what this instance knows about the cause of a gap. It names the machines, because the history is also
-// shown on the others.
+// causeOf describes the cause of a gap, as far as this instance can determine it. It names the machines, because the
+// history is also shown on the other instances.
 func (h *History) causeOf(gap pauses.Gap, throttled time.Duration) string {
 	switch {
 	case gap.Stalled > 0 && throttled >= gap.Length/2:

@@ -31,6 +31,7 @@ func merge(views []admin.History) []admin.Term {
 			byWorth[worth] = append(byWorth[worth], t)
 		}
 	}
+
 	terms := []admin.Term{}
 	for _, all := range slices.Backward(byWorth[:]) {
 		slices.SortStableFunc(all, func(a, b admin.Term) int { return endOf(b).Compare(endOf(a)) })
@@ -40,13 +41,15 @@ func merge(views []admin.History) []admin.Term {
 				terms = append(terms, a)
 				continue
 			}
+
 			t := &terms[i]
 			if t.InFlight == 0 {
 				t.Left = a.Left
 			}
-			if t.Instance == t.ID { // that instance knew the master by its id only
+			if t.Instance == t.ID { // The source of t knew the master only by its id.
 				t.Instance = a.Instance
 			}
+
 			t.Address, t.Identity = cmp.Or(t.Address, a.Address), cmp.Or(t.Identity, a.Identity)
 			t.Worked = t.Worked || a.Worked
 			t.IdleMs = max(t.IdleMs, a.IdleMs)
@@ -55,9 +58,11 @@ func merge(views []admin.History) []admin.Term {
 			}
 		}
 	}
+
 	slices.SortStableFunc(terms, func(a, b admin.Term) int {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), a.From.Compare(b.From.Time))
 	})
+
 	for i, t := range terms {
 		if t.To != nil && t.Cause != "" {
 			terms[i].GapMs = gapAfter(t, terms).Milliseconds()
@@ -100,8 +105,8 @@ func onlyPresumed(cause string) bool {
 	return cause == admin.CauseSilence || cause == admin.CauseForced
 }
 
-// sameTerm reports whether two records describe one term. With protocol 3.3 all epochs are 0, so records of one
-// master do so if they overlap.
+// sameTerm reports whether two records describe the same term. With protocol 3.3 all epochs are 0, so two records of
+// one master count as the same term if they overlap in time.
 func sameTerm(a, b admin.Term) bool {
 	if a.ID != b.ID || a.Epoch != b.Epoch {
 		return false

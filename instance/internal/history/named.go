@@ -12,10 +12,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// This file chooses the inherited messages that a term names.
+// This file chooses which inherited messages are listed by id in a term's record.
 
-// maxWithNames is the size of the file beyond which it keeps fewer ids. The rest is a reserve for the answer to a
-// peer, which has the same limit, and for an earlier release that goes on with the file.
+// maxWithNames is the size beyond which the history's file keeps fewer ids. The rest of smallfile.Max is a reserve for
+// the answer to a peer, which has the same limit, and for an earlier release that continues the file.
 const maxWithNames = smallfile.Max * 3 / 4
 
 // cutOff is a message whose last attempt has not ended.
@@ -27,12 +27,13 @@ type cutOff struct {
 }
 
 // findCutOff returns the ids of up to maxNamed messages that were cut off. Those of the last term come first, and among
-// them those in a step. A takeover waits for it, so it copies no entry, and decodes no run that waits.
+// them those that are in a step. A takeover waits for this function, so it copies no entry, and decodes no waiting run.
 func findCutOff(messages *cache.Named) (ids []string) {
 	var best []cutOff
 	compare := func(a, b cutOff) int {
 		return cmp.Or(cmp.Compare(b.epoch, a.epoch), b.inStep-a.inStep, strings.Compare(a.id, b.id))
 	}
+
 	messages.WalkInFlightExcept("", func(value []byte) bool {
 		if c, ok := cutOffIn(value); ok {
 			if at, isListed := slices.BinarySearchFunc(best, c, compare); !isListed {
@@ -41,6 +42,7 @@ func findCutOff(messages *cache.Named) (ids []string) {
 		}
 		return true
 	}, nil)
+
 	for _, c := range best {
 		ids = append(ids, c.id)
 	}
@@ -53,12 +55,13 @@ func cutOffIn(value []byte) (_ cutOff, ok bool) {
 	if payload != nil && !runs.IsOpen(payload) {
 		return cutOff{}, false
 	}
+
 	m, _ := mirror.Unmarshal(value) // any other value has no open step
 	c := cutOff{id: m.ID, epoch: m.Epoch, inStep: min(1, len(m.Open()))}
 	return c, c.inStep > 0 || payload != nil
 }
 
-// namesOf returns up to maxNamed different ids, from the first list as far as it goes.
+// namesOf returns up to maxNamed different ids. It takes them from the lists in order.
 func namesOf(lists ...[]string) (names []string) {
 	for _, ids := range lists {
 		for _, id := range ids[:min(len(ids), maxNamed)] {
@@ -77,6 +80,7 @@ func (f *historyFile) encode() []byte {
 	if surplus <= 0 {
 		return b
 	}
+
 	for i := range f.Terms {
 		for t := &f.Terms[i]; surplus > 0 && len(t.Messages) > 0; {
 			last := len(t.Messages) - 1
@@ -84,6 +88,7 @@ func (f *historyFile) encode() []byte {
 			t.Messages, surplus = t.Messages[:last], surplus-len(id)
 		}
 	}
+
 	b, _ = json.Marshal(f)
 	return b
 }

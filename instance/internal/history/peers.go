@@ -14,6 +14,7 @@ import (
 func localize(v admin.History, asked time.Time) admin.History {
 	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
 	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
+
 	ahead := max(0, time.Until(v.Now.Time)) + min(0, v.Now.Sub(asked))
 	for i := range v.Terms {
 		t := &v.Terms[i]
@@ -22,6 +23,7 @@ func localize(v admin.History, asked time.Time) admin.History {
 			t.To.Time = t.To.Add(-ahead)
 		}
 	}
+
 	for i := range v.Changes {
 		v.Changes[i].Time.Time = v.Changes[i].Time.Add(-ahead)
 	}
@@ -34,6 +36,7 @@ func (h *History) views(ctx context.Context) (views []admin.History, complete bo
 	asked, views := time.Now(), []admin.History{h.View()}
 	v, _ := h.cfg.View() // without a view there are no peers to wait for
 	awaited := slices.DeleteFunc(v.Peers, func(p election.PeerView) bool { return p.Age >= h.cfg.Lease })
+
 	for answer := range h.cfg.Ask(ctx) {
 		view := localize(answer.History, asked)
 		views = append(views, view)
@@ -59,6 +62,7 @@ func (h *History) Combined(ctx context.Context) admin.History {
 	if !h.cfg.EpochsGrow {
 		slices.SortStableFunc(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
 	}
+
 	st := h.cfg.Status()
 	for _, v := range views {
 		all.Changes = append(all.Changes, v.Changes...)
@@ -66,7 +70,9 @@ func (h *History) Combined(ctx context.Context) admin.History {
 		st.Peers = slices.DeleteFunc(st.Peers, func(p admin.Peer) bool { return p.ID == v.ID || p.Name == v.Instance })
 		st.Missing = slices.DeleteFunc(st.Missing, func(name string) bool { return name == v.Instance })
 	}
+
 	slices.SortStableFunc(all.Changes, func(a, b admin.Change) int { return a.Time.Compare(b.Time.Time) })
+
 	all.Unheard = append([]string{}, st.Missing...)
 	for _, p := range st.Peers {
 		all.Unheard = append(all.Unheard, p.Name)

@@ -25,6 +25,7 @@ func unfenced(terms []admin.Term, self string) (list []admin.Term) {
 		if !decided[cmp.Or(t.Identity, t.Instance)] && t.Epoch > 0 && endUnseen {
 			list = append(list, t)
 		}
+
 		decided[t.Instance], decided[t.Identity] = true, true
 		if t.Worked {
 			break // this master started its service, so it had fenced all earlier masters
@@ -44,6 +45,7 @@ func (h *History) Unfenced(ctx context.Context) []admin.Term {
 		all = append(all, views...)
 		return complete || time.Now().After(end)
 	})
+
 	own := func(t admin.Term) bool { return t.ID == h.cfg.ID.String() }
 	return slices.DeleteFunc(unfenced(merge(all), h.cfg.Name), own)
 }
