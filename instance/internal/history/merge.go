@@ -50,7 +50,8 @@ func merge(views []admin.History) []admin.Term {
 				t.Instance = a.Instance
 			}
 
-			t.Address, t.Identity = cmp.Or(t.Address, a.Address), cmp.Or(t.Identity, a.Identity)
+			t.Address = cmp.Or(t.Address, a.Address)
+			t.Identity = cmp.Or(t.Identity, a.Identity)
 			t.Worked = t.Worked || a.Worked
 			t.IdleMs = max(t.IdleMs, a.IdleMs)
 			if a.From.Before(t.From.Time) {

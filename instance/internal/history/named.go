@@ -85,7 +85,8 @@ func (f *historyFile) encode() []byte {
 		for t := &f.Terms[i]; surplus > 0 && len(t.Messages) > 0; {
 			last := len(t.Messages) - 1
 			id, _ := json.Marshal(t.Messages[last])
-			t.Messages, surplus = t.Messages[:last], surplus-len(id)
+			t.Messages = t.Messages[:last]
+			surplus = surplus - len(id)
 		}
 	}
 

@@ -33,7 +33,8 @@ func localize(v admin.History, asked time.Time) admin.History {
 // views collects the histories of this instance and of its peers. It does not wait for peers whose heartbeats
 // have stopped. The result is complete if all remaining peers have answered.
 func (h *History) views(ctx context.Context) (views []admin.History, complete bool) {
-	asked, views := time.Now(), []admin.History{h.View()}
+	asked := time.Now()
+	views = []admin.History{h.View()}
 	v, _ := h.cfg.View() // without a view there are no peers to wait for
 	awaited := slices.DeleteFunc(v.Peers, func(p election.PeerView) bool { return p.Age >= h.cfg.Lease })
 

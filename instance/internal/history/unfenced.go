@@ -26,7 +26,8 @@ func unfenced(terms []admin.Term, self string) (list []admin.Term) {
 			list = append(list, t)
 		}
 
-		decided[t.Instance], decided[t.Identity] = true, true
+		decided[t.Instance] = true
+		decided[t.Identity] = true
 		if t.Worked {
 			break // this master started its service, so it had fenced all earlier masters
 		}
@@ -60,8 +61,11 @@ func (h *History) RecordFenced() {
 func (h *History) NoteMaster(id heartbeat.InstanceID, name string, epoch uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if epoch == 0 {
+		return
+	}
+
 	switch last := h.last(); {
-	case epoch == 0:
 	case last != nil && last.ID == id.String() && last.Instance == last.ID:
 		last.Instance = name
 		h.write()
