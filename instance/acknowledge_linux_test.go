@@ -38,7 +38,7 @@ func TestLossIsAProblem(t *testing.T) {
 		{election.EventMaybeLost, 2, true},
 		{election.EventLogLost, 0, true},
 	} {
-		n.s.Election.Quorum = tt.quorum
+		n.settings.Election.Quorum = tt.quorum
 		n.observe(election.Event{Type: tt.event})
 		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem || advised() == tt.problem {
 			t.Errorf("after %+v: %v, advice %v", tt, status().Problems, status().Advice)

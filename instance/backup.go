@@ -13,7 +13,7 @@ import (
 
 // Backup implements `interlok-ha backup`.
 func (a api) Backup(ctx context.Context, w io.Writer) error {
-	err := a.cache.Backup(ctx, w, a.s.Generation)
+	err := a.cache.Backup(ctx, w, a.settings.Generation)
 	if errors.Is(err, cache.ErrNotInSync) {
 		hint := "run it on the master, or on a slave that interlok-ha status shows as in sync; " +
 			"a master that runs 0.2.0 has to be upgraded first"

@@ -17,7 +17,7 @@ func TestOneDeathIsLoggedOnce(t *testing.T) {
 	n := c.node("a", idle)
 	c.running(n)() // an election that has ended answers at once
 	var log bytes.Buffer
-	n.o.Log = zerolog.New(&log)
+	n.cfg.Log = zerolog.New(&log)
 	for _, peer := range []byte{1, 1, 2} {
 		n.informElection(cache.Event{Type: cache.EventObituary, Peer: cache.InstanceID{peer}})
 	}

@@ -12,7 +12,7 @@ import (
 // cacheAddresses returns the address at which the cache listens, and the address that it advertises if that differs.
 // own is the source address of the heartbeats. It is used wherever the settings name no single address.
 func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, err error) {
-	s := &n.s.Cache
+	s := &n.settings.Cache
 	at := s.Bind.Addr()
 	if s.Host != "" {
 		found, err := endpoint.Lookup(context.Background(), s.Host, "ip")
@@ -26,14 +26,14 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 	switch {
 	case !at.IsValid():
 		at = own
-		n.own.Store(&own)
+		n.cacheAddr.Store(&own)
 	case at.IsUnspecified():
 		at = netip.IPv6Unspecified()
 		if own.Is4() {
 			at = netip.IPv4Unspecified()
 		}
 		advertise = netip.AddrPortFrom(own, 0)
-		n.own.Store(&own)
+		n.cacheAddr.Store(&own)
 	}
 
 	if host := s.Advertise.Host; host != "" {
@@ -59,7 +59,7 @@ func (n *Node) relocateCache(to netip.Addr) error {
 	if !n.listensEverywhere() {
 		return n.cache.Move(to)
 	}
-	if n.s.Cache.Advertise.Host == "" {
+	if n.settings.Cache.Advertise.Host == "" {
 		n.cache.Advertise(netip.AddrPortFrom(to, 0))
 	}
 	return nil

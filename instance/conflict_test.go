@@ -27,10 +27,10 @@ func TestOnConflictExit(t *testing.T) {
 		{config.ConflictDemote, election.Event{Type: election.EventLost, Peer: heartbeat.InstanceID{2}}, false},
 	} {
 		ctx, quit := context.WithCancelCause(t.Context())
-		n := &Node{s: &config.Settings{Name: "a", Election: config.Election{OnConflict: tt.set}}, quit: quit}
+		n := &Node{settings: &config.Settings{Name: "a", Election: config.Election{OnConflict: tt.set}}, quit: quit}
 		n.feed, n.history = events.NewFeed("a", time.Now()), history.Open(history.Config{Dir: t.TempDir()})
 		n.notifier = work.NewNotifier(work.NotifierConfig{})
-		n.protocol = protocol.New(protocol.Config{Settings: n.s})
+		n.protocol = protocol.New(protocol.Config{Settings: n.settings})
 		n.observe(tt.e)
 		if got := context.Cause(ctx) == ErrOutranked; got != tt.want {
 			t.Errorf("%s, %+v: ends the run: %v, want %v", tt.set, tt.e, got, tt.want)

@@ -26,12 +26,12 @@ func (n *Node) answerDoctor() {
 		},
 		Report: func() probe.Report {
 			return probe.Report{
-				Name:     n.s.Name,
+				Name:     n.settings.Name,
 				Founded:  n.founded.Load(),
-				Version:  n.o.Version,
-				Settings: n.s.Shared(),
+				Version:  n.cfg.Version,
+				Settings: n.settings.Shared(),
 				Cache:    n.cache.Advertised(),
-				Chosen:   n.own.Load() == nil || n.s.Cache.Advertise.Host != "",
+				Chosen:   n.cacheAddr.Load() == nil || n.settings.Cache.Advertise.Host != "",
 				Own:      n.links.LocalAddr().Addr(),
 			}
 		},

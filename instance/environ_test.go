@@ -21,7 +21,7 @@ func TestKeyIsNotPassedOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.close()
-	if want := append(cfg.Environ, "INTERLOK_HA_FAILOVER_KEY_FILE="); !slices.Equal(n.o.Environ, want) {
-		t.Errorf("got %q, want %q", n.o.Environ, want)
+	if want := append(cfg.Environ, "INTERLOK_HA_FAILOVER_KEY_FILE="); !slices.Equal(n.cfg.Environ, want) {
+		t.Errorf("got %q, want %q", n.cfg.Environ, want)
 	}
 }

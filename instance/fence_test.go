@@ -37,7 +37,7 @@ func TestFenceOpens(t *testing.T) {
 	b, bEnded := run("b")
 	_, wEnded := run("w", "failover.candidate=false")
 	term := expect(t, "the work", begun)
-	if waited := time.Since(term.From.Time); waited < b.s.Down()/2 {
+	if waited := time.Since(term.From.Time); waited < b.settings.Down()/2 {
 		t.Errorf("the work began after %v, although only the witness may know whom to fence", waited)
 	}
 	if !term.Worked {

@@ -14,10 +14,10 @@ import (
 
 // founding returns the condition under which this instance may found its cluster.
 func (n *Node) founding() election.Founding {
-	switch _, err := os.Stat(statedir.Founder(n.s.StateDir)); {
+	switch _, err := os.Stat(statedir.Founder(n.settings.StateDir)); {
 	case !n.hasClusterID(), err == nil:
 		return election.FoundByVotes
-	case n.s.Founded:
+	case n.settings.Founded:
 		return election.FoundNever
 	}
 	return election.FoundWithAll
@@ -25,14 +25,15 @@ func (n *Node) founding() election.Founding {
 
 // watchFounding passes the present addresses of failover.peers to the election until the cluster is founded.
 func (n *Node) watchFounding(ctx context.Context) error {
-	founded := n.hasClusterID() && async.Poll(ctx, n.s.Every(), func() bool {
+	founded := n.hasClusterID() && async.Poll(ctx, n.settings.Every(), func() bool {
 		n.tell(n.founders())
 		return n.view().Founded
 	})
 
 	n.founded.Store(founded)
 	if founded {
-		_ = os.Remove(statedir.Founder(n.s.StateDir)) // Only the machine on which `interlok-ha init` ran has the file.
+		// Only the machine on which `interlok-ha init` ran has the file.
+		_ = os.Remove(statedir.Founder(n.settings.StateDir))
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (n *Node) watchGaps(ctx context.Context) error {
 	var samples []sample // the newest first
 	var recorded pauses.Gap
 
-	e := n.s.Election
+	e := n.settings.Election
 	lease := pauses.Lease{Delay: e.Delay, Retries: e.Retries, HasQuorum: e.Quorum > 0}
 	return n.watchElection(ctx, n.slowInterval(), func(v election.View) {
 		if len(samples) == 0 || now()-samples[0].at >= throttleInterval {

@@ -124,7 +124,7 @@ func TestOpenResetsMirror(t *testing.T) {
 	n := c.node("a", idle)
 	defer n.close()
 	none, _ := work.New(work.Config{})
-	r := &replicated{Work: none, n: n}
+	r := &replicatedWork{Work: none, node: n}
 	r.Open(1)
 	n.mirror.Observe([]profiler.Event{{ID: "o-17", Step: n.profiler.Workflow("orders"), Order: 1, Attempt: 1, Phase: profiler.Started}})
 	if runs := n.mirror.Stats().InFlight; runs != 1 {

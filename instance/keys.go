@@ -9,20 +9,20 @@ import (
 // newKeyring returns the part that owns the keys.
 func (n *Node) newKeyring() *keyring.Keyring {
 	return keyring.New(keyring.Config{
-		Settings:   n.s,
+		Settings:   n.settings,
 		UsesKeys:   n.protocol.Features().Keys,
-		Signals:    n.o.Reload,
+		Signals:    n.cfg.Reload,
 		ReadKeys:   n.protocol.RereadKeys,
 		ApplyKeys:  n.useKeys,
 		ApplyToken: func(token string) { n.admin.SetToken(token) },
-		Log:        n.o.Log,
+		Log:        n.cfg.Log,
 	})
 }
 
 // useKeys replaces the keys of this instance. It signs heartbeats with the first key, and accepts heartbeats
 // that are signed with any of the keys. It returns the ids by which heartbeats name the keys.
 func (n *Node) useKeys(keys []config.Secret) (ids []byte, err error) {
-	in, out, err := protocol.NewCodecs(n.s, keys)
+	in, out, err := protocol.NewCodecs(n.settings, keys)
 	if err == nil {
 		err = n.cache.SetKeys(cacheKeys(keys))
 	}

@@ -29,7 +29,7 @@ const lookForMaster = 250 * time.Millisecond
 // checkLeftBehind waits until this instance has a master's log. It then reports a loss if a state directory beside its
 // own has writes that this log lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
-	keepsCopy := n.s.Cache.Copy && n.s.Cache.Persist
+	keepsCopy := n.settings.Cache.Copy && n.settings.Cache.Persist
 	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
 		return
 	}
@@ -52,9 +52,9 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
 		"master restores missing ones, but may not repeat updates and removals; import only the latest directory of "+
 		"all machines, and only once, or finished messages return; then move what no instance uses out of %s",
-		strings.Join(findings, " and "), filepath.Dir(n.s.StateDir))
-	if n.left.SetOnce(text, findings) {
-		n.o.Log.Warn().Msg("Beside this instance's state directory, " + text)
+		strings.Join(findings, " and "), filepath.Dir(n.settings.StateDir))
+	if n.leftBehind.SetOnce(text, findings) {
+		n.cfg.Log.Warn().Msg("Beside this instance's state directory, " + text)
 	}
 }
 

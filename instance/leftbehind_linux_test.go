@@ -33,7 +33,7 @@ func during(t *testing.T, n *Node, do func()) (loss string) {
 // writeAs runs n as the master, writes an entry, and returns its state directory and the loss that it has reported.
 func writeAs(t *testing.T, n *Node) (dir, loss string) {
 	t.Helper()
-	return n.s.StateDir, during(t, n, func() { writeEntry(t, n) })
+	return n.settings.StateDir, during(t, n, func() { writeEntry(t, n) })
 }
 
 func writeEntry(t *testing.T, n *Node) {
@@ -112,7 +112,7 @@ func TestLeftBehindByAChosenName(t *testing.T) {
 	_, loss = writeAs(t, returned)
 	wantLeft(t, "after the return", loss, latest+`" (last write: epoch 3`)
 	wantLeft(t, "after the return", loss, dir+`" (last write: epoch 1`)
-	if err := returned.left.Clear(); err != nil {
+	if err := returned.leftBehind.Clear(); err != nil {
 		t.Fatal(err)
 	}
 	_, loss = writeAs(t, openNamed(t, c, "a"))
@@ -135,7 +135,7 @@ func TestLeftBehindInTwoDirectories(t *testing.T) {
 	loss := during(t, n, func() {})
 	wantLeft(t, "at the first start", loss, newer+`" (last write: epoch 2`)
 	wantLeft(t, "at the first start", loss, older+`" (last write: epoch 1`)
-	if err := n.left.Clear(); err != nil {
+	if err := n.leftBehind.Clear(); err != nil {
 		t.Fatal(err)
 	}
 	move(t, newer, filepath.Join(c.dir, "imported"))
@@ -161,7 +161,7 @@ func TestLeftBehindInATerm(t *testing.T) {
 		})
 		want := ""
 		if byHost {
-			want = a.s.StateDir
+			want = a.settings.StateDir
 		}
 		wantLeft(t, "without the end of the term", during(t, open("b"), func() {}), want)
 	}

@@ -17,7 +17,7 @@ import (
 // Master is passed to the work function when this instance becomes master. Its methods may be called from any
 // goroutine, also after mastership has ended.
 type Master struct {
-	n        *Node
+	node     *Node
 	term     *work.Term
 	inFlight []mirror.Message
 }
@@ -27,14 +27,14 @@ type Master struct {
 // longer write. The token can grow while this instance is master, so call Token before each write.
 //
 // The token is empty if the cluster uses protocol 3.3 of the Java instances, which has no epochs.
-func (m *Master) Token() string { return m.n.protocol.Token(m.Epoch()) }
+func (m *Master) Token() string { return m.node.protocol.Token(m.Epoch()) }
 
 // Epoch returns the number of the present term as master, which is a part of Token. Each new term has a
 // greater epoch.
 func (m *Master) Epoch() uint64 { return m.term.Epoch() }
 
 // Open reports whether this instance is master and may work right now. The answer can change at any time.
-func (m *Master) Open() bool { return m.n.manager.Guard().Open() }
+func (m *Master) Open() bool { return m.node.manager.Guard().Open() }
 
 // Context returns a context for finishing work that has already started. Unlike the context that is passed to
 // the work function, it stays valid during a planned hand-over. It ends when the hand-over times out,
@@ -54,7 +54,7 @@ func (m *Master) InFlight() []mirror.Message {
 	for _, msg := range m.inFlight {
 		known[msg.ID] = true
 	}
-	came := slices.DeleteFunc(m.n.abandoned(), func(msg mirror.Message) bool { return known[msg.ID] })
+	came := slices.DeleteFunc(m.node.abandoned(), func(msg mirror.Message) bool { return known[msg.ID] })
 	return slices.Concat(m.inFlight, came)
 }
 
@@ -66,18 +66,18 @@ func (m *Master) InFlight() []mirror.Message {
 func (m *Master) Seen(id string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), flushTime)
 	defer cancel()
-	_ = m.n.profiler.Flush(ctx) // fails if a plugin is slow; then the last events may be missing
-	return m.n.mirror.Seen(id)
+	_ = m.node.profiler.Flush(ctx) // fails if a plugin is slow; then the last events may be missing
+	return m.node.mirror.Seen(id)
 }
 
 // Settle closes a message from InFlight without processing it again. Pass mirror.Done if the message turns
 // out to be done already, or mirror.Failed to give it up.
-func (m *Master) Settle(id string, s mirror.State) error { return m.n.mirror.Settle(id, s) }
+func (m *Master) Settle(id string, s mirror.State) error { return m.node.mirror.Settle(id, s) }
 
 // Cache returns the replicated cache with that name. The name must be declared in the settings, or be empty
 // for the default cache, "FAILOVER_CACHE". The next master finds the entries that the work function writes
 // there. Once mastership has ended, a write fails with cache.ErrNotMaster.
-func (m *Master) Cache(name string) (*cache.Named, error) { return m.n.Cache(name) }
+func (m *Master) Cache(name string) (*cache.Named, error) { return m.node.Cache(name) }
 
 // Linger lifts the time limit of a planned hand-over for the rest of this call of the work function. When
 // failover.workload.stop.timeout is over, [Master.Context] still ends, but the hand-over goes on waiting for the
@@ -90,7 +90,7 @@ func (m *Master) Stopping() { m.term.Stopping() }
 
 // Profiler returns the running profiler, which is the same in every term. Create a workflow with it, and pass each
 // message to [profiler.Step.Deliver].
-func (m *Master) Profiler() *profiler.Profiler { return m.n.profiler }
+func (m *Master) Profiler() *profiler.Profiler { return m.node.profiler }
 
 // Profiler returns the profiler of [Master.Profiler], also before this instance is master.
 func (n *Node) Profiler() *profiler.Profiler {
@@ -122,13 +122,13 @@ const abortWait = time.Second
 // abort ends the process, because Config.Work has not returned in time, and nothing else can stop a
 // goroutine. Outside of cmd no other function calls os.Exit.
 func (n *Node) abort(why string) {
-	if n.o.Abort == nil { // set the timer first, because writing to the log may block
+	if n.cfg.Abort == nil { // set the timer first, because writing to the log may block
 		time.AfterFunc(abortWait, func() { os.Exit(exitWorkRemains) })
 	}
 
-	n.o.Log.Error().Str("why", why).Msg("Aborting")
-	if n.o.Abort != nil {
-		n.o.Abort(why)
+	n.cfg.Log.Error().Str("why", why).Msg("Aborting")
+	if n.cfg.Abort != nil {
+		n.cfg.Abort(why)
 		return
 	}
 

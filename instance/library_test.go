@@ -26,7 +26,7 @@ func TestHandOverFinishesTheMessageInHand(t *testing.T) {
 	}, "failover.retries=20", "failover.cache.socket.timeout=2000")
 	first := expect(t, "a's mastership", a.masters)
 	b := c.start("b", idle, "failover.retries=20", "failover.cache.socket.timeout=2000")
-	for end := time.Now().Add(patience); first.n.cache.Flush(t.Context()) != nil; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(patience); first.node.cache.Flush(t.Context()) != nil; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("b is not in sync")
 		}
@@ -61,8 +61,9 @@ func TestStateOfEarlierReleases(t *testing.T) {
 			for _, e := range named.List("", 0, nil) {
 				got = append(got, fmt.Sprintf("%s=%s %v", e.Key, e.Value, e.InFlight))
 			}
-			if !slices.Equal(got, want) || m.Epoch() < 3 || len(m.n.cache.SetAside()) > 0 {
-				t.Errorf("the entries are %q in epoch %d, and %q are set aside; want %q in epoch 3", got, m.Epoch(), m.n.cache.SetAside(), want)
+			if !slices.Equal(got, want) || m.Epoch() < 3 || len(m.node.cache.SetAside()) > 0 {
+				t.Errorf("the entries are %q in epoch %d, and %q are set aside; want %q in epoch 3",
+					got, m.Epoch(), m.node.cache.SetAside(), want)
 			}
 		})
 	}

@@ -32,7 +32,7 @@ const (
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
 // free memory, until ctx ends.
 func (n *Node) watchMachine(ctx context.Context) error {
-	n.machine.hasNoVolume.Store(volume.IsMissing(n.s))
+	n.machine.hasNoVolume.Store(volume.IsMissing(n.settings))
 
 	var writes async.Queue
 	async.Poll(ctx, lookAtMachine, func() bool {

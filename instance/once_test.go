@@ -63,7 +63,7 @@ func TestTakenIsKept(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	most := n.s.Cache.MaxInFlight
+	most := n.settings.Cache.MaxInFlight
 	for i := range most - 3 {
 		if _, err := named.Write(t.Context(), fmt.Sprint("left-", i), nil, true); err != nil {
 			t.Fatal(err)

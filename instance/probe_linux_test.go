@@ -43,10 +43,10 @@ func TestIsShutIn(t *testing.T) {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		if got := isShutIn(links, cacheAt, heartbeatsAt); got != want {
-			t.Errorf("with the rule %q, isShutIn is %v", rule, got)
+		if got := ownFirewallBlocks(links, cacheAt, heartbeatsAt); got != want {
+			t.Errorf("with the rule %q, ownFirewallBlocks is %v", rule, got)
 		}
-		if isShutIn(nil, cacheAt, heartbeatsAt) {
+		if ownFirewallBlocks(nil, cacheAt, heartbeatsAt) {
 			t.Errorf("the rule %q counts for heartbeats that go by TCP", rule)
 		}
 	}

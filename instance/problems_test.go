@@ -22,7 +22,7 @@ import (
 // meanwhile.
 func TestProblemsAreTold(t *testing.T) {
 	var log bytes.Buffer
-	n := &Node{o: Config{Log: zerolog.New(&log)}}
+	n := &Node{cfg: Config{Log: zerolog.New(&log)}}
 	logged := map[admin.Finding]string{}
 	a, b := admin.Finding{Code: admin.ProblemKey, Text: "at x"}, admin.Finding{Code: admin.ProblemKey, Text: "at y"}
 	c := admin.Finding{Code: admin.ProblemMulticast, Text: "silent"}
@@ -48,7 +48,7 @@ func TestProblemsAreTold(t *testing.T) {
 
 func TestForcedMasterIsLoggedAlthoughTheQuorumWasLostBefore(t *testing.T) {
 	var log bytes.Buffer
-	n, logged := &Node{o: Config{Log: zerolog.New(&log)}}, map[admin.Finding]string{}
+	n, logged := &Node{cfg: Config{Log: zerolog.New(&log)}}, map[admin.Finding]string{}
 	n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "too few votes"}}, false, logged)
 	for range 2 {
 		n.logProblems([]admin.Finding{{Code: admin.ProblemQuorumLost, Text: "master by force"}}, true, logged)
@@ -128,7 +128,7 @@ func TestNewAddressIsNoProblem(t *testing.T) {
 	n := newCluster(t).node("a", idle)
 	defer n.close()
 	before := netip.MustParseAddr("127.0.0.9")
-	n.own.Store(&before)
+	n.cacheAddr.Store(&before)
 	if list := n.facts(election.View{}).Problems(); len(list) > 0 || list == nil { // nil is no field in the status
 		t.Errorf("problems before the cache has tried to follow: %#v", list)
 	}

@@ -31,7 +31,7 @@ func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 // newCounter returns the plugin that counts for the profile.
 func (n *Node) newCounter() *profile.Counter {
 	return profile.NewCounter(profile.Config{
-		Instance:   n.s.Name,
+		Instance:   n.settings.Name,
 		Running:    func(id string) bool { return n.profiler.Running(id) },
 		Delivering: n.mirror.Runs,
 		Dropped:    func() uint64 { return n.profiler.Stats().Dropped },

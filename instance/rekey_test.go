@@ -116,7 +116,7 @@ func newTalker(t *testing.T, a *air, id byte, keys string) *talker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.Node = &Node{s: s, id: heartbeat.InstanceID{id}, o: Config{Log: zerolog.New(k.log)}}
+	k.Node = &Node{settings: s, id: heartbeat.InstanceID{id}, cfg: Config{Log: zerolog.New(k.log)}}
 	k.protocol = protocol.New(protocol.Config{Settings: s})
 	k.keyring = k.newKeyring()
 	k.feed = events.NewFeed("box", time.Now())
@@ -249,7 +249,8 @@ func TestRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	fresh, err := cache.Open(cache.Config{
-		Cluster: all[0].s.Cluster, Name: "fresh", Instance: cache.InstanceID{8}, Bind: netip.MustParseAddrPort("127.0.0.1:0"), Keys: [][32]byte{[32]byte(secret)},
+		Cluster: all[0].settings.Cluster, Name: "fresh", Instance: cache.InstanceID{8},
+		Bind: netip.MustParseAddrPort("127.0.0.1:0"), Keys: [][32]byte{[32]byte(secret)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -346,7 +347,7 @@ func TestReloadIsAllOrNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var err error
-		x.s, err = config.Load(config.Source{Environ: []string{"HOME=/"}, Hostname: "box",
+		x.settings, err = config.Load(config.Source{Environ: []string{"HOME=/"}, Hostname: "box",
 			Sets: []string{"failover.key.file=" + x.file, "failover.admin.listen=127.0.0.1:0", "failover.admin.token.file=" + file}})
 		if err != nil {
 			t.Fatal(err)
@@ -371,7 +372,7 @@ func TestReloading(t *testing.T) {
 	x := newTalker(t, &air{}, 1, oldKey)
 	x.write(t, "rubbish", 0o600)
 	hangup := make(chan os.Signal)
-	x.o.Reload = hangup
+	x.cfg.Reload = hangup
 	x.keyring = x.newKeyring()
 	ended := make(chan error)
 	go func() { ended <- x.keyring.Run(t.Context()) }()

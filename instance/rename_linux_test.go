@@ -30,7 +30,7 @@ func TestRenamedStartFailsOnTheAPI(t *testing.T) {
 	if err := renamed.Run(t.Context()); err == nil {
 		t.Fatal("the instance ran without its port")
 	}
-	if _, err := os.Lstat(renamed.s.StateDir); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(renamed.settings.StateDir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the empty directory is left: %v", err)
 	}
 }

@@ -49,7 +49,7 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 			}
 			expect(t, "a master", works)
 			old := cache.Reign{Epoch: 1, Instance: cache.InstanceID{15: 1}}
-			leaveCopy(t, founder.s.Cluster, filepath.Join(c.dir, "late"), old)
+			leaveCopy(t, founder.settings.Cluster, filepath.Join(c.dir, "late"), old)
 			late := c.node("late", work, set...)
 			c.running(late)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -80,11 +80,11 @@ func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerVie
 	return silent, slices.Compact(unlisted)
 }
 
-// excuse marks those silent hosts as seen that are second addresses of the unlisted peers. Such an address answers a
-// probe, or refuses it if the peer listens only at its first address. After a refusal the entry in failover.peers is
-// useless, which is harmless only if multicast works. No host is excused if more hosts react than there are unlisted
-// peers, because then one of them is no peer.
-func (s *senders) excuse(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
+// markSecondAddresses marks as seen the silent hosts that are second addresses of the unlisted peers. Such an address
+// answers a probe, or refuses it if the peer listens only at its first address. After a refusal the entry in
+// failover.peers is useless, which is harmless only if multicast works. No host is marked if more hosts react than
+// there are unlisted peers, because then one of them is no peer.
+func (s *senders) markSecondAddresses(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
 	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
 		return o == probe.Silent || (o == probe.Refused && !multicast)
 	})
@@ -101,7 +101,7 @@ func (s *senders) excuse(outcomes map[netip.Addr]probe.Outcome, unlisted int, mu
 // and reports whether Config.Drop discards the packet.
 func (n *Node) screenPacket(from netip.AddrPort, p *heartbeat.Packet) (drop bool) {
 	n.senders.add(p.Instance, from.Addr())
-	return n.o.Drop != nil && n.o.Drop(from, p)
+	return n.cfg.Drop != nil && n.cfg.Drop(from, p)
 }
 
 // silentPeers returns the hosts in failover.peers from which no heartbeat has arrived since the start, and the
@@ -149,5 +149,5 @@ func (n *Node) probeSilent(targets []netip.AddrPort, unlisted int) {
 	for i, to := range targets {
 		outcomes[to.Addr()] = results[i]
 	}
-	n.senders.excuse(outcomes, unlisted, n.listen.Heard().Group < n.s.Down())
+	n.senders.markSecondAddresses(outcomes, unlisted, n.listen.Heard().Group < n.settings.Down())
 }

@@ -62,7 +62,7 @@ func TestSecondAddress(t *testing.T) {
 		"one of them is stopped": {probe.Refused, probe.Refused, true, []string{"b", "c"}},
 	} {
 		var s senders
-		s.excuse(map[netip.Addr]probe.Outcome{addrB: tt.b, addrC: tt.c}, 1, tt.multicast)
+		s.markSecondAddresses(map[netip.Addr]probe.Outcome{addrB: tt.b, addrC: tt.c}, 1, tt.multicast)
 		if got, _ := s.silent(map[string][]netip.Addr{"b": {addrB}, "c": {addrC}}, nil); !slices.Equal(got, tt.want) {
 			t.Errorf("%s: the silent hosts are %q, want %q", name, got, tt.want)
 		}

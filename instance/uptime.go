@@ -10,7 +10,7 @@ import (
 
 // watchUptime observes once per heartbeat interval whether the service works, until ctx ends.
 func (n *Node) watchUptime(ctx context.Context) error {
-	return n.watchElection(ctx, n.s.Every(), func(v election.View) {
+	return n.watchElection(ctx, n.settings.Every(), func(v election.View) {
 		n.uptime.Store(new(n.localFacts(v).NextUptime()))
 	})
 }

@@ -42,14 +42,14 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	return store, nil
 }
 
-// witnessed wraps a failover.Sender so that the witness, a database that votes in elections, takes part.
+// witnessSender wraps a failover.Sender so that the witness, a database that votes in elections, takes part.
 // Sending a heartbeat only wakes the goroutine that queries the database, so the election never waits for a
 // query.
-type witnessed struct {
+type witnessSender struct {
 	failover.Sender
-	store witness.Store
-	known string        // path of a file with the id of the witness's row in the database
-	sent  chan struct{} // receives a value each time a heartbeat was sent
+	store        witness.Store
+	registerFile string        // path of a file with the id of the witness's row in the database
+	sent         chan struct{} // receives a value each time a heartbeat was sent
 
 	mu       sync.Mutex // guards the fields below
 	voter    *witness.Voter
@@ -59,27 +59,28 @@ type witnessed struct {
 
 // openWitness prepares the witness, if one is configured.
 func (n *Node) openWitness() error {
-	e := n.s.Election
+	e := n.settings.Election
 	switch {
-	case n.o.Witness == nil, !n.protocol.Features().Voting:
+	case n.cfg.Witness == nil, !n.protocol.Features().Voting:
 		return nil
 	case e.Quorum == 0:
 		return errors.New(
 			"failover.witness needs failover.quorum, which is 0: set it to 2 for two instances and a witness")
 	}
 
-	for _, warning := range schemes.Warnings(n.o.Witness) {
-		n.o.Log.Warn().Msg(warning)
+	for _, warning := range schemes.Warnings(n.cfg.Witness) {
+		n.cfg.Log.Warn().Msg(warning)
 	}
 
-	w := &witnessed{
-		Sender: n.broadcast,
-		store:  n.o.Witness,
-		known:  filepath.Join(n.s.StateDir, "witness"),
-		sent:   make(chan struct{}, 1),
+	w := &witnessSender{
+		Sender:       n.broadcast,
+		store:        n.cfg.Witness,
+		registerFile: filepath.Join(n.settings.StateDir, "witness"),
+		sent:         make(chan struct{}, 1),
 	}
 
-	register, _, _ := smallfile.Read(w.known) // without this file, other instances have to confirm the id of the row
+	// Without this file, other instances have to confirm the id of the row.
+	register, _, _ := smallfile.Read(w.registerFile)
 	w.voter = witness.NewVoter(witness.Config{
 		Self:     n.id,
 		Delay:    e.Delay,
@@ -93,7 +94,7 @@ func (n *Node) openWitness() error {
 }
 
 // Send sends a heartbeat to all peers, and passes it on to the witness.
-func (w *witnessed) Send(p *heartbeat.Packet) error {
+func (w *witnessSender) Send(p *heartbeat.Packet) error {
 	err := w.Sender.Send(p)
 
 	w.mu.Lock()
@@ -111,7 +112,7 @@ func (w *witnessed) Send(p *heartbeat.Packet) error {
 }
 
 // err returns why the witness has no vote. It returns nil if the witness has a vote or none is configured.
-func (w *witnessed) err() error {
+func (w *witnessSender) err() error {
 	if w == nil {
 		return nil
 	}
@@ -133,7 +134,8 @@ func (n *Node) runWitness(ctx context.Context) error {
 
 		w.mu.Lock()
 		for _, p := range view.Peers {
-			if p.Addr.IsValid() && p.Age < n.s.Down() { // leave out silent peers, and the witness, which has no address
+			// Leave out silent peers, and the witness, which has no address.
+			if p.Addr.IsValid() && p.Age < n.settings.Down() {
 				w.voter.Hears(now()-p.Age, p.ID, p.Name, p.Traits)
 			}
 		}
@@ -177,7 +179,7 @@ func (n *Node) reportForgetting() {
 	w.mu.Unlock()
 
 	if seen.Times > before.Times {
-		n.o.Log.Warn().
+		n.cfg.Log.Warn().
 			Msg("The witness's database has forgotten writes, as after a restore or an asynchronous failover")
 	}
 	if seen.Takeovers > before.Takeovers {
@@ -188,7 +190,7 @@ func (n *Node) reportForgetting() {
 }
 
 // lastForgot returns when the database was last seen to have forgotten writes, or the zero time.
-func (w *witnessed) lastForgot() time.Time {
+func (w *witnessSender) lastForgot() time.Time {
 	if w == nil {
 		return time.Time{}
 	}
@@ -199,7 +201,7 @@ func (w *witnessed) lastForgot() time.Time {
 
 // do sends one request to the witness's database. The election treats the witness like a peer, so the answer
 // is returned as a heartbeat packet. The result is nil if the witness cannot vote now.
-func (w *witnessed) do(ctx context.Context, call witness.Call) *heartbeat.Packet {
+func (w *witnessSender) do(ctx context.Context, call witness.Call) *heartbeat.Packet {
 	ctx, cancel := context.WithTimeout(ctx, w.voter.Patience())
 	defer cancel()
 	st, err := call.Do(ctx, w.store)
@@ -211,7 +213,7 @@ func (w *witnessed) do(ctx context.Context, call witness.Call) *heartbeat.Packet
 	w.mu.Unlock()
 
 	if id != register {
-		_ = workload.WriteTokenFile(w.known, id)
+		_ = workload.WriteTokenFile(w.registerFile, id)
 	}
 	return answer
 }

@@ -30,7 +30,7 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 			"stop the one that is to go, and run this again")
 	}
 
-	gone, running := r.meant(v, name, confirmed)
+	gone, running := r.toRemove(v, name, confirmed)
 	if len(gone) == 0 {
 		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
 	}
@@ -73,9 +73,9 @@ func (r *Roster) runningAt(v election.View, name string) (at []string) {
 	return at
 }
 
-// meant returns the members that `members rm` removes, and those of them that are running. A running machine that has
-// replaced another of the same name is included only if the operator has confirmed that.
-func (r *Roster) meant(v election.View, name string, confirmed bool) (gone, running []Member) {
+// toRemove returns the members that `members rm` removes, and those of them that are running. A running machine that
+// has replaced another of the same name is included only if the operator has confirmed that.
+func (r *Roster) toRemove(v election.View, name string, confirmed bool) (gone, running []Member) {
 	silent, running := r.named(v, name)
 	gone = silent
 

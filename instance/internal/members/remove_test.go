@@ -73,7 +73,7 @@ func TestReplacementUnderTheSameName(t *testing.T) {
 			t.Fatalf("%v: %+v", err, l)
 		}
 	}
-	if _, running := r.meant(v, "c", true); !includes(running, idOf('c')) {
+	if _, running := r.toRemove(v, "c", true); !includes(running, idOf('c')) {
 		t.Error("--yes does not mean the running machine")
 	}
 	v.Peers[0].Name = "c"

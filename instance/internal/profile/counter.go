@@ -37,8 +37,8 @@ type Counter struct {
 	others  map[identity]message
 	spare   [][]span // lists of messages that have ended, for reuse
 
-	doubtful bool // whether end events may have been lost since the last sweep
-	swept    int  // number of messages that remained after the last sweep
+	endsMayBeLost bool // whether end events may have been lost since the last sweep
+	swept         int  // number of messages that remained after the last sweep
 }
 
 // identity distinguishes the open messages. The id alone does not, because two workflows may deliver it at once.
@@ -84,15 +84,15 @@ func (c *Counter) Observe(batch []profiler.Event) {
 	for i := range batch {
 		if e := &batch[i]; e.Order > 0 {
 			if of := (identity{e.Flight, e.ID}); of != c.current.identity {
-				c.turnTo(of)
+				c.switchTo(of)
 			}
 			c.apply(e)
 		}
 	}
 }
 
-// turnTo makes another message the current one.
-func (c *Counter) turnTo(of identity) {
+// switchTo makes another message the current one.
+func (c *Counter) switchTo(of identity) {
 	m := &c.current
 	if m.id != "" {
 		c.park()
@@ -181,7 +181,7 @@ func (m *message) find(order uint32) (int, bool) {
 func (c *Counter) Lost(uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.doubtful = true
+	c.endsMayBeLost = true
 	if len(c.others) > 2*c.swept+maxSpare { // This threshold keeps the cost of sweeps low for each message.
 		c.sweep()
 	}
@@ -200,7 +200,7 @@ func (c *Counter) sweep() {
 	}
 
 	// If two messages share an id, only one of them may be running, so the doubt remains.
-	c.doubtful = len(ids) < len(c.others)
+	c.endsMayBeLost = len(ids) < len(c.others)
 	c.swept = len(c.others)
 }
 
@@ -215,7 +215,7 @@ func (c *Counter) inProgress(m *message) bool {
 
 // countOpen sets the numbers of the workflows and steps in progress.
 func (c *Counter) countOpen() {
-	if c.doubtful {
+	if c.endsMayBeLost {
 		c.sweep()
 	}
 

@@ -54,7 +54,7 @@ func TestDeafKeeper(t *testing.T) {
 			p := &run{process: k}
 			for _, l := range tt.looks {
 				k.echo = l.echo
-				if got := w.deaf(p, l.at); got != l.want {
+				if got := w.keeperHangs(p, l.at); got != l.want {
 					t.Errorf("at %v, last echo %v: deaf = %v, want %v", l.at, l.echo, got, l.want)
 				}
 			}
@@ -70,7 +70,7 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 	p := &run{process: k}
 	p.works.Store(true)
 	w.proc.Store(p)
-	w.set("running")
+	w.setState("running")
 	stateIfBegun := func(at time.Duration) string {
 		p.begun.Store(int64(at))
 		return w.Status().State
@@ -90,7 +90,7 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 func TestUnitsDoNotRunBeforeTheirKeeper(t *testing.T) {
 	w := newCommand(alone(&config.Settings{}), nil, nil)
 	w.units = &unitWork{cfg: w.cfg}
-	w.set("running")
+	w.setState("running")
 	if got := w.Status().State; got != "starting" {
 		t.Errorf("while the keeper is being started, the units are %s", got)
 	}

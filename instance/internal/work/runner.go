@@ -26,15 +26,15 @@ type runner struct {
 	state    atomic.Value // holds a string, the value for admin.Workload.State
 	restarts atomic.Int64
 	exit     atomic.Pointer[admin.Exit]
-	left     atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
+	leaving  atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
 
 	// The fields below need no lock, because only the queue's functions use them, one at a time.
-	wanted  bool // whether the command or function should run: true after Open, false after Stop
-	late    bool // whether a start waits for the next renewal of the permission to work
-	running bool
-	began   time.Duration // when the command or function was last started
-	epoch   uint64
-	timer   *time.Timer // starts the command or function again after a pause
+	wanted      bool // whether the command or function should run: true after Open, false after Stop
+	awaitsLease bool // whether a start waits for the next renewal of the permission to work
+	running     bool
+	began       time.Duration // when the command or function was last started
+	epoch       uint64
+	timer       *time.Timer // starts the command or function again after a pause
 }
 
 // task is the kind of work that a runner runs: a command or a function.
@@ -64,7 +64,7 @@ func (r *runner) Open(epoch uint64) {
 func (r *runner) Guard(g election.Guard) {
 	if was := r.guard.Swap(&g); was != nil && g.Until > was.Until {
 		r.Post(func() {
-			if r.late {
+			if r.awaitsLease {
 				r.start()
 			}
 		})
@@ -82,12 +82,12 @@ func (r *runner) Stop(planned bool) {
 		}
 
 		if !r.running {
-			r.set("stopped")
+			r.setState("stopped")
 			r.task.stopped()
 			return
 		}
 
-		r.set("stopping")
+		r.setState("stopping")
 		r.task.end(planned)
 	})
 }
@@ -95,28 +95,28 @@ func (r *runner) Stop(planned bool) {
 // leave prevents all future starts of the command or function, and waits for a start that is in progress. It
 // returns false if that wait times out.
 func (r *runner) leave() bool {
-	r.left.Store(true)
+	r.leaving.Store(true)
 	return async.Within(r.Post(func() {}), abandonPatience)
 }
 
-func (r *runner) set(state string) { r.state.Store(state) }
+func (r *runner) setState(state string) { r.state.Store(state) }
 
 // start starts the user's command or function, unless it is running or no longer wanted. If the lease has
 // expired, the start waits for the next renewal.
 func (r *runner) start() {
-	if !r.wanted || r.running || r.left.Load() {
+	if !r.wanted || r.running || r.leaving.Load() {
 		return
 	}
 
 	r.cfg.Floating.Wait()
-	r.late = !r.guard.Load().Open(r.now())
-	if r.late {
+	r.awaitsLease = !r.guard.Load().Open(r.now())
+	if r.awaitsLease {
 		return
 	}
 
 	r.running = true
 	r.began = r.now()
-	r.set("running")
+	r.setState("running")
 	r.cfg.Health.Work(true)
 	r.task.begin()
 }
@@ -125,7 +125,7 @@ func (r *runner) start() {
 // hand-over, or the shutdown of this instance. In the last case, the instance returns workErr if it is not nil.
 func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.running = false
-	r.set("stopped")
+	r.setState("stopped")
 	r.exit.Store(&admin.Exit{Time: admin.Time{Time: time.Now()}, Result: detail})
 
 	r.cfg.Health.Work(false)
@@ -142,7 +142,7 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		r.cfg.Log.Warn().Str("result", detail).Stringer("after", d.After).
 			Msgf("The %v ended; starting it again", r.task)
 		r.restarts.Add(1)
-		r.set("waiting")
+		r.setState("waiting")
 		r.timer = time.AfterFunc(d.After, func() { r.Post(r.start) })
 	case workload.ActionResign:
 		what := "fails too often"

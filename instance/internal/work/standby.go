@@ -90,8 +90,8 @@ func (w *Command) Idle() (waitNotCalled bool, emptyCgroup string) {
 // mastership.
 func (w *Command) prepare() {
 	hasKeeper := w.ready.Load() != nil || w.wanted || w.running
-	needsNone := w.barred || w.left.Load()
-	if hasKeeper || needsNone || w.now() < w.pause {
+	needsNone := w.barred || w.leaving.Load()
+	if hasKeeper || needsNone || w.now() < w.noKeeperUntil {
 		return
 	}
 
@@ -99,7 +99,7 @@ func (w *Command) prepare() {
 	// The error is not logged, because there is another attempt when this instance becomes master, and a failure of
 	// that one is logged.
 	if err != nil {
-		w.pause = w.now() + w.spare.Next(w.now(), workload.FailedStart(err)).After
+		w.noKeeperUntil = w.now() + w.spare.Next(w.now(), workload.FailedStart(err)).After
 		w.failing.Store(true)
 		return
 	}
@@ -187,7 +187,7 @@ func (w *Command) keeperExited(r *run) {
 	case w.ready.Load():
 		w.ready.Store(nil)
 		d := w.spare.Next(w.now(), result)
-		w.pause = w.now() + d.After
+		w.noKeeperUntil = w.now() + d.After
 		if d.Action == workload.ActionRestart {
 			w.failing.Store(true)
 			w.cfg.Log.Warn().Stringer("result", result).Stringer("after", d.After).
