@@ -14,7 +14,7 @@ func TestKeyIsNotPassedOn(t *testing.T) {
 	environ := append(cfg.Environ, "INTERLOK_HA_FAILOVER_KEY=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=", "INTERLOK_HA_FAILOVER_KEY_FILE=")
 	s, err := config.Load(config.Source{Environ: environ, Sets: cfg.Set, Hostname: "test"})
 	if err != nil || len(s.Keys) != 1 {
-		t.Fatal(s, err)
+		t.Fatalf("Load = %+v, %v; want settings with one key", s, err)
 	}
 	n, err := New(Config{Settings: s, Environ: environ, SocketPath: cfg.SocketPath})
 	if err != nil {

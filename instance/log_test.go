@@ -31,7 +31,7 @@ func TestLogStandsStill(t *testing.T) {
 		line := strings.Repeat("x", logRoom/4-1)
 		write := func(s string) {
 			if n, err := w.Write([]byte(s + "\n")); n != len(s)+1 || err != nil {
-				t.Fatal(n, err)
+				t.Fatalf("Write = %d, %v; want %d and no error", n, err, len(s)+1)
 			}
 		}
 		write("first")

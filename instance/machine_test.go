@@ -9,7 +9,7 @@ func TestMemoryIsFull(t *testing.T) {
 		"MemTotal: 1000 kB\nMemAvailable: 15 kB\nSwapTotal: 1000 kB\nSwapFree: 500 kB\n": false,
 	} {
 		if got := isFull([]byte(info)); got != want {
-			t.Errorf("%q: %v", info, got)
+			t.Errorf("isFull(%q) = %v, want %v", info, got, want)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func numbers(t *testing.T, addr string) map[string]float64 {
 	b, err := io.ReadAll(resp.Body)
 	_ = resp.Body.Close()
 	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("%d, %v: %s", resp.StatusCode, err, b)
+		t.Fatalf("the metrics have the status %d, want 200; error %v, body %s", resp.StatusCode, err, b)
 	}
 	all, help, kind := map[string]float64{}, map[string]bool{}, map[string]string{}
 	sample := regexp.MustCompile(`^(interlok_ha_[a-z_]+)(\{([a-z_]+="(\\.|[^"\\])*",?)+\})? (\S+)$`)

@@ -20,7 +20,7 @@ func TestIsShutIn(t *testing.T) {
 		t.Skip("a network namespace needs root: ", err)
 	}
 	if out, err := exec.CommandContext(t.Context(), "ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("cannot bring the loopback interface up: %v: %s", err, out)
 	}
 	links, err := mcast.Open(mcast.Config{Group: netip.MustParseAddr("230.0.0.1"), Port: 2710, Interface: "lo"})
 	if err != nil {
@@ -41,7 +41,7 @@ func TestIsShutIn(t *testing.T) {
 		script := "nft 'table inet t; delete table inet t; table inet t { " +
 			"chain o { type filter hook output priority 0; " + rule + "; }; }'"
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", script).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("cannot load the rule %q: %v: %s", rule, err, out)
 		}
 		if got := ownFirewallBlocks(links, cacheAt, heartbeatsAt); got != want {
 			t.Errorf("with the rule %q, ownFirewallBlocks is %v", rule, got)

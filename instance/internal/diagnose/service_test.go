@@ -267,7 +267,7 @@ func TestFlapping(t *testing.T) {
 		f.Terms = append(f.Terms, admin.Term{Cause: admin.CauseCrash})
 		f.Now = f.Now.Add(tt.calm)
 		if got := f.find(f.Protocol.Checks.transient); got.has(admin.Finding{Code: admin.ProblemFlapping}) != tt.want {
-			t.Errorf("%+v: %v", tt, got)
+			t.Errorf("case %+v: the problems are %v, want flapping: %v", tt, got, tt.want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestParseAbout(t *testing.T) {
 		"\x1b[2J":                        {`\u001b[2J`},
 	} {
 		if version, url := parseAbout(about, netip.MustParseAddr("192.0.2.1")); version != want[0] || url != want[1] {
-			t.Errorf("%q: %q, %q", about, version, url)
+			t.Errorf("parseAbout(%q) = %q, %q; want %q, %q", about, version, url, want[0], want[1])
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestRemovingARunningMember(t *testing.T) {
 	} {
 		err := checkRemoval(viewWith(tt.peers), string(tt.gone), []Member{{ID: idOf(tt.gone)}}, tt.confirmed)
 		if !strings.Contains(fmt.Sprint(err), tt.want) {
-			t.Errorf("%+v: %v", tt, err)
+			t.Errorf("case %+v: checkRemoval = %v, want %q", tt, err, tt.want)
 		}
 	}
 	if err := checkRemoval(election.View{}, "c", nil, true); !strings.Contains(fmt.Sprint(err), "no master") {
@@ -70,7 +70,7 @@ func TestReplacementUnderTheSameName(t *testing.T) {
 		err := r.Remove(t.Context(), "c", false)
 		l := statedir.ReadList(r.cfg.Dir)
 		if err != nil || len(l.Removals) != 1 || l.Removals[0].ID != old.ID || !includes(l.Members, idOf('c')) {
-			t.Fatalf("%v: %+v", err, l)
+			t.Fatalf("Remove = %v, and the list is %+v; want only the old c removed", err, l)
 		}
 	}
 	if _, running := r.toRemove(v, "c", true); !includes(running, idOf('c')) {

@@ -18,7 +18,7 @@ func TestMisleads(t *testing.T) {
 		{"an instance on this machine", "10.0.0.2", "172.17.0.2", false},
 	} {
 		if got := misleads(ip(tt.announced), ip(tt.from), own); got != tt.want {
-			t.Errorf("%s: %v", tt.name, got)
+			t.Errorf("%s: misleads = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }
