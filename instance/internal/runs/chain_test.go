@@ -33,7 +33,7 @@ func TestRunRenewsItselfWithIDsOfBoundedLength(t *testing.T) {
 		select {
 		case <-last:
 		case <-time.After(time.Hour):
-			t.Fatalf("the chain has not reached its last run within an hour; the problems are %v", l.master().Problems())
+			t.Fatalf("the chain has not ended within an hour; the problems are %v", l.master().Problems())
 		}
 		for n, want := range map[int]string{
 			38: strings.Repeat("months/", 38) + "sub-17" + strings.Repeat("/(months)#1", 38),

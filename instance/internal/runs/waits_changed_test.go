@@ -166,6 +166,11 @@ func TestStoredTimeoutCountsOnlyIfAStepHasFollowed(t *testing.T) {
 				deploy(tt.after)
 				l.must(l.master().Retry(t.Context(), named("1")))
 				l.expectSteps(time.Minute, &s, tt.want)
+
+				if l.master().Runs("flow/w/1") {
+					l.send("verified", "k", "1")
+				}
+				l.expect(&s, "done", tt.want)
 			})
 		})
 	}
