@@ -27,7 +27,7 @@ func TestRequestInDoubtFitsADesktopAndSaysWhatMayHaveHappened(t *testing.T) {
 	}
 
 	const id = "3f2b8c1e7d4a4e9ba1c50b6d2e8f9a71@2bd806c97f0e00af1a1fc3328fa763a9"
-	late := errors.New(`Post "https://bank.example.com/v1/customers/cus_4QFOF3xrvBT2nU/charges": timeout`)
+	late := errors.New(`Post "https://bank.example.com/charges/49480fbb2bb88e8b9499e5f4a1926712": timeout`)
 	_ = program.Workflow("orders").Deliver(t.Context(), id, func(ctx context.Context) error {
 		_, _ = profiler.Effect(ctx, "charge", "", func(context.Context, string) (int, error) { return 0, late })
 		return errors.New("status 502")
