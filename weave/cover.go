@@ -69,7 +69,8 @@ func (l *loader) toolexec(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	program, plan := filepath.Join(dir, "coverexec.exe"), filepath.Join(dir, "cover.json")
+	program := filepath.Join(dir, "coverexec.exe")
+	plan := filepath.Join(dir, "cover.json")
 	b, _ := json.Marshal(l.substitutes) // text can always be encoded
 	if err := os.WriteFile(plan, b, 0o600); err != nil {
 		return "", err
@@ -78,12 +79,14 @@ func (l *loader) toolexec(ctx context.Context) (string, error) {
 		return "", err
 	}
 	cmd := exec.CommandContext(ctx, l.cfg.Go, "build", "-o", program, filepath.Join(dir, "coverexec.go"))
-	cmd.Dir, cmd.Env = filepath.Join(l.cfg.Dir, l.cmd.dir), l.cfg.Environ // the module there chooses the toolchain
+	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)
+	cmd.Env = l.cfg.Environ // the module there chooses the toolchain
 	cmd.Env = append(cmd.Environ(), "GOFLAGS=-buildvcs=false", "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}
-	own, flags := "", append(l.goFlags(), l.cmd.flags...)
+	own := ""
+	flags := append(l.goFlags(), l.cmd.flags...)
 	for i, flag := range flags {
 		if name, value, given := strings.Cut(strings.TrimLeft(flag, "-"), "="); name == "toolexec" && given {
 			own = value

@@ -141,7 +141,8 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 	case !p.isStep() || receiver(sig) == nil:
 		return
 	default:
-		if p.Kind = f.kindOf(obj); p.Kind == "" {
+		p.Kind = f.kindOf(obj)
+		if p.Kind == "" {
 			return
 		}
 	}
@@ -149,7 +150,8 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 		f.warn(d.Name.Pos(), "%s is not woven: its file uses cgo", p.Func)
 		return
 	}
-	if p.Fenced = p.Fenced || p.Kind == "producer" && f.cfg.Fence; p.Fenced && !p.failsWithLast {
+	p.Fenced = p.Fenced || (p.Kind == "producer" && f.cfg.Fence)
+	if p.Fenced && !p.failsWithLast {
 		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
 		p.Fenced = false
 	}
@@ -183,7 +185,8 @@ func (p *Point) describeID(sig *types.Signature) string {
 // applyDirective sets p.Name, p.Kind and p.Fenced from the arguments of a //profiler:step directive. If the
 // directive is invalid for this function, it adds a warning and returns false.
 func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
-	p.Name, p.Kind = words[0], "service"
+	p.Name = words[0]
+	p.Kind = "service"
 	for _, w := range words[1:] {
 		switch {
 		case slices.Contains(kinds, w):
@@ -222,7 +225,8 @@ func directive(d *ast.FuncDecl) (words []string, at token.Pos, ok bool) {
 			return nil, c.Pos(), true
 		}
 		if rest, found := strings.CutPrefix(c.Text, "//profiler:step"); found && (rest == "" || rest[0] == ' ' || rest[0] == '\t') {
-			if words = strings.Fields(rest); len(words) == 0 {
+			words = strings.Fields(rest)
+			if len(words) == 0 {
 				words = []string{""} // the directive contains no name, so the step gets its name later
 			}
 			return words, c.Pos(), true
@@ -243,7 +247,8 @@ func (p *Point) readSignature(sig *types.Signature) {
 		}
 		if p.id == "" && (!sig.Variadic() || i < params.Len()-1) {
 			if id := idOf(t, params.At(i).Pkg()); id != "" {
-				p.message, p.id = i, id
+				p.message = i
+				p.id = id
 			}
 		}
 	}
@@ -281,7 +286,8 @@ func implements(t *types.Named, c stepInterface) bool {
 		if m == nil {
 			return false
 		}
-		has, needs := m.Obj().(*types.Func).Signature(), want.Signature()
+		has := m.Obj().(*types.Func).Signature()
+		needs := want.Signature()
 		if has.Params().Len() != needs.Params().Len() || has.Results().Len() != needs.Results().Len() {
 			return false
 		}
@@ -362,7 +368,8 @@ func assignNames(pkg string, points []*Point) {
 			continue
 		}
 		typ, _, ok := strings.Cut(p.Func, ".")
-		if p.Name = p.Func; ok && count[typ] == 1 {
+		p.Name = p.Func
+		if ok && count[typ] == 1 {
 			p.Name = typ
 		}
 		if pkg != "main" {

@@ -50,7 +50,7 @@ func parse(args []string) (command, error) {
 	i := 1
 	for i < len(args) && strings.HasPrefix(args[i], "-") && args[i] != "-" {
 		name, value, given := strings.Cut(strings.TrimPrefix(args[i][1:], "-"), "=")
-		if args[i] == "--" || name == "args" && c.verb == "test" {
+		if args[i] == "--" || (name == "args" && c.verb == "test") {
 			break
 		}
 		from := i
@@ -82,8 +82,8 @@ func parse(args []string) (command, error) {
 	}
 	c.after = args[i:]
 	for _, a := range c.after {
-		more := len(c.pkgs) == 0 || strings.HasSuffix(a, ".go") && strings.HasSuffix(c.pkgs[0], ".go")
-		if strings.HasPrefix(a, "-") || c.verb == "run" && !more { // the remaining arguments are for the program or test that is run
+		more := len(c.pkgs) == 0 || (strings.HasSuffix(a, ".go") && strings.HasSuffix(c.pkgs[0], ".go"))
+		if strings.HasPrefix(a, "-") || (c.verb == "run" && !more) { // the remaining arguments are for the program or test that is run
 			break
 		}
 		c.pkgs = append(c.pkgs, a)

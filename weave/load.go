@@ -126,7 +126,7 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
 // hook, nor package profiler, nor a package below profiler.
 func isOwn(p *listed) bool {
-	if p.Module == nil && p.ImportPath != "command-line-arguments" || p.Module != nil && !p.Module.Main {
+	if (p.Module == nil && p.ImportPath != "command-line-arguments") || (p.Module != nil && !p.Module.Main) {
 		return false
 	}
 	return p.ImportPath != hookPath && p.ImportPath != profilerPath && !strings.HasPrefix(p.ImportPath, profilerPath+"/")
@@ -151,7 +151,8 @@ func (l *loader) exportFiles(ctx context.Context, paths []string) (map[string]st
 
 func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) {
 	cmd := exec.CommandContext(ctx, l.cfg.Go, l.cmd.listArgs(args...)...)
-	cmd.Dir, cmd.Env = filepath.Join(l.cfg.Dir, l.cmd.dir), l.cfg.Environ
+	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)
+	cmd.Env = l.cfg.Environ
 	out, err := cmd.Output()
 	if e, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil && len(e.Stderr) > 0 {
 		return nil, errors.New(strings.ReplaceAll(strings.TrimSpace(string(e.Stderr)), "\t", "  "))

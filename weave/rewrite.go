@@ -81,13 +81,16 @@ func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
 func (r *rewriter) weave(p *Point, step string) {
 	d := p.decl
 	params := r.ensureNames(d.Type.Params, "p", p.ctx, p.message)
-	result, end := "", "nil"
+	result := ""
+	end := "nil"
 	if p.failsWithLast {
 		last := d.Type.Results.NumFields() - 1
 		result = r.ensureNames(d.Type.Results, "r", last)[last]
 		end = "&" + result
 	}
-	id, ctx, before := "nil", "nil", "_, "+prefix+"s := "
+	id := "nil"
+	ctx := "nil"
+	before := "_, " + prefix + "s := "
 	if p.id != "" {
 		id = "func() " + prefix + "hook.String { return " + fmt.Sprintf(p.id, params[p.message]) + " }"
 	}
@@ -146,7 +149,8 @@ func (r *rewriter) text() []byte {
 	slices.SortStableFunc(r.ins, func(a, b insertion) int { return a.at - b.at })
 	tf := r.fset.File(r.file.ast.Package)
 	var b bytes.Buffer
-	from, name := 0, r.file.name
+	from := 0
+	name := r.file.name
 	for i, in := range r.ins {
 		b.Write(r.file.text[from:in.at])
 		b.WriteString(in.text)

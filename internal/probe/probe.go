@@ -105,7 +105,8 @@ func Reach(ctx context.Context, own netip.Addr, heartbeat, cache netip.AddrPort)
 	if cache.Port() != 0 {
 		wg.Go(func() { p.CacheUDP = ping(cache) })
 		conn, err := source.Dial(ctx, net.Dialer{}, "tcp", own, cache)
-		if p.CacheTCP = outcomeOf(err); err == nil {
+		p.CacheTCP = outcomeOf(err)
+		if err == nil {
 			_ = conn.Close()
 		}
 	}

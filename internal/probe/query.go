@@ -125,7 +125,8 @@ func (r *Responder) Handle(b []byte, from netip.Addr, send func([]byte)) bool {
 func (r *Responder) answer(b []byte, from netip.Addr, q Query, send func([]byte)) {
 	defer r.busy.Delete(from)
 	report := r.Report()
-	heartbeat, cache := netip.AddrPortFrom(from, q.Port), netip.AddrPortFrom(from, q.CachePort)
+	heartbeat := netip.AddrPortFrom(from, q.Port)
+	cache := netip.AddrPortFrom(from, q.CachePort)
 	report.Back = Reach(context.Background(), report.Own, heartbeat, cache)
 	report.Time = time.Now()
 	send(r.Keys().seal(answerTo(b, kindReport), report))

@@ -15,7 +15,8 @@ import (
 func Dial(ctx context.Context, d net.Dialer, network string, own netip.Addr, to netip.AddrPort) (net.Conn, error) {
 	if prefersSibling(own, to) {
 		from := netip.AddrPortFrom(own, 0)
-		if d.LocalAddr = net.TCPAddrFromAddrPort(from); network == "udp" {
+		d.LocalAddr = net.TCPAddrFromAddrPort(from)
+		if network == "udp" {
 			d.LocalAddr = net.UDPAddrFromAddrPort(from)
 		}
 	}

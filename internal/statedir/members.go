@@ -66,12 +66,12 @@ func (l List) Write(dir string) error {
 // ends reports whether the removal takes m off the list. A machine that is seen again stays off only if it has the
 // very directory that was removed for good.
 func (r Removal) ends(m Member) bool {
-	return r.Final && r.ID == m.ID || r.ID.Node == m.ID.Node && !m.Seen.After(r.Seen)
+	return (r.Final && r.ID == m.ID) || (r.ID.Node == m.ID.Node && !m.Seen.After(r.Seen))
 }
 
 // isSameMachine reports whether two entries describe one machine. A renamed machine that loses its state has a new id.
 func (m Member) isSameMachine(other Member) bool {
-	return m.ID.Node == other.ID.Node || m.Name == other.Name && m.Addr == other.Addr
+	return m.ID.Node == other.ID.Node || (m.Name == other.Name && m.Addr == other.Addr)
 }
 
 // Merge returns the union of two lists. A machine that was installed anew under its name replaces its old entry.

@@ -34,7 +34,8 @@ func Raise(args, environ []string) {
 	if err != nil || !isThisProgram(path) {
 		return
 	}
-	if set(raised); current() == raised { // Without this check, an ignored change would cause an endless loop.
+	set(raised)
+	if current() == raised { // Without this check, an ignored change would cause an endless loop.
 		_ = syscall.Exec(path, args, environ) // After an error the instance only wakes more often.
 		set(kernelDefault)
 	}

@@ -41,7 +41,8 @@ func ReadJobs(dir string) (j Jobs) {
 
 // Stopped returns the lists after the service has stopped, which cuts the running jobs off.
 func (j Jobs) Stopped() Jobs {
-	j.Cut, j.Running = slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running)))), nil
+	j.Cut = slices.Compact(slices.Sorted(slices.Values(slices.Concat(j.Cut, j.Running))))
+	j.Running = nil
 	return j
 }
 

@@ -47,11 +47,14 @@ func lookUp(name string) card {
 	if err == nil && link.Attrs().Name != name { // this is an alternative name, under which /proc lists nothing
 		err = unix.ENODEV
 	}
-	if c.err = err; err != nil {
+	c.err = err
+	if err != nil {
 		return c
 	}
 	found := link.Attrs()
-	c.Index, c.HardwareAddr, c.Flags = found.Index, found.HardwareAddr, found.Flags
+	c.Index = found.Index
+	c.HardwareAddr = found.HardwareAddr
+	c.Flags = found.Flags
 	if found.RawFlags&unix.IFF_RUNNING != 0 {
 		c.Flags |= net.FlagRunning
 	}

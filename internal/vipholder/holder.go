@@ -123,7 +123,9 @@ func (h *Holder) Hold() {
 	ctx, stop := context.WithCancel(context.Background())
 	waiters := make(chan func())
 	h.hold.Store(&hold{stop: stop, released: ctx.Done(), waiters: waiters})
-	h.expires, h.next, h.failing = 0, 0, false
+	h.expires = 0
+	h.next = 0
+	h.failing = false
 	h.sets.Go(func() { h.keep(ctx, waiters) })
 }
 
@@ -185,7 +187,8 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
 	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
 	if h.cfg.Short {
-		life, late = max(life, minLife), h.hasExpired
+		life = max(life, minLife)
+		late = h.hasExpired
 	}
 	if life < minLife { // the lease is about to end
 		return h.untilExpiry(lookAgain)
@@ -202,7 +205,8 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		}
 		return lookAgain
 	}
-	h.failing, h.expires = false, now+life+kernelLate
+	h.failing = false
+	h.expires = now + life + kernelLate
 	if now >= h.next {
 		h.announce(held, h.next == 0, func() bool { return ctx.Err() != nil || late() })
 		h.next = now + refresh

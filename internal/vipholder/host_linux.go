@@ -34,7 +34,8 @@ const routeMetric = 1 << 16
 
 // check returns an error if this machine cannot have the floating addresses. It changes nothing.
 func check(list []vip.Address) error {
-	hdr, caps := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	hdr := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	caps := [2]unix.CapUserData{}
 	const need = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
 	if err := unix.Capget(&hdr, &caps[0]); err == nil && caps[0].Effective&need != need {
 		return errors.New("floating addresses need the capabilities CAP_NET_ADMIN and CAP_NET_RAW; " +
@@ -93,7 +94,8 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 		for _, a := range c.takes() {
 			if h.needsRoute(a) {
 				others, _ := regular() // after an error the list is empty
-				if h.own[a] = hasNetwork(c, a, others); h.own[a] && a.Prefix.Addr().Is6() {
+				h.own[a] = hasNetwork(c, a, others)
+				if h.own[a] && a.Prefix.Addr().Is6() {
 					// The address may have been added with its network, and a renewal would not change that.
 					requests = append(requests, &request{Address: a, index: c.Index, bits: a.Prefix.Bits()})
 				}
@@ -140,7 +142,8 @@ func (h host) renewal(c card, a vip.Address, life time.Duration) *request {
 	r := &request{Address: a, index: c.Index, bits: ip.BitLen(), flags: unix.IFA_F_NOPREFIXROUTE, life: life}
 	if ip.Is6() {
 		if h.needsRoute(a) { // add the address with its network, so that the kernel adds and removes the route too
-			r.bits, r.flags = a.Prefix.Bits(), 0
+			r.bits = a.Prefix.Bits()
+			r.flags = 0
 		}
 		r.flags |= unix.IFA_F_NODAD // the address is usable at once, because the kernel does not check for duplicates
 	}

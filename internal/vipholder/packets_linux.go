@@ -70,7 +70,7 @@ func parseDiscovery(b []byte) (m message, ok bool) {
 	}
 	m = message{about: netip.AddrFrom16([16]byte(b[8:])), from: slices.Clone(b[26:discoverySize])}
 	m.isAnswer = b[0] == typeAdvertisement && b[4]&flagSolicited != 0 && b[24] == optionTarget
-	return m, m.isAnswer || b[0] == typeSolicitation && b[24] == optionSender
+	return m, m.isAnswer || (b[0] == typeSolicitation && b[24] == optionSender)
 }
 
 // solicitedNodes returns the multicast group that each owner of an IPv6 address has joined.

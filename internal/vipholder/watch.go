@@ -76,7 +76,8 @@ type owner struct {
 
 // owner returns the present owner, and how long ago it was last known to be alive.
 func (h *Holder) owner() (o owner, age time.Duration) {
-	if o.hold = h.hold.Load(); o.hold == nil {
+	o.hold = h.hold.Load()
+	if o.hold == nil {
 		o.peer, age = h.cfg.Master()
 	}
 	return o, age
@@ -138,7 +139,8 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 		}
 	}
 	before, _ := h.owner()
-	if w.follow(before); before == (owner{}) {
+	w.follow(before)
+	if before == (owner{}) {
 		wait(roundTime / 2)
 		return
 	}
@@ -191,7 +193,8 @@ func (w *watcher) follow(now owner) (changed bool) {
 	}
 	w.owner = now
 	for _, r := range w.records {
-		r.doubts, r.rival = 0, nil
+		r.doubts = 0
+		r.rival = nil
 		if !r.hasStopped() {
 			r.silentAt = ""
 		}
@@ -214,10 +217,12 @@ func (w *watcher) due() (list []vip.Address) {
 // noteAsMaster records who else has answered, and reports whether that reveals a rival.
 func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	isNew = mac != nil && r.rival == nil
-	if r.doubts++; (mac == nil) != (r.rival == nil) && r.doubts < rivalRounds {
+	r.doubts++
+	if (mac == nil) != (r.rival == nil) && r.doubts < rivalRounds {
 		return false
 	}
-	r.doubts, r.rival = 0, mac
+	r.doubts = 0
+	r.rival = mac
 	return isNew
 }
 
@@ -230,7 +235,8 @@ func (r *record) noteAsSlave(master string, hasAnswered bool) {
 	case r.doubts+1 < silentRounds:
 		r.doubts++
 	default:
-		r.doubts, r.silentAt = 0, master
+		r.doubts = 0
+		r.silentAt = master
 	}
 }
 

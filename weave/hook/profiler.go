@@ -36,7 +36,7 @@ var delivering sync.Map
 func boundTo(ctx context.Context) *boundProfiler {
 	b, _ := ctx.Value(boundKey{}).(*boundProfiler)
 	p, _ := ctx.Value(ledger.ProfilerKey{}).(*profiler.Profiler)
-	if p == nil || b != nil && b.p == p {
+	if p == nil || (b != nil && b.p == p) {
 		return b
 	}
 	known, ok := delivering.Load(p)

@@ -65,7 +65,8 @@ func NotRunning(other string) error {
 	if exists(filepath.Join(SystemDir, leftFile)) && !exists(filepath.Join(SystemDir, SettingsFile)) {
 		e.Detail = "this machine has left its first cluster"
 	} else {
-		e.Detail, e.Mend = "the instance of "+Service+" does not run", "start it, or "+e.Mend
+		e.Detail = "the instance of " + Service + " does not run"
+		e.Mend = "start it, or " + e.Mend
 	}
 	return e
 }

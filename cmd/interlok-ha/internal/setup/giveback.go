@@ -32,7 +32,8 @@ func (l *Leave) giveBack(ctx context.Context) error {
 		}
 	}
 	removed, err := systemd.Replace(files, nil)
-	if l.result.Changed = append(l.result.Changed, slices.Sorted(maps.Keys(removed))...); err != nil {
+	l.result.Changed = append(l.result.Changed, slices.Sorted(maps.Keys(removed))...)
+	if err != nil {
 		return err
 	}
 	if err := systemctl(ctx, "daemon-reload"); err != nil || len(listed) == 0 {

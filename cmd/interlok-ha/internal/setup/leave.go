@@ -85,7 +85,8 @@ func (l *Leave) look(ctx context.Context) error {
 			"%s was not written by init or join", l.File)
 	}
 	if l.Instance != nil && !isInUse(s.StateDir) {
-		if l.Instance = nil; !l.Force {
+		l.Instance = nil
+		if !l.Force {
 			return conflict("run this as the user of that instance; if it has other settings, add --force",
 				"an instance of %s runs here, but does not use %s", s.Cluster, s.StateDir)
 		}
@@ -173,7 +174,8 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 		return master, err
 	}
 	lease := l.Settings.Down()
-	since, end := time.Now(), time.Now().Add(l.Settings.Health.Start+3*lease)
+	since := time.Now()
+	end := time.Now().Add(l.Settings.Health.Start + 3*lease)
 	for ; time.Now().Before(end); time.Sleep(lease / 10) {
 		now, err := l.Instance.Status(ctx)
 		if err != nil {

@@ -33,7 +33,7 @@ func (m *Machine) addMembership(dir string) {
 	if shared, _, err := stored(dir); err == nil {
 		m.wasSetUp = true
 		s, err := m.loadAsUser()
-		isRunning := m.plan.Founded || err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir)
+		isRunning := m.plan.Founded || (err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir))
 		if isRunning && shared[keyPeers] != "" { // they are only where the search begins
 			m.settings[keyPeers] = shared[keyPeers]
 		}
@@ -79,17 +79,17 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 		found, _ := Resolve(ctx, s, entry) // a name that has no address now stays in the list
 		isAt := func(m statedir.Member) bool { return slices.Contains(found, m.Addr.Addr()) }
 		removed := slices.ContainsFunc(list.Removals, func(r statedir.Removal) bool {
-			return isAt(r.Member) || len(found) == 0 && shortName(r.Name) == shortName(entry)
+			return isAt(r.Member) || (len(found) == 0 && shortName(r.Name) == shortName(entry))
 		})
 		_, err := netip.ParseAddr(entry)
-		if (removed || allHaveCome && err == nil) && !slices.ContainsFunc(list.Members, isAt) {
+		if (removed || (allHaveCome && err == nil)) && !slices.ContainsFunc(list.Members, isAt) {
 			continue
 		}
 		peers, covered = append(peers, entry), append(covered, found...)
 	}
 	for _, m := range list.Members {
 		a := m.Addr.Addr()
-		isCovered := slices.Contains(covered, a) || IsOwn(a) && slices.ContainsFunc(covered, IsOwn)
+		isCovered := slices.Contains(covered, a) || (IsOwn(a) && slices.ContainsFunc(covered, IsOwn))
 		if !isCovered && a.IsGlobalUnicast() {
 			peers, covered = append(peers, a.String()), append(covered, a)
 		}
@@ -127,7 +127,8 @@ func shortName(host string) string {
 // explainSpare adds a note if this machine is one more than can vote.
 func (m *Machine) explainSpare() {
 	s := m.loaded
-	votes, quorum := len(s.Network.Peers), s.Election.Quorum
+	votes := len(s.Network.Peers)
+	quorum := s.Election.Quorum
 	isBeyondPeers := !m.listed && !m.hasUnresolved && s.Cache.Advertise.Host == ""
 	if isBeyondPeers {
 		votes++

@@ -48,7 +48,7 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 	if s.others < 0 { // 0.2.0 stores no members
 		s.others = s.needed
 	}
-	hadTerm := hasHadTerm(dir) || s.status != nil && s.status.Master != nil
+	hadTerm := hasHadTerm(dir) || (s.status != nil && s.status.Master != nil)
 	s.founder = !hadTerm && exists(statedir.Founder(dir))
 	s.member = hadTerm && (!wasRemoved(settings) || s.isMaster() || s.votes())
 	return s

@@ -52,7 +52,7 @@ func wasRemoved(s *config.Settings) bool {
 // CreateState creates the state directory of a new member, so that the instance takes over no other, and lets the
 // machine of init found the cluster. A token of 0.2.0 has no id, and the machine may have the state of its cluster.
 func (m *Machine) CreateState(first bool) {
-	if !m.isNew || !first && m.plan.ID == "" {
+	if !m.isNew || (!first && m.plan.ID == "") {
 		return
 	}
 	s, err := m.loadAsUser()

@@ -25,7 +25,8 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	shared, own = map[string]string{keyFile: KeyFile}, map[string]string{}
+	shared = map[string]string{keyFile: KeyFile}
+	own = map[string]string{}
 	for _, row := range s.Show() {
 		switch {
 		case !strings.HasPrefix(row.Origin, file+":") || row.Value == "":
@@ -48,7 +49,8 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 
 // withoutCards removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
 func withoutCards(addresses string) string {
-	list, here := split(addresses), withoutFloating(subnets(), addresses)
+	list := split(addresses)
+	here := withoutFloating(subnets(), addresses)
 	for i, item := range list {
 		prefix, card, _ := strings.Cut(item, "@")
 		p, _ := netip.ParsePrefix(prefix)
@@ -77,7 +79,8 @@ func Again(dir string, command []string) (p Plan, own map[string]string, err err
 		return p, nil, refuse("run this on a machine that can be master",
 			"this machine is a witness, so its files do not say what the master runs")
 	}
-	if p.Command = command; len(command) == 0 && dir == "" {
+	p.Command = command
+	if len(command) == 0 && dir == "" {
 		p.Command, err = storedCommand()
 	}
 	return p, own, err
@@ -91,7 +94,8 @@ func (p *Plan) Complete(dir string) {
 		return
 	}
 	maps.Copy(shared, p.Settings)
-	if p.Settings = shared; len(p.Command)+len(shared[keyUnit]) == 0 && dir == "" {
+	p.Settings = shared
+	if len(p.Command)+len(shared[keyUnit]) == 0 && dir == "" {
 		p.Command, _ = storedCommand()
 	}
 }

@@ -56,7 +56,8 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	if found[1] != "1" {
 		return Plan{}, refuse("install the release that the first machine has", "the token comes from a later release")
 	}
-	text, question := found[2], "The token is not complete yet. Paste the rest, or press Enter.\n"
+	text := found[2]
+	question := "The token is not complete yet. Paste the rest, or press Enter.\n"
 	for range maxLines {
 		if p, whole := decode(text); whole {
 			return p, nil
@@ -66,7 +67,8 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 		if rest == nil {
 			break
 		}
-		text, question = text+rest[1], ""
+		text = text + rest[1]
+		question = ""
 	}
 	return Plan{}, refuse(hint, "the token is incomplete or damaged")
 }

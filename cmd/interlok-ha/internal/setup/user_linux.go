@@ -14,7 +14,7 @@ import (
 // does not call f if this process cannot act as the service's user. f must not start goroutines.
 func AsUserOf(service map[string]string, f func()) {
 	account, err := user.Lookup(cmp.Or(service["User"], "root"))
-	if service == nil || err == nil && account.Uid == strconv.Itoa(os.Geteuid()) {
+	if service == nil || (err == nil && account.Uid == strconv.Itoa(os.Geteuid())) {
 		f()
 		return
 	}

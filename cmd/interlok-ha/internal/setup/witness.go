@@ -42,7 +42,7 @@ func (s Site) votesShareMachine(ctx context.Context) []Finding {
 	for _, a := range s.Settings.Network.Addresses {
 		machines = append(machines, a.Prefix.Addr())
 	}
-	isInside := func(a netip.Addr) bool { return slices.Contains(machines, a) || !s.Offline && IsOwn(a) }
+	isInside := func(a netip.Addr) bool { return slices.Contains(machines, a) || (!s.Offline && IsOwn(a)) }
 	const remedy = "unless that is a proxy, name a database on a third machine in " + keyWitness
 	for _, host := range hosts {
 		if a, _ := netip.ParseAddr(host); a.IsLoopback() || host == "localhost" || filepath.IsAbs(host) {

@@ -22,7 +22,7 @@ func zoneOf(active string, from netip.Addr, card string) (found string) {
 	}
 	isCard := func(name string) bool {
 		start, wildcard := strings.CutSuffix(name, "+")
-		return name == card || wildcard && strings.HasPrefix(card, start)
+		return name == card || (wildcard && strings.HasPrefix(card, start))
 	}
 	zone := ""
 	for line := range strings.Lines(active) {

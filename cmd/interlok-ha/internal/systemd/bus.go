@@ -76,7 +76,8 @@ func (b *Bus) greet() error {
 	for answered := !b.direct; err == nil && !answered; {
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		err = b.call(ctx, managerPath, "org.freedesktop.DBus.Peer.Ping").Err
-		if answered = ctx.Err() == nil; !answered {
+		answered = ctx.Err() == nil
+		if !answered {
 			err = nil
 		}
 		cancel()
@@ -149,8 +150,8 @@ func (b *Bus) Reload(ctx context.Context) error {
 func pathOf(unit string) dbus.ObjectPath {
 	var label strings.Builder
 	for i, c := range []byte(unit) {
-		letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
-		if letter || i > 0 && '0' <= c && c <= '9' {
+		letter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+		if letter || (i > 0 && '0' <= c && c <= '9') {
 			label.WriteByte(c)
 		} else {
 			fmt.Fprintf(&label, "_%02x", c)

@@ -44,7 +44,8 @@ func (r *requests) end() {
 				"to clear this: interlok-ha acknowledge", r.sent.Format(time.DateTime), took.Truncate(time.Second)),
 		}}
 	}
-	r.sent, r.waited = time.Time{}, r.waited+took
+	r.sent = time.Time{}
+	r.waited = r.waited + took
 }
 
 func (r *requests) advise() []units.Advice {

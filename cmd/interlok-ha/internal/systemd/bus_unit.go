@@ -213,14 +213,14 @@ func (u *Unit) isGroup() bool {
 	works := slices.ContainsFunc(u.Start, func(c Command) bool {
 		return !slices.Contains([]string{"true", "echo"}, path.Base(c.Args[0]))
 	})
-	return u.is(".target") || u.Type == "oneshot" && !works && !u.HasStop
+	return u.is(".target") || (u.Type == "oneshot" && !works && !u.HasStop)
 }
 
 // outlastsKill reports whether the unit has an effect after its processes are killed.
 func (u *Unit) outlastsKill() bool { return u.hasState() || u.isTrigger() }
 
 // hasState reports whether the unit sets something up that lasts until it is stopped.
-func (u *Unit) hasState() bool { return u.is(".mount") || u.RemainAfterExit && !u.isGroup() }
+func (u *Unit) hasState() bool { return u.is(".mount") || (u.RemainAfterExit && !u.isGroup()) }
 
 // prepared reports whether the drop-in of `unit setup` for the given slice is in effect.
 func (u *Unit) prepared(slice string) bool {

@@ -68,7 +68,7 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 				return err
 			}
 		}
-		if len(c.early) == 0 && c.pause == nil || !c.keepSkippable(d.plan.Slice) {
+		if (len(c.early) == 0 && c.pause == nil) || !c.keepSkippable(d.plan.Slice) {
 			continue
 		}
 		if err := d.skipTask(c.task); err != nil {
@@ -152,7 +152,7 @@ func (c *catchUp) owes(schedules map[string]schedule) bool {
 func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]state) bool {
 	job := states[c.job.Name]
 	isAboutToStart := job.job == "start" || job.awaitsRestart()
-	return isAboutToStart || c.owes(schedules) && !c.stopped
+	return isAboutToStart || (c.owes(schedules) && !c.stopped)
 }
 
 // isSettled reports whether the job is at rest, and its timers are stopped or wait for a due time of this term.

@@ -44,15 +44,21 @@ func (c *course) observe(s state) (crashed bool) {
 	crashed = s.awaitsRestart() && c.last.active == "failed"
 	switch {
 	case s.active == "active":
-		c.started, c.up, c.stopped = true, true, false
+		c.started = true
+		c.up = true
+		c.stopped = false
 		c.ran = c.ran || s.sub == "running"
 	case s.sub == "start":
-		c.started, c.stopped, c.since, c.daemon = true, false, time.Time{}, false
+		c.started = true
+		c.stopped = false
+		c.since = time.Time{}
+		c.daemon = false
 	case c.up && (s.active == "deactivating" || s.rests()):
 		c.stopped = c.stopped || s.job != "" || c.last.job != ""
 	}
 	if s.rests() {
-		c.up, c.ran = false, false
+		c.up = false
+		c.ran = false
 	}
 	if s.active != "deactivating" {
 		c.stopping = time.Time{}
@@ -91,7 +97,7 @@ func phaseOf(m Member, s state, c course) (p phase, why string) {
 		return working, ""
 	case s.active == "deactivating" || s.job == "stop":
 		return interrupted, "is stopping"
-	case s.active == "activating" || s.job != "" && s.job != "reload":
+	case s.active == "activating" || (s.job != "" && s.job != "reload"):
 		return starting, ""
 	case s.active == "failed":
 		return failed, "has failed"

@@ -49,7 +49,7 @@ func (d *Driver) noteRun(unit string, c *course, s state) {
 // dueInGap returns a due time in the gap of a job that has not run since on any machine, or zero.
 func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	g := d.term.gaps[t.job.Name]
-	if g == nil || g.searched && g.due.IsZero() {
+	if g == nil || (g.searched && g.due.IsZero()) {
 		return time.Time{}
 	}
 	run, err := d.bus.lastRun(ctx, t.job.Name)

@@ -39,7 +39,7 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) < limit {
 			continue
 		}
-		isTriggeredJob := isTimerJob(m, members) || m.isJob() && isOnDemand(m, members)
+		isTriggeredJob := isTimerJob(m, members) || (m.isJob() && isOnDemand(m, members))
 		if isTriggeredJob || rolesOf(members)[m.Name] == roleJob {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 // This file follows the jobs of timers. No other machine repeats one that is cut off.
 
-func (s state) runsJob() bool { return s.job == "start" || !s.rests() && s.sub != "exited" }
+func (s state) runsJob() bool { return s.job == "start" || (!s.rests() && s.sub != "exited") }
 
 // triesJob is like runsJob, but false between two tries of a job that has Restart=.
 func (s state) triesJob() bool { return s.runsJob() && !s.awaitsRestart() }
@@ -37,7 +37,7 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 			continue
 		}
 		runs := states[m.Name].runsJob()
-		if runs || slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx) {
+		if runs || (slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx)) {
 			jobs = append(jobs, m.Name)
 		}
 		running = running || runs

@@ -49,7 +49,7 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 }
 
 // isUnderWay is like triesJob for the state in an event, which lacks the type of a pending request.
-func (s state) isUnderWay() bool { return s.triesJob() || s.rests() && s.job != "" }
+func (s state) isUnderWay() bool { return s.triesJob() || (s.rests() && s.job != "") }
 
 // running returns the name of a suspect that still runs, or "".
 func (s *suspects) running(members []Member, states map[string]state) string {

@@ -97,7 +97,8 @@ func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.
 			failure = cmp.Or(failure, d.queueStop(ctx, m))
 		}
 		now, err := d.stopped(ctx, batch)
-		if failure = cmp.Or(failure, err); now != nil {
+		failure = cmp.Or(failure, err)
+		if now != nil {
 			states = now
 		}
 	}
@@ -125,7 +126,8 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 		if err != nil || i < 0 {
 			return states, err
 		}
-		if d.await(ctx); ctx.Err() != nil {
+		d.await(ctx)
+		if ctx.Err() != nil {
 			return states, fmt.Errorf("%s takes too long to %s", members[i].Name, states[members[i].Name].job)
 		}
 	}

@@ -41,7 +41,8 @@ func (q *stopSequence) next(states map[string]state) []Member {
 		}
 	}
 	if q.last == nil {
-		q.last, q.alone = q.alone, nil
+		q.last = q.alone
+		q.alone = nil
 	}
 	return q.last
 }

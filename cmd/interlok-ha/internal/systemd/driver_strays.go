@@ -31,7 +31,8 @@ type process struct {
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.
 func readProcess(pid int) (p process) {
 	stat, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/stat", pid))
-	open, end := bytes.IndexByte(stat, '('), bytes.LastIndexByte(stat, ')')
+	open := bytes.IndexByte(stat, '(')
+	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:])) // the first is field 3 of proc_pid_stat(5)
 	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid))
 	_, cgroup, found := strings.Cut("\n"+string(cgroups), "\n0::")

@@ -57,7 +57,8 @@ func judge(
 		hasServices:  slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") }),
 		hasProcesses: hasProcesses,
 	}
-	sum, seen := unitVerdict{started: !now.hasServices}, map[phase]bool{}
+	sum := unitVerdict{started: !now.hasServices}
+	seen := map[phase]bool{}
 	for _, m := range members {
 		u := now.judgeUnit(m, *courses[m.Name])
 		if u.phase == failed {
@@ -74,7 +75,8 @@ func (u *unitVerdict) add(next unitVerdict) {
 	u.why, u.job = cmp.Or(u.why, next.why), cmp.Or(u.job, next.job)
 	u.byHand = cmp.Or(u.byHand, next.byHand)
 	u.gone, u.idle = cmp.Or(next.gone, u.gone), cmp.Or(next.idle, u.idle)
-	u.started, u.paused = u.started || next.started, u.paused || next.paused
+	u.started = u.started || next.started
+	u.paused = u.paused || next.paused
 }
 
 // judgeUnit returns the verdict for one member.
@@ -155,7 +157,8 @@ func combine(sum unitVerdict, seen map[phase]bool) verdict {
 	case seen[starting], seen[working], seen[interrupted]:
 	case seen[stopped] && (sum.job != "" || sum.paused):
 	case seen[exited] && sum.job != "":
-		v.state, v.why = units.DownForJob, "the service has ended while "+sum.job+" runs; if that job does not start "+
+		v.state = units.DownForJob
+		v.why = "the service has ended while " + sum.job + " runs; if that job does not start " +
 			"it again, the term ends with the job"
 	case !sum.started && seen[skipped]:
 		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")

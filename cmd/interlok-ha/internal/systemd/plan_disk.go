@@ -93,7 +93,7 @@ func deviceUnit(path string) string {
 		switch {
 		case c == '/':
 			name.WriteByte('-')
-		case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == ':' || c == '_' || c == '.':
+		case ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == ':' || c == '_' || c == '.':
 			name.WriteByte(c)
 		default:
 			fmt.Fprintf(&name, `\x%02x`, c)
@@ -110,7 +110,7 @@ func findMount(tables string, names []string) string {
 		table, _ := os.ReadFile(file) // fails for a process that has ended
 		for line := range strings.Lines(string(table)) {
 			f := strings.Fields(line)
-			if len(f) < 10 || !slices.Contains(names, f[2]) && !slices.Contains(names, f[len(f)-2]) {
+			if len(f) < 10 || (!slices.Contains(names, f[2]) && !slices.Contains(names, f[len(f)-2])) {
 				continue
 			}
 			if pid := filepath.Base(filepath.Dir(file)); pid != "1" && pid != "self" {
@@ -134,7 +134,7 @@ func (m Mount) mountedByAll(fstab string) bool {
 		if f[1] == "" || strings.HasPrefix(f[0], "#") || slices.Contains(strings.Split(f[3], ","), "noauto") {
 			continue
 		}
-		if filepath.Clean(fstabTags.Replace(f[1])) == m.Where || m.Exclusive() && fstabTags.Replace(f[0]) == m.What {
+		if filepath.Clean(fstabTags.Replace(f[1])) == m.Where || (m.Exclusive() && fstabTags.Replace(f[0]) == m.What) {
 			return true
 		}
 	}

@@ -81,7 +81,7 @@ func (p *planner) examineNeighbour(m, u *Unit) {
 	startedAnyway := slices.ContainsFunc(u.PulledBy, func(name string) bool {
 		return !p.has(name) && hasType(name, ".target", ".socket", ".automount")
 	})
-	if startedAnyway || u.Type == "oneshot" && !u.HasStop {
+	if startedAnyway || (u.Type == "oneshot" && !u.HasStop) {
 		p.limit("if it must be on the master only, name it too",
 			"%s pulls in %s, which is not prepared and can be active on each machine", m.Name, u.Name)
 		return
@@ -157,12 +157,15 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	if e.redirects && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
 		return
 	}
-	found, certain := e.find(commandLines(c.Args)), e.certain != nowhere
+	found := e.find(commandLines(c.Args))
+	certain := e.certain != nowhere
 	if found == "" {
-		found, certain = e.find(c.Script), e.certain == inScripts
+		found = e.find(c.Script)
+		certain = e.certain == inScripts
 	}
 	if found == "" && e.certain == inScripts {
-		found, certain = e.find(c.Nested), false
+		found = e.find(c.Nested)
+		certain = false
 	}
 	switch {
 	case found == "":

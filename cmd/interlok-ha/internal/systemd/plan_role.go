@@ -65,7 +65,7 @@ func (m Member) starts(other Member) bool {
 // needs reports whether m starts the other member as more than a job. A path unit may start a daemon, for example once
 // its configuration exists.
 func (m Member) needs(other Member) bool {
-	startsJob := m.is(".timer") || m.is(".path") && other.isJob()
+	startsJob := m.is(".timer") || (m.is(".path") && other.isJob())
 	return m.starts(other) && !startsJob
 }
 
@@ -76,7 +76,7 @@ func isListedDaemon(m Member, members []Member) bool {
 		return false
 	}
 	standsFor := func(part Member) bool { return m.starts(part) && isDaemon(part, members) }
-	return isDaemon(m, members) || m.isGroup() && slices.ContainsFunc(members, standsFor)
+	return isDaemon(m, members) || (m.isGroup() && slices.ContainsFunc(members, standsFor))
 }
 
 // isDaemon reports whether m is a service that is not expected to end. One that a timer or path unit repeats is.

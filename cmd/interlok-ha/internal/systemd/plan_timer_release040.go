@@ -60,7 +60,8 @@ func runsReplacedProgram(pid uint32) bool {
 
 // lostPersistent reports whether only such a drop-in keeps a timer from having Persistent=.
 func lostPersistent(p properties) bool {
-	ours, dropIns := dropInOf(get[string](p, "Id")), p.words("DropInPaths")
+	ours := dropInOf(get[string](p, "Id"))
+	dropIns := p.words("DropInPaths")
 	if get[bool](p, "Persistent") || !slices.Contains(dropIns, ours) {
 		return false
 	}
