@@ -36,10 +36,11 @@ const (
 // Calls and signals share one connection. So when a call returns, all signals that systemd sent before its
 // answer are in the channel.
 type Bus struct {
-	conn    *dbus.Conn
-	direct  bool // whether the connection goes to systemd itself, which then sends all signals unasked
+	conn *dbus.Conn
+	// direct is true if the connection goes to systemd itself, which then sends all signals without a subscription.
+	direct  bool
 	signals chan *dbus.Signal
-	watched map[dbus.ObjectPath]string // names of the units whose signals arrive
+	watched map[dbus.ObjectPath]string // watched has the names of the units whose signals arrive.
 
 	// requests times each start and stop. It may be nil.
 	requests *requests
@@ -60,6 +61,7 @@ func Connect() (*Bus, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to systemd: %w", err)
 	}
+
 	b.conn.Signal(b.signals)
 	return b, nil
 }
@@ -71,6 +73,7 @@ func (b *Bus) greet() error {
 	if err == nil && !b.direct {
 		err = b.conn.Hello()
 	}
+
 	// If systemd reads the first call together with the end of the authentication, it does not process that call
 	// until more data arrives.
 	for answered := !b.direct; err == nil && !answered; {
@@ -82,6 +85,7 @@ func (b *Bus) greet() error {
 		}
 		cancel()
 	}
+
 	if err != nil {
 		b.Close()
 	}
@@ -121,7 +125,7 @@ func serviceProperty[T any](ctx context.Context, b *Bus, unit, name string) (val
 	return value
 }
 
-// denials are the errors of systemd for a request that polkit refuses, or about which it cannot be asked.
+// denials are the errors that systemd returns if polkit refuses a request, or cannot be consulted about it.
 var denials = []string{
 	"org.freedesktop.DBus.Error.AccessDenied",
 	"org.freedesktop.DBus.Error.InteractiveAuthorizationRequired",
@@ -206,9 +210,11 @@ func (b *Bus) states(ctx context.Context, members []Member) (map[string]state, e
 		Job     string
 		JobPath dbus.ObjectPath
 	}
+
 	if err := b.manager(ctx, "ListUnitsByPatterns", []string{}, Names(members)).Store(&rows); err != nil {
 		return nil, fmt.Errorf("cannot get the state of the units from systemd: %w", err)
 	}
+
 	states := map[string]state{}
 	for _, r := range rows {
 		states[r.Name] = state{active: r.Active, sub: r.Sub, job: r.Job}
@@ -221,6 +227,7 @@ func (b *Bus) watch(ctx context.Context, members []Member) (err error) {
 	if len(b.watched) == 0 {
 		err = b.manager(ctx, "Subscribe").Err
 	}
+
 	for _, m := range members {
 		path := pathOf(m.Name)
 		if err == nil && b.watched[path] == "" && !b.direct {
@@ -229,6 +236,7 @@ func (b *Bus) watch(ctx context.Context, members []Member) (err error) {
 		}
 		b.watched[path] = m.Name
 	}
+
 	if err != nil {
 		b.Close() // the next connection subscribes to all of them again
 		return fmt.Errorf("cannot subscribe to the events of systemd: %w", err)
@@ -250,6 +258,7 @@ func (b *Bus) change(signal *dbus.Signal) (unit string, s state) {
 	if signal == nil || dbus.Store(signal.Body, &api, &changed, &invalidated) != nil || api != busName+".Unit" {
 		return "", s
 	}
+
 	s = state{active: get[string](changed, "ActiveState"), sub: get[string](changed, "SubState")}
 	if get[jobProperty](changed, "Job").ID != 0 {
 		s.job = "unknown" // a signal does not have the type

@@ -20,10 +20,10 @@ const oldestSystemd = 247
 
 // Machine has the facts about this machine that the guarantee depends on.
 type Machine struct {
-	Cgroup  error  // why no cgroup can be killed
-	Systemd string // version, such as "252.38-1"
-	Polkit  string // version, such as "122" or "0.105"; empty if polkit is not installed
-	SELinux bool   // whether it is enforcing
+	Cgroup  error  // Cgroup is the reason why no cgroup can be killed, or nil.
+	Systemd string // Systemd is a version, such as "252.38-1".
+	Polkit  string // Polkit is a version, such as "122" or "0.105". It is empty if polkit is not installed.
+	SELinux bool   // SELinux is true if SELinux is enforcing.
 }
 
 // CheckCgroup2 returns an error if this machine does not use cgroup 2.
@@ -40,9 +40,11 @@ func (b *Bus) Machine(ctx context.Context) Machine {
 	if _, err := os.Stat(filepath.Join(CgroupFolder("init.scope"), "cgroup.kill")); err != nil && m.Cgroup == nil {
 		m.Cgroup = errors.New("this kernel has no cgroup.kill, which came with Linux 5.14")
 	}
+
 	if out, err := exec.CommandContext(ctx, "pkaction", "--version").Output(); err == nil {
 		m.Polkit = strings.TrimSpace(strings.TrimPrefix(string(out), "pkaction version"))
 	}
+
 	enforce, _, _ := smallfile.Read("/sys/fs/selinux/enforce")
 	m.SELinux = strings.HasPrefix(string(enforce), "1")
 	return m
@@ -57,23 +59,27 @@ func (m Machine) Findings(i *Instance) (list []Finding) {
 			list = append(list, Finding{Text: text, Remedy: remedy, Refusal: refusal})
 		}
 	}
+
 	add(m.Cgroup != nil, true, fmt.Sprint("the units could not be killed: ", m.Cgroup),
 		"boot Linux 5.14 or later with systemd.unified_cgroup_hierarchy=1, or run the service as COMMAND")
+
 	systemd, _ := strconv.Atoi(firstNumber.FindString(m.Systemd))
 	add(systemd < oldestSystemd, true, fmt.Sprintf("systemd %s is older than %d", m.Systemd, oldestSystemd),
 		"run the service as COMMAND")
-	// After 0.120 came 121.
+
+	// The version of polkit that follows 0.120 is 121.
 	polkit, _ := strconv.Atoi(firstNumber.FindString(strings.TrimPrefix(m.Polkit, "0.")))
 	add(i.UID != "0" && polkit < 106, true,
 		"polkit 0.106 or later is not installed, and "+i.User+" could not start units without it",
 		"install polkitd, or set User=root for "+i.Name)
+
 	add(m.SELinux, false, "SELinux is enforcing, which is untested: it probably denies systemd the connection to "+
 		"the instance, and then no unit starts", "look for denials with `ausearch -m avc` after the first start")
 	return list
 }
 
-// CheckSettings returns a refusal for each disk that the settings do not protect against a second mount. With nil
-// it returns none.
+// CheckSettings returns a refusal for each disk that the settings do not protect against a second mount. It returns
+// none if s is nil.
 func (p *Plan) CheckSettings(s *config.Settings) (list []Finding) {
 	for _, m := range p.Mounts() {
 		if s != nil && m.Mount.Exclusive() && (len(s.Fence) == 0 || s.Election.Quorum == 0) {

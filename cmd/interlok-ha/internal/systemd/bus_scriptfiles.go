@@ -16,7 +16,7 @@ var scriptFiles = impatientReader{patience: 2 * time.Second, open: readRegular}
 type impatientReader struct {
 	patience time.Duration
 	open     func(file string) []byte
-	reading  sync.Map // has the files whose read has not returned yet
+	reading  sync.Map // reading has the files whose read has not returned yet.
 }
 
 // read returns the content of a file, or nil. It does not try a file again on which an earlier read still hangs.
@@ -24,12 +24,14 @@ func (r *impatientReader) read(file string) []byte {
 	if _, hangs := r.reading.LoadOrStore(file, true); hangs {
 		return nil
 	}
+
 	result := make(chan []byte, 1)
 	go func() {
 		content := r.open(file)
 		r.reading.Delete(file)
 		result <- content
 	}()
+
 	select {
 	case content := <-result:
 		return content

@@ -35,6 +35,7 @@ func (r *requests) begin() {
 func (r *requests) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	took := time.Since(r.sent)
 	if took >= slowRequest {
 		r.advice = []units.Advice{{
@@ -44,6 +45,7 @@ func (r *requests) end() {
 				"to clear this: interlok-ha acknowledge", r.sent.Format(time.DateTime), took.Truncate(time.Second)),
 		}}
 	}
+
 	r.sent = time.Time{}
 	r.waited = r.waited + took
 }

@@ -14,10 +14,10 @@ import (
 // and systemd makes a new one when the timer starts. Setting the stamp to the present would not do, because a timer
 // that finds one ignores an overdue OnBootSec=.
 //
-// Only root may delete a stamp, and the system bus passes CleanUnit on for nobody else. So `unit setup` writes a
-// service for that, which the instance may start.
+// Only root may delete a stamp, and the system bus forwards CleanUnit only for root. So `unit setup` writes a service
+// that deletes the stamp, and the instance may start that service.
 
-// stampTimeout limits the wait for that service, which delays the start of the units.
+// stampTimeout limits the wait for the service that deletes a stamp, which delays the start of the units.
 const stampTimeout = 10 * time.Second
 
 func stampOf(timer string) string { return "/var/lib/systemd/timers/stamp-" + timer }
@@ -27,7 +27,7 @@ func stampUnitOf(timer string) string {
 	return slicePrefix + "-stamp-" + strings.TrimSuffix(timer, ".timer") + ".service"
 }
 
-// stampUnit returns the text of that service.
+// stampUnit returns the text of the service that deletes the stamp of a timer.
 func stampUnit(timer Member) string {
 	return "#" + setupMark + timer.Root + `
 [Unit]
@@ -48,12 +48,15 @@ func (b *Bus) deleteStamp(ctx context.Context, timer string) bool {
 	if isGone() {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
 	defer cancel()
 	unit := stampUnitOf(timer)
-	if b.manager(ctx, "StartUnit", unit, "replace").Err != nil { // the setup of 0.4.0 and earlier has not written it
+	// The request fails if the setup is from 0.4.0 or earlier, which has not written the service.
+	if b.manager(ctx, "StartUnit", unit, "replace").Err != nil {
 		return false
 	}
+
 	for !isGone() {
 		if run, err := b.lastRun(ctx, unit); err != nil || !run.pending {
 			break

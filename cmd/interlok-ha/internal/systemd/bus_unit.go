@@ -79,6 +79,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	u := &Unit{
 		Name:            get[string](p, "Id"),
 		LoadState:       get[string](p, "LoadState"),
@@ -100,9 +101,11 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		HasStop:         len(get[[]execProperty](p, "ExecStop")) > 0,
 		Accept:          get[bool](p, "Accept"),
 	}
+
 	for _, names := range [][]string{u.Pulls, u.Parts, u.Triggers, u.After} {
 		slices.Sort(names) // systemd returns them in any order
 	}
+
 	type condition struct {
 		Kind            string
 		Trigger, Negate bool
@@ -118,7 +121,9 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 			u.Conditions = append(u.Conditions, c.Argument)
 		}
 	}
+
 	u.Optional = len(get[[]condition](p, "Conditions")) > 1 || len(get[[]execProperty](p, "ExecCondition")) > 0
+
 	switch {
 	case u.is(".mount"):
 		u.Mount = readMount(p)
@@ -152,6 +157,7 @@ func (c *Command) readScripts() {
 			if seen[file] || slices.Contains([]string{"dev", "proc", "sys"}, strings.Split(file, "/")[1]) {
 				continue
 			}
+
 			seen[file] = true
 			// A script that is given to a shell needs no #! line.
 			forShell := len(c.Args) > 1 && c.Args[1] == file && isShell(c.Args[0])
@@ -161,6 +167,7 @@ func (c *Command) readScripts() {
 		}
 		return scripts
 	}
+
 	c.Script = read(strings.Join(c.Args, " "))
 	c.Nested = read(comment.ReplaceAllString(c.Script, ""))
 }
@@ -176,6 +183,7 @@ func readMount(p properties) Mount {
 		Lazy:    get[bool](p, "LazyUnmount"),
 		Defined: fragment != "",
 	}
+
 	fstab, _, _ := smallfile.Read("/etc/fstab")
 	m.Auto = m.mountedByAll(string(fstab))
 	return m
@@ -233,8 +241,8 @@ var sharedTypes = []string{
 	"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "lustre", "9p", "virtiofs", "davfs", "sshfs", "fuse", "tmpfs",
 }
 
-// Exclusive reports whether a second mount could destroy the file system. That is assumed of whatever is not known
-// to be safe.
+// Exclusive reports whether a second mount could destroy the file system. That is assumed of every file system that is
+// not known to be safe.
 func (m Mount) Exclusive() bool {
 	kind, _, _ := strings.Cut(m.Type, ".")
 	switch {
@@ -242,7 +250,7 @@ func (m Mount) Exclusive() bool {
 		return false
 	case strings.HasPrefix(m.What, "/dev/"):
 		return true
-	case kind == "" || kind == "auto": // mount(8) takes these two forms for NFS and SMB
+	case kind == "" || kind == "auto": // mount(8) treats //HOST/SHARE as SMB, and HOST:/PATH as NFS.
 		return !strings.HasPrefix(m.What, "//") && (path.IsAbs(m.What) || !strings.Contains(m.What, ":/"))
 	}
 	return !slices.Contains(sharedTypes, kind)

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// This file keeps a timer from catching up on a due time that another master has had.
+// This file keeps a timer from catching up on a due time that fell into the term of another master.
 //
 // A restarted timer computes its next OnCalendar= time from its stamp, or else from its previous start, even without
 // Persistent= (timer_enter_waiting in systemd's src/core/timer.c). The stamp is deleted, but nothing makes systemd
@@ -30,10 +30,10 @@ func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate)
 // catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
 type catchUp struct {
 	task
-	early   []string  // the names of those timers
-	pause   *pause    // nil unless the units restart within a term
-	since   time.Time // due times up to this one belong to other terms, or to the pause
-	stopped bool      // whether the job has had a request to stop
+	early   []string  // early has the names of the timers that may fire for an earlier due time.
+	pause   *pause    // pause is nil unless the units restart within a term.
+	since   time.Time // since is the last due time that belongs to other terms, or to the pause.
+	stopped bool      // stopped is true once the stop of the job was requested.
 }
 
 // skip makes systemd skip each start of a job.
@@ -44,7 +44,7 @@ func (d *Driver) skip(job string) error {
 	return nil
 }
 
-// skipTask makes systemd skip all that a task starts, as far as the drop-ins allow that.
+// skipTask makes systemd skip all units that a task starts, as far as the drop-ins allow that.
 func (d *Driver) skipTask(t task) error {
 	t.keepSkippable(d.plan.Slice)
 	for _, m := range t.units() {
@@ -62,12 +62,14 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 		if len(timers) == 0 {
 			continue
 		}
+
 		c := &catchUp{task: t, since: time.Now(), pause: d.term.pauses[t.job.Name]}
 		for _, timer := range timers {
 			if err := d.prepareTimer(ctx, c, timer); err != nil {
 				return err
 			}
 		}
+
 		if (len(c.early) == 0 && c.pause == nil) || !c.keepSkippable(d.plan.Slice) {
 			continue
 		}
@@ -79,15 +81,18 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 	return nil
 }
 
-// prepareTimer makes a timer that is about to start forget what it can, and notes in c whether it may still catch up.
+// prepareTimer deletes the stamp of a timer that is about to start, and records in c whether the timer may still catch
+// up.
 func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) error {
 	s, err := d.bus.schedule(ctx, timer.Name)
 	if err != nil || s.active {
 		return err
 	}
+
 	if c.pause != nil {
 		c.pause.noteStopped(timer.Name, c.since)
 	}
+
 	hasStamp := timer.Timer.Persistent && !d.bus.deleteStamp(ctx, timer.Name)
 	if s.mayCatchUp(hasStamp) {
 		c.early = append(c.early, timer.Name)
@@ -107,6 +112,7 @@ func (d *Driver) admitJobs(ctx context.Context) {
 		if !d.isOver(ctx, c) {
 			return false
 		}
+
 		d.forgetRefusal(ctx, c.job)
 		for _, m := range c.units() { // the job is the last, so that it never runs without its helpers
 			err := os.Remove(skipFile(CgroupOf(d.plan.Slice).Gate, m.Name))
@@ -118,21 +124,25 @@ func (d *Driver) admitJobs(ctx context.Context) {
 	})
 }
 
-// isOver reports whether no start of a job is pending or still to come for an earlier due time, and works towards that.
+// isOver reports whether no start of a job is pending or still to come for an earlier due time. It stops the job if
+// that is necessary to get there.
 func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	schedules, err := d.bus.schedules(ctx, c.early)
 	if err != nil {
 		return false
 	}
-	states, err := d.look(ctx) // after the schedules, so that a job is seen if a timer has fired meanwhile
+	// The states are read after the schedules, so that they show the job if a timer has fired meanwhile.
+	states, err := d.look(ctx)
 	if err != nil {
 		return false
 	}
+
 	if c.mustStopJob(schedules, states) {
 		c.stopped = d.bus.manager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil
 		return false
 	}
-	if len(c.helpers) > 0 { // their starts outlast that of the job
+
+	if len(c.helpers) > 0 { // The starts of the helpers outlast that of the job.
 		helpers, err := d.bus.states(ctx, c.helpers)
 		if err != nil || slices.ContainsFunc(c.helpers, func(m Member) bool { return helpers[m.Name].job != "" }) {
 			return false
@@ -146,8 +156,8 @@ func (c *catchUp) owes(schedules map[string]schedule) bool {
 	return slices.ContainsFunc(c.early, func(timer string) bool { return schedules[timer].owes(c.since) })
 }
 
-// mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. Its end
-// also makes the timers compute their times anew. Up to systemd 257 they then count from their present start, so a
+// mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. When it
+// completes, the timers also compute their times anew. Up to systemd 257 they then count from their present start, so a
 // random delay need not be waited for.
 func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]state) bool {
 	job := states[c.job.Name]
@@ -180,6 +190,7 @@ func (d *Driver) resetSkips() {
 		_ = d.skipTask(t) // after an error, the closed gate still keeps the job itself from starting
 		kept = append(kept, Names(t.units())...)
 	}
+
 	files, _ := filepath.Glob(skipFile(CgroupOf(d.plan.Slice).Gate, "*")) // fails only for a wrong pattern
 	for _, file := range files {
 		if !slices.Contains(kept, strings.TrimPrefix(filepath.Base(file), skipPrefix)) {

@@ -9,23 +9,25 @@ import (
 // it was skipped, has ended well, or was stopped.
 type course struct {
 	last    state
-	started bool // whether it got past its conditions
-	up      bool // whether it has been active since it was last inactive
-	ran     bool // whether it has had processes as an active unit since then
-	stopped bool // whether its last end was by a job, as `systemctl stop` queues one
+	started bool // started is true if the unit got past its conditions.
+	up      bool // up is true if the unit has been active since it was last inactive.
+	ran     bool // ran is true if the unit has been active with processes since it was last inactive.
+	stopped bool // stopped is true if a request ended the unit last, such as that of `systemctl stop`.
 
-	since  time.Time // when it was first seen with processes after its start
-	daemon bool      // whether these processes have lived for daemonAge
+	since  time.Time // since is when the unit was first seen with processes after its start.
+	daemon bool      // daemon is true once these processes have lived for daemonAge.
 
-	stopping time.Time // since when it is stopping without a request; zero if it is not
+	stopping time.Time // stopping is when the unit began to stop without a request, or zero.
 
-	// began is when the unit last left its rest. It is zero once [Driver.noteRun] has reported that run.
+	// began is when the unit last became busy after being inactive. It is zero once [Driver.noteRun] has reported that
+	// run.
 	began time.Time
 	// suspects are the jobs that may have ended the unit.
 	suspects suspects
 }
 
-// daemonAge tells a daemon that a oneshot unit has left behind from a short job in the background.
+// daemonAge is the age from which a process that a oneshot unit has left behind counts as a daemon, and not as a short
+// job in the background.
 const daemonAge = 5 * time.Second
 
 // outlivesDaemon reports whether the unit has started, and would stay active if its processes ended.
@@ -42,6 +44,7 @@ func (c *course) sawProcesses(now time.Time) {
 // observe records the next state of the unit. It reports whether the unit has failed and will be started again.
 func (c *course) observe(s state) (crashed bool) {
 	crashed = s.awaitsRestart() && c.last.active == "failed"
+
 	switch {
 	case s.active == "active":
 		c.started = true
@@ -56,6 +59,7 @@ func (c *course) observe(s state) (crashed bool) {
 	case c.up && (s.active == "deactivating" || s.rests()):
 		c.stopped = c.stopped || s.job != "" || c.last.job != ""
 	}
+
 	if s.rests() {
 		c.up = false
 		c.ran = false
@@ -63,6 +67,7 @@ func (c *course) observe(s state) (crashed bool) {
 	if s.active != "deactivating" {
 		c.stopping = time.Time{}
 	}
+
 	c.last = s
 	return crashed
 }
@@ -101,7 +106,8 @@ func phaseOf(m Member, s state, c course) (p phase, why string) {
 		return starting, ""
 	case s.active == "failed":
 		return failed, "has failed"
-	case s.sub == "exited" && m.Type == "forking" && c.ran: // so it is with a unit made from an init script
+	// This happens with a unit that is generated from an init script.
+	case s.sub == "exited" && m.Type == "forking" && c.ran:
 		return failed, "has lost its processes"
 	case !s.rests() && (s.sub == "exited" || m.is(".mount", ".target")):
 		return holding, ""

@@ -18,11 +18,12 @@ import (
 // gap is the time for which the timers of a job were active on no machine. It begins at term.lastWorked.
 type gap struct {
 	end      time.Time
-	searched bool      // whether due is known
-	due      time.Time // the first due time in the gap; zero if there is none, or if the job has run since
+	searched bool // searched is true once due is known.
+	// due is the first due time in the gap. It is zero if there is none, or if the job has run since.
+	due time.Time
 }
 
-// noteGaps records that the timers have started. Those with a pause have had no further gap.
+// noteGaps records that the timers have started. The timers of a paused job have had no new gap.
 func (d *Driver) noteGaps() {
 	for _, t := range d.plan.tasks {
 		if d.term.pauses[t.job.Name] == nil {
@@ -36,9 +37,11 @@ func (d *Driver) noteRun(unit string, c *course, s state) {
 	if d.runs == nil || d.term.gaps[unit] == nil || d.isCatchUp(unit) {
 		return
 	}
+
 	if c.last.rests() && !s.rests() {
 		c.began = time.Now()
 	}
+
 	isOver := !s.runsJob() || hasType(unit, ".target")
 	if isOver && !c.began.IsZero() && gateIsOpen(d.plan.Slice) {
 		d.runs.RecordRun(unit, c.began)
@@ -52,14 +55,17 @@ func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	if g == nil || (g.searched && g.due.IsZero()) {
 		return time.Time{}
 	}
+
 	run, err := d.bus.lastRun(ctx, t.job.Name)
 	if err != nil {
 		return g.due
 	}
+
 	last := run.began
 	if d.runs != nil && d.runs.LastRun(t.job.Name).After(last) {
 		last = d.runs.LastRun(t.job.Name)
 	}
+
 	if !g.searched || last.After(g.due) {
 		g.searched, g.due = true, d.firstDue(ctx, t, last, g.end)
 	}
@@ -74,6 +80,7 @@ func (d *Driver) firstDue(ctx context.Context, t task, lastRun, end time.Time) (
 		if after.Before(lastRun) {
 			after = lastRun
 		}
+
 		// Without systemd-analyze there is no advice. That is better than a guess at each change of master.
 		times, _ := dueAfter(ctx, timer.Timer.Calendar, after, filepath.Dir(CgroupOf(d.plan.Slice).Gate))
 		for _, due := range times {
@@ -90,18 +97,21 @@ const analyzeTimeout = 5 * time.Second
 
 // dueAfter returns the next time of each value of OnCalendar= that has one. systemd computes them, so that this program
 // needs no second implementation of its calendar. The output passes through a file in dir, because an instance starts
-// programs through package workload, which returns none.
+// programs through package workload, which does not return their output.
 func dueAfter(ctx context.Context, specs []string, after time.Time, dir string) ([]time.Time, error) {
 	if len(specs) == 0 {
 		return nil, nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, analyzeTimeout)
 	defer cancel()
+
 	file, err := os.CreateTemp(dir, "calendar")
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }()
+
 	command := []string{
 		"/bin/sh", "-c", `exec systemd-analyze calendar "$@" >"$0"`, file.Name(),
 		fmt.Sprintf("--base-time=@%d.%06d", after.Unix(), after.Nanosecond()/1000), "--",
@@ -109,6 +119,7 @@ func dueAfter(ctx context.Context, specs []string, after time.Time, dir string) 
 	if err := workload.Once(ctx, append(command, specs...), []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}); err != nil {
 		return nil, fmt.Errorf("cannot run systemd-analyze: %w", err)
 	}
+
 	out, _, err := smallfile.Read(file.Name())
 	return timesInUTC(string(out)), err
 }

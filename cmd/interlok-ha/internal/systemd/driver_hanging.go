@@ -22,6 +22,7 @@ func (c *course) timeStop(s state, now time.Time) time.Duration {
 		c.stopping = time.Time{}
 		return 0
 	}
+
 	if c.stopping.IsZero() {
 		c.stopping = now
 	}
@@ -34,15 +35,18 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 	if d.settings == nil {
 		return nil
 	}
+
 	limit := max(d.settings.Workload.StopTimeout, lookInterval) // even the quickest stop takes a moment
 	for _, m := range members {
 		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) < limit {
 			continue
 		}
+
 		isTriggeredJob := isTimerJob(m, members) || (m.isJob() && isOnDemand(m, members))
 		if isTriggeredJob || rolesOf(members)[m.Name] == roleJob {
 			continue
 		}
+
 		// A daemon that shuts down at the request of a client has no request either, but it has not failed.
 		if result := serviceProperty[string](ctx, d.bus, m.Name, "Result"); result != "" && result != "success" {
 			names = append(names, m.Name)

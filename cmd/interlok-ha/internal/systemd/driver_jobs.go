@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// This file follows the jobs of timers. No other machine repeats one that is cut off.
+// This file follows the jobs of timers. No other machine repeats a job that is interrupted.
 
 func (s state) runsJob() bool { return s.job == "start" || (!s.rests() && s.sub != "exited") }
 
@@ -19,6 +19,7 @@ func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
 	if err != nil {
 		return err
 	}
+
 	for _, m := range members {
 		if isTimerJob(m, members) && states[m.Name].runsJob() {
 			return fmt.Errorf("the job %s would be cut off; run this again when it has ended, or end it first: "+
@@ -36,12 +37,14 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 		if !isTimerJob(m, members) || d.isCatchUp(m.Name) {
 			continue
 		}
+
 		runs := states[m.Name].runsJob()
 		if runs || (slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx)) {
 			jobs = append(jobs, m.Name)
 		}
 		running = running || runs
 	}
+
 	if !slices.Equal(jobs, d.jobs) && d.jobsChanged != nil {
 		d.jobsChanged(jobs)
 	}
@@ -58,12 +61,14 @@ func (d *Driver) cutsOff(ctx context.Context) bool {
 // FinishJobs implements [units.Driver].
 func (d *Driver) FinishJobs(ctx context.Context) {
 	d.pauseTimers(ctx)
+
 	members := d.stoppable()
 	for _, m := range members { // some timers cannot be stopped yet
 		if isTimerJob(m, members) && !slices.Contains(d.jobs, m.Name) {
 			_ = d.skip(m.Name) // after an error, a job that starts now is reported as cut off
 		}
 	}
+
 	timers := timersAmong(members)
 	if len(timers) == 0 {
 		return
@@ -73,6 +78,7 @@ func (d *Driver) FinishJobs(ctx context.Context) {
 			_ = d.queueStop(ctx, m) // Stop tries again, and returns the error
 		}
 	}
+
 	for ; ctx.Err() == nil; d.await(ctx) {
 		if states, err := d.look(ctx); err != nil || !d.noteJobs(ctx, states) {
 			return
@@ -80,7 +86,7 @@ func (d *Driver) FinishJobs(ctx context.Context) {
 	}
 }
 
-// takesJobAlong reports whether systemd may stop the job of a timer together with that timer.
+// takesJobAlong reports whether stopping a timer may also stop its job.
 func takesJobAlong(timer Member) bool {
 	return slices.ContainsFunc(timer.Triggers, func(job string) bool {
 		return slices.Contains(timer.Parts, job) || slices.Contains(timer.PulledBy, job)

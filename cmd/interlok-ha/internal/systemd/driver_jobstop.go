@@ -1,7 +1,7 @@
 package systemd
 
-// This file recognises a daemon that is down because a job wants that. A cold backup ends the daemon and starts it
-// again, and one job may stop it for the night, until another starts it. A takeover would spoil both.
+// This file recognises a daemon that a job has stopped on purpose. A cold backup ends the daemon and starts it again,
+// and one job may stop it for the night, until another starts it. A takeover would spoil both.
 
 // suspects are the runs of jobs that were under way while a unit ended. systemd does not say who has ended a unit.
 // Later runs do not count, or frequent jobs would keep a dead daemon from moving for ever.
@@ -20,17 +20,19 @@ func noteStopsByJobs(members []Member, courses map[string]*course) {
 			jobs[m.Name] = c.last
 		}
 	}
+
 	for _, c := range courses {
 		c.suspects.update(c.last, jobs)
 	}
 }
 
-// update takes in the present states of the unit and of all jobs.
+// update records the present states of the unit and of all jobs.
 func (s *suspects) update(unit state, jobs map[string]state) {
 	if !unit.rests() && unit.active != "deactivating" {
 		*s = suspects{}
 		return
 	}
+
 	if s.runs == nil {
 		s.runs = map[string]state{}
 	}
@@ -45,6 +47,7 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 			s.runs[name] = now
 		}
 	}
+
 	s.complete = unit.rests() && unit.job == ""
 }
 
@@ -63,8 +66,8 @@ func (s *suspects) running(members []Member, states map[string]state) string {
 	return ""
 }
 
-// meantToStop reports whether there are suspects, and none has failed. One that has failed probably meant to start the
-// unit again.
+// meantToStop reports whether there are suspects, and none has failed. A job that has failed was probably going to
+// start the unit again.
 func (s *suspects) meantToStop() bool {
 	for _, run := range s.runs {
 		if run.active == "failed" || run.awaitsRestart() {

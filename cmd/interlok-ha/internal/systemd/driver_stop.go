@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// mountedError is an error of Stop that leaves it open whether all is unmounted.
+// mountedError is an error of Stop after which a file system may still be mounted.
 type mountedError struct{ error }
 
 func (mountedError) Is(target error) bool { return target == units.ErrMounted }
@@ -28,6 +28,7 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		}
 		return d.checkMachine(ctx)
 	}
+
 	if mayBeMounted(d.watched(), states) || d.checkDisks(ctx, scope) != nil {
 		return mountedError{err}
 	}
@@ -37,26 +38,31 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 // checkMachine returns why this machine could not start the units, which are stopped.
 func (d *Driver) checkMachine(ctx context.Context) error {
 	d.strays.searchPIDFiles(d.plan)
+
 	err := d.unfit()
-	if time.Since(d.read) >= planAge { // not before the stop, because a script may lie on a mount that hangs
+	// The units are not read again before the stop, because a script may lie on a mount that hangs.
+	if time.Since(d.read) >= planAge {
 		err = d.reread(ctx)
 	}
+
 	if err != nil {
 		return err
 	}
 	return d.permitted(ctx)
 }
 
-// checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all
-// processes only until they have let go of the disks, because a slave calls it every second.
+// checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all processes
+// only until they have released the disks, because a slave calls it every second.
 func (d *Driver) checkDisks(ctx context.Context, scope units.Scope) error {
 	if scope != units.Leftovers {
 		return nil
 	}
+
 	tables := allTables
 	if d.released {
 		tables = ownTable
 	}
+
 	err := d.bus.released(ctx, d.plan, tables)
 	d.released = err == nil
 	return err
@@ -67,12 +73,15 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	if err := d.refresh(ctx); err != nil {
 		return nil, err
 	}
+
 	if scope == units.Leftovers {
 		d.hanging = nil
 	}
-	if len(d.hanging) > 0 { // only the kill ends them, and until then they may need their mounts
+	// Only the kill ends the hanging units, and until then they may need their mounts.
+	if len(d.hanging) > 0 {
 		scope = units.Processes
 	}
+
 	members := slices.DeleteFunc(d.stoppable(), func(m Member) bool {
 		return slices.Contains(d.hanging, m.Name) || d.isPaused(m)
 	})
@@ -83,19 +92,22 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	return states, err
 }
 
-// stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil,
-// and the first error. After an error it goes on, and leaves out only what a file system needs that stays mounted.
+// stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil, and
+// the first error. After an error it continues, and skips only the units that a file system needs that is still
+// mounted.
 func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.Scope) (map[string]state, error) {
 	states, failure := d.look(ctx)
 	if failure != nil {
 		return nil, failure
 	}
+
 	sequence := stopSequence{scope: scope, rest: stopOrder(members)}
 	for batch := sequence.next(states); batch != nil; batch = sequence.next(states) {
 		for _, m := range batch {
 			d.released = d.released && !m.is(".mount")
 			failure = cmp.Or(failure, d.queueStop(ctx, m))
 		}
+
 		now, err := d.stopped(ctx, batch)
 		failure = cmp.Or(failure, err)
 		if now != nil {
@@ -126,6 +138,7 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 		if err != nil || i < 0 {
 			return states, err
 		}
+
 		d.await(ctx)
 		if ctx.Err() != nil {
 			return states, fmt.Errorf("%s takes too long to %s", members[i].Name, states[members[i].Name].job)
@@ -146,6 +159,7 @@ func (d *Driver) failedStops(ctx context.Context, states map[string]state) (fail
 		if states[m.Name].active != "failed" || !m.undoesByStop() {
 			continue
 		}
+
 		p, err := d.bus.properties(ctx, m.Name)
 		if err != nil {
 			return err

@@ -19,13 +19,15 @@ type stopSequence struct {
 	needed []string // needed has the units that stay active for a file system that is still mounted.
 }
 
-// next returns the members to stop now, or nil at the end. states is from after the stop of the last batch.
+// next returns the members to stop now, or nil at the end. The states must have been read after the stop of the last
+// batch.
 func (q *stopSequence) next(states map[string]state) []Member {
 	for _, m := range q.last {
 		if m.is(".mount") && !states[m.Name].rests() {
 			q.needed = append(q.needed, m.After...)
 		}
 	}
+
 	q.last = nil
 	for len(q.rest) > 0 && q.alone == nil {
 		m := q.rest[0]
@@ -40,6 +42,7 @@ func (q *stopSequence) next(states map[string]state) []Member {
 			q.last = append(q.last, m)
 		}
 	}
+
 	if q.last == nil {
 		q.last = q.alone
 		q.alone = nil

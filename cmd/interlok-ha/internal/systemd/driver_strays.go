@@ -22,10 +22,10 @@ const searchInterval = 5 * time.Second
 type process struct {
 	pid, parent int
 	name        string
-	born        string // tells this process from a later one with the same id
+	born        string // born is the start time, which distinguishes this process from a later one with the same id.
 	cgroup      string
-	call        string // the call by which it has a daemon start containers, or ""
-	byHand      bool   // whether only its PID file shows that it belongs to a unit
+	call        string // call is the command by which the process requests containers from a daemon, or "".
+	byHand      bool   // byHand is true if only a PID file shows that the process belongs to a unit.
 }
 
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.
@@ -39,6 +39,7 @@ func readProcess(pid int) (p process) {
 	if open < 0 || len(fields) < 20 || fields[0] == "Z" || !found {
 		return p
 	}
+
 	p = process{pid: pid, name: string(stat[open+1 : end]), born: fields[19], cgroup: strings.TrimSpace(cgroup)}
 	p.parent, _ = strconv.Atoi(fields[1])
 	return p
@@ -56,6 +57,7 @@ func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 		return
 	}
 	s.searched = time.Now()
+
 	table := map[int]process{}
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
@@ -67,23 +69,25 @@ func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 			table[pid] = p
 		}
 	}
+
 	main := map[int]string{}
 	for _, m := range plan.Members {
 		if m.is(".service") && m.Slice == plan.Slice {
 			main[int(serviceProperty[uint32](ctx, bus, m.Name, "MainPID"))] = m.Name
 		}
 	}
+
 	s.add(table, main, plan.Slice)
 	s.searchPIDFiles(plan)
 }
 
-// containerCall returns the call by which a process has a daemon start containers, or "".
+// containerCall returns the command by which a process requests containers from a daemon, or "".
 func containerCall(p process) string {
 	if !slices.Contains([]string{"docker", "docker-compose", "nerdctl"}, p.name) {
 		return ""
 	}
 	line, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cmdline", p.pid))
-	_, args, _ := strings.Cut(string(line), "\x00") // the first may be an interpreter
+	_, args, _ := strings.Cut(string(line), "\x00") // The first word may be an interpreter.
 	return containerClient().find(p.name + " " + strings.ReplaceAll(args, "\x00", " "))
 }
 
@@ -109,6 +113,7 @@ func writerOf(file string) process {
 	if _, wrong := fmt.Sscan(string(text), &pid); err != nil || wrong != nil {
 		return process{}
 	}
+
 	p := readProcess(pid)
 	ticks, _ := strconv.ParseInt(p.born, 10, 64)
 	const tick = 10 * time.Millisecond // USER_HZ is 100
@@ -140,6 +145,7 @@ func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 		if below, inside := strings.CutPrefix(table[p.parent].cgroup, "/"+slice+"/"); inside {
 			unit, _, _ = strings.Cut(below, "/")
 		}
+
 		if p.call != "" {
 			unit, _, _ = strings.Cut(strings.TrimPrefix(p.cgroup, "/"+slice+"/"), "/")
 			s.record(unit, p)

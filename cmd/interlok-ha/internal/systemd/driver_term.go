@@ -44,7 +44,7 @@ func (d *Driver) EndTerm() {
 // pause is the time for which a job is skipped because the units restart.
 type pause struct {
 	began time.Time
-	// schedules has those of the job's timers that have stayed active, as they were at the beginning.
+	// schedules has the schedules, at the beginning of the pause, of the job's timers that have stayed active.
 	schedules map[string]schedule
 	// missed is true if a timer was stopped before a due time in the pause.
 	missed bool
@@ -78,8 +78,10 @@ func (d *Driver) pauseTimers(ctx context.Context) {
 	if !d.term.begun {
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pauseTimeout) // ctx ends with the keeper
 	defer cancel()
+
 	began := time.Now()
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
@@ -120,14 +122,18 @@ func (d *Driver) endPause(ctx context.Context, t task) error {
 	if p == nil {
 		return nil
 	}
+
 	schedules, err := d.bus.schedules(ctx, slices.Collect(maps.Keys(p.schedules)))
 	if err != nil {
 		return err
 	}
-	run, err := d.bus.lastRun(ctx, t.job.Name) // after the schedules, so that it shows a start by a timer meanwhile
+
+	// The run is read after the schedules, so that it shows if a timer has started the job meanwhile.
+	run, err := d.bus.lastRun(ctx, t.job.Name)
 	if err == nil && p.owesRun(schedules, run) {
 		err = d.bus.manager(ctx, "StartUnit", t.job.Name, "replace").Err
 	}
+
 	if err == nil {
 		delete(d.term.pauses, t.job.Name)
 	}

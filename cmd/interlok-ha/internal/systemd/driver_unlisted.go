@@ -40,12 +40,14 @@ func (d *Driver) readUnlisted(ctx context.Context) error {
 		if d.plan.has(name) {
 			continue
 		}
+
 		u, err := d.bus.Unit(ctx, name)
 		if err != nil {
 			return err
 		}
 		list = append(list, Member{Unit: u})
 	}
+
 	d.unlisted = list
 	return nil
 }
@@ -78,6 +80,7 @@ func (b *Bus) Adopt(ctx context.Context, slice string, members []Member) (names 
 		if !isDaemon || !gateIsOpen(slice) || b.foreignCgroup(ctx, m.Name) == "" {
 			continue
 		}
+
 		if err := b.manager(ctx, "TryRestartUnit", m.Name, "replace").Err; err != nil {
 			return names, fmt.Errorf("cannot restart %s: %w", m.Name, err)
 		}
@@ -116,6 +119,7 @@ func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) 
 		if err != nil { // the files of a unit that is gone must be removable
 			continue
 		}
+
 		if gateIsOpen(d.plan.Slice) && len(Existing([]string{root})) > 0 {
 			own := slices.DeleteFunc(d.managed(), func(m Member) bool { return PreparedAs(m.Name) != root })
 			failures = errors.Join(failures, do(d, own))
@@ -125,8 +129,8 @@ func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) 
 	return failures
 }
 
-// planRest plans the listed units without those that `unit remove` has given back since the instance started, and
-// returns their names too. It leaves none out if no service would remain.
+// planRest plans the listed units without those that `unit remove` has removed since the instance started, and returns
+// the names of these too. It leaves none out if no service would remain.
 func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
 	var rest []string
 	for _, name := range d.listed {
@@ -136,12 +140,14 @@ func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_
 			rest = append(rest, name)
 		}
 	}
+
 	if len(removed) > 0 && len(rest) > 0 {
 		plan, err := NewPlan(ctx, from, rest)
 		if err != nil || slices.ContainsFunc(plan.Members, func(m Member) bool { return m.is(".service") }) {
 			return plan, removed, err
 		}
 	}
+
 	plan, err := NewPlan(ctx, from, d.listed)
 	return plan, nil, err
 }
@@ -154,6 +160,7 @@ func (d *Driver) mayLeaveOut(root string, files Files) bool {
 			return false
 		}
 	}
+
 	return PreparedAs(root) == "" && !slices.ContainsFunc(d.plan.Members, func(m Member) bool {
 		if m.Root == root {
 			return m.is(".mount") || PreparedAs(m.Name) != ""
@@ -175,6 +182,7 @@ func KeepNeeds(removed Files) Files {
 			if removed[other] != "" || rootOf(b) == "" {
 				continue
 			}
+
 			for _, line := range needs {
 				name, _, _ := strings.Cut(line, "=")
 				if text := cmp.Or(files[other], string(b)); !strings.Contains(text, "\n"+name+"=") {

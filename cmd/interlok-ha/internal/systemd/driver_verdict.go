@@ -57,6 +57,7 @@ func judge(
 		hasServices:  slices.ContainsFunc(members, func(m Member) bool { return m.is(".service") }),
 		hasProcesses: hasProcesses,
 	}
+
 	sum := unitVerdict{started: !now.hasServices}
 	seen := map[phase]bool{}
 	for _, m := range members {
@@ -86,15 +87,18 @@ func (s snapshot) judgeUnit(m Member, c course) unitVerdict {
 		gone := m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
 		return unitVerdict{phase: irrelevant, gone: gone}
 	}
+
 	u := unitVerdict{phase: s.phaseInService(m, p)}
 	if u.phase == irrelevant {
 		return u
 	}
+
 	u.started = u.phase != skipped && !m.isGroup()
 	u.gone, u.idle = s.missingDaemon(m, u.phase, c)
 	if u.phase == p && why != "" {
 		u.why = m.Name + " " + why
 	}
+
 	if u.phase.hasEnded() {
 		u.job, u.paused = c.suspects.running(s.members, s.states), p == stopped && c.suspects.meantToStop()
 	}
@@ -145,12 +149,14 @@ func (s snapshot) missingDaemon(m Member, p phase, c course) (gone, idle string)
 	return gone, idle
 }
 
-// combine returns the verdict for units of which none has failed. seen has their phases, and sum all else.
+// combine returns the verdict for units of which none has failed. seen has their phases, and sum has the rest of their
+// verdicts.
 func combine(sum unitVerdict, seen map[phase]bool) verdict {
 	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.gone)}
 	if sum.why != "" {
 		v.state = units.Down
 	}
+
 	switch {
 	case seen[starting] && sum.why == "":
 		v.state = units.Starting

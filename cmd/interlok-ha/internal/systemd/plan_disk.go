@@ -54,12 +54,13 @@ func (b *Bus) released(ctx context.Context, p *Plan, tables string) error {
 }
 
 // CheckWitness returns an error if this instance has left one of the listed disks mounted when it was a candidate.
-// The others take a witness for a machine that has unmounted, and would not fence it.
+// The other instances assume that a witness has no disk mounted, and would not fence it.
 func CheckWitness(ctx context.Context, listed []string) error {
 	mounts := slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return !hasType(name, ".mount") })
 	if len(mounts) == 0 {
 		return nil
 	}
+
 	d, err := Open(ctx, mounts, nil, nil)
 	if err == nil { // a witness need have neither the units nor systemd
 		defer d.Close()
@@ -76,12 +77,14 @@ func (b *Bus) deviceNames(ctx context.Context, what string) []string {
 	if !isDevice {
 		return []string{what}
 	}
+
 	// The instance has no disks in its /dev, so systemd resolves links such as /dev/disk/by-label/data.
 	var folder string
 	_ = b.call(ctx, pathOf(deviceUnit(what)), propertiesAPI+".Get", busName+".Device", "SysFSPath").Store(&folder)
 	if folder != "" {
 		node = filepath.Base(folder)
 	}
+
 	number, _, _ := smallfile.Read("/sys/class/block/" + node + "/dev")
 	return []string{what, "/dev/" + node, strings.TrimSpace(string(number))}
 }
@@ -102,7 +105,7 @@ func deviceUnit(path string) string {
 	return name.String() + ".device"
 }
 
-// findMount says where one of the tables has a device with one of the given names, or returns "". The format of a
+// findMount returns where one of the tables has mounted a device with one of the given names, or "". The format of a
 // table is in proc_pid_mountinfo(5).
 func findMount(tables string, names []string) string {
 	files, _ := filepath.Glob(tables) // fails only for a wrong pattern

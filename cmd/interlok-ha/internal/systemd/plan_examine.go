@@ -45,6 +45,7 @@ func (p *planner) examine(m Member) {
 				"so a new master can repeat its last job", m.Name)
 		}
 	}
+
 	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
 		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
 	}
@@ -54,6 +55,7 @@ func (p *planner) examine(m Member) {
 	if m.OnlyIfNeeded && len(m.PulledBy) == 0 {
 		p.refuse("remove StopWhenUnneeded=", "systemd would stop %s at once, because no unit needs it", m.Name)
 	}
+
 	for _, name := range m.Pulls {
 		switch u := p.units[name]; {
 		case u == nil || p.has(u.Name) || ofMachine(u):
@@ -64,6 +66,7 @@ func (p *planner) examine(m Member) {
 				"%s will not start %s, whose state is %s", m.Name, name, u.LoadState)
 		}
 	}
+
 	for _, name := range m.PulledBy {
 		switch {
 		case p.has(name):
@@ -102,6 +105,7 @@ func (p *planner) examineMount(u *Unit) {
 	case m.Lazy && m.Exclusive():
 		p.refuse("remove LazyUnmount=", "%s would count as unmounted while the disk is still in use", u.Name)
 	}
+
 	for _, name := range u.Pulls {
 		if strings.HasPrefix(name, "systemd-fsck@") || strings.HasPrefix(name, "systemd-makefs@") {
 			p.refuse("end its line in /etc/fstab with 0, and leave out x-systemd.makefs",
@@ -115,12 +119,15 @@ func (p *planner) examineService(u *Unit) {
 		p.refuse("remove PAMName=; User= is enough to change the user",
 			"%s opens a login session (PAMName=), which leaves its cgroup and can run on two machines", u.Name)
 	}
+
 	p.examineRemain(u)
+
 	// With systemd 257 only the first ExecStart= has to pass the gate.
 	if len(u.Start) > 1 && slices.ContainsFunc(u.Start[:len(u.Start)-1], func(c Command) bool { return c.MayFail }) {
 		p.refuse("make that command an ExecStartPre=, or put all commands into one script",
 			"%s goes on with its next ExecStart= when one with \"-\" is killed, and can run on two machines", u.Name)
 	}
+
 	for _, e := range escapes() {
 		for _, c := range u.Start {
 			p.examineCommand(u, c, e, true)
@@ -157,6 +164,7 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	if e.redirects && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
 		return
 	}
+
 	found := e.find(commandLines(c.Args))
 	certain := e.certain != nowhere
 	if found == "" {
@@ -167,6 +175,7 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 		found = e.find(c.Nested)
 		certain = false
 	}
+
 	switch {
 	case found == "":
 	case e.lasts && certain:
@@ -190,11 +199,11 @@ var shellOption = regexp.MustCompile(`\b\w{0,2}sh( -\w+)* -\w*c\w* `)
 
 // escape is a program that starts processes outside the cgroup of its caller.
 type escape struct {
-	pattern *regexp.Regexp // its first group is the call, and its second one the further arguments
-	unless  *regexp.Regexp // arguments with which the processes stay; may be nil
+	pattern *regexp.Regexp // The first group of pattern is the call, and the second one has the further arguments.
+	unless  *regexp.Regexp // unless matches the arguments with which the processes stay in the cgroup. It may be nil.
 	certain certainty
 	remedy  string
-	lasts   bool // whether it leaves a mount behind, and not a process
+	lasts   bool // lasts is true if the program leaves a mount behind, and not a process.
 	// redirects is true for a program that does the work itself when systemd calls it, and else calls systemctl.
 	redirects bool
 }
@@ -205,7 +214,7 @@ type certainty int
 const (
 	nowhere certainty = iota
 	inCommands
-	inScripts // and in commands
+	inScripts // This includes commands.
 )
 
 // call matches a program where a shell expects a command, also behind wrappers such as nohup.
@@ -229,14 +238,14 @@ const (
 		`tmpfs|nfs4?|cifs|proc|sysfs|devpts|hugetlbfs)(?:[\s,]|$)`
 )
 
-// containerClient returns the programs that have a daemon start containers.
+// containerClient returns the escape for the programs that request containers from a daemon.
 var containerClient = sync.OnceValue(func() escape {
 	return escape{
 		pattern: call(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
 	}
 })
 
-// escapes returns the well-known ways only. The others are found while the unit runs; see driver_strays.go.
+// escapes returns only the well-known escapes. The others are found while the unit runs; see driver_strays.go.
 var escapes = sync.OnceValue(func() []escape {
 	return []escape{
 		{pattern: call(`su`), certain: inScripts, remedy: changeUser},

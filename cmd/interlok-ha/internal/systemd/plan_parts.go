@@ -30,8 +30,8 @@ func (p *Plan) lostParts(files Files) (list []string) {
 	return list
 }
 
-// Unnamed returns the limit of the members that are not listed, because nothing says whether they have to run. It
-// leaves out jobs and what a trigger starts: listing these would start them once more in each term.
+// Unnamed returns a limit that names the members that are not listed, because nothing says whether they have to run. It
+// leaves out jobs and the units that a trigger starts: listing these would start them once more in each term.
 func (p *Plan) Unnamed() []Finding {
 	var names []string
 	for _, m := range p.Members {
@@ -40,6 +40,7 @@ func (p *Plan) Unnamed() []Finding {
 			names = append(names, m.Name)
 		}
 	}
+
 	if len(names) == 0 {
 		return nil
 	}

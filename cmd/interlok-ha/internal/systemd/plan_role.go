@@ -16,16 +16,18 @@ const (
 	roleJob
 )
 
-// rolesOf returns the role of each member by its name. Without a listed daemon, the triggers and their jobs are what
-// the cluster is for, so all members are the service.
+// rolesOf returns the role of each member by its name. Without a listed daemon, the cluster exists to run the triggers
+// and their jobs, so all members count as the service.
 func rolesOf(members []Member) map[string]role {
 	roles := map[string]role{}
 	if !slices.ContainsFunc(members, func(m Member) bool { return isListedDaemon(m, members) }) {
 		return roles
 	}
+
 	isTrigger := func(m Member) bool { return m.is(".timer", ".path") }
 	triggered := startedFrom(members, isTrigger, Member.starts)
 	needed := startedFrom(members, func(m Member) bool { return m.Listed || !triggered[m.Name] }, Member.needs)
+
 	for _, m := range members {
 		switch {
 		case isTrigger(m):
@@ -49,6 +51,7 @@ func startedFrom(members []Member, isRoot func(Member) bool, links func(from, to
 			}
 		}
 	}
+
 	for _, m := range members {
 		if isRoot(m) {
 			visit(m)
@@ -79,7 +82,8 @@ func isListedDaemon(m Member, members []Member) bool {
 	return isDaemon(m, members) || (m.isGroup() && slices.ContainsFunc(members, standsFor))
 }
 
-// isDaemon reports whether m is a service that is not expected to end. One that a timer or path unit repeats is.
+// isDaemon reports whether m is a service that is not expected to end. A service that a timer or path unit repeats is
+// expected to end.
 func isDaemon(m Member, members []Member) bool {
 	return m.is(".service") && m.Type != "oneshot" && !isTriggeredBy(m, members, ".timer", ".path")
 }

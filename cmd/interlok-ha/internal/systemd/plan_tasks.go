@@ -20,8 +20,8 @@ func (t task) units() []Member { return append(slices.Clone(t.helpers), t.job) }
 
 func (t task) has(name string) bool { return slices.Contains(Names(t.units()), name) }
 
-// skipDropInOf returns the drop-in that lets a unit be skipped, unless it is the service of a timer. It is not the one
-// of a member, because the unit may be none.
+// skipDropInOf returns the path of the drop-in by which a unit can be skipped, unless the unit is the service of a
+// timer. It is separate from the drop-in of a member, because the unit need not be a member.
 func skipDropInOf(unit string) string {
 	return filepath.Join(unitFolder, unit+".d", "interlok-ha-skip.conf")
 }
@@ -57,10 +57,12 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 			t.timers = append(t.timers, timer)
 		}
 	}
+
 	pullers, err := p.pullers(ctx)
 	if err != nil {
 		return t, err
 	}
+
 	isOther := func(name string) bool { return !t.has(name) }
 	var shared []*Unit
 	for queue := []*Unit{job.Unit}; len(queue) > 0; queue = queue[1:] {
@@ -68,6 +70,7 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 			if !hasType(name, ".service", ".target") || t.has(name) {
 				continue
 			}
+
 			u, err := p.read(ctx, name)
 			if err != nil {
 				return t, err
@@ -81,6 +84,7 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 			}
 		}
 	}
+
 	for _, u := range shared {
 		if u.isJob() && !t.has(u.Name) {
 			p.limit("if that does harm, run its command as an ExecStartPre= instead", "other units than %s start %s "+
@@ -102,6 +106,7 @@ func (p *planner) pullers(ctx context.Context) (map[string][]string, error) {
 		if ofMachine(u) {
 			continue
 		}
+
 		for _, name := range slices.Concat(u.Pulls, u.Triggers) {
 			if pullers[name] == nil && hasType(name, ".service", ".target") {
 				queue = append(queue, name)

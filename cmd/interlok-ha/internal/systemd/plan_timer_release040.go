@@ -18,14 +18,15 @@ import (
 // Those releases depend on that line: without it they report a problem, and a new master repeats jobs from an old
 // stamp. So the line stays for as long as one of them may run, and it comes back before one of them starts.
 
-// persistentOff is how those drop-ins end.
+// persistentOff is how the drop-ins of 0.2.0 to 0.4.0 end.
 const persistentOff = "[Timer]\nPersistent=false\n"
 
-// StampsFlag is a flag of `unit stop` that those releases reject with the exit code 2. It has no other effect.
+// StampsFlag is a flag of `unit stop` that 0.2.0 to 0.4.0 reject with the exit code 2. It has no other effect.
 const StampsFlag = "deletes-stamps"
 
-// wayBack returns a line for the instance's unit. If the program is one of those releases, it gives a timer their
-// drop-in, and removes the service for its stamp, which they do not know. The absence of that service marks it as done.
+// wayBack returns a line for the instance's unit that prepares a downgrade. If the program is one of 0.2.0 to 0.4.0,
+// the line gives the timer the drop-in of those releases, and removes the service for its stamp, which they do not
+// know. The absence of that service marks this as done.
 func (s Setup) wayBack(timer string) string {
 	script := `if test -e "$$1"; then "$$0" unit stop --` + StampsFlag + ` --help >/dev/null 2>&1; ` +
 		`test $$? != 2 || { printf "` + strings.ReplaceAll(persistentOff, "\n", `\n`) + `" >>"$$2" && rm "$$1" && ` +
@@ -34,7 +35,8 @@ func (s Setup) wayBack(timer string) string {
 	return fmt.Sprintf("ExecStartPre=-+/bin/sh -c '%s' %s %s\n", script, s.Program, paths)
 }
 
-// keepsPersistentOff reports whether a timer has such a drop-in, and the instance was not restarted after the upgrade.
+// keepsPersistentOff reports whether a timer's drop-in turns Persistent= off, and the instance was not restarted after
+// the upgrade.
 func (s Setup) keepsPersistentOff(m Member) bool {
 	return s.Instance.replaced && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
 }
@@ -58,13 +60,14 @@ func runsReplacedProgram(pid uint32) bool {
 	return strings.HasSuffix(program, " (deleted)")
 }
 
-// lostPersistent reports whether only such a drop-in keeps a timer from having Persistent=.
+// lostPersistent reports whether only the drop-in of an earlier release keeps a timer from having Persistent=.
 func lostPersistent(p properties) bool {
 	ours := dropInOf(get[string](p, "Id"))
 	dropIns := p.words("DropInPaths")
 	if get[bool](p, "Persistent") || !slices.Contains(dropIns, ours) {
 		return false
 	}
+
 	others := slices.DeleteFunc(dropIns, func(path string) bool { return path == ours })
 	value := assignments(append([]string{get[string](p, "FragmentPath")}, others...))["Persistent"]
 	return assignments([]string{ours})["Persistent"] == "false" &&
@@ -93,6 +96,7 @@ func (b *Bus) RestoreStamps(ctx context.Context, plan *Plan) error {
 		if !m.Timer.LostPersistent {
 			continue
 		}
+
 		p, err := b.properties(ctx, m.Name)
 		if err != nil {
 			return err
@@ -100,6 +104,7 @@ func (b *Bus) RestoreStamps(ctx context.Context, plan *Plan) error {
 		if get[string](p, "ActiveState") != "active" {
 			continue
 		}
+
 		last := timeOf(max(get[uint64](p, "LastTriggerUSec"), get[uint64](p, "InactiveExitTimestamp")))
 		path := stampOf(m.Name)
 		err = errors.Join(
