@@ -154,8 +154,7 @@ func (b *Bus) Reload(ctx context.Context) error {
 func pathOf(unit string) dbus.ObjectPath {
 	var label strings.Builder
 	for i, c := range []byte(unit) {
-		letter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
-		if letter || (i > 0 && '0' <= c && c <= '9') {
+		if isLetter(c) || (i > 0 && isDigit(c)) {
 			label.WriteByte(c)
 		} else {
 			fmt.Fprintf(&label, "_%02x", c)
@@ -163,6 +162,10 @@ func pathOf(unit string) dbus.ObjectPath {
 	}
 	return dbus.ObjectPath(managerPath + "/unit/" + label.String())
 }
+
+func isLetter(c byte) bool { return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') }
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 // properties has the properties of a unit by their names.
 type properties map[string]dbus.Variant

@@ -81,8 +81,13 @@ func (m Machine) Findings(i *Instance) (list []Finding) {
 // CheckSettings returns a refusal for each disk that the settings do not protect against a second mount. It returns
 // none if s is nil.
 func (p *Plan) CheckSettings(s *config.Settings) (list []Finding) {
+	if s == nil {
+		return nil
+	}
+
+	canFence := len(s.Fence) > 0 && s.Election.Quorum != 0
 	for _, m := range p.Mounts() {
-		if s != nil && m.Mount.Exclusive() && (len(s.Fence) == 0 || s.Election.Quorum == 0) {
+		if m.Mount.Exclusive() && !canFence {
 			list = append(list, Finding{
 				Text: m.Name + " mounts a block device: nothing proves that a silent machine has unmounted it, " +
 					"and a second mount would destroy the file system",

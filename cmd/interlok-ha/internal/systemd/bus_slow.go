@@ -47,7 +47,7 @@ func (r *requests) end() {
 	}
 
 	r.sent = time.Time{}
-	r.waited = r.waited + took
+	r.waited += took
 }
 
 func (r *requests) advise() []units.Advice {

@@ -113,11 +113,12 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		Result          int32
 	}
 	for _, c := range get[[]condition](p, "Conditions") {
-		switch {
-		case c.Kind != "ConditionPathExists" || c.Trigger:
-		case c.Negate:
+		if c.Kind != "ConditionPathExists" || c.Trigger {
+			continue
+		}
+		if c.Negate {
 			u.Barriers = append(u.Barriers, c.Argument)
-		default:
+		} else {
 			u.Conditions = append(u.Conditions, c.Argument)
 		}
 	}
@@ -221,7 +222,8 @@ func (u *Unit) isGroup() bool {
 	works := slices.ContainsFunc(u.Start, func(c Command) bool {
 		return !slices.Contains([]string{"true", "echo"}, path.Base(c.Args[0]))
 	})
-	return u.is(".target") || (u.Type == "oneshot" && !works && !u.HasStop)
+	isEmptyService := u.Type == "oneshot" && !works && !u.HasStop
+	return u.is(".target") || isEmptyService
 }
 
 // outlastsKill reports whether the unit has an effect after its processes are killed.

@@ -47,7 +47,8 @@ func (t task) stalledTimer(states map[string]state) string {
 func (d *Driver) startFirstRuns(ctx context.Context, states map[string]state, tried []string) []string {
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
-		if t.stalledTimer(states) != "" && t.startsAtBoot() && !d.isCatchUp(job) && !slices.Contains(tried, job) {
+		awaitsBootRun := t.stalledTimer(states) != "" && t.startsAtBoot()
+		if awaitsBootRun && !d.isCatchUp(job) && !slices.Contains(tried, job) {
 			_ = d.bus.manager(ctx, "StartUnit", job, "replace") // after an error, reviewJobs reports the timer
 			tried = append(tried, job)
 		}

@@ -67,7 +67,8 @@ func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	}
 
 	if !g.searched || last.After(g.due) {
-		g.searched, g.due = true, d.firstDue(ctx, t, last, g.end)
+		g.searched = true
+		g.due = d.firstDue(ctx, t, last, g.end)
 	}
 	return g.due
 }

@@ -14,7 +14,8 @@ type suspects struct {
 
 // noteStopsByJobs updates the suspects of each unit. It is called after each event, because a job can be very short.
 func noteStopsByJobs(members []Member, courses map[string]*course) {
-	jobs, roles := map[string]state{}, rolesOf(members)
+	jobs := map[string]state{}
+	roles := rolesOf(members)
 	for _, m := range members {
 		if c := courses[m.Name]; c != nil && roles[m.Name] == roleJob && m.is(".service") {
 			jobs[m.Name] = c.last

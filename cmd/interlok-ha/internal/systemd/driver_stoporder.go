@@ -32,13 +32,17 @@ func (q *stopSequence) next(states map[string]state) []Member {
 	for len(q.rest) > 0 && q.alone == nil {
 		m := q.rest[0]
 		q.rest = q.rest[1:]
-		switch {
-		case slices.Contains(q.needed, m.Name):
+		if slices.Contains(q.needed, m.Name) {
 			q.needed = append(q.needed, m.After...)
-		case !isDue(m, states[m.Name], q.scope):
-		case m.hasState() && states[m.Name].sub != "running":
+			continue
+		}
+		if !isDue(m, states[m.Name], q.scope) {
+			continue
+		}
+
+		if m.hasState() && states[m.Name].sub != "running" {
 			q.alone = []Member{m}
-		default:
+		} else {
 			q.last = append(q.last, m)
 		}
 	}
@@ -53,14 +57,14 @@ func (q *stopSequence) next(states map[string]state) []Member {
 // checkStopped returns an error for the first of the members that is still active after its stop.
 func checkStopped(members []Member, states map[string]state) error {
 	for _, m := range members {
-		switch {
-		case states[m.Name].rests():
-		case m.is(".mount"):
+		if states[m.Name].rests() {
+			continue
+		}
+		if m.is(".mount") {
 			return fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists; "+
 				"`umount -l` would only hide that", m.Mount.Where)
-		default:
-			return fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
 		}
+		return fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
 	}
 	return nil
 }

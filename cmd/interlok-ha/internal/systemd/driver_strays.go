@@ -34,9 +34,13 @@ func readProcess(pid int) (p process) {
 	open := bytes.IndexByte(stat, '(')
 	end := bytes.LastIndexByte(stat, ')')
 	fields := strings.Fields(string(stat[end+1:])) // the first is field 3 of proc_pid_stat(5)
+	if open < 0 || len(fields) < 20 || fields[0] == "Z" {
+		return p
+	}
+
 	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid))
 	_, cgroup, found := strings.Cut("\n"+string(cgroups), "\n0::")
-	if open < 0 || len(fields) < 20 || fields[0] == "Z" || !found {
+	if !found {
 		return p
 	}
 

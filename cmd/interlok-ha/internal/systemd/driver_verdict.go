@@ -73,9 +73,11 @@ func judge(
 
 // add includes the verdict of the next unit, except for its phase.
 func (u *unitVerdict) add(next unitVerdict) {
-	u.why, u.job = cmp.Or(u.why, next.why), cmp.Or(u.job, next.job)
+	u.why = cmp.Or(u.why, next.why)
+	u.job = cmp.Or(u.job, next.job)
 	u.byHand = cmp.Or(u.byHand, next.byHand)
-	u.gone, u.idle = cmp.Or(next.gone, u.gone), cmp.Or(next.idle, u.idle)
+	u.gone = cmp.Or(next.gone, u.gone)
+	u.idle = cmp.Or(next.idle, u.idle)
 	u.started = u.started || next.started
 	u.paused = u.paused || next.paused
 }
@@ -100,7 +102,8 @@ func (s snapshot) judgeUnit(m Member, c course) unitVerdict {
 	}
 
 	if u.phase.hasEnded() {
-		u.job, u.paused = c.suspects.running(s.members, s.states), p == stopped && c.suspects.meantToStop()
+		u.job = c.suspects.running(s.members, s.states)
+		u.paused = p == stopped && c.suspects.meantToStop()
 	}
 	if u.phase == stopped && len(c.suspects.runs) == 0 {
 		u.byHand = m.Name
@@ -161,7 +164,9 @@ func combine(sum unitVerdict, seen map[phase]bool) verdict {
 	case seen[starting] && sum.why == "":
 		v.state = units.Starting
 	case seen[starting], seen[working], seen[interrupted]:
+		return v
 	case seen[stopped] && (sum.job != "" || sum.paused):
+		return v
 	case seen[exited] && sum.job != "":
 		v.state = units.DownForJob
 		v.why = "the service has ended while " + sum.job + " runs; if that job does not start " +

@@ -96,7 +96,7 @@ func deviceUnit(path string) string {
 		switch {
 		case c == '/':
 			name.WriteByte('-')
-		case ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || c == ':' || c == '_' || c == '.':
+		case isLetter(c), isDigit(c), c == ':', c == '_', c == '.':
 			name.WriteByte(c)
 		default:
 			fmt.Fprintf(&name, `\x%02x`, c)
@@ -112,14 +112,22 @@ func findMount(tables string, names []string) string {
 	for _, file := range files {
 		table, _ := os.ReadFile(file) // fails for a process that has ended
 		for line := range strings.Lines(string(table)) {
-			f := strings.Fields(line)
-			if len(f) < 10 || (!slices.Contains(names, f[2]) && !slices.Contains(names, f[len(f)-2])) {
+			fields := strings.Fields(line)
+			if len(fields) < 10 {
 				continue
 			}
-			if pid := filepath.Base(filepath.Dir(file)); pid != "1" && pid != "self" {
-				return "at " + f[4] + " for the process " + pid
+
+			number := fields[2]
+			source := fields[len(fields)-2]
+			if !slices.Contains(names, number) && !slices.Contains(names, source) {
+				continue
 			}
-			return "at " + f[4]
+
+			mountPoint := fields[4]
+			if pid := filepath.Base(filepath.Dir(file)); pid != "1" && pid != "self" {
+				return "at " + mountPoint + " for the process " + pid
+			}
+			return "at " + mountPoint
 		}
 	}
 	return ""
@@ -133,11 +141,17 @@ var fstabTags = strings.NewReplacer(`"`, "", "PARTUUID=", "/dev/disk/by-partuuid
 // so a line counts also if a unit file has taken its place.
 func (m Mount) mountedByAll(fstab string) bool {
 	for line := range strings.Lines(fstab) {
-		f := append(strings.Fields(line), "", "", "", "")
-		if f[1] == "" || strings.HasPrefix(f[0], "#") || slices.Contains(strings.Split(f[3], ","), "noauto") {
+		fields := append(strings.Fields(line), "", "", "", "")
+		device := fields[0]
+		mountPoint := fields[1]
+		options := strings.Split(fields[3], ",")
+		if mountPoint == "" || strings.HasPrefix(device, "#") || slices.Contains(options, "noauto") {
 			continue
 		}
-		if filepath.Clean(fstabTags.Replace(f[1])) == m.Where || (m.Exclusive() && fstabTags.Replace(f[0]) == m.What) {
+
+		sameFolder := filepath.Clean(fstabTags.Replace(mountPoint)) == m.Where
+		sameDisk := m.Exclusive() && fstabTags.Replace(device) == m.What
+		if sameFolder || sameDisk {
 			return true
 		}
 	}

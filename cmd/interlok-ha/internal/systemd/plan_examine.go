@@ -57,8 +57,11 @@ func (p *planner) examine(m Member) {
 	}
 
 	for _, name := range m.Pulls {
-		switch u := p.units[name]; {
-		case u == nil || p.has(u.Name) || ofMachine(u):
+		u := p.units[name]
+		if u == nil || p.has(u.Name) || ofMachine(u) {
+			continue
+		}
+		switch {
 		case u.LoadState == "loaded":
 			p.examineNeighbour(m.Unit, u)
 		case m.isGroup():
@@ -68,8 +71,10 @@ func (p *planner) examine(m Member) {
 	}
 
 	for _, name := range m.PulledBy {
+		if p.has(name) {
+			continue
+		}
 		switch {
-		case p.has(name):
 		case hasType(name, ".automount"):
 			p.refuse("remove it, or x-systemd.automount in /etc/fstab",
 				"%s would mount %s on any machine", name, m.Name)
@@ -144,11 +149,14 @@ var inBackground = regexp.MustCompile(`(?m)(?:^|[^&>])&[ \t]*$|\b(?:nohup|daemon
 // examineRemain examines a service that stays active when its daemon has ended. Its end cannot count as a failure,
 // because it looks the same as the end of a job.
 func (p *planner) examineRemain(u *Unit) {
+	if !u.RemainAfterExit || u.Type == "forking" {
+		return
+	}
+
 	detaches := slices.ContainsFunc(u.Start, func(c Command) bool {
 		return inBackground.MatchString(strings.Join(c.Args, " ") + "\n" + comment.ReplaceAllString(c.Script, ""))
 	})
 	switch {
-	case !u.RemainAfterExit || u.Type == "forking":
 	case u.Type != "oneshot":
 		p.refuse("remove RemainAfterExit=, or give it Type=oneshot if it is a job",
 			"%s stays active when its process ends, so no other machine would take over", u.Name)
@@ -176,8 +184,11 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 		certain = false
 	}
 
+	if found == "" {
+		return
+	}
+
 	switch {
-	case found == "":
 	case e.lasts && certain:
 		p.refuse(e.remedy, "%s calls `%s`, so a disk can be mounted on two machines", u.Name, found)
 	case certain && main:

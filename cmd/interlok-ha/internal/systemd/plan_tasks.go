@@ -33,19 +33,21 @@ func skipCondition(gate, unit string) string {
 // findTasks sets the tasks of the plan, and notes the work that cannot be skipped because others start it too.
 func (p *planner) findTasks(ctx context.Context) error {
 	for _, m := range p.Members {
-		switch {
-		case !m.is(".service", ".target") || !hasTimer(m, p.Members):
-		case isOnDemand(m, p.Members):
-			t, err := p.taskOf(ctx, m)
-			if err != nil {
-				return err
-			}
-			p.tasks = append(p.tasks, t)
-			p.examineFirstRun(t)
-		default:
+		if !m.is(".service", ".target") || !hasTimer(m, p.Members) {
+			continue
+		}
+		if !isOnDemand(m, p.Members) {
 			p.limit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
 				"can repeat it", m.Name)
+			continue
 		}
+
+		t, err := p.taskOf(ctx, m)
+		if err != nil {
+			return err
+		}
+		p.tasks = append(p.tasks, t)
+		p.examineFirstRun(t)
 	}
 	return nil
 }
@@ -75,12 +77,16 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 			if err != nil {
 				return t, err
 			}
-			switch {
-			case !p.startsAnew(u) || !slices.Contains(u.PulledBy, queue[0].Name): // the latter is so with OnSuccess=
-			case slices.ContainsFunc(slices.Concat(u.PulledBy, pullers[u.Name]), isOther):
+			// PulledBy lacks a unit that starts u by OnSuccess=.
+			if !p.startsAnew(u) || !slices.Contains(u.PulledBy, queue[0].Name) {
+				continue
+			}
+
+			if slices.ContainsFunc(slices.Concat(u.PulledBy, pullers[u.Name]), isOther) {
 				shared = append(shared, u)
-			default:
-				t.helpers, queue = append(t.helpers, Member{Unit: u, Root: job.Root}), append(queue, u)
+			} else {
+				t.helpers = append(t.helpers, Member{Unit: u, Root: job.Root})
+				queue = append(queue, u)
 			}
 		}
 	}
@@ -122,5 +128,6 @@ func (p *planner) startsAnew(u *Unit) bool {
 	if i := slices.Index(Names(p.Members), u.Name); i >= 0 {
 		return !p.Members[i].Listed
 	}
-	return u.LoadState == "loaded" && !ofMachine(u) && (u.isJob() || u.is(".target"))
+	isJobOrTarget := u.isJob() || u.is(".target")
+	return u.LoadState == "loaded" && !ofMachine(u) && isJobOrTarget
 }
