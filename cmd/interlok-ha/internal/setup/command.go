@@ -27,6 +27,7 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 		return refuse("leave out COMMAND, or remove "+keyUnit+" from "+m.File,
 			"the master runs either a unit or a COMMAND")
 	}
+
 	path, err := exec.LookPath(command[0])
 	if !m.Starts {
 		if err := cmp.Or(err, findScript(command)); err != nil {
@@ -34,6 +35,7 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 		}
 		return nil
 	}
+
 	switch {
 	case strings.ContainsFunc(strings.Join(command, ""), unicode.IsControl):
 		return refuse("write a script, and name that", "COMMAND has a line break or another control character")
@@ -46,6 +48,7 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 	case path != command[0] && !inServicePath(command[0]):
 		return refuse("write "+path, "the service would not find %s, because it has another PATH", command[0])
 	}
+
 	return cmp.Or(CheckInstalled(ctx, m.service, append([]string{path}, command[1:]...)), m.checkArguments(command[1:]))
 }
 
@@ -54,13 +57,14 @@ const (
 	witnessHint = "; a machine that only votes and stores a copy needs join --witness"
 )
 
-// CheckInstalled returns an error if the program of a command or its script is missing, or out of reach for the
-// service with the given properties, which may be nil. It judges only whole paths, so its folder and its PATH do
-// not matter.
+// CheckInstalled returns an error if the program of a command or its script is missing, or out of reach for the service
+// with the given properties, which may be nil. It checks only absolute paths, so the current folder and PATH do not
+// matter.
 func CheckInstalled(ctx context.Context, service map[string]string, command []string) error {
 	if err := findScript(command); err != nil {
 		return refuse("copy it to each machine that can be master", "the script of COMMAND is missing: %v", err)
 	}
+
 	path := command[0]
 	if !filepath.IsAbs(path) {
 		return nil
@@ -81,8 +85,8 @@ func CheckInstalled(ctx context.Context, service map[string]string, command []st
 
 var scriptEndings = []string{".jar", ".js", ".php", ".pl", ".py", ".rb", ".sh"}
 
-// findScript returns an error if the first operand of a command is the whole path of a script that does not exist.
-// Other arguments may name a file that the command makes, or one in a container.
+// findScript returns an error if the first operand of a command is the absolute path of a script that does not exist.
+// Other arguments are not checked, because they may name a file that the command creates, or one in a container.
 func findScript(command []string) error {
 	i := 1 + slices.IndexFunc(command[1:], func(arg string) bool { return !strings.HasPrefix(arg, "-") })
 	if i == 0 || !filepath.IsAbs(command[i]) || !slices.Contains(scriptEndings, filepath.Ext(command[i])) {
@@ -104,6 +108,7 @@ func (m *Machine) checkArguments(args []string) error {
 		if err != nil || !info.Mode().IsRegular() || isWord {
 			continue
 		}
+
 		if !filepath.IsAbs(name) {
 			if _, err := os.Stat(filepath.Join("/", m.service["WorkingDirectory"], name)); err != nil {
 				return refuse("write the whole path; if it means no file, run this in another folder",
@@ -119,9 +124,11 @@ func (m *Machine) checkArguments(args []string) error {
 
 // hidden returns the path of a file, or of the target of its links, if the service cannot see it.
 func hidden(service map[string]string, path string) string {
-	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" { // the administrator has chosen what it sees
+	// The administrator has chosen which files the service sees.
+	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" {
 		return ""
 	}
+
 	var dirs []string
 	if home := service["ProtectHome"]; home == "yes" || home == "tmpfs" {
 		dirs = append(dirs, "/home/", "/root/")
@@ -129,6 +136,7 @@ func hidden(service map[string]string, path string) string {
 	if service["PrivateTmp"] != "no" {
 		dirs = append(dirs, "/tmp/", "/var/tmp/")
 	}
+
 	path, _ = filepath.Abs(path)
 	target, _ := filepath.EvalSymlinks(path) // after an error nothing is hidden
 	for _, p := range []string{path, target} {
@@ -162,6 +170,7 @@ func passesTest(ctx context.Context, service map[string]string, flag, path strin
 	if err != nil {
 		return true
 	}
+
 	line := append(asUser(account, service), "test", flag, path)
 	out, err := exec.CommandContext(ctx, line[0], line[1:]...).CombinedOutput()
 	_, denied := errors.AsType[*exec.ExitError](err)

@@ -76,13 +76,15 @@ func hasLaterCluster() bool {
 	return len(found) > 0
 }
 
-// markLeft prevents that a later cluster answers the scripts of the first, such as cron jobs that call is-master.
+// markLeft writes leftFile, so that a later cluster does not answer the scripts of the first, such as cron jobs that
+// call is-master.
 func (l *Leave) markLeft(context.Context) error {
 	path := filepath.Join(SystemDir, leftFile)
 	isFirst := l.Settings != nil && ServiceOf(l.File) == Service
 	if !isFirst || !hasLaterCluster() || exists(path) {
 		return nil
 	}
+
 	if err := (file{path: path, text: leftText}).write(); err != nil {
 		return err
 	}

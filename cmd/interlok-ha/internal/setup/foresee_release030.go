@@ -12,15 +12,18 @@ func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	if len(s.Settings.Units) == 0 || s.Service == nil {
 		return nil
 	}
+
 	driver, err := systemd.Open(ctx, s.Settings.Units, nil, nil)
 	if err != nil {
 		return nil
 	}
 	defer driver.Close()
+
 	command := "interlok-ha unit setup "
 	if unit := s.Service["Id"]; unit != Service {
 		command += "--instance " + unit + " "
 	}
+
 	for _, job := range driver.Plan().Outdated() {
 		list = append(list, finding(Risk, "as root: "+command+systemd.Quote(s.Settings.Units),
 			"%s was prepared by an earlier release, or has changed since, so on a new master its start can fail, or "+

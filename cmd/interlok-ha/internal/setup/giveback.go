@@ -12,11 +12,12 @@ import (
 )
 
 // giveBack removes the drop-ins of the units and of the instance. It disables the units first, so that an interruption
-// never leaves one that starts at boot beside the master's.
+// never leaves a unit that starts at boot while the master runs it too.
 func (l *Leave) giveBack(ctx context.Context) error {
 	if l.Service == nil {
 		return nil
 	}
+
 	_, files := systemd.PreparedBy(l.Service["Id"])
 	if text, _ := read(addressFile); text == addressDropIn && l.Service["Id"] == Service {
 		files[addressFile] = text
@@ -24,6 +25,7 @@ func (l *Leave) giveBack(ctx context.Context) error {
 	if len(files) == 0 {
 		return nil
 	}
+
 	var listed []string
 	for _, unit := range l.units {
 		listed = append(listed, systemd.PreparedAs(unit))
@@ -31,14 +33,17 @@ func (l *Leave) giveBack(ctx context.Context) error {
 			return err
 		}
 	}
+
 	removed, err := systemd.Replace(files, nil)
 	l.result.Changed = append(l.result.Changed, slices.Sorted(maps.Keys(removed))...)
 	if err != nil {
 		return err
 	}
+
 	if err := systemctl(ctx, "daemon-reload"); err != nil || len(listed) == 0 {
 		return err
 	}
+
 	slices.Sort(listed)
 	when := "to run the service on this machine alone"
 	if !l.standing.isLast() {
@@ -62,26 +67,31 @@ func (l *Leave) isGivenBack() bool {
 	return len(l.Settings.Units) > 0 || lacksAddress
 }
 
-// rest stops a unit, and disables it if the cluster may go on elsewhere.
+// rest stops a unit, and disables it if the cluster may continue on other machines.
 func (l *Leave) rest(ctx context.Context, unit string) error {
 	if ServiceProperties(ctx, unit) == nil { // it was uninstalled or masked
 		return nil
 	}
+
 	if err := systemctl(ctx, "stop", "--", unit); err != nil {
 		return err
 	}
-	// A master that has lost its majority has killed the unit. This fails if systemd has unloaded it.
+
+	// If this machine has lost its majority as master, the unit was killed and has failed. The reset fails if systemd
+	// has unloaded the unit.
 	_ = systemctl(ctx, "reset-failed", "--", unit)
 	if l.standing.isLast() || outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		add(&l.result.Done, "stopped %s", unit)
 		return nil
 	}
+
 	link := filepath.Join(unitDir, unit)
 	target, _ := os.Readlink(link)
 	if err := systemctl(ctx, "disable", "--no-reload", "--", unit); err != nil {
 		return err
 	}
 	add(&l.result.Done, "stopped and disabled %s", unit)
+
 	if target != "" && !exists(link) { // systemctl also removes the link to a unit file in another folder
 		return os.Symlink(target, link)
 	}
@@ -98,11 +108,13 @@ func (l *Leave) startersOf(ctx context.Context, unit string) []string {
 	})
 }
 
-// checkStarters says which units would start the service beside the master's once it is given back and disabled.
+// checkStarters returns a harm and a remedy for each unit that would start the service here, while the master runs it
+// too, once the service is given back and disabled.
 func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 	if l.standing.isLast() {
 		return nil, nil
 	}
+
 	for _, unit := range l.units {
 		for _, by := range l.startersOf(ctx, unit) {
 			p := ServiceProperties(ctx, by)
@@ -110,6 +122,7 @@ func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 			if isOff || isEnabledFor(ctx, unit, by) {
 				continue
 			}
+
 			add(&harms, "%s would start %s here while the master runs it too", by, unit)
 			remedy := "remove the dependency of " + by + " on " + unit + " and run systemctl daemon-reload"
 			if p["UnitFileState"] == "enabled" {
@@ -126,6 +139,7 @@ func isEnabledFor(ctx context.Context, unit, starter string) bool {
 	if outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		return false
 	}
+
 	// The link may be under an alias, such as default.target.
 	aliases := strings.Fields(outputOf(ctx, "systemctl", "show", "--value", "-p", "Names", "--", starter))
 	for _, name := range append(aliases, starter) {
@@ -138,7 +152,7 @@ func isEnabledFor(ctx context.Context, unit, starter string) bool {
 	return false
 }
 
-// noteStarters names the units that start one of the service's although that is disabled.
+// noteStarters adds a note for the units that can start a unit of the service although it is disabled.
 func (l *Leave) noteStarters(ctx context.Context) {
 	for _, unit := range l.units {
 		if by := l.startersOf(ctx, unit); len(by) > 0 {

@@ -33,6 +33,7 @@ func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 	if !s.Founding || len(command) == 0 || os.Geteuid() != 0 || err != nil || account.Uid == "0" {
 		return nil
 	}
+
 	passes := func(words ...[]string) bool {
 		ctx, cancel := context.WithTimeout(ctx, s.Settings.Health.Timeout)
 		defer cancel()
@@ -64,10 +65,12 @@ func (s Site) asInstance(account *user.User) []string {
 	if len(s.Settings.Network.Addresses) > 0 { // addressDropIn is not written yet
 		names = append(names, "cap_net_admin", "cap_net_raw")
 	}
+
 	capabilities := "-all"
 	for _, name := range names {
 		capabilities += ",+" + strings.TrimPrefix(name, "cap_")
 	}
+
 	words := append(asUser(account, s.Service), "--inh-caps", capabilities, "--ambient-caps", capabilities)
 	if s.Service["NoNewPrivileges"] == "yes" { // then sudo does not work
 		words = append(words, "--no-new-privs")

@@ -16,14 +16,15 @@ import (
 
 // Leave is a request to undo init or join. Call [Leave.Check], and then [Leave.Run].
 type Leave struct {
-	File         string            // path of the settings
-	Settings     *config.Settings  // nil: the file is gone, or was never used
-	Service      map[string]string // properties of the service that reads File; nil: there is none
-	Instance     *admin.Client     // nil: none runs
+	File     string           // File is the path of the settings.
+	Settings *config.Settings // Settings is nil if the file is gone, or was never used.
+	// Service has the properties of the service that reads File, or is nil if there is none.
+	Service      map[string]string
+	Instance     *admin.Client // Instance is nil if no instance runs.
 	Purge, Force bool
 
 	standing standing
-	units    []string // those that are prepared for the service
+	units    []string // units has the units that are prepared for the service.
 	result   Left
 }
 
@@ -48,6 +49,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 		}
 		add(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
 	}
+
 	harms, remedies := l.checkStarters(ctx)
 	if harm, remedy := l.standing.harm(); harm != "" {
 		harms, remedies = append(harms, harm), append(remedies, remedy)
@@ -63,6 +65,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	case l.standing.isLastReserve():
 		add(&effects, "The rest of the cluster may not survive the failure of another machine.")
 	}
+
 	if l.standing.isMaster() {
 		add(&effects, "It is the master, so the service stops here.")
 	}
@@ -77,7 +80,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	return effects, nil
 }
 
-// look finds the standing of this machine, and refuses files and instances that may not be those of init or join.
+// look determines the standing of this machine. It refuses files and instances that init or join may not have set up.
 func (l *Leave) look(ctx context.Context) error {
 	s := l.Settings
 	if text, _ := read(l.File); l.Purge && !strings.Contains(text, writtenBy) {
@@ -91,6 +94,7 @@ func (l *Leave) look(ctx context.Context) error {
 				"an instance of %s runs here, but does not use %s", s.Cluster, s.StateDir)
 		}
 	}
+
 	l.standing = standingOf(ctx, s, l.Instance)
 	l.standing.start = "restart it with this program"
 	if l.Service != nil {
@@ -111,12 +115,13 @@ func (l *Leave) Run(ctx context.Context) (Left, error) {
 	return l.result, nil
 }
 
-// resign ends the membership. With Force, it leaves to the user what it cannot do.
+// resign ends the membership. With Force, a step that fails is left to the user, with a note.
 func (l *Leave) resign(ctx context.Context) error {
 	s := l.standing
 	if !s.member {
 		return nil
 	}
+
 	harm, _ := s.harm()
 	if harm == "" {
 		err := l.handOverAndRemove(ctx)
@@ -125,6 +130,7 @@ func (l *Leave) resign(ctx context.Context) error {
 		}
 		harm = err.Error()
 	}
+
 	if !s.isLast() {
 		add(&l.result.Notes, "the others still count this machine as a member: %s", harm)
 		add(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
@@ -138,16 +144,19 @@ func (l *Leave) resign(ctx context.Context) error {
 
 func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	s := l.standing
-	if s.isMaster() { // a removal would hand over too, but cannot be taken back if that fails
+	// A removal would hand over too, but it cannot be undone if the handover fails.
+	if s.isMaster() {
 		master, err := l.handOver(ctx)
 		if err != nil {
 			return fmt.Errorf("this machine stays a member, because it cannot hand over: %w", err)
 		}
 		add(&l.result.Done, "handed over to %s", master)
 	}
+
 	if s.status.Votes == nil { // without a quorum, an instance that stops is no member any more
 		return nil
 	}
+
 	rest, err := l.Instance.RemoveMember(ctx, s.name, true)
 	if err == nil && slices.ContainsFunc(rest.Members, func(m admin.Member) bool { return m.Name == s.name }) {
 		_, err = l.Instance.RemoveMember(ctx, s.name, true) // the first call has removed a predecessor of that name
@@ -155,6 +164,7 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	if standingOf(ctx, l.Settings, l.Instance).votes() {
 		add(&l.result.Done, "%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
 			"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
@@ -173,6 +183,7 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 	if err != nil || !serviceIs(admin.ServiceWorks, *l.standing.status) {
 		return master, err
 	}
+
 	lease := l.Settings.Down()
 	since := time.Now()
 	end := time.Now().Add(l.Settings.Health.Start + 3*lease)
@@ -181,6 +192,7 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 		if err != nil {
 			return "", err
 		}
+
 		if now.Instance.Role == admin.RoleMaster { // the successor has given up
 			break
 		}
@@ -190,6 +202,7 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 			return now.Service.Instance, nil
 		}
 	}
+
 	return "", &admin.Error{
 		Kind:   admin.KindRefused,
 		Detail: "the service does not work on " + master,
@@ -221,7 +234,7 @@ func (l *Leave) stop(ctx context.Context) error {
 	return nil
 }
 
-// noteCutJobs reports the jobs that were cut off, because no status of this machine will do so any more.
+// noteCutJobs reports the jobs that were interrupted, because the status of this machine will no longer show them.
 func (l *Leave) noteCutJobs(context.Context) error {
 	if l.Settings == nil || isInUse(l.Settings.StateDir) {
 		return nil

@@ -39,6 +39,7 @@ func (m *Machine) addMembership(dir string) {
 		}
 		return
 	}
+
 	p := m.plan
 	m.settings[keyID] = cmp.Or(m.settings[keyID], p.ID, statedir.ClusterID(m.settings[keyCluster], keysOf(p.Key)))
 	if p.Founded {
@@ -55,8 +56,10 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	if err != nil {
 		s = m.loaded
 	}
+
 	delete(p.Settings, keyID)
 	delete(p.Settings, keyFounded)
+
 	list := statedir.ReadList(s.StateDir)
 	p.ID = strings.TrimSuffix(s.ClusterID, nameSuffix(s.Name))
 	p.Founded = s.Founded || hasHadTerm(s.StateDir) || m.peersHaveHadTerm(ctx)
@@ -66,7 +69,8 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	return p
 }
 
-// peersHaveHadTerm asks the peers of a member, whose own state may be in a container or belong to another user.
+// peersHaveHadTerm reports whether a peer has seen a term. The peers are queried because the state of this member may
+// be in a container, or belong to another user.
 func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
 	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a answer) bool { return a.founded })
 }
@@ -87,6 +91,7 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 		}
 		peers, covered = append(peers, entry), append(covered, found...)
 	}
+
 	for _, m := range list.Members {
 		a := m.Addr.Addr()
 		isCovered := slices.Contains(covered, a) || (IsOwn(a) && slices.ContainsFunc(covered, IsOwn))
@@ -104,11 +109,13 @@ func (m *Machine) admitted() []netip.Addr {
 	if err != nil { // the machine is not set up yet
 		return m.others
 	}
+
 	stored := statedir.ReadList(s.StateDir)
 	list := slices.DeleteFunc(slices.Clone(m.others), func(a netip.Addr) bool {
 		isGone := func(r statedir.Removal) bool { return r.Final && r.Addr.Addr() == a }
 		return slices.ContainsFunc(stored.Removals, isGone)
 	})
+
 	for _, member := range stored.Members { // one of them may have the address of a removed machine
 		a := member.Addr.Addr()
 		isOther := member.Name != s.Name && a.IsGlobalUnicast() && !IsOwn(a)
@@ -124,7 +131,7 @@ func shortName(host string) string {
 	return strings.ToLower(name)
 }
 
-// explainSpare adds a note if this machine is one more than can vote.
+// explainSpare adds a note if the cluster has more members than can vote, so that this machine is a spare.
 func (m *Machine) explainSpare() {
 	s := m.loaded
 	votes := len(s.Network.Peers)
@@ -136,6 +143,7 @@ func (m *Machine) explainSpare() {
 	if s.Election.Witness != "" {
 		votes++
 	}
+
 	if votes >= 2*quorum {
 		m.note("only %d votes count, so this machine is a spare while all voters run; if it replaces a machine, "+
 			"run interlok-ha members rm NAME; once there are %d votes, set %s = %d on all machines, and restart "+
@@ -143,19 +151,21 @@ func (m *Machine) explainSpare() {
 	}
 }
 
-// separateState gives a named instance its own id, and so its own state directory, if another name has that of the
-// token. That happens when several instances of one cluster share a machine or a volume.
+// separateState gives a named instance its own id, and so its own state directory, if an instance with another name
+// uses the directory of the token's id. That happens when several instances of one cluster share a machine or a volume.
 func (m *Machine) separateState() {
 	name := m.settings[keyName]
 	if m.wasSetUp || name == "" || m.settings[keyStateDir] != "" {
 		return
 	}
+
 	src := m.userSource()
 	src.Sets = []string{keyCluster + "=" + m.settings[keyCluster], keyID + "=" + m.settings[keyID]}
 	s, err := config.Load(src)
 	if err != nil {
 		return
 	}
+
 	names := statedir.Labels(s.StateDir)
 	if reserved, _ := statedir.Reserved(s.StateDir); reserved != "" {
 		names = append(names, reserved)

@@ -35,6 +35,7 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 		}
 		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
 	}
+
 	return m.judge(m.askPeers(ctx), first)
 }
 
@@ -48,9 +49,11 @@ func (m *Machine) askPeers(ctx context.Context) []answer {
 	if len(keys) == 0 {
 		return nil // Write reports what is wrong with the key, and names its file
 	}
+
 	own := ListedAddress(ctx, s)
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
+
 	answers := make([]answer, len(m.others))
 	var wg sync.WaitGroup
 	for i, a := range m.others {
@@ -63,7 +66,7 @@ func (m *Machine) askPeers(ctx context.Context) []answer {
 	return answers
 }
 
-// answer is what a peer has said to a query with the key of the plan.
+// answer is the reply of a peer to a query with the key of the plan.
 type answer struct {
 	from    netip.Addr
 	name    string

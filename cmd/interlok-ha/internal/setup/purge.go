@@ -18,36 +18,43 @@ var stateFile = regexp.MustCompile(`^((state|later|progress)\.[01]|cache\.(copy|
 	`committed|founder|history|home|intact|jobs|left|left\.last|loan|lock|lost|members|node|relied|restored|` +
 	`restoring|token|try|witness)(\.new)?$`)
 
-// purge removes what init or join has made for this cluster. The settings go last, because they lead to the rest.
+// purge removes what init or join has made for this cluster. The settings go last, because a second run needs them to
+// find the rest.
 func (l *Leave) purge(context.Context) error {
 	if l.Settings == nil {
 		return nil
 	}
+
 	if !l.Purge {
 		if text, _ := read(l.File); strings.Contains(text, writtenBy) {
 			command := purgeCommand(l.File)
-			if l.standing.member && !wasRemoved(l.Settings) { // its stopped instance cannot show that it may go
+			// The stopped instance cannot show that this machine may leave.
+			if l.standing.member && !wasRemoved(l.Settings) {
 				command += " --force"
 			}
 			add(&l.result.Next, "to delete settings, key and state: %s", command)
 		}
 		return nil
 	}
+
 	if err := errors.Join(l.purgeState(), l.purgeCommandLine()); err != nil {
 		return err
 	}
+
 	dir := filepath.Dir(l.File)
 	paths := []string{filepath.Join(dir, KeyFile), l.File}
 	if key := l.Settings.KeyFile(); key != paths[0] {
 		paths = paths[1:]
 		add(&l.result.Notes, "the key stays, because it is not in the file that init or join wrote")
 	}
+
 	for _, path := range paths {
 		if err := os.Remove(path); err != nil {
 			return err
 		}
 		l.result.Changed = append(l.result.Changed, path)
 	}
+
 	if filepath.Dir(dir) == SystemDir {
 		removeEmptyDir(dir)
 		l.unmarkLeft()
@@ -68,10 +75,12 @@ func (l *Leave) purgeState() error {
 		add(&l.result.Notes, "%s stays, because it belongs to another cluster", dir)
 		return nil
 	}
+
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+
 	var kept []string
 	for _, e := range entries {
 		if !stateFile.MatchString(e.Name()) {
@@ -80,12 +89,14 @@ func (l *Leave) purgeState() error {
 			return err
 		}
 	}
+
 	if len(kept) < len(entries) {
 		l.result.Changed = append(l.result.Changed, dir)
 	}
 	if len(kept) > 0 {
 		add(&l.result.Notes, "these files stay in %s, because they are no state: %s", dir, Quote(kept...))
 	}
+
 	if l.Settings.Shown(keyStateDir).Origin != "default" {
 		return nil
 	}
@@ -107,15 +118,18 @@ func (l *Leave) purgeCommandLine() error {
 	if l.Service["Id"] != Service {
 		return nil
 	}
+
 	text, err := read(argsFile)
 	at := argsPattern.FindStringIndex(text)
 	if at == nil {
 		return err
 	}
+
 	if _, ok := parseArgsLine(text[at[0]:at[1]]); !ok {
 		add(&l.result.Notes, "the ARGS in %s stay, because they were written by hand", argsFile)
 		return nil
 	}
+
 	l.result.Changed = append(l.result.Changed, argsFile)
 	// Writing in place keeps the mode of the file, which may have the user's secrets.
 	return os.WriteFile(argsFile, []byte(text[:at[0]]+strings.TrimPrefix(text[at[1]:], "\n")), 0o600)

@@ -16,8 +16,8 @@ import (
 )
 
 // restoredEpoch returns an epoch above all that were used after a backup, by its own cluster or by one that was
-// restored earlier. Nobody knows those, but no cluster uses epochs as fast as the clock counts microseconds. If the
-// clock is wrong, there is still room for nine forced promotions.
+// restored earlier. Those epochs are unknown, but no cluster uses epochs as fast as the clock counts microseconds. If
+// the clock is wrong, there is still room for nine forced promotions.
 func restoredEpoch(backup uint64, now time.Time) uint64 {
 	return max(backup+10_000_000, uint64(max(0, now.UnixMicro())))
 }
@@ -31,6 +31,7 @@ func Restore(b *cache.BackupReader, s *config.Settings, file string, service map
 	if err := checkRestore(b, s); err != nil {
 		return err
 	}
+
 	m := &Machine{File: file, service: service}
 	m.findOwner()
 	uid, gid, err := m.stateOwner(s.StateDir)
@@ -40,6 +41,7 @@ func Restore(b *cache.BackupReader, s *config.Settings, file string, service map
 	if err != nil {
 		return fmt.Errorf("cannot create %s: %w; create it for the user of the instance", s.StateDir, err)
 	}
+
 	// Creating this folder is exclusive, and no instance starts while it exists.
 	stage := filepath.Join(s.StateDir, failover.RestoringDir)
 	if err := os.Mkdir(stage, 0o700); err != nil {
@@ -100,6 +102,7 @@ func checkRestore(b *cache.BackupReader, s *config.Settings) error {
 		return conflict(fmt.Sprintf("set failover.cluster.generation=%d on all machines, as init --set does",
 			b.Generation), "the backup is of a later generation, so fencing tokens would go back")
 	}
+
 	files, err := stateFiles(s.StateDir)
 	if len(files) > 0 {
 		return conflict("a backup is restored into a new cluster: stop all instances, and move the state "+
@@ -127,8 +130,10 @@ func moveUp(dir string, uid, gid int) error {
 	if err == nil {
 		err = os.Remove(dir)
 	}
+
 	if parent, failed := os.Open(filepath.Dir(dir)); failed == nil {
-		_ = parent.Sync() // some systems cannot; if a power cut brings dir back, the instance refuses to start
+		// Some systems cannot sync a directory. If a power cut brings dir back, the instance refuses to start.
+		_ = parent.Sync()
 		_ = parent.Close()
 	}
 	return err

@@ -34,18 +34,20 @@ func ServiceProperties(ctx context.Context, unit string) map[string]string {
 		"ProtectHome,PrivateTmp,BindPaths,BindReadOnlyPaths,StateDirectory,ProtectSystem,ReadWritePaths," +
 		"AmbientCapabilities,NoNewPrivileges"
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, unit).Output()
+
 	values := map[string]string{}
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		values[name] = value
 	}
+
 	if values["LoadState"] != "loaded" {
 		return nil
 	}
 	return values
 }
 
-// Start enables the service, and returns when its instance takes part.
+// Start enables the service, and returns when its instance takes part in the cluster.
 func Start(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "--now", Service); err != nil {
 		return &admin.Error{

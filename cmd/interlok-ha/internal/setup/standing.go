@@ -14,16 +14,16 @@ import (
 // statusTime limits the wait for an instance that is frozen.
 const statusTime = 5 * time.Second
 
-// standing is what this machine means to its cluster. It decides whether the machine may leave.
+// standing is the role of this machine in its cluster. It decides whether the machine may leave.
 type standing struct {
 	name    string
-	member  bool          // whether it has seen a master, and was not removed since
-	founder bool          // whether init ran here, and the cluster has had no master yet
-	others  int           // number of the other members that it has stored
-	needed  int           // number of machines that can elect a master
-	status  *admin.Status // nil if its instance does not answer
-	old     bool          // whether that instance runs 0.2.0 or earlier, which cannot remove a member
-	start   string        // how the user starts that instance
+	member  bool          // member is true if the machine has seen a master, and was not removed since.
+	founder bool          // founder is true if init ran here, and the cluster has had no master yet.
+	others  int           // others is the number of other members in the state directory.
+	needed  int           // needed is the number of machines that it takes to elect a master.
+	status  *admin.Status // status is nil if the instance of this machine does not answer.
+	old     bool          // old is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
+	start   string        // start says how the user starts the instance.
 }
 
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
@@ -31,6 +31,7 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 	if settings.Election.Witness != "" {
 		s.needed = max(1, s.needed-1)
 	}
+
 	if instance != nil {
 		ctx, cancel := context.WithTimeout(ctx, statusTime)
 		defer cancel()
@@ -40,14 +41,17 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 			s.old = admin.KindOf(err) == admin.KindUnknown
 		}
 	}
+
 	dir := settings.StateDir
 	if isOfOtherCluster(settings) {
 		return s
 	}
+
 	s.others = len(statedir.ReadList(dir).Members) - 1
 	if s.others < 0 { // 0.2.0 stores no members
 		s.others = s.needed
 	}
+
 	hadTerm := hasHadTerm(dir) || (s.status != nil && s.status.Master != nil)
 	s.founder = !hadTerm && exists(statedir.Founder(dir))
 	s.member = hadTerm && (!wasRemoved(settings) || s.isMaster() || s.votes())
@@ -109,6 +113,7 @@ func (s standing) surplus() int {
 	if votes == nil {
 		return len(s.livePeers())
 	}
+
 	n := len(slices.DeleteFunc(votes.Spares.Items(), func(name string) bool { return name == s.name }))
 	for _, v := range votes.Voters.Items() {
 		if v.Heard && v.Name != s.name {

@@ -49,22 +49,26 @@ func wasRemoved(s *config.Settings) bool {
 	return slices.ContainsFunc(statedir.ReadList(s.StateDir).Removals, isOwn)
 }
 
-// CreateState creates the state directory of a new member, so that the instance takes over no other, and lets the
-// machine of init found the cluster. A token of 0.2.0 has no id, and the machine may have the state of its cluster.
+// CreateState creates the state directory of a new member, so that the instance does not take over another directory.
+// On the machine of init it also permits the instance to found the cluster. It does nothing for a token of 0.2.0, which
+// has no id, because the machine may have the state of that cluster.
 func (m *Machine) CreateState(first bool) {
 	if !m.isNew || (!first && m.plan.ID == "") {
 		return
 	}
+
 	s, err := m.loadAsUser()
 	if err != nil {
 		return
 	}
+
 	isDefault := s.Shown(keyStateDir).Origin == "default"
 	_, unused := os.Stat(filepath.Dir(s.StateDir))
 	switch {
 	case first && !m.isMember(), !first && !isDefault, !m.isMember() && unused != nil:
 		return
 	}
+
 	if err := m.prepareState(s, first); err != nil && first {
 		m.note("the first master is elected once all machines of --peers run, because init cannot prepare the state "+
 			"directory: %v", err)
@@ -87,6 +91,7 @@ func (m *Machine) prepareState(s *config.Settings, founds bool) error {
 		}
 		return cmp.Or(makeOwnDir(filepath.Dir(filepath.Dir(dir)), 0, 0), statedir.Reserve(dir, s.Name, founds))
 	}
+
 	uid, gid, err := m.stateOwner(dir)
 	if err == nil {
 		err = makeOwnDir(dir, uid, gid)
@@ -108,6 +113,7 @@ func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
 		gid, _ = strconv.Atoi(m.owner.Gid)
 		return uid, gid, nil
 	}
+
 	info, err := os.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
 		return m.stateOwner(filepath.Dir(dir))
@@ -115,6 +121,7 @@ func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
 	if err != nil {
 		return 0, 0, err
 	}
+
 	uid, gid, _ = smallfile.Owner(info)
 	if uid == 0 && os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
 		return 0, 0, errors.New("several users share " + dir + ", and it is not known which one runs the instance")
@@ -122,8 +129,8 @@ func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
 	return uid, gid, nil
 }
 
-// makeOwnDir creates dir and its missing parents for a user. The folder of all clusters stays root's, and open to the
-// users of other services.
+// makeOwnDir creates dir and its missing parents for a user. The folder of all clusters still belongs to root, and is
+// open to the users of other services.
 func makeOwnDir(dir string, uid, gid int) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 		return err

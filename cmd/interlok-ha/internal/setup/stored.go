@@ -20,11 +20,13 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 	if err != nil {
 		return nil, nil, err
 	}
+
 	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
 	s, err := config.Load(config.Source{File: file, Hostname: host, Root: true, Check: true})
 	if err != nil {
 		return nil, nil, err
 	}
+
 	shared = map[string]string{keyFile: KeyFile}
 	own = map[string]string{}
 	for _, row := range s.Show() {
@@ -67,6 +69,7 @@ func Again(dir string, command []string) (p Plan, own map[string]string, err err
 	if err == nil && p.Key != "" {
 		p.Settings, own, err = stored(cmp.Or(dir, SystemDir))
 	}
+
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && p.Settings[keyPeers] == "":
 		return p, nil, errNoWish
@@ -79,6 +82,7 @@ func Again(dir string, command []string) (p Plan, own map[string]string, err err
 		return p, nil, refuse("run this on a machine that can be master",
 			"this machine is a witness, so its files do not say what the master runs")
 	}
+
 	p.Command = command
 	if len(command) == 0 && dir == "" {
 		p.Command, err = storedCommand()
@@ -93,6 +97,7 @@ func (p *Plan) Complete(dir string) {
 	if err != nil {
 		return
 	}
+
 	maps.Copy(shared, p.Settings)
 	p.Settings = shared
 	if len(p.Command)+len(shared[keyUnit]) == 0 && dir == "" {
@@ -107,6 +112,7 @@ func storedCommand() ([]string, error) {
 	if line == "" {
 		return nil, err
 	}
+
 	command, ok := parseArgsLine(line)
 	if !ok {
 		return nil, refuse(`write it as ARGS="-- COMMAND ARG...", and settings in `+SettingsFile,

@@ -40,6 +40,7 @@ func settingsText(settings map[string]string) string {
 	var b strings.Builder
 	b.WriteString(writtenBy + " After a change, restart one instance at a time.\n" +
 		"# `interlok-ha config show FILE` explains all settings, and `interlok-ha doctor` checks them.\n")
+
 	left := maps.Clone(settings)
 	write := func(comment string, keys ...string) {
 		comment = "\n# " + comment + "\n"
@@ -51,6 +52,7 @@ func settingsText(settings map[string]string) string {
 			}
 		}
 	}
+
 	for _, s := range sections {
 		write(s.comment, s.keys...)
 	}
@@ -95,6 +97,7 @@ func parseArgsLine(line string) (command []string, ok bool) {
 	if value == nil {
 		return nil, false
 	}
+
 	words := escaped.ReplaceAllString(value[1], "$1")
 	for _, word := range argsWord.FindAllStringSubmatch(words, -1) {
 		command = append(command, strings.NewReplacer(`\\`, `\`, `\'`, `'`).Replace(word[1]+word[3]))

@@ -15,7 +15,7 @@ import (
 const (
 	tokenPrefix = "ilha1-"
 	maxInput    = 1 << 20
-	maxLines    = 500 // of one token
+	maxLines    = 500 // maxLines limits the lines of one token.
 )
 
 var (
@@ -32,7 +32,7 @@ func (p Plan) Token() string {
 }
 
 // ReadToken reads up to the end of the first token, which may be wrapped, so the whole output of init will do. If a
-// person types, prompt is called before each line, and an empty line ends the input. The errors do not repeat it.
+// person types, prompt is called before each line, and an empty line ends the input. The errors do not quote the input.
 func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	const hint = "copy the whole token; interlok-ha init, without flags, prints it again where init ran"
 	lines := bufio.NewScanner(io.LimitReader(r, maxInput))
@@ -45,6 +45,7 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 		line := strings.ReplaceAll(lines.Text(), "\x00", "") // PowerShell writes files in UTF-16
 		return line, more && (prompt == nil || strings.TrimSpace(line) != "")
 	}
+
 	var found []string
 	for question := "Token that init printed: "; found == nil; question = "Paste the token, or press Enter: " {
 		line, more := next(question)
@@ -56,12 +57,14 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	if found[1] != "1" {
 		return Plan{}, refuse("install the release that the first machine has", "the token comes from a later release")
 	}
+
 	text := found[2]
 	question := "The token is not complete yet. Paste the rest, or press Enter.\n"
 	for range maxLines {
 		if p, whole := decode(text); whole {
 			return p, nil
 		}
+
 		line, _ := next(question)
 		rest := restPattern.FindStringSubmatch(line)
 		if rest == nil {

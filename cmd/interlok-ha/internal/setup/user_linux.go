@@ -21,21 +21,24 @@ func AsUserOf(service map[string]string, f func()) {
 	if err != nil {
 		return
 	}
+
 	uid, err := strconv.Atoi(account.Uid)
 	gid, gidErr := strconv.Atoi(account.Gid)
 	if err != nil || gidErr != nil {
 		return
 	}
+
 	var groups []int
 	for _, id := range groupsOf(account, service) {
 		if n, err := strconv.Atoi(id); err == nil {
 			groups = append(groups, n)
 		}
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // it is never unlocked, so no other goroutine gets these credentials
+		runtime.LockOSThread() // The thread is never unlocked, so no other goroutine gets these credentials.
 		if unix.Setgroups(groups) == nil && unix.Setfsgid(gid) == nil && setThreadUser(uid) {
 			defer setThreadUser(0)
 			f()

@@ -22,6 +22,7 @@ func splitWitness(text string) (hosts []string, options url.Values) {
 	_, rest, _ := strings.Cut(text, "://")
 	rest, query, _ := strings.Cut(rest, "?")
 	options, _ = url.ParseQuery(query) // the driver reports a wrong option
+
 	list, _, _ := strings.Cut(rest[strings.LastIndex(rest, "@")+1:], "/")
 	for _, host := range split(list) {
 		hosts = append(hosts, (&url.URL{Host: host}).Hostname())
@@ -38,12 +39,14 @@ func (s Site) votesShareMachine(ctx context.Context) []Finding {
 	if len(hosts) == 0 {
 		return nil
 	}
+
 	machines := s.peerAddresses(ctx)
 	for _, a := range s.Settings.Network.Addresses {
 		machines = append(machines, a.Prefix.Addr())
 	}
 	isInside := func(a netip.Addr) bool { return slices.Contains(machines, a) || (!s.Offline && IsOwn(a)) }
 	const remedy = "unless that is a proxy, name a database on a third machine in " + keyWitness
+
 	for _, host := range hosts {
 		if a, _ := netip.ParseAddr(host); a.IsLoopback() || host == "localhost" || filepath.IsAbs(host) {
 			return finding(Risk, remedy+", because all have to use the same one",
@@ -61,6 +64,7 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	if s.Settings.Election.Witness == "" || s.Offline {
 		return nil
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 	store, err := instance.OpenWitness(s.Settings)
@@ -68,6 +72,7 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 		_, err = witness.Look(ctx, store)
 		_ = store.Close()
 	}
+
 	if err != nil {
 		return finding(Risk, "interlok-ha doctor tries again", "the witness database has no vote from here: %v", err)
 	}

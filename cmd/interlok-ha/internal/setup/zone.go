@@ -24,6 +24,7 @@ func zoneOf(active string, from netip.Addr, card string) (found string) {
 		start, wildcard := strings.CutSuffix(name, "+")
 		return name == card || (wildcard && strings.HasPrefix(card, start))
 	}
+
 	zone := ""
 	for line := range strings.Lines(active) {
 		switch words := strings.Fields(line); {
@@ -55,6 +56,7 @@ func (s Site) firewallZones(ctx context.Context) []Finding {
 	if active == "" {
 		return nil
 	}
+
 	var places []string
 	for _, a := range slices.DeleteFunc(s.peerAddresses(ctx), IsOwn) {
 		if zone := zoneOf(active, a, cardTowards(a)); zone != "" {
