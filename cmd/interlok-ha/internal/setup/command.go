@@ -69,10 +69,14 @@ func CheckInstalled(ctx context.Context, service map[string]string, command []st
 	if !filepath.IsAbs(path) {
 		return nil
 	}
-	switch _, err := exec.LookPath(path); {
-	case err != nil:
+	if _, err := exec.LookPath(path); err != nil {
 		return refuse(installHint, "COMMAND cannot be run here: %v", err)
-	case service == nil:
+	}
+	if service == nil {
+		return nil
+	}
+
+	switch {
 	case hidden(service, path) != "":
 		return refuse(installHint, "%s hides home and temporary folders, so it would not find %s", service["Id"],
 			hidden(service, path))

@@ -29,8 +29,11 @@ var sendsSignalZero = regexp.MustCompile(`\b(p?kill|killall)\s+(-\w+\s+)*-(s\s*)
 // where root has just typed it. A command from a token or from a file never runs as root.
 func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 	command := s.Settings.Health.Command
+	if !s.Founding || len(command) == 0 || os.Geteuid() != 0 {
+		return nil
+	}
 	account, err := user.Lookup(s.Service["User"])
-	if !s.Founding || len(command) == 0 || os.Geteuid() != 0 || err != nil || account.Uid == "0" {
+	if err != nil || account.Uid == "0" {
 		return nil
 	}
 
@@ -42,17 +45,22 @@ func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 	}
 	const remedy = "choose a check that needs no privileges, such as curl -fsS http://localhost/ or " +
 		"systemctl is-active UNIT, and write it to " + keyHealth + " on each machine"
-	switch unprivileged := s.asInstance(account); {
-	case !passes(unprivileged, []string{"true"}), passes(unprivileged, command):
+
+	unprivileged := s.asInstance(account)
+	if !passes(unprivileged, []string{"true"}) || passes(unprivileged, command) {
 		return nil
-	case passes(command):
+	}
+
+	if passes(command) {
 		if passes(unprivileged, command) { // the service has come up meanwhile
 			return nil
 		}
 		return finding(Risk, remedy, "the health check passes for root, but fails for the user %s, who runs it, so "+
 			"the service would keep moving", account.Username)
-	case len(s.Settings.Units) > 0 && sendsSignalZero.MatchString(strings.Join(command, " ")):
-		// The service does not run now, so the trial shows nothing.
+	}
+
+	// The service does not run now, so the trial shows nothing.
+	if len(s.Settings.Units) > 0 && sendsSignalZero.MatchString(strings.Join(command, " ")) {
 		return finding(Risk, remedy, "the health check sends a signal, which root may do, but the user %s, who runs "+
 			"it, may not signal the processes of other users", account.Username)
 	}

@@ -52,9 +52,13 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 
 	harms, remedies := l.checkStarters(ctx)
 	if harm, remedy := l.standing.harm(); harm != "" {
-		harms, remedies = append(harms, harm), append(remedies, remedy)
+		harms = append(harms, harm)
+		remedies = append(remedies, remedy)
 	}
-	switch harm, remedy := strings.Join(harms, ", and "), strings.Join(remedies, "; "); {
+
+	harm := strings.Join(harms, ", and ")
+	remedy := strings.Join(remedies, "; ")
+	switch {
 	case harm != "" && !l.Force && l.isGivenBack():
 		return nil, conflict("run interlok-ha members rm "+Quote(l.standing.name)+" on one of them if the cluster "+
 			"goes on, and then this with --force", "this machine has left, but the others may still count it")
@@ -212,25 +216,28 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 
 // stop stops and disables the instance.
 func (l *Leave) stop(ctx context.Context) error {
-	rests := l.Service["ActiveState"] == "inactive" && l.Service["UnitFileState"] != "enabled"
-	if unit := l.Service["Id"]; unit != "" && !rests && (l.Settings != nil || len(l.units) > 0) {
+	unit := l.Service["Id"]
+	isOff := l.Service["ActiveState"] == "inactive" && l.Service["UnitFileState"] != "enabled"
+	isSetUp := l.Settings != nil || len(l.units) > 0
+	if unit != "" && !isOff && isSetUp {
 		if err := systemctl(ctx, "disable", "--now", unit); err != nil {
 			return err
 		}
 		_ = systemctl(ctx, "reset-failed", unit) // this fails if systemd has unloaded the unit
 		add(&l.result.Done, "stopped and disabled %s", unit)
 	}
-	switch {
-	case l.Settings == nil || !isInUse(l.Settings.StateDir):
-	case l.Purge || len(l.units) > 0:
+
+	if l.Settings == nil || !isInUse(l.Settings.StateDir) {
+		return nil
+	}
+	if l.Purge || len(l.units) > 0 {
 		return &admin.Error{
 			Kind:   admin.KindRefused,
 			Detail: "no file was deleted, because an instance that the package has not started still runs",
 			Mend:   "stop it, and run this again",
 		}
-	default:
-		add(&l.result.Next, "stop the instance, and see that nothing starts it again")
 	}
+	add(&l.result.Next, "stop the instance, and see that nothing starts it again")
 	return nil
 }
 

@@ -32,9 +32,12 @@ func keysOf(text string) []config.Secret {
 func (m *Machine) addMembership(dir string) {
 	if shared, _, err := stored(dir); err == nil {
 		m.wasSetUp = true
+
+		// In a running cluster the peers are only where the search begins, so the machine keeps its own list.
 		s, err := m.loadAsUser()
-		isRunning := m.plan.Founded || (err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir))
-		if isRunning && shared[keyPeers] != "" { // they are only where the search begins
+		hadTermHere := err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir)
+		isRunning := m.plan.Founded || hadTermHere
+		if isRunning && shared[keyPeers] != "" {
 			m.settings[keyPeers] = shared[keyPeers]
 		}
 		return
@@ -86,17 +89,21 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 			return isAt(r.Member) || (len(found) == 0 && shortName(r.Name) == shortName(entry))
 		})
 		_, err := netip.ParseAddr(entry)
-		if (removed || (allHaveCome && err == nil)) && !slices.ContainsFunc(list.Members, isAt) {
+		isAddress := err == nil
+		mayBeOutdated := removed || (allHaveCome && isAddress)
+		if mayBeOutdated && !slices.ContainsFunc(list.Members, isAt) {
 			continue
 		}
-		peers, covered = append(peers, entry), append(covered, found...)
+		peers = append(peers, entry)
+		covered = append(covered, found...)
 	}
 
 	for _, m := range list.Members {
 		a := m.Addr.Addr()
 		isCovered := slices.Contains(covered, a) || (IsOwn(a) && slices.ContainsFunc(covered, IsOwn))
 		if !isCovered && a.IsGlobalUnicast() {
-			peers, covered = append(peers, a.String()), append(covered, a)
+			peers = append(peers, a.String())
+			covered = append(covered, a)
 		}
 	}
 	return peers

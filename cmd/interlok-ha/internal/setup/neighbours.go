@@ -85,8 +85,11 @@ func (m *Machine) judge(answers []answer, first bool) error {
 				"the instance on %v already has the name %s", a.from, a.name)
 		}
 	}
+
+	if len(strangers) == 0 {
+		return nil
+	}
 	switch {
-	case len(strangers) == 0:
 	case first:
 		return conflict("init runs on one machine only: run join here, with the token that interlok-ha init "+
 			"prints there; "+secondCluster(m.loaded.Cluster), "an instance with another key already runs on %v",

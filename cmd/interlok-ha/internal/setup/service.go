@@ -17,8 +17,11 @@ const Service = "interlok-ha.service"
 // ServiceOf returns the service of the package that reads a file of settings, or "" if none does.
 func ServiceOf(file string) string {
 	file, _ = filepath.Abs(file) // after an error it is in no folder
+	if filepath.Base(file) != SettingsFile {
+		return ""
+	}
+
 	switch dir := filepath.Dir(file); {
-	case filepath.Base(file) != SettingsFile:
 	case dir == SystemDir:
 		return Service
 	case filepath.Dir(dir) == SystemDir:

@@ -36,7 +36,8 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 		ctx, cancel := context.WithTimeout(ctx, statusTime)
 		defer cancel()
 		if status, err := instance.Status(ctx); err == nil {
-			s.status, s.name = &status, status.Instance.Name
+			s.status = &status
+			s.name = status.Instance.Name
 			_, err = instance.Members(ctx)
 			s.old = admin.KindOf(err) == admin.KindUnknown
 		}
@@ -54,7 +55,9 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 
 	hadTerm := hasHadTerm(dir) || (s.status != nil && s.status.Master != nil)
 	s.founder = !hadTerm && exists(statedir.Founder(dir))
-	s.member = hadTerm && (!wasRemoved(settings) || s.isMaster() || s.votes())
+	if hadTerm {
+		s.member = !wasRemoved(settings) || s.isMaster() || s.votes()
+	}
 	return s
 }
 
@@ -73,8 +76,11 @@ func (s standing) harm() (what, remedy string) {
 		needed    = ", so the others may need its vote or its copy of the cache"
 		joinFirst = "first start the other instances, or run interlok-ha join on another machine"
 	)
+	if !s.member {
+		return "", ""
+	}
+
 	switch status := s.status; {
-	case !s.member:
 	case status == nil:
 		return "the instance of this machine does not answer" + needed, s.start + ", and run this again"
 	case s.old && status.Votes != nil:
@@ -89,6 +95,7 @@ func (s standing) harm() (what, remedy string) {
 		return "the service is down on " + status.Master.Name + ", and only this machine could take it over",
 			"interlok-ha status says why"
 	case !s.isMaster():
+		return "", ""
 	case status.Cache != nil && !slices.ContainsFunc(status.Cache.InSync, func(n string) bool { return n != s.name }):
 		return s.name + " has the only complete copy of the cache", joinFirst
 	case s.candidates() == 0:
@@ -100,7 +107,8 @@ func (s standing) harm() (what, remedy string) {
 // isOnlyFallback reports whether the service is down on the master, and this is the only other candidate.
 func (s standing) isOnlyFallback() bool {
 	isCandidate := s.status.Instance.Candidate == nil || *s.status.Instance.Candidate
-	return isCandidate && !s.isMaster() && s.candidates() < 2 && serviceIs(admin.ServiceDown, *s.status)
+	hasNoOtherFallback := !s.isMaster() && s.candidates() < 2
+	return isCandidate && hasNoOtherFallback && serviceIs(admin.ServiceDown, *s.status)
 }
 
 func serviceIs(state string, s admin.Status) bool {
@@ -139,7 +147,10 @@ func (s standing) candidates() (n int) {
 
 // isLastReserve reports whether one more failure could stop the service once this machine has left.
 func (s standing) isLastReserve() bool {
-	return s.member && s.status != nil && (s.surplus() < 1 || s.candidates() < 2)
+	if !s.member || s.status == nil {
+		return false
+	}
+	return s.surplus() < 1 || s.candidates() < 2
 }
 
 // isLast reports whether the cluster surely does not go on without this machine. Silence does not show that, so the

@@ -63,9 +63,9 @@ func (m *Machine) CreateState(first bool) {
 	}
 
 	isDefault := s.Shown(keyStateDir).Origin == "default"
-	_, unused := os.Stat(filepath.Dir(s.StateDir))
+	_, parentErr := os.Stat(filepath.Dir(s.StateDir))
 	switch {
-	case first && !m.isMember(), !first && !isDefault, !m.isMember() && unused != nil:
+	case first && !m.isMember(), !first && !isDefault, !m.isMember() && parentErr != nil:
 		return
 	}
 
@@ -79,7 +79,8 @@ func (m *Machine) CreateState(first bool) {
 func (m *Machine) isMember() bool { return m.listed || m.Starts || m.loaded.Cache.Advertise.Host != "" }
 
 func (m *Machine) prepareState(s *config.Settings, founds bool) error {
-	dir, isDefault := s.StateDir, s.Shown(keyStateDir).Origin == "default"
+	dir := s.StateDir
+	isDefault := s.Shown(keyStateDir).Origin == "default"
 	_, missing := os.Stat(filepath.Dir(dir))
 	if userIsUnknown := m.owner == nil && os.Geteuid() == 0; userIsUnknown && missing != nil {
 		if !isDefault {

@@ -30,9 +30,13 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 	shared = map[string]string{keyFile: KeyFile}
 	own = map[string]string{}
 	for _, row := range s.Show() {
+		isFromFile := strings.HasPrefix(row.Origin, file+":") && row.Value != ""
+		isKey := row.Key == keyFile || row.Key == "failover.key" // the key travels apart from the settings
+		if !isFromFile || isKey {
+			continue
+		}
+
 		switch {
-		case !strings.HasPrefix(row.Origin, file+":") || row.Value == "":
-		case row.Key == keyFile || row.Key == "failover.key": // the key travels apart from the settings
 		case row.Key == keyWitness:
 			shared[row.Key] = s.Election.Witness // Show hides it
 		case slices.Contains(ownKeys, row.Key), row.Key == "failover.votes":
@@ -41,7 +45,8 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 			own[row.Key] = row.Value
 			shared[row.Key] = row.Value[strings.LastIndex(row.Value, ":"):]
 		case row.Key == keyAddress:
-			own[row.Key], shared[row.Key] = row.Value, withoutCards(row.Value)
+			own[row.Key] = row.Value
+			shared[row.Key] = withoutCards(row.Value)
 		default:
 			shared[row.Key] = row.Value
 		}

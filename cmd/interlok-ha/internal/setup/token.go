@@ -70,7 +70,7 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 		if rest == nil {
 			break
 		}
-		text = text + rest[1]
+		text += rest[1]
 		question = ""
 	}
 	return Plan{}, refuse(hint, "the token is incomplete or damaged")

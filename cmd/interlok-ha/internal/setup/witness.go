@@ -84,8 +84,12 @@ func (s Site) witnessFiles(ctx context.Context) (list []Finding) {
 	_, options := splitWitness(s.Settings.Election.Witness)
 	for _, name := range []string{"passfile", "ca", "cert", "key", "sslrootcert", "sslcert", "sslkey"} {
 		path := options.Get(name)
-		switch _, err := os.Stat(path); {
-		case !filepath.IsAbs(path):
+		if !filepath.IsAbs(path) {
+			continue
+		}
+
+		_, err := os.Stat(path)
+		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			list = append(list, finding(Risk, "copy it here, because a token carries no files",
 				"%s names %s, which this machine lacks", keyWitness, path)...)

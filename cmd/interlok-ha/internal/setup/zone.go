@@ -27,8 +27,11 @@ func zoneOf(active string, from netip.Addr, card string) (found string) {
 
 	zone := ""
 	for line := range strings.Lines(active) {
-		switch words := strings.Fields(line); {
-		case len(words) == 0:
+		words := strings.Fields(line)
+		if len(words) == 0 {
+			continue
+		}
+		switch {
 		case line[0] != ' ':
 			zone = words[0]
 		case words[0] == "sources:" && slices.ContainsFunc(words[1:], matches):
