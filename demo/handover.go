@@ -49,7 +49,7 @@ func (h *HandOver) add(o HandOver) {
 	h.Untold += o.Untold
 }
 
-// count returns the totals of this hand-over.
+// count returns the totals of this handover.
 func (h *handOver) count() HandOver {
 	c := HandOver{InFlight: len(h.found), Untold: len(h.untold())}
 	for id, inDoubt := range h.found {
@@ -126,6 +126,7 @@ func (p *play) found(i *instance, found findings) {
 	if k == nil {
 		return
 	}
+
 	h := &handOver{scene: len(p.scenes) - 1, to: k, found: found, done: map[string]shop.Outcome{}}
 	p.handOvers = append(p.handOvers, h)
 	if len(p.handOvers) > 1 && len(found) == 0 {
@@ -139,11 +140,13 @@ func (p *play) finished(i *instance, o shop.Outcome) {
 	if len(p.handOvers) == 0 || p.handOvers[len(p.handOvers)-1].to.Instance != i.name {
 		return // the instance has been deposed meanwhile
 	}
+
 	h := p.handOvers[len(p.handOvers)-1]
 	h.done[o.ID] = o
 	if _, found := h.found[o.ID]; !found || !h.complete() {
 		return
 	}
+
 	counts := map[string]int{}
 	for id := range h.found {
 		counts[h.describe(id)]++

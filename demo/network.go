@@ -21,11 +21,13 @@ func newNetwork(group string, unicast bool) (*network, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot list network interfaces: %w", err)
 	}
+
 	// Find the loopback interface by its flag, because its name differs between operating systems.
 	i := slices.IndexFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagLoopback != 0 })
 	if i < 0 {
 		return nil, errors.New("this machine has no loopback interface")
 	}
+
 	n := &network{loopback: all[i].Name, group: group}
 	for range names {
 		c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
@@ -47,6 +49,7 @@ func (n *network) settings(name string) []string {
 	if len(n.ports) == 1 {
 		return append(list, fmt.Sprintf("failover.port=%d", n.ports[0]))
 	}
+
 	var peers []string
 	for i, port := range n.ports {
 		if names[i] == name {

@@ -41,6 +41,7 @@ func runRefund(ctx context.Context, n *node.Node, token, name string, say *statu
 		}
 		return results, nil
 	})
+
 	cfg := flow.HostConfig{Workflows: []flow.Definition{refund}} // package ha does this for ha.Config.Workflows
 	cfg.Engine, cfg.Leads = n.Flows()
 	host, err := flow.NewHost(cfg)
@@ -48,8 +49,10 @@ func runRefund(ctx context.Context, n *node.Node, token, name string, say *statu
 		return err
 	}
 	defer host.Close()
+
 	served := make(chan error)
 	go func() { served <- host.Serve(ctx, ctx) }()
+
 	var results []string
 	if err = refund.Start(ctx, "r-1", token); err == nil {
 		results, err = refund.Wait(ctx, "r-1")
@@ -70,7 +73,7 @@ type refundRun struct {
 func (p *play) progressed(i *instance, e progress) {
 	r := &p.refund
 	switch {
-	case r.results != nil: // each later master reads the result too
+	case r.results != nil: // Each later master reads the result too.
 	case e.Step == "":
 		r.results = e.Results
 		p.detail(i.name, "workflow has ended: %s", strings.Join(r.results, ", "))

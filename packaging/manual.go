@@ -1,7 +1,7 @@
 //go:build manual
 
-// The manual pages come from the program's own verbs. build.sh lays this file
-// over package main, where cobra's generator is nobody's dependency.
+// The manual pages are generated from the program's subcommands. build.sh adds this file to package main as an overlay,
+// so that cobra's generator does not become a dependency of the program.
 package main
 
 import (
@@ -19,6 +19,7 @@ func init() {
 	if dir == "" {
 		return
 	}
+
 	root := (&app{}).root()
 	indent(root)
 	written, err := time.Parse(time.DateOnly, os.Getenv("MANUAL_DATE"))
@@ -33,7 +34,7 @@ func init() {
 	os.Exit(0)
 }
 
-// indent makes Markdown's code blocks of the indented lines of the help.
+// indent turns the indented lines of the help into code blocks of Markdown.
 func indent(c *cobra.Command) {
 	c.Long = strings.ReplaceAll(c.Long, "\n  ", "\n    ")
 	for _, sub := range c.Commands() {

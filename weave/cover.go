@@ -57,6 +57,7 @@ func (l *loader) substitute(name string, text []byte, s substitute) error {
 	if err != nil {
 		return err
 	}
+
 	s.Input = filepath.Join(dir, filepath.Base(name)) // a profile has the base name
 	s.Replace = append(s.Replace, "//line "+s.Input+":", "//line "+name+":")
 	l.substitutes[name] = s
@@ -69,6 +70,7 @@ func (l *loader) toolexec(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	program := filepath.Join(dir, "coverexec.exe")
 	plan := filepath.Join(dir, "cover.json")
 	b, _ := json.Marshal(l.substitutes) // text can always be encoded
@@ -78,6 +80,7 @@ func (l *loader) toolexec(ctx context.Context) (string, error) {
 	if err := os.WriteFile(filepath.Join(dir, "coverexec.go"), coverexecSource, 0o600); err != nil {
 		return "", err
 	}
+
 	cmd := exec.CommandContext(ctx, l.cfg.Go, "build", "-o", program, filepath.Join(dir, "coverexec.go"))
 	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)
 	cmd.Env = l.cfg.Environ // the module there chooses the toolchain
@@ -85,6 +88,7 @@ func (l *loader) toolexec(ctx context.Context) (string, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
 	}
+
 	own := ""
 	flags := append(l.goFlags(), l.cmd.flags...)
 	for i, flag := range flags {

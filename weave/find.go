@@ -19,11 +19,14 @@ type Point struct {
 	// IDOrigin says in words where the id of the step's message comes from.
 	IDOrigin string
 
-	file          *file
-	decl          *ast.FuncDecl
-	ctx, message  int    // positions of the context and of the message among the parameters, from 0; -1: there is none
-	id            string // Go expression for the message's id, in which %s is the message; empty if no parameter has an id
-	failsWithLast bool   // whether the last result of the function is an error
+	file *file
+	decl *ast.FuncDecl
+	// ctx and message are the positions of the context and of the message among the parameters, from 0. A position is
+	// -1 if there is no such parameter.
+	ctx, message int
+	// id is a Go expression for the message's id, in which %s is the message. It is empty if no parameter has an id.
+	id            string
+	failsWithLast bool // whether the last result of the function is an error
 }
 
 // String describes the function and its step in one line of text.
@@ -82,6 +85,7 @@ func (l *loader) find(pkgs []*source) ([]*Point, []Warning) {
 			f.collectInterfaces(p, seen)
 		}
 	}
+
 	for _, s := range pkgs {
 		from := len(f.points)
 		for _, file := range s.files {
@@ -101,6 +105,7 @@ func (f *finder) collectInterfaces(p *types.Package, seen map[*types.Package]boo
 	if seen[p] {
 		return
 	}
+
 	seen[p] = true
 	for word, kind := range kindByInterface {
 		obj, ok := p.Scope().Lookup(word).(*types.TypeName)
@@ -123,16 +128,19 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 	if !ok || d.Body == nil || d.Name.Name == "_" {
 		return
 	}
+
 	words, at, marked := directive(d)
 	if marked && words == nil {
 		return // the function has the directive //profiler:skip
 	}
+
 	sig := obj.Signature()
 	p := &Point{Pos: f.fset.Position(d.Name.Pos()), Func: d.Name.Name, file: file, decl: d, ctx: -1, message: -1}
 	if t := receiver(sig); t != nil {
 		p.Func = t.Obj().Name() + "." + p.Func
 	}
 	p.readSignature(sig)
+
 	switch {
 	case marked:
 		if !f.applyDirective(p, words, at) {
@@ -146,15 +154,18 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 			return
 		}
 	}
+
 	if imports(file.ast, "C") {
 		f.warn(d.Name.Pos(), "%s is not woven: its file uses cgo", p.Func)
 		return
 	}
+
 	p.Fenced = p.Fenced || (p.Kind == "producer" && f.cfg.Fence)
 	if p.Fenced && !p.failsWithLast {
 		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
 		p.Fenced = false
 	}
+
 	p.IDOrigin = p.describeID(sig)
 	f.points = append(f.points, p)
 }
@@ -167,15 +178,18 @@ func (p *Point) describeID(sig *types.Signature) string {
 	case p.id == "":
 		return "its id is that of the calling workflow"
 	}
+
 	param := sig.Params().At(p.message)
 	name := param.Name()
 	if name == "" || name == "_" {
 		name = "(" + types.TypeString(param.Type(), (*types.Package).Name) + ")"
 	}
+
 	id := p.id[strings.Index(p.id, "%s"):] // leave out a conversion
 	if strings.HasPrefix(p.id, prefix) {
 		id = strings.TrimSuffix(id, ")")
 	}
+
 	if p.ctx >= 0 && (p.Kind == "producer" || p.Kind == "service") {
 		return "its id is that of the calling workflow, or else " + fmt.Sprintf(id, name)
 	}
@@ -198,9 +212,11 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 			return false
 		}
 	}
+
 	if p.Fenced && p.Kind == "service" && !slices.Contains(words[1:], "service") {
 		p.Kind = "producer"
 	}
+
 	switch {
 	case p.Fenced && p.Kind != "producer":
 		f.warn(at, "%s is not woven: only a producer can be fenced", p.Func)
@@ -252,6 +268,7 @@ func (p *Point) readSignature(sig *types.Signature) {
 			}
 		}
 	}
+
 	if n := sig.Results().Len(); n > 0 {
 		p.failsWithLast = types.Identical(sig.Results().At(n-1).Type(), types.Universe.Lookup("error").Type())
 	}
@@ -280,12 +297,14 @@ func implements(t *types.Named, c stepInterface) bool {
 	if t.TypeParams().Len() == 0 && c.named.TypeParams().Len() == 0 {
 		return types.Implements(t, c.iface) || types.Implements(types.NewPointer(t), c.iface)
 	}
+
 	set := types.NewMethodSet(types.NewPointer(t))
 	for want := range c.iface.Methods() {
 		m := set.Lookup(want.Pkg(), want.Name())
 		if m == nil {
 			return false
 		}
+
 		has := m.Obj().(*types.Func).Signature()
 		needs := want.Signature()
 		if has.Params().Len() != needs.Params().Len() || has.Results().Len() != needs.Results().Len() {
@@ -337,13 +356,16 @@ func text(t types.Type, expr string) string {
 		return expr
 	}
 	if b, ok := t.Underlying().(*types.Basic); ok && b.Kind() == types.String {
-		return prefix + "hook.String(" + expr + ")" // use this and not string(...), because a parameter of the function may be called string
+		// The inserted code avoids string(...), because a parameter of the function may be called string.
+		return prefix + "hook.String(" + expr + ")"
 	}
+
 	obj, _, _ := types.LookupFieldOrMethod(t, false, nil, "String")
 	if m, ok := obj.(*types.Func); ok && m.Signature().Params().Len() == 0 && m.Signature().Results().Len() == 1 &&
 		types.Identical(m.Signature().Results().At(0).Type(), types.Typ[types.String]) {
 		return expr + ".String()"
 	}
+
 	if b, ok := t.Underlying().(*types.Basic); ok && b.Info()&types.IsInteger != 0 {
 		return prefix + "hook.Number(" + expr + ")"
 	}
@@ -363,10 +385,12 @@ func assignNames(pkg string, points []*Point) {
 		typ, _, _ := strings.Cut(p.Func, ".")
 		count[typ]++
 	}
+
 	for _, p := range points {
 		if p.Name != "" {
 			continue
 		}
+
 		typ, _, ok := strings.Cut(p.Func, ".")
 		p.Name = p.Func
 		if ok && count[typ] == 1 {

@@ -47,12 +47,14 @@ func parse(args []string) (command, error) {
 	if !slices.Contains(verbs, c.verb) {
 		return command{}, fmt.Errorf("weave cannot add hooks with go %s; it supports these go commands: %s", c.verb, strings.Join(verbs, ", "))
 	}
+
 	i := 1
 	for i < len(args) && strings.HasPrefix(args[i], "-") && args[i] != "-" {
 		name, value, given := strings.Cut(strings.TrimPrefix(args[i][1:], "-"), "=")
 		if args[i] == "--" || (name == "args" && c.verb == "test") {
 			break
 		}
+
 		from := i
 		takes := name == "C" || name == "overlay" || slices.Contains(buildValueFlags, name) || slices.Contains(otherValueFlags, name)
 		if takes && !given {
@@ -63,6 +65,7 @@ func parse(args []string) (command, error) {
 			value = args[i]
 		}
 		i++
+
 		switch {
 		case name == "C":
 			if from != 1 {
@@ -80,10 +83,12 @@ func parse(args []string) (command, error) {
 		}
 		c.before = append(c.before, args[from:i]...)
 	}
+
 	c.after = args[i:]
 	for _, a := range c.after {
 		more := len(c.pkgs) == 0 || (strings.HasSuffix(a, ".go") && strings.HasSuffix(c.pkgs[0], ".go"))
-		if strings.HasPrefix(a, "-") || (c.verb == "run" && !more) { // the remaining arguments are for the program or test that is run
+		// The remaining arguments are for the program or test that is run.
+		if strings.HasPrefix(a, "-") || (c.verb == "run" && !more) {
 			break
 		}
 		c.pkgs = append(c.pkgs, a)

@@ -27,7 +27,7 @@ type listed struct {
 	Module                                 *module
 	Error                                  *struct{ Err string }
 
-	Path, GoVersion string // of a listed module; empty for a package
+	Path, GoVersion string // Path and GoVersion describe a listed module. They are empty for a package.
 }
 
 type module struct {
@@ -57,9 +57,11 @@ type loader struct {
 	replace map[string]string // maps each file that the caller's own -overlay replaces to its replacement
 	fset    *token.FileSet
 	info    *types.Info
-	linked  bool // whether the program can import package hook from the module interlok-ha, and so needs no copy of it
+	// linked is true if the program can import package hook from the module interlok-ha, and so needs no copy of it.
+	linked bool
 
-	substitutes map[string]substitute // by the path of each changed or copied file; nil without -cover
+	// substitutes has an entry for the path of each changed or copied file. It is nil without -cover.
+	substitutes map[string]substitute
 }
 
 // load returns the packages of the main module. Each package comes after those that it imports.
@@ -76,16 +78,19 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		}
 		args = append(args, hookPath) // list package hook too, to find out whether the program can import it
 	}
+
 	all, err := l.goList(ctx, args...)
 	if err != nil {
 		return nil, err
 	}
+
 	usesProfiler := slices.ContainsFunc(all, func(p *listed) bool { return p.ImportPath == profilerPath })
 	if usesProfiler && !slices.Contains(args, hookPath) {
 		// The go command cannot list files and a package together. An error only means that a copy is needed.
 		hook, _ := l.goList(ctx, "-json=ImportPath,Dir,Error", "--", hookPath)
 		l.linked = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
 	}
+
 	var own []*source
 	var outside []string // packages that the main module imports from other modules and the standard library
 	byPath := map[string]*source{}
@@ -100,6 +105,7 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		own = append(own, s)
 		byPath[p.ImportPath] = s
 	}
+
 	for _, s := range own {
 		for _, path := range s.Imports {
 			if byPath[path] == nil && path != "C" && path != "unsafe" && !slices.Contains(outside, path) {
@@ -107,10 +113,12 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 			}
 		}
 	}
+
 	exports, err := l.exportFiles(ctx, outside)
 	if err != nil {
 		return nil, err
 	}
+
 	imp := &sourceImporter{own: byPath, other: importer.ForCompiler(l.fset, "gc", func(path string) (io.ReadCloser, error) {
 		if exports[path] == "" {
 			return nil, fmt.Errorf("cannot import package %s: go list reported no compiled file for it", path)
@@ -153,6 +161,7 @@ func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) 
 	cmd := exec.CommandContext(ctx, l.cfg.Go, l.cmd.listArgs(args...)...)
 	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)
 	cmd.Env = l.cfg.Environ
+
 	out, err := cmd.Output()
 	if e, ok := errors.AsType[*exec.ExitError](err); ok && ctx.Err() == nil && len(e.Stderr) > 0 {
 		return nil, errors.New(strings.ReplaceAll(strings.TrimSpace(string(e.Stderr)), "\t", "  "))
@@ -160,6 +169,7 @@ func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) 
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
+
 	var all []*listed
 	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
 		p := new(listed)
@@ -190,6 +200,7 @@ func (l *loader) check(s *source, imp types.Importer) {
 		trees = append(trees, tree)
 		s.files = append(s.files, &file{name: name, text: text, ast: tree})
 	}
+
 	cfg := types.Config{Importer: imp, Error: func(error) {}, FakeImportC: true, IgnoreFuncBodies: true}
 	s.types, _ = cfg.Check(s.ImportPath, l.fset, trees, l.info)
 }

@@ -55,12 +55,14 @@ func rewriteForCover(
 func newRewriter(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) *rewriter {
 	r := &rewriter{fset: fset, file: f}
 	r.insert(f.ast.Name.End(), fmt.Sprintf("; import %shook %q", prefix, hook))
+
 	mark := crc32.ChecksumIEEE([]byte(f.name)) // makes the inserted names different in each file of a package
 	for i, p := range points {
 		step := fmt.Sprintf("%s%d_%08x", prefix, i, mark)
 		fmt.Fprintf(&r.tail, "\nvar %s = %shook.New(%q, %q, %t)\n", step, prefix, p.Kind, p.Name, p.Fenced)
 		r.weave(p, step)
 	}
+
 	if mainDecl != nil {
 		r.prepend(mainDecl, " defer "+prefix+"hook.Flush();")
 	}
@@ -81,6 +83,7 @@ func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
 func (r *rewriter) weave(p *Point, step string) {
 	d := p.decl
 	params := r.ensureNames(d.Type.Params, "p", p.ctx, p.message)
+
 	result := ""
 	end := "nil"
 	if p.failsWithLast {
@@ -88,6 +91,7 @@ func (r *rewriter) weave(p *Point, step string) {
 		result = r.ensureNames(d.Type.Results, "r", last)[last]
 		end = "&" + result
 	}
+
 	id := "nil"
 	ctx := "nil"
 	before := "_, " + prefix + "s := "
@@ -98,6 +102,7 @@ func (r *rewriter) weave(p *Point, step string) {
 		ctx = params[p.ctx]
 		before = ctx + ", " + prefix + "s := "
 	}
+
 	line := fmt.Sprintf(" %s%s.Begin(%s, %s); defer %ss.End(%s);", before, step, ctx, id, prefix, end)
 	if p.Fenced {
 		line += fmt.Sprintf(" if %s = %ss.Refused(); %s != nil { return };", result, prefix, result)
@@ -121,6 +126,7 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 			all = append(all, name)
 			r.insert(f.Type.Pos(), name+" ")
 		}
+
 		if !list.Opening.IsValid() {
 			f := list.List[0]
 			r.ins[len(r.ins)-1].text = "(" + r.ins[len(r.ins)-1].text
@@ -128,6 +134,7 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 		}
 		return all
 	}
+
 	for _, f := range list.List {
 		for _, id := range f.Names {
 			name := id.Name
@@ -148,6 +155,7 @@ func (r *rewriter) text() []byte {
 	columns := !bytes.Contains(r.file.text, []byte("//line ")) && !bytes.Contains(r.file.text, []byte("/*line "))
 	slices.SortStableFunc(r.ins, func(a, b insertion) int { return a.at - b.at })
 	tf := r.fset.File(r.file.ast.Package)
+
 	var b bytes.Buffer
 	from := 0
 	name := r.file.name
@@ -164,6 +172,7 @@ func (r *rewriter) text() []byte {
 			name = "" // an empty name means the file of the previous comment
 		}
 	}
+
 	b.Write(r.file.text[from:])
 	b.WriteString(r.tail.String())
 	return b.Bytes()

@@ -8,9 +8,9 @@ import (
 	"unicode/utf8"
 )
 
-// Text escapes each character that could move the cursor, begin a line or change the direction of writing.
-// For example, ESC becomes \u001b. The characters listed in keep are left alone. A JSON string keeps its
-// meaning, because JSON has the same \u escapes.
+// Text escapes each character that could move the cursor, begin a line or change the direction of writing. For example,
+// ESC becomes \u001b. The characters listed in keep are left alone. A JSON string keeps its meaning, because JSON has
+// the same \u escapes.
 func Text(text, keep string) string {
 	var b strings.Builder
 	for len(text) > 0 {

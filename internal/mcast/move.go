@@ -20,6 +20,7 @@ const (
 func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 	tick := time.NewTicker(c.every)
 	defer tick.Stop()
+
 	told := false
 	var elsewhere time.Time // when the route to the group began to use another interface
 	for {
@@ -29,6 +30,7 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 		case <-tick.C:
 		case <-s.look:
 		}
+
 		if other, ok := l.routedElsewhere(s); !ok {
 			elsewhere = time.Time{}
 		} else if elsewhere.IsZero() {
@@ -36,6 +38,7 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 		} else if time.Since(elsewhere) >= c.every/2 { // wait a little before changing the interface, because the renewal of a DHCP lease may remove the route briefly
 			return other
 		}
+
 		_, there, err := s.ifi.network()
 		if err == nil && !there {
 			if to, err = Choose(l.cfg.Group, l.cfg.Port, s.ifi.Name, l.cfg.Never...); err == nil {
@@ -67,7 +70,7 @@ func (l *link) routedElsewhere(s *sockets) (to Interface, ok bool) {
 // network returns the prefix of the interface's address. It returns false if the address is gone, or if the
 // interface was removed or recreated.
 func (i Interface) network() (p netip.Prefix, there bool, err error) {
-	all, err := net.Interfaces() // the time of thisHost grows with the square of their number
+	all, err := net.Interfaces() // This avoids thisHost, whose time grows with the square of the number of interfaces.
 	for _, ifi := range all {
 		if ifi.Index == i.Index && ifi.Name == i.Name {
 			p, there = cardOf(ifi, nil).network(i.Addr)
@@ -86,6 +89,7 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 			if err := c.use(l, next); err != nil {
 				return err
 			}
+
 			msg := "The network interface has another address; going on with it"
 			if to.Name != s.ifi.Name {
 				msg = "The route to the group leads to another network interface; going on with that one"
@@ -93,14 +97,19 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 			l.cfg.Log.Warn().Str("interface", to.Name).Stringer("address", next.local).Stringer("before", s.local).Msg(msg)
 			return nil
 		}
+
 		if !told {
 			l.cfg.Log.Warn().Err(err).Str("interface", to.Name).Stringer("address", to.Addr).Stringer("before", s.local).
 				Msg("The network interface has another address, which cannot be used; trying again")
 		}
-		if !sleep(ctx, lookPause) { // try again soon, because a new IPv6 address is usable only after a check for duplicates
+
+		// Try again soon, because a new IPv6 address is usable only after a check for duplicates.
+		if !sleep(ctx, lookPause) {
 			return nil
 		}
-		for _, name := range []string{to.Name, l.cfg.Interface} { // try the same interface first, and then any other that the configuration allows
+
+		// Try the same interface first, and then any other that the configuration allows.
+		for _, name := range []string{to.Name, l.cfg.Interface} {
 			if now, err := Choose(l.cfg.Group, l.cfg.Port, name, l.cfg.Never...); err == nil {
 				to = now
 				break

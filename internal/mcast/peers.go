@@ -25,6 +25,7 @@ func (h host) towards(peers []netip.AddrPort, usual netip.Addr) (Interface, bool
 			}
 		}
 	}
+
 	if len(listed) == 0 {
 		listed = routed
 	}
@@ -83,14 +84,16 @@ func (c *Conn) claim(a netip.Addr) {
 	if len(c.links) == 0 || !c.links[0].forPeers {
 		return
 	}
+
 	l := c.links[0]
 	c.usual.Store(&a)
 	if s := l.now.Load(); s != nil && s.ifi.Addr == a && l.now.CompareAndSwap(s, nil) {
 		_ = s.close()
 	}
+
 	select {
 	case c.claimed <- struct{}{}:
-	default: // the link to the peers is already asked to look
+	default: // The link to the peers already has a pending signal.
 	}
 }
 
@@ -100,6 +103,7 @@ func (c *Conn) openForPeers(l *link) error {
 	if !wanted {
 		return nil
 	}
+
 	s := &sockets{ifi: ifi, rest: &rest{}, look: make(chan struct{}, 1)}
 	if err := s.openUnicast(l.cfg, l.cfg.Port); err != nil {
 		return err
@@ -113,6 +117,7 @@ func (c *Conn) openForPeers(l *link) error {
 func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 	tick := time.NewTicker(c.every)
 	defer tick.Stop()
+
 	var gone time.Time // when the address was first missed
 	for {
 		select {
@@ -122,6 +127,7 @@ func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 		case <-s.look:
 		case <-c.claimed:
 		}
+
 		ifi, wanted := c.wantedForPeers(l)
 		_, there, err := s.ifi.network()
 		switch {

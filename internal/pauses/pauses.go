@@ -9,8 +9,8 @@ type Gap struct {
 	Since  time.Duration // the time of the last contact, on CLOCK_BOOTTIME
 	Length time.Duration // the time until the next contact; 0 if there was no gap
 
-	Stalled     time.Duration // for how much of the gap this process was not run
-	StalledPeer string        // the name of a peer that then reported that it had not been run, or ""
+	Stalled     time.Duration // Stalled is the part of the gap during which this process did not run.
+	StalledPeer string        // StalledPeer is the name of a peer that then reported that it had not run, or "".
 }
 
 // WasPaused reports whether this process was held up for long enough to explain the gap.

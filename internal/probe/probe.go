@@ -1,5 +1,5 @@
-// Package probe has the datagrams by which `interlok-ha doctor` examines the instances of a cluster, and they
-// examine its machine in return. Start with [Reach], [Ask] and [Responder]. No datagram changes anything.
+// Package probe has the datagrams by which `interlok-ha doctor` examines the instances of a cluster, and by which they
+// examine the doctor's machine in return. Start with [Reach], [Ask] and [Responder]. No datagram changes anything.
 //
 //	 0   4  "ILHP"
 //	 4   1  kind: p = ping, P = its answer, q = query, Q = its answer, K = other key, L = not listed
@@ -47,7 +47,7 @@ type Outcome string
 // The values of [Outcome].
 const (
 	Answered Outcome = "answered" // something listens
-	Refused  Outcome = "refused"  // the host says that nothing listens, so the way is open
+	Refused  Outcome = "refused"  // the host reports that nothing listens, so no firewall is in the way
 	Silent   Outcome = "silent"   // a firewall drops the packets, or the host is off or has no route
 )
 
@@ -94,10 +94,12 @@ func Pong(b []byte) []byte {
 func Reach(ctx context.Context, own netip.Addr, heartbeat, cache netip.AddrPort) (p Ports) {
 	ctx, cancel := context.WithTimeout(ctx, reachTime)
 	defer cancel()
+
 	ping := func(to netip.AddrPort) Outcome {
 		_, err := exchange(ctx, own, to, newHeader(kindPing), pingEvery)
 		return outcomeOf(err)
 	}
+
 	var wg sync.WaitGroup
 	if heartbeat.Port() != 0 {
 		wg.Go(func() { p.Heartbeat = ping(heartbeat) })
@@ -131,11 +133,13 @@ func exchange(ctx context.Context, own netip.Addr, to netip.AddrPort, b []byte, 
 		return nil, err
 	}
 	defer conn.Close()
+
 	buf := make([]byte, maxSize)
 	for ctx.Err() == nil {
 		if _, err := conn.Write(b); err != nil {
 			return nil, err
 		}
+
 		_ = conn.SetReadDeadline(time.Now().Add(resend)) // this fails only if the socket is closed
 		n, err := conn.Read(buf)
 		if timeout, ok := errors.AsType[net.Error](err); err != nil && (!ok || !timeout.Timeout()) {

@@ -17,20 +17,22 @@ import (
 // Query names the ports at which the instance should try to reach the machine that sends the query.
 type Query struct {
 	Port      uint16 `json:"port"`
-	CachePort uint16 `json:"cachePort"` // 0: not known
+	CachePort uint16 `json:"cachePort"` // CachePort is 0 if it is not known.
 }
 
 // Report is what an instance answers to a query.
 type Report struct {
 	Name     string            `json:"name"`
 	Version  string            `json:"version"`
-	Settings map[string]string `json:"settings"` // those that have to be the same on all instances
-	Cache    netip.AddrPort    `json:"cache"`    // address that its cache announces
-	Chosen   bool              `json:"chosen"`   // whether its settings name that address
-	Own      netip.Addr        `json:"own"`      // address of its heartbeats, as it sees it
-	Back     Ports             `json:"back"`     // how it reached the machine that sent the query
-	Time     time.Time         `json:"time"`     // its clock when it sent the report
-	Founded  bool              `json:"founded"`  // whether it knows of a term; it says so only with a cluster id
+	Settings map[string]string `json:"settings"` // Settings has the settings that have to be the same on all instances.
+	Cache    netip.AddrPort    `json:"cache"`    // Cache is the address that the instance's cache announces.
+	Chosen   bool              `json:"chosen"`   // Chosen is true if the instance's settings name that address.
+	// Own is the address of the instance's heartbeats, as the instance sees it.
+	Own  netip.Addr `json:"own"`
+	Back Ports      `json:"back"` // Back says how the instance reached the machine that sent the query.
+	Time time.Time  `json:"time"` // Time is the instance's clock when it sent the report.
+	// Founded is true if the instance knows of a term. It is set only if the instance has a cluster id.
+	Founded bool `json:"founded"`
 }
 
 // The errors of [Ask] for an instance that does not report.
@@ -79,6 +81,7 @@ func (keys Keys) open(b []byte, v any) error {
 func Ask(ctx context.Context, own netip.Addr, to netip.AddrPort, keys Keys, q Query) (r Report, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*reachTime) // a query of another doctor may have to end first
 	defer cancel()
+
 	b, err := exchange(ctx, own, to, keys.seal(newHeader(kindQuery), q), queryEvery)
 	switch {
 	case err != nil:
@@ -95,7 +98,7 @@ func Ask(ctx context.Context, own netip.Addr, to netip.AddrPort, keys Keys, q Qu
 type Responder struct {
 	Keys   func() Keys
 	Listed func(netip.Addr) bool // whether an address is that of a configured peer
-	Report func() Report         // Back and Time are added
+	Report func() Report         // Report returns the report, to which the Responder adds Back and Time.
 
 	busy sync.Map // addresses whose query is being answered
 }

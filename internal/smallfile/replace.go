@@ -16,6 +16,7 @@ func Replace(name string, content []byte) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.Write(content)
 	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(part, name)
@@ -24,6 +25,7 @@ func Replace(name string, content []byte) error {
 		_ = os.Remove(part)
 		return err
 	}
+
 	if runtime.GOOS == "windows" { // it refuses to sync a directory
 		return nil
 	}

@@ -25,11 +25,13 @@ var (
 
 // Read reads a regular file. It also returns the file's mode and owner.
 func Read(name string) ([]byte, fs.FileInfo, error) {
-	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0) // without O_NONBLOCK, opening a pipe would wait for a writer
+	// Without O_NONBLOCK, opening a pipe would wait for a writer.
+	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, nil, err // the error already contains the operation and the file's name
 	}
 	defer f.Close() //nolint:errcheck // only read
+
 	info, err := f.Stat()
 	switch {
 	case err != nil:
@@ -39,6 +41,7 @@ func Read(name string) ([]byte, fs.FileInfo, error) {
 	case !info.Mode().IsRegular():
 		return nil, nil, fmt.Errorf("read %s: %w", name, ErrNotRegular)
 	}
+
 	b, err := io.ReadAll(io.LimitReader(f, Max+1))
 	if err != nil {
 		return nil, nil, err

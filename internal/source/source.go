@@ -29,10 +29,12 @@ func prefersSibling(own netip.Addr, to netip.AddrPort) bool {
 	if !own.IsGlobalUnicast() {
 		return false
 	}
+
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(to))
 	if err != nil {
 		return false
 	}
+
 	chosen := conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap()
 	_ = conn.Close()
 	return chosen != own && shareNetwork(own, chosen)

@@ -32,7 +32,7 @@ type Member struct {
 	Replaces heartbeat.Machine `json:"replaces,omitzero"`
 }
 
-// Removal is a member that an operator has declared gone. Its field Seen is when that was.
+// Removal is a member that an operator has declared gone. Its field Seen is the time of the removal.
 type Removal struct {
 	Member
 	Final bool              `json:"final"`
@@ -88,6 +88,7 @@ func (l List) Merge(other List) (sum List) {
 			sum.Removals = append(sum.Removals, r)
 		}
 	}
+
 	members := slices.Concat(l.Members, other.Members)
 	slices.SortStableFunc(members, func(a, b Member) int { return b.Seen.Compare(a.Seen) })
 	for _, m := range members {
@@ -102,6 +103,7 @@ func (l List) Merge(other List) (sum List) {
 			sum.Members = append(sum.Members, m)
 		}
 	}
+
 	slices.SortFunc(sum.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), slices.Compare(a.ID.Node[:], b.ID.Node[:]))
 	})
@@ -151,6 +153,7 @@ func (l List) Digest() uint32 {
 	for _, r := range l.Removals {
 		lines = append(lines, fmt.Sprint(r.ID, r.Final, r.List))
 	}
+
 	slices.Sort(lines)
 	h := fnv.New32a()
 	_, _ = fmt.Fprint(h, lines) // writing to a hash cannot fail

@@ -10,8 +10,8 @@ import (
 )
 
 // Root may set a machine up for an instance that another user will run, who could not enter root's directories. So if
-// that user is not known, init and join leave only a file in the folder of all clusters. Its first line has the
-// instance's name, and the second says "founder" on the machine of init.
+// that user is not known, init and join leave only a file, the reservation, in the folder of all clusters. Its first
+// line has the instance's name, and the second says "founder" on the machine of init.
 
 const founderWord = "founder"
 
@@ -40,8 +40,8 @@ func Reserved(dir string) (name string, founds bool) {
 	return name, rest == founderWord
 }
 
-// Redeem moves the permit of a reservation into dir. One that cannot be removed is void, because it would outlast the
-// state. After an error the first election needs all machines.
+// Redeem moves the permit to found the cluster from a reservation into dir. A reservation that cannot be removed is
+// ignored, because it would outlast the state. After an error the first election needs all machines.
 func Redeem(dir string) {
 	if name, founds := Reserved(dir); name != "" && os.Remove(reservation(dir)) == nil && founds {
 		_ = smallfile.Replace(Founder(dir), nil)

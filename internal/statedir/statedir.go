@@ -42,6 +42,7 @@ func Label(dir, name string) {
 			_ = os.Remove(filepath.Join(filepath.Dir(dir), old))
 		}
 	}
+
 	link := filepath.Join(filepath.Dir(dir), name)
 	if to, err := os.Readlink(link); err == nil && to != filepath.Base(dir) && to == filepath.Base(to) {
 		_ = os.Remove(link)

@@ -30,10 +30,12 @@ func Raise(args, environ []string) {
 	if current() != kernelDefault {
 		return
 	}
+
 	path, err := exec.LookPath(args[0])
 	if err != nil || !isThisProgram(path) {
 		return
 	}
+
 	set(raised)
 	if current() == raised { // Without this check, an ignored change would cause an endless loop.
 		_ = syscall.Exec(path, args, environ) // After an error the instance only wakes more often.

@@ -13,7 +13,7 @@ import (
 // JobsFile is the name of the file in the state directory that contains [Jobs].
 const JobsFile = "jobs"
 
-// Jobs lists the jobs of timers that run, and those that were cut off.
+// Jobs lists the jobs of timers that are running, and those that were cut off.
 type Jobs struct {
 	Running []string `json:"running,omitempty"`
 	Cut     []string `json:"cut,omitempty"`

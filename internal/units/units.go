@@ -16,31 +16,39 @@ type Driver interface {
 	// Run starts the units and follows them. It returns an error when one has failed, and nil when all have
 	// ended or ctx ends. It leaves the units as they are. The gate must be open: see workload.Cgroup.
 	Run(ctx context.Context, o Observer) error
+
 	// FinishJobs keeps the timers from starting jobs, and waits until their running jobs have ended, or ctx ends. It
 	// goes on calling Observer.Jobs of the last Run. Unless the term has ended, the timers stay active, also through
 	// Stop, and the next Run starts the jobs that have fallen due meanwhile.
 	FinishJobs(ctx context.Context)
+
 	// EndTerm ends the term that Run has begun. From now on another machine may run the jobs. It does not block.
 	EndTerm()
+
 	// Stop stops units in the reverse order of their start, and waits for that until ctx ends. It returns an
 	// error as long as one is active, or the stop of one has failed and nobody has reset it. With
 	// Leftovers it also returns one while the units could not be started.
 	Stop(ctx context.Context, scope Scope) error
-	// Waited returns for how long the driver has waited in all for systemd to accept its requests, including a pending
-	// one. It does not block.
+
+	// Waited returns the total time for which the driver has waited for systemd to accept its requests, including a
+	// pending one. It does not block.
 	Waited() time.Duration
+
 	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
 	Problems() []string
+
 	// Advice returns what an operator should know about timers and their jobs. It does not block.
 	Advice() []Advice
+
 	// Removed returns the listed units that Run leaves out since `unit remove`. It does not block.
 	Removed() []string
+
 	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
 	Cleanup() []string
 }
 
-// AcceptLimit is the most time that a planned stop gains while systemd has not accepted its requests. It is longer than
-// the 15 s for which polkit can stall.
+// AcceptLimit is the most time by which a planned stop is extended while systemd has not accepted its requests. It is
+// longer than the 15 s for which polkit can stall.
 const AcceptLimit = 20 * time.Second
 
 // Runs remembers when the jobs of timers have run. Its methods do not block.

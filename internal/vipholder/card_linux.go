@@ -18,10 +18,10 @@ import (
 
 // card is the present state of a network interface, with the floating addresses that belong on it.
 type card struct {
-	net.Interface       // only Name is set if err is not nil
-	err           error // why the interface was not found
+	net.Interface       // Only Name is set if err is not nil.
+	err           error // err is the reason why the interface was not found.
 	v4, v6        []vip.Address
-	lacksIPv6     bool // whether IPv6 is turned off on it
+	lacksIPv6     bool // lacksIPv6 is true if IPv6 is turned off on the interface.
 }
 
 // cardsOf looks up the interfaces of floating addresses, each of them once.
@@ -51,6 +51,7 @@ func lookUp(name string) card {
 	if err != nil {
 		return c
 	}
+
 	found := link.Attrs()
 	c.Index = found.Index
 	c.HardwareAddr = found.HardwareAddr
@@ -58,8 +59,10 @@ func lookUp(name string) card {
 	if found.RawFlags&unix.IFF_RUNNING != 0 {
 		c.Flags |= net.FlagRunning
 	}
+
 	isOff, err := c.hasIPv6Setting("disable_ipv6")
-	if errors.Is(err, fs.ErrNotExist) { // the kernel has no IPv6, or the MTU is too small for it, or /proc is hidden
+	// The setting is missing if the kernel has no IPv6, if the MTU is too small for IPv6, or if /proc is hidden.
+	if errors.Is(err, fs.ErrNotExist) {
 		_, hidden := os.Stat("/proc/sys/net/ipv4/conf/" + name)
 		isOff = hidden == nil
 	}

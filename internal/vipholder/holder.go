@@ -2,8 +2,9 @@
 // [New].
 //
 // When the master's lease ends, the [Holder] removes the addresses. If the instance is dead or frozen, its keeper calls
-// [Remove]. For the case that both are, each address has a lifetime, which the master keeps renewing. The kernel then
-// removes the address, at most [Config.Over] after the end of the lease, unless the lease is [Config.Short].
+// [Remove]. In case the keeper is dead or frozen too, each address has a lifetime, which the master keeps renewing. The
+// kernel then removes the address, at most [Config.Over] after the end of the lease, unless the lease is
+// [Config.Short].
 //
 // There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
 // after the machine resumes. And a process that is frozen between its last look at the clock and the system call
@@ -85,16 +86,16 @@ type Holder struct {
 	sys system
 	now func() time.Duration
 
-	mu   sync.Mutex           // is locked while Hold or Release runs
-	hold atomic.Pointer[hold] // nil = there are no addresses to keep
+	mu   sync.Mutex           // mu is locked while Hold or Release runs.
+	hold atomic.Pointer[hold] // hold is nil if there are no addresses to keep.
 
-	found     atomic.Pointer[findings] // the latest result of Watch
-	announces atomic.Bool              // whether an announcement is being sent
-	sets      sync.WaitGroup           // waits for the goroutines that renew and announce
+	found     atomic.Pointer[findings] // found is the latest result of Watch.
+	announces atomic.Bool              // announces is true while an announcement is being sent.
+	sets      sync.WaitGroup           // sets counts the goroutines that renew and announce the addresses.
 
 	// Only the goroutine that renews the addresses uses these fields.
-	expires time.Duration // when the kernel will have removed the addresses, unless they are renewed
-	next    time.Duration // when to inform the machines of the network again
+	expires time.Duration // expires is when the kernel will have removed the addresses, unless they are renewed.
+	next    time.Duration // next is when the addresses are announced again.
 	failing bool
 }
 
@@ -102,7 +103,8 @@ type Holder struct {
 type hold struct {
 	stop     context.CancelFunc // ends the goroutines that Hold has started
 	released <-chan struct{}
-	waiters  chan func() // each is called when the addresses have been set anew, or could not be set
+	// waiters receives functions, each of which is called when the addresses have been set anew, or could not be set.
+	waiters chan func()
 }
 
 // New creates a Holder. It returns an error if this machine cannot have the floating addresses.
@@ -117,12 +119,15 @@ func (h *Holder) Hold() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	if h.hold.Load() != nil {
 		return
 	}
+
 	ctx, stop := context.WithCancel(context.Background())
 	waiters := make(chan func())
 	h.hold.Store(&hold{stop: stop, released: ctx.Done(), waiters: waiters})
+
 	h.expires = 0
 	h.next = 0
 	h.failing = false
@@ -134,13 +139,14 @@ func (h *Holder) keep(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {
 		pause := h.renew(ctx)
-		// If none of this is true, too little time was left to add the addresses, and renew will try again.
+		// If none of these conditions holds, too little time was left to add the addresses, and renew will try again.
 		if h.expires > 0 || h.failing || h.hasExpired() {
 			for _, wake := range waiting {
 				wake()
 			}
 			waiting = nil
 		}
+
 		select {
 		case <-ctx.Done():
 		case <-time.After(pause):
@@ -156,10 +162,12 @@ func (h *Holder) Wait() {
 	if h == nil {
 		return
 	}
+
 	hold := h.hold.Load()
 	if hold == nil {
 		return
 	}
+
 	done := make(chan struct{})
 	select {
 	case hold.waiters <- func() { close(done) }:
@@ -183,6 +191,7 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		}
 		return lookAgain
 	}
+
 	life := (h.cfg.Until() + h.cfg.Over - kernelLate - now).Truncate(time.Second)
 	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
 	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
@@ -193,6 +202,7 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 	if life < minLife { // the lease is about to end
 		return h.untilExpiry(lookAgain)
 	}
+
 	held, err := h.sys.set(h.cfg.Addresses, life, late)
 	if errors.Is(err, errLate) || late() {
 		_ = h.remove()
@@ -205,12 +215,14 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		}
 		return lookAgain
 	}
+
 	h.failing = false
 	h.expires = now + life + kernelLate
 	if now >= h.next {
 		h.announce(held, h.next == 0, func() bool { return ctx.Err() != nil || late() })
 		h.next = now + refresh
 	}
+
 	// The pause counts from the start of this renewal, because the lifetime of the first address does.
 	return h.untilExpiry(max(min(now+life/3, h.next)-h.now(), lookAgain))
 }
@@ -221,12 +233,14 @@ func (h *Holder) announce(held []vip.Address, isFirst bool, late func() bool) {
 	if h.announces.Swap(true) {
 		return
 	}
+
 	h.sets.Go(func() {
 		defer h.announces.Store(false)
 		err := h.sys.announce(held, late)
 		if !isFirst {
 			return
 		}
+
 		for _, a := range held {
 			h.cfg.Log.Info().Stringer("address", a).Msg("Floating address added")
 		}
@@ -249,10 +263,12 @@ func (h *Holder) Release() {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+
 	hold := h.hold.Swap(nil)
 	if hold == nil {
 		return
 	}
+
 	hold.stop()
 	h.sets.Wait()
 	if err := h.remove(); err != nil {

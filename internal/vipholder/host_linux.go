@@ -52,11 +52,13 @@ func CheckPlace(list []vip.Address) error {
 	if err != nil {
 		return fmt.Errorf("cannot list the addresses of this machine: %w", err)
 	}
+
 	for _, c := range cardsOf(list) {
 		if c.err != nil {
 			return c.lookupError()
 		}
 	}
+
 	for _, a := range list {
 		if slices.ContainsFunc(regular, func(o netlink.Addr) bool { return o.IP.Equal(a.Prefix.Addr().AsSlice()) }) {
 			return fmt.Errorf("%v: this machine has that address already as a regular address; remove it from the "+
@@ -86,11 +88,13 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 	cards := cardsOf(list)
 	regular := sync.OnceValues(regularAddresses)
 	var requests []*request
+
 	for _, c := range cards {
 		// A missing interface does not keep the others from serving. If all are missing, the master is of no use.
 		if !c.exists() && (!c.isMissing() || !slices.ContainsFunc(cards, card.exists)) {
 			err = cmp.Or(err, c.lookupError())
 		}
+
 		for _, a := range c.takes() {
 			if h.needsRoute(a) {
 				others, _ := regular() // after an error the list is empty
@@ -103,9 +107,11 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 			requests = append(requests, h.renewal(c, a, life))
 		}
 	}
+
 	if failed := execute(requests, late); failed != nil {
 		return nil, fmt.Errorf("add the floating addresses: %w", failed)
 	}
+
 	routes := map[route]netip.Addr{}
 	for _, r := range requests {
 		switch ip := r.Prefix.Addr(); {
@@ -119,6 +125,7 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 			}
 		}
 	}
+
 	for r, from := range routes {
 		err = cmp.Or(err, r.add(from))
 	}
@@ -179,15 +186,19 @@ func (host) remove(list []vip.Address) (err error) {
 		if !c.exists() && !c.isMissing() {
 			err = cmp.Or(err, c.lookupError())
 		}
-		for _, a := range c.takes() { // the others have gone together with their interface, or with its IPv6
+
+		// The other addresses have gone together with their interface, or with its IPv6.
+		for _, a := range c.takes() {
 			for _, bits := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
 				requests = append(requests, &request{Address: a, index: c.Index, bits: bits})
 			}
 		}
 	}
+
 	if failed := execute(requests, func() bool { return false }); failed != nil {
 		return fmt.Errorf("remove the floating addresses: %w", failed)
 	}
+
 	for _, r := range requests {
 		if r.err != nil && !errors.Is(r.err, unix.EADDRNOTAVAIL) {
 			err = cmp.Or(err, fmt.Errorf("remove %v: %w", r.Address, r.err))

@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
-// This file announces floating addresses to the neighbours on the network, and probes for who has them.
+// This file announces floating addresses to the neighbours on the network, and probes which machine has them.
 
 const (
 	// bufferSize is the limit of a socket's buffers in bytes. They have to hold a packet for each address, and all that
@@ -49,6 +49,7 @@ func openSockets(list []vip.Address) (sockets []*socket, err error) {
 		s.enlargeBuffers()
 		sockets = append(sockets, s)
 	}
+
 	for _, c := range cardsOf(list) {
 		if len(c.HardwareAddr) != 6 { // loopback and tunnels have no neighbours
 			continue
@@ -79,16 +80,19 @@ func (s *socket) open6() error {
 	if err != nil {
 		return err
 	}
+
 	s.PacketConn = conn
 	s.raw, _ = conn.SyscallConn()                       // this never fails for an open socket
 	s.isRouter, _ = s.card.hasIPv6Setting("forwarding") // the kernel's own advertisements follow this setting too
+
 	var filter ipv6.ICMPFilter
 	filter.SetAll(true)
 	filter.Accept(typeSolicitation)
 	filter.Accept(typeAdvertisement)
+
 	_ = s.raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), s.card.Name) })
 	p := ipv6.NewPacketConn(conn)
-	const hopLimit = 255 // neighbours ignore all others
+	const hopLimit = 255 // Neighbours ignore packets with any other hop limit.
 	err = cmp.Or(err, p.SetICMPFilter(&filter), p.SetMulticastHopLimit(hopLimit), p.SetMulticastLoopback(false))
 	if err != nil {
 		_ = conn.Close()
@@ -98,7 +102,7 @@ func (s *socket) open6() error {
 
 func (s *socket) enlargeBuffers() {
 	_ = s.raw.Control(func(fd uintptr) {
-		// The last two exceed the machine's limit, which a user namespace may not do.
+		// The last two options may exceed the machine's limit, but fail in a user namespace.
 		for _, option := range []int{unix.SO_RCVBUF, unix.SO_SNDBUF, unix.SO_RCVBUFFORCE, unix.SO_SNDBUFFORCE} {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, bufferSize)
 		}
@@ -106,7 +110,7 @@ func (s *socket) enlargeBuffers() {
 }
 
 // closeSockets closes sockets in the background. The kernel waits for all processors when it closes a packet socket,
-// and on a busy machine that would delay a renewal or a hand-over.
+// and on a busy machine that would delay a renewal or a handover.
 func closeSockets(sockets []*socket) {
 	go func() {
 		for _, s := range sockets {
@@ -150,6 +154,7 @@ func (s *socket) received(yield func(message) bool) {
 	if s.addresses[0].Prefix.Addr().Is4() {
 		parse = parseARP
 	}
+
 	b := make([]byte, 64)
 	_ = s.raw.Control(func(fd uintptr) {
 		for range maxPackets {
@@ -167,6 +172,7 @@ func (s *socket) received(yield func(message) bool) {
 func (host) announce(list []vip.Address, late func() bool) error {
 	sockets, err := openSockets(list)
 	defer closeSockets(sockets)
+
 	for _, s := range sockets {
 		for _, a := range s.addresses {
 			b, to := s.announcement(a.Prefix.Addr())
@@ -175,7 +181,7 @@ func (host) announce(list []vip.Address, late func() bool) error {
 			}
 			if failed := s.send(b, to); failed != nil {
 				err = cmp.Or(err, fmt.Errorf("announce %v: %w", a, failed))
-				break // the others would fail too, and each might block
+				break // The other packets would fail too, and each might block.
 			}
 		}
 	}
@@ -186,6 +192,7 @@ func (host) probe(list []vip.Address, wait func()) (traffic, error) {
 	t := traffic{answers: map[vip.Address]net.HardwareAddr{}, queries: map[place]bool{}}
 	sockets, err := openSockets(list)
 	defer closeSockets(sockets)
+
 	for _, s := range sockets {
 		for _, a := range s.addresses {
 			if failed := s.send(s.query(a.Prefix.Addr())); failed != nil {
@@ -195,8 +202,10 @@ func (host) probe(list []vip.Address, wait func()) (traffic, error) {
 			t.answers[a] = nil
 		}
 	}
+
 	wait()
 	isOwn := ownHardware()
+
 	for _, s := range sockets {
 		owners := map[netip.Addr]net.HardwareAddr{}
 		for m := range s.received {
@@ -207,6 +216,7 @@ func (host) probe(list []vip.Address, wait func()) (traffic, error) {
 				owners[m.about] = m.from
 			}
 		}
+
 		for _, a := range s.addresses {
 			if mac := owners[a.Prefix.Addr()]; mac != nil {
 				t.answers[a] = mac

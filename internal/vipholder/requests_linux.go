@@ -23,11 +23,11 @@ const batchSize = 32
 // request adds, renews or removes an address.
 type request struct {
 	vip.Address
-	index int           // of the interface
-	bits  int           // the prefix length with which the kernel stores the address
-	flags uint32        // a set of unix.IFA_F_…
-	life  time.Duration // 0 removes the address
-	err   error         // the kernel's answer
+	index int           // index is the index of the interface.
+	bits  int           // bits is the prefix length with which the kernel stores the address.
+	flags uint32        // flags is a set of unix.IFA_F_….
+	life  time.Duration // life is the lifetime of the address. With 0 the request removes the address.
+	err   error         // err is the kernel's answer.
 }
 
 // marshal returns the request as a message of rtnetlink(7). The kernel answers it only with an error.
@@ -35,11 +35,13 @@ func (r *request) marshal(sequence int) []byte {
 	ip := r.Prefix.Addr()
 	m := nl.NewNetlinkRequest(unix.RTM_DELADDR, 0)
 	m.Seq = uint32(sequence)
+
 	header := nl.NewIfAddrmsg(familyOf(ip))
 	header.Index, header.Prefixlen = uint32(r.index), uint8(r.bits)
 	m.AddData(header)
 	m.AddData(nl.NewRtAttr(unix.IFA_LOCAL, ip.AsSlice()))
 	m.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, ip.AsSlice()))
+
 	if r.life > 0 {
 		m.Type = unix.RTM_NEWADDR
 		m.Flags = m.Flags | unix.NLM_F_CREATE | unix.NLM_F_REPLACE
@@ -67,11 +69,13 @@ func execute(requests []*request, late func() bool) error {
 		return err
 	}
 	defer unix.Close(fd)
+
 	for batch := range slices.Chunk(requests, batchSize) {
 		var b []byte
 		for i, r := range batch {
 			b = append(b, r.marshal(i)...)
 		}
+
 		if late() {
 			return errLate
 		}
@@ -85,7 +89,8 @@ func execute(requests []*request, late func() bool) error {
 	return nil
 }
 
-// readErrors reads the answers to a batch. They are all there, because the kernel works while the batch is being sent.
+// readErrors reads the answers to a batch. They have all arrived, because the kernel processes the batch while it is
+// being sent.
 func readErrors(fd int, batch []*request) error {
 	b := make([]byte, 1024)
 	for {
@@ -95,6 +100,7 @@ func readErrors(fd int, batch []*request) error {
 		} else if err != nil {
 			return err
 		}
+
 		answers, err := syscall.ParseNetlinkMessage(b[:n])
 		if err != nil {
 			return err

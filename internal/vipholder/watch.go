@@ -19,8 +19,8 @@ const (
 	roundTime = 2 * time.Second
 	// roundSize is how many addresses have their turn in one round. It limits the broadcasts that a long list causes.
 	roundSize = 100
-	// rivalRounds is how many probes in a row have to agree before a rival is reported, or no longer. A packet can be
-	// lost, and a former master that wakes has the address for a moment.
+	// rivalRounds is how many probes in a row have to agree before a rival is reported, or its report ends. A packet
+	// can be lost, and a former master that wakes has the address for a moment.
 	rivalRounds = 2
 	// silentRounds is how many probes in a row have to go unanswered before an address counts as silent.
 	silentRounds = 3
@@ -68,10 +68,10 @@ func Probe(list []vip.Address) (rivals []Rival, err error) {
 	return rivals, err
 }
 
-// owner says who has to have the addresses. At most one field is set, and none between two masters.
+// owner says which instance has to have the addresses. At most one field is set, and none while there is no master.
 type owner struct {
-	hold *hold  // this instance
-	peer string // another one
+	hold *hold  // hold is set if this instance is the owner.
+	peer string // peer is the name of the owner, if that is another instance.
 }
 
 // owner returns the present owner, and how long ago it was last known to be alive.
@@ -119,6 +119,7 @@ func (h *Holder) Watch(ctx context.Context) error {
 	if h == nil {
 		return nil
 	}
+
 	w := &watcher{}
 	for _, a := range h.cfg.Addresses {
 		w.records = append(w.records, &record{Address: a, answered: map[string]bool{}})
@@ -138,18 +139,21 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 		case <-time.After(d):
 		}
 	}
+
 	before, _ := h.owner()
 	w.follow(before)
 	if before == (owner{}) {
 		wait(roundTime / 2)
 		return
 	}
+
 	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
 	t, _ := h.sys.probe(w.due(), func() { wait(roundTime) })
 	after, age := h.owner()
-	if w.follow(after) || ctx.Err() != nil { // the addresses may have been on their way
+	if w.follow(after) || ctx.Err() != nil { // The addresses may have been moving during the probe.
 		return
 	}
+
 	for _, r := range w.records {
 		switch mac, wasSent := t.answers[r.Address]; {
 		case !wasSent:
@@ -161,6 +165,7 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 				"elsewhere too; check whether another machine or another cluster is configured with it")
 		}
 	}
+
 	if w.owner.hold != nil {
 		w.noteQueries(t.queries)
 	}
@@ -176,9 +181,9 @@ type watcher struct {
 // record is what the probes have shown about one address.
 type record struct {
 	vip.Address
-	doubts   int              // how many of the latest results contradict the fields below
-	rival    net.HardwareAddr // who answers although this instance is master
-	silentAt string           // the master that did not answer; empty if the address is not silent
+	doubts   int              // doubts counts the latest results that contradict the fields below.
+	rival    net.HardwareAddr // rival is the machine that answers although this instance is master.
+	silentAt string           // silentAt is the master that did not answer. It is empty if the address is not silent.
 	// answered has the masters that have answered since this instance started. Each is judged by itself, because only
 	// some machines may share a link with this one.
 	answered map[string]bool
@@ -186,11 +191,13 @@ type record struct {
 
 func (r *record) hasStopped() bool { return r.answered[r.silentAt] }
 
-// follow reports whether the owner has changed, and then discards what only held for the previous one.
+// follow records the present owner, and reports whether it has changed. If so, it discards the results that applied
+// only to the previous owner.
 func (w *watcher) follow(now owner) (changed bool) {
 	if now == w.owner {
 		return false
 	}
+
 	w.owner = now
 	for _, r := range w.records {
 		r.doubts = 0
@@ -221,6 +228,7 @@ func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	if (mac == nil) != (r.rival == nil) && r.doubts < rivalRounds {
 		return false
 	}
+
 	r.doubts = 0
 	r.rival = mac
 	return isNew
@@ -248,6 +256,7 @@ func (w *watcher) noteQueries(queries map[place]bool) {
 			reached[r.Interface] = true
 		}
 	}
+
 	for _, r := range w.records {
 		if reached[r.Interface] {
 			r.silentAt = ""
@@ -261,9 +270,11 @@ func (w *watcher) findings() *findings {
 		if r.rival != nil {
 			f.rivals = append(f.rivals, Rival{Address: r.Address, Hardware: r.rival})
 		}
+
 		if r.silentAt == "" {
 			continue
 		}
+
 		i := slices.IndexFunc(f.silences, func(s Silence) bool {
 			return s.Interface == r.Interface && s.Master == r.silentAt && s.Stopped == r.hasStopped()
 		})

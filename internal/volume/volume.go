@@ -49,8 +49,8 @@ func hasSystemd() bool {
 }
 
 // isScratch reports whether the state was put where nobody expects it to last: into the folder of dev, or among the
-// temporary files, as demo, hatest and other tests do. A default that falls back to those does not count, and neither
-// does an overlay that is only mounted among them.
+// temporary files, as demo, hatest and other tests do. A default path among the temporary files does not count, and
+// neither does an overlay that is only mounted among them.
 func isScratch(s *config.Settings) bool {
 	if s.Shown("failover.state.dir").Origin == "default" {
 		return false

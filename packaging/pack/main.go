@@ -1,5 +1,5 @@
-// Command pack makes a deb and an rpm, as the file that it is given says, and puts them into
-// the folder above.
+// Command pack builds a deb and an rpm from the configuration file in its argument, and puts them into the parent
+// folder.
 package main
 
 import (
@@ -26,6 +26,7 @@ func pack(config, kind string) error {
 	if err != nil {
 		return fmt.Errorf("read %s: %w", config, err)
 	}
+
 	info, err := c.Get(kind)
 	if err != nil {
 		return err
@@ -34,6 +35,7 @@ func pack(config, kind string) error {
 	if err != nil {
 		return err
 	}
+
 	info = nfpm.WithDefaults(info)
 	info.Target = filepath.Join("..", p.ConventionalFileName(info))
 	f, err := os.Create(info.Target)

@@ -39,6 +39,7 @@ func Function(ctx context.Context, name string, words ...string) (context.Contex
 	if len(words) > 0 && words[0] != "" {
 		name = words[0]
 	}
+
 	kind, fenced := Service, len(words) > 1 && slices.Contains(words[1:], "fence")
 	if fenced {
 		kind = Producer
@@ -48,6 +49,7 @@ func Function(ctx context.Context, name string, words ...string) (context.Contex
 			kind = k
 		}
 	}
+
 	return sharedStep(kind, name, fenced).Begin(ctx, nil)
 }
 
@@ -57,6 +59,7 @@ func idOf(message any) string {
 	if !v.IsValid() {
 		return ""
 	}
+
 	for _, word := range []string{"ID", "Id", "GetID", "GetId", "MessageID", "UniqueID", "GetUniqueID", "UUID"} {
 		if m := v.MethodByName(word); m.IsValid() && m.Type().NumIn() == 0 && m.Type().NumOut() == 1 {
 			if text, ok := plain(m.Call(nil)[0]); ok {

@@ -39,6 +39,7 @@ func boundTo(ctx context.Context) *boundProfiler {
 	if p == nil || (b != nil && b.p == p) {
 		return b
 	}
+
 	known, ok := delivering.Load(p)
 	if !ok {
 		known, _ = delivering.LoadOrStore(p, &boundProfiler{p: p})
@@ -51,11 +52,13 @@ func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Sp
 	if b == nil {
 		return ctx, nil
 	}
+
 	ctx, span := b.step(s).Begin(ctx, messageID(id))
 	sp := new(Span)
 	if s.fenced && ctx.Err() != nil {
 		sp.refused = context.Cause(ctx)
 	}
+
 	sp.other = func(err *error, how string) {
 		if how != "" {
 			e := errors.New(how)
@@ -70,6 +73,7 @@ func (b *boundProfiler) step(s *Step) *profiler.Step {
 	if made, ok := b.steps.Load(s); ok {
 		return made.(*profiler.Step)
 	}
+
 	var opts []profiler.StepOption
 	if s.fenced {
 		opts = append(opts, profiler.Fence())

@@ -70,6 +70,7 @@ func cover(plan string, args []string, outList string, inputs []string) error {
 	if err != nil {
 		return err
 	}
+
 	originals := slices.Clone(inputs)
 	for i, name := range originals {
 		if s, ok := substitutes[name]; ok {
@@ -79,10 +80,11 @@ func cover(plan string, args []string, outList string, inputs []string) error {
 	if err := command(args).Run(); err != nil {
 		return err
 	}
+
 	if text, err = os.ReadFile(outList); err != nil {
 		return err
 	}
-	outputs := strings.Split(string(text), "\n")[1:] // the first one has the counters
+	outputs := strings.Split(string(text), "\n")[1:] // The first output has the counters.
 	for i, name := range originals {
 		if s, ok := substitutes[name]; ok {
 			if err := s.finish(outputs[i]); err != nil {
