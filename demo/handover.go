@@ -53,8 +53,11 @@ func (h *HandOver) add(o HandOver) {
 func (h *handOver) count() HandOver {
 	c := HandOver{InFlight: len(h.found), Untold: len(h.untold())}
 	for id, inDoubt := range h.found {
-		switch o, done := h.done[id]; {
-		case !done:
+		o, done := h.done[id]
+		if !done {
+			continue
+		}
+		switch {
 		case skipsAll(o):
 			c.Closed++
 		case len(inDoubt) == 0:
@@ -95,7 +98,9 @@ func (h *handOver) complete() bool {
 
 // describe says what the new master has done with an order that it found in flight.
 func (h *handOver) describe(id string) string {
-	switch o, inDoubt := h.done[id], h.found[id]; {
+	o := h.done[id]
+	inDoubt := h.found[id]
+	switch {
 	case skipsAll(o):
 		return "the charge and the shipment are both skipped"
 	case o.Charge == "" && slices.Contains(inDoubt, shop.Ship):

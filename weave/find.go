@@ -240,7 +240,9 @@ func directive(d *ast.FuncDecl) (words []string, at token.Pos, ok bool) {
 		if c.Text == "//profiler:skip" {
 			return nil, c.Pos(), true
 		}
-		if rest, found := strings.CutPrefix(c.Text, "//profiler:step"); found && (rest == "" || rest[0] == ' ' || rest[0] == '\t') {
+		rest, found := strings.CutPrefix(c.Text, "//profiler:step")
+		endsWord := rest == "" || rest[0] == ' ' || rest[0] == '\t'
+		if found && endsWord {
 			words = strings.Fields(rest)
 			if len(words) == 0 {
 				words = []string{""} // the directive contains no name, so the step gets its name later
@@ -361,8 +363,7 @@ func text(t types.Type, expr string) string {
 	}
 
 	obj, _, _ := types.LookupFieldOrMethod(t, false, nil, "String")
-	if m, ok := obj.(*types.Func); ok && m.Signature().Params().Len() == 0 && m.Signature().Results().Len() == 1 &&
-		types.Identical(m.Signature().Results().At(0).Type(), types.Typ[types.String]) {
+	if m, ok := obj.(*types.Func); ok && returnsOnlyString(m.Signature()) {
 		return expr + ".String()"
 	}
 
@@ -370,6 +371,14 @@ func text(t types.Type, expr string) string {
 		return prefix + "hook.Number(" + expr + ")"
 	}
 	return ""
+}
+
+// returnsOnlyString reports whether a function has the type func() string.
+func returnsOnlyString(sig *types.Signature) bool {
+	if sig.Params().Len() != 0 || sig.Results().Len() != 1 {
+		return false
+	}
+	return types.Identical(sig.Results().At(0).Type(), types.Typ[types.String])
 }
 
 func imports(f *ast.File, path string) bool {

@@ -45,7 +45,8 @@ func parse(args []string) (command, error) {
 	}
 	c := command{verb: args[0]}
 	if !slices.Contains(verbs, c.verb) {
-		return command{}, fmt.Errorf("weave cannot add hooks with go %s; it supports these go commands: %s", c.verb, strings.Join(verbs, ", "))
+		return command{}, fmt.Errorf("weave cannot add hooks with go %s; it supports these go commands: %s",
+			c.verb, strings.Join(verbs, ", "))
 	}
 
 	i := 1
@@ -56,8 +57,7 @@ func parse(args []string) (command, error) {
 		}
 
 		from := i
-		takes := name == "C" || name == "overlay" || slices.Contains(buildValueFlags, name) || slices.Contains(otherValueFlags, name)
-		if takes && !given {
+		if takesValue(name) && !given {
 			if i+1 == len(args) {
 				return command{}, fmt.Errorf("the flag -%s of go %s needs a value", name, c.verb)
 			}
@@ -94,6 +94,14 @@ func parse(args []string) (command, error) {
 		c.pkgs = append(c.pkgs, a)
 	}
 	return c, nil
+}
+
+// takesValue reports whether a flag of the go command is followed by a value.
+func takesValue(flag string) bool {
+	if flag == "C" || flag == "overlay" {
+		return true
+	}
+	return slices.Contains(buildValueFlags, flag) || slices.Contains(otherValueFlags, flag)
 }
 
 // argsWithOverlay returns the go command's arguments with -overlay set to the given file. It turns off vet

@@ -108,7 +108,8 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 
 	for _, s := range own {
 		for _, path := range s.Imports {
-			if byPath[path] == nil && path != "C" && path != "unsafe" && !slices.Contains(outside, path) {
+			isBuiltIn := path == "C" || path == "unsafe"
+			if byPath[path] == nil && !isBuiltIn && !slices.Contains(outside, path) {
 				outside = append(outside, path)
 			}
 		}
@@ -119,12 +120,13 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		return nil, err
 	}
 
-	imp := &sourceImporter{own: byPath, other: importer.ForCompiler(l.fset, "gc", func(path string) (io.ReadCloser, error) {
+	openExport := func(path string) (io.ReadCloser, error) {
 		if exports[path] == "" {
 			return nil, fmt.Errorf("cannot import package %s: go list reported no compiled file for it", path)
 		}
 		return os.Open(exports[path])
-	})}
+	}
+	imp := &sourceImporter{own: byPath, other: importer.ForCompiler(l.fset, "gc", openExport)}
 	for _, s := range own {
 		l.check(s, imp)
 	}
@@ -134,10 +136,15 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
 // hook, nor package profiler, nor a package below profiler.
 func isOwn(p *listed) bool {
-	if (p.Module == nil && p.ImportPath != "command-line-arguments") || (p.Module != nil && !p.Module.Main) {
+	if p.Module == nil && p.ImportPath != "command-line-arguments" {
 		return false
 	}
-	return p.ImportPath != hookPath && p.ImportPath != profilerPath && !strings.HasPrefix(p.ImportPath, profilerPath+"/")
+	if p.Module != nil && !p.Module.Main {
+		return false
+	}
+
+	isProfiler := p.ImportPath == profilerPath || strings.HasPrefix(p.ImportPath, profilerPath+"/")
+	return p.ImportPath != hookPath && !isProfiler
 }
 
 // exportFiles compiles the packages and their dependencies, and maps each import path to the file with its

@@ -20,7 +20,8 @@ func Text(text, keep string) string {
 			b.WriteString(c)
 		case r == utf8.RuneError && n == 1:
 			fmt.Fprintf(&b, `\x%02x`, c)
-		case r <= 0xffff && !unicode.IsPrint(r): // characters above this limit are letters and emoji that this version of Go may not know yet
+		case r <= 0xffff && !unicode.IsPrint(r):
+			// The limit spares letters and emoji that this version of Go may not know yet.
 			fmt.Fprintf(&b, `\u%04x`, r)
 		default:
 			b.WriteString(c)

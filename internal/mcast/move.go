@@ -35,7 +35,7 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 			elsewhere = time.Time{}
 		} else if elsewhere.IsZero() {
 			elsewhere = time.Now()
-		} else if time.Since(elsewhere) >= c.every/2 { // wait a little before changing the interface, because the renewal of a DHCP lease may remove the route briefly
+		} else if time.Since(elsewhere) >= c.every/2 { // the renewal of a DHCP lease may remove the route briefly
 			return other
 		}
 
@@ -94,12 +94,14 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 			if to.Name != s.ifi.Name {
 				msg = "The route to the group leads to another network interface; going on with that one"
 			}
-			l.cfg.Log.Warn().Str("interface", to.Name).Stringer("address", next.local).Stringer("before", s.local).Msg(msg)
+			l.cfg.Log.Warn().Str("interface", to.Name).
+				Stringer("address", next.local).Stringer("before", s.local).Msg(msg)
 			return nil
 		}
 
 		if !told {
-			l.cfg.Log.Warn().Err(err).Str("interface", to.Name).Stringer("address", to.Addr).Stringer("before", s.local).
+			l.cfg.Log.Warn().Err(err).Str("interface", to.Name).
+				Stringer("address", to.Addr).Stringer("before", s.local).
 				Msg("The network interface has another address, which cannot be used; trying again")
 		}
 

@@ -106,21 +106,32 @@ type Responder struct {
 // Handle answers a datagram if it is a probe, and reports whether it is one. It does not block, and does not keep
 // b. The goroutine that answers a query ends within a few seconds.
 func (r *Responder) Handle(b []byte, from netip.Addr, send func([]byte)) bool {
-	var q Query
-	switch kind := kindOf(b); {
-	case kind == 0:
+	kind := kindOf(b)
+	if kind == 0 {
 		return false
-	case Pong(b) != nil:
-		send(Pong(b))
-	case kind != kindQuery:
-	case r.Keys().open(b, &q) != nil:
+	}
+	if pong := Pong(b); pong != nil {
+		send(pong)
+		return true
+	}
+	if kind != kindQuery {
+		return true
+	}
+
+	var q Query
+	if err := r.Keys().open(b, &q); err != nil {
 		send(answerTo(b, kindOtherKey))
-	case !r.Listed(from): // otherwise a recorded query with a forged source could direct probes at any host
+		return true
+	}
+
+	// Without this check, a recorded query with a forged source could direct probes at any host.
+	if !r.Listed(from) {
 		send(answerTo(b, kindNotListed))
-	default:
-		if _, busy := r.busy.LoadOrStore(from, true); !busy {
-			go r.answer(bytes.Clone(b), from, q, send)
-		}
+		return true
+	}
+
+	if _, busy := r.busy.LoadOrStore(from, true); !busy {
+		go r.answer(bytes.Clone(b), from, q, send)
 	}
 	return true
 }

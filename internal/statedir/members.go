@@ -66,7 +66,9 @@ func (l List) Write(dir string) error {
 // ends reports whether the removal takes m off the list. A machine that is seen again stays off only if it has the
 // very directory that was removed for good.
 func (r Removal) ends(m Member) bool {
-	return (r.Final && r.ID == m.ID) || (r.ID.Node == m.ID.Node && !m.Seen.After(r.Seen))
+	isGoneForGood := r.Final && r.ID == m.ID
+	isNotSeenSince := r.ID.Node == m.ID.Node && !m.Seen.After(r.Seen)
+	return isGoneForGood || isNotSeenSince
 }
 
 // isSameMachine reports whether two entries describe one machine. A renamed machine that loses its state has a new id.
@@ -92,9 +94,11 @@ func (l List) Merge(other List) (sum List) {
 	members := slices.Concat(l.Members, other.Members)
 	slices.SortStableFunc(members, func(a, b Member) int { return b.Seen.Compare(a.Seen) })
 	for _, m := range members {
-		ended := slices.ContainsFunc(sum.Removals, func(r Removal) bool { return r.ends(m) })
+		if slices.ContainsFunc(sum.Removals, func(r Removal) bool { return r.ends(m) }) {
+			continue
+		}
+
 		switch i := slices.IndexFunc(sum.Members, m.isSameMachine); {
-		case ended:
 		case i >= 0 && sum.Members[i].ID != m.ID:
 			sum.Members[i].Replaces = cmp.Or(sum.Members[i].Replaces, m.ID)
 		case i >= 0:
@@ -116,7 +120,8 @@ func (l List) Observe(present []Member) List {
 	var seen List
 	for _, m := range present {
 		if old, known := l.Find(m.ID); known {
-			m.Version, m.Seen = cmp.Or(m.Version, old.Version), later(m.Seen, old.Seen)
+			m.Version = cmp.Or(m.Version, old.Version)
+			m.Seen = later(m.Seen, old.Seen)
 		}
 		for _, r := range l.Removals {
 			if r.ID.Node == m.ID.Node {

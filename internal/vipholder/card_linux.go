@@ -29,7 +29,8 @@ func cardsOf(list []vip.Address) (cards []card) {
 	for _, a := range list {
 		i := slices.IndexFunc(cards, func(c card) bool { return c.Name == a.Interface })
 		if i < 0 {
-			i, cards = len(cards), append(cards, lookUp(a.Interface))
+			i = len(cards)
+			cards = append(cards, lookUp(a.Interface))
 		}
 		if c := &cards[i]; a.Prefix.Addr().Is4() {
 			c.v4 = append(c.v4, a)

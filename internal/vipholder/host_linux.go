@@ -114,15 +114,17 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 
 	routes := map[route]netip.Addr{}
 	for _, r := range requests {
-		switch ip := r.Prefix.Addr(); {
-		case r.life == 0:
-		case r.err != nil:
+		if r.life == 0 { // a removal
+			continue
+		}
+		if r.err != nil {
 			err = cmp.Or(err, fmt.Errorf("add %v: %w", r.Address, r.err))
-		default:
-			held = append(held, r.Address)
-			if ip.Is4() && h.needsRoute(r.Address) {
-				routes[route{r.index, r.Prefix.Masked()}] = ip
-			}
+			continue
+		}
+
+		held = append(held, r.Address)
+		if ip := r.Prefix.Addr(); ip.Is4() && h.needsRoute(r.Address) {
+			routes[route{r.index, r.Prefix.Masked()}] = ip
 		}
 	}
 

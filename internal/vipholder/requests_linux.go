@@ -37,14 +37,15 @@ func (r *request) marshal(sequence int) []byte {
 	m.Seq = uint32(sequence)
 
 	header := nl.NewIfAddrmsg(familyOf(ip))
-	header.Index, header.Prefixlen = uint32(r.index), uint8(r.bits)
+	header.Index = uint32(r.index)
+	header.Prefixlen = uint8(r.bits)
 	m.AddData(header)
 	m.AddData(nl.NewRtAttr(unix.IFA_LOCAL, ip.AsSlice()))
 	m.AddData(nl.NewRtAttr(unix.IFA_ADDRESS, ip.AsSlice()))
 
 	if r.life > 0 {
 		m.Type = unix.RTM_NEWADDR
-		m.Flags = m.Flags | unix.NLM_F_CREATE | unix.NLM_F_REPLACE
+		m.Flags |= unix.NLM_F_CREATE | unix.NLM_F_REPLACE
 		// Set only the valid lifetime, after which the kernel removes the address. The preferred lifetime stays
 		// 0, so that the machine does not use the address as the source of its own connections.
 		lifetimes := nl.IfaCacheInfo{IfaCacheinfo: unix.IfaCacheinfo{Valid: uint32(r.life / time.Second)}}

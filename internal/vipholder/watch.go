@@ -155,12 +155,20 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 	}
 
 	for _, r := range w.records {
-		switch mac, wasSent := t.answers[r.Address]; {
-		case !wasSent:
-		case mac == nil && age > roundTime: // the master may have died before the query, and its lease may be long
-		case w.owner.hold == nil:
+		mac, wasSent := t.answers[r.Address]
+		if !wasSent {
+			continue
+		}
+		if mac == nil && age > roundTime { // the master may have died before the query, and its lease may be long
+			continue
+		}
+		if w.owner.hold == nil {
 			r.noteAsSlave(w.owner.peer, mac != nil)
-		case r.noteAsMaster(mac):
+			continue
+		}
+
+		isNewRival := r.noteAsMaster(mac)
+		if isNewRival {
 			h.cfg.Log.Error().Stringer("address", r.Address).Stringer("by", mac).Msg("The floating address is in use " +
 				"elsewhere too; check whether another machine or another cluster is configured with it")
 		}
@@ -238,8 +246,10 @@ func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 func (r *record) noteAsSlave(master string, hasAnswered bool) {
 	switch {
 	case hasAnswered:
-		r.doubts, r.silentAt, r.answered[master] = 0, "", true
-	case r.silentAt != "":
+		r.doubts = 0
+		r.silentAt = ""
+		r.answered[master] = true
+	case r.silentAt != "": // The silence is already recorded.
 	case r.doubts+1 < silentRounds:
 		r.doubts++
 	default:

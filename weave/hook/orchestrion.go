@@ -40,7 +40,8 @@ func Function(ctx context.Context, name string, words ...string) (context.Contex
 		name = words[0]
 	}
 
-	kind, fenced := Service, len(words) > 1 && slices.Contains(words[1:], "fence")
+	kind := Service
+	fenced := len(words) > 1 && slices.Contains(words[1:], "fence")
 	if fenced {
 		kind = Producer
 	}
