@@ -67,7 +67,8 @@ func (s Services) answer(ctx context.Context, c net.Conn) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	var mu sync.Mutex // guards out
-	in, out := gob.NewDecoder(c), gob.NewEncoder(c)
+	in := gob.NewDecoder(c)
+	out := gob.NewEncoder(c)
 	calls := map[string]call{}
 	if d := (&sourceDesk{ctx, s}); s.Source != nil {
 		calls["Source.Attach"], calls["Source.Leave"] = callOf(d.Attach), callOf(d.Leave)

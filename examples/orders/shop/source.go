@@ -93,7 +93,8 @@ func (s *Source) Take(ctx context.Context, token string) (o Order, ok bool, err 
 		switch {
 		case err != nil || ctx.Err() != nil:
 		case len(s.again) > 0:
-			n, s.again = s.again[0], s.again[1:]
+			n = s.again[0]
+			s.again = s.again[1:]
 		case s.handed < s.made:
 			s.handed++
 			n = s.handed

@@ -46,7 +46,8 @@ func main() {
 	go func() { log.Fatal(http.ListenAndServe(os.Args[1], http.HandlerFunc(webhook))) }()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err := flow.Run(ctx, checkout)
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		log.Fatal(err)
 	}
 }
