@@ -3,8 +3,9 @@
 //
 //	gocron -key key -peers 192.0.2.1,192.0.2.2,192.0.2.3
 //
-// Each instance has a scheduler, and each job goes through Cluster.Do. An elector that asks Cluster.Master is not
-// enough: a hand-over does not wait for a job that it has started, so that job can overlap with the next master's.
+// Each instance has a scheduler, and each job goes through Cluster.Do. An elector that calls Cluster.Master is not
+// enough: a handover does not wait for a job that the elector has allowed, so that job can overlap with the next
+// master's.
 //
 // A job that falls due while there is no master is left out.
 package main
@@ -29,8 +30,10 @@ func main() {
 	key := flag.String("key", "key", "file with the key of the cluster")
 	peers := flag.String("peers", "", "the three machines, with commas between them; not needed with multicast")
 	flag.Parse()
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	c, err := ha.Join(ctx, ha.Config{
 		Cluster: "reports",
 		Quorum:  2,
@@ -52,11 +55,13 @@ func schedule(c *ha.Cluster, due gocron.JobDefinition, job func(context.Context)
 	if err != nil {
 		return err
 	}
+
 	task := gocron.NewTask(func(ctx context.Context) {
 		if err := c.Do(ctx, job); err != nil && !errors.Is(err, ha.ErrNotMaster) {
 			log.Print("the job has failed: ", err)
 		}
 	})
+
 	if _, err = s.NewJob(due, task, gocron.WithSingletonMode(gocron.LimitModeReschedule)); err == nil {
 		s.Start()
 		<-c.Done()

@@ -29,16 +29,19 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
+
 	s := shop{ids: make(chan string), log: log.New(os.Stdout, "", 0)}
 	go func() {
 		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 			s.ids <- lines.Text()
 		}
 	}()
+
 	c, err := ha.Join(ctx, ha.Config{Cluster: "library", Lease: time.Second, Set: os.Args[1:], Work: s.work})
 	if err != nil {
 		log.Fatal(err)
 	}
+
 	<-c.Done()
 	if err := c.Close(); err != nil {
 		log.Fatal(err)
@@ -54,9 +57,11 @@ type shop struct {
 // work runs while this instance is master.
 func (s shop) work(ctx context.Context, m *instance.Master) error {
 	orders := m.Profiler().Workflow("orders")
+
 	var resuming sync.WaitGroup
 	defer resuming.Wait()
-	resuming.Go(func() { _ = orders.Resume(ctx, s.handle) }) // what has failed, or a former master has left
+	resuming.Go(func() { _ = orders.Resume(ctx, s.handle) }) // retries failed and inherited orders
+
 	for {
 		select {
 		case id := <-s.ids:
@@ -73,11 +78,13 @@ func (s shop) handle(ctx context.Context) (err error) {
 	if _, err := profiler.Effect(ctx, "charge", "", s.charge); err != nil {
 		return err
 	}
+
 	defer func() {
 		if profiler.IsPermanent(err) {
 			err = errors.Join(err, profiler.Undo(undoCtx, "refund", "", s.refund))
 		}
 	}()
+
 	_, err = profiler.Effect(ctx, "ship", "", s.ship)
 	return err
 }

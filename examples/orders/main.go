@@ -65,16 +65,19 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		sets = append(sets, v)
 		return nil
 	})
+
 	if err := f.Parse(args); err != nil {
 		return err
 	}
 	if *name == "" {
 		return errors.New("each instance needs a -name of its own")
 	}
+
 	cfg := ha.Config{Name: *name, Set: sets, Log: slog.New(slog.DiscardHandler)}
 	if *verbose {
 		cfg.Log = slog.New(slog.NewTextHandler(stderr, nil))
 	}
+
 	cfg.Work = func(ctx context.Context, m *instance.Master) (err error) {
 		fmt.Fprintf(stdout, "%s is master, epoch %d, and finds %s in flight\n",
 			*name, m.Epoch(), messages(len(m.InFlight())))
@@ -86,11 +89,13 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 				fmt.Fprintf(stdout, "%s: the work failed: %v\n", *name, err)
 			}
 		}()
+
 		market, err := shop.Dial(*from, *to)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = market.Close() }()
+
 		w := shop.Work{Orders: m.Profiler().Workflow("orders"), Market: market, Instance: *name, Token: m.Token()}
 		w.Done = func(o shop.Outcome) {
 			if o.Charge != shop.Taken || o.Shipment != shop.Taken {
@@ -100,6 +105,7 @@ func work(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		}
 		return w.Run(ctx)
 	}
+
 	fmt.Fprintf(stdout, "%s takes part, process %d\n", *name, os.Getpid())
 	cluster, err := ha.Join(ctx, cfg)
 	if err != nil {
@@ -127,6 +133,7 @@ func source(ctx context.Context, args []string, stdout, stderr io.Writer) error 
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+
 	s := shop.NewSource()
 	go func() {
 		tick := time.NewTicker(*every)
@@ -140,15 +147,18 @@ func source(ctx context.Context, args []string, stdout, stderr io.Writer) error 
 			}
 		}
 	}()
+
 	l, err := shop.Listen(*addr)
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(stdout, "the source hands out orders on %s\n", l.Addr())
 	err = shop.Serve(ctx, l, shop.Services{Source: s, Attached: func(a shop.Attachment) error {
 		fmt.Fprintf(stdout, "%s attaches; %d orders are not acknowledged\n", a.Instance, len(s.Open()))
 		return nil
 	}})
+
 	made, handed := s.Count()
 	fmt.Fprintf(stdout, "%d orders made, %d handed out, %d of them not acknowledged\n", made, handed, len(s.Open()))
 	return err
@@ -162,15 +172,18 @@ func sink(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err := f.Parse(args); err != nil {
 		return err
 	}
+
 	l, err := shop.Listen(*addr)
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(stdout, "the sink takes charges and shipments on %s\n", l.Addr())
+
 	start := time.Now()
 	s := shop.NewSink(func() time.Duration { return time.Since(start) })
 	served := make(chan error, 1)
 	go func() { served <- shop.Serve(ctx, l, shop.Services{Sink: s, Latency: 40 * time.Millisecond}) }()
+
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for last := ""; ; {

@@ -50,13 +50,16 @@ func main() {
 	key := flag.String("key", "key", "file with the key of the cluster")
 	peers := flag.String("peers", "", "the three machines, with commas between them; not needed with multicast")
 	flag.Parse()
+
 	options, err := redis.ParseURL(*url)
 	if err != nil {
 		log.Fatal("-redis: ", err)
 	}
 	db = redis.NewClient(options)
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+
 	c, err := ha.Join(ctx, ha.Config{
 		Cluster:   "shop",
 		Quorum:    2,
@@ -78,6 +81,7 @@ func main() {
 func consume(ctx context.Context, _ *instance.Master) error {
 	conn := redis.NewClient(db.Options())
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the context alone would not end a blocking read
+
 	for ctx.Err() == nil {
 		if err := forward(ctx, conn); err != nil && ctx.Err() == nil {
 			log.Print("the orders wait: ", err)
@@ -108,6 +112,7 @@ func forward(ctx context.Context, conn *redis.Client) error {
 	if err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {
 		return err
 	}
+
 	for _, from := range []string{"0", ">"} {
 		streams, err := conn.XReadGroup(ctx, &redis.XReadGroupArgs{
 			Group: "shop", Consumer: "master", Streams: []string{"orders", from}, Count: 100, Block: time.Second,
@@ -117,6 +122,7 @@ func forward(ctx context.Context, conn *redis.Client) error {
 		} else if err != nil {
 			return err
 		}
+
 		for _, entry := range streams[0].Messages {
 			if err := accept(ctx, conn, entry); err != nil {
 				return err

@@ -15,10 +15,12 @@ func main() {
 	n := flag.Int("n", 5, "take `ORDERS` orders")
 	bad := flag.Int("panic", 0, "the `ORDER` that nobody is prepared for")
 	flag.Parse()
+
 	flow := &orders.Flow{
 		Services: []orders.Service{orders.Validate{Bad: *bad}, &orders.Enrich{Country: "NO"}, orders.Limited[*orders.Order]{Most: 100}},
 		Producer: &sink.Printer{To: os.Stdout},
 	}
+
 	ctx := context.Background()
 	for i := range *n {
 		o := &orders.Order{ID: fmt.Sprintf("order-%d", i+1), Number: i + 1, Amount: 30 * (i + 1)}

@@ -68,6 +68,7 @@ func retry(ctx context.Context, handle func(context.Context, order) error, o ord
 		if duplicate, ok := errors.AsType[*profiler.DuplicateError](err); err == nil || (ok && duplicate.Done) {
 			return
 		}
+
 		log.Print(err)
 		select {
 		case <-ctx.Done():

@@ -18,6 +18,7 @@ func Audit(books []Entry) Ledger {
 		if e.Verdict == Stale {
 			continue
 		}
+
 		if e.Token < highest {
 			l.Old = append(l.Old, e)
 		}

@@ -36,6 +36,7 @@ func (c *Client) Attach(a Attachment) error {
 	if err := c.sink.Call("Sink.See", a.Token, &stale); err != nil {
 		return fmt.Errorf("cannot send the fencing token to the sink: %w", err)
 	}
+
 	if !stale {
 		if err := c.source.Call("Source.Attach", a, &stale); err != nil {
 			return fmt.Errorf("cannot register with the order source: %w", err)
@@ -63,6 +64,7 @@ func (c *Client) Take(ctx context.Context, token string) (o Order, ok bool, err 
 	case <-ctx.Done():
 		return o, false, nil
 	}
+
 	if call.Error != nil {
 		return o, false, fmt.Errorf("cannot fetch an order: %w", call.Error)
 	}
@@ -88,6 +90,7 @@ func (c *Client) Write(ctx context.Context, w Write) (v Verdict, err error) {
 	if err := ctx.Err(); err != nil {
 		return "", err
 	}
+
 	if err := c.sink.Call("Sink.Write", w, &v); err != nil {
 		return "", fmt.Errorf("cannot %s order %s: %w", w.Effect, w.ID, err)
 	}

@@ -42,8 +42,10 @@ func network(addr string) string {
 func Serve(ctx context.Context, l net.Listener, s Services) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+
 	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
 	defer stop()
+
 	for {
 		c, err := l.Accept()
 		if ctx.Err() != nil {
@@ -52,6 +54,7 @@ func Serve(ctx context.Context, l net.Listener, s Services) error {
 		if err != nil {
 			return err
 		}
+
 		wg.Go(func() {
 			stop := context.AfterFunc(ctx, func() { _ = c.Close() })
 			defer stop()
@@ -66,9 +69,11 @@ func (s Services) answer(ctx context.Context, c net.Conn) {
 	defer func() { _ = c.Close() }()
 	var running sync.WaitGroup
 	defer running.Wait()
+
 	var mu sync.Mutex // guards out
 	in := gob.NewDecoder(c)
 	out := gob.NewEncoder(c)
+
 	calls := map[string]call{}
 	if d := (&sourceDesk{ctx, s}); s.Source != nil {
 		calls["Source.Attach"], calls["Source.Leave"] = callOf(d.Attach), callOf(d.Leave)
@@ -77,21 +82,25 @@ func (s Services) answer(ctx context.Context, c net.Conn) {
 	if d := (&sinkDesk{ctx, s}); s.Sink != nil {
 		calls["Sink.See"], calls["Sink.Write"] = callOf(d.See), callOf(d.Write)
 	}
+
 	for {
 		var r rpc.Request
 		if in.Decode(&r) != nil || calls[r.ServiceMethod] == nil {
 			return
 		}
+
 		run, err := calls[r.ServiceMethod](in)
 		if err != nil {
 			return
 		}
+
 		running.Go(func() {
 			reply, err := run()
 			head := rpc.Response{ServiceMethod: r.ServiceMethod, Seq: r.Seq}
 			if err != nil {
 				head.Error = err.Error()
 			}
+
 			mu.Lock()
 			defer mu.Unlock()
 			if out.Encode(head) != nil || out.Encode(reply) != nil {

@@ -43,7 +43,7 @@ type Sink struct {
 	highest string     // greatest token seen; tokens compare as strings
 	keys    map[string]bool
 	shipped map[string]bool
-	prefix  int // see UpTo
+	prefix  int // prefix is the result of UpTo.
 	books   []Entry
 }
 
@@ -56,6 +56,7 @@ func NewSink(now func() time.Duration) *Sink {
 func (s *Sink) Write(w Write) Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	e := Entry{Write: w, Verdict: Taken, At: s.now()}
 	switch {
 	case s.admit(w.Token) != nil:
@@ -71,6 +72,7 @@ func (s *Sink) Write(w Write) Verdict {
 			s.prefix++
 		}
 	}
+
 	s.books = append(s.books, e)
 	return e.Verdict
 }

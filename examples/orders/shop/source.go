@@ -75,6 +75,7 @@ func (s *Source) Attach(token string) (again int, err error) {
 	if err := s.admit(token); err != nil {
 		return 0, err
 	}
+
 	s.again = s.again[:0]
 	for n := range s.open {
 		s.again = append(s.again, n)
@@ -102,6 +103,7 @@ func (s *Source) Take(ctx context.Context, token string) (o Order, ok bool, err 
 		}
 		changed := s.changed
 		s.mu.Unlock()
+
 		if err != nil || n > 0 {
 			return Order{Number: n}, n > 0, err
 		}
@@ -120,6 +122,7 @@ func (s *Source) Ack(token string, number int) error {
 	if err := s.admit(token); err != nil {
 		return err
 	}
+
 	delete(s.open, number)
 	if i, ok := slices.BinarySearch(s.again, number); ok {
 		s.again = slices.Delete(s.again, i, i+1)
@@ -138,6 +141,7 @@ func (s *Source) Count() (made, handed int) {
 func (s *Source) Open() []int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	list := make([]int, 0, len(s.open))
 	for n := range s.open {
 		list = append(list, n)

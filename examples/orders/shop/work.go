@@ -51,9 +51,11 @@ func (w *Work) Run(ctx context.Context) error {
 		return ignoreDemotion(ctx, err)
 	}
 	defer func() { _ = w.Market.Leave(a) }() // if this fails, the next master can still attach
+
 	if w.Attached != nil {
 		w.Attached()
 	}
+
 	workers, working := errgroup.WithContext(ctx)
 	for range cmp.Or(w.Workers, 4) {
 		workers.Go(func() error { return w.consume(working) })
@@ -89,6 +91,7 @@ func (w *Work) deliver(ctx context.Context, o Order) error {
 		case errors.Is(err, ErrStale), errors.Is(err, rpc.ErrShutdown):
 			return err
 		}
+
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
@@ -106,6 +109,7 @@ func (w *Work) handle(ctx context.Context, o Order, out *Outcome) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = profiler.Effect(ctx, Ship, "", func(ctx context.Context, key string) (_ any, err error) {
 		out.Shipment, err = w.Market.Write(ctx, Write{ID: o.ID(), Effect: Ship, Key: key, Token: w.Token})
 		return nil, err

@@ -41,6 +41,7 @@ func main() {
 	if err := approval.Submit(context.Background(), "1", 3); err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err := flow.Run(ctx, approval)
 	stop()

@@ -44,6 +44,7 @@ func main() {
 		log.Fatal(err)
 	}
 	go func() { log.Fatal(http.ListenAndServe(os.Args[1], http.HandlerFunc(webhook))) }()
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err := flow.Run(ctx, checkout)
 	stop()

@@ -35,6 +35,7 @@ func main() {
 	if err := fanout.Submit(context.Background(), "1", []string{"a", "b", "c"}); err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err := flow.Run(ctx, fanout)
 	stop()

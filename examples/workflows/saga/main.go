@@ -20,7 +20,8 @@ var saga = flow.Define("saga", func(ctx context.Context, city string) (string, e
 			return do(ctx, "book hotel", flow.ReturnExhausted(), flow.Attempts(3))
 		},
 	)
-	if err != nil { // after ErrSuspended no step runs; a booking without an answer may have been made
+	// Undo both, because a booking without an answer may have been made. After ErrSuspended no step runs.
+	if err != nil {
 		err = errors.Join(err, do(ctx, "undo hotel", flow.Compensation()), do(ctx, "undo flight", flow.Compensation()))
 	}
 	return city, err
@@ -40,6 +41,7 @@ func main() {
 	if err := saga.Submit(context.Background(), "1", "Rome"); err != nil {
 		log.Fatal(err)
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	err := flow.Run(ctx, saga)
 	stop()
