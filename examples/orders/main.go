@@ -45,11 +45,15 @@ func main() {
 }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
-	verbs := map[string]func(context.Context, []string, io.Writer, io.Writer) error{"source": source, "sink": sink, "work": work}
-	if len(args) == 0 || verbs[args[0]] == nil {
+	subcommands := map[string]func(context.Context, []string, io.Writer, io.Writer) error{
+		"source": source,
+		"sink":   sink,
+		"work":   work,
+	}
+	if len(args) == 0 || subcommands[args[0]] == nil {
 		return errors.New("the first argument must be source, sink or work")
 	}
-	return verbs[args[0]](ctx, args[1:], stdout, stderr)
+	return subcommands[args[0]](ctx, args[1:], stdout, stderr)
 }
 
 // work joins the cluster, and processes orders while this instance is master.

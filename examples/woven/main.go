@@ -17,7 +17,11 @@ func main() {
 	flag.Parse()
 
 	flow := &orders.Flow{
-		Services: []orders.Service{orders.Validate{Bad: *bad}, &orders.Enrich{Country: "NO"}, orders.Limited[*orders.Order]{Most: 100}},
+		Services: []orders.Service{
+			orders.Validate{Bad: *bad},
+			&orders.Enrich{Country: "NO"},
+			orders.Limited[*orders.Order]{Most: 100},
+		},
 		Producer: &sink.Printer{To: os.Stdout},
 	}
 

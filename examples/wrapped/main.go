@@ -65,7 +65,8 @@ func callCarrier(ctx context.Context, o order) error {
 func retry(ctx context.Context, handle func(context.Context, order) error, o order) {
 	for ctx.Err() == nil {
 		err := handle(ctx, o)
-		if duplicate, ok := errors.AsType[*profiler.DuplicateError](err); err == nil || (ok && duplicate.Done) {
+		duplicate, isDuplicate := errors.AsType[*profiler.DuplicateError](err)
+		if err == nil || (isDuplicate && duplicate.Done) {
 			return
 		}
 

@@ -23,11 +23,14 @@ func Audit(books []Entry) Ledger {
 			l.Old = append(l.Old, e)
 		}
 		highest = max(highest, e.Token)
-		switch {
-		case e.Verdict != Taken:
-		case e.Effect == Charge:
+
+		if e.Verdict != Taken {
+			continue
+		}
+		switch e.Effect {
+		case Charge:
 			l.Charged[e.ID]++
-		case e.Effect == Ship:
+		case Ship:
 			l.Shipped[e.ID]++
 		}
 	}

@@ -76,11 +76,14 @@ func (s Services) answer(ctx context.Context, c net.Conn) {
 
 	calls := map[string]call{}
 	if d := (&sourceDesk{ctx, s}); s.Source != nil {
-		calls["Source.Attach"], calls["Source.Leave"] = callOf(d.Attach), callOf(d.Leave)
-		calls["Source.Take"], calls["Source.Ack"] = callOf(d.Take), callOf(d.Ack)
+		calls["Source.Attach"] = callOf(d.Attach)
+		calls["Source.Leave"] = callOf(d.Leave)
+		calls["Source.Take"] = callOf(d.Take)
+		calls["Source.Ack"] = callOf(d.Ack)
 	}
 	if d := (&sinkDesk{ctx, s}); s.Sink != nil {
-		calls["Sink.See"], calls["Sink.Write"] = callOf(d.See), callOf(d.Write)
+		calls["Sink.See"] = callOf(d.See)
+		calls["Sink.Write"] = callOf(d.Write)
 	}
 
 	for {

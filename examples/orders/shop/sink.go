@@ -107,13 +107,13 @@ func (s *Sink) Around(token string) (last, first time.Duration, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.books {
-		switch {
-		case e.Verdict == Stale:
-		case e.Token >= token:
-			return last, e.At, true
-		default:
-			last = e.At
+		if e.Verdict == Stale {
+			continue
 		}
+		if e.Token >= token {
+			return last, e.At, true
+		}
+		last = e.At
 	}
 	return last, 0, false
 }

@@ -92,7 +92,7 @@ func (s *Source) Take(ctx context.Context, token string) (o Order, ok bool, err 
 		err := s.admit(token)
 		n := 0
 		switch {
-		case err != nil || ctx.Err() != nil:
+		case err != nil || ctx.Err() != nil: // No order is handed out.
 		case len(s.again) > 0:
 			n = s.again[0]
 			s.again = s.again[1:]

@@ -19,7 +19,9 @@ var approval = flow.Define("approval", func(ctx context.Context, seconds int) (s
 	if _, err := do(ctx, "ask"); err != nil {
 		return "", err
 	}
-	switch yes, err := approved.Receive(ctx, time.Duration(seconds)*time.Second); {
+
+	yes, err := approved.Receive(ctx, time.Duration(seconds)*time.Second)
+	switch {
 	case errors.Is(err, flow.ErrTimeout):
 		return do(ctx, "escalate")
 	case err != nil:
