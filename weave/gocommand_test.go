@@ -20,7 +20,7 @@ func TestParse(t *testing.T) {
 	} {
 		c, err := parse(strings.Fields(tt.args))
 		if err != nil {
-			t.Errorf("%s: %v", tt.args, err)
+			t.Errorf("parse(%q) failed: %v", tt.args, err)
 			continue
 		}
 		if got := strings.Join(c.listArgs()[2:], " "); got != tt.list {

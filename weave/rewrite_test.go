@@ -157,7 +157,7 @@ func TestNothingWritten(t *testing.T) {
 		return err
 	})
 	if err != nil || len(names) != 3 {
-		t.Errorf("%q, %v", names, err)
+		t.Errorf("the folder has %q, %v, want 3 paths", names, err)
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	if err != nil || "-- go.mod --\n"+string(b) != goMod {

@@ -56,7 +56,8 @@ func TestAsk(t *testing.T) {
 		to := serve(t, responder(tt.there, tt.listed))
 		r, err := Ask(t.Context(), netip.Addr{}, to, tt.here, Query{Port: own.Port()})
 		if !errors.Is(err, tt.want) || err == nil && (r.Name != "b" || r.Back != Ports{Heartbeat: Answered}) {
-			t.Errorf("%s: %+v, %v", name, r, err)
+			t.Errorf("%s: Ask() = %+v, %v, want the error %v, or without one a report of b that has reached this port",
+				name, r, err, tt.want)
 		}
 	}
 }

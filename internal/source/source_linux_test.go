@@ -23,7 +23,7 @@ func TestOwnAddressReplacesOnlyASibling(t *testing.T) {
 		ip addr add 192.0.2.3/24 dev c1 metric 9; ip addr add 203.0.113.1/24 dev c1
 		ip addr add 2001:db8::1/128 dev c0 nodad; ip addr add 2001:db8::5054:ff:fe00:1/64 dev c0 nodad`
 	if out, err := exec.Command("sh", "-ec", setUp).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("cannot set up the interfaces: %v: %s", err, out)
 	}
 	for _, tt := range []struct{ name, own, to, want string }{
 		{"a second address", "192.0.2.2", "192.0.2.9", "192.0.2.2"},
@@ -38,7 +38,7 @@ func TestOwnAddressReplacesOnlyASibling(t *testing.T) {
 		own, _ := netip.ParseAddr(tt.own)
 		conn, err := Dial(t.Context(), net.Dialer{}, "udp", own, netip.AddrPortFrom(netip.MustParseAddr(tt.to), 9))
 		if err != nil {
-			t.Fatalf("%s: %v", tt.name, err)
+			t.Fatalf("%s: Dial failed: %v", tt.name, err)
 		}
 		if got := conn.LocalAddr().(*net.UDPAddr).IP.String(); got != tt.want {
 			t.Errorf("%s: the source is %s, want %s", tt.name, got, tt.want)

@@ -38,7 +38,7 @@ func TestRemovalLasts(t *testing.T) {
 		"a member is installed anew":      {before.Observe(member('c', 3, 200)), 1},
 	} {
 		if len(tt.list.Members) != tt.want {
-			t.Errorf("%s: %+v", name, tt.list)
+			t.Errorf("%s: the list = %+v, want %d members", name, tt.list, tt.want)
 		}
 	}
 }

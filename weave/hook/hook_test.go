@@ -91,7 +91,7 @@ func TestOff(t *testing.T) {
 	ctx := t.Context()
 	got, sp := New(Producer, "p", true).Begin(ctx, func() string { t.Error("asked for the id"); return "" })
 	if got != ctx || sp != nil || sp.Refused() != nil {
-		t.Errorf("%v, %v", got, sp)
+		t.Errorf("Begin() = %v, %v, want the same context and no span", got, sp)
 	}
 	sp.End(nil)
 	Flush()
@@ -411,8 +411,10 @@ func TestOrchestrion(t *testing.T) {
 // TestNumber: 0 is no id, or all messages without one would be the same.
 func TestNumber(t *testing.T) {
 	type key int8
-	if got := []string{Number(0), Number(uint64(math.MaxUint64)), Number(key(-128)), Number(17)}; !slices.Equal(got, []string{"", "18446744073709551615", "-128", "17"}) {
-		t.Errorf("%q", got)
+	got := []string{Number(0), Number(uint64(math.MaxUint64)), Number(key(-128)), Number(17)}
+	want := []string{"", "18446744073709551615", "-128", "17"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the ids = %q, want %q", got, want)
 	}
 }
 

@@ -26,7 +26,7 @@ func expect(t *testing.T, what any, err error, text string) {
 func TestArgsLineCanBeReadAgain(t *testing.T) {
 	command := []string{"/bin/echo", `a 'b' "c" \d \\ \' $HOME %n ` + "`e`", "", ";", "ü"}
 	if got, ok := parseArgsLine(argsLine(command)); !ok || !slices.Equal(got, command) {
-		t.Errorf("%q, %v", got, ok)
+		t.Errorf("the parsed command = %q, %v, want %q, true", got, ok, command)
 	}
 	for _, line := range []string{`ARGS="--set failover.name=a -- x"`, `ARGS="-- x \"a b\""`, `ARGS="-- x a'b c'"`} {
 		if got, ok := parseArgsLine(line); ok {
@@ -79,7 +79,7 @@ func TestServiceOf(t *testing.T) {
 		"/srv/web/bootstrap.properties":             "",
 	} {
 		if got := ServiceOf(file); got != want && runtime.GOOS == "linux" {
-			t.Errorf("%s: %q", file, got)
+			t.Errorf("ServiceOf(%q) = %q, want %q", file, got, want)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestRulesAreForTheActiveFirewall(t *testing.T) {
 		here := findFilter(false, tt.ufw, func(command ...string) string { return tt.outputs[command[0]] })
 		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here).Commands
 		if len(got) != tt.rules || !strings.HasPrefix(got[0], tt.first) {
-			t.Errorf("%+v: %q", tt, got)
+			t.Errorf("with %v the commands = %q, want %d that begin with %q", tt.outputs, got, tt.rules, tt.first)
 		}
 		if all := strings.Join(got, "\n"); strings.Contains(all, "reload") {
 			t.Errorf("a reload discards the rules that are not permanent:\n%s", all)
@@ -160,6 +160,6 @@ func TestNextStepsOfASecondCluster(t *testing.T) {
 	want := []string{`add to /etc/default/interlok-ha-web: ARGS="-- /bin/web"`,
 		"systemctl enable --now interlok-ha@web.service"}
 	if got := m.nextWithPackage(); !slices.Equal(got, want) && runtime.GOOS == "linux" {
-		t.Errorf("%q", got)
+		t.Errorf("the next commands = %q, want %q", got, want)
 	}
 }

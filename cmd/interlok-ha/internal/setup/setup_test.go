@@ -12,7 +12,7 @@ func TestToken(t *testing.T) {
 	token := p.Token()
 	for _, input := range []string{token, " " + token + "\r\n", "{\n  \"token\": \"" + token + "\",\n"} {
 		if got, err := ReadToken(strings.NewReader(input), nil); err != nil || !reflect.DeepEqual(got, p) {
-			t.Errorf("%q: %+v, %v", input, got, err)
+			t.Errorf("ReadToken(%q) = %+v, %v, want %+v", input, got, err, p)
 		}
 	}
 	typed := func(string) {}
@@ -25,7 +25,7 @@ func TestToken(t *testing.T) {
 	for _, input := range []string{wrapped, "\xff\xfe" + strings.Join(strings.Split(wrapped, ""), "\x00")} {
 		for _, prompt := range []func(string){nil, typed} {
 			if got, err := ReadToken(strings.NewReader(input), prompt); err != nil || !reflect.DeepEqual(got, p) {
-				t.Errorf("%q: %+v, %v", input, got, err)
+				t.Errorf("ReadToken(%q) = %+v, %v, want %+v", input, got, err, p)
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func TestTokenOfTheFirstRelease(t *testing.T) {
 	p, err := ReadToken(strings.NewReader(token), nil)
 	want := Plan{Key: "k", Settings: map[string]string{"a": "b"}, Command: []string{"c"}}
 	if err != nil || !reflect.DeepEqual(p, want) {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("ReadToken() = %+v, %v, want %+v", p, err, want)
 	}
 }
 

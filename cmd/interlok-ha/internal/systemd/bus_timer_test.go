@@ -71,7 +71,7 @@ func TestSetupWarnsOfATimerThatNothingSetsGoing(t *testing.T) {
 			t.Fatal(err)
 		}
 		if said := fmt.Sprint(p.Findings); strings.Contains(said, "has only OnUnitActiveSec=") != tt.warns {
-			t.Errorf("%s: %s", name, said)
+			t.Errorf("%s: the findings = %s, want a warning about the first run: %v", name, said, tt.warns)
 		}
 	}
 }

@@ -123,7 +123,7 @@ func TestPlan(t *testing.T) {
 	} {
 		p, err := NewPlan(t.Context(), tt.units, names(tt.listed))
 		if err != nil {
-			t.Fatalf("%s: %v", tt.what, err)
+			t.Fatalf("%s: NewPlan failed: %v", tt.what, err)
 		}
 		if got := Names(p.Members); !slices.Equal(got, names(tt.members)) {
 			t.Errorf("%s: the members are %v, want %s", tt.what, got, tt.members)
@@ -238,7 +238,7 @@ func TestMachine(t *testing.T) {
 		{Machine{Systemd: "252", SELinux: true}, "0", "limit untested"},
 	} {
 		if got := tt.Findings(&Instance{UID: tt.uid}); !finds(got, tt.finding) {
-			t.Errorf("%+v: %+v", tt, got)
+			t.Errorf("the findings for %+v and the user %s = %+v, want %q", tt.Machine, tt.uid, got, tt.finding)
 		}
 	}
 }
