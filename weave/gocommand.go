@@ -10,18 +10,18 @@ import (
 
 // command is a parsed command line of the go tool, such as "go build -o x ./cmd/x".
 type command struct {
-	verb    string
-	flags   []string // build flags that `go list` needs too
-	overlay string   // value of the flag -overlay, if the user has given it to the go command
-	dir     string   // value of the flag -C, the folder to change to
-	before  []string // flags between verb and packages, without -C, -overlay and -vet
-	after   []string // all arguments that follow the flags
-	pkgs    []string // packages or files to build; empty: the package in dir
+	subcommand string
+	flags      []string // build flags that `go list` needs too
+	overlay    string   // value of the flag -overlay, if the user has given it to the go command
+	dir        string   // value of the flag -C, the folder to change to
+	before     []string // flags between verb and packages, without -C, -overlay and -vet
+	after      []string // all arguments that follow the flags
+	pkgs       []string // packages or files to build; empty: the package in dir
 }
 
-// verbs lists the subcommands of go that Weave accepts. "go vet" also accepts an overlay, but its
+// subcommands lists the subcommands of go that Weave accepts. "go vet" also accepts an overlay, but its
 // findings about changed code would be useless.
-var verbs = []string{"build", "install", "run", "test"}
+var subcommands = []string{"build", "install", "run", "test"}
 
 // buildValueFlags lists the go flags that take a value and can change what is built, so `go list` needs them
 // too.
@@ -43,23 +43,23 @@ func parse(args []string) (command, error) {
 	if len(args) == 0 {
 		return command{}, errors.New("the go command needs a subcommand: build, install, run or test")
 	}
-	c := command{verb: args[0]}
-	if !slices.Contains(verbs, c.verb) {
+	c := command{subcommand: args[0]}
+	if !slices.Contains(subcommands, c.subcommand) {
 		return command{}, fmt.Errorf("weave cannot add hooks with go %s; it supports these go commands: %s",
-			c.verb, strings.Join(verbs, ", "))
+			c.subcommand, strings.Join(subcommands, ", "))
 	}
 
 	i := 1
 	for i < len(args) && strings.HasPrefix(args[i], "-") && args[i] != "-" {
 		name, value, given := strings.Cut(strings.TrimPrefix(args[i][1:], "-"), "=")
-		if args[i] == "--" || (name == "args" && c.verb == "test") {
+		if args[i] == "--" || (name == "args" && c.subcommand == "test") {
 			break
 		}
 
 		from := i
 		if takesValue(name) && !given {
 			if i+1 == len(args) {
-				return command{}, fmt.Errorf("the flag -%s of go %s needs a value", name, c.verb)
+				return command{}, fmt.Errorf("the flag -%s of go %s needs a value", name, c.subcommand)
 			}
 			i++
 			value = args[i]
@@ -88,7 +88,7 @@ func parse(args []string) (command, error) {
 	for _, a := range c.after {
 		more := len(c.pkgs) == 0 || (strings.HasSuffix(a, ".go") && strings.HasSuffix(c.pkgs[0], ".go"))
 		// The remaining arguments are for the program or test that is run.
-		if strings.HasPrefix(a, "-") || (c.verb == "run" && !more) {
+		if strings.HasPrefix(a, "-") || (c.subcommand == "run" && !more) {
 			break
 		}
 		c.pkgs = append(c.pkgs, a)
@@ -108,12 +108,12 @@ func takesValue(flag string) bool {
 // for `go test`, because vet needs each package's directory on disk, and the copy of package hook exists only
 // in the overlay.
 func (c command) argsWithOverlay(overlay string) []string {
-	args := []string{c.verb}
+	args := []string{c.subcommand}
 	if c.dir != "" {
 		args = append(args, "-C="+c.dir) // has to be the first flag
 	}
 	args = append(args, "-overlay="+overlay)
-	if c.verb == "test" {
+	if c.subcommand == "test" {
 		args = append(args, "-vet=off")
 	}
 	return slices.Concat(args, c.before, c.after)

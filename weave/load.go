@@ -67,7 +67,7 @@ type loader struct {
 // load returns the packages of the main module. Each package comes after those that it imports.
 func (l *loader) load(ctx context.Context) ([]*source, error) {
 	args := []string{"-deps"}
-	if l.cmd.verb == "test" {
+	if l.cmd.subcommand == "test" {
 		args = append(args, "-test")
 	}
 	args = append(args, "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,Imports,Module,ForTest,Error", "--")

@@ -24,10 +24,10 @@ type insertion struct {
 // rewriter inserts the calls that report steps into one source file. To preserve line numbers, it inserts no
 // line breaks; new declarations go into tail, which is appended to the file.
 type rewriter struct {
-	fset *token.FileSet
-	file *file
-	ins  []insertion
-	tail strings.Builder
+	fset       *token.FileSet
+	file       *file
+	insertions []insertion
+	tail       strings.Builder
 }
 
 // rewrite returns the text of the source file f, with calls inserted that report the start and end of each
@@ -42,8 +42,8 @@ func rewriteForCover(
 	fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl,
 ) (text []byte, replace []string) {
 	r := newRewriter(fset, f, hook, points, mainDecl)
-	for i := range r.ins {
-		if in := &r.ins[i]; in.statements {
+	for i := range r.insertions {
+		if in := &r.insertions[i]; in.statements {
 			comment := fmt.Sprintf("/*%s%d*/", prefix, i)
 			replace = append(replace, comment, in.text)
 			in.text = comment
@@ -72,12 +72,12 @@ func newRewriter(fset *token.FileSet, f *file, hook string, points []*Point, mai
 func (r *rewriter) offset(pos token.Pos) int { return r.fset.File(pos).Offset(pos) }
 
 func (r *rewriter) insert(pos token.Pos, text string) {
-	r.ins = append(r.ins, insertion{at: r.offset(pos), text: text})
+	r.insertions = append(r.insertions, insertion{at: r.offset(pos), text: text})
 }
 
 // prepend inserts statements at the beginning of a function.
 func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
-	r.ins = append(r.ins, insertion{at: r.offset(d.Body.Lbrace + 1), text: statements, statements: true})
+	r.insertions = append(r.insertions, insertion{at: r.offset(d.Body.Lbrace + 1), text: statements, statements: true})
 }
 
 func (r *rewriter) weave(p *Point, step string) {
@@ -129,7 +129,7 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 
 		if !list.Opening.IsValid() {
 			f := list.List[0]
-			r.ins[len(r.ins)-1].text = "(" + r.ins[len(r.ins)-1].text
+			r.insertions[len(r.insertions)-1].text = "(" + r.insertions[len(r.insertions)-1].text
 			r.insert(f.Type.End(), ")")
 		}
 		return all
@@ -140,7 +140,7 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 			name := id.Name
 			if n := len(all); name == "_" && slices.Contains(needed, n) {
 				name = fmt.Sprintf("%s%s%d", prefix, kind, n)
-				r.ins = append(r.ins, insertion{at: r.offset(id.Pos()), cut: len(id.Name), text: name})
+				r.insertions = append(r.insertions, insertion{at: r.offset(id.Pos()), cut: len(id.Name), text: name})
 			}
 			all = append(all, name)
 		}
@@ -153,17 +153,17 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 // files do; line numbers are then still correct, but columns are not.
 func (r *rewriter) text() []byte {
 	columns := !bytes.Contains(r.file.text, []byte("//line ")) && !bytes.Contains(r.file.text, []byte("/*line "))
-	slices.SortStableFunc(r.ins, func(a, b insertion) int { return a.at - b.at })
+	slices.SortStableFunc(r.insertions, func(a, b insertion) int { return a.at - b.at })
 	tf := r.fset.File(r.file.ast.Package)
 
 	var b bytes.Buffer
 	from := 0
 	name := r.file.name
-	for i, in := range r.ins {
+	for i, in := range r.insertions {
 		b.Write(r.file.text[from:in.at])
 		b.WriteString(in.text)
 		from = in.at + in.cut
-		if i+1 < len(r.ins) && r.ins[i+1].at == in.at {
+		if i+1 < len(r.insertions) && r.insertions[i+1].at == in.at {
 			continue
 		}
 		if columns {

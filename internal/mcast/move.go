@@ -21,7 +21,7 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 	tick := time.NewTicker(c.every)
 	defer tick.Stop()
 
-	told := false
+	warned := false
 	var elsewhere time.Time // when the route to the group began to use another interface
 	for {
 		select {
@@ -44,11 +44,11 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 			if to, err = Choose(l.cfg.Group, l.cfg.Port, s.ifi.Name, l.cfg.Never...); err == nil {
 				return to
 			}
-			if !told {
+			if !warned {
 				l.cfg.Log.Warn().Err(err).Stringer("address", s.local).Msg("The network interface has lost its address")
 			}
 		}
-		told = !there
+		warned = !there
 		sleep(ctx, lookPause)
 	}
 }
@@ -83,7 +83,7 @@ func (i Interface) network() (p netip.Prefix, there bool, err error) {
 // ctx ends.
 func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) error {
 	_ = s.close() // close the old sockets first, because the new ones need the same port
-	for told := false; ; told = true {
+	for warned := false; ; warned = true {
 		next, err := c.openForGroup(l, to, s.local.Port())
 		if err == nil {
 			if err := c.use(l, next); err != nil {
@@ -99,7 +99,7 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 			return nil
 		}
 
-		if !told {
+		if !warned {
 			l.cfg.Log.Warn().Err(err).Str("interface", to.Name).
 				Stringer("address", to.Addr).Stringer("before", s.local).
 				Msg("The network interface has another address, which cannot be used; trying again")

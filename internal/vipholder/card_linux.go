@@ -93,8 +93,8 @@ func (c card) lookupError() error {
 	return fmt.Errorf("%v: cannot look up the interface: %w", first, c.err)
 }
 
-// takes returns those of its floating addresses that the interface can have now.
-func (c card) takes() []vip.Address {
+// usableAddresses returns those of its floating addresses that the interface can have now.
+func (c card) usableAddresses() []vip.Address {
 	switch {
 	case !c.exists():
 		return nil

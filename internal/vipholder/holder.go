@@ -35,11 +35,11 @@ const (
 	minLife = time.Second
 	// ShortLease is the lease below which the kernel cannot remove an address before another machine takes over.
 	ShortLease = 3 * time.Second
-	// lookAgain is the pause before the next try when a floating address could not be added.
-	lookAgain = 100 * time.Millisecond
-	// refresh is the interval between announcements of a floating address to the network. They are repeated
+	// retryPause is the pause before the next try when a floating address could not be added.
+	retryPause = 100 * time.Millisecond
+	// announceInterval is the interval between announcements of a floating address to the network. They are repeated
 	// because, after a network split with two masters, some neighbours still have the wrong MAC address.
-	refresh = 2 * time.Second
+	announceInterval = 2 * time.Second
 )
 
 // Config contains the settings of a Holder.
@@ -89,14 +89,15 @@ type Holder struct {
 	mu   sync.Mutex           // mu is locked while Hold or Release runs.
 	hold atomic.Pointer[hold] // hold is nil if there are no addresses to keep.
 
-	found     atomic.Pointer[findings] // found is the latest result of Watch.
-	announces atomic.Bool              // announces is true while an announcement is being sent.
-	sets      sync.WaitGroup           // sets counts the goroutines that renew and announce the addresses.
+	found      atomic.Pointer[findings] // found is the latest result of Watch.
+	announcing atomic.Bool              // announcing is true while an announcement is being sent.
+	workers    sync.WaitGroup           // workers counts the goroutines that renew and announce the addresses.
 
 	// Only the goroutine that renews the addresses uses these fields.
-	expires time.Duration // expires is when the kernel will have removed the addresses, unless they are renewed.
-	next    time.Duration // next is when the addresses are announced again.
-	failing bool
+	// expires is when the kernel will have removed the addresses, unless they are renewed.
+	expires          time.Duration
+	nextAnnouncement time.Duration // nextAnnouncement is when the addresses are announced again.
+	failing          bool
 }
 
 // hold is the time from one call of Hold to that of Release.
@@ -129,9 +130,9 @@ func (h *Holder) Hold() {
 	h.hold.Store(&hold{stop: stop, released: ctx.Done(), waiters: waiters})
 
 	h.expires = 0
-	h.next = 0
+	h.nextAnnouncement = 0
 	h.failing = false
-	h.sets.Go(func() { h.keep(ctx, waiters) })
+	h.workers.Go(func() { h.keep(ctx, waiters) })
 }
 
 // keep renews the floating addresses until ctx ends.
@@ -189,7 +190,7 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		if h.expires > 0 && h.remove() == nil {
 			h.expires = 0
 		}
-		return lookAgain
+		return retryPause
 	}
 
 	life := (h.cfg.Until() + h.cfg.Over - kernelLate - now).Truncate(time.Second)
@@ -200,42 +201,42 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		late = h.hasExpired
 	}
 	if life < minLife { // the lease is about to end
-		return h.untilExpiry(lookAgain)
+		return h.untilExpiry(retryPause)
 	}
 
 	held, err := h.sys.set(h.cfg.Addresses, life, late)
 	if errors.Is(err, errLate) || late() {
 		_ = h.remove()
-		return lookAgain
+		return retryPause
 	}
 	if err != nil {
 		if !h.failing && now >= h.expires {
 			h.failing = true
 			h.cfg.Failed(err)
 		}
-		return lookAgain
+		return retryPause
 	}
 
 	h.failing = false
 	h.expires = now + life + kernelLate
-	if now >= h.next {
-		h.announce(held, h.next == 0, func() bool { return ctx.Err() != nil || late() })
-		h.next = now + refresh
+	if now >= h.nextAnnouncement {
+		h.announce(held, h.nextAnnouncement == 0, func() bool { return ctx.Err() != nil || late() })
+		h.nextAnnouncement = now + announceInterval
 	}
 
 	// The pause counts from the start of this renewal, because the lifetime of the first address does.
-	return h.untilExpiry(max(min(now+life/3, h.next)-h.now(), lookAgain))
+	return h.untilExpiry(max(min(now+life/3, h.nextAnnouncement)-h.now(), retryPause))
 }
 
 // announce starts an announcement of the addresses, unless the previous one still runs. It has a goroutine of its own,
 // because hundreds of packets would delay the next renewal. The first announcement of a master is logged.
 func (h *Holder) announce(held []vip.Address, isFirst bool, late func() bool) {
-	if h.announces.Swap(true) {
+	if h.announcing.Swap(true) {
 		return
 	}
 
-	h.sets.Go(func() {
-		defer h.announces.Store(false)
+	h.workers.Go(func() {
+		defer h.announcing.Store(false)
 		err := h.sys.announce(held, late)
 		if !isFirst {
 			return
@@ -270,7 +271,7 @@ func (h *Holder) Release() {
 	}
 
 	hold.stop()
-	h.sets.Wait()
+	h.workers.Wait()
 	if err := h.remove(); err != nil {
 		h.cfg.Log.Error().Err(err).
 			Msg("A floating address cannot be removed; " +

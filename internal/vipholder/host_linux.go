@@ -95,7 +95,7 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 			err = cmp.Or(err, c.lookupError())
 		}
 
-		for _, a := range c.takes() {
+		for _, a := range c.usableAddresses() {
 			if h.needsRoute(a) {
 				others, _ := regular() // after an error the list is empty
 				h.own[a] = hasNetwork(c, a, others)
@@ -190,7 +190,7 @@ func (host) remove(list []vip.Address) (err error) {
 		}
 
 		// The other addresses have gone together with their interface, or with its IPv6.
-		for _, a := range c.takes() {
+		for _, a := range c.usableAddresses() {
 			for _, bits := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
 				requests = append(requests, &request{Address: a, index: c.Index, bits: bits})
 			}

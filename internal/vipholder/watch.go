@@ -141,7 +141,7 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 	}
 
 	before, _ := h.owner()
-	w.follow(before)
+	w.setOwner(before)
 	if before == (owner{}) {
 		wait(roundTime / 2)
 		return
@@ -150,7 +150,7 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
 	t, _ := h.sys.probe(w.due(), func() { wait(roundTime) })
 	after, age := h.owner()
-	if w.follow(after) || ctx.Err() != nil { // The addresses may have been moving during the probe.
+	if w.setOwner(after) || ctx.Err() != nil { // The addresses may have been moving during the probe.
 		return
 	}
 
@@ -189,9 +189,10 @@ type watcher struct {
 // record is what the probes have shown about one address.
 type record struct {
 	vip.Address
-	doubts   int              // doubts counts the latest results that contradict the fields below.
-	rival    net.HardwareAddr // rival is the machine that answers although this instance is master.
-	silentAt string           // silentAt is the master that did not answer. It is empty if the address is not silent.
+	contradictions int              // contradictions counts the latest results that contradict the fields below.
+	rival          net.HardwareAddr // rival is the machine that answers although this instance is master.
+	// silentAt is the master that did not answer. It is empty if the address is not silent.
+	silentAt string
 	// answered has the masters that have answered since this instance started. Each is judged by itself, because only
 	// some machines may share a link with this one.
 	answered map[string]bool
@@ -199,16 +200,16 @@ type record struct {
 
 func (r *record) hasStopped() bool { return r.answered[r.silentAt] }
 
-// follow records the present owner, and reports whether it has changed. If so, it discards the results that applied
+// setOwner records the present owner, and reports whether it has changed. If so, it discards the results that applied
 // only to the previous owner.
-func (w *watcher) follow(now owner) (changed bool) {
+func (w *watcher) setOwner(now owner) (changed bool) {
 	if now == w.owner {
 		return false
 	}
 
 	w.owner = now
 	for _, r := range w.records {
-		r.doubts = 0
+		r.contradictions = 0
 		r.rival = nil
 		if !r.hasStopped() {
 			r.silentAt = ""
@@ -221,7 +222,7 @@ func (w *watcher) follow(now owner) (changed bool) {
 func (w *watcher) due() (list []vip.Address) {
 	n := len(w.records)
 	for i := range n {
-		if r := w.records[(w.turn+i)%n]; i < roundSize || r.doubts > 0 {
+		if r := w.records[(w.turn+i)%n]; i < roundSize || r.contradictions > 0 {
 			list = append(list, r.Address)
 		}
 	}
@@ -232,12 +233,12 @@ func (w *watcher) due() (list []vip.Address) {
 // noteAsMaster records who else has answered, and reports whether that reveals a rival.
 func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	isNew = mac != nil && r.rival == nil
-	r.doubts++
-	if (mac == nil) != (r.rival == nil) && r.doubts < rivalRounds {
+	r.contradictions++
+	if (mac == nil) != (r.rival == nil) && r.contradictions < rivalRounds {
 		return false
 	}
 
-	r.doubts = 0
+	r.contradictions = 0
 	r.rival = mac
 	return isNew
 }
@@ -246,14 +247,14 @@ func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 func (r *record) noteAsSlave(master string, hasAnswered bool) {
 	switch {
 	case hasAnswered:
-		r.doubts = 0
+		r.contradictions = 0
 		r.silentAt = ""
 		r.answered[master] = true
 	case r.silentAt != "": // The silence is already recorded.
-	case r.doubts+1 < silentRounds:
-		r.doubts++
+	case r.contradictions+1 < silentRounds:
+		r.contradictions++
 	default:
-		r.doubts = 0
+		r.contradictions = 0
 		r.silentAt = master
 	}
 }

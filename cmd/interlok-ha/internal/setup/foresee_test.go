@@ -71,7 +71,7 @@ func TestZoneOfFirewalld(t *testing.T) {
 			t.Errorf("%s is in %q, want %q", card, got, want)
 		}
 	}
-	here := filter{tool: "firewall-cmd", zones: active + " 127.0.0.2\nzero\n  interfaces: lo"}
+	here := localFirewall{tool: "firewall-cmd", zones: active + " 127.0.0.2\nzero\n  interfaces: lo"}
 	rules := firewallFor([]netip.Addr{netip.MustParseAddr("127.0.0.2")}, 2710, 2711, here).Commands
 	if !strings.Contains(rules[0], " --zone=work ") {
 		t.Errorf("the rule is not for the zone of the source: %s", rules[0])

@@ -29,7 +29,7 @@ func (l *Leave) giveBack(ctx context.Context) error {
 	var listed []string
 	for _, unit := range l.units {
 		listed = append(listed, systemd.PreparedAs(unit))
-		if err := l.rest(ctx, unit); err != nil {
+		if err := l.stopUnit(ctx, unit); err != nil {
 			return err
 		}
 	}
@@ -67,8 +67,8 @@ func (l *Leave) isGivenBack() bool {
 	return len(l.Settings.Units) > 0 || lacksAddress
 }
 
-// rest stops a unit, and disables it if the cluster may continue on other machines.
-func (l *Leave) rest(ctx context.Context, unit string) error {
+// stopUnit stops a unit, and disables it if the cluster may continue on other machines.
+func (l *Leave) stopUnit(ctx context.Context, unit string) error {
 	if ServiceProperties(ctx, unit) == nil { // it was uninstalled or masked
 		return nil
 	}
@@ -134,7 +134,7 @@ func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 	return harms, remedies
 }
 
-// isEnabledFor reports whether a starter depends on a unit through a link that [Leave.rest] removes.
+// isEnabledFor reports whether a starter depends on a unit through a link that [Leave.stopUnit] removes.
 func isEnabledFor(ctx context.Context, unit, starter string) bool {
 	if outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		return false

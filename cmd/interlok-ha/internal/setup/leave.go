@@ -44,7 +44,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 		l.units, _ = systemd.PreparedBy(l.Service["Id"])
 	}
 	if l.Settings != nil {
-		if err := l.look(ctx); err != nil {
+		if err := l.findStanding(ctx); err != nil {
 			return nil, err
 		}
 		add(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
@@ -84,8 +84,9 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	return effects, nil
 }
 
-// look determines the standing of this machine. It refuses files and instances that init or join may not have set up.
-func (l *Leave) look(ctx context.Context) error {
+// findStanding determines the standing of this machine. It refuses files and instances that init or join may not have
+// set up.
+func (l *Leave) findStanding(ctx context.Context) error {
 	s := l.Settings
 	if text, _ := read(l.File); l.Purge && !strings.Contains(text, writtenBy) {
 		return conflict("leave out --purge, and delete the settings, the key and "+s.StateDir+" by hand",
@@ -100,9 +101,9 @@ func (l *Leave) look(ctx context.Context) error {
 	}
 
 	l.standing = standingOf(ctx, s, l.Instance)
-	l.standing.start = "restart it with this program"
+	l.standing.howToStart = "restart it with this program"
 	if l.Service != nil {
-		l.standing.start = "systemctl restart " + l.Service["Id"]
+		l.standing.howToStart = "systemctl restart " + l.Service["Id"]
 	}
 	return nil
 }
@@ -110,7 +111,7 @@ func (l *Leave) look(ctx context.Context) error {
 // Run leaves the cluster. After an error it returns what it has done, and a second call does the rest.
 func (l *Leave) Run(ctx context.Context) (Left, error) {
 	l.result = Left{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
-	steps := []func(context.Context) error{l.resign, l.markLeft, l.stop, l.noteCutJobs, l.giveBack, l.purge}
+	steps := []func(context.Context) error{l.endMembership, l.markLeft, l.stop, l.noteCutJobs, l.giveBack, l.purge}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return l.result, err
@@ -119,8 +120,8 @@ func (l *Leave) Run(ctx context.Context) (Left, error) {
 	return l.result, nil
 }
 
-// resign ends the membership. With Force, a step that fails is left to the user, with a note.
-func (l *Leave) resign(ctx context.Context) error {
+// endMembership ends the membership. With Force, a step that fails is left to the user, with a note.
+func (l *Leave) endMembership(ctx context.Context) error {
 	s := l.standing
 	if !s.member {
 		return nil

@@ -105,7 +105,7 @@ func TestAnswersOfPeers(t *testing.T) {
 		{[]answer{{name: "b"}, off}, false, "already has the name b"},
 	} {
 		m := &Machine{loaded: &config.Settings{Name: "b", Election: config.Election{Quorum: 2}}}
-		expect(t, tt, m.judge(tt.answers, tt.first), tt.want)
+		expect(t, tt, m.checkAnswers(tt.answers, tt.first), tt.want)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestRulesAreForTheActiveFirewall(t *testing.T) {
 		{"ENABLED=yes\n", map[string]string{"iptables": "-P INPUT DROP"}, 2, "ufw "},
 		{"", map[string]string{"nft": chains, "firewall-cmd": "running"}, 6, "firewall-cmd --add-rich-rule"},
 	} {
-		here := findFilter(false, tt.ufw, func(command ...string) string { return tt.outputs[command[0]] })
+		here := findFirewall(false, tt.ufw, func(command ...string) string { return tt.outputs[command[0]] })
 		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here).Commands
 		if len(got) != tt.rules || !strings.HasPrefix(got[0], tt.first) {
 			t.Errorf("with %v the commands = %q, want %d that begin with %q", tt.outputs, got, tt.rules, tt.first)
@@ -146,7 +146,7 @@ func TestNoRulesWithoutAnActiveFirewall(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, installed), nil, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		here := findFilter(false, "", func(...string) string { return "" })
+		here := findFirewall(false, "", func(...string) string { return "" })
 		got := firewallFor([]netip.Addr{netip.MustParseAddr("192.0.2.2")}, 2710, 2711, here)
 		if len(got.Commands) > 0 || !strings.Contains(got.How, "no rules are needed") {
 			t.Errorf("with %s installed: %+v", installed, got)

@@ -36,7 +36,7 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
 	}
 
-	return m.judge(m.askPeers(ctx), first)
+	return m.checkAnswers(m.askPeers(ctx), first)
 }
 
 // askPeers queries the instances on the other machines.
@@ -74,7 +74,7 @@ type answer struct {
 	err     error
 }
 
-func (m *Machine) judge(answers []answer, first bool) error {
+func (m *Machine) checkAnswers(answers []answer, first bool) error {
 	var strangers []netip.Addr
 	for _, a := range answers {
 		switch {

@@ -22,8 +22,9 @@ type standing struct {
 	others  int           // others is the number of other members in the state directory.
 	needed  int           // needed is the number of machines that it takes to elect a master.
 	status  *admin.Status // status is nil if the instance of this machine does not answer.
-	old     bool          // old is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
-	start   string        // start says how the user starts the instance.
+	// runsOldRelease is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
+	runsOldRelease bool
+	howToStart     string // howToStart says how the user starts the instance.
 }
 
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
@@ -39,7 +40,7 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 			s.status = &status
 			s.name = status.Instance.Name
 			_, err = instance.Members(ctx)
-			s.old = admin.KindOf(err) == admin.KindUnknown
+			s.runsOldRelease = admin.KindOf(err) == admin.KindUnknown
 		}
 	}
 
@@ -82,10 +83,10 @@ func (s standing) harm() (what, remedy string) {
 
 	switch status := s.status; {
 	case status == nil:
-		return "the instance of this machine does not answer" + needed, s.start + ", and run this again"
-	case s.old && status.Votes != nil:
+		return "the instance of this machine does not answer" + needed, s.howToStart + ", and run this again"
+	case s.runsOldRelease && status.Votes != nil:
 		return "the instance of this machine still runs an earlier release, which cannot end its membership",
-			s.start + ", and run this again"
+			s.howToStart + ", and run this again"
 	case status.Master == nil:
 		return "this machine knows no master" + needed, "interlok-ha status says how to get one"
 	case s.surplus() < 0:

@@ -56,7 +56,7 @@ func Connect() (*Bus, error) {
 		b.conn, err = dbus.Dial(privateSocket)
 	}
 	if err == nil {
-		err = b.greet()
+		err = b.authenticate()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to systemd: %w", err)
@@ -66,8 +66,8 @@ func Connect() (*Bus, error) {
 	return b, nil
 }
 
-// greet authenticates the connection, and closes it if that fails or takes too long.
-func (b *Bus) greet() error {
+// authenticate logs the connection in, and closes it if that fails or takes too long.
+func (b *Bus) authenticate() error {
 	defer time.AfterFunc(callTimeout, b.Close).Stop()
 	err := b.conn.Auth([]dbus.Auth{dbus.AuthExternal(strconv.Itoa(os.Geteuid()))})
 	if err == nil && !b.direct {
@@ -132,9 +132,10 @@ var denials = []string{
 	busName + ".UnitMasked",
 }
 
-// denies returns an error if this process certainly may not send requests for a unit. A slow answer is no denial.
-// It changes nothing: systemd asks polkit first, and then rejects the request, because only a start can isolate.
-func (b *Bus) denies(ctx context.Context, unit string) error {
+// checkPermission returns an error if this process certainly may not send requests for a unit. A slow answer is no
+// denial. It changes nothing: systemd asks polkit first, and then rejects the request, because only a start can
+// isolate.
+func (b *Bus) checkPermission(ctx context.Context, unit string) error {
 	err := b.manager(ctx, "StopUnit", unit, "isolate").Err
 	if e, ok := errors.AsType[dbus.Error](err); ok && slices.Contains(denials, e.Name) {
 		return err
@@ -200,8 +201,10 @@ type state struct {
 	job         string // type of the pending job, such as "start", or ""
 }
 
-// rests reports whether the unit neither runs nor is on its way up or down.
-func (s state) rests() bool { return s.active == "" || s.active == "inactive" || s.active == "failed" }
+// isInactive reports whether the unit neither runs nor is on its way up or down.
+func (s state) isInactive() bool {
+	return s.active == "" || s.active == "inactive" || s.active == "failed"
+}
 
 // states returns the present state of the members.
 func (b *Bus) states(ctx context.Context, members []Member) (map[string]state, error) {

@@ -132,7 +132,7 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 		return false
 	}
 	// The states are read after the schedules, so that they show the job if a timer has fired meanwhile.
-	states, err := d.look(ctx)
+	states, err := d.readStates(ctx)
 	if err != nil {
 		return false
 	}
@@ -167,7 +167,7 @@ func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]s
 
 // isSettled reports whether the job is at rest, and its timers are stopped or wait for a due time of this term.
 func (c *catchUp) isSettled(schedules map[string]schedule, states map[string]state) bool {
-	isBusy := func(unit string) bool { return !states[unit].rests() || states[unit].job != "" }
+	isBusy := func(unit string) bool { return !states[unit].isInactive() || states[unit].job != "" }
 	mayFire := func(timer string) bool { return !schedules[timer].settled && isBusy(timer) }
 	return !c.owes(schedules) && !isBusy(c.job.Name) && !slices.ContainsFunc(c.early, mayFire)
 }
@@ -179,7 +179,7 @@ func (d *Driver) isCatchUp(job string) bool {
 
 // hasFreshCatchUp reports whether a job has only just been skipped. That usually ends within milliseconds.
 func (d *Driver) hasFreshCatchUp() bool {
-	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return time.Since(c.since) < lookInterval })
+	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return time.Since(c.since) < pollInterval })
 }
 
 // resetSkips removes the files that skip jobs, also those of an instance that has died. Only the jobs of paused timers

@@ -31,7 +31,7 @@ func (p *planner) examineFirstRun(t task) {
 
 // stalledTimer returns the name of a timer that waits for the first run of its job, or "".
 func (t task) stalledTimer(states map[string]state) string {
-	if job := states[t.job.Name]; !job.rests() || job.job != "" {
+	if job := states[t.job.Name]; !job.isInactive() || job.job != "" {
 		return ""
 	}
 	for _, timer := range t.timers {

@@ -33,12 +33,12 @@ func (d *Driver) noteGaps() {
 }
 
 // noteRun records the run of a timer's job when it has ended by itself. s is the state that follows c.last.
-func (d *Driver) noteRun(unit string, c *course, s state) {
+func (d *Driver) noteRun(unit string, c *unitHistory, s state) {
 	if d.runs == nil || d.term.gaps[unit] == nil || d.isCatchUp(unit) {
 		return
 	}
 
-	if c.last.rests() && !s.rests() {
+	if c.last.isInactive() && !s.isInactive() {
 		c.began = time.Now()
 	}
 

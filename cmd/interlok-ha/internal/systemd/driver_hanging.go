@@ -17,7 +17,7 @@ func (s state) stopsByItself() bool {
 }
 
 // timeStop records the state of the unit, and returns for how long it has been stopping without a request.
-func (c *course) timeStop(s state, now time.Time) time.Duration {
+func (c *unitHistory) timeStop(s state, now time.Time) time.Duration {
 	if !s.stopsByItself() {
 		c.stopping = time.Time{}
 		return 0
@@ -36,9 +36,9 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 		return nil
 	}
 
-	limit := max(d.settings.Workload.StopTimeout, lookInterval) // even the quickest stop takes a moment
+	limit := max(d.settings.Workload.StopTimeout, pollInterval) // even the quickest stop takes a moment
 	for _, m := range members {
-		if !m.is(".service") || d.courses[m.Name].timeStop(states[m.Name], time.Now()) < limit {
+		if !m.is(".service") || d.histories[m.Name].timeStop(states[m.Name], time.Now()) < limit {
 			continue
 		}
 
@@ -55,8 +55,8 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 	return names
 }
 
-// hangs returns the verdict for a unit that overdueStops has found.
-func hangs(unit string, timeout time.Duration) verdict {
+// hangingVerdict returns the verdict for a unit that overdueStops has found.
+func hangingVerdict(unit string, timeout time.Duration) verdict {
 	err := fmt.Errorf("%s has failed, and has not stopped within %v (failover.workload.stop.timeout): see "+
 		"journalctl -u %s", unit, timeout, Quote([]string{unit}))
 	return verdict{state: units.Down, why: err.Error(), over: true, err: err}

@@ -8,14 +8,14 @@ import (
 
 // This file follows the jobs of timers. No other machine repeats a job that is interrupted.
 
-func (s state) runsJob() bool { return s.job == "start" || (!s.rests() && s.sub != "exited") }
+func (s state) runsJob() bool { return s.job == "start" || (!s.isInactive() && s.sub != "exited") }
 
 // triesJob is like runsJob, but false between two tries of a job that has Restart=.
 func (s state) triesJob() bool { return s.runsJob() && !s.awaitsRestart() }
 
 // checkIdle returns an error if the job of a timer among the members runs.
 func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
-	states, err := d.look(ctx)
+	states, err := d.readStates(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,20 +74,20 @@ func (d *Driver) FinishJobs(ctx context.Context) {
 		return
 	}
 	for _, m := range timers {
-		if !takesJobAlong(m) && !d.isPaused(m) {
+		if !stopsJobToo(m) && !d.isPaused(m) {
 			_ = d.queueStop(ctx, m) // Stop tries again, and returns the error
 		}
 	}
 
 	for ; ctx.Err() == nil; d.await(ctx) {
-		if states, err := d.look(ctx); err != nil || !d.noteJobs(ctx, states) {
+		if states, err := d.readStates(ctx); err != nil || !d.noteJobs(ctx, states) {
 			return
 		}
 	}
 }
 
-// takesJobAlong reports whether stopping a timer may also stop its job.
-func takesJobAlong(timer Member) bool {
+// stopsJobToo reports whether stopping a timer may also stop its job.
+func stopsJobToo(timer Member) bool {
 	return slices.ContainsFunc(timer.Triggers, func(job string) bool {
 		return slices.Contains(timer.Parts, job) || slices.Contains(timer.PulledBy, job)
 	})

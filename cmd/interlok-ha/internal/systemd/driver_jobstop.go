@@ -13,23 +13,23 @@ type suspects struct {
 }
 
 // noteStopsByJobs updates the suspects of each unit. It is called after each event, because a job can be very short.
-func noteStopsByJobs(members []Member, courses map[string]*course) {
+func noteStopsByJobs(members []Member, histories map[string]*unitHistory) {
 	jobs := map[string]state{}
 	roles := rolesOf(members)
 	for _, m := range members {
-		if c := courses[m.Name]; c != nil && roles[m.Name] == roleJob && m.is(".service") {
+		if c := histories[m.Name]; c != nil && roles[m.Name] == roleJob && m.is(".service") {
 			jobs[m.Name] = c.last
 		}
 	}
 
-	for _, c := range courses {
+	for _, c := range histories {
 		c.suspects.update(c.last, jobs)
 	}
 }
 
 // update records the present states of the unit and of all jobs.
 func (s *suspects) update(unit state, jobs map[string]state) {
-	if !unit.rests() && unit.active != "deactivating" {
+	if !unit.isInactive() && unit.active != "deactivating" {
 		*s = suspects{}
 		return
 	}
@@ -40,7 +40,7 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 	for name, now := range jobs {
 		switch before := s.runs[name]; {
 		case before.isUnderWay():
-			if !before.rests() && now.rests() {
+			if !before.isInactive() && now.isInactive() {
 				now.job = "" // a request that is pending now starts the next run
 			}
 			s.runs[name] = now
@@ -49,11 +49,11 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 		}
 	}
 
-	s.complete = unit.rests() && unit.job == ""
+	s.complete = unit.isInactive() && unit.job == ""
 }
 
 // isUnderWay is like triesJob for the state in an event, which lacks the type of a pending request.
-func (s state) isUnderWay() bool { return s.triesJob() || (s.rests() && s.job != "") }
+func (s state) isUnderWay() bool { return s.triesJob() || (s.isInactive() && s.job != "") }
 
 // running returns the name of a suspect that still runs, or "".
 func (s *suspects) running(members []Member, states map[string]state) string {

@@ -39,16 +39,16 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 func (d *Driver) checkMachine(ctx context.Context) error {
 	d.strays.searchPIDFiles(d.plan)
 
-	err := d.unfit()
+	err := d.checkStartable()
 	// The units are not read again before the stop, because a script may lie on a mount that hangs.
-	if time.Since(d.read) >= planAge {
+	if time.Since(d.readAt) >= planAge {
 		err = d.reread(ctx)
 	}
 
 	if err != nil {
 		return err
 	}
-	return d.permitted(ctx)
+	return d.checkPolkit(ctx)
 }
 
 // checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all processes
@@ -59,12 +59,12 @@ func (d *Driver) checkDisks(ctx context.Context, scope units.Scope) error {
 	}
 
 	tables := allTables
-	if d.released {
+	if d.disksReleased {
 		tables = ownTable
 	}
 
-	err := d.bus.released(ctx, d.plan, tables)
-	d.released = err == nil
+	err := d.bus.checkUnmounted(ctx, d.plan, tables)
+	d.disksReleased = err == nil
 	return err
 }
 
@@ -96,7 +96,7 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 // the first error. After an error it continues, and skips only the units that a file system needs that is still
 // mounted.
 func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.Scope) (map[string]state, error) {
-	states, failure := d.look(ctx)
+	states, failure := d.readStates(ctx)
 	if failure != nil {
 		return nil, failure
 	}
@@ -104,7 +104,7 @@ func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.
 	sequence := stopSequence{scope: scope, rest: stopOrder(members)}
 	for batch := sequence.next(states); batch != nil; batch = sequence.next(states) {
 		for _, m := range batch {
-			d.released = d.released && !m.is(".mount")
+			d.disksReleased = d.disksReleased && !m.is(".mount")
 			failure = cmp.Or(failure, d.queueStop(ctx, m))
 		}
 
@@ -133,7 +133,7 @@ func (d *Driver) queueStop(ctx context.Context, m Member) error {
 // settle waits until none of the members has a job. It returns their last known states, or nil.
 func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state, error) {
 	for {
-		states, err := d.look(ctx)
+		states, err := d.readStates(ctx)
 		i := slices.IndexFunc(members, func(m Member) bool { return states[m.Name].job != "" })
 		if err != nil || i < 0 {
 			return states, err

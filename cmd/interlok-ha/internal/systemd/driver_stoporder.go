@@ -23,7 +23,7 @@ type stopSequence struct {
 // batch.
 func (q *stopSequence) next(states map[string]state) []Member {
 	for _, m := range q.last {
-		if m.is(".mount") && !states[m.Name].rests() {
+		if m.is(".mount") && !states[m.Name].isInactive() {
 			q.needed = append(q.needed, m.After...)
 		}
 	}
@@ -57,7 +57,7 @@ func (q *stopSequence) next(states map[string]state) []Member {
 // checkStopped returns an error for the first of the members that is still active after its stop.
 func checkStopped(members []Member, states map[string]state) error {
 	for _, m := range members {
-		if states[m.Name].rests() {
+		if states[m.Name].isInactive() {
 			continue
 		}
 		if m.is(".mount") {
@@ -72,7 +72,7 @@ func checkStopped(members []Member, states map[string]state) error {
 // mayBeMounted reports whether one of the members may be a mounted file system. states is nil if it is unknown.
 func mayBeMounted(members []Member, states map[string]state) bool {
 	return slices.ContainsFunc(members, func(m Member) bool {
-		return m.is(".mount") && (states == nil || !states[m.Name].rests())
+		return m.is(".mount") && (states == nil || !states[m.Name].isInactive())
 	})
 }
 
@@ -101,9 +101,9 @@ func stopOrder(members []Member) []Member {
 func isDue(m Member, s state, scope units.Scope) bool {
 	switch {
 	case scope == units.Leftovers:
-		return !s.rests()
+		return !s.isInactive()
 	case scope == units.Processes && (m.is(".mount", ".target") || s.sub == "exited"):
 		return false
 	}
-	return !s.rests() || s.job != ""
+	return !s.isInactive() || s.job != ""
 }

@@ -23,7 +23,7 @@ func TestUnfit(t *testing.T) {
 	} {
 		_ = d.replan(t.Context(), step.units, nil) // the error is the subject of unfit
 		d.publish()
-		err := d.unfit()
+		err := d.checkStartable()
 		if (err == nil) != (step.want == "") {
 			t.Fatalf("step %d: %v, want %q", i, err, step.want)
 		}
@@ -62,7 +62,7 @@ func TestLostParts(t *testing.T) {
 	} {
 		_ = d.replan(t.Context(), step.units, files) // the error is the subject of unfit
 		d.publish()
-		problems, members, err := d.Problems(), Names(d.plan.Members), d.unfit()
+		problems, members, err := d.Problems(), Names(d.plan.Members), d.checkStartable()
 		if len(problems) != step.problems || len(members) != step.members || (err != nil) != step.unfit {
 			t.Errorf("%s: problems %q, members %q, unfit: %v", step.what, problems, members, err)
 		}

@@ -48,7 +48,7 @@ type snapshot struct {
 // judge derives the state of the service from that of its members. hasProcesses is called for units that are
 // active without a main process.
 func judge(
-	members []Member, states map[string]state, courses map[string]*course, hasProcesses func(string) bool,
+	members []Member, states map[string]state, histories map[string]*unitHistory, hasProcesses func(string) bool,
 ) verdict {
 	now := snapshot{
 		members:      members,
@@ -61,7 +61,7 @@ func judge(
 	sum := unitVerdict{started: !now.hasServices}
 	seen := map[phase]bool{}
 	for _, m := range members {
-		u := now.judgeUnit(m, *courses[m.Name])
+		u := now.judgeUnit(m, *histories[m.Name])
 		if u.phase == failed {
 			return failedVerdict(u.why + ": see journalctl -u " + Quote([]string{m.Name}))
 		}
@@ -83,7 +83,7 @@ func (u *unitVerdict) add(next unitVerdict) {
 }
 
 // judgeUnit returns the verdict for one member.
-func (s snapshot) judgeUnit(m Member, c course) unitVerdict {
+func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	p, why := phaseOf(m, s.states[m.Name], c)
 	if s.roles[m.Name] == roleTrigger && p.hasEnded() {
 		gone := m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
@@ -117,7 +117,7 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 	switch role := s.roles[m.Name]; {
 	case role == roleJob, role == roleTrigger && (p == working || p == interrupted):
 		return irrelevant
-	case onDemand && s.states[m.Name].rests():
+	case onDemand && s.states[m.Name].isInactive():
 		return finished
 	case onDemand, p == holding && m.is(".service") && s.hasProcesses(m.Name):
 		return working
@@ -128,7 +128,7 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 }
 
 // missingDaemon returns the fields gone and idle of the verdict for a member in the phase p.
-func (s snapshot) missingDaemon(m Member, p phase, c course) (gone, idle string) {
+func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle string) {
 	quoted := Quote([]string{m.Name})
 	switch {
 	case p == holding && c.daemon && m.Type == "oneshot":

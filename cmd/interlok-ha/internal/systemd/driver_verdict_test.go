@@ -107,19 +107,19 @@ func TestJudge(t *testing.T) {
 		waits + "part:inactive/dead/ " + timerStops:             "by hand",
 	} {
 		var members []Member
-		states, courses, crashes := map[string]state{}, map[string]*course{}, 0
+		states, histories, crashes := map[string]state{}, map[string]*unitHistory{}, 0
 		for _, event := range names(events) {
 			unit, rest, _ := strings.Cut(event, ":")
 			m, f := all[unit], strings.Split(rest, "/")
-			if courses[m.Name] == nil {
-				members, courses[m.Name] = append(members, m), &course{}
+			if histories[m.Name] == nil {
+				members, histories[m.Name] = append(members, m), &unitHistory{}
 			}
-			if states[m.Name] = (state{f[0], f[1], f[2]}); courses[m.Name].observe(states[m.Name]) {
+			if states[m.Name] = (state{f[0], f[1], f[2]}); histories[m.Name].observe(states[m.Name]) {
 				crashes++
 			}
-			noteStopsByJobs(members, courses)
+			noteStopsByJobs(members, histories)
 		}
-		v := judge(members, states, courses, func(string) bool { return false })
+		v := judge(members, states, histories, func(string) bool { return false })
 		got := string(v.state)
 		switch {
 		case v.err != nil:
@@ -144,10 +144,10 @@ func TestDaemonOfOneshot(t *testing.T) {
 	m := Member{Unit: &Unit{Name: "a.service", Type: "oneshot", RemainAfterExit: true}, Listed: true}
 	states := map[string]state{m.Name: {active: "active", sub: "exited"}}
 	for lived, isProblem := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
-		c, now := &course{}, time.Now()
+		c, now := &unitHistory{}, time.Now()
 		c.sawProcesses(now)
 		c.sawProcesses(now.Add(lived))
-		v := judge([]Member{m}, states, map[string]*course{m.Name: c}, func(string) bool { return false })
+		v := judge([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
 		if v.over || (v.why != "") != isProblem {
 			t.Errorf("after %v: %+v", lived, v)
 		}
@@ -157,13 +157,13 @@ func TestDaemonOfOneshot(t *testing.T) {
 // TestDaemonThatRemains has a daemon that ends well, while RemainAfterExit= keeps its unit active.
 func TestDaemonThatRemains(t *testing.T) {
 	m := Member{Unit: &Unit{Name: "a.service", Type: "simple", RemainAfterExit: true}, Listed: true}
-	c, now := &course{}, time.Now()
+	c, now := &unitHistory{}, time.Now()
 	if outlivesDaemon(m, state{active: "active", sub: "running"}) {
 		c.sawProcesses(now)
 		c.sawProcesses(now.Add(time.Minute))
 	}
 	states := map[string]state{m.Name: {active: "active", sub: "exited"}}
-	v := judge([]Member{m}, states, map[string]*course{m.Name: c}, func(string) bool { return false })
+	v := judge([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
 	if v.over || !strings.Contains(v.why, "remove RemainAfterExit=") {
 		t.Errorf("the verdict is %+v", v)
 	}
@@ -172,7 +172,7 @@ func TestDaemonThatRemains(t *testing.T) {
 func TestOnlyAStopWithoutARequestIsTimed(t *testing.T) {
 	began := time.Now()
 	for job, want := range map[string]time.Duration{"": time.Minute, "start": time.Minute, "stop": 0, "restart": 0} {
-		var c course
+		var c unitHistory
 		s := state{active: "deactivating", sub: "stop-post", job: job}
 		c.timeStop(s, began)
 		if got := c.timeStop(s, began.Add(time.Minute)); got != want {

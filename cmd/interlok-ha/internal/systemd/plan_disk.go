@@ -43,8 +43,8 @@ func (b *Bus) MountedDisks(ctx context.Context, p *Plan) (list []Finding) {
 	return list
 }
 
-// released returns an error if one of the given mount tables has a disk of the plan.
-func (b *Bus) released(ctx context.Context, p *Plan, tables string) error {
+// checkUnmounted returns an error if one of the given mount tables has a disk of the plan.
+func (b *Bus) checkUnmounted(ctx context.Context, p *Plan, tables string) error {
 	for _, m := range p.disks() {
 		if where := findMount(tables, b.deviceNames(ctx, m.Mount.What)); where != "" {
 			return fmt.Errorf("%s is still mounted %s: unmount it there, or end that process", m.Mount.What, where)
@@ -65,7 +65,7 @@ func CheckWitness(ctx context.Context, listed []string) error {
 	if err == nil { // a witness need have neither the units nor systemd
 		defer d.Close()
 		if own := filepath.Base(readProcess(os.Getpid()).cgroup); d.plan.Slice == SliceOf(own) {
-			return d.bus.released(ctx, d.plan, allTables)
+			return d.bus.checkUnmounted(ctx, d.plan, allTables)
 		}
 	}
 	return nil

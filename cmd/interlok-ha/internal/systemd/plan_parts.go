@@ -11,8 +11,8 @@ import (
 // A group such as Debian's postgresql.service starts well without its parts, and a part that is masked or no longer
 // pulled in is no member of the plan. Only its drop-in shows that it is missing.
 
-// isHollow reports whether none of the members does any work. A mount alone is not the service.
-func (p *Plan) isHollow() bool {
+// lacksWork reports whether none of the members does any work. A mount alone is not the service.
+func (p *Plan) lacksWork() bool {
 	return !slices.ContainsFunc(p.Members, func(m Member) bool { return !m.isGroup() && !m.is(".mount") })
 }
 

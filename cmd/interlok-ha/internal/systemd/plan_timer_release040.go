@@ -24,10 +24,10 @@ const persistentOff = "[Timer]\nPersistent=false\n"
 // StampsFlag is a flag of `unit stop` that 0.2.0 to 0.4.0 reject with the exit code 2. It has no other effect.
 const StampsFlag = "deletes-stamps"
 
-// wayBack returns a line for the instance's unit that prepares a downgrade. If the program is one of 0.2.0 to 0.4.0,
-// the line gives the timer the drop-in of those releases, and removes the service for its stamp, which they do not
-// know. The absence of that service marks this as done.
-func (s Setup) wayBack(timer string) string {
+// downgradeLine returns a line for the instance's unit that prepares a downgrade. If the program is one of 0.2.0 to
+// 0.4.0, the line gives the timer the drop-in of those releases, and removes the service for its stamp, which they do
+// not know. The absence of that service marks this as done.
+func (s Setup) downgradeLine(timer string) string {
 	script := `if test -e "$$1"; then "$$0" unit stop --` + StampsFlag + ` --help >/dev/null 2>&1; ` +
 		`test $$? != 2 || { printf "` + strings.ReplaceAll(persistentOff, "\n", `\n`) + `" >>"$$2" && rm "$$1" && ` +
 		`systemctl daemon-reload; }; fi`

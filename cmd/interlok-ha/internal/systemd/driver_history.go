@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// course is what has happened to one unit in this term. A state alone does not show it: a unit is inactive if
+// unitHistory is what has happened to one unit in this term. A state alone does not show it: a unit is inactive if
 // it was skipped, has ended well, or was stopped.
-type course struct {
+type unitHistory struct {
 	last    state
 	started bool // started is true if the unit got past its conditions.
 	up      bool // up is true if the unit has been active since it was last inactive.
@@ -34,7 +34,7 @@ const daemonAge = 5 * time.Second
 func outlivesDaemon(m Member, s state) bool { return m.RemainAfterExit && s.active == "active" }
 
 // sawProcesses records that a unit with RemainAfterExit= has processes, and whether they count as a daemon yet.
-func (c *course) sawProcesses(now time.Time) {
+func (c *unitHistory) sawProcesses(now time.Time) {
 	if c.since.IsZero() {
 		c.since = now
 	}
@@ -42,7 +42,7 @@ func (c *course) sawProcesses(now time.Time) {
 }
 
 // observe records the next state of the unit. It reports whether the unit has failed and will be started again.
-func (c *course) observe(s state) (crashed bool) {
+func (c *unitHistory) observe(s state) (crashed bool) {
 	crashed = s.awaitsRestart() && c.last.active == "failed"
 
 	switch {
@@ -56,11 +56,11 @@ func (c *course) observe(s state) (crashed bool) {
 		c.stopped = false
 		c.since = time.Time{}
 		c.daemon = false
-	case c.up && (s.active == "deactivating" || s.rests()):
+	case c.up && (s.active == "deactivating" || s.isInactive()):
 		c.stopped = c.stopped || s.job != "" || c.last.job != ""
 	}
 
-	if s.rests() {
+	if s.isInactive() {
 		c.up = false
 		c.ran = false
 	}
@@ -94,7 +94,7 @@ func (p phase) hasEnded() bool { return p == stopped || p == exited }
 
 // phaseOf returns the phase of a member that is not triggered by another. For a unit that does not work, why
 // completes a sentence that begins with its name.
-func phaseOf(m Member, s state, c course) (p phase, why string) {
+func phaseOf(m Member, s state, c unitHistory) (p phase, why string) {
 	switch {
 	case s.awaitsRestart():
 		return interrupted, "has ended, and waits for its restart"
@@ -109,9 +109,9 @@ func phaseOf(m Member, s state, c course) (p phase, why string) {
 	// This happens with a unit that is generated from an init script.
 	case s.sub == "exited" && m.Type == "forking" && c.ran:
 		return failed, "has lost its processes"
-	case !s.rests() && (s.sub == "exited" || m.is(".mount", ".target")):
+	case !s.isInactive() && (s.sub == "exited" || m.is(".mount", ".target")):
 		return holding, ""
-	case !s.rests():
+	case !s.isInactive():
 		return working, ""
 	case !c.started && (m.Listed || m.is(".mount")):
 		return failed, "did not start, because one of its conditions or dependencies is not met"
