@@ -93,7 +93,8 @@ type Holder struct {
 	announcing atomic.Bool              // announcing is true while an announcement is being sent.
 	workers    sync.WaitGroup           // workers counts the goroutines that renew and announce the addresses.
 
-	// Only the goroutine that renews the addresses uses these fields.
+	// Only the goroutine that renews the addresses uses the fields below.
+
 	// expires is when the kernel will have removed the addresses, unless they are renewed.
 	expires          time.Duration
 	nextAnnouncement time.Duration // nextAnnouncement is when the addresses are announced again.
