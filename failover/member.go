@@ -68,15 +68,19 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	if err != nil {
 		return nil, st, o, err
 	}
-	was, before, cards := readOwner(d.Dir), readHome(d.Dir), ownCards()
+	was := readOwner(d.Dir)
+	before := readHome(d.Dir)
+	cards := ownCards()
 	renamed, elsewhere := was.name != "" && was.name != d.Name, before.isElsewhere(cards)
 	if before.cluster != "" && renamed && !elsewhere {
 		was.name = d.Name
 	}
 	if renamed && elsewhere {
-		d.ByHost, was.place = false, "" // it is no container, and not the original
+		d.ByHost = false
+		was.place = "" // it is no container, and not the original
 	}
-	if st, o.Node = d.identify(saved, was, o.From != "", s.earlier); o.Node == "" {
+	st, o.Node = d.identify(saved, was, o.From != "", s.earlier)
+	if o.Node == "" {
 		o.Node = d.Name
 	}
 	s.adopt(d.ownerWith(o.Node), st, saved)
@@ -100,7 +104,8 @@ func (d Named) mayMigrate() bool {
 
 // withoutID returns d as it was before the id was added to the settings.
 func (d Named) withoutID() Named {
-	d.Dir, d.ClusterID = filepath.Join(filepath.Dir(d.Dir), d.Name), ""
+	d.Dir = filepath.Join(filepath.Dir(d.Dir), d.Name)
+	d.ClusterID = ""
 	return d
 }
 

@@ -70,7 +70,8 @@ func (d Named) ownerWith(node string) owner {
 // adopt records a new owner together with the state st that goes with it; saved is the state on the disk. It ignores
 // errors, because the election saves the state again and reports them.
 func (s *Store) adopt(w owner, st, saved election.State) {
-	if s.owner = w; st != saved {
+	s.owner = w
+	if st != saved {
 		_ = s.Save(st)
 	} else {
 		s.saveOwner(&st, !s.earlier)
@@ -90,7 +91,8 @@ func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVol
 // identify returns the state and the id with which this instance continues in a directory that was has left. The id
 // is empty for a new instance. earlier is [Store.Earlier].
 func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ election.State, id string) {
-	st.Served, st.Since = was.served, was.since
+	st.Served = was.served
+	st.Since = was.since
 	if was.current && earlier { // a release that knows neither this file nor the voters has run here since
 		st = st.Downgraded()
 	}

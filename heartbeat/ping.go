@@ -92,7 +92,9 @@ func (p *Ping) UnmarshalBinary(b []byte) error {
 		if !ok || !isText || !isPort || len(host) == 0 {
 			return ErrField
 		}
-		q.Host, q.Port, b = string(host), n, b[pingID:]
+		q.Host = string(host)
+		q.Port = n
+		b = b[pingID:]
 	case len(b) != PingSizeOld:
 		return ErrShort
 	}
@@ -189,7 +191,8 @@ func (*PingCodec) Signs() bool { return false }
 func (c *PingCodec) Seal(dst []byte, p *Packet) ([]byte, error) {
 	q := Ping{Host: c.host, Port: c.port, Instance: p.Instance, Type: PingSlave, Position: int32(p.Position)}
 	if p.State.Reigns() {
-		q.Type, q.Position = PingMaster, 0
+		q.Type = PingMaster
+		q.Position = 0
 	}
 	if p.Name == p.Instance.UUID() {
 		q.Host = ""
@@ -206,11 +209,14 @@ func (c *PingCodec) Open(b []byte, p *Packet) error {
 		return err
 	}
 	c.seq++
-	p.Kind, p.State, p.Flags = KindHeartbeat, StateSlave, FlagCandidate
+	p.Kind = KindHeartbeat
+	p.State = StateSlave
+	p.Flags = FlagCandidate
 	if q.Type == PingMaster {
 		p.State = StateMaster
 	}
-	p.Instance, p.Seq = q.Instance, c.seq
+	p.Instance = q.Instance
+	p.Seq = c.seq
 	p.Position = uint16(min(q.Position, math.MaxUint16))
 	p.Name = q.Name()
 	return nil
@@ -220,7 +226,8 @@ func (c *PingCodec) Open(b []byte, p *Packet) error {
 func SplitPingName(name string) (host string, port uint16, err error) {
 	i := max(0, strings.LastIndexByte(name, ':')) // if the name has no colon, the host is empty, and is refused below
 	port, ok := parsePort(strings.TrimPrefix(name[i:], ":"))
-	if host = name[:i]; strings.Contains(host, ":") {
+	host = name[:i]
+	if strings.Contains(host, ":") {
 		host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 	}
 	if !ok || !cleanHost(host) {

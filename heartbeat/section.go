@@ -91,7 +91,8 @@ func (s *Seniority) fields(w *wire) {
 	number(w, &s.Since.Epoch)
 	number(w, &s.Since.N)
 	if w.reads {
-		s.Sent, s.Served = true, served&1 != 0
+		s.Sent = true
+		s.Served = served&1 != 0
 	}
 }
 
@@ -130,7 +131,9 @@ func (s Service) Size() uint8 { return uint8(s >> 24) }
 func (s Service) Checksum() uint16 { return uint16(s >> 8) }
 
 func (s *Service) fields(w *wire) {
-	flags, size, checksum := uint8(*s), s.Size(), s.Checksum()
+	flags := uint8(*s)
+	size := s.Size()
+	checksum := s.Checksum()
 	number(w, &flags, &size)
 	number(w, &checksum)
 	if w.reads {

@@ -19,7 +19,8 @@ type wire struct {
 // next returns the next n bytes of the datagram that is being read.
 func (w *wire) next(n int) []byte {
 	if n > len(w.b) {
-		w.b, w.err = nil, ErrShort
+		w.b = nil
+		w.err = ErrShort
 		return nil
 	}
 	b := w.b[:n]
@@ -40,7 +41,8 @@ func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](w *wire, fields ...*T) {
 	for _, f := range fields {
 		var b [8]byte
 		binary.BigEndian.PutUint64(b[:], uint64(*f))
-		if w.bytes(b[8-size:]); w.reads { // do not change the field when writing, because several goroutines may write the same packet
+		w.bytes(b[8-size:])
+		if w.reads { // do not change the field when writing, because several goroutines may write the same packet
 			*f = T(binary.BigEndian.Uint64(b[:]))
 		}
 	}
@@ -48,7 +50,8 @@ func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](w *wire, fields ...*T) {
 
 func (w *wire) milliseconds(d *time.Duration) {
 	ms := uint32(d.Milliseconds())
-	if number(w, &ms); w.reads {
+	number(w, &ms)
+	if w.reads {
 		*d = time.Duration(ms) * time.Millisecond
 	}
 }
@@ -61,14 +64,16 @@ func (w *wire) address(a *netip.AddrPort) {
 	}
 	port := a.Port()
 	w.bytes(ip[:])
-	if number(w, &port); w.reads && port != 0 {
+	number(w, &port)
+	if w.reads && port != 0 {
 		*a = netip.AddrPortFrom(netip.AddrFrom16(ip).Unmap(), port)
 	}
 }
 
 func (w *wire) text(s *string) {
 	length := uint8(len(*s))
-	if number(w, &length); w.reads {
+	number(w, &length)
+	if w.reads {
 		*s = unique.Make(string(w.next(int(length)))).Value() // do not allocate a name again that was read before
 		return
 	}

@@ -33,7 +33,7 @@ func (m *memory) note(r register, self string, s *sent) {
 		m.Times++
 		lentToAnother := m.last.Sole != nil && m.last.sole() != s.machine
 		// A register that is gone does no harm, because its replacement is a new voter.
-		m.lacksLoan = m.lacksLoan || r.ID != "" && lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
+		m.lacksLoan = m.lacksLoan || (r.ID != "" && lentToAnother && !bytes.Equal(r.Sole, m.last.Sole))
 		m.formerHolder = register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last
@@ -41,7 +41,8 @@ func (m *memory) note(r register, self string, s *sent) {
 		m.lacksLoan = false
 	}
 	if m.lacksLoan && s.reign > 0 {
-		if m.lacksLoan = false; len(s.heard) == 0 { // otherwise it has fetched the other copy's records
+		m.lacksLoan = false
+		if len(s.heard) == 0 { // otherwise it has fetched the other copy's records
 			m.Takeovers++
 		}
 	}
@@ -58,5 +59,5 @@ func (m *memory) wentBack(r register) bool {
 	case r.Holder == m.last.Holder:
 		return r.Packet < m.last.Packet
 	}
-	return r.Holder == "" || r.Holder == m.formerHolder.Holder && r.Packet <= m.formerHolder.Packet
+	return r.Holder == "" || (r.Holder == m.formerHolder.Holder && r.Packet <= m.formerHolder.Packet)
 }

@@ -19,7 +19,8 @@ func (v *Voter) testWrite(now time.Duration) Call {
 
 	lastWriteFailed := v.write != nil && !errors.Is(v.write, errUnasked)
 	if lastWriteFailed || !v.lockMayEndTerm(now) {
-		c.Old, c.New = v.at.Value, v.at.Value
+		c.Old = v.at.Value
+		c.New = v.at.Value
 	}
 	return c
 }

@@ -21,7 +21,8 @@ func (m *Machine) setPlace(n int, why string) {
 	if m.place.n == n {
 		return
 	}
-	m.place.n, m.place.sentAt = n, 0
+	m.place.n = n
+	m.place.sentAt = 0
 	m.readyAt = 0
 	m.event(election.Event{Type: election.EventPosition, Position: n, Detail: why})
 }
@@ -30,7 +31,7 @@ func (m *Machine) setPlace(n int, why string) {
 func (m *Machine) line() []*peer {
 	short := m.sendsShortPings()
 	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool {
-		return p.isMaster || p.left() || p.old && !short
+		return p.isMaster || p.left() || (p.old && !short)
 	})
 }
 
@@ -133,12 +134,13 @@ func (m *Machine) moveUp() {
 	if m.place.n < 2 || m.place.sentAt == 0 || m.now < m.place.sentAt+m.t.interval {
 		return
 	}
-	ahead, stay := 0, false
+	ahead := 0
+	stay := false
 	for _, p := range m.line() {
 		if p.place < m.place.n {
 			ahead = max(ahead, p.place)
 		}
-		stay = stay || p.place == 0 || p.place == m.place.n && p.ours && !m.hasHigherID(p) // stay, because a slave without a position is about to take one
+		stay = stay || p.place == 0 || (p.place == m.place.n && p.ours && !m.hasHigherID(p)) // stay, because a slave without a position is about to take one
 	}
 	if !stay && ahead+1 < m.place.n {
 		m.setPlace(ahead+1, "moved up from "+strconv.Itoa(m.place.n))

@@ -93,7 +93,8 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 	case election.Saved:
 		m.disk.retryAt = 0
 	case election.SaveFailed:
-		m.disk.dirty, m.disk.retryAt = true, m.now+m.t.interval
+		m.disk.dirty = true
+		m.disk.retryAt = m.now + m.t.interval
 	case election.BarrierDone:
 		m.open(in.Epoch)
 	case election.WorkStopped:
@@ -179,7 +180,7 @@ func (m *Machine) idle() bool { return !m.state.Reigns() && m.state != heartbeat
 // pings reports whether this instance should currently send pings. A master always does. A slave does once it
 // has a position in the takeover order.
 func (m *Machine) pings() bool {
-	return m.state.Reigns() || m.state == heartbeat.StateSlave && m.place.n > 0
+	return m.state.Reigns() || (m.state == heartbeat.StateSlave && m.place.n > 0)
 }
 
 // ping sends a ping and schedules the next one.
@@ -237,7 +238,8 @@ func (m *Machine) flush() {
 		m.disk.dirty = false
 		m.disk.seq++
 		s := m.disk.State
-		m.out.Save, m.out.SaveSeq = &s, m.disk.seq
+		m.out.Save = &s
+		m.out.SaveSeq = m.disk.seq
 	}
 	m.out.Guard = m.guard()
 	m.wakeAt = m.nextWake()

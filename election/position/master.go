@@ -20,8 +20,11 @@ type lease struct {
 func (m *Machine) promote(cause election.Cause, why string) {
 	m.event(election.Event{Type: election.EventPromoting, Detail: why, Cause: cause})
 	m.promotions++
-	m.place, m.master, m.lease = place{}, nil, lease{}
-	m.readyAt, m.yieldAt = 0, 0
+	m.place = place{}
+	m.master = nil
+	m.lease = lease{}
+	m.readyAt = 0
+	m.yieldAt = 0
 	m.setState(heartbeat.StateOpening, why)
 	m.pingAtOnce()
 	m.event(election.Event{Type: election.EventBarrier, Epoch: m.promotions})
@@ -83,7 +86,8 @@ func (m *Machine) checkGuard() {
 // running, this instance sends no pings until the work has stopped, and only then becomes a slave.
 func (m *Machine) lose(cause election.Cause, why string, to heartbeat.InstanceID) {
 	working := m.state != heartbeat.StateOpening
-	m.lease, m.master = lease{}, nil
+	m.lease = lease{}
+	m.master = nil
 	m.place = place{staysLast: true}
 	if !working {
 		m.setState(heartbeat.StateSlave, why)

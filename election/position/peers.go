@@ -65,7 +65,8 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		q = &peer{id: p.Instance, name: p.Name}
 		q.ours, q.configured = heartbeat.IsPingInstance(p.Instance)
 		if short {
-			q.name, q.old = from.Addr().String(), !q.ours
+			q.name = from.Addr().String()
+			q.old = !q.ours
 		}
 		if q.old && !m.sendsShortPings() {
 			m.nextPing = m.now // send a short ping at once, because the new peer cannot read other pings, and may be about to become master
@@ -76,7 +77,8 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	case !short: // keep the name from an earlier ping if this one has no host
 		q.name = p.Name
 	}
-	q.addr, q.heardAt = from, m.now
+	q.addr = from
+	q.heardAt = m.now
 	if p.State.Reigns() && q.resignedAt > 0 && m.now < q.resignedAt+m.t.interval {
 		return // this ping was delayed: the master has resigned since it was sent
 	}
@@ -191,7 +193,9 @@ func (m *Machine) handleMaster(q *peer) {
 // follow records q as the master that this instance follows. If it already follows another master that is
 // still sending pings, it keeps that one.
 func (m *Machine) follow(q *peer) {
-	m.readyAt, m.yieldAt, m.heardMaster = 0, 0, true
+	m.readyAt = 0
+	m.yieldAt = 0
+	m.heardMaster = true
 	if m.master != nil && m.master.id != q.id {
 		if p := m.peer(m.master.id); p != nil && p.isMaster && m.now < p.heardAt+m.t.settle {
 			m.master.heardAt = q.heardAt

@@ -64,7 +64,7 @@ func (m *Machine) listenUntil() time.Duration {
 // that conflict, so the delay lets it go first.
 func (m *Machine) patience() time.Duration {
 	clash, zero := m.findCollision()
-	if clash == nil && !zero || !m.on(RuleCollision) {
+	if (clash == nil && !zero) || !m.on(RuleCollision) {
 		return 0
 	}
 	wait := 2 * m.t.interval
@@ -79,7 +79,8 @@ func (m *Machine) patience() time.Duration {
 
 // health handles the result of a health check of the workload. If the check fails, a master hands over.
 func (m *Machine) health(ok bool) {
-	if m.unhealthy = !ok; m.unhealthy {
+	m.unhealthy = !ok
+	if m.unhealthy {
 		m.beginHandover(election.CauseHealth, "its health check fails")
 	}
 }
@@ -90,21 +91,24 @@ func (m *Machine) drain() {
 	if m.disk.Drained {
 		return
 	}
-	m.disk.Drained, m.disk.dirty = true, true
+	m.disk.Drained = true
+	m.disk.dirty = true
 	m.beginHandover(election.CauseDrain, "drained")
 }
 
 // pause keeps this instance from becoming master until the duration d has passed.
 func (m *Machine) pause(d time.Duration, why string) {
 	if until := m.now + d; until > m.pauseUntil {
-		m.pauseUntil, m.pauseWhy = until, why
+		m.pauseUntil = until
+		m.pauseWhy = why
 	}
 }
 
 // resume ends a drain or a pause, so that this instance may become master again.
 func (m *Machine) resume() {
 	if m.disk.Drained {
-		m.disk.Drained, m.disk.dirty = false, true
+		m.disk.Drained = false
+		m.disk.dirty = true
 	}
 	m.pauseUntil = 0
 }

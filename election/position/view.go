@@ -22,13 +22,15 @@ func (m *Machine) View(now time.Duration) election.View {
 	v.Why.Set(m.unhealthy, heartbeat.ReasonHealth)
 	v.Why.Set(m.now < m.pauseUntil, heartbeat.ReasonPaused)
 	if m.now < m.pauseUntil {
-		v.Pause, v.PauseLeft = m.pauseWhy, m.pauseUntil-m.now
+		v.Pause = m.pauseWhy
+		v.PauseLeft = m.pauseUntil - m.now
 	}
 	if m.state == heartbeat.StateSlave {
 		v.Position = m.place.n
 	}
 	if m.master != nil && m.now-m.master.heardAt < m.t.timeout {
-		v.Follow.Instance, v.FollowAge = m.master.id, m.now-m.master.heardAt
+		v.Follow.Instance = m.master.id
+		v.FollowAge = m.now - m.master.heardAt
 	}
 	for _, p := range m.peers {
 		if m.now-p.heardAt >= m.t.timeout || p.left() {
@@ -62,7 +64,7 @@ func (m *Machine) CanHandOver(now time.Duration, to heartbeat.InstanceID) error 
 	switch {
 	case to.IsZero() && successor == nil:
 		return election.ErrNoHeir
-	case to.IsZero() || successor != nil && successor.id == to:
+	case to.IsZero() || (successor != nil && successor.id == to):
 		return nil
 	case m.peer(to) == nil:
 		return election.ErrNoPeer

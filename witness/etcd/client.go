@@ -54,7 +54,8 @@ const maxAnswer = 1 << 20
 
 // connect opens a connection to a server at one of its addresses. If cfg is nil, it is not encrypted.
 func (s *Store) connect(ctx context.Context, server, addr string, cfg *tls.Config) (*client, error) {
-	t, scheme := &http.Transport{DialContext: s.link.Dial, TLSClientConfig: cfg, Protocols: new(http.Protocols)}, "http"
+	t := &http.Transport{DialContext: s.link.Dial, TLSClientConfig: cfg, Protocols: new(http.Protocols)}
+	scheme := "http"
 	t.Protocols.SetUnencryptedHTTP2(true)
 	if cfg != nil {
 		scheme = "https"
@@ -179,7 +180,8 @@ func find(m []byte, path ...protowire.Number) (found []byte) {
 			return nil
 		}
 		if value := m[tag : tag+size]; n == path[0] {
-			if found = value; kind == protowire.BytesType {
+			found = value
+			if kind == protowire.BytesType {
 				found, _ = protowire.ConsumeBytes(value)
 			}
 		}
