@@ -11,18 +11,20 @@ import (
 )
 
 // Check returns the error with which [Named.Open] would refuse a directory that exists: the instance's own, or the one
-// that it would take over. It changes nothing on the disk. It does not report that the own directory is in use, nor
-// that it cannot be created.
+// that it would take over. It changes nothing on the disk. It does not report that the instance's own directory is in
+// use, nor that it cannot be created.
 func (d Named) Check() error {
 	if err := d.checkHome(); err != nil {
 		return err
 	}
+
 	if old := d.withoutID(); d.mayMigrate() {
 		if _, err := os.Stat(old.Dir); err != nil || readHome(old.Dir).cluster != "" {
 			return nil //nolint:nilerr // there is nothing to move
 		}
 		return old.Check()
 	}
+
 	dir := d.Dir
 	switch _, err := os.Lstat(dir); {
 	case errors.Is(err, fs.ErrPermission):
@@ -38,9 +40,11 @@ func (d Named) Check() error {
 		}
 		dir = filepath.Join(filepath.Dir(dir), o.From)
 	}
+
 	if err := checkUsable(dir); err != nil {
 		return err
 	}
+
 	lock := filepath.Join(dir, "lock")
 	if _, err := os.Lstat(lock); err != nil { // a start would create it
 		lock = dir
@@ -48,6 +52,7 @@ func (d Named) Check() error {
 	if err := checkWritable(lock); err != nil {
 		return withOwnerRemedy(fmt.Errorf("cannot lock the state directory: %w", err))
 	}
+
 	_, err := (&Store{dir: dir}).load()
 	return err
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// With a cluster id the state directory is the member, and the name is a label. See PROTOCOL.md §6.4.
+// With a cluster id the state directory identifies the member, and the instance's name is only a label. See PROTOCOL.md
+// §6.4.
 
 // homeFile says where a state directory belongs. Its first line has the cluster's id, and its second the hardware
 // addresses of the machine's network cards. 0.2.0 and earlier releases ignore it.
@@ -45,6 +46,7 @@ func (d Named) checkHome() error {
 		return fmt.Errorf("%s has the state of another cluster, whose failover.cluster.id is %q; move the directory "+
 			"away, or choose another with failover.state.dir", d.Dir, was)
 	}
+
 	link := d.withoutID().Dir
 	if was := readHome(link).cluster; d.mayMigrate() && was != "" && was != d.ClusterID {
 		return fmt.Errorf("failover.cluster.id was %s at the last start, and with another id this instance would "+
@@ -58,16 +60,19 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	if err := d.checkHome(); err != nil {
 		return nil, st, o, err
 	}
+
 	var lock *os.File
 	if d.mayMigrate() {
 		if lock, o, err = d.migrate(wait); err != nil {
 			return nil, st, o, err
 		}
 	}
+
 	s, saved, err := openStore(d.Dir, lock, wait)
 	if err != nil {
 		return nil, st, o, err
 	}
+
 	was := readOwner(d.Dir)
 	before := readHome(d.Dir)
 	cards := ownCards()
@@ -77,18 +82,21 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	}
 	if renamed && elsewhere {
 		d.ByHost = false
-		was.place = "" // it is no container, and not the original
+		was.place = "" // the instance is neither a container nor the original
 	}
+
 	st, o.Node = d.identify(saved, was, o.From != "", s.earlier)
 	if o.Node == "" {
 		o.Node = d.Name
 	}
 	s.adopt(d.ownerWith(o.Node), st, saved)
+
 	// A clone may start under its original's name first, so new cards count as known only together with a new name.
 	if now := (home{d.ClusterID, strings.Join(cards, " ")}); now != before && (renamed || !elsewhere) {
 		// After an error the next start tries again, and the election reports a directory that cannot be written.
 		_ = smallfile.Replace(filepath.Join(d.Dir, homeFile), []byte(now.cluster+"\n"+now.cards+"\n"))
 	}
+
 	if !d.Chosen {
 		statedir.Label(d.Dir, d.Name)
 		statedir.Redeem(d.Dir)
@@ -119,12 +127,14 @@ func (d Named) migrate(wait time.Duration) (lock *os.File, o Origin, err error) 
 		}
 		return takeOver(slices.DeleteFunc(old.siblings(), hasID), time.Now().Add(wait), d.inherit)
 	}
+
 	if err := checkUsable(old.Dir); err != nil {
 		return nil, o, err
 	}
 	if lock, err = lockDir(filepath.Join(old.Dir, "lock"), wait); err != nil {
 		return nil, o, withOwnerRemedy(err)
 	}
+
 	if err := moveDir(old.Dir, d.Dir); err != nil {
 		_ = lock.Close()
 		return nil, o, fmt.Errorf("cannot move the state to the directory of failover.cluster.id: %w; "+

@@ -67,8 +67,8 @@ func (d Named) ownerWith(node string) owner {
 	return owner{node: node, name: d.Name, place: fingerprint(d.Dir), movable: d.ByHost && !d.Chosen}
 }
 
-// adopt records a new owner together with the state st that goes with it; saved is the state on the disk. It ignores
-// errors, because the election saves the state again and reports them.
+// adopt records a new owner together with the state st that goes with it. The argument saved is the state on the disk.
+// Errors are ignored, because the election saves the state again and reports them.
 func (s *Store) adopt(w owner, st, saved election.State) {
 	s.owner = w
 	if st != saved {
@@ -78,8 +78,8 @@ func (s *Store) adopt(w owner, st, saved election.State) {
 	}
 }
 
-// isRenamed reports whether the directory has another name than was gave it, and may be a copy. After a boot, the disk
-// of a cloned machine looks like the original.
+// isRenamed reports whether the directory's last owner, was, had another name, and the directory may be a copy. After a
+// boot, the disk of a cloned machine looks like the original.
 func (d Named) isRenamed(was owner) bool {
 	return was != owner{} && was.name != d.Name && !was.isAt(d.Dir)
 }
@@ -88,14 +88,15 @@ func (d Named) isRenamed(was owner) bool {
 // container keeps its id when it is made anew, and so does one on a clone of its disk.
 func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVolume(d.Dir) }
 
-// identify returns the state and the id with which this instance continues in a directory that was has left. The id
-// is empty for a new instance. earlier is [Store.Earlier].
+// identify returns the state and the id with which this instance continues in a directory whose last owner is was. The
+// id is empty for a new instance. The argument earlier is [Store.Earlier].
 func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ election.State, id string) {
 	st.Served = was.served
 	st.Since = was.since
 	if was.current && earlier { // a release that knows neither this file nor the voters has run here since
 		st = st.Downgraded()
 	}
+
 	switch {
 	case was == owner{} && !fresh:
 		return st, ""
@@ -104,6 +105,7 @@ func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ el
 	case !d.isRenamed(was):
 		return st, was.node
 	}
+
 	st, keepsID := st.Renamed(d.IsUnnamedContainer() && was.hasInodeOf(d.Dir))
 	if !keepsID {
 		return st, ""

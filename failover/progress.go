@@ -19,8 +19,8 @@ func (s *Store) progressFile(n uint64) string {
 	return filepath.Join(s.dir, fmt.Sprintf("progress.%d", n%2))
 }
 
-// loadProgress returns the zero value if neither file can be read. If this instance has sent more before, its peers
-// then take it for an old copy, and a master admits it again.
+// loadProgress reads the newer of the two files, and returns the zero value if neither can be read. If this instance
+// has sent a greater position before, its peers then treat it as an old copy, and a master admits it again.
 func (s *Store) loadProgress() election.Progress {
 	var best progressSlot
 	for n := range uint64(2) {
@@ -30,6 +30,7 @@ func (s *Store) loadProgress() election.Progress {
 			best = is
 		}
 	}
+
 	s.progressCounter = best.Counter
 	return best.Progress
 }
@@ -38,6 +39,7 @@ func (s *Store) loadProgress() election.Progress {
 func (s *Store) SaveProgress(p election.Progress) error {
 	s.noting.Lock()
 	defer s.noting.Unlock()
+
 	next := progressSlot{Counter: s.progressCounter + 1, Progress: p}
 	_, err := s.lock.Stat() // fails after Close
 	if err == nil {
@@ -46,6 +48,7 @@ func (s *Store) SaveProgress(p election.Progress) error {
 	if err != nil {
 		return fmt.Errorf("cannot save progress: %w", err)
 	}
+
 	s.progressCounter = next.Counter
 	return nil
 }
@@ -62,6 +65,7 @@ func (m *Manager) saveProgress(p election.Progress) {
 	if !ok {
 		return
 	}
+
 	if err := saver.SaveProgress(p); err != nil {
 		m.cfg.Log.Debug().Err(err).Msg("Progress not saved")
 		return

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// restoredFile has election.State.Restored, and a checksum. 0.2.0 and earlier releases ignore it.
+// restoredFile contains election.State.Restored and a checksum. 0.2.0 and earlier releases ignore it.
 const restoredFile = "restored"
 
 // SaveRestored stores the first state of a directory that has received a backup as the log of the given epoch.

@@ -38,7 +38,9 @@ type Ping struct {
 	Port     uint16 // port on which the sender accepts pings over TCP; 0 = it accepts none
 	Instance InstanceID
 	Type     uint32 // role of the sender: PingMaster or PingSlave
-	Position int32  // sender's place in the order in which the slaves become master, from 1; 0 = it is master, or has no place yet
+	// Position is the sender's place in the order in which the slaves become master, from 1. It is 0 if the sender is
+	// master, or has no place yet.
+	Position int32
 }
 
 func (p *Ping) validate() error {
@@ -64,12 +66,14 @@ func (p *Ping) AppendBinary(dst []byte) ([]byte, error) {
 	if err := p.validate(); err != nil {
 		return dst, err
 	}
+
 	if p.Host != "" {
 		var sender [pingID]byte
 		copy(sender[:], p.Host)
 		copy(sender[pingPort:], strconv.Itoa(int(p.Port)))
 		dst = append(dst, sender[:]...)
 	}
+
 	dst = append(dst, p.Instance[:]...)
 	dst = binary.BigEndian.AppendUint32(dst, p.Type)
 	return binary.BigEndian.AppendUint32(dst, uint32(p.Position)), nil
@@ -81,6 +85,7 @@ func (p *Ping) AppendBinary(dst []byte) ([]byte, error) {
 // the error is [ErrShort], [ErrLength] or [ErrField].
 func (p *Ping) UnmarshalBinary(b []byte) error {
 	*p = Ping{}
+
 	var q Ping
 	switch {
 	case len(b) > PingSize:
@@ -98,11 +103,13 @@ func (p *Ping) UnmarshalBinary(b []byte) error {
 	case len(b) != PingSizeOld:
 		return ErrShort
 	}
+
 	q.Instance = InstanceID(b[:16])
 	q.Type, q.Position = binary.BigEndian.Uint32(b[16:]), int32(binary.BigEndian.Uint32(b[20:]))
 	if err := q.validate(); err != nil {
 		return err
 	}
+
 	*p = q
 	return nil
 }
@@ -139,6 +146,7 @@ func PingInstance(random [16]byte, configured bool) InstanceID {
 	id := InstanceID(random)
 	id[6] = id[6]&0x0f | 0x80
 	id[8] = id[8]&0x3f | 0x80
+
 	id[7] &^= 1
 	if configured {
 		id[7] |= 1
@@ -208,6 +216,7 @@ func (c *PingCodec) Open(b []byte, p *Packet) error {
 	if err := q.UnmarshalBinary(b); err != nil {
 		return err
 	}
+
 	c.seq++
 	p.Kind = KindHeartbeat
 	p.State = StateSlave
@@ -215,6 +224,7 @@ func (c *PingCodec) Open(b []byte, p *Packet) error {
 	if q.Type == PingMaster {
 		p.State = StateMaster
 	}
+
 	p.Instance = q.Instance
 	p.Seq = c.seq
 	p.Position = uint16(min(q.Position, math.MaxUint16))
@@ -230,6 +240,7 @@ func SplitPingName(name string) (host string, port uint16, err error) {
 	if strings.Contains(host, ":") {
 		host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 	}
+
 	if !ok || !cleanHost(host) {
 		return "", 0, errors.New("heartbeat: the name is not of the form host:port: " + name)
 	}

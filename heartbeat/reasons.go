@@ -11,13 +11,13 @@ type Reasons uint16
 const (
 	ReasonMirror   Reasons = 1 << iota // the instance has no vote, because failover.voters does not name it
 	ReasonWitness                      // the instance is configured never to become master
-	ReasonDrained                      // the instance is drained: it does not become master until an operator resumes it
-	ReasonPaused                       // the instance does not try to become master for a while, for example after a failure
+	ReasonDrained                      // the instance does not become master until an operator resumes it
+	ReasonPaused                       // the instance does not claim for a while, for example after a failure
 	ReasonHealth                       // the health check of the instance's workload fails
 	ReasonFault                        // the instance may neither vote nor become master
-	ReasonIsolated                     // the instance receives no packets any more, and was probably cut off from the network
+	ReasonIsolated                     // the instance receives no packets any more, and was probably cut off
 	ReasonLate                         // the instance's process did not run for a while, and may have missed packets
-	ReasonAddress                      // a network interface that the instance needs for a floating address has no carrier
+	ReasonAddress                      // the network interface for one of its floating addresses has no carrier
 	ReasonDisk                         // the instance's state directory cannot be written
 	ReasonCommand                      // the command that the instance runs as master ends again and again
 	ReasonMemory                       // the instance's machine has no memory left

@@ -87,9 +87,11 @@ func (s *Seniority) fields(w *wire) {
 	if s.Served {
 		served = 1
 	}
+
 	number(w, &served)
 	number(w, &s.Since.Epoch)
 	number(w, &s.Since.N)
+
 	if w.reads {
 		s.Sent = true
 		s.Served = served&1 != 0
@@ -136,6 +138,7 @@ func (s *Service) fields(w *wire) {
 	checksum := s.Checksum()
 	number(w, &flags, &size)
 	number(w, &checksum)
+
 	if w.reads {
 		*s = Service(size)<<24 | Service(checksum)<<8 | Service(flags)
 	}
@@ -156,8 +159,8 @@ type Progress struct {
 	Sent bool
 	// Reached is the greatest position in the cache's log that the sender has noted in its state directory.
 	Reached LogPos
-	// Stale names instances whose directories have reached less than the sender remembers: by their first bytes, with
-	// the last bit set. An unused entry has zeros.
+	// Stale names the instances whose state directories have reached a smaller position than the sender remembers. An
+	// entry has the first bytes of an instance id, with the last bit set. An unused entry has zeros.
 	Stale [2][4]byte
 }
 
@@ -168,6 +171,7 @@ func (s *Progress) fields(w *wire) {
 	for i := range s.Stale {
 		w.bytes(s.Stale[i][:])
 	}
+
 	if w.reads {
 		s.Sent = true
 	}
@@ -180,32 +184,39 @@ func (p *Packet) sections(w *wire) {
 			w.b = append(w.b, sectionCopy, copySize)
 			p.Copy.fields(w)
 		}
+
 		if p.Seniority.Sent {
 			w.b = append(w.b, sectionSeniority, senioritySize)
 			p.Seniority.fields(w)
 		}
+
 		if p.Service != 0 {
 			w.b = append(w.b, sectionService, serviceSize)
 			p.Service.fields(w)
 		}
+
 		if p.Progress.Sent {
 			w.b = append(w.b, sectionProgress, progressSize)
 			p.Progress.fields(w)
 		}
+
 		if p.Former != [4]byte{} {
 			w.b = append(w.b, sectionFormer, byte(len(p.Former)))
 			w.bytes(p.Former[:])
 		}
+
 		if p.Members != 0 {
 			w.b = append(w.b, sectionMembers, membersSize)
 			number(w, &p.Members)
 		}
 		return
 	}
+
 	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
 		var kind, length uint8
 		number(w, &kind, &length)
 		body := wire{reads: true, b: w.next(int(length))}
+
 		switch {
 		case kind == sectionCopy && length >= copySize:
 			p.Copy.fields(&body)

@@ -23,6 +23,7 @@ func (w *wire) next(n int) []byte {
 		w.err = ErrShort
 		return nil
 	}
+
 	b := w.b[:n]
 	w.b = w.b[n:]
 	return b
@@ -62,9 +63,11 @@ func (w *wire) address(a *netip.AddrPort) {
 	if a.IsValid() {
 		ip = a.Addr().As16()
 	}
+
 	port := a.Port()
 	w.bytes(ip[:])
 	number(w, &port)
+
 	if w.reads && port != 0 {
 		*a = netip.AddrPortFrom(netip.AddrFrom16(ip).Unmap(), port)
 	}

@@ -10,7 +10,7 @@ type Forgetting struct {
 	// Times is how often the register has gone back.
 	Times int
 	// Takeovers is how often this instance has then become master alone, although it had read that another master
-	// continued alone. What that one has committed meanwhile is missing here.
+	// continued alone. The records that the other master has committed meanwhile are missing here.
 	Takeovers int
 }
 
@@ -21,8 +21,8 @@ func (v *Voter) Forgetting() Forgetting { return v.memory.Forgetting }
 type memory struct {
 	Forgetting
 	last         register // the register at the last answer
-	formerHolder register // the last register that had another holder than that one
-	lacksLoan    bool     // a loan to another master was forgotten, and nothing has made up for it yet
+	formerHolder register // the last register whose holder differed from that of last
+	lacksLoan    bool     // the database has forgotten a loan to another master, and nothing has made up for it
 }
 
 // note compares the register with the one before. The argument s is this instance's latest heartbeat.
@@ -40,6 +40,7 @@ func (m *memory) note(r register, self string, s *sent) {
 	case renewed && r.Reign > 0 && r.Holder != self: // a live master writes its loan again
 		m.lacksLoan = false
 	}
+
 	if m.lacksLoan && s.reign > 0 {
 		m.lacksLoan = false
 		if len(s.heard) == 0 { // otherwise it has fetched the other copy's records

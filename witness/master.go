@@ -24,8 +24,8 @@ var ErrMasterElsewhere = errors.New("the master sends heartbeats, but does not w
 	"a copy, which could vote for a second master: make failover.witness lead to the same server on all instances, " +
 	"and shut down a server that has been replaced")
 
-// checkMasterWrites fails if a live master has left the register alone for two leases. With any kind of database, that
-// reveals a copy which nothing else tells from the original.
+// checkMasterWrites fails if a live master has not written the register for two leases. With any kind of database, that
+// reveals a copy which cannot be distinguished from the original in any other way.
 func (v *Voter) checkMasterWrites() error {
 	if v.read-max(v.since, v.unled) > 2*v.takeoverWait() {
 		return ErrMasterElsewhere

@@ -18,8 +18,9 @@ const javaStart = 2 * JavaMonitor
 
 // Config has the settings of a Machine, which decides for one instance whether it is master.
 type Config struct {
-	Self heartbeat.InstanceID // id of this instance, made by heartbeat.PingInstance; it also shows whether a Position is configured
-	Name string               // name of this instance in events, as host:port
+	// Self is the id of this instance, made by heartbeat.PingInstance. It also shows whether a Position is configured.
+	Self heartbeat.InstanceID
+	Name string // name of this instance in events, as host:port
 
 	// Position is this instance's configured place in the order of takeover, starting at 1. With 0, a place
 	// is assigned automatically by instance id.
@@ -38,6 +39,7 @@ type Config struct {
 func (c *Config) validate() error {
 	var faults []error
 	bad := func(format string, a ...any) { faults = append(faults, fmt.Errorf("position: "+format, a...)) }
+
 	ours, configured := heartbeat.IsPingInstance(c.Self)
 	switch {
 	case c.Self.IsZero():
@@ -47,6 +49,7 @@ func (c *Config) validate() error {
 	case configured != (c.Position > 0):
 		bad("Self does not tell whether a Position is configured")
 	}
+
 	if c.Name == "" {
 		bad("Name is not set")
 	}
@@ -64,10 +67,15 @@ type timers struct {
 	interval time.Duration
 	timeout  time.Duration
 	guard    time.Duration // 0.8·timeout: how long a master may work after it has sent a ping; see Machine.renew
-	quiet    time.Duration // 2·interval: how long an instance sends no pings after its start, or after it gave way to another master of this program
-	settle   time.Duration // 1.5·interval: how long an instance has to wait after its first ping with a new position before it may rely on that position
-	yield    time.Duration // 3·interval: how long an instance that gave way to a Java master waits for that master's pings
-	java     time.Duration // longest time that a Java instance needs to become master and to send a ping
+	// quiet (2·interval) is how long an instance sends no pings after its start, or after it gave way to another master
+	// of this program.
+	quiet time.Duration
+	// settle (1.5·interval) is how long an instance waits after its first ping with a new position, before it may rely
+	// on that position.
+	settle time.Duration
+	// yield (3·interval) is how long an instance that gave way to a Java master waits for that master's pings.
+	yield time.Duration
+	java  time.Duration // longest time that a Java instance needs to become master and to send a ping
 }
 
 func newTimers(interval, timeout time.Duration) timers {

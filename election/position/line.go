@@ -14,13 +14,14 @@ import (
 type place struct {
 	n         int           // this slave's position in the line, from 1; 0 = none
 	sentAt    time.Duration // when this instance first sent a ping with the position n; 0 = not yet
-	staysLast bool          // this instance has been master, and stays at the end of the line until there is another master
+	staysLast bool          // this instance has been master, and stays last until there is another master
 }
 
 func (m *Machine) setPlace(n int, why string) {
 	if m.place.n == n {
 		return
 	}
+
 	m.place.n = n
 	m.place.sentAt = 0
 	m.readyAt = 0
@@ -43,6 +44,7 @@ func (m *Machine) findPlace() {
 	if m.master != nil && (m.place.n > 0 || m.cfg.Position > 0) {
 		m.place.staysLast = false
 	}
+
 	clash, zero := m.findCollision()
 	switch {
 	case m.place.staysLast:
@@ -106,6 +108,7 @@ func (m *Machine) allot() int {
 			before++
 		}
 	}
+
 	n := 1
 	for ; before > 0 || taken[n]; n++ {
 		if !taken[n] {
@@ -134,6 +137,7 @@ func (m *Machine) moveUp() {
 	if m.place.n < 2 || m.place.sentAt == 0 || m.now < m.place.sentAt+m.t.interval {
 		return
 	}
+
 	ahead := 0
 	stay := false
 	for _, p := range m.line() {
@@ -142,6 +146,7 @@ func (m *Machine) moveUp() {
 		}
 		stay = stay || p.place == 0 || (p.place == m.place.n && p.ours && !m.hasHigherID(p)) // stay, because a slave without a position is about to take one
 	}
+
 	if !stay && ahead+1 < m.place.n {
 		m.setPlace(ahead+1, "moved up from "+strconv.Itoa(m.place.n))
 	}
@@ -162,6 +167,7 @@ func (m *Machine) leaveLine() {
 	if m.seq > 0 {
 		m.sayGoodbye() // the other slaves then move up at once
 	}
+
 	m.setPlace(0, "may not become master")
 	m.place = place{staysLast: m.place.staysLast}
 }

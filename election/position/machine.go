@@ -24,19 +24,23 @@ type Machine struct {
 	nextPing time.Duration
 	place    place
 	peers    []*peer // the other instances that are known, sorted by instance id
-	master   *peer   // copy of the entry of the master that this instance follows, as of its last ping; nil = there is none
-	lease    lease
-	yieldAt  time.Duration // when this instance gave way to a Java master whose next ping it still waits for; 0 = it waits for none
+	// master is a copy of the entry of the master that this instance follows, as of its last ping, or nil.
+	master *peer
+	lease  lease
+	// yieldAt is when this instance gave way to a Java master whose next ping it still waits for, or 0.
+	yieldAt time.Duration
 
 	holdOffUntil time.Duration // this instance takes no position in the line before this time
 	heardMaster  bool          // this instance has received a master's ping since its start
 	lateUntil    time.Duration // this instance does not become master before this time, because its process ran late
 	promotions   uint64
-	readyAt      time.Duration // when this instance became ready to be master; other slaves with the same position may still delay it, see patience; 0 = it is not ready
-	javaAt       time.Duration // when the last ping of a Java instance arrived; 0 = never
-	pauseUntil   time.Duration // this instance does not become master before this time, see the method pause
-	pauseWhy     string        // reason why this instance does not become master before pauseUntil; shown in the status
-	healthPause  time.Duration // see election.Health.NoClaimFor
+	// readyAt is when this instance became ready to be master, or 0 if it is not ready. Other slaves with the same
+	// position may still delay it, see patience.
+	readyAt     time.Duration
+	javaAt      time.Duration // when the last ping of a Java instance arrived; 0 = never
+	pauseUntil  time.Duration // this instance does not become master before this time, see the method pause
+	pauseWhy    string        // reason why this instance does not become master before pauseUntil; shown in the status
+	healthPause time.Duration // see election.Health.NoClaimFor
 
 	unhealthy bool
 	leaving   bool
@@ -82,6 +86,7 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.flush()
 		return m.out
 	}
+
 	m.noteStall()
 	m.checkGuard()
 
@@ -131,15 +136,17 @@ func (m *Machine) noteStall() {
 	if !m.on(RuleStall) {
 		return
 	}
+
 	// Do not become master until every peer has had time to send a new ping. Wait longer if a peer runs the
 	// Java implementation: it may have moved ahead of this instance in the takeover order during the stall,
 	// and it checks only every JavaMonitor whether to become master.
 	hold := m.t.quiet
-	java := m.javaAt > 0 && m.wakeAt-m.javaAt <= m.t.timeout // whether a Java instance was there when this process should have run
+	java := m.javaAt > 0 && m.wakeAt-m.javaAt <= m.t.timeout // a Java instance was there when the stall began
 	if java {
 		hold += JavaMonitor
 	}
 	m.lateUntil = max(m.lateUntil, m.now+hold)
+
 	fresh := min(m.now, m.now+hold-m.t.timeout)
 	for _, p := range m.peers {
 		p.heardAt = max(p.heardAt, fresh)
@@ -161,14 +168,17 @@ func (m *Machine) tick() {
 		m.event(election.Event{Type: election.EventStopped})
 		return
 	}
+
 	if m.unhealthy && m.healthPause > 0 && m.idle() {
 		m.unhealthy = false
 		m.pause(m.healthPause, election.PauseHealth)
 	}
+
 	m.purge()
 	m.tickYield()
 	m.tickSlave()
 	m.reportOrder()
+
 	if m.pings() && m.now >= m.nextPing {
 		m.ping()
 	}
@@ -189,6 +199,7 @@ func (m *Machine) ping() {
 	if m.nextPing <= m.now {
 		m.nextPing = m.now + m.t.interval
 	}
+
 	m.send(m.state, m.place.n)
 	if m.state == heartbeat.StateSlave && m.place.sentAt == 0 {
 		m.place.sentAt = m.now
@@ -206,10 +217,12 @@ func (m *Machine) send(s heartbeat.State, place int) {
 		place = 0
 		m.renew()
 	}
+
 	name := m.cfg.Name
 	if m.sendsShortPings() && m.on(RuleSize) {
 		name = m.cfg.Self.UUID()
 	}
+
 	m.out.Send = append(m.out.Send, election.Message{Everyone: true, Packet: &heartbeat.Packet{
 		Kind: heartbeat.KindHeartbeat, State: s, Instance: m.cfg.Self, Seq: m.seq,
 		Position: uint16(place), Name: name,
@@ -241,6 +254,7 @@ func (m *Machine) flush() {
 		m.out.Save = &s
 		m.out.SaveSeq = m.disk.seq
 	}
+
 	m.out.Guard = m.guard()
 	m.wakeAt = m.nextWake()
 	m.out.WakeAt = m.wakeAt

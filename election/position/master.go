@@ -20,11 +20,13 @@ type lease struct {
 func (m *Machine) promote(cause election.Cause, why string) {
 	m.event(election.Event{Type: election.EventPromoting, Detail: why, Cause: cause})
 	m.promotions++
+
 	m.place = place{}
 	m.master = nil
 	m.lease = lease{}
 	m.readyAt = 0
 	m.yieldAt = 0
+
 	m.setState(heartbeat.StateOpening, why)
 	m.pingAtOnce()
 	m.event(election.Event{Type: election.EventBarrier, Epoch: m.promotions})
@@ -66,7 +68,8 @@ func (m *Machine) renew() {
 func (m *Machine) sendFailed(seq uint64) {
 	if seq == m.lease.seq {
 		m.lease.until = m.lease.prev
-		m.nextPing = min(m.nextPing, m.now+m.t.interval/4) // try again soon, because the time in which this master may work may end before the next regular ping
+		// Try again soon, because the lease may end before the next regular ping.
+		m.nextPing = min(m.nextPing, m.now+m.t.interval/4)
 	}
 	if seq == m.seq && m.state == heartbeat.StateSlave {
 		m.place.sentAt = 0
@@ -89,6 +92,7 @@ func (m *Machine) lose(cause election.Cause, why string, to heartbeat.InstanceID
 	m.lease = lease{}
 	m.master = nil
 	m.place = place{staysLast: true}
+
 	if !working {
 		m.setState(heartbeat.StateSlave, why)
 		return
@@ -104,6 +108,7 @@ func (m *Machine) tickYield() {
 	if m.yieldAt == 0 || since < m.t.yield || m.state != heartbeat.StateSlave {
 		return
 	}
+
 	m.yieldAt = 0
 	if m.mayBecomeMaster() && since < m.t.timeout-m.t.interval {
 		m.promote(election.CauseSilence, "the instance that it gave way to is silent")
@@ -144,6 +149,7 @@ func (m *Machine) handOver(in election.Handover) {
 		m.event(election.Event{Type: election.EventHandoverFails, Detail: "no other instance is heard, so none can take over"})
 		return
 	}
+
 	m.pause(in.NoClaimFor, in.Reason)
 	m.beginHandover(in.Cause, in.Reason)
 }
@@ -174,6 +180,7 @@ func (m *Machine) resign(why string) {
 	m.lease = lease{}
 	m.setState(heartbeat.StateSlave, why)
 	m.place = place{staysLast: true}
+
 	// Go to the end of the line, so as not to take the position of a Java instance.
 	if m.mayBecomeMaster() {
 		m.setPlace(m.lastPlace(), "the end of the line")

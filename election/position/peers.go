@@ -58,6 +58,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	if p.Instance == m.cfg.Self || p.Instance.IsZero() {
 		return
 	}
+
 	q := m.peer(p.Instance)
 	short := p.Name == p.Instance.UUID()
 	switch {
@@ -69,7 +70,9 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 			q.old = !q.ours
 		}
 		if q.old && !m.sendsShortPings() {
-			m.nextPing = m.now // send a short ping at once, because the new peer cannot read other pings, and may be about to become master
+			// Send a short ping at once, because the new peer cannot read other pings, and may be about to become
+			// master.
+			m.nextPing = m.now
 		}
 		if !m.addPeer(q, p.State.Reigns()) && !p.State.Reigns() { // process a master's ping even if there is no room to remember that master
 			return
@@ -77,17 +80,20 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	case !short: // keep the name from an earlier ping if this one has no host
 		q.name = p.Name
 	}
+
 	q.addr = from
 	q.heardAt = m.now
 	if p.State.Reigns() && q.resignedAt > 0 && m.now < q.resignedAt+m.t.interval {
 		return // this ping was delayed: the master has resigned since it was sent
 	}
+
 	wasMaster := q.isMaster
 	q.isMaster = p.State.Reigns()
 	q.place = int(p.Position)
 	if !q.ours {
 		m.javaAt = max(m.now, 1)
 	}
+
 	if q.isMaster {
 		q.place = 0
 		m.handleMaster(q)
@@ -128,6 +134,7 @@ func (m *Machine) addPeer(q *peer, isMaster bool) bool {
 		m.event(election.Event{Type: election.EventPeerLeft, Peer: oldest.id, Detail: "made room for a master in the full list of peers"})
 		m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p == oldest })
 	}
+
 	i, _ := m.find(q.id)
 	m.peers = slices.Insert(m.peers, i, q)
 	m.event(election.Event{Type: election.EventPeerJoined, Peer: q.id, Detail: kindOf(q)})
@@ -141,12 +148,14 @@ func (m *Machine) handleResigned(q *peer) {
 	if m.master == nil || m.master.id != q.id {
 		return
 	}
+
 	var other *peer
 	for _, p := range m.peers {
 		if p.isMaster && (other == nil || p.heardAt > other.heardAt) {
 			other = p
 		}
 	}
+
 	if other == nil || !m.on(RuleOther) {
 		m.forgetMaster(election.CauseResignation, "it resigned")
 		return
@@ -174,6 +183,7 @@ func (m *Machine) handleMaster(q *peer) {
 		}
 		return
 	}
+
 	m.event(election.Event{Type: election.EventConflict, Peer: q.id})
 	switch {
 	case !q.ours || !m.on(RuleIDs):
@@ -196,12 +206,14 @@ func (m *Machine) follow(q *peer) {
 	m.readyAt = 0
 	m.yieldAt = 0
 	m.heardMaster = true
+
 	if m.master != nil && m.master.id != q.id {
 		if p := m.peer(m.master.id); p != nil && p.isMaster && m.now < p.heardAt+m.t.settle {
 			m.master.heardAt = q.heardAt
 			return
 		}
 	}
+
 	if m.master == nil || m.master.id != q.id || m.master.name != q.name {
 		m.event(election.Event{Type: election.EventMaster, Peer: q.id, Name: q.name})
 	}
@@ -226,6 +238,7 @@ func (m *Machine) purge() {
 		m.event(election.Event{Type: election.EventPeerLeft, Peer: p.id, Name: p.name, Detail: "silent for " + (m.now - p.heardAt).Round(time.Millisecond).String()})
 		return true
 	})
+
 	if m.master != nil && m.now-m.master.heardAt >= m.t.timeout {
 		m.forgetMaster(election.CauseSilence, "silent for "+(m.now-m.master.heardAt).Round(time.Millisecond).String())
 	}
@@ -241,6 +254,7 @@ func (m *Machine) reportOrder() {
 			order = append(order, strconv.Itoa(p.place)+" "+p.name)
 		}
 	}
+
 	if text := strings.Join(order, ", "); text != m.order {
 		m.order = text
 		m.event(election.Event{Type: election.EventOrder, Detail: text})

@@ -17,18 +17,21 @@ func (m *Machine) tickSlave() {
 	if m.yieldAt > 0 || m.state != heartbeat.StateSlave || m.now < m.holdOffUntil {
 		return
 	}
+
 	if !m.mayBecomeMaster() {
 		m.leaveLine()
 		if m.on(RuleMute) {
 			return
 		}
 	}
+
 	m.findPlace()
 	m.moveUp()
 	if !m.ready() {
 		m.readyAt = 0
 		return
 	}
+
 	if m.readyAt == 0 {
 		m.readyAt = max(m.now, 1)
 	}
@@ -67,6 +70,7 @@ func (m *Machine) patience() time.Duration {
 	if (clash == nil && !zero) || !m.on(RuleCollision) {
 		return 0
 	}
+
 	wait := 2 * m.t.interval
 	if m.javaInSight() {
 		wait = m.t.java

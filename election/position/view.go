@@ -17,6 +17,7 @@ func (m *Machine) View(now time.Duration) election.View {
 		State: m.state, Drained: m.disk.Drained, Unsaved: m.disk.retryAt > 0, Unhealthy: m.unhealthy || m.now < m.pauseUntil,
 		GuardLeft: max(0, m.guard().Until-m.now),
 	}
+
 	v.Why.Set(!m.cfg.Candidate, heartbeat.ReasonWitness)
 	v.Why.Set(m.disk.Drained, heartbeat.ReasonDrained)
 	v.Why.Set(m.unhealthy, heartbeat.ReasonHealth)
@@ -25,6 +26,7 @@ func (m *Machine) View(now time.Duration) election.View {
 		v.Pause = m.pauseWhy
 		v.PauseLeft = m.pauseUntil - m.now
 	}
+
 	if m.state == heartbeat.StateSlave {
 		v.Position = m.place.n
 	}
@@ -32,10 +34,12 @@ func (m *Machine) View(now time.Duration) election.View {
 		v.Follow.Instance = m.master.id
 		v.FollowAge = m.now - m.master.heardAt
 	}
+
 	for _, p := range m.peers {
 		if m.now-p.heardAt >= m.t.timeout || p.left() {
 			continue
 		}
+
 		s := heartbeat.StateSlave
 		if p.isMaster {
 			s = heartbeat.StateMaster
@@ -45,6 +49,7 @@ func (m *Machine) View(now time.Duration) election.View {
 			Age: m.now - p.heardAt, Confirmed: true, Eligible: !p.isMaster, Position: p.place,
 		})
 	}
+
 	slices.SortStableFunc(v.Peers, func(a, b election.PeerView) int { return cmp.Compare(a.Position, b.Position) })
 	return v
 }
@@ -60,6 +65,7 @@ func (m *Machine) CanHandOver(now time.Duration, to heartbeat.InstanceID) error 
 	default:
 		return election.ErrNotMaster
 	}
+
 	successor := m.successor()
 	switch {
 	case to.IsZero() && successor == nil:

@@ -43,7 +43,7 @@ func (r refusal) Error() string { return r.text }
 
 // Status codes of gRPC.
 const (
-	invalidArgument  = 3 // returned, for example, if the user is missing, or if the token is older than a change of users
+	invalidArgument  = 3 // for example, the user is missing, or the token is older than a change of users
 	permissionDenied = 7
 	exhausted        = 8
 	unauthenticated  = 16
@@ -61,6 +61,7 @@ func (s *Store) connect(ctx context.Context, server, addr string, cfg *tls.Confi
 		scheme = "https"
 		t.Protocols.SetHTTP2(true)
 	}
+
 	conn, err := t.NewClientConn(ctx, scheme, addr)
 	if cfg != nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
 		err = fmt.Errorf("the server ended the TLS handshake; if it has no TLS, write ?tls=false: %w", err)
@@ -80,11 +81,13 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 	if c.token != "" {
 		r.Header.Set("Token", c.token)
 	}
+
 	answer, err := c.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }()
+
 	got, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
 	if err != nil {
 		return nil, err
@@ -92,6 +95,7 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the server does not answer like an etcd: %s", answer.Status)
 	}
+
 	status := cmp.Or(answer.Trailer.Get("Grpc-Status"), answer.Header.Get("Grpc-Status"))
 	if status != "0" {
 		text := cmp.Or(answer.Trailer.Get("Grpc-Message"), answer.Header.Get("Grpc-Message"))
@@ -108,6 +112,7 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 		}
 		return nil, fmt.Errorf("%s (gRPC status %s)", text, status)
 	}
+
 	if len(got) < 5 || got[0] != 0 || int(binary.BigEndian.Uint32(got[1:])) != len(got)-5 {
 		return nil, errors.New("the server does not answer like an etcd")
 	}
@@ -135,6 +140,7 @@ func (c *client) txn(ctx context.Context, key string, when []byte, value string)
 		m = field(m, 2, field(nil, 2, field(field(nil, 1, key), 2, value))) // request to write the value; the 2 after nil stands for the protobuf field RequestOp.request_put
 		m = field(m, 3, get)
 	}
+
 	got, err := c.call(ctx, "KV/Txn", field(m, 2, get))
 	if err != nil {
 		return st, err
@@ -151,7 +157,8 @@ func holds(key, value string) []byte {
 	if value == "" {
 		return version(key, 0)
 	}
-	return field(field(number(nil, 2, 3), 3, key), 7, value) // the message Compare, with the fields target (2; 3 means VALUE), key (3) and value (7)
+	// The message Compare has the fields target (2; 3 means VALUE), key (3) and value (7).
+	return field(field(number(nil, 2, 3), 3, key), 7, value)
 }
 
 // version returns the etcd condition that the key's version is n. The version counts the writes to the key,
@@ -179,6 +186,7 @@ func find(m []byte, path ...protowire.Number) (found []byte) {
 		if size < 0 {
 			return nil
 		}
+
 		if value := m[tag : tag+size]; n == path[0] {
 			found = value
 			if kind == protowire.BytesType {
