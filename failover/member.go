@@ -76,7 +76,9 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	was := readOwner(d.Dir)
 	before := readHome(d.Dir)
 	cards := ownCards()
-	renamed, elsewhere := was.name != "" && was.name != d.Name, before.isElsewhere(cards)
+
+	renamed := was.name != "" && was.name != d.Name
+	elsewhere := before.isElsewhere(cards)
 	if before.cluster != "" && renamed && !elsewhere {
 		was.name = d.Name
 	}

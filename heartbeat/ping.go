@@ -55,9 +55,9 @@ func (p *Ping) validate() error {
 }
 
 func cleanHost(s string) bool {
-	return len(s) > 0 && len(s) <= PingMaxHost && utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
-		return r == utf8.RuneError || !unicode.IsGraphic(r) || unicode.IsSpace(r)
-	})
+	isUnclean := func(r rune) bool { return r == utf8.RuneError || !unicode.IsGraphic(r) || unicode.IsSpace(r) }
+	fits := len(s) > 0 && len(s) <= PingMaxHost
+	return fits && utf8.ValidString(s) && !strings.ContainsFunc(s, isUnclean)
 }
 
 // AppendBinary appends the encoded ping to dst: 70 bytes, or 24 if the ping has no host. It returns
@@ -91,12 +91,15 @@ func (p *Ping) UnmarshalBinary(b []byte) error {
 	case len(b) > PingSize:
 		return ErrLength
 	case len(b) == PingSize:
-		host, ok := unpad(b[:pingPort])
-		port, isText := unpad(b[pingPort:pingID])
+		host, hostIsText := unpad(b[:pingPort])
+		port, portIsText := unpad(b[pingPort:pingID])
 		n, isPort := parsePort(string(port))
-		if !ok || !isText || !isPort || len(host) == 0 {
+		validHost := hostIsText && len(host) > 0
+		validPort := portIsText && isPort
+		if !validHost || !validPort {
 			return ErrField
 		}
+
 		q.Host = string(host)
 		q.Port = n
 		b = b[pingID:]
@@ -105,7 +108,8 @@ func (p *Ping) UnmarshalBinary(b []byte) error {
 	}
 
 	q.Instance = InstanceID(b[:16])
-	q.Type, q.Position = binary.BigEndian.Uint32(b[16:]), int32(binary.BigEndian.Uint32(b[20:]))
+	q.Type = binary.BigEndian.Uint32(b[16:])
+	q.Position = int32(binary.BigEndian.Uint32(b[20:]))
 	if err := q.validate(); err != nil {
 		return err
 	}

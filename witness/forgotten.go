@@ -32,8 +32,11 @@ func (m *memory) note(r register, self string, s *sent) {
 	case m.wentBack(r):
 		m.Times++
 		lentToAnother := m.last.Sole != nil && m.last.sole() != s.machine
+		forgotLoan := lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
 		// A register that is gone does no harm, because its replacement is a new voter.
-		m.lacksLoan = m.lacksLoan || (r.ID != "" && lentToAnother && !bytes.Equal(r.Sole, m.last.Sole))
+		if forgotLoan && r.ID != "" {
+			m.lacksLoan = true
+		}
 		m.formerHolder = register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last

@@ -11,7 +11,8 @@ import (
 // if there is none, or if its release has not stored its name.
 func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	r := &v.reg
-	if !v.trusted() || r.Holder == v.self || r.Name == "" || len(r.Name) > heartbeat.MaxName {
+	hasValidName := r.Name != "" && len(r.Name) <= heartbeat.MaxName
+	if !v.trusted() || r.Holder == v.self || !hasValidName {
 		return id, "", 0
 	}
 	_, _ = hex.Decode(id[:], []byte(r.Holder)) // parse has checked it

@@ -80,9 +80,13 @@ type timers struct {
 
 func newTimers(interval, timeout time.Duration) timers {
 	return timers{
-		interval: interval, timeout: timeout,
-		guard: timeout * 4 / 5, quiet: 2 * interval, settle: interval * 3 / 2, yield: 3 * interval,
-		java: JavaMonitor + interval,
+		interval: interval,
+		timeout:  timeout,
+		guard:    timeout * 4 / 5,
+		quiet:    2 * interval,
+		settle:   interval * 3 / 2,
+		yield:    3 * interval,
+		java:     JavaMonitor + interval,
 	}
 }
 

@@ -32,7 +32,8 @@ func (m *Machine) setPlace(n int, why string) {
 func (m *Machine) line() []*peer {
 	short := m.sendsShortPings()
 	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool {
-		return p.isMaster || p.left() || (p.old && !short)
+		cannotReadUs := p.old && !short
+		return p.isMaster || p.left() || cannotReadUs
 	})
 }
 
@@ -144,7 +145,10 @@ func (m *Machine) moveUp() {
 		if p.place < m.place.n {
 			ahead = max(ahead, p.place)
 		}
-		stay = stay || p.place == 0 || (p.place == m.place.n && p.ours && !m.hasHigherID(p)) // stay, because a slave without a position is about to take one
+
+		// A slave without a position is about to take one. Of two at one position, the lower id moves up first.
+		movesFirst := p.place == m.place.n && p.ours && !m.hasHigherID(p)
+		stay = stay || p.place == 0 || movesFirst
 	}
 
 	if !stay && ahead+1 < m.place.n {
@@ -155,7 +159,8 @@ func (m *Machine) moveUp() {
 // mayBecomeMaster reports whether this instance can become master at all. It does not consider the other
 // instances.
 func (m *Machine) mayBecomeMaster() bool {
-	return m.cfg.Candidate && !m.disk.Drained && !m.unhealthy && !m.leaving && m.now >= m.pauseUntil
+	isWilling := m.cfg.Candidate && !m.disk.Drained && !m.leaving
+	return isWilling && !m.unhealthy && m.now >= m.pauseUntil
 }
 
 // leaveLine removes this slave from the order of takeover, once it is not allowed to become master. Otherwise

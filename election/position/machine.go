@@ -271,8 +271,10 @@ func (m *Machine) nextWake() time.Duration {
 			}
 		}
 	}
-	due(m.nextPing, m.started+m.t.quiet, m.listenUntil(), m.disk.retryAt, m.holdOffUntil, m.pauseUntil, m.yieldAt+m.t.yield,
-		m.lease.until, m.place.sentAt+m.t.interval, m.place.sentAt+m.t.settle, m.readyAt+m.patience())
+
+	due(m.nextPing, m.started+m.t.quiet, m.listenUntil(), m.disk.retryAt, m.holdOffUntil, m.pauseUntil)
+	due(m.yieldAt+m.t.yield, m.lease.until, m.readyAt+m.patience())
+	due(m.place.sentAt+m.t.interval, m.place.sentAt+m.t.settle)
 	if m.master != nil {
 		due(m.master.heardAt + m.t.timeout)
 	}

@@ -57,7 +57,10 @@ func (m *Machine) guard() election.Guard {
 // Java instances, because a Java instance that has just started may take over sooner than other slaves.
 func (m *Machine) renew() {
 	d := m.t.guard
-	if m.javaAt > 0 && m.t.interval <= JavaMonitor { // with a longer interval, less time would not help: a Java instance could become master before it receives any ping
+
+	// With a longer interval, a shorter lease would not help: a Java instance could become master before it receives
+	// any ping.
+	if m.javaAt > 0 && m.t.interval <= JavaMonitor {
 		d = min(d, javaStart*9/10)
 	}
 	m.lease = lease{until: m.now + d, prev: m.lease.until, seq: m.seq}
@@ -146,7 +149,8 @@ func (m *Machine) handOver(in election.Handover) {
 		return
 	}
 	if in.NoClaimFor == 0 && m.successor() == nil {
-		m.event(election.Event{Type: election.EventHandoverFails, Detail: "no other instance is heard, so none can take over"})
+		const why = "no other instance is heard, so none can take over"
+		m.event(election.Event{Type: election.EventHandoverFails, Detail: why})
 		return
 	}
 

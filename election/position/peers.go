@@ -36,7 +36,9 @@ type peer struct {
 func (p *peer) allotted() bool { return p.ours && !p.configured }
 
 func (m *Machine) find(id heartbeat.InstanceID) (i int, ok bool) {
-	return slices.BinarySearchFunc(m.peers, id, func(p *peer, id heartbeat.InstanceID) int { return bytes.Compare(p.id[:], id[:]) })
+	return slices.BinarySearchFunc(m.peers, id, func(p *peer, id heartbeat.InstanceID) int {
+		return bytes.Compare(p.id[:], id[:])
+	})
 }
 
 func (m *Machine) peer(id heartbeat.InstanceID) *peer {
@@ -74,7 +76,10 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 			// master.
 			m.nextPing = m.now
 		}
-		if !m.addPeer(q, p.State.Reigns()) && !p.State.Reigns() { // process a master's ping even if there is no room to remember that master
+
+		// A master's ping is processed even if there is no room to remember that master.
+		added := m.addPeer(q, p.State.Reigns())
+		if !added && !p.State.Reigns() {
 			return
 		}
 	case !short: // keep the name from an earlier ping if this one has no host
@@ -131,7 +136,9 @@ func (m *Machine) addPeer(q *peer, isMaster bool) bool {
 		if oldest == nil || !isMaster {
 			return false
 		}
-		m.event(election.Event{Type: election.EventPeerLeft, Peer: oldest.id, Detail: "made room for a master in the full list of peers"})
+
+		const why = "made room for a master in the full list of peers"
+		m.event(election.Event{Type: election.EventPeerLeft, Peer: oldest.id, Detail: why})
 		m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool { return p == oldest })
 	}
 
@@ -178,7 +185,9 @@ func (m *Machine) javaInSight() bool {
 // gives way to it if it is a Java instance, or if it has a higher id.
 func (m *Machine) handleMaster(q *peer) {
 	if !m.state.Reigns() {
-		if m.yieldAt == 0 || m.now >= m.yieldAt+m.t.interval || q.ours { // ignore a Java master's ping soon after giving way to it: the ping may be an old one, and the Java master may have ended itself because of this instance
+		// Ignore a Java master's ping soon after giving way to it. The ping may be an old one, and the Java master may
+		// have ended itself because of this instance.
+		if m.yieldAt == 0 || m.now >= m.yieldAt+m.t.interval || q.ours {
 			m.follow(q)
 		}
 		return
@@ -188,12 +197,15 @@ func (m *Machine) handleMaster(q *peer) {
 	switch {
 	case !q.ours || !m.on(RuleIDs):
 		m.lose(election.CauseConflict, "a Java instance reigns", q.id)
-		if m.on(RuleReturn) { // the Java master may have ended itself after this instance's last ping, so wait to see whether it is still there
+		// The Java master may have ended itself after this instance's last ping, so wait for its next one.
+		if m.on(RuleReturn) {
 			m.yieldAt = m.now
 		}
 	case m.hasHigherID(q):
 		m.lose(election.CauseConflict, "another instance with a higher id reigns", q.id)
-		if m.on(RuleHush) { // send no pings for now: the slave at position 1 may still follow this instance, and would become master if this one called itself a slave
+		// Send no pings for now. The slave at position 1 may still follow this instance, and would become master if
+		// this one called itself a slave.
+		if m.on(RuleHush) {
 			m.holdOffUntil = m.now + m.t.quiet
 		}
 		m.follow(q)
@@ -235,7 +247,8 @@ func (m *Machine) purge() {
 		if m.now-p.heardAt < m.t.timeout {
 			return false
 		}
-		m.event(election.Event{Type: election.EventPeerLeft, Peer: p.id, Name: p.name, Detail: "silent for " + (m.now - p.heardAt).Round(time.Millisecond).String()})
+		why := "silent for " + (m.now - p.heardAt).Round(time.Millisecond).String()
+		m.event(election.Event{Type: election.EventPeerLeft, Peer: p.id, Name: p.name, Detail: why})
 		return true
 	})
 

@@ -44,8 +44,9 @@ func (m *Machine) tickSlave() {
 // wait for the delay that m.patience returns.
 func (m *Machine) ready() bool {
 	settled := m.place.sentAt > 0 && m.now >= m.place.sentAt+m.t.settle
-	return m.place.n == 1 && m.master == nil && m.now >= m.listenUntil() && m.mayBecomeMaster() &&
-		(settled || !m.on(RuleSettle))
+	isFirst := m.place.n == 1 && (settled || !m.on(RuleSettle))
+	noMaster := m.master == nil && m.now >= m.listenUntil()
+	return isFirst && noMaster && m.mayBecomeMaster()
 }
 
 // listenUntil returns the earliest time at which this instance may become master. After its start, it first

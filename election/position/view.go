@@ -14,7 +14,10 @@ import (
 func (m *Machine) View(now time.Duration) election.View {
 	m.now = max(now, m.now)
 	v := election.View{
-		State: m.state, Drained: m.disk.Drained, Unsaved: m.disk.retryAt > 0, Unhealthy: m.unhealthy || m.now < m.pauseUntil,
+		State:     m.state,
+		Drained:   m.disk.Drained,
+		Unsaved:   m.disk.retryAt > 0,
+		Unhealthy: m.unhealthy || m.now < m.pauseUntil,
 		GuardLeft: max(0, m.guard().Until-m.now),
 	}
 
@@ -58,11 +61,10 @@ func (m *Machine) View(now time.Duration) election.View {
 // the slave that is next in line can be requested as successor. A zero id requests no particular one.
 func (m *Machine) CanHandOver(now time.Duration, to heartbeat.InstanceID) error {
 	m.now = max(now, m.now)
-	switch m.state {
-	case heartbeat.StateMaster:
-	case heartbeat.StateDraining:
+	if m.state == heartbeat.StateDraining {
 		return election.ErrBusy
-	default:
+	}
+	if m.state != heartbeat.StateMaster {
 		return election.ErrNotMaster
 	}
 

@@ -71,8 +71,9 @@ func (s *Store) connect(ctx context.Context, server, addr string, cfg *tls.Confi
 
 // call sends a request to the server and returns the message in the answer.
 func (c *client) call(ctx context.Context, method string, message []byte) ([]byte, error) {
-	body := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))) // the first byte, 0, says that the message is not compressed
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+"/etcdserverpb."+method, bytes.NewReader(append(body, message...)))
+	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(message))) // 0 = the message is not compressed
+	body := bytes.NewReader(append(header, message...))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+"/etcdserverpb."+method, body)
 	if err != nil {
 		return nil, err
 	}
@@ -133,11 +134,15 @@ func (c *client) authenticate(ctx context.Context, user, password string) error 
 // txn runs a conditional write: it stores value under key if the given etcd comparison holds. With a nil
 // comparison it only reads. It returns what the key contains afterwards.
 func (c *client) txn(ctx context.Context, key string, when []byte, value string) (st witness.State, err error) {
-	get := field(nil, 1, field(nil, 1, key)) // request to read the key; the numbers stand for the protobuf fields RequestOp.request_range and RangeRequest.key
-	var m []byte                             // the message TxnRequest, with the fields compare (1), success (2) and failure (3)
+	// The request to read the key has the protobuf fields RequestOp.request_range (1) and RangeRequest.key (1).
+	get := field(nil, 1, field(nil, 1, key))
+
+	// The message TxnRequest has the fields compare (1), success (2) and failure (3).
+	var m []byte
 	if when != nil {
+		put := field(nil, 2, field(field(nil, 1, key), 2, value)) // the outer field is RequestOp.request_put (2)
 		m = field(m, 1, when)
-		m = field(m, 2, field(nil, 2, field(field(nil, 1, key), 2, value))) // request to write the value; the 2 after nil stands for the protobuf field RequestOp.request_put
+		m = field(m, 2, put)
 		m = field(m, 3, get)
 	}
 
@@ -145,10 +150,14 @@ func (c *client) txn(ctx context.Context, key string, when []byte, value string)
 	if err != nil {
 		return st, err
 	}
-	id, _ := protowire.ConsumeVarint(find(got, 1, 1)) // the numbers stand for the protobuf fields TxnResponse.header and cluster_id
+
+	// The path is that of the protobuf fields TxnResponse.header and cluster_id.
+	id, _ := protowire.ConsumeVarint(find(got, 1, 1))
 	st.Keeps = true
 	st.Life = strconv.FormatUint(id, 16)
-	st.Value = string(find(got, 3, 1, 2, 5)) // the numbers stand for the protobuf fields responses (the last one counts), response_range, kvs and value
+
+	// The path is that of the protobuf fields responses (the last one counts), response_range, kvs and value.
+	st.Value = string(find(got, 3, 1, 2, 5))
 	return st, nil
 }
 
