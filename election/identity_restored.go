@@ -65,7 +65,8 @@ func (m *Machine) tickProgress() {
 
 // saveProgress requests a save if the Progress has changed, or if its last save has failed.
 func (m *Machine) saveProgress() {
-	p, log := &m.progress, m.log
+	p := &m.progress
+	log := m.log
 	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
@@ -73,7 +74,8 @@ func (m *Machine) saveProgress() {
 		p.Reached = log
 	}
 	if m.tracksProgress() && p.Progress != p.stored {
-		m.out.Progress, p.nextSaveAt = new(p.Progress), m.now+progressSaveInterval
+		m.out.Progress = new(p.Progress)
+		p.nextSaveAt = m.now + progressSaveInterval
 	}
 }
 
@@ -122,7 +124,8 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
-	reached, known := p.Progress.Reached, m.progress.Voters[:]
+	reached := p.Progress.Reached
+	known := m.progress.Voters[:]
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
 	// A running process can fall back too, if its virtual machine is restored from a snapshot with its memory.
 	before := sender.Progress.Reached
@@ -131,7 +134,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	}
 	// The log can be ahead of the published position, for example if it has grown under 0.1.0 or earlier, which stores
 	// none. Such a peer has lost nothing.
-	sender.stateIsStale = sender.stateIsStale || reached.Less(before) && p.Log.Less(before)
+	sender.stateIsStale = sender.stateIsStale || (reached.Less(before) && p.Log.Less(before))
 
 	m.trackStaleClone(sender, p, seat)
 
@@ -155,14 +158,14 @@ func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartb
 	known := slices.Index(m.staleClones, seat.Machine())
 	if sender.Seq == 0 {
 		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListedVoter(q) }
-		sender.staleClone = known >= 0 || sender.stateIsStale && slices.ContainsFunc(m.peers, original)
+		sender.staleClone = known >= 0 || (sender.stateIsStale && slices.ContainsFunc(m.peers, original))
 	}
 	at, listed := m.voters.Find(seat)
 	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
 		// The sender has a newer list of voters, which admits it.
 		listed = true
 	}
-	if at < 0 || listed && !sender.stateIsStale {
+	if at < 0 || (listed && !sender.stateIsStale) {
 		sender.staleClone = false
 	}
 	switch {

@@ -41,7 +41,7 @@ func (m *eligibility) hasLentVotes(p *peer) bool {
 		return false
 	}
 	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachineID()
-	return p.votedOnSeq >= asked && (stored || !p.commitsByQuorum()) || !m.ruleOn(RuleLoanFirst)
+	return (p.votedOnSeq >= asked && (stored || !p.commitsByQuorum())) || !m.ruleOn(RuleLoanFirst)
 }
 
 // ownMachineID returns the id and the mark of this instance's state directory.
@@ -74,7 +74,7 @@ func (m *Machine) tickLoans() {
 // of the cache. It has to if a write is waiting for its commit. It also has to if the votes are still lent to an
 // earlier master, which may never return.
 func (m *eligibility) mustBorrowVotes() bool {
-	if m.commitHolders.Lendable == 0 || !m.hasAllCommitted(m.self()) && m.ruleOn(RuleOwnCopy) {
+	if m.commitHolders.Lendable == 0 || (!m.hasAllCommitted(m.self()) && m.ruleOn(RuleOwnCopy)) {
 		return false
 	}
 	return m.term.lastCommitReport.Needed || slices.ContainsFunc(m.peers, func(p *peer) bool {

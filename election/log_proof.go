@@ -40,7 +40,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	// all voters are reachable, no better log can appear.
 	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
-		return hasLogOf(p) && !(strict && m.mayBeClone(p)) || p.Copy.Flags.Has(heartbeat.CopyNone)
+		return (hasLogOf(p) && !(strict && m.mayBeClone(p))) || p.Copy.Flags.Has(heartbeat.CopyNone)
 	}
 	if m.sumVotes(here) < m.voters.Total() {
 		return logMayLackCommits
@@ -77,7 +77,7 @@ func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Mach
 			continue
 		}
 		standsIn := func(q *peer) bool {
-			return q.seat().Machine() == sole || q.seat().Node == sole.Node && !(strict && m.mayBeClone(q))
+			return q.seat().Machine() == sole || (q.seat().Node == sole.Node && !(strict && m.mayBeClone(q)))
 		}
 		if !m.anyInstance(func(q *peer) bool { return standsIn(q) && hasLogOf(q) }) {
 			return &sole
@@ -137,7 +137,7 @@ func (m *eligibility) lastMasterMayBeOldRelease() bool {
 
 // canCopyLogOf reports whether this instance can expect to get all records of p's log.
 func (m *eligibility) canCopyLogOf(p *peer) bool {
-	return p == &m.selfBuffer || m.inTwoWayContact(p) && (!p.refusesConnections || !m.log.Less(p.Log))
+	return p == &m.selfBuffer || (m.inTwoWayContact(p) && (!p.refusesConnections || !m.log.Less(p.Log)))
 }
 
 // hasCopiedLogOf reports whether this new master has all records of p's log. p must have reported the end of its log
@@ -185,14 +185,15 @@ func (m *Machine) mayStartWork() bool {
 		return true
 	}
 	t.mayLackCommitted = m.hasOpenLoan()
-	refuses := v == logMayLackCommits || m.syncReplication && m.cfg.PromoteWait < 0
+	refuses := v == logMayLackCommits || (m.syncReplication && m.cfg.PromoteWait < 0)
 	if m.now-t.logLastGrewAt < m.timers.Down {
 		// Keep waiting if a voter may still prove the log complete, so that the operator gets no needless warning. A
 		// voter without a copy of the cache is expected to help even if it is down at the moment.
-		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || m.anyVoterCommitsToDisk() && p.keepsNoCopy() }
+		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || (m.anyVoterCommitsToDisk() && p.keepsNoCopy()) }
 		return !refuses && m.checkLogCompleteness(inSight) <= v
 	}
-	if refuses = refuses || m.yieldsToLongerLog(); refuses {
+	refuses = refuses || m.yieldsToLongerLog()
+	if refuses {
 		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
 		m.backoffUntil = m.now + 2*m.timers.Down
 	}
@@ -232,7 +233,8 @@ func (m *eligibility) missingRecordsText() string {
 		if p.seat().Node != sole.Node {
 			continue
 		}
-		if name = p.Name; m.mayBeClone(p) && m.isCurrentProcess(p) && m.canCopyLogOf(p) {
+		name = p.Name
+		if m.mayBeClone(p) && m.isCurrentProcess(p) && m.canCopyLogOf(p) {
 			return name + " has the state of a machine that went on alone, under a new name or from a snapshot. " +
 				"If it is a clone, bring the original back. Otherwise run promote --force on it"
 		}
@@ -246,7 +248,7 @@ func (m *eligibility) missingRecordsText() string {
 // directory did. It does if the sender has cache records, or has a list of voters that lacks this instance.
 func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 	_, listed := p.Voters.Find(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
-	return p.Log != heartbeat.LogPos{} || p.Voters.Epoch > 0 && !listed
+	return p.Log != heartbeat.LogPos{} || (p.Voters.Epoch > 0 && !listed)
 }
 
 // When a cluster is restored from a backup, one instance has cache records before any list of voters exists. See

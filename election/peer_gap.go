@@ -33,7 +33,8 @@ type silence struct {
 
 // watchForSilence notes a stall of this process, and the silence of its master. It runs before a step changes anything.
 func (m *Machine) watchForSilence() {
-	g, f := &m.gaps, &m.followed
+	g := &m.gaps
+	f := &m.followed
 	if m.now-m.wakeAt > m.timers.Delay/4 {
 		if m.wakeAt-g.stalledUntil > m.timers.Delay {
 			g.stalledFrom = m.wakeAt
@@ -56,9 +57,11 @@ func (m *Machine) beginOwnSilence(cause Cause) {
 	case m.state != heartbeat.StateMaster:
 		return
 	case cause == CauseIsolated:
-		s.Since, s.leaseEnd = m.lastReceivedAt, m.now
+		s.Since = m.lastReceivedAt
+		s.leaseEnd = m.now
 	case cause == CauseLease && m.now >= m.mayWorkUntil:
-		s.Since, s.leaseEnd = m.mayWorkUntil-m.lease(), m.mayWorkUntil
+		s.Since = m.mayWorkUntil - m.lease()
+		s.leaseEnd = m.mayWorkUntil
 	default:
 		return
 	}
@@ -87,7 +90,7 @@ func (m *Machine) tickSilence() {
 	}
 	master := m.peer(s.master)
 	gaveWay := master != nil && !master.State.Reigns() && m.state.Reigns()
-	endedTerm := s.master == m.cfg.Self || s.succeeded && gaveWay
+	endedTerm := s.master == m.cfg.Self || (s.succeeded && gaveWay)
 	if s.Length > 0 && endedTerm {
 		m.gaps.result, *s = s.Gap, silence{}
 	}
@@ -100,7 +103,7 @@ func (m *Machine) measureSilence(s *silence) {
 	gap.Stalled = max(0, m.gaps.stalledUntil-max(m.gaps.stalledFrom, s.Since))
 	isBack := func(p *peer) bool {
 		acknowledges := p.ackedPacketSentAt >= s.leaseEnd && slices.Contains(s.peers, p.Instance)
-		return acknowledges || p.Instance == s.master && p.heardAt >= s.leaseEnd
+		return acknowledges || (p.Instance == s.master && p.heardAt >= s.leaseEnd)
 	}
 	isOwn, isOver := s.master == m.cfg.Self, slices.ContainsFunc(m.peers, isBack)
 	if isOwn && m.cfg.Quorum > 0 {
@@ -111,7 +114,7 @@ func (m *Machine) measureSilence(s *silence) {
 			gap.StalledPeer, s.StalledPeer = p.Name, p.Name // the flag may be gone before the contact is confirmed
 		}
 	}
-	if isOver || isOwn && gap.WasPaused() {
+	if isOver || (isOwn && gap.WasPaused()) {
 		s.Gap = gap
 	}
 }

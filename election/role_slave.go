@@ -53,9 +53,11 @@ func (m *Machine) tickSlave() {
 	if m.claimTurn.ownTurnAt == 0 {
 		// Add random jitter, in case two slaves compute the same place in the order of takeover. The first
 		// slave gets less jitter, so that failover stays fast.
-		spread, rank := slot/20, 0
+		spread := slot / 20
+		rank := 0
 		if m.ruleOn(RuleStagger) {
-			if rank = m.countPeersAhead(); rank > 0 {
+			rank = m.countPeersAhead()
+			if rank > 0 {
 				spread = slot / 2
 			}
 		}
@@ -176,7 +178,7 @@ func (m *eligibility) whyPaused() string {
 		return m.pauseReason
 	case m.disk.saveFailed && m.cfg.Quorum > 0:
 		return "its state cannot be stored"
-	case (m.offersSeat || m.leaving && m.hasVote()) && !m.state.Reigns() && !m.mustStayForCacheCopy():
+	case (m.offersSeat || (m.leaving && m.hasVote())) && !m.state.Reigns() && !m.mustStayForCacheCopy():
 		return "it is shutting down"
 	}
 	return ""
@@ -320,7 +322,8 @@ func claimOrderOf(p *heartbeat.Packet) claimOrder {
 
 // countPeersAhead returns the number of peers that should try to become master before this instance.
 func (m *eligibility) countPeersAhead() int {
-	n, own := 0, m.ownClaimOrder()
+	n := 0
+	own := m.ownClaimOrder()
 	for _, p := range m.peers {
 		k := m.peerClaimOrder(p)
 		// If the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer

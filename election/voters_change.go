@@ -21,11 +21,12 @@ type voterChange struct {
 // A master that the listed voters did not elect replaces the whole list at once. That is the case after a forced
 // promotion, or if reinstalled machines or renamed containers have elected it.
 func (m *Machine) updateVoters() {
-	decides := m.state.Reigns() || m.state == heartbeat.StateClaiming && !m.ruleOn(RuleByMaster)
-	if m.cfg.Quorum == 0 || m.votersAgreed() && !decides {
+	decides := m.state.Reigns() || (m.state == heartbeat.StateClaiming && !m.ruleOn(RuleByMaster))
+	if m.cfg.Quorum == 0 || (m.votersAgreed() && !decides) {
 		return
 	}
-	next, own := m.wantedVoters(), m.voters.Epoch == m.epoch()
+	next := m.wantedVoters()
+	own := m.voters.Epoch == m.epoch()
 	switch {
 	case !m.votersAgreed():
 		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
@@ -33,7 +34,8 @@ func (m *Machine) updateVoters() {
 		}
 		// Releases before 0.1.0 cannot store a list of voters.
 		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
-		if next = m.voters; !m.state.Reigns() || !m.ruleOn(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
+		next = m.voters
+		if !m.state.Reigns() || !m.ruleOn(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {
 			return
 		}
 	case !m.needsVotes() || m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) <= m.now:
@@ -52,7 +54,8 @@ func (m *Machine) updateVoters() {
 	if own && next.Same(m.voters) {
 		return
 	}
-	if next.Epoch, next.N = m.epoch(), m.firstVoterListNumber(); own {
+	next.Epoch, next.N = m.epoch(), m.firstVoterListNumber()
+	if own {
 		next.N = m.voters.N + 1
 	}
 	m.setVoters(next)
@@ -69,7 +72,8 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	case !m.majorityStoredVoters() && m.ruleOn(RuleStep):
 		return m.voters
 	case want.Same(m.voters):
-		t.lastVoterChange, t.newVoterCopyingSince = voterChange{}, 0
+		t.lastVoterChange = voterChange{}
+		t.newVoterCopyingSince = 0
 		return m.voters
 	case !m.keepsCommittedRecords(want):
 		// Wait until the new voters have copied the committed records, before any old voter is removed.
@@ -137,5 +141,6 @@ func (m *Machine) tickVoterChange() {
 // announceVoters sends a heartbeat as soon as a new list of voters is stored, because the master's next change of the
 // list waits for that.
 func (m *Machine) announceVoters() {
-	m.heartbeats.next, m.recheckVoters = m.now, true
+	m.heartbeats.next = m.now
+	m.recheckVoters = true
 }

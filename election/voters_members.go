@@ -54,9 +54,10 @@ func (m *Machine) setMembers(in Members) {
 		isNews := func(r Removal) bool {
 			return r.Member == p.seat().Machine() && !slices.Contains(m.cfg.Members.Removals, r)
 		}
-		p.left = p.left || !m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews)
+		p.left = p.left || (!m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews))
 	}
-	m.cfg.Members, m.recheckVoters = in, true
+	m.cfg.Members = in
+	m.recheckVoters = true
 	m.updateSeniority()
 }
 

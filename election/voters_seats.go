@@ -71,7 +71,7 @@ func (m *leadership) isVoterCandidate(p *peer) bool {
 	case p.Node == m.cfg.Node, !m.isConfiguredVoter(p.Node), p.State == heartbeat.StateFault, m.isRemoved(p.seat()):
 		return false
 	case !m.votersAgreed():
-		return m.inTwoWayContact(p) || p.presumedRunning() && !m.state.Reigns()
+		return m.inTwoWayContact(p) || (p.presumedRunning() && !m.state.Reigns())
 	case !m.state.Reigns():
 		return m.isHeard(p)
 	}
@@ -176,7 +176,8 @@ func (m *leadership) updateSeniority() {
 		since = m.voters.Version()
 	}
 	if since != m.disk.Since {
-		m.disk.Since, m.disk.Served = since, true
+		m.disk.Since = since
+		m.disk.Served = true
 		m.requestSave()
 	}
 }
@@ -230,7 +231,8 @@ func (m *Machine) offerSeat() {
 	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.ruleOn(RulePassOn) {
 		return
 	}
-	m.offersSeat, m.recheckVoters = true, true
+	m.offersSeat = true
+	m.recheckVoters = true
 	m.seatOfferUntil = m.now + min(m.timers.Down+m.timers.Backoff, maxStopWait)
 	m.heartbeats.next = m.now
 }
@@ -238,7 +240,7 @@ func (m *Machine) offerSeat() {
 // mustStayForVoterChange reports whether this instance must delay its shutdown because the list of voters is changing,
 // or is about to. Without a spare nothing changes, and the instance keeps its seat.
 func (m *eligibility) mustStayForVoterChange() bool {
-	if m.now >= m.seatOfferUntil || !m.masterLive() && !m.masterCanBeElected() {
+	if m.now >= m.seatOfferUntil || (!m.masterLive() && !m.masterCanBeElected()) {
 		return false
 	}
 	if m.isListedVoter(m.self()) {

@@ -44,7 +44,7 @@ func (m *leadership) renewOwnPromise() {
 // vote answers a request for this instance's vote. A candidate gets the vote only for an epoch greater than
 // any that this instance has voted in. A current master can renew its vote with the same epoch.
 func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
-	if p.Asks == 0 || !m.hasVote() && !m.votesAsSpare(p) {
+	if p.Asks == 0 || (!m.hasVote() && !m.votesAsSpare(p)) {
 		return
 	}
 	same := m.promise.to == p.Instance
@@ -61,8 +61,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
 	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
-	sure := m.now >= m.noVotingUntil || renewal && p.Traits.Has(heartbeat.TraitTold)
-	if !(free && (renewal || greater && m.mayVoteFor(sender)) && heard && loyal && sure) {
+	sure := m.now >= m.noVotingUntil || (renewal && p.Traits.Has(heartbeat.TraitTold))
+	if !(free && (renewal || (greater && m.mayVoteFor(sender))) && heard && loyal && sure) {
 		if p.Kind == heartbeat.KindClaim && m.now >= m.noVotingUntil {
 			m.sendTo(heartbeat.KindRefusal, sender.addr)
 		}
@@ -83,7 +83,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	}
 	if p.Asks > m.disk.Granted || p.Lease() != m.disk.Promise {
 		if p.Asks > m.disk.Granted {
-			m.disk.Granted, m.disk.GrantedTo = p.Asks, p.Instance
+			m.disk.Granted = p.Asks
+			m.disk.GrantedTo = p.Instance
 		}
 		// Overwrite the stored lifetime of the previous vote, because any vote for another instance has expired.
 		m.disk.Promise = p.Lease()
@@ -99,11 +100,13 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 // master's lease could expire while a slow disk delays the new vote.
 func (m *leadership) publishedVote() (v heartbeat.Sighting) {
 	p := &m.promise
-	if v.Epoch = m.disk.Granted; !m.isStored(p.saveSeq) {
+	v.Epoch = m.disk.Granted
+	if !m.isStored(p.saveSeq) {
 		v.Epoch = p.previousEpoch
 	}
-	if p.to == m.cfg.Self || m.hasUnexpiredPromise() && v.Epoch > 0 {
-		v.Instance, v.Seq = p.to, p.seq
+	if p.to == m.cfg.Self || (m.hasUnexpiredPromise() && v.Epoch > 0) {
+		v.Instance = p.to
+		v.Seq = p.seq
 	}
 	return v
 }
@@ -164,12 +167,14 @@ func (m *leadership) groupMajorityExpiresAt(firstSeq, epoch uint64, original boo
 	}
 	slices.SortFunc(ballots, func(a, b ballot) int { return cmp.Compare(b.at, a.at) })
 	// One reinstalled voter alone is never a majority: the machine that it replaces may still be running.
-	need, alone := m.votesNeeded(), !original
+	need := m.votesNeeded()
+	alone := !original
 	for i, b := range ballots {
 		if slices.ContainsFunc(ballots[:i], func(a ballot) bool { return a.seat == b.seat }) {
 			continue // this voter was restarted, and its vote was already counted under another instance id
 		}
-		if need -= int(m.voters.Seats[b.seat].Votes); need <= 0 && !alone {
+		need -= int(m.voters.Seats[b.seat].Votes)
+		if need <= 0 && !alone {
 			return b.at + m.lease()
 		}
 		alone = false
@@ -275,7 +280,7 @@ func (m *leadership) awaitsStoredVotes() bool {
 		return false
 	}
 	promised := func(p *peer) bool {
-		return p == &m.selfBuffer || m.inTwoWayContact(p) && p.Promise.Instance == m.cfg.Self
+		return p == &m.selfBuffer || (m.inTwoWayContact(p) && p.Promise.Instance == m.cfg.Self)
 	}
 	storing := func(p *peer) bool {
 		// The witness database does not announce that it is storing a vote.
