@@ -70,9 +70,11 @@ func (m *Machine) saveProgress() {
 	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
+
 	if p.Reached.Less(log) {
 		p.Reached = log
 	}
+
 	if m.tracksProgress() && p.Progress != p.stored {
 		m.out.Progress = new(p.Progress)
 		p.nextSaveAt = m.now + progressSaveInterval
@@ -86,6 +88,7 @@ func (m *Machine) progressSection() heartbeat.Progress {
 	if !m.tracksProgress() {
 		return heartbeat.Progress{}
 	}
+
 	out := heartbeat.Progress{Sent: true, Reached: m.progress.stored.Reached}
 	free := out.Stale[:]
 	for _, p := range m.peers {
@@ -93,15 +96,18 @@ func (m *Machine) progressSection() heartbeat.Progress {
 			// The peer has acknowledged a packet that named it as stale, so it need not be named again.
 			p.stateIsStale = false
 		}
+
 		if !p.stateIsStale || !m.isHeard(p) || len(free) == 0 {
 			p.staleReportedAt = 0
 			continue
 		}
+
 		if p.staleReportedAt == 0 {
 			p.staleReportedAt = m.now
 		}
 		free[0], free = shortID(p.Instance), free[1:]
 	}
+
 	for _, p := range m.peers {
 		if m.isNotifiedStaleClone(p) && len(free) > 0 {
 			free[0], free = shortID(p.Instance), free[1:]
@@ -123,10 +129,12 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	if !p.Progress.Sent || !m.tracksProgress() {
 		return
 	}
+
 	seat := heartbeat.Seat{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	reached := p.Progress.Reached
 	known := m.progress.Voters[:]
 	i := slices.IndexFunc(known, func(v VoterProgress) bool { return v.Voter.Node == seat.Node })
+
 	// A running process can fall back too, if its virtual machine is restored from a snapshot with its memory.
 	before := sender.Progress.Reached
 	if sender.Seq == 0 && i >= 0 && usesStateDirOf(p, known[i].Voter) {
@@ -141,6 +149,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	if _, listed := m.voters.Find(seat); !listed {
 		return
 	}
+
 	if i < 0 {
 		i = slices.IndexFunc(known, func(v VoterProgress) bool {
 			at, _ := m.voters.Find(heartbeat.Seat{Node: v.Voter.Node})
@@ -160,6 +169,7 @@ func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartb
 		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListedVoter(q) }
 		sender.staleClone = known >= 0 || (sender.stateIsStale && slices.ContainsFunc(m.peers, original))
 	}
+
 	at, listed := m.voters.Find(seat)
 	if _, admitted := p.Voters.Find(seat); admitted && m.voters.Older(&p.Voters) {
 		// The sender has a newer list of voters, which admits it.
@@ -168,6 +178,7 @@ func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartb
 	if at < 0 || (listed && !sender.stateIsStale) {
 		sender.staleClone = false
 	}
+
 	switch {
 	case !sender.staleClone && known >= 0:
 		m.staleClones = slices.Delete(m.staleClones, known, known+1)
@@ -205,13 +216,16 @@ func (m *Machine) handleStaleReport(p *peer) {
 	if !named || m.progress.peerSaysItIsOld || works || m.wasRemoved() {
 		return
 	}
+
 	m.progress.peerSaysItIsOld = true
 	const text = "this state directory is older than a peer remembers it, so it is a clone or was restored from a " +
 		"snapshot; it has no vote until a master admits it"
 	m.emit(Event{Type: EventClone, Peer: p.Instance, Name: p.Name, Detail: text})
+
 	if m.state == heartbeat.StateClaiming && !m.isForced() {
 		m.withdrawClaim("its state directory is an old copy")
 	}
+
 	if m.wasRenamed() && !m.isListedVoter(m.self()) {
 		m.chooseNewID()
 	} else {

@@ -59,11 +59,13 @@ func (m *Machine) publishHolders() {
 	if !m.commitsByQuorum() || !m.state.Reigns() {
 		return
 	}
+
 	h := m.currentHolders(m.holderBuffer[:0])
 	m.holderBuffer = h.Slaves
 	if m.term.holdersPublished && h.same(&m.commitHolders) {
 		return
 	}
+
 	h.Seq = m.commitHolders.Seq + 1
 	h.Slaves = slices.Clone(h.Slaves)
 	m.commitHolders = h
@@ -80,6 +82,7 @@ func (m *eligibility) currentHolders(slaves []Holder) Holders {
 		} else if votes == 0 || !m.isListedVoter(p) {
 			continue
 		}
+
 		switch {
 		case p == &m.selfBuffer:
 			h.Own = votes
@@ -115,6 +118,7 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 	if !m.commitsByQuorum() || !m.ruleOn(RuleCatchUp) {
 		return true
 	}
+
 	lacking := 0
 	for _, s := range v.Seats {
 		// Skip an unoccupied entry of the list, because it cannot vote.
@@ -128,9 +132,11 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 			lacking -= int(v.Seats[i].Votes)
 		}
 	}
+
 	if lacking < int(v.Quorum) {
 		return true
 	}
+
 	if m.term.newVoterCopyingSince == 0 {
 		m.term.newVoterCopyingSince = m.now
 	}

@@ -8,7 +8,7 @@ import (
 
 // A voter without a copy of the cache, such as a witness, cannot acknowledge records. It can lend its votes to the
 // master's copy instead, so that the master can commit while its slave is down. The voter stores which master has
-// borrowed them, and tells every later master, which then has to copy the log from that machine before it works.
+// borrowed them, and names that machine to every later master, which has to copy the log from it before it works.
 
 // Loan is the stored record of a voter without a copy of the cache, which says whether it has lent its votes to a
 // master's copy.
@@ -55,6 +55,7 @@ func (m *Machine) tickLoans() {
 	if !m.commitsByQuorum() || !m.state.Reigns() {
 		return
 	}
+
 	t := &m.term
 	switch {
 	case !t.lastCommitReport.Lagging:
@@ -62,6 +63,7 @@ func (m *Machine) tickLoans() {
 	case t.borrowRequestSeq == 0 && m.mustBorrowVotes():
 		t.borrowRequestSeq = m.lastSentSeq + 1
 	}
+
 	if flag := m.loanFlag(); flag != t.announcedLoanFlag {
 		t.announcedLoanFlag = flag
 		if flag != 0 && slices.ContainsFunc(m.peers, m.mustUpdateLoan) {
@@ -107,6 +109,7 @@ func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	case m.commitHolders.Lent > 0 || m.commitHolders.Forced:
 		return 0
 	}
+
 	complete := m.sumVotes(func(p *peer) bool { return m.isListedVoter(p) && m.hasAllCommitted(p) })
 	if complete < int(m.voters.Quorum) {
 		return 0
@@ -120,6 +123,7 @@ func (m *Machine) updateLoan(sender *peer) {
 	if !m.commitsByQuorum() || !follows || sender.Epoch < m.disk.Reigned {
 		return
 	}
+
 	lender := m.copyFlags.Has(heartbeat.CopyNone)
 	switch {
 	case !sender.commitsByQuorum():
@@ -162,6 +166,7 @@ func (m *leadership) copySection() heartbeat.Copy {
 		c.Flags.Set(crashed, heartbeat.CopyRelied)
 		return c
 	}
+
 	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
 	if c.Flags.Has(heartbeat.CopyNone) {
 		c.Flags &^= heartbeat.CopyIntact

@@ -36,6 +36,7 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	case earlier || m.hasOldReleaseVoter() || !m.anyVoterCommitsToDisk():
 		return logUnprovable
 	}
+
 	// Commits go to disk, so an unreachable voter may still have the missing records, and is worth waiting for. Once
 	// all voters are reachable, no better log can appear.
 	strict := m.hearsMajorityOfVoters()
@@ -54,6 +55,7 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 	intact := func(q *peer) bool {
 		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(RuleIntact))
 	}
+
 	sole := p.Copy.Sole
 	if !intact(p) || sole.IsZero() || !m.ruleOn(RuleLoan) {
 		return intact(p)
@@ -70,12 +72,14 @@ func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Mach
 	if !m.ruleOn(RuleLoan) {
 		return nil
 	}
+
 	strict := m.hearsMajorityOfVoters()
 	for _, p := range m.allInstances() {
 		sole := p.Copy.Sole
 		if sole.IsZero() || !m.isHeardVoter(p) {
 			continue
 		}
+
 		standsIn := func(q *peer) bool {
 			return q.seat().Machine() == sole || (q.seat().Node == sole.Node && !(strict && m.mayBeClone(q)))
 		}
@@ -172,10 +176,12 @@ func (m *Machine) mayStartWork() bool {
 	if !m.commitsByQuorum() || !m.needsVotes() || t.skipCatchUp {
 		return true
 	}
+
 	v := logProvedComplete
 	if !t.hasAllAcknowledged(m.log) && m.ruleOn(RuleProof) {
 		v = m.checkLogCompleteness(m.hasCopiedLogOf)
 	}
+
 	if v == logProvedComplete {
 		t.logKnownComplete = true
 		// The log is complete, so any further records of a lost peer were never acknowledged, and are no loss.
@@ -184,6 +190,7 @@ func (m *Machine) mayStartWork() bool {
 		}
 		return true
 	}
+
 	t.mayLackCommitted = m.hasOpenLoan()
 	refuses := v == logMayLackCommits || (m.syncReplication && m.cfg.PromoteWait < 0)
 	if m.now-t.logLastGrewAt < m.timers.Down {
@@ -192,6 +199,7 @@ func (m *Machine) mayStartWork() bool {
 		inSight := func(p *peer) bool { return m.canCopyLogOf(p) || (m.anyVoterCommitsToDisk() && p.keepsNoCopy()) }
 		return !refuses && m.checkLogCompleteness(inSight) <= v
 	}
+
 	refuses = refuses || m.yieldsToLongerLog()
 	if refuses {
 		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
@@ -206,6 +214,7 @@ func (m *Machine) yieldsToLongerLog() bool {
 	if !m.warnsOfPossibleLoss() { // nobody has waited for a commit, so nothing was promised
 		return false
 	}
+
 	for _, p := range m.peers {
 		hasMore := m.log.Less(p.Log) && p.Log.Epoch > m.steppedDownForEpoch
 		if hasMore && m.inTwoWayContact(p) && isEligible(p) {
@@ -223,11 +232,13 @@ func (m *eligibility) missingRecordsText() string {
 	if !m.commitsByQuorum() || m.expectedCompleteness() != logMayLackCommits {
 		return ""
 	}
+
 	sole := m.missingBorrower(m.canCopyLogOf)
 	if sole == nil {
 		return "too few voters have an intact copy of the cache to show that no committed entries are missing: " +
 			"bring back the voter that is away" + remedy
 	}
+
 	name := ""
 	for _, p := range slices.Concat(m.missingPeers, m.allInstances()) {
 		if p.seat().Node != sole.Node {
@@ -239,6 +250,7 @@ func (m *eligibility) missingRecordsText() string {
 				"If it is a clone, bring the original back. Otherwise run promote --force on it"
 		}
 	}
+
 	return cmp.Or(name, "an instance that is away") +
 		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy +
 		"; if it runs under a new name, run promote --force there"

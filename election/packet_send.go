@@ -29,6 +29,7 @@ func (m *Machine) handleSendFailed(seq uint64) {
 	if s.seq != seq {
 		return // the packet is too old: a later one has taken its place in the ring buffer
 	}
+
 	s.failed = true
 	if m.state == heartbeat.StateClaiming && m.claim.stored && s.toEveryone {
 		// Nobody could object to a claim that was not sent, so the wait for objections starts again. It gets its full
@@ -55,11 +56,13 @@ func (m *Machine) send(kind heartbeat.Kind, toEveryone bool, firstRecipient int)
 		// Only one peer gets this packet, so do not advance the rotation of the peers that Packet.Heard lists.
 		m.heartbeats.nextHeardIndex = turn
 	}
+
 	slot := m.lastSentSeq % uint64(len(m.sentPackets))
 	m.sentPackets[slot] = sentPacket{seq: m.lastSentSeq, at: m.now, toEveryone: toEveryone}
 	if p.Asks > 0 && toEveryone {
 		m.renewOwnPromise()
 	}
+
 	msg := Message{Packet: p, Everyone: toEveryone, To: slices.Clip(m.recipients[firstRecipient:])}
 	m.out.Send = append(m.out.Send, msg)
 	m.trackHandoverPacket(msg)

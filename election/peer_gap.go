@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/pauses"
 )
 
-// This file measures the silences that end a term needlessly, for View.Gap. It decides nothing. Both the master and
-// its successor measure, because a master notices no gap if a hypervisor has stopped its clock.
+// This file measures the silences that end a term needlessly, for View.Gap. It decides nothing. Both the master and its
+// successor measure them, because a master notices no gap if a hypervisor has stopped its clock.
 
 // needlessWithin is how soon after the end of its term a master has to be back for that end to count as needless.
 const needlessWithin = 10 * time.Second
@@ -22,7 +22,7 @@ type gapMeter struct {
 	stalledFrom, stalledUntil time.Duration
 }
 
-// silence is a gap that is being measured. Its Length is 0 until the contact is back.
+// silence is a gap that is being measured. Its Length is 0 until the instances are in contact again.
 type silence struct {
 	pauses.Gap
 	master    heartbeat.InstanceID   // the master of the term; zero if nothing is being measured
@@ -41,6 +41,7 @@ func (m *Machine) watchForSilence() {
 		}
 		g.stalledUntil = m.now
 	}
+
 	leaseEnd := f.heardAt + f.lease*4/5
 	if m.now < leaseEnd || f.termEnded || g.silence.Since == f.heardAt {
 		return
@@ -65,6 +66,7 @@ func (m *Machine) beginOwnSilence(cause Cause) {
 	default:
 		return
 	}
+
 	for _, p := range m.peers {
 		if p.firstHeardAt <= s.Since {
 			s.peers = append(s.peers, p.Instance)
@@ -73,7 +75,7 @@ func (m *Machine) beginOwnSilence(cause Cause) {
 	m.gaps.silence = s
 }
 
-// noteSuccession is called when this instance has won its claim.
+// noteSuccession records whether the claim that this instance has just won replaces the silent master.
 func (m *Machine) noteSuccession() {
 	s := &m.gaps.silence
 	s.succeeded = m.claim.kind == claimAfterSilence && s.master == m.followed.Instance && !m.masterResigned()
@@ -88,6 +90,7 @@ func (m *Machine) tickSilence() {
 	if s.Length == 0 {
 		m.measureSilence(s)
 	}
+
 	master := m.peer(s.master)
 	gaveWay := master != nil && !master.State.Reigns() && m.state.Reigns()
 	endedTerm := s.master == m.cfg.Self || (s.succeeded && gaveWay)
@@ -101,6 +104,7 @@ func (m *Machine) measureSilence(s *silence) {
 	gap := s.Gap
 	gap.Length = m.now - s.Since
 	gap.Stalled = max(0, m.gaps.stalledUntil-max(m.gaps.stalledFrom, s.Since))
+
 	isBack := func(p *peer) bool {
 		acknowledges := p.ackedPacketSentAt >= s.leaseEnd && slices.Contains(s.peers, p.Instance)
 		return acknowledges || (p.Instance == s.master && p.heardAt >= s.leaseEnd)
@@ -109,11 +113,13 @@ func (m *Machine) measureSilence(s *silence) {
 	if isOwn && m.cfg.Quorum > 0 {
 		isOver = m.sumVotes(func(p *peer) bool { return p.Instance == m.cfg.Self || isBack(p) }) >= m.votesNeeded()
 	}
+
 	for _, p := range m.peers {
 		if p.heardAt >= s.leaseEnd && p.Flags.Has(heartbeat.FlagStalled) {
 			gap.StalledPeer, s.StalledPeer = p.Name, p.Name // the flag may be gone before the contact is confirmed
 		}
 	}
+
 	if isOver || (isOwn && gap.WasPaused()) {
 		s.Gap = gap
 	}

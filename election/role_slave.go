@@ -32,6 +32,7 @@ func (m *Machine) tickSlave() {
 	if m.masterSeemsAlive() {
 		return
 	}
+
 	suspect := m.suspectsMaster() && m.masterLive()
 	if !suspect {
 		m.reportNoMaster(CauseSilence, m.followed.heardAt)
@@ -39,6 +40,7 @@ func (m *Machine) tickSlave() {
 	if m.claimAsSuccessor() {
 		return
 	}
+
 	base, slot := m.claimSchedule()
 	if base != m.claimTurn.firstTurnAt {
 		m.claimTurn = claimTurn{firstTurnAt: base}
@@ -50,6 +52,7 @@ func (m *Machine) tickSlave() {
 		}
 		return
 	}
+
 	if m.claimTurn.ownTurnAt == 0 {
 		// Add random jitter, in case two slaves compute the same place in the order of takeover. The first
 		// slave gets less jitter, so that failover stays fast.
@@ -66,6 +69,7 @@ func (m *Machine) tickSlave() {
 	if m.now < m.claimTurn.ownTurnAt {
 		return
 	}
+
 	if !m.mayClaim() {
 		switch {
 		case suspect || slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) }):
@@ -110,16 +114,19 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	default:
 		base = m.masterTimeoutAt()
 	}
+
 	if m.masterResigned() && !m.resignation.Heir.IsZero() && m.ruleOn(RuleHeir) {
 		base += m.timers.Backoff // the master has named a successor, which needs some time to become master
 		if m.followed.Instance == m.cfg.Self {
 			base += m.timers.Down
 		}
 	}
+
 	base = max(base, m.backoffUntil, m.pauseUntil)
 	if !m.masterProvedDead() || !m.heardSinceListening(m.followed.Instance) {
 		base = max(base, m.listenUntil)
 	}
+
 	if m.hearsTooFewPeers() && !m.mustWaitForMembers() {
 		base = max(base, m.startedAt+m.cfg.AloneWait)
 		if m.now >= m.listenUntil && !m.reportedEvents.alone && base > m.now {
@@ -133,15 +140,19 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 			m.emit(e)
 		}
 	}
+
 	for _, p := range m.peers {
 		base = max(base, p.backoffUntil)
 	}
+
+	// With a quorum a claim needs this instance's own vote, so it waits until that is free.
 	if m.cfg.Quorum > 0 {
 		base = max(base, m.noVotingUntil)
 		if m.hasUnexpiredPromise() && m.promise.to != m.cfg.Self && m.ruleOn(RulePromise) {
 			base = max(base, m.promise.until)
 		}
 	}
+
 	base += m.delayForBetterCopy()
 	return base, slot
 }
@@ -191,6 +202,7 @@ func (m *Machine) mayClaim() bool {
 	if !m.mayBeSuccessor() || m.barredByMaintenance() || outsideCluster {
 		return false
 	}
+
 	m.checkIsolation()
 	return !m.isolated
 }
@@ -235,6 +247,7 @@ func (m *Machine) handleClaim(sender *peer, p *heartbeat.Packet) {
 				return
 			}
 		}
+
 		if m.cfg.Quorum > 0 && !m.inTwoWayContact(sender) && m.ruleOn(RuleConfirmed) {
 			return // the claimer may not receive any packets, and then cannot win
 		}

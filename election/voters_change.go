@@ -25,6 +25,7 @@ func (m *Machine) updateVoters() {
 	if m.cfg.Quorum == 0 || (m.votersAgreed() && !decides) {
 		return
 	}
+
 	next := m.wantedVoters()
 	own := m.voters.Epoch == m.epoch()
 	switch {
@@ -32,6 +33,7 @@ func (m *Machine) updateVoters() {
 		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
 			m.voters = next
 		}
+
 		// Releases before 0.1.0 cannot store a list of voters.
 		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
 		next = m.voters
@@ -51,6 +53,7 @@ func (m *Machine) updateVoters() {
 	default:
 		next = m.nextVoters(next)
 	}
+
 	if own && next.Same(m.voters) {
 		return
 	}
@@ -79,6 +82,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 		// Wait until the new voters have copied the committed records, before any old voter is removed.
 		return m.voters
 	}
+
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
 		return (!widens || m.ruleOn(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommittedRecords(v)

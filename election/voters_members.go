@@ -56,6 +56,7 @@ func (m *Machine) setMembers(in Members) {
 		}
 		p.left = p.left || (!m.isHeard(p) && slices.ContainsFunc(in.Removals, isNews))
 	}
+
 	m.cfg.Members = in
 	m.recheckVoters = true
 	m.updateSeniority()
@@ -81,6 +82,7 @@ func (m *Machine) forget(name string) {
 		if p.Name != name || m.isHeard(p) || !p.hadTwoWayContact || p.left {
 			continue
 		}
+
 		p.left = true
 		m.emit(Event{Type: EventPeerLeft, Peer: p.Instance, Detail: "will not return"})
 		to := m.appendPeerAddrs(true)
@@ -99,6 +101,7 @@ func (m *Machine) forget(name string) {
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})
 		}
 	}
+
 	remains := func(p *peer) bool { return !p.left && !p.isWitness() && m.isNewestProcessOfPeer(p) }
 	if !slices.ContainsFunc(slices.Concat(m.peers, m.missingPeers), remains) {
 		m.disk.Solo = true // the next start need not wait for anybody

@@ -23,6 +23,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 	if m.votersAgreed() {
 		present = m.voters
 	}
+
 	contenders := slices.DeleteFunc(m.allInstances(), func(p *peer) bool { return !m.isVoterCandidate(p) })
 	slices.SortStableFunc(contenders, func(p, q *peer) int {
 		return cmp.Or(
@@ -32,12 +33,14 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 			compareVoterPriority(p, q),
 		)
 	})
+
 	v := heartbeat.Voters{Quorum: m.wantedQuorum(contenders)}
 	all := 0
 	for _, p := range contenders {
 		v.Add(p.seat())
 		all += int(p.seat().Votes)
 	}
+
 	for _, p := range contenders { // prefer a stopping voter to a silent one
 		if i, same := present.Find(p.seat()); same && !m.isRemoved(p.seat()) {
 			v.Add(present.Seats[i])
@@ -48,11 +51,15 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 			v.Add(s)
 		}
 	}
+
 	for _, s := range present.Seats { // keep a removed voter if the quorum cannot be reached without it
 		if v.Total() < int(v.Quorum) {
 			v.Add(s)
 		}
 	}
+
+	// The list has room for only MaxSeats voters. If their votes cannot reach the quorum, it is lowered to their
+	// majority.
 	full := v.Seats[len(v.Seats)-1].Votes > 0
 	if full && v.Total() < int(v.Quorum) && all >= int(v.Quorum) {
 		v.Quorum = uint8(v.Total()/2 + 1)
@@ -85,6 +92,7 @@ func (m *leadership) mayBecomeVoter(p *peer) bool {
 	if !p.Seniority.Sent {
 		return m.sendsSteadily(p)
 	}
+
 	at, ok := m.sentAt(p.votedOnSeq)
 	renews := ok && p.votedOnSeq >= m.term.firstSeq && m.now <= at+m.lease()/2
 	return renews && !p.Voters.Older(&m.voters)
@@ -103,6 +111,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	if m.votersAgreed() {
 		quorum = m.voters.Quorum
 	}
+
 	var by [math.MaxUint8 + 1]int
 	all := 0
 	for _, p := range contenders {
@@ -111,6 +120,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 			all += int(p.seat().Votes)
 		}
 	}
+
 	for q, votes := range by {
 		decides := 2*votes > all || !m.votersAgreed() || m.isForced()
 		if votes > 0 && votes >= by[quorum] && decides {
@@ -175,6 +185,7 @@ func (m *leadership) updateSeniority() {
 	case since.Epoch == 0 && m.isAgreedVoter(m.self()):
 		since = m.voters.Version()
 	}
+
 	if since != m.disk.Since {
 		m.disk.Since = since
 		m.disk.Served = true
@@ -207,6 +218,7 @@ func (m *leadership) isJoining() bool {
 	case m.isListedVoter(me):
 		return m.isBeingAdmitted()
 	}
+
 	want := m.wantedVoters()
 	_, due := want.Find(m.self().seat())
 	return due
@@ -231,6 +243,7 @@ func (m *Machine) offerSeat() {
 	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.ruleOn(RulePassOn) {
 		return
 	}
+
 	m.offersSeat = true
 	m.recheckVoters = true
 	m.seatOfferUntil = m.now + min(m.timers.Down+m.timers.Backoff, maxStopWait)

@@ -16,8 +16,7 @@ type promise struct {
 	to    heartbeat.InstanceID
 	seq   uint64 // sequence number of the packet that this vote answers
 	until time.Duration
-	// testWriteSaveSeq is the Output.SaveSeq of the state that contains this vote. The vote is sent once that state is
-	// stored.
+	// saveSeq is the Output.SaveSeq of the state that contains this vote. The vote is sent once that state is stored.
 	saveSeq uint64
 	// previousEpoch is the epoch of this voter's previous vote, if that was for the same instance. Packets carry it
 	// until the vote for the new epoch is stored.
@@ -47,17 +46,20 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	if p.Asks == 0 || (!m.hasVote() && !m.votesAsSpare(p)) {
 		return
 	}
+
 	same := m.promise.to == p.Instance
 	free := same || !m.hasUnexpiredPromise() || !m.ruleOn(RulePromise)
 	if m.state == heartbeat.StateClaiming && m.isForced() {
 		free = false // a vote would end the claim that the operator has ordered
 	}
+
 	renewal := p.State.Reigns() && p.Asks == p.Epoch
 	last := m.lastCountableVote()
 	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(RuleEpoch)
 	heard := same || m.inTwoWayContact(sender) || !m.ruleOn(RuleConfirmed)
 	// A candidate gets no vote while this instance follows another master that is alive.
 	loyal := renewal || !m.masterSeemsAlive() || m.followed.Instance == p.Instance || !m.ruleOn(RuleObject)
+
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
 	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
@@ -68,6 +70,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		}
 		return
 	}
+
 	if m.state == heartbeat.StateClaiming {
 		// This instance's own claim is not stored yet, so its vote was still free. The vote now goes to the sender,
 		// which ends that claim.
@@ -81,6 +84,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	if published.Instance == p.Instance {
 		m.promise.previousEpoch = published.Epoch
 	}
+
 	if p.Asks > m.disk.Granted || p.Lease() != m.disk.Promise {
 		if p.Asks > m.disk.Granted {
 			m.disk.Granted = p.Asks
@@ -90,6 +94,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		m.disk.Promise = p.Lease()
 		m.promise.saveSeq = m.requestSave()
 	}
+
 	if m.publishedVote().Instance == p.Instance && m.ruleOn(RuleAckAtOnce) {
 		m.sendTo(heartbeat.KindGrant, sender.addr)
 	}
@@ -147,6 +152,7 @@ func (m *leadership) groupMajorityExpiresAt(firstSeq, epoch uint64, original boo
 		at   time.Duration
 		seat int
 	}
+
 	var buf [32]ballot
 	ballots := buf[:0]
 	for _, p := range m.allInstances() {
@@ -159,12 +165,14 @@ func (m *leadership) groupMajorityExpiresAt(firstSeq, epoch uint64, original boo
 		if !original && m.isStaleClone(p) {
 			continue
 		}
+
 		i, known := m.voters.Find(p.seat())
 		inGroup := i >= 0 && known == original && p.State != heartbeat.StateFault
 		if at, ok := m.sentAt(seq); ok && seq >= firstSeq && inGroup {
 			ballots = append(ballots, ballot{at, i})
 		}
 	}
+
 	slices.SortFunc(ballots, func(a, b ballot) int { return cmp.Compare(b.at, a.at) })
 	// One reinstalled voter alone is never a majority: the machine that it replaces may still be running.
 	need := m.votesNeeded()
@@ -234,6 +242,7 @@ func (m *leadership) missingVotesText() string {
 	case m.noCarrier:
 		return text + "; the network interface has no carrier"
 	}
+
 	var waiting []string
 	for _, p := range m.allInstances() {
 		if m.inTwoWayContact(p) && p.seat().Votes > 0 && !m.isListedVoter(p) {
@@ -279,6 +288,7 @@ func (m *leadership) awaitsStoredVotes() bool {
 	if !m.needsVotes() || m.now >= m.claim.announcedAt+maxDiskWait {
 		return false
 	}
+
 	promised := func(p *peer) bool {
 		return p == &m.selfBuffer || (m.inTwoWayContact(p) && p.Promise.Instance == m.cfg.Self)
 	}
