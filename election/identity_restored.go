@@ -105,12 +105,14 @@ func (m *Machine) progressSection() heartbeat.Progress {
 		if p.staleReportedAt == 0 {
 			p.staleReportedAt = m.now
 		}
-		free[0], free = shortID(p.Instance), free[1:]
+		free[0] = shortID(p.Instance)
+		free = free[1:]
 	}
 
 	for _, p := range m.peers {
 		if m.isNotifiedStaleClone(p) && len(free) > 0 {
-			free[0], free = shortID(p.Instance), free[1:]
+			free[0] = shortID(p.Instance)
+			free = free[1:]
 		}
 	}
 	return out
@@ -213,7 +215,8 @@ func usesStateDirOf(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 func (m *Machine) handleStaleReport(p *peer) {
 	named := m.tracksProgress() && p.reportsStale(m.cfg.Self)
 	works := m.state.Reigns() && m.state != heartbeat.StateOpening
-	if !named || m.progress.peerSaysItIsOld || works || m.wasRemoved() {
+	isNews := named && !m.progress.peerSaysItIsOld
+	if !isNews || works || m.wasRemoved() {
 		return
 	}
 

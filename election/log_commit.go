@@ -87,6 +87,7 @@ func (m *eligibility) currentHolders(slaves []Holder) Holders {
 		case p == &m.selfBuffer:
 			h.Own = votes
 		case !m.isNewestProcessOfPeer(p):
+			continue // the entry is left over from before a restart
 		case m.hasLentVotes(p):
 			h.Lent += votes
 			h.Lendable += votes

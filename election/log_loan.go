@@ -41,7 +41,8 @@ func (m *eligibility) hasLentVotes(p *peer) bool {
 		return false
 	}
 	stored := p.Copy.Flags.Has(heartbeat.CopyIntact) && p.Copy.Sole == m.ownMachineID()
-	return (p.votedOnSeq >= asked && (stored || !p.commitsByQuorum())) || !m.ruleOn(RuleLoanFirst)
+	lent := p.votedOnSeq >= asked && (stored || !p.commitsByQuorum())
+	return lent || !m.ruleOn(RuleLoanFirst)
 }
 
 // ownMachineID returns the id and the mark of this instance's state directory.

@@ -41,7 +41,10 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	// all voters are reachable, no better log can appear.
 	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
-		return (hasLogOf(p) && !(strict && m.mayBeClone(p))) || p.Copy.Flags.Has(heartbeat.CopyNone)
+		if p.Copy.Flags.Has(heartbeat.CopyNone) {
+			return true
+		}
+		return hasLogOf(p) && !(strict && m.mayBeClone(p))
 	}
 	if m.sumVotes(here) < m.voters.Total() {
 		return logMayLackCommits
@@ -81,7 +84,10 @@ func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Mach
 		}
 
 		standsIn := func(q *peer) bool {
-			return q.seat().Machine() == sole || (q.seat().Node == sole.Node && !(strict && m.mayBeClone(q)))
+			if q.seat().Machine() == sole {
+				return true
+			}
+			return q.seat().Node == sole.Node && !(strict && m.mayBeClone(q))
 		}
 		if !m.anyInstance(func(q *peer) bool { return standsIn(q) && hasLogOf(q) }) {
 			return &sole
@@ -141,7 +147,10 @@ func (m *eligibility) lastMasterMayBeOldRelease() bool {
 
 // canCopyLogOf reports whether this instance can expect to get all records of p's log.
 func (m *eligibility) canCopyLogOf(p *peer) bool {
-	return p == &m.selfBuffer || (m.inTwoWayContact(p) && (!p.refusesConnections || !m.log.Less(p.Log)))
+	if p == &m.selfBuffer {
+		return true
+	}
+	return m.inTwoWayContact(p) && (!p.refusesConnections || !m.log.Less(p.Log))
 }
 
 // hasCopiedLogOf reports whether this new master has all records of p's log. p must have reported the end of its log
@@ -271,7 +280,8 @@ func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 // if all founders are reachable, and none of them has records.
 func (m *eligibility) awaitsRestoredCache() bool {
 	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.ruleOn(RuleFounding)
-	if !joined || m.votersAgreed() || m.disk.Reigned == 0 || m.log != (heartbeat.LogPos{}) {
+	looksRestored := m.disk.Reigned > 0 && !m.votersAgreed()
+	if !joined || !looksRestored || m.log != (heartbeat.LogPos{}) {
 		return false
 	}
 	return m.isEmptyUnlikeOthers(m.log) || !m.hearsAllFounders()

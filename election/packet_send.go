@@ -34,7 +34,8 @@ func (m *Machine) handleSendFailed(seq uint64) {
 	if m.state == heartbeat.StateClaiming && m.claim.stored && s.toEveryone {
 		// Nobody could object to a claim that was not sent, so the wait for objections starts again. It gets its full
 		// length, because a shortened wait could end before the claim is repeated.
-		m.claim.announcedAt, m.claim.objectionWait = m.now, max(m.claim.objectionWait, m.timers.Window)
+		m.claim.announcedAt = m.now
+		m.claim.objectionWait = max(m.claim.objectionWait, m.timers.Window)
 	}
 }
 
@@ -84,8 +85,9 @@ func (m *Machine) sendEverywhere(kind heartbeat.Kind) {
 func (m *Machine) appendPeerAddrs(all bool) []netip.AddrPort {
 	from := len(m.recipients)
 	m.visitPeersInTurn(&m.heartbeats.nextUnicastIndex, func(p *peer) bool {
-		if p.addr.IsValid() && !p.left && !p.provedDead && m.now-p.heardAt < 4*m.timers.Down &&
-			(all || len(m.recipients)-from < heartbeat.MaxHeard) {
+		mayBeRunning := !p.left && !p.provedDead && m.now-p.heardAt < 4*m.timers.Down
+		hasRoom := all || len(m.recipients)-from < heartbeat.MaxHeard
+		if p.addr.IsValid() && mayBeRunning && hasRoom {
 			m.recipients = append(m.recipients, p.addr)
 			return true
 		}

@@ -95,7 +95,8 @@ func (m *Machine) tickSilence() {
 	gaveWay := master != nil && !master.State.Reigns() && m.state.Reigns()
 	endedTerm := s.master == m.cfg.Self || (s.succeeded && gaveWay)
 	if s.Length > 0 && endedTerm {
-		m.gaps.result, *s = s.Gap, silence{}
+		m.gaps.result = s.Gap
+		*s = silence{}
 	}
 }
 
@@ -109,14 +110,17 @@ func (m *Machine) measureSilence(s *silence) {
 		acknowledges := p.ackedPacketSentAt >= s.leaseEnd && slices.Contains(s.peers, p.Instance)
 		return acknowledges || (p.Instance == s.master && p.heardAt >= s.leaseEnd)
 	}
-	isOwn, isOver := s.master == m.cfg.Self, slices.ContainsFunc(m.peers, isBack)
+	isOwn := s.master == m.cfg.Self
+	isOver := slices.ContainsFunc(m.peers, isBack)
 	if isOwn && m.cfg.Quorum > 0 {
 		isOver = m.sumVotes(func(p *peer) bool { return p.Instance == m.cfg.Self || isBack(p) }) >= m.votesNeeded()
 	}
 
 	for _, p := range m.peers {
 		if p.heardAt >= s.leaseEnd && p.Flags.Has(heartbeat.FlagStalled) {
-			gap.StalledPeer, s.StalledPeer = p.Name, p.Name // the flag may be gone before the contact is confirmed
+			// Keep the name in s too, because the flag may be gone before the contact is confirmed.
+			gap.StalledPeer = p.Name
+			s.StalledPeer = p.Name
 		}
 	}
 

@@ -19,14 +19,11 @@ type claimTurn struct {
 
 // tickSlave makes this slave try to become master when there is no master and its turn has come.
 func (m *Machine) tickSlave() {
-	switch m.state {
-	case heartbeat.StateListening: // an instance that has just started first waits for a master's heartbeat
-		if m.now < m.listenUntil {
-			return
-		}
+	// An instance that has just started first waits for a master's heartbeat.
+	if m.state == heartbeat.StateListening && m.now >= m.listenUntil {
 		m.setState(heartbeat.StateSlave, "no master is heard")
-	case heartbeat.StateSlave:
-	default:
+	}
+	if m.state != heartbeat.StateSlave {
 		return
 	}
 	if m.masterSeemsAlive() {
@@ -71,16 +68,8 @@ func (m *Machine) tickSlave() {
 	}
 
 	if !m.mayClaim() {
-		switch {
-		case suspect || slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) }):
-		case m.mustWaitForMembers():
-		case m.awaitsRestoredCache():
-			m.reportNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
-		case m.disk.Drained && m.othersDrained():
-			m.reportNoCandidate("all instances are drained: resume one")
-		default:
-			const remedy = "start or resume one, end maintenance, or promote --force"
-			m.reportNoCandidate("no instance may become master: " + remedy)
+		if !suspect {
+			m.explainMissingCandidate()
 		}
 		return
 	}
@@ -96,6 +85,25 @@ func (m *Machine) tickSlave() {
 		kind = claimAfterRefusal
 	}
 	m.startClaim(kind)
+}
+
+// explainMissingCandidate reports why no instance becomes master, now that this one may not. It reports nothing if a
+// peer may become master, or if the cluster is still waiting for its members.
+func (m *Machine) explainMissingCandidate() {
+	mayBecomeMaster := func(p *peer) bool { return m.isHeard(p) && isEligible(p) }
+	if slices.ContainsFunc(m.peers, mayBecomeMaster) || m.mustWaitForMembers() {
+		return
+	}
+
+	switch {
+	case m.awaitsRestoredCache():
+		m.reportNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
+	case m.disk.Drained && m.othersDrained():
+		m.reportNoCandidate("all instances are drained: resume one")
+	default:
+		const remedy = "start or resume one, end maintenance, or promote --force"
+		m.reportNoCandidate("no instance may become master: " + remedy)
+	}
 }
 
 // claimSchedule returns the schedule on which the slaves try to become master. The first slave may try at the
@@ -134,7 +142,8 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 			e := Event{Type: EventAlone}
 			e.Detail = "no packet has arrived from any peer, so the network may not be up yet"
 			if m.lastReceivedAt > 0 {
-				e.Type, e.Detail = EventNoMajority, "a first master needs "+strconv.Itoa(m.votesNeeded())+" votes"
+				e.Type = EventNoMajority
+				e.Detail = "a first master needs " + strconv.Itoa(m.votesNeeded()) + " votes"
 			}
 			e.Detail += ": this instance will try to become master in " + (base - m.now).Round(time.Second).String()
 			m.emit(e)
@@ -189,7 +198,10 @@ func (m *eligibility) whyPaused() string {
 		return m.pauseReason
 	case m.disk.saveFailed && m.cfg.Quorum > 0:
 		return "its state cannot be stored"
-	case (m.offersSeat || (m.leaving && m.hasVote())) && !m.state.Reigns() && !m.mustStayForCacheCopy():
+	}
+
+	isStopping := m.offersSeat || (m.leaving && m.hasVote())
+	if isStopping && !m.state.Reigns() && !m.mustStayForCacheCopy() {
 		return "it is shutting down"
 	}
 	return ""
@@ -329,7 +341,9 @@ func claimOrderOf(p *heartbeat.Packet) claimOrder {
 		isNamedSuccessor: !p.Resigned.Heir.IsZero() && p.Resigned.Heir == p.Instance,
 		partialCopy:      p.Flags.Has(heartbeat.FlagCopying),
 		hasAllAckedPuts:  p.Flags.Has(heartbeat.FlagSure),
-		position:         p.Order.Position, logLength: p.Order.N, instance: p.Instance,
+		position:         p.Order.Position,
+		logLength:        p.Order.N,
+		instance:         p.Instance,
 	}
 }
 
@@ -342,7 +356,9 @@ func (m *eligibility) countPeersAhead() int {
 		// If the local copy surely has all acknowledged records, assume the same of the peer's copy, because the peer
 		// may not know of the master's death yet.
 		k.hasAllAckedPuts = k.hasAllAckedPuts || own.hasAllAckedPuts
-		if m.inTwoWayContact(p) && isEligible(p) && p.Instance != m.followed.Instance && compareClaimOrder(k, own) < 0 {
+
+		isRival := m.inTwoWayContact(p) && isEligible(p) && p.Instance != m.followed.Instance
+		if isRival && compareClaimOrder(k, own) < 0 {
 			n++
 		}
 	}

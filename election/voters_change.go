@@ -57,7 +57,8 @@ func (m *Machine) updateVoters() {
 	if own && next.Same(m.voters) {
 		return
 	}
-	next.Epoch, next.N = m.epoch(), m.firstVoterListNumber()
+	next.Epoch = m.epoch()
+	next.N = m.firstVoterListNumber()
 	if own {
 		next.N = m.voters.N + 1
 	}
@@ -85,7 +86,10 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
-		return (!widens || m.ruleOn(RuleAddFirst)) && m.wouldKeepLease(v) && m.keepsCommittedRecords(v)
+		if widens && !m.ruleOn(RuleAddFirst) {
+			return false
+		}
+		return m.wouldKeepLease(v) && m.keepsCommittedRecords(v)
 	})
 	if !next.Same(m.voters) {
 		t.lastVoterChange = voterChange{previousList: m.voters, at: m.now}
@@ -110,7 +114,10 @@ func (m *leadership) mustUndoVoterChange() bool {
 func (m *leadership) majorityStoredVoters() bool {
 	stored := m.sumVotes(func(p *peer) bool {
 		bound := p == &m.selfBuffer || !m.state.Reigns() || p.votedOnSeq >= m.term.firstSeq
-		return bound && m.inTwoWayContact(p) && m.isListedVoter(p) && !p.Voters.Older(&m.voters)
+		if !bound || !m.inTwoWayContact(p) {
+			return false
+		}
+		return m.isListedVoter(p) && !p.Voters.Older(&m.voters)
 	})
 	return stored >= int(m.voters.Quorum)
 }

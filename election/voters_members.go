@@ -71,7 +71,10 @@ func (m *Machine) handOverIfRemoved() {
 
 // isRemovedAndUnneeded reports whether this instance was removed, and no election can need its vote any more.
 func (m *leadership) isRemovedAndUnneeded() bool {
-	return m.wasRemoved() && !m.isListedVoter(m.self()) && (m.faultReason != "" || m.majorityStoredVoters())
+	if !m.wasRemoved() || m.isListedVoter(m.self()) {
+		return false
+	}
+	return m.faultReason != "" || m.majorityStoredVoters()
 }
 
 // forget handles an operator's statement that a silent instance is gone for good. It informs the peers by
@@ -79,7 +82,8 @@ func (m *leadership) isRemovedAndUnneeded() bool {
 // brings it back.
 func (m *Machine) forget(name string) {
 	for _, p := range slices.Concat(m.peers, m.missingPeers) {
-		if p.Name != name || m.isHeard(p) || !p.hadTwoWayContact || p.left {
+		vanished := p.hadTwoWayContact && !p.left && !m.isHeard(p)
+		if p.Name != name || !vanished {
 			continue
 		}
 
@@ -89,11 +93,24 @@ func (m *Machine) forget(name string) {
 		for range 3 {
 			p.Seq++
 			q := m.newPacket()
+
 			// Send the state "stopping", because with any other the voters would withdraw their votes from the silent
 			// instance, which may still be working as master.
-			*q = heartbeat.Packet{Kind: heartbeat.KindLeave, State: heartbeat.StateStopping,
-				Node: p.Node, Instance: p.Instance, Seq: p.Seq, Name: p.Name, Delay: p.Delay, Retries: p.Retries,
-				Quorum: p.Quorum, Position: p.Position, ObitHash: p.ObitHash, Heard: q.Heard[:0]}
+			*q = heartbeat.Packet{
+				Kind:     heartbeat.KindLeave,
+				State:    heartbeat.StateStopping,
+				Node:     p.Node,
+				Instance: p.Instance,
+				Seq:      p.Seq,
+				Name:     p.Name,
+				Delay:    p.Delay,
+				Retries:  p.Retries,
+				Quorum:   p.Quorum,
+				Position: p.Position,
+				ObitHash: p.ObitHash,
+				Heard:    q.Heard[:0],
+			}
+
 			// Include the section Copy. Without it the peers would take the silent instance for release 0.1.0 or
 			// earlier, and a new master would not wait for its committed records.
 			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)

@@ -101,7 +101,10 @@ func (m *leadership) mayBecomeVoter(p *peer) bool {
 // votesAsSpare reports whether this instance sends its vote to the master in answer to p, although it is not a voter.
 // The vote does not count yet, but the master needs it as soon as it makes this instance a voter.
 func (m *leadership) votesAsSpare(p *heartbeat.Packet) bool {
-	return p.State.Reigns() && m.usesVoterList() && m.votersAgreed() && m.isSpare(m.self())
+	if !p.State.Reigns() || !m.usesVoterList() {
+		return false
+	}
+	return m.votersAgreed() && m.isSpare(m.self())
 }
 
 // wantedQuorum returns the value of failover.quorum that a majority of the voters has configured, weighted by their
@@ -115,7 +118,8 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	var by [math.MaxUint8 + 1]int
 	all := 0
 	for _, p := range contenders {
-		if !m.votersAgreed() || m.isListedVoter(p) || p.Seniority.Served || !p.Seniority.Sent {
+		mayHaveServed := p.Seniority.Served || !p.Seniority.Sent
+		if !m.votersAgreed() || m.isListedVoter(p) || mayHaveServed {
 			by[p.Quorum] += int(p.seat().Votes)
 			all += int(p.seat().Votes)
 		}
@@ -199,9 +203,13 @@ func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
 	nextStep := p.Voters.Epoch == m.voters.Epoch && p.Voters.N == m.voters.N+1
+	lostSeat := m.isAgreedVoter(me) && !stays && nextStep
+
 	master := m.peer(m.followed.Instance)
-	wasThere := master != nil && m.inTwoWayContact(master) && m.now >= m.noVotingUntil && m.now >= m.reportStallUntil
-	if m.isAgreedVoter(me) && !stays && nextStep && wasThere && !m.offersSeat {
+	hasMaster := master != nil && m.inTwoWayContact(master)
+	ranSteadily := m.now >= m.noVotingUntil && m.now >= m.reportStallUntil
+	wasThere := hasMaster && ranSteadily
+	if lostSeat && wasThere && !m.offersSeat {
 		m.disk.Since = heartbeat.Version{}
 	}
 }
@@ -240,7 +248,10 @@ const maxStopWait = 8 * time.Second
 // offerSeat announces that a spare may replace this stopping voter. The offer lasts longer than Timers.Down, because a
 // spare that has just started may not vote for that long.
 func (m *Machine) offerSeat() {
-	if m.offersSeat || !m.usesVoterList() || !m.isAgreedVoter(m.self()) || !m.ruleOn(RulePassOn) {
+	if m.offersSeat || !m.ruleOn(RulePassOn) {
+		return
+	}
+	if !m.usesVoterList() || !m.isAgreedVoter(m.self()) {
 		return
 	}
 
@@ -267,5 +278,6 @@ func (m *eligibility) mustStayForVoterChange() bool {
 func (m *eligibility) masterCanBeElected() bool {
 	candidate := slices.ContainsFunc(m.peers, func(p *peer) bool { return m.isHeard(p) && isEligible(p) })
 	named := m.masterResigned() && !m.resignation.Heir.IsZero() // a successor may claim in maintenance too
-	return candidate && (named || !m.inMaintenance()) && m.reachableVotes() >= m.votesNeeded()
+	mayClaim := candidate && (named || !m.inMaintenance())
+	return mayClaim && m.reachableVotes() >= m.votesNeeded()
 }

@@ -57,14 +57,19 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	last := m.lastCountableVote()
 	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(RuleEpoch)
 	heard := same || m.inTwoWayContact(sender) || !m.ruleOn(RuleConfirmed)
+
 	// A candidate gets no vote while this instance follows another master that is alive.
-	loyal := renewal || !m.masterSeemsAlive() || m.followed.Instance == p.Instance || !m.ruleOn(RuleObject)
+	followsAnother := m.masterSeemsAlive() && m.followed.Instance != p.Instance
+	loyal := renewal || !followsAnother || !m.ruleOn(RuleObject)
 
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
 	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
 	sure := m.now >= m.noVotingUntil || (renewal && p.Traits.Has(heartbeat.TraitTold))
-	if !(free && (renewal || (greater && m.mayVoteFor(sender))) && heard && loyal && sure) {
+
+	unbound := free && loyal && sure
+	entitled := renewal || (greater && m.mayVoteFor(sender))
+	if !unbound || !entitled || !heard {
 		if p.Kind == heartbeat.KindClaim && m.now >= m.noVotingUntil {
 			m.sendTo(heartbeat.KindRefusal, sender.addr)
 		}
@@ -76,7 +81,9 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		// which ends that claim.
 		m.withdrawClaim("its vote went to another claim")
 	}
-	old, published := m.promise, m.publishedVote()
+
+	old := m.promise
+	published := m.publishedVote()
 	m.promise = promise{to: p.Instance, seq: p.Seq, until: m.now + p.Lease()}
 	if same {
 		m.promise.saveSeq = old.saveSeq
@@ -206,7 +213,8 @@ func (m *leadership) voteCountsFor(p *peer, epoch uint64) bool {
 func (m *leadership) promisedBeforeRestart(voter *peer) bool {
 	return m.state.Reigns() && slices.ContainsFunc(m.peers, func(p *peer) bool {
 		at, ok := m.sentAt(p.votedOnSeq)
-		return ok && p.Node == voter.Node && p.votedOnSeq >= m.term.firstSeq && m.now < at+m.lease()
+		isUnexpired := ok && p.votedOnSeq >= m.term.firstSeq && m.now < at+m.lease()
+		return p.Node == voter.Node && isUnexpired
 	})
 }
 
@@ -305,7 +313,8 @@ func (m *leadership) awaitsStoredVotes() bool {
 func (m *eligibility) backOffForSuccessor(sender *peer) {
 	named := m.masterResigned() && m.resignation.Heir == sender.Instance && m.ruleOn(RuleHeir)
 	storing := sender.State == heartbeat.StateClaiming && sender.Asks == 0 && !sender.Why().Has(heartbeat.ReasonDisk)
-	if named && storing && sender.claimAttempts == 1 && m.now < m.noMasterSince+maxDiskWait {
+	isFirstAndRecent := sender.claimAttempts == 1 && m.now < m.noMasterSince+maxDiskWait
+	if named && storing && isFirstAndRecent {
 		sender.backoffUntil = m.now + m.timers.Backoff
 	}
 }
