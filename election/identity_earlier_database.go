@@ -24,9 +24,9 @@ func databaseIDOf(instance heartbeat.InstanceID) [8]byte {
 
 // databaseEvidence is what the packets of one run of an old machine have shown about the register that it reads.
 type databaseEvidence struct {
-	// register is the mark of the register from which it has learned that this instance is master, or 0.
+	// register is the mark of the register from which the old machine has learned that this instance is master, or 0.
 	register uint16
-	// hadPeers is true if it has received packets of other machines, from which it may have learned that too.
+	// hadPeers is true if the old machine has received packets of other machines, which may have named this master too.
 	hadPeers bool
 	// dueAt is until when this master waits for the evidence. It is 0 unless the old machine has just started.
 	dueAt time.Duration
@@ -34,9 +34,9 @@ type databaseEvidence struct {
 
 // databaseEvidenceOf adds what the packet p of an old machine shows to what was known of that machine before.
 //
-// The old machine drops the heartbeats of the restored master. If it names that master all the same, and receives from
-// nobody but its database, it has seen the master renew the register. Comparing the seats would prove nothing: a new
-// register has another mark, whether it has replaced the old one or lies in a second database.
+// The old machine drops the heartbeats of the restored master. If it names that master all the same, and receives
+// packets from nobody but its database, it has seen the master renew the register. Comparing the seats would prove
+// nothing: a new register has another mark, whether it has replaced the old one or lies in a second database.
 func (m *leadership) databaseEvidenceOf(p *heartbeat.Packet, before oldMachine) databaseEvidence {
 	e := databaseEvidence{dueAt: never}
 	if before.instance == p.Instance {
