@@ -51,7 +51,7 @@ func TestNameIsALabel(t *testing.T) {
 		isVoter := st == seated() && o.Node == "a"
 		isSpare := st.Mark == 0 && st.Voters == seated().Voters && o.Node == "b"
 		if isVoter == tt.isSpare || isSpare != tt.isSpare {
-			t.Errorf("%s: %+v, %+v", name, st, o)
+			t.Errorf("%s: state = %+v from %+v, want a spare: %t, and otherwise the voter a", name, st, o, tt.isSpare)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestIDIsAddedAndRemoved(t *testing.T) {
 	l.boot(with.withoutID(), "1")
 	for _, d := range []Named{with, with.withoutID(), with} {
 		if st, o := l.boot(d, "1"); st != seated() || o.Node != "a" || !l.hasCopy("id") || !l.hasCopy("a") {
-			t.Errorf("%+v: %+v, %+v", d, st, o)
+			t.Errorf("%+v: state = %+v from %+v, want the voter a with its cache under both paths", d, st, o)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestIDIsAddedUnderANewName(t *testing.T) {
 	l.save(s, seated())
 	_ = s.Close()
 	if st, o := l.boot(l.member("id", "c2"), ""); st != seated() || o.Node != "c1" {
-		t.Errorf("%+v, %+v", st, o)
+		t.Errorf("state = %+v from %+v, want %+v with id c1", st, o, seated())
 	}
 }
 

@@ -141,7 +141,7 @@ func TestPingRefused(t *testing.T) {
 		"position":      {Host: "a", Instance: InstanceID{1}, Type: PingSlave, Position: -1},
 	} {
 		if b, err := p.AppendBinary([]byte{7}); !errors.Is(err, ErrField) || len(b) != 1 {
-			t.Errorf("%s: %x, %v", name, b, err)
+			t.Errorf("%s: AppendBinary = %x, %v; want 07 and ErrField", name, b, err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func TestPingRefused(t *testing.T) {
 func TestPingCodec(t *testing.T) {
 	c, err := NewPingCodec("host", 20001)
 	if err != nil || c.Name() != "host:20001" || c.Signs() {
-		t.Fatal(c.Name(), c.Signs(), err)
+		t.Fatalf("codec has name %q, signs: %t, error %v; want host:20001, unsigned", c.Name(), c.Signs(), err)
 	}
 	for _, tt := range []struct {
 		state, want State
@@ -185,23 +185,23 @@ func TestPingCodec(t *testing.T) {
 	far, _ := (&Ping{Host: "::1", Instance: InstanceID{9}, Type: PingSlave, Position: math.MaxInt32}).AppendBinary(nil)
 	var p Packet
 	if err := c.Open(far, &p); err != nil || p.Position != math.MaxUint16 || p.Name != "[::1]:0" {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("Open = %+v, %v; want position 65535 and the name [::1]:0", p, err)
 	}
 	// A ping of 24 bytes names its sender by the id, and that name makes one.
 	if err := c.Open(far[46:], &p); err != nil || p.Name != (InstanceID{9}).UUID() || p.Position != math.MaxUint16 {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("Open of a short ping = %+v, %v; want position 65535 and the UUID as the name", p, err)
 	}
 	if b, err := c.Seal(nil, &p); err != nil || len(b) != PingSizeOld {
-		t.Errorf("%x, %v", b, err)
+		t.Errorf("Seal = %x, %v; want %d bytes", b, err, PingSizeOld)
 	}
 	if err := c.Open(far, &p); err != nil {
 		t.Error(err)
 	}
 	if host, port, err := SplitPingName(p.Name); host != "::1" || port != 0 || err != nil {
-		t.Error(host, port, err)
+		t.Errorf("SplitPingName = %q, %d, %v; want ::1 and port 0", host, port, err)
 	}
 	if err := c.Open(far[:3], &p); !errors.Is(err, ErrShort) || !equal(&p, &Packet{Heard: p.Heard}) {
-		t.Errorf("%v, %+v", err, p)
+		t.Errorf("Open of 3 bytes = %+v, %v; want an empty packet and ErrShort", p, err)
 	}
 	if b, err := c.Seal([]byte{1}, &Packet{State: StateSlave}); !errors.Is(err, ErrField) || len(b) != 1 {
 		t.Errorf("without an instance: %x, %v", b, err)

@@ -136,7 +136,7 @@ func TestOrderAnew(t *testing.T) {
 	m := id(0x99)
 	w := newWorld(t, config()).line(m)
 	if w.m.place.n != 1 {
-		t.Fatal(w.m.place)
+		t.Fatalf("place = %+v, want position 1", w.m.place)
 	}
 	w.slave(java(0x60), 2).want()
 	w.slave(java(0x10), 0).want("place 2")         // a new one, with no place yet
@@ -174,7 +174,7 @@ func TestMoveUp(t *testing.T) {
 	m := id(0x99)
 	w := newWorld(t, config()).line(m, java(0x10), id(0x20), id(0x30))
 	if w.m.place.n != 4 {
-		t.Fatal(w.m.place)
+		t.Fatalf("place = %+v, want position 4", w.m.place)
 	}
 	keep := func() { w.master(m).slave(java(0x10), 1).slave(id(0x20), 2) }
 	for w.now < 50*sec-1 { // 30 is not heard any more
@@ -261,7 +261,7 @@ func TestPromotion(t *testing.T) {
 	}
 	w.to(told + every*3/2)
 	if w.m.state != heartbeat.StateOpening {
-		t.Error(w.m.state)
+		t.Errorf("state = %v, want opening", w.m.state)
 	}
 }
 
@@ -371,7 +371,7 @@ func TestView(t *testing.T) {
 	w.pass(sec)
 	v := w.m.View(w.now)
 	if v.State != heartbeat.StateSlave || v.Position != 3 || v.Follow.Instance != java(0x99) || v.FollowAge != sec || len(v.Peers) != 3 {
-		t.Errorf("%+v", v)
+		t.Errorf("view = %+v, want a slave at position 3 with 3 peers, whose Java master was heard 1s ago", v)
 	}
 	for i, want := range []heartbeat.InstanceID{java(0x99), id(0x10), java(0x20)} {
 		p := v.Peers[i]
@@ -386,7 +386,7 @@ func TestView(t *testing.T) {
 		t.Errorf("silent ones are shown: %+v", v)
 	}
 	if tm := w.m.t; tm.interval != every || tm.timeout != timeout || tm.guard != 16*sec {
-		t.Errorf("%+v", tm)
+		t.Errorf("timers = %+v, want interval %v, timeout %v and guard 16s", tm, every, timeout)
 	}
 }
 

@@ -165,7 +165,7 @@ func TestHandOver(t *testing.T) {
 	w.do(election.Handover{NoClaimFor: 30 * sec, Reason: "fails"}).do(election.WorkStopped{})
 	w.want("draining", "stop-work", goodbye, "slave")
 	if v := w.m.View(w.now); !v.Unhealthy || v.Position != 0 {
-		t.Errorf("%+v", v)
+		t.Errorf("view = %+v, want an unhealthy instance without a position", v)
 	}
 	w.to(50*sec - 1).want()
 	w.to(50*sec).want("ping slave 1", "place 1")
@@ -241,7 +241,7 @@ func TestUnread(t *testing.T) {
 	}
 	w.want("slave")
 	if v := w.m.View(w.now); !v.Unhealthy || v.Pause != "unreadable pings come from 10.0.0.7" {
-		t.Errorf("%+v", v)
+		t.Errorf("view = %+v, want a pause because of the unreadable pings from 10.0.0.7", v)
 	}
 	w.to(76*sec).want("ping slave 1", "place 1", "ping slave 1", "ping master 0", "promoting", "opening", "barrier")
 	w.do(election.BarrierDone{}).quiet().do(what).want() // who reigns goes on
@@ -284,7 +284,7 @@ func TestOut(t *testing.T) {
 	}
 	w.do(election.Drain{}).want().to(40 * sec).want()
 	if v := w.m.View(w.now); !v.Drained || v.Position != 0 {
-		t.Errorf("%+v", v)
+		t.Errorf("view = %+v, want a drained instance without a position", v)
 	}
 	w.do(election.Resume{}).want("ping slave 3", "place 3")
 	if w.out.Save == nil || w.out.Save.Drained || w.out.SaveSeq != 2 {
@@ -384,7 +384,7 @@ func TestStop(t *testing.T) {
 			w.now += time.Minute
 			w.do(election.Wake{}).master(id(0x10)).do(election.Stop{}).want()
 			if w.out.Guard.Until != 0 || w.m.WakeAt() <= before {
-				t.Errorf("%+v", w.out)
+				t.Errorf("output = %+v, want a closed guard and a wake-up after %v", w.out, before)
 			}
 		})
 	}
