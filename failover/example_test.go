@@ -48,14 +48,22 @@ func Example() {
 type printedWork struct {
 	manager *failover.Manager
 	started func()
+	running bool
 }
 
 func (w *printedWork) Open(uint64) {
 	fmt.Println("the work starts")
+	w.running = true
 	w.started()
 }
 
+// Stop is called a second time if the lease ends while the work is stopping.
 func (w *printedWork) Stop(bool) {
+	if !w.running {
+		return
+	}
+
+	w.running = false
 	fmt.Println("the work stops")
 	go w.manager.WorkStopped() // The manager calls Stop on its own goroutine, which must not block.
 }
