@@ -181,41 +181,41 @@ func (s *Progress) fields(w *wire) {
 func (p *Packet) sections(w *wire) {
 	if !w.reads {
 		if p.Copy != (Copy{}) {
-			w.b = append(w.b, sectionCopy, copySize)
+			w.buf = append(w.buf, sectionCopy, copySize)
 			p.Copy.fields(w)
 		}
 
 		if p.Seniority.Sent {
-			w.b = append(w.b, sectionSeniority, senioritySize)
+			w.buf = append(w.buf, sectionSeniority, senioritySize)
 			p.Seniority.fields(w)
 		}
 
 		if p.Service != 0 {
-			w.b = append(w.b, sectionService, serviceSize)
+			w.buf = append(w.buf, sectionService, serviceSize)
 			p.Service.fields(w)
 		}
 
 		if p.Progress.Sent {
-			w.b = append(w.b, sectionProgress, progressSize)
+			w.buf = append(w.buf, sectionProgress, progressSize)
 			p.Progress.fields(w)
 		}
 
 		if p.Former != [4]byte{} {
-			w.b = append(w.b, sectionFormer, byte(len(p.Former)))
+			w.buf = append(w.buf, sectionFormer, byte(len(p.Former)))
 			w.bytes(p.Former[:])
 		}
 
 		if p.Members != 0 {
-			w.b = append(w.b, sectionMembers, membersSize)
+			w.buf = append(w.buf, sectionMembers, membersSize)
 			number(w, &p.Members)
 		}
 		return
 	}
 
-	for len(w.b) >= 2 && len(w.b) >= 2+int(w.b[1]) {
+	for len(w.buf) >= 2 && len(w.buf) >= 2+int(w.buf[1]) {
 		var kind, length uint8
 		number(w, &kind, &length)
-		body := wire{reads: true, b: w.next(int(length))}
+		body := wire{reads: true, buf: w.next(int(length))}
 
 		switch {
 		case kind == sectionCopy && length >= copySize:

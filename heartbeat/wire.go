@@ -11,21 +11,21 @@ import (
 // wire is a buffer that either encodes or decodes the fields of a packet. Both directions use the same code,
 // so they cannot disagree on the order of the fields. Numbers are big endian.
 type wire struct {
-	b     []byte // the bytes that were written so far, or that are still to be read
+	buf   []byte // the bytes that were written so far, or that are still to be read
 	reads bool
 	err   error // error of the first field that could not be read; this field and all later ones are zero
 }
 
 // next returns the next n bytes of the datagram that is being read.
 func (w *wire) next(n int) []byte {
-	if n > len(w.b) {
-		w.b = nil
+	if n > len(w.buf) {
+		w.buf = nil
 		w.err = ErrShort
 		return nil
 	}
 
-	b := w.b[:n]
-	w.b = w.b[n:]
+	b := w.buf[:n]
+	w.buf = w.buf[n:]
 	return b
 }
 
@@ -34,7 +34,7 @@ func (w *wire) bytes(field []byte) {
 		copy(field, w.next(len(field)))
 		return
 	}
-	w.b = append(w.b, field...)
+	w.buf = append(w.buf, field...)
 }
 
 func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](w *wire, fields ...*T) {
@@ -80,5 +80,5 @@ func (w *wire) text(s *string) {
 		*s = unique.Make(string(w.next(int(length)))).Value() // do not allocate a name again that was read before
 		return
 	}
-	w.b = append(w.b, *s...)
+	w.buf = append(w.buf, *s...)
 }

@@ -40,11 +40,11 @@ func (m *memory) note(r register, self string, s *sent) {
 		m.formerHolder = register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last
-	case renewed && r.Reign > 0 && r.Holder != self: // a live master writes its loan again
+	case renewed && r.Term > 0 && r.Holder != self: // a live master writes its loan again
 		m.lacksLoan = false
 	}
 
-	if m.lacksLoan && s.reign > 0 {
+	if m.lacksLoan && s.term > 0 {
 		m.lacksLoan = false
 		if len(s.heard) == 0 { // otherwise it has fetched the other copy's records
 			m.Takeovers++

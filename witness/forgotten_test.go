@@ -91,7 +91,7 @@ func TestOwnForgottenLoanIsNoLoss(t *testing.T) {
 	lent := register{ID: "x", Holder: "self", Packet: 2, Sole: []byte{1, 2, 3, 4, 5, 6}}
 	var m memory
 	for _, r := range []register{lent, {ID: "x", Holder: "self", Packet: 1}} {
-		m.note(r, "self", &sent{reign: 1, machine: lent.sole()})
+		m.note(r, "self", &sent{term: 1, machine: lent.sole()})
 	}
 	if m.Forgetting != (Forgetting{Times: 1}) {
 		t.Errorf("the master has seen %+v", m.Forgetting)

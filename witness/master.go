@@ -16,7 +16,7 @@ func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 		return id, "", 0
 	}
 	_, _ = hex.Decode(id[:], []byte(r.Holder)) // parse has checked it
-	return id, r.Name, r.Reign
+	return id, r.Name, r.Term
 }
 
 // ErrMasterElsewhere is the one result of [Voter.Err] with which the witness still has its vote.
@@ -28,7 +28,7 @@ var ErrMasterElsewhere = errors.New("the master sends heartbeats, but does not w
 // checkMasterWrites fails if a live master has not written the register for two leases. With any kind of database, that
 // reveals a copy which cannot be distinguished from the original in any other way.
 func (v *Voter) checkMasterWrites() error {
-	if v.read-max(v.since, v.unled) > 2*v.takeoverWait() {
+	if v.readAt-max(v.sameSince, v.noMasterAt) > 2*v.takeoverWait() {
 		return ErrMasterElsewhere
 	}
 	return nil

@@ -15,12 +15,12 @@ const slowFor = time.Minute
 
 // testWrite returns a request that changes nothing, and fails if this instance cannot write.
 func (v *Voter) testWrite(now time.Duration) Call {
-	c := Call{proves: true, began: now}
+	c := Call{isTest: true, began: now}
 
-	lastWriteFailed := v.write != nil && !errors.Is(v.write, errUnasked)
+	lastWriteFailed := v.writeErr != nil && !errors.Is(v.writeErr, errUnasked)
 	if lastWriteFailed || !v.lockMayEndTerm(now) {
-		c.Old = v.at.Value
-		c.New = v.at.Value
+		c.Old = v.stored.Value
+		c.New = v.stored.Value
 	}
 	return c
 }
@@ -29,7 +29,7 @@ func (v *Voter) testWrite(now time.Duration) Call {
 // this instance has ended. A dead holder counts for two leases, so that no test write is in the way of the takeover.
 func (v *Voter) lockMayEndTerm(now time.Duration) bool {
 	hasOtherHolder := v.reg.Holder != "" && v.reg.Holder != v.self
-	mayBeRenewed := hasOtherHolder && now-v.since < 2*v.takeoverWait()
+	mayBeRenewed := hasOtherHolder && now-v.sameSince < 2*v.takeoverWait()
 
 	// Each peer is assumed to have one vote.
 	s := &v.sent
@@ -43,7 +43,7 @@ func (v *Voter) lockMayEndTerm(now time.Duration) bool {
 
 // measureTestWrite notes whether the request c was a slow test write.
 func (v *Voter) measureTestWrite(now time.Duration, c Call) {
-	if c.proves && now-c.began > v.cfg.Delay/2 {
+	if c.isTest && now-c.began > v.cfg.Delay/2 {
 		v.slowUntil = now + slowFor
 	}
 }

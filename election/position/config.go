@@ -93,6 +93,10 @@ func newTimers(interval, timeout time.Duration) timers {
 // Timers returns this machine's timeouts, converted to an election.Timers.
 func (m *Machine) Timers() election.Timers {
 	return election.Timers{
-		Delay: m.t.interval, Down: m.t.timeout, Lease: m.t.guard, Window: m.t.settle, Backoff: m.t.yield,
+		Delay:   m.timers.interval,
+		Down:    m.timers.timeout,
+		Lease:   m.timers.guard,
+		Window:  m.timers.settle,
+		Backoff: m.timers.yield,
 	}
 }

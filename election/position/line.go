@@ -103,7 +103,7 @@ func (m *Machine) allot() int {
 	before := 0
 	taken := map[int]bool{}
 	for _, p := range m.line() {
-		if p.configured && m.on(RuleConfigured) {
+		if p.configured && m.ruleOn(RuleConfigured) {
 			taken[p.place] = true
 		} else if !m.hasHigherID(p) {
 			before++
@@ -121,7 +121,7 @@ func (m *Machine) allot() int {
 
 // lastPlace returns the position in the line behind all other slaves.
 func (m *Machine) lastPlace() int {
-	if !m.on(RuleLast) {
+	if !m.ruleOn(RuleLast) {
 		return m.allot()
 	}
 	last := len(m.line())
@@ -135,7 +135,7 @@ func (m *Machine) lastPlace() int {
 // ping interval between moves, so that the other slaves learn the new position. Otherwise two slaves could
 // keep moving to the same position.
 func (m *Machine) moveUp() {
-	if m.place.n < 2 || m.place.sentAt == 0 || m.now < m.place.sentAt+m.t.interval {
+	if m.place.n < 2 || m.place.sentAt == 0 || m.now < m.place.sentAt+m.timers.interval {
 		return
 	}
 
@@ -166,7 +166,7 @@ func (m *Machine) mayBecomeMaster() bool {
 // leaveLine removes this slave from the order of takeover, once it is not allowed to become master. Otherwise
 // a Java instance behind this slave would wait for ever.
 func (m *Machine) leaveLine() {
-	if m.place.n == 0 || !m.on(RuleMute) {
+	if m.place.n == 0 || !m.ruleOn(RuleMute) {
 		return
 	}
 	if m.seq > 0 {

@@ -11,8 +11,8 @@ import (
 // Machine decides for one instance whether it is master, by version 3.3 of the protocol. Its outputs depend
 // only on Config, on the saved State, and on the inputs with their times. It is not safe for concurrent use.
 type Machine struct {
-	cfg Config
-	t   timers
+	cfg    Config
+	timers timers
 
 	now     time.Duration // time that was passed to the present call of Step
 	started time.Duration
@@ -62,15 +62,15 @@ func New(cfg Config, saved election.State, now time.Duration) (*Machine, error) 
 		return nil, err
 	}
 	m := &Machine{
-		cfg: cfg, t: newTimers(cfg.Interval, cfg.Timeout), now: now, started: now, wakeAt: now,
+		cfg: cfg, timers: newTimers(cfg.Interval, cfg.Timeout), now: now, started: now, wakeAt: now,
 		state: heartbeat.StateListening,
 	}
 	m.disk.State = saved
 	return m, nil
 }
 
-// on reports whether the protocol rule r applies. Only the simulator switches rules off.
-func (m *Machine) on(r Rules) bool { return m.cfg.Off&r == 0 }
+// ruleOn reports whether the protocol rule r applies. Only the simulator switches rules off.
+func (m *Machine) ruleOn(r Rules) bool { return m.cfg.Off&r == 0 }
 
 // WakeAt returns the time at which the caller must call Step with election.Wake, unless another input comes
 // first.
@@ -99,7 +99,7 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.disk.retryAt = 0
 	case election.SaveFailed:
 		m.disk.dirty = true
-		m.disk.retryAt = m.now + m.t.interval
+		m.disk.retryAt = m.now + m.timers.interval
 	case election.BarrierDone:
 		m.open(in.Epoch)
 	case election.WorkStopped:
@@ -129,25 +129,25 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 // so it must not conclude that silent peers are dead.
 func (m *Machine) noteStall() {
 	late := m.now - m.wakeAt
-	if m.wakeAt == 0 || late <= m.t.interval {
+	if m.wakeAt == 0 || late <= m.timers.interval {
 		return
 	}
 	m.event(election.Event{Type: election.EventStalled, Detail: "late by " + late.Round(time.Millisecond).String()})
-	if !m.on(RuleStall) {
+	if !m.ruleOn(RuleStall) {
 		return
 	}
 
 	// Do not become master until every peer has had time to send a new ping. Wait longer if a peer runs the
 	// Java implementation: it may have moved ahead of this instance in the takeover order during the stall,
 	// and it checks only every JavaMonitor whether to become master.
-	hold := m.t.quiet
-	java := m.javaAt > 0 && m.wakeAt-m.javaAt <= m.t.timeout // a Java instance was there when the stall began
+	hold := m.timers.quiet
+	java := m.javaAt > 0 && m.wakeAt-m.javaAt <= m.timers.timeout // a Java instance was there when the stall began
 	if java {
 		hold += JavaMonitor
 	}
 	m.lateUntil = max(m.lateUntil, m.now+hold)
 
-	fresh := min(m.now, m.now+hold-m.t.timeout)
+	fresh := min(m.now, m.now+hold-m.timers.timeout)
 	for _, p := range m.peers {
 		p.heardAt = max(p.heardAt, fresh)
 	}
@@ -195,9 +195,9 @@ func (m *Machine) pings() bool {
 
 // ping sends a ping and schedules the next one.
 func (m *Machine) ping() {
-	m.nextPing += m.t.interval
+	m.nextPing += m.timers.interval
 	if m.nextPing <= m.now {
-		m.nextPing = m.now + m.t.interval
+		m.nextPing = m.now + m.timers.interval
 	}
 
 	m.send(m.state, m.place.n)
@@ -219,7 +219,7 @@ func (m *Machine) send(s heartbeat.State, place int) {
 	}
 
 	name := m.cfg.Name
-	if m.sendsShortPings() && m.on(RuleSize) {
+	if m.sendsShortPings() && m.ruleOn(RuleSize) {
 		name = m.cfg.Self.UUID()
 	}
 
@@ -263,7 +263,7 @@ func (m *Machine) flush() {
 // nextWake returns the earliest pending deadline. Waking up too early is harmless, so it does not check which
 // deadlines apply in the current state.
 func (m *Machine) nextWake() time.Duration {
-	next := m.now + m.t.interval
+	next := m.now + m.timers.interval
 	due := func(times ...time.Duration) {
 		for _, t := range times {
 			if t > m.now && t < next {
@@ -272,14 +272,14 @@ func (m *Machine) nextWake() time.Duration {
 		}
 	}
 
-	due(m.nextPing, m.started+m.t.quiet, m.listenUntil(), m.disk.retryAt, m.holdOffUntil, m.pauseUntil)
-	due(m.yieldAt+m.t.yield, m.lease.until, m.readyAt+m.patience())
-	due(m.place.sentAt+m.t.interval, m.place.sentAt+m.t.settle)
+	due(m.nextPing, m.started+m.timers.quiet, m.listenUntil(), m.disk.retryAt, m.holdOffUntil, m.pauseUntil)
+	due(m.yieldAt+m.timers.yield, m.lease.until, m.readyAt+m.patience())
+	due(m.place.sentAt+m.timers.interval, m.place.sentAt+m.timers.settle)
 	if m.master != nil {
-		due(m.master.heardAt + m.t.timeout)
+		due(m.master.heardAt + m.timers.timeout)
 	}
 	for _, p := range m.peers {
-		due(p.heardAt + m.t.timeout)
+		due(p.heardAt + m.timers.timeout)
 	}
 	return next
 }

@@ -385,7 +385,7 @@ func TestView(t *testing.T) {
 	if v := w.m.View(w.now + timeout); len(v.Peers) != 0 || !v.Follow.Instance.IsZero() {
 		t.Errorf("silent ones are shown: %+v", v)
 	}
-	if tm := w.m.t; tm.interval != every || tm.timeout != timeout || tm.guard != 16*sec {
+	if tm := w.m.timers; tm.interval != every || tm.timeout != timeout || tm.guard != 16*sec {
 		t.Errorf("timers = %+v, want interval %v, timeout %v and guard 16s", tm, every, timeout)
 	}
 }

@@ -47,7 +47,7 @@ func (m *Machine) guard() election.Guard {
 	switch {
 	case m.state != heartbeat.StateMaster && m.state != heartbeat.StateDraining:
 		return election.Guard{}
-	case !m.on(RuleGuard):
+	case !m.ruleOn(RuleGuard):
 		return election.Guard{Until: math.MaxInt64}
 	}
 	return election.Guard{Until: m.lease.until}
@@ -56,11 +56,11 @@ func (m *Machine) guard() election.Guard {
 // renew extends this master's lease, just before it sends a ping. The lease is shorter if the cluster has
 // Java instances, because a Java instance that has just started may take over sooner than other slaves.
 func (m *Machine) renew() {
-	d := m.t.guard
+	d := m.timers.guard
 
 	// With a longer interval, a shorter lease would not help: a Java instance could become master before it receives
 	// any ping.
-	if m.javaAt > 0 && m.t.interval <= JavaMonitor {
+	if m.javaAt > 0 && m.timers.interval <= JavaMonitor {
 		d = min(d, javaStart*9/10)
 	}
 	m.lease = lease{until: m.now + d, prev: m.lease.until, seq: m.seq}
@@ -72,7 +72,7 @@ func (m *Machine) sendFailed(seq uint64) {
 	if seq == m.lease.seq {
 		m.lease.until = m.lease.prev
 		// Try again soon, because the lease may end before the next regular ping.
-		m.nextPing = min(m.nextPing, m.now+m.t.interval/4)
+		m.nextPing = min(m.nextPing, m.now+m.timers.interval/4)
 	}
 	if seq == m.seq && m.state == heartbeat.StateSlave {
 		m.place.sentAt = 0
@@ -83,7 +83,7 @@ func (m *Machine) sendFailed(seq uint64) {
 // checkGuard ends mastership if the lease has expired. Machine.Step calls it before handling any input, so
 // that a master without a lease sends no further ping.
 func (m *Machine) checkGuard() {
-	if m.state.Reigns() && m.now >= m.lease.until && m.on(RuleGuard) {
+	if m.state.Reigns() && m.now >= m.lease.until && m.ruleOn(RuleGuard) {
 		m.lose(election.CauseLease, "mastership was not renewed in time", heartbeat.InstanceID{})
 	}
 }
@@ -108,12 +108,12 @@ func (m *Machine) lose(cause election.Cause, why string, to heartbeat.InstanceID
 // silent since. This has to happen before the other slaves time out and take over.
 func (m *Machine) tickYield() {
 	since := m.now - m.yieldAt
-	if m.yieldAt == 0 || since < m.t.yield || m.state != heartbeat.StateSlave {
+	if m.yieldAt == 0 || since < m.timers.yield || m.state != heartbeat.StateSlave {
 		return
 	}
 
 	m.yieldAt = 0
-	if m.mayBecomeMaster() && since < m.t.timeout-m.t.interval {
+	if m.mayBecomeMaster() && since < m.timers.timeout-m.timers.interval {
 		m.promote(election.CauseSilence, "the instance that it gave way to is silent")
 	}
 }
@@ -134,7 +134,7 @@ func (m *Machine) beginHandover(cause election.Cause, why string) {
 		if successor := m.successor(); successor != nil {
 			e := election.Event{Type: election.EventHandover, Peer: successor.id, Detail: why}
 			if !successor.ours {
-				e.Detail += "; " + JavaNext(m.t.timeout)
+				e.Detail += "; " + JavaNext(m.timers.timeout)
 			}
 			m.event(e)
 		}

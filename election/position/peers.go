@@ -52,8 +52,8 @@ func (m *Machine) peer(id heartbeat.InstanceID) *peer {
 // may have come from a master, so this instance then does not become master for a while.
 func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	if p == nil {
-		if m.on(RuleUnread) {
-			m.pause(m.t.timeout, "unreadable pings come from "+from.Addr().String())
+		if m.ruleOn(RuleUnread) {
+			m.pause(m.timers.timeout, "unreadable pings come from "+from.Addr().String())
 		}
 		return
 	}
@@ -88,7 +88,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 
 	q.addr = from
 	q.heardAt = m.now
-	if p.State.Reigns() && q.resignedAt > 0 && m.now < q.resignedAt+m.t.interval {
+	if p.State.Reigns() && q.resignedAt > 0 && m.now < q.resignedAt+m.timers.interval {
 		return // this ping was delayed: the master has resigned since it was sent
 	}
 
@@ -104,7 +104,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		m.handleMaster(q)
 		return
 	}
-	if wasMaster && q.ours && m.on(RuleResigned) {
+	if wasMaster && q.ours && m.ruleOn(RuleResigned) {
 		m.handleResigned(q)
 	}
 }
@@ -163,7 +163,7 @@ func (m *Machine) handleResigned(q *peer) {
 		}
 	}
 
-	if other == nil || !m.on(RuleOther) {
+	if other == nil || !m.ruleOn(RuleOther) {
 		m.forgetMaster(election.CauseResignation, "it resigned")
 		return
 	}
@@ -178,7 +178,7 @@ func kindOf(q *peer) string {
 }
 
 func (m *Machine) javaInSight() bool {
-	return m.javaAt > 0 && m.now-m.javaAt <= m.t.timeout
+	return m.javaAt > 0 && m.now-m.javaAt <= m.timers.timeout
 }
 
 // handleMaster processes a ping from another instance that is master. A slave follows that instance. A master
@@ -187,7 +187,7 @@ func (m *Machine) handleMaster(q *peer) {
 	if !m.state.Reigns() {
 		// Ignore a Java master's ping soon after giving way to it. The ping may be an old one, and the Java master may
 		// have ended itself because of this instance.
-		if m.yieldAt == 0 || m.now >= m.yieldAt+m.t.interval || q.ours {
+		if m.yieldAt == 0 || m.now >= m.yieldAt+m.timers.interval || q.ours {
 			m.follow(q)
 		}
 		return
@@ -195,18 +195,18 @@ func (m *Machine) handleMaster(q *peer) {
 
 	m.event(election.Event{Type: election.EventConflict, Peer: q.id})
 	switch {
-	case !q.ours || !m.on(RuleIDs):
+	case !q.ours || !m.ruleOn(RuleIDs):
 		m.lose(election.CauseConflict, "a Java instance reigns", q.id)
 		// The Java master may have ended itself after this instance's last ping, so wait for its next one.
-		if m.on(RuleReturn) {
+		if m.ruleOn(RuleReturn) {
 			m.yieldAt = m.now
 		}
 	case m.hasHigherID(q):
 		m.lose(election.CauseConflict, "another instance with a higher id reigns", q.id)
 		// Send no pings for now. The slave at position 1 may still follow this instance, and would become master if
 		// this one called itself a slave.
-		if m.on(RuleHush) {
-			m.holdOffUntil = m.now + m.t.quiet
+		if m.ruleOn(RuleHush) {
+			m.holdOffUntil = m.now + m.timers.quiet
 		}
 		m.follow(q)
 	}
@@ -220,7 +220,7 @@ func (m *Machine) follow(q *peer) {
 	m.heardMaster = true
 
 	if m.master != nil && m.master.id != q.id {
-		if p := m.peer(m.master.id); p != nil && p.isMaster && m.now < p.heardAt+m.t.settle {
+		if p := m.peer(m.master.id); p != nil && p.isMaster && m.now < p.heardAt+m.timers.settle {
 			m.master.heardAt = q.heardAt
 			return
 		}
@@ -244,7 +244,7 @@ func (m *Machine) forgetMaster(cause election.Cause, why string) {
 // purge removes the peers whose last ping is older than the timeout.
 func (m *Machine) purge() {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
-		if m.now-p.heardAt < m.t.timeout {
+		if m.now-p.heardAt < m.timers.timeout {
 			return false
 		}
 		why := "silent for " + (m.now - p.heardAt).Round(time.Millisecond).String()
@@ -252,7 +252,7 @@ func (m *Machine) purge() {
 		return true
 	})
 
-	if m.master != nil && m.now-m.master.heardAt >= m.t.timeout {
+	if m.master != nil && m.now-m.master.heardAt >= m.timers.timeout {
 		m.forgetMaster(election.CauseSilence, "silent for "+(m.now-m.master.heardAt).Round(time.Millisecond).String())
 	}
 }

@@ -57,7 +57,7 @@ func TestRandomInputs(t *testing.T) {
 			switch {
 			case out.Guard.Open(now) != working:
 				t.Errorf("seed %d at %v: in state %v the guard is %v", seed, now, a.state, out.Guard)
-			case working && out.Guard.Until > masterPing+a.t.guard:
+			case working && out.Guard.Until > masterPing+a.timers.guard:
 				t.Errorf("seed %d at %v: the guard lasts until %v on a ping of %v", seed, now, out.Guard.Until, masterPing)
 			case out.WakeAt <= now || out.WakeAt > now+every:
 				t.Errorf("seed %d at %v: wake-up at %v", seed, now, out.WakeAt)

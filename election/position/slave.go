@@ -11,7 +11,7 @@ import (
 // tickSlave gives this slave a position in the order of takeover, and advances it when a position ahead is
 // free. The slave at position 1 takes over if there is no master.
 func (m *Machine) tickSlave() {
-	if m.state == heartbeat.StateListening && m.now >= m.started+m.t.quiet {
+	if m.state == heartbeat.StateListening && m.now >= m.started+m.timers.quiet {
 		m.setState(heartbeat.StateSlave, "listened")
 	}
 	if m.yieldAt > 0 || m.state != heartbeat.StateSlave || m.now < m.holdOffUntil {
@@ -20,7 +20,7 @@ func (m *Machine) tickSlave() {
 
 	if !m.mayBecomeMaster() {
 		m.leaveLine()
-		if m.on(RuleMute) {
+		if m.ruleOn(RuleMute) {
 			return
 		}
 	}
@@ -43,8 +43,8 @@ func (m *Machine) tickSlave() {
 // ready reports whether there is no master and this slave is the next to take over. The caller must still
 // wait for the delay that m.patience returns.
 func (m *Machine) ready() bool {
-	settled := m.place.sentAt > 0 && m.now >= m.place.sentAt+m.t.settle
-	isFirst := m.place.n == 1 && (settled || !m.on(RuleSettle))
+	settled := m.place.sentAt > 0 && m.now >= m.place.sentAt+m.timers.settle
+	isFirst := m.place.n == 1 && (settled || !m.ruleOn(RuleSettle))
 	noMaster := m.master == nil && m.now >= m.listenUntil()
 	return isFirst && noMaster && m.mayBecomeMaster()
 }
@@ -53,14 +53,14 @@ func (m *Machine) ready() bool {
 // listens for an existing master.
 func (m *Machine) listenUntil() time.Duration {
 	switch {
-	case m.heardMaster || !m.on(RuleListen):
+	case m.heardMaster || !m.ruleOn(RuleListen):
 		return m.lateUntil
 	case m.javaAt > 0:
 		// Listen longer, because a Java instance may be about to take over. It checks for a missing master
 		// only every 5 s.
-		return max(m.lateUntil, m.started+m.t.timeout+m.t.java)
+		return max(m.lateUntil, m.started+m.timers.timeout+m.timers.java)
 	}
-	return max(m.lateUntil, m.started+m.t.timeout)
+	return max(m.lateUntil, m.started+m.timers.timeout)
 }
 
 // patience returns an extra delay before this slave takes over. It applies if another slave has the same
@@ -68,16 +68,16 @@ func (m *Machine) listenUntil() time.Duration {
 // that conflict, so the delay lets it go first.
 func (m *Machine) patience() time.Duration {
 	clash, zero := m.findCollision()
-	if (clash == nil && !zero) || !m.on(RuleCollision) {
+	if (clash == nil && !zero) || !m.ruleOn(RuleCollision) {
 		return 0
 	}
 
-	wait := 2 * m.t.interval
+	wait := 2 * m.timers.interval
 	if m.javaInSight() {
-		wait = m.t.java
+		wait = m.timers.java
 	}
 	if slices.ContainsFunc(m.line(), func(p *peer) bool { return p.ours && p.place == m.place.n && m.hasHigherID(p) }) {
-		wait += 2 * m.t.interval
+		wait += 2 * m.timers.interval
 	}
 	return wait
 }

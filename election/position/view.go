@@ -33,13 +33,13 @@ func (m *Machine) View(now time.Duration) election.View {
 	if m.state == heartbeat.StateSlave {
 		v.Position = m.place.n
 	}
-	if m.master != nil && m.now-m.master.heardAt < m.t.timeout {
+	if m.master != nil && m.now-m.master.heardAt < m.timers.timeout {
 		v.Follow.Instance = m.master.id
 		v.FollowAge = m.now - m.master.heardAt
 	}
 
 	for _, p := range m.peers {
-		if m.now-p.heardAt >= m.t.timeout || p.left() {
+		if m.now-p.heardAt >= m.timers.timeout || p.left() {
 			continue
 		}
 
