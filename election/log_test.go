@@ -1,6 +1,8 @@
 package election_test
 
 import (
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"slices"
 	"testing"
 	"time"
 
@@ -48,6 +50,30 @@ func TestRestartWithoutAQuorum(t *testing.T) {
 		n.until(master, 4*down)
 		if n.warned() != tt.warns {
 			t.Errorf("after %s the events are %q", name, n.eventTypes())
+		}
+	}
+}
+
+func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
+	for refuses, want := range map[bool]int{false: 1, true: 0} {
+		w := newWorld(t)
+		n, peer := w.node(me), w.slave(high)
+		peer.p.Cache = peer.addr
+		w.run(5 * delay / 2)
+		peer.live = false
+		peer.send(heartbeat.KindHeartbeat)
+
+		// The peer's silence is reported, but has not lasted for a lease.
+		n.until(heartbeat.StateClaiming, 2*down)
+		w.run(delay / 2)
+		if refuses {
+			n.step(election.Refused{Peer: peer.id()})
+		}
+		n.until(heartbeat.StateMaster, down)
+
+		i := slices.IndexFunc(n.events, func(e election.Event) bool { return e.Type == election.EventBarrier })
+		if got := n.events[i].Addrs; len(got) != want {
+			t.Errorf("refuses %v: it copies from %v, want %d caches", refuses, got, want)
 		}
 	}
 }

@@ -24,3 +24,21 @@ func TestHealthIsCheckedAgainAfterMaintenance(t *testing.T) {
 		}
 	}
 }
+
+// A master that restarts during maintenance takes its role back only if it finds the cluster running.
+func TestWholeClusterRestartsInMaintenance(t *testing.T) {
+	for first, want := range map[heartbeat.State]heartbeat.State{
+		heartbeat.StateSlave:     heartbeat.StateMaster,
+		heartbeat.StateListening: heartbeat.StateSlave,
+	} {
+		w := newWorld(t)
+		maintenance := heartbeat.Maintenance{Version: 1, Left: time.Hour}
+		n := w.node(me, saved(election.State{MaxEpoch: 3, Reigned: 3, OwnTerm: 3, Maintenance: maintenance}))
+		w.slave(high).send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.State = first })
+
+		w.run(3 * down)
+		if got := n.state(); got != want {
+			t.Errorf("beside a peer that was %v at first the state is %v, want %v", first, got, want)
+		}
+	}
+}

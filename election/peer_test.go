@@ -249,3 +249,17 @@ func TestSilentPeers(t *testing.T) {
 	n.want(master, "", "peer.joined peer.left", true)
 	w.run(time.Second)
 }
+
+// Only an instance that has known a master and a peer expects peers after a restart.
+func TestWaitsForPeersOnlyAfterATerm(t *testing.T) {
+	waitsAlone := func(c *election.Config, _ *election.State) { c.AloneWait = time.Minute }
+	for lastTerm, want := range map[uint64]heartbeat.State{0: heartbeat.StateMaster, 1: heartbeat.StateSlave} {
+		w := newWorld(t)
+		n := w.node(me, saved(election.State{MaxEpoch: 1, Reigned: lastTerm}), waitsAlone)
+
+		w.run(2 * down)
+		if got := n.state(); got != want {
+			t.Errorf("after the term %d the state is %v, want %v", lastTerm, got, want)
+		}
+	}
+}

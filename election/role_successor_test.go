@@ -92,3 +92,31 @@ func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentPeerIsNotAskedToTakeOver(t *testing.T) {
+	w, n, silent, _ := reigning(t, waitsForSuccessor)
+	silent.live = false
+	w.run(2 * down)
+
+	n.step(election.Handover{})
+	w.run(down)
+	n.last(heartbeat.KindPrepare)
+	for i, p := range n.sent {
+		if p.Kind == heartbeat.KindPrepare && slices.Contains(n.to[i], silent.addr) {
+			t.Fatal("the master has asked a silent peer to take over, want only the live one")
+		}
+	}
+}
+
+func TestRequestForHandOverExpires(t *testing.T) {
+	w, n, _ := following(t, signed)
+	n.step(election.Request{To: n.cfg.Self})
+	w.run(2 * time.Second)
+	n.last(heartbeat.KindRequest)
+
+	n.clear()
+	w.run(time.Second)
+	if sent := n.kinds(); strings.Contains(sent, "request") {
+		t.Errorf("after 2 s it sends %q, want no request", sent)
+	}
+}

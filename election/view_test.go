@@ -197,3 +197,28 @@ func TestViewOfMissing(t *testing.T) {
 		})
 	}
 }
+
+func TestMasterHasNoPlaceInTheOrderOfTakeover(t *testing.T) {
+	w, n, m := following(t)
+	m.p.Position = 1
+	m.send(heartbeat.KindHeartbeat)
+
+	v := n.m.View(w.now)
+	if v.Position != 1 || v.Peers[0].Position != 0 {
+		t.Errorf("the slave has the place %d and the master %d, want 1 and 0", v.Position, v.Peers[0].Position)
+	}
+}
+
+func TestViewNamesEachVoter(t *testing.T) {
+	w := newWorld(t)
+	n, peer := w.node(me, seatedAs(me, 5)), w.node(low, seatedAs(low, 5))
+	w.run(3 * delay)
+
+	var got []string
+	for _, voter := range n.m.View(w.now).Voters {
+		got = append(got, voter.Name)
+	}
+	if want := []string{n.cfg.Name, peer.cfg.Name, ""}; !slices.Equal(got, want) {
+		t.Errorf("the voters are %q, want %q", got, want)
+	}
+}

@@ -503,3 +503,21 @@ func TestMasterCheckEndsInPause(t *testing.T) {
 		t.Error("the failure outlasts the pause")
 	}
 }
+
+func TestVoteThatExpiresWhileItIsStoredIsNotSent(t *testing.T) {
+	for saveTime, wantGrant := range map[time.Duration]bool{delay: true, 2 * down: false} {
+		w := newWorld(t)
+		n, candidate := w.node(me, quorum(2), witness), w.voter(low, 2)
+		w.run(2 * down)
+
+		n.holdSave, candidate.live = true, false
+		candidate.claims(1).send(heartbeat.KindClaim)
+		w.run(saveTime)
+		n.clear()
+		n.step(election.Saved{Seq: n.saveSeq})
+
+		if sent := n.kinds(); strings.Contains(sent, "grant") != wantGrant {
+			t.Errorf("after a save of %v it sends %q, want a grant = %v", saveTime, sent, wantGrant)
+		}
+	}
+}
