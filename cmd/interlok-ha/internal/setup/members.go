@@ -35,8 +35,8 @@ func (m *Machine) addMembership(dir string) {
 
 		// In a running cluster the peers are only where the search begins, so the machine keeps its own list.
 		s, err := m.loadAsUser()
-		hadTermHere := err == nil && s.ClusterID != "" && hasHadTerm(s.StateDir)
-		isRunning := m.plan.Founded || hadTermHere
+		hasID := err == nil && s.ClusterID != ""
+		isRunning := m.plan.Founded || (hasID && hasHadTerm(s.StateDir))
 		if isRunning && shared[keyPeers] != "" {
 			m.settings[keyPeers] = shared[keyPeers]
 		}
