@@ -30,7 +30,7 @@ func main() {
 
 	plugins := must(profiler.Open("failover", profiler.PluginConfig{}))
 	p := must(profiler.New(profiler.Config{Plugins: plugins}))
-	go p.Run(ctx)
+	go func() { _ = p.Run(ctx) }()
 
 	ship := profiler.Wrap(p.Producer("ship", profiler.Fence(), profiler.Alone()), callCarrier)
 	orders := p.Workflow("orders", profiler.Once())
