@@ -63,7 +63,8 @@ func (a *api) exportAll(w http.ResponseWriter, r *http.Request) (any, error) {
 // streamEntries sends the entries that export visits. If it stops early, it aborts the chunked response, so that the
 // client cannot mistake a partial export for a complete one.
 func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(string, *cache.Entry) bool) error) error {
-	out, gone := newJSONStream(w, r), false
+	out := newJSONStream(w, r)
+	gone := false
 	err := export(func(name string, e *cache.Entry) bool {
 		gone = r.Context().Err() != nil || !out.write("entry", NewCacheLine(name, e))
 		return !gone

@@ -47,7 +47,8 @@ func (a *api) withCache(h handler) handler {
 // entryHandler adapts h to a route that has a cache name and a key in its path.
 func (a *api) entryHandler(h func(w http.ResponseWriter, r *http.Request, name, key string) (any, error)) handler {
 	return a.withCache(func(w http.ResponseWriter, r *http.Request) (any, error) {
-		name, key := r.PathValue("cache"), r.PathValue("key")
+		name := r.PathValue("cache")
+		key := r.PathValue("key")
 		if key == "" {
 			return nil, usage("the key is empty", "")
 		}
@@ -78,7 +79,8 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 		l.State = text
 		return nil
 	})
-	watch, export := l.params.Bool("watch", false, ""), l.params.Bool("export", false, "")
+	watch := l.params.Bool("watch", false, "")
+	export := l.params.Bool("export", false, "")
 	from := l.params.String("from", "", "")
 	if err := readQuery(r, &l.params); err != nil {
 		return nil, err
@@ -86,7 +88,7 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	combined := false // whether a stream has a parameter that it does not apply
 	l.params.Visit(func(f *flag.Flag) {
 		ofWatch := *watch && slices.Contains([]string{"watch", "from", "prefix"}, f.Name)
-		combined = combined || !ofWatch && (*watch || f.Name != "export")
+		combined = combined || (!ofWatch && (*watch || f.Name != "export"))
 	})
 	switch {
 	case *from != "" && !*watch:
@@ -138,7 +140,8 @@ func (a *api) page(name string, l *pageRequest) handler {
 		if l.After, err = decodeKey(l.After, l.encoding); err != nil {
 			return nil, err
 		}
-		stats, limit := a.Caches.Stats(), l.Limit
+		stats := a.Caches.Stats()
+		limit := l.Limit
 		switch l.Order {
 		case "", stats.Order:
 		case AnyOrder:
@@ -162,7 +165,8 @@ func (a *api) page(name string, l *pageRequest) handler {
 		}
 		p.Position = stats.Position
 		if n > 0 && (n < len(entries) || n > limit) {
-			p.Next, p.NextEncoding = entries[n-1].Key, entries[n-1].KeyEncoding
+			p.Next = entries[n-1].Key
+			p.NextEncoding = entries[n-1].KeyEncoding
 		}
 		return p, nil
 	})
@@ -312,7 +316,8 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 			if !c.concerns(prefix) {
 				continue
 			}
-			if c.Time = (Time{time.Now()}); !out.write(c.Op, c) {
+			c.Time = (Time{time.Now()})
+			if !out.write(c.Op, c) {
 				return false
 			}
 		}

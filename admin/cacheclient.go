@@ -58,7 +58,8 @@ func (c *Client) CacheList(ctx context.Context, cache string, q CacheQuery) (Cac
 // InFlight returns one page of the entries in flight. It ignores q.State and q.Orphans. An empty cache name
 // selects the default cache.
 func (c *Client) InFlight(ctx context.Context, cache string, q CacheQuery) (CachePage, error) {
-	q.State, q.Orphans = "", false
+	q.State = ""
+	q.Orphans = false
 	return call[CachePage](ctx, c, http.MethodGet, q.requestPath("/v1/in-flight", cache), nil)
 }
 

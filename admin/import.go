@@ -47,7 +47,8 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 func (a *api) importLine(ctx context.Context, into string, line []byte, timeout time.Duration) (commitWait, error) {
 	var l CacheLine
 	key, value, err := l.parse(line)
-	if into = cmp.Or(into, l.Cache); err != nil || l.IfAbsent && a.wouldReplace(into, key, value) {
+	into = cmp.Or(into, l.Cache)
+	if err != nil || (l.IfAbsent && a.wouldReplace(into, key, value)) {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

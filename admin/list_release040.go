@@ -32,7 +32,8 @@ func (c *Client) sortMessages(ctx context.Context, q MessageQuery, visit func(Me
 		newest = newest[:min(len(newest), q.Limit)]
 	}
 	matches, err := c.streamMessages(ctx, q.requestPath(messagesAll), func(m Message) {
-		if newest = append(newest, m); len(newest)/2 > q.Limit {
+		newest = append(newest, m)
+		if len(newest)/2 > q.Limit {
 			trim()
 		}
 	})

@@ -53,7 +53,8 @@ func isRole(role string) func(Status) (probeAnswer, bool) {
 	return func(s Status) (probeAnswer, bool) {
 		isJob := func(f Finding) bool { return f.Code == UnreadyJob }
 		stops := s.Instance.State == StateDraining && !slices.ContainsFunc(s.Instance.Unready.Items(), isJob)
-		answer, works := probeAnswer{Role: s.Instance.Role}, !s.Instance.Starting && !stops
+		answer := probeAnswer{Role: s.Instance.Role}
+		works := !s.Instance.Starting && !stops
 		if answer.Role == role && !works {
 			answer.Reason = unready(s)
 		}
@@ -81,9 +82,10 @@ func ready(s Status) (probeAnswer, bool) {
 // unready returns why the instance is neither a working master nor a slave that could take over, or "" if it
 // is ready.
 func unready(s Status) string {
-	state, v := s.Instance.State, s.Votes
+	state := s.Instance.State
+	v := s.Votes
 	switch {
-	case s.Master == nil && v != nil && v.Heard < v.Needed && (state == StateClaiming || state == StateSlave && s.Instance.Unready == ""):
+	case s.Master == nil && v != nil && v.Heard < v.Needed && (state == StateClaiming || (state == StateSlave && s.Instance.Unready == "")):
 		return fmt.Sprintf("too few votes are heard: %d, and %d are needed", v.Heard, v.Needed)
 	case state != StateMaster && state != StateSlave && state != StateMaintenance:
 		return "it is " + state

@@ -82,10 +82,16 @@ func parseLine(line []byte) (st streamed, err error) {
 			return st, err
 		}
 	}
-	st.Kind, st.Phase, st.ID, st.Step.Step = texts[0], texts[1], texts[2], texts[3]
-	st.Instance, st.Error, st.Stamp = texts[4], texts[5], texts[6]
+	st.Kind = texts[0]
+	st.Phase = texts[1]
+	st.ID = texts[2]
+	st.Step.Step = texts[3]
+	st.Instance = texts[4]
+	st.Error = texts[5]
+	st.Stamp = texts[6]
 	if len(line) > 0 {
-		st.Payload, st.PayloadEncoding = string(line), inBase64
+		st.Payload = string(line)
+		st.PayloadEncoding = inBase64
 	}
 	return st, st.check()
 }

@@ -17,7 +17,7 @@ func (st *streamed) beginsParcel() bool {
 
 // canEnd reports whether st can end the given step of its message.
 func (st *streamed) canEnd(step *Step) bool {
-	return st.Kind == StepWorkflow || st.Step.Step == step.Step && st.Phase != StepStarted
+	return st.Kind == StepWorkflow || (st.Step.Step == step.Step && st.Phase != StepStarted)
 }
 
 // parcelGroup has the parcels that wait behind a fence of their producer, and share its outcome.
@@ -35,12 +35,16 @@ func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	group, queue, same := new(parcelGroup), s.behind[first.ID], first.Step
+	group := new(parcelGroup)
+	queue := s.behind[first.ID]
+	same := first.Step
 	for i := 1; i < len(queue) && !queue[i].canEnd(&first.Step); i++ {
 		st := &queue[i]
-		if same.Stamp = st.Stamp; st.beginsParcel() && st.Step == same {
+		same.Stamp = st.Stamp
+		if st.beginsParcel() && st.Step == same {
 			group.ids = append(group.ids, st.Stamp)
-			st.Stamp, st.group = "", group
+			st.Stamp = ""
+			st.group = group
 		}
 	}
 	return group

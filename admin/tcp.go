@@ -51,7 +51,8 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 	var cert *certificate
 	scheme := "http://"
 	if cfg.CertFile != "" {
-		scheme, cert = "https://", &certificate{cert: cfg.CertFile, key: cfg.KeyFile, log: log}
+		scheme = "https://"
+		cert = &certificate{cert: cfg.CertFile, key: cfg.KeyFile, log: log}
 		if err := cert.load(); err != nil {
 			return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("load the certificate of the HTTP API: %v", err),
 				Mend: "check the files in failover.admin.tls.cert and failover.admin.tls.key", Err: err}
@@ -129,7 +130,8 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	if now := time.Now(); now.Sub(c.looked) >= certificateEvery {
 		c.looked = now
 		last := c.failed
-		if c.failed = c.load(); c.failed != nil && fmt.Sprint(last) != c.failed.Error() {
+		c.failed = c.load()
+		if c.failed != nil && fmt.Sprint(last) != c.failed.Error() {
 			c.log.Error().Err(c.failed).Msg("The new certificate of the HTTP API cannot be used; the old one stays")
 		}
 	}

@@ -205,7 +205,8 @@ failover.cache.replicate.asynchronously=false it does.`,
   date | interlok-ha cache put last-run`,
 		Args: cobra.RangeArgs(1, 2),
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) (err error) {
-		key, value := cmd.Flags().Arg(0), []byte(cmd.Flags().Arg(1))
+		key := cmd.Flags().Arg(0)
+		value := []byte(cmd.Flags().Arg(1))
 		if cmd.Flags().NArg() == 1 || string(value) == "-" {
 			if value, err = io.ReadAll(io.LimitReader(in.Stdin, maxValue+1)); err != nil {
 				return fmt.Errorf("read the value: %w", err)

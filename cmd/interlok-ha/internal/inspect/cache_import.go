@@ -47,7 +47,8 @@ brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, before admin.CacheStats) (err error) {
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
-		input, done := bufio.NewReader(in.Stdin), " written"
+		input := bufio.NewReader(in.Stdin)
+		done := " written"
 		if magic, _ := input.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
 			return cli.UsageError("this is a backup, not an export", "interlok-ha restore begins a new cluster with it")
 		}
@@ -120,10 +121,12 @@ func (i *importer) flush(ctx context.Context) error {
 		return nil
 	}
 	n, err := i.client.CacheImport(ctx, i.into, i.batch, i.timeout)
-	if i.written += n; err != nil {
+	i.written += n
+	if err != nil {
 		return i.fail(i.places[max(0, min(n, len(i.places)-1))], err)
 	}
-	i.batch, i.places = i.batch[:0], i.places[:0]
+	i.batch = i.batch[:0]
+	i.places = i.places[:0]
 	return nil
 }
 
@@ -203,16 +206,19 @@ func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, er
 
 // restore applies one lost change, unless the cluster has changed that entry or message since.
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
-	place, name := "key "+shellWord(s.Key), s.Cache
+	place := "key " + shellWord(s.Key)
+	name := s.Cache
 	if i.into != "" { // what the file's own cache had says nothing about this one
-		name, s.Existed = i.into, s.Existed && i.into == s.Cache
+		name = i.into
+		s.Existed = s.Existed && i.into == s.Cache
 	}
 	if s.Existed {
 		key, err := i.unchanged(ctx, &s)
 		if err == nil && key == "" {
 			return nil
 		}
-		if s.Key = key; err == nil && s.Removed {
+		s.Key = key
+		if err == nil && s.Removed {
 			err = i.client.CacheRemove(ctx, name, key, false, i.timeout)
 		}
 		if err != nil {

@@ -22,7 +22,8 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 		return fetchPages(q, limit, request)
 	}
 	all := q
-	all.After, all.Order = "", admin.AnyOrder
+	all.After = ""
+	all.Order = admin.AnyOrder
 	whole, err := fetchPages(all, limit, request)
 	// Unsorted pages are refused by an instance of an earlier release, or after a restart between two pages.
 	if admin.KindOf(err) == admin.KindUsage {
@@ -45,7 +46,8 @@ func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin
 		}
 		p.Entries = append(whole.Entries, p.Entries...)
 		p.Position = cmp.Or(whole.Position, p.Position) // a watch has to begin before the first page
-		if whole = p; len(p.Entries) >= limit {
+		whole = p
+		if len(p.Entries) >= limit {
 			break
 		}
 	}
@@ -70,7 +72,8 @@ func sortByKey(all []admin.CacheEntry) {
 func (f *firstEntries) isBeyond(key string) bool { return f.last != "" && key > f.last }
 
 func (f *firstEntries) add(e admin.CacheEntry) {
-	if f.kept = append(f.kept, e); len(f.kept)/2 > f.limit {
+	f.kept = append(f.kept, e)
+	if len(f.kept)/2 > f.limit {
 		f.trim()
 	}
 }
@@ -79,7 +82,8 @@ func (f *firstEntries) trim() {
 	sortByKey(f.kept)
 	for i := f.limit; i < len(f.kept); i++ {
 		if key := keyOf(f.kept[i-1]); key != keyOf(f.kept[i]) {
-			f.kept, f.last = f.kept[:i], key
+			f.kept = f.kept[:i]
+			f.last = key
 		}
 	}
 }
@@ -87,8 +91,12 @@ func (f *firstEntries) trim() {
 // fill sets the entries of a page, and the key at which the next one begins.
 func (f *firstEntries) fill(p *admin.CachePage) {
 	f.trim()
-	if p.Entries, p.Next, p.NextEncoding = f.kept, "", ""; f.last != "" {
+	p.Entries = f.kept
+	p.Next = ""
+	p.NextEncoding = ""
+	if f.last != "" {
 		last := f.kept[len(f.kept)-1]
-		p.Next, p.NextEncoding = last.Key, last.KeyEncoding
+		p.Next = last.Key
+		p.NextEncoding = last.KeyEncoding
 	}
 }

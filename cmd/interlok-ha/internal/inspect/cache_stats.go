@@ -59,7 +59,8 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 		"PUTS"}}
 	for _, c := range s.Caches {
 		if c.Eternal {
-			c.TimeToIdleSeconds, c.TimeToLiveSeconds = 0, 0
+			c.TimeToIdleSeconds = 0
+			c.TimeToLiveSeconds = 0
 		}
 		puts := map[bool]string{true: "sync", false: "async"}[c.Synchronous]
 		rows = append(rows, []string{c.Name, fmt.Sprint(c.Entries), limitText(c),

@@ -40,6 +40,7 @@ between the two. cache ls -o json has the position.`,
 
 func changeText(e admin.CacheChange, st screen.Style) string {
 	what := strings.TrimSpace(strings.Join([]string{keyText(e.Key, e.KeyEncoding), e.Workflow, e.Step, e.Detail}, "  "))
-	at, size := e.Time.Local().Format(screen.Clock), screen.SizeText(int64(e.Size))
+	at := e.Time.Local().Format(screen.Clock)
+	size := screen.SizeText(int64(e.Size))
 	return st.ByState(e.Op, fmt.Sprintf(changeLine, at, e.Op, screen.Number(e.Seq), e.State, size, what))
 }

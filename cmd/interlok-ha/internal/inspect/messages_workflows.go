@@ -51,7 +51,8 @@ func printWorkflows(out *screen.Page, list []admin.WorkflowSummary) {
 	}
 	rows := [][]string{append(head, "NEXT DUE")}
 	for _, w := range list {
-		row, due := []string{w.Name}, ""
+		row := []string{w.Name}
+		due := ""
 		for _, word := range columns {
 			row = append(row, out.ByState(word, screen.Number(w.Counts[word])))
 		}

@@ -15,7 +15,8 @@ func lacksPrefix(err error) bool {
 
 // fetchAndFilter is fetchEntries for an instance that cannot apply q.Prefix.
 func fetchAndFilter(q admin.CacheQuery, limit int, request pageRequest) (admin.CachePage, error) {
-	all, first := q, firstEntries{limit: limit}
+	all := q
+	first := firstEntries{limit: limit}
 	all.Prefix = ""
 	p, err := fetchEntries(all, math.MaxInt, func(page admin.CacheQuery) (admin.CachePage, error) {
 		p, err := request(page)

@@ -34,7 +34,8 @@ func (s *spool[T]) all(yield func(T) bool) {
 	in := json.NewDecoder(flate.NewReader(bytes.NewReader(s.packed.Bytes())))
 	for range s.count {
 		var item T
-		if s.err = cmp.Or(s.err, in.Decode(&item)); s.err != nil || !yield(item) {
+		s.err = cmp.Or(s.err, in.Decode(&item))
+		if s.err != nil || !yield(item) {
 			return
 		}
 	}
