@@ -22,7 +22,7 @@ type wholeExporter interface {
 // backupPatience is how long the reader of a backup may pause, as it does while its own disk is busy.
 const backupPatience = time.Minute
 
-// download is the body of a long answer.
+// download writes the body of a long response, and extends the write deadline before each write.
 type download struct {
 	w     http.ResponseWriter
 	begun bool
@@ -39,19 +39,21 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) (any, error) {
 	if !ok {
 		return nil, &Error{Kind: KindRefused, Detail: "this instance takes no backups"}
 	}
+
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if r.Method == http.MethodHead {
 		return nil, nil
 	}
+
 	body := &download{w: w}
 	if err := node.Backup(r.Context(), body); !body.begun {
 		return nil, err
 	}
-	return nil, nil // a later error is one of the connection
+	return nil, nil // Once the body has begun, an error can only come from the connection.
 }
 
-// exportAll is like export for all caches.
+// exportAll streams the entries of all caches.
 func (a *api) exportAll(w http.ResponseWriter, r *http.Request) (any, error) {
 	c, ok := a.Caches.(wholeExporter)
 	if !ok {
@@ -69,6 +71,7 @@ func streamEntries(w http.ResponseWriter, r *http.Request, export func(func(stri
 		gone = r.Context().Err() != nil || !out.write("entry", NewCacheLine(name, e))
 		return !gone
 	})
+
 	if gone {
 		_ = out.rc.SetWriteDeadline(time.Now()) // makes net/http omit the last chunk
 	}

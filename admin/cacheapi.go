@@ -33,7 +33,8 @@ const (
 	maxPage      = 10_000  // maximum number of entries on one page
 	maxPageBytes = 1 << 20 // maximum size of all names on one page, in bytes
 
-	putTimeout = 5 * time.Second // default timeout of a write, which waits for free space in the cache and for the slaves
+	// putTimeout is the default timeout of a write, which waits for free space in the cache and for the slaves.
+	putTimeout = 5 * time.Second
 )
 
 // withCache returns h if the instance has a cache, and otherwise a handler that always fails.
@@ -60,6 +61,7 @@ func (a *api) cacheStats(_ http.ResponseWriter, r *http.Request) (any, error) {
 	var params flag.FlagSet
 	terms := params.Bool("terms", false, "")
 	err := readQuery(r, &params)
+
 	stats := a.Caches.Stats().withoutNils()
 	if log, ok := a.Caches.(CacheLog); ok && *terms {
 		stats.Terms = log.Terms()
@@ -85,11 +87,13 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := readQuery(r, &l.params); err != nil {
 		return nil, err
 	}
+
 	combined := false // whether a stream has a parameter that it does not apply
 	l.params.Visit(func(f *flag.Flag) {
 		ofWatch := *watch && slices.Contains([]string{"watch", "from", "prefix"}, f.Name)
 		combined = combined || (!ofWatch && (*watch || f.Name != "export"))
 	})
+
 	switch {
 	case *from != "" && !*watch:
 		return nil, usage("from needs watch", "")
@@ -140,6 +144,7 @@ func (a *api) page(name string, l *pageRequest) handler {
 		if l.After, err = decodeKey(l.After, l.encoding); err != nil {
 			return nil, err
 		}
+
 		stats := a.Caches.Stats()
 		limit := l.Limit
 		switch l.Order {
@@ -149,15 +154,18 @@ func (a *api) page(name string, l *pageRequest) handler {
 		default:
 			return nil, usage(`the value of the parameter "order" is from another instance, or from before a restart of this one`, "begin again with order="+AnyOrder)
 		}
+
 		c, err := stats.Named(name)
 		if err != nil {
 			return nil, err
 		}
+
 		l.Limit++ // request one entry more, to find out whether there is a next page
 		entries, err := a.Caches.List(c.Name, l.CacheQuery)
 		if err != nil {
 			return nil, err
 		}
+
 		n := pageEnd(entries, limit)
 		p := CachePage{
 			Cache: c.Name, Total: c.Entries, InFlight: c.InFlight, Orphans: c.Orphans, Seq: stats.Seq, Copy: stats.Copy, Lost: stats.Lost,
@@ -188,6 +196,7 @@ func pageEnd(entries []CacheEntry, limit int) int {
 		for _, digest := range e.Digests {
 			bytes += len(digest)
 		}
+
 		another := i > 0 && e.Key != entries[i-1].Key
 		if another && (i >= limit || bytes > maxPageBytes) {
 			return i
@@ -202,6 +211,7 @@ func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string)
 	if err := readQuery(r, &params); err != nil {
 		return nil, err
 	}
+
 	get := func(http.ResponseWriter, *http.Request) (any, error) {
 		e, value, err := a.Caches.Get(name, key, *orphan)
 		if err != nil || strings.Contains(r.Header.Get("Accept"), "application/octet-stream") {
@@ -211,6 +221,7 @@ func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string)
 		item.Copy = a.Caches.Stats().Copy
 		return item, nil
 	}
+
 	if *orphan { // this can take long, because the master first adopts all entries that deposed masters have sent
 		get = a.lists.limit(get)
 	}
@@ -235,10 +246,12 @@ func (a *api) compare(_ http.ResponseWriter, r *http.Request) (any, error) {
 	if !ok {
 		return nil, noCache()
 	}
+
 	all, err := c.Compare(r.Context(), r.PathValue("cache"))
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range all.Differing {
 		d := &all.Differing[i]
 		d.Key, d.KeyEncoding = encodeKey(d.Key)
@@ -262,6 +275,7 @@ func (a *api) cacheWrite(w http.ResponseWriter, r *http.Request, name, key strin
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	switch {
@@ -272,6 +286,7 @@ func (a *api) cacheWrite(w http.ResponseWriter, r *http.Request, name, key strin
 	default:
 		err = a.Caches.Remove(ctx, name, key)
 	}
+
 	answer := written{Cache: name}
 	answer.Key, answer.KeyEncoding = encodeKey(key)
 	return answer, err
@@ -283,6 +298,7 @@ func (a *api) export(w http.ResponseWriter, r *http.Request) (any, error) {
 	if !ok {
 		return nil, noCache()
 	}
+
 	name := r.PathValue("cache")
 	return nil, streamEntries(w, r, func(visit func(string, *cache.Entry) bool) error {
 		return c.Export(name, func(e *cache.Entry) bool { return visit(name, e) })
@@ -301,21 +317,25 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil || r.Method == http.MethodHead {
 		return nil, err
 	}
+
 	watch, err := a.watcher(r.URL.Query().Get("from"))
 	if err != nil {
 		return nil, err
 	}
+
 	out := newJSONStream(w, r)
 	// Send the response header now, because the first change may not come for a long time.
 	if !out.flush() {
 		return nil, nil
 	}
+
 	prefix := r.URL.Query().Get("prefix")
 	send := func(changes []CacheChange) bool {
 		for _, c := range changes {
 			if !c.concerns(prefix) {
 				continue
 			}
+
 			c.Time = (Time{time.Now()})
 			if !out.write(c.Op, c) {
 				return false
@@ -323,6 +343,7 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 		return out.flush()
 	}
+
 	err = watch(r.Context(), c.Name, send)
 	cut := CacheChange{Cache: c.Name, Op: OpCut, Detail: "the instance stops"}
 	if err != nil {
@@ -341,6 +362,7 @@ func readQuery(r *http.Request, params *flag.FlagSet) error {
 	if err != nil {
 		return usage(fmt.Sprintf("cannot parse the query string: %v", err), "")
 	}
+
 	for name, given := range values {
 		if params.Lookup(name) == nil || len(given) > 1 {
 			return usage(fmt.Sprintf("the parameter %q is not known here, or is given twice", name), "/v1/openapi.json has all parameters")
@@ -380,6 +402,7 @@ func readAll(w http.ResponseWriter, r *http.Request, most int64) ([]byte, error)
 	b, err := io.ReadAll(http.MaxBytesReader(w, r.Body, most))
 	if err != nil {
 		w.Header().Set("Connection", "close") // ends the connection, because the rest of the body has not been read
+
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil, &Error{Kind: KindSlow, Detail: "the body did not arrive in time"}
 		}
@@ -402,6 +425,6 @@ func (s CacheStats) withoutNils() CacheStats {
 
 // replacer is a [Caches] in which an entry and a message can have the same key.
 type replacer interface {
-	// Replaces reports whether a put of this value would replace another one.
+	// Replaces reports whether a put of this value would replace an existing value.
 	Replaces(name, key string, value []byte) bool
 }

@@ -126,6 +126,7 @@ func Pages(q CacheQuery, ask func(CacheQuery) (CachePage, error)) iter.Seq2[Cach
 			if !yield(p, err) || err != nil || p.Next == "" {
 				return
 			}
+
 			q.Order = p.Order
 			if q.After, err = decodeKey(p.Next, p.NextEncoding); err != nil {
 				yield(CachePage{}, fmt.Errorf("cannot decode the key of the next page: %w", err))
@@ -150,11 +151,13 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 				if err := answer.Decode(&item); err != nil {
 					return &Error{Kind: KindNotReached, Detail: "the stream of " + what + " ended: the instance is gone or has cut it off", Err: err}
 				}
+
 				if !yield(item, nil) {
 					return nil
 				}
 			}
 		})
+
 		if err != nil && ctx.Err() == nil {
 			yield(*new(T), err)
 		}

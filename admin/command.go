@@ -18,7 +18,7 @@ import (
 type CommandPort struct {
 	listener net.Listener
 	token    secret
-	issued   atomic.Value // string with the last result of Renew
+	issued   atomic.Value // the last result of Renew, as a string
 }
 
 // CommandPID is the placeholder process id that [Waiter.Wait] receives for requests through the

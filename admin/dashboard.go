@@ -27,6 +27,7 @@ var dashboardTypes = map[string]string{
 // dashboard sends a file of the dashboard. The page requests its data from the other paths of the API.
 func (a *api) dashboard(w http.ResponseWriter, r *http.Request) (any, error) {
 	b, _ := dashboardFiles.ReadFile("dashboard/" + cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")) // cannot fail, because the files are compiled in
+
 	h := w.Header()
 	h.Set("Content-Security-Policy", dashboardPolicy)
 	h.Set("Referrer-Policy", "no-referrer")

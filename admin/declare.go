@@ -43,6 +43,7 @@ func (a *api) declare(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err := readBody(w, r, &d); err != nil {
 		return nil, err
 	}
+
 	node, ok := a.Node.(Declarer)
 	pid, err := callerPID(r)
 	switch {
@@ -53,5 +54,6 @@ func (a *api) declare(w http.ResponseWriter, r *http.Request) (any, error) {
 	case !ok || err != nil:
 		return nil, &Error{Kind: KindRefused, Detail: "only the command started by this instance may declare its state"}
 	}
+
 	return node.Declare(pid, d)
 }

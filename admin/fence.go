@@ -5,8 +5,8 @@ import (
 	"net/http"
 )
 
-// FenceConfirmer is a [Node] that accepts the operator's word that the machine of an earlier master is off. The
-// master then starts its work without fencing that machine.
+// FenceConfirmer is a [Node] to which an operator can confirm that the machine of an earlier master is off. The master
+// then starts its work without fencing that machine.
 type FenceConfirmer interface {
 	ConfirmFence(ctx context.Context, name string) error
 }

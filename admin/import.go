@@ -26,6 +26,7 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var waits []commitWait
 	for line := range bytes.Lines(b) {
 		if len(bytes.TrimSpace(line)) == 0 {
@@ -37,6 +38,7 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 		}
 		waits = append(waits, wait)
 	}
+
 	n, uncommitted := awaitCommits(r.Context(), waits, timeout)
 	if err = cmp.Or(uncommitted, err); err != nil {
 		return nil, partialError{err, n}
@@ -51,6 +53,7 @@ func (a *api) importLine(ctx context.Context, into string, line []byte, timeout 
 	if err != nil || (l.IfAbsent && a.wouldReplace(into, key, value)) {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if c, ok := a.Caches.(batcher); ok {
@@ -67,7 +70,8 @@ func (a *api) wouldReplace(name, key string, value []byte) bool {
 	return missing == nil
 }
 
-// awaitCommits returns the first error, and how many puts came before it. Later puts are given up at once.
+// awaitCommits waits for the commits in order. It returns the first error, and the number of puts that were committed
+// before it. After an error, the remaining waits time out at once.
 func awaitCommits(ctx context.Context, waits []commitWait, timeout time.Duration) (committed int, err error) {
 	for _, wait := range waits {
 		if wait != nil {
@@ -75,6 +79,7 @@ func awaitCommits(ctx context.Context, waits []commitWait, timeout time.Duration
 			err = cmp.Or(err, wait(ctx))
 			cancel()
 		}
+
 		if err != nil {
 			timeout = 0
 		} else {

@@ -5,13 +5,13 @@ import (
 	"net/http"
 )
 
-// Members lists the instances that belong to the cluster, the silent ones too. Without a quorum it has only those that
-// are in contact.
+// Members lists the instances that belong to the cluster, including the silent ones. In a cluster without a quorum it
+// lists only the instances that are in contact.
 type Members struct {
 	Members []Member `json:"members"`
 }
 
-// Member is an instance as it was at the last contact.
+// Member describes an instance as it was at the last contact.
 type Member struct {
 	Name string `json:"name"`
 	// Address is the host and port from which its heartbeats come.
@@ -21,7 +21,7 @@ type Member struct {
 	// Version is empty if it is not known.
 	Version     string `json:"version"`
 	LastContact Time   `json:"lastContact"`
-	// Live reports whether it is in contact with the responding instance now.
+	// Live reports whether the member is in contact with the responding instance now.
 	Live bool `json:"live"`
 }
 
@@ -55,6 +55,7 @@ func (a *api) removeMember(ctx context.Context, body removeMemberBody) (any, err
 	case !ok:
 		return nil, errNoRoster
 	}
+
 	err := node.RemoveMember(ctx, body.Name, body.Yes)
 	return node.Members(), err
 }

@@ -43,6 +43,7 @@ func (p *semaphore) limit(h handler) handler {
 				return nil, &Error{Kind: p.full, Detail: fmt.Sprintf("the instance is already handling %d such requests", cap(p.taken)), Mend: "try again a little later, see Retry-After"}
 			}
 		}
+
 		defer func() { <-p.taken }()
 		return h(w, r)
 	}

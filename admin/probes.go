@@ -53,6 +53,7 @@ func isRole(role string) func(Status) (probeAnswer, bool) {
 	return func(s Status) (probeAnswer, bool) {
 		isJob := func(f Finding) bool { return f.Code == UnreadyJob }
 		stops := s.Instance.State == StateDraining && !slices.ContainsFunc(s.Instance.Unready.Items(), isJob)
+
 		answer := probeAnswer{Role: s.Instance.Role}
 		works := !s.Instance.Starting && !stops
 		if answer.Role == role && !works {
@@ -62,14 +63,16 @@ func isRole(role string) func(Status) (probeAnswer, bool) {
 	}
 }
 
-// UnreadyJob is the code in Instance.Unready of a master whose service works on until the job of a timer has ended.
+// UnreadyJob is a code in Instance.Unready. It says that the master's service keeps working until the job of a timer
+// has ended.
 const UnreadyJob = "job"
 
-// UnreadyLacking is the code in Instance.Unready of a candidate that lacks a part of the others' service.
+// UnreadyLacking is a code in Instance.Unready. It says that a candidate lacks a part of the service that the other
+// candidates have.
 const UnreadyLacking = "lacking"
 
-// ready reports whether the instance is a working master, or a slave that could take over. It may lack a part of the
-// others' service, because a rollout that changes the service has to go on.
+// ready reports whether the instance is a working master, or a slave that could take over. An instance that lacks a
+// part of the others' service counts as ready, because a rollout that changes the service has to continue.
 func ready(s Status) (probeAnswer, bool) {
 	isLacking := func(f Finding) bool { return f.Code == UnreadyLacking }
 	s.Instance.Unready = ListOf(slices.DeleteFunc(s.Instance.Unready.Items(), isLacking))

@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// Profile says where the time of the master's workflows goes. Its figures begin anew with each term.
+// Profile says how long the master's workflows and their steps take. Its figures are reset with each term.
 type Profile struct {
 	// Instance is the name of the master, which has measured the figures.
 	Instance string `json:"instance"`
@@ -26,22 +26,22 @@ type ProfileRow struct {
 	// Step is empty in the workflow's own row. Beyond 1,000 rows, further steps and workflows count as "(other)".
 	Step string `json:"step"`
 	Kind string `json:"kind"`
-	// Runs is how often it has ended.
+	// Runs is how often the step or workflow has ended.
 	Runs uint64 `json:"runs"`
-	// Failures is how often it has ended without success.
+	// Failures is how many of those runs did not succeed.
 	Failures uint64 `json:"failures"`
-	// Open is how many are in progress.
+	// Open is how many runs are in progress.
 	Open int `json:"open"`
-	// TotalUs is the sum of its times.
+	// TotalUs is the sum of the durations of all runs.
 	TotalUs int64 `json:"totalUs"`
-	// P50Us is the median of its last 1,000 times. It is nil if no run has a time.
+	// P50Us is the median of the last 1,000 durations. It is nil if no run was timed.
 	P50Us *int64 `json:"p50Us"`
-	// P99Us is the 99th percentile of its last 1,000 times. It is nil if no run has a time.
+	// P99Us is the 99th percentile of the last 1,000 durations. It is nil if no run was timed.
 	P99Us *int64 `json:"p99Us"`
-	// MaxUs is the greatest of all its times. It is nil if no run has a time.
+	// MaxUs is the longest of all durations. It is nil if no run was timed.
 	MaxUs *int64 `json:"maxUs"`
-	// Share is TotalUs divided by that of the workflow, or 0 if that is 0. Nested and parallel steps can add up to
-	// more than 1.
+	// Share is TotalUs divided by the workflow's TotalUs, or 0 if the latter is 0. The shares of nested and parallel
+	// steps can add up to more than 1.
 	Share float64 `json:"share"`
 }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// The jar for Interlok marks the steps that the next adapter repeats, with the last character of their names.
+// The jar for Interlok appends one of these marks to the name of each step that the next adapter will repeat.
 const (
 	markRepeated = "*" // a publish that the jar cannot leave out
-	markUnknown  = "?" // a service of which the jar does not know whether it has had an effect
+	markUnknown  = "?" // a service that may have had an effect; the jar cannot find out
 )
 
 // adapterID matches the ids that the jar makes. The marks mean nothing in the messages of other programs.
@@ -23,10 +23,12 @@ func (e *CacheEntry) addPublishes(m *mirror.Message) {
 	// Any service or error handler of an adapter may have had an effect, and only producers are fenced.
 	ofAdapter := adapterID.MatchString(m.ID)
 	e.unsettled = ofAdapter || m.Unsettled()
+
 	for _, s := range m.Steps {
 		if !s.Publish() {
 			continue
 		}
+
 		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && ofAdapter }
 		completed, repeats := s.Phase == profiler.Completed, has(markRepeated) || has(markUnknown)
 		if completed && !has(markUnknown) && !slices.Contains(e.Published, s.Name) {

@@ -15,17 +15,17 @@ import (
 //	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" "stamp" PAYLOAD-IN-BASE64
 const lineFields = 10
 
-// streamed is a step that has come as a line.
+// streamed is a step that was received as a line of the stream, or a batch of calls.
 type streamed struct {
 	Step
 	tag     uint64
 	awaited bool // whether the program waits for the answer
 	size    int  // how much it counts toward maxStreamHeld
 
-	// group is set for a fence whose parcel an earlier fence begins.
+	// group is set if an earlier fence of the same producer stores this fence's parcel too.
 	group *parcelGroup
 
-	calls []ledger.Pending // is set in place of Step for calls that wait for a commit
+	calls []ledger.Pending // calls that wait for a commit; if there are any, Step is not set
 }
 
 // tagOf returns the tag that a line begins with, or 0.
@@ -45,10 +45,12 @@ func parseLine(line []byte) (st streamed, err error) {
 		return st, usage("the line is not a step",
 			fmt.Sprintf("send %d fields in UTF-8 with tabs between them, and begin with a positive tag", lineFields))
 	}
+
 	next := func() (field []byte) {
 		field, line, _ = bytes.Cut(line, []byte{'\t'})
 		return field
 	}
+
 	next() // the tag
 	flags, took, timed := bytes.Cut(next(), []byte{'t'})
 	if timed {
@@ -58,6 +60,7 @@ func parseLine(line []byte) (st streamed, err error) {
 		}
 		st.TookUs = new(int64(us))
 	}
+
 	for _, flag := range flags {
 		switch flag {
 		case 'w':
@@ -76,12 +79,14 @@ func parseLine(line []byte) (st streamed, err error) {
 			return st, usage(fmt.Sprintf("the flag %q is unknown", flag), "known are: w, f, a, o, r, c, t")
 		}
 	}
+
 	var texts [7]string
 	for i := range texts {
 		if texts[i], err = unquote(next()); err != nil {
 			return st, err
 		}
 	}
+
 	st.Kind = texts[0]
 	st.Phase = texts[1]
 	st.ID = texts[2]
@@ -89,6 +94,7 @@ func parseLine(line []byte) (st streamed, err error) {
 	st.Instance = texts[4]
 	st.Error = texts[5]
 	st.Stamp = texts[6]
+
 	if len(line) > 0 {
 		st.Payload = string(line)
 		st.PayloadEncoding = inBase64

@@ -1,9 +1,10 @@
 package admin
 
-// The steps of a message are recorded in order, so each of its parcels would wait for a commit of its own. Instead, the
-// first fence also begins the parcels that wait behind it. Their fences then only renew the permit of the step.
+// A parcel is something that a producer publishes under an id of its own; see [Step].Parcel. The steps of a message are
+// recorded in order, so each parcel would wait for a separate commit. To avoid that, the first fence also stores the
+// parcels whose fences are queued behind it. Those fences then only renew the step's permit to publish.
 
-// parcelStore is what the instance's implementation of [Steps] can do for parcels.
+// parcelStore is a [Steps] that supports parcels.
 type parcelStore interface {
 	// StoresParcels declares that a fence stores its parcel, and those of delivery.MoreParcels.
 	StoresParcels()
@@ -33,8 +34,10 @@ func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
 	if _, ok := s.api.Steps.(parcelStore); !ok || !first.beginsParcel() {
 		return nil
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	group := new(parcelGroup)
 	queue := s.behind[first.ID]
 	same := first.Step

@@ -72,14 +72,14 @@ type Step struct {
 	// master then knows that the message may have been published. The request fails if too few slaves are in
 	// sync, or if this instance is no longer master.
 	Fence bool `json:"fence,omitempty"`
-	// Alone, beside Fence, lets a master without a quorum go on when no slave is in sync, once the step is on its
-	// own disk. It has no effect with failover.cache.when.alone=block.
+	// Alone is set together with Fence. If no slave is in sync, a master without a quorum then permits the publish as
+	// soon as the step is on its own disk. It has no effect with failover.cache.when.alone=block.
 	Alone bool `json:"alone,omitempty"`
 	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
 	// the step has completed, the message lists it in [CacheEntry].Digests.
 	Digest string `json:"digest,omitempty"`
-	// Parcel, at the start of a producer, is the id of what it publishes, if that is not the message itself. The
-	// message lists it in [CacheEntry].Parcels, and with Fence the id gets an entry too.
+	// Parcel, at the start of a producer, is the id of what the producer publishes, if that is not the message itself.
+	// The message lists this id in [CacheEntry].Parcels. With Fence, the id also gets a cache entry of its own.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
 	// instance is still processing the message, or when the message has already been processed.
@@ -89,13 +89,13 @@ type Step struct {
 	Payload string `json:"payload,omitempty"`
 	// PayloadEncoding is "base64" if the payload is not UTF-8.
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
-	// Repeats, at the start of a workflow, says that the source delivers again what it got no answer for.
+	// Repeats, at the start of a workflow, says that the source redelivers each message for which it got no answer.
 	Repeats bool `json:"repeats,omitempty"`
 	// Stamp, at the start of a workflow, distinguishes messages that have the same id. It has at most 64 bytes.
 	// At the start of a producer it stands for Parcel, which has no field in a line of the stream.
 	Stamp string `json:"stamp,omitempty"`
-	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. A start waits only
-	// if it is refused as done.
+	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. The start of a
+	// workflow waits only if it is refused because the message is done.
 	Commit bool `json:"commit,omitempty"`
 }
 
@@ -134,6 +134,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	if a.Steps == nil {
 		return nil, &Error{Kind: KindUnknown, Detail: "this instance accepts no reports of message processing steps", Mend: "its hooks are switched off, or it runs without a cache"}
 	}
+
 	timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
 	if err != nil {
 		return nil, err
@@ -142,6 +143,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	answer, err := a.Steps.Report(ctx, steps)

@@ -20,6 +20,7 @@ func parseSteps(b []byte) ([]Step, error) {
 	if !utf8.Valid(b) {
 		return nil, usage("the body is not UTF-8", "a payload of other bytes goes in base64, see payloadEncoding")
 	}
+
 	list := make([]json.RawMessage, 1)
 	var into any = &list[0]
 	if bytes.HasPrefix(bytes.TrimSpace(b), []byte("[")) {
@@ -61,6 +62,7 @@ func (s *Step) parse(raw []byte, p *json.Decoder) error {
 	if err := json.Unmarshal(raw, s); err != nil {
 		return usage(strings.TrimPrefix(err.Error(), "json: "), "")
 	}
+
 	// Reject unknown and duplicate fields, which json.Unmarshal accepts. The loop need not skip nested
 	// values: all known fields are scalars, and it stops at the first unknown one.
 	given := 0 // a bit for each field that was given
@@ -105,6 +107,7 @@ func (s *Step) check() error {
 	case s.Payload != "" && (s.Kind != StepWorkflow || !begins):
 		return usage(`the field "payload" can be set only at the start of a workflow`, "leave it out elsewhere")
 	}
+
 	if _, err := decodeKey(s.Payload, s.PayloadEncoding); err != nil {
 		return err
 	}

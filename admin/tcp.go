@@ -58,6 +58,7 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 				Mend: "check the files in failover.admin.tls.cert and failover.admin.tls.key", Err: err}
 		}
 	}
+
 	l, err := net.Listen("tcp", cfg.Listen)
 	if err != nil {
 		mend := "write an address of this machine in failover.admin.listen"
@@ -69,6 +70,7 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		}
 		return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("listen on %s for the HTTP API: %v", cfg.Listen, cause(err)), Mend: mend, Err: err}
 	}
+
 	addr := l.Addr().(*net.TCPAddr).AddrPort()
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	loopback := addr.Addr().IsLoopback()
@@ -77,6 +79,7 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("without TLS the token would travel in clear text to %s", addr),
 			Mend: "write failover.admin.tls.cert and failover.admin.tls.key, or 127.0.0.1 in failover.admin.listen, or failover.admin.insecure=true"}
 	}
+
 	return &tcpListener{netutil.LimitListener(l, maxConns), scheme + addr.String(), loopback, cert}, nil
 }
 
@@ -91,11 +94,13 @@ func (s *Server) serveTCP(l *tcpListener, srv *http.Server) {
 	srv.DisableGeneralOptionsHandler = true // without this, net/http and not authMiddleware answers the request OPTIONS *
 	srv.Protocols = new(http.Protocols)
 	srv.Protocols.SetHTTP1(true) // HTTP/1 handles one request at a time on a connection, so the limit on connections also limits the work
+
 	serve := srv.Serve
 	if l.cert != nil {
 		srv.TLSConfig = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: l.cert.get}
 		serve = func(l net.Listener) error { return srv.ServeTLS(l, "", "") }
 	}
+
 	s.cfg.Log.Info().Str("url", l.url).Bool("token", s.cfg.TCP.Token != "").Msg("The HTTP API listens")
 	if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
 		s.cfg.Log.Error().Err(err).Str("url", l.url).Msg("The HTTP API has stopped listening; the Unix socket still answers")
@@ -206,6 +211,7 @@ func (s *Server) ownMetrics(m *Metrics) {
 	if s.cfg.TCP == nil {
 		return
 	}
+
 	c := s.counts
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -213,10 +219,12 @@ func (s *Server) ownMetrics(m *Metrics) {
 	m.OneCounter("admin_connections_accepted_total", "Connections to the HTTP API over TCP that were let in.", c.accepted)
 	m.Counter("admin_connections_dropped_total", "Connections to the HTTP API over TCP that ended without an answer: no request came that could be read.")
 	m.Value(float64(c.silent), "cause", "no-request")
+
 	m.Counter("admin_requests_total", "Requests to the HTTP API over TCP, by the status of the answer.")
 	for _, code := range slices.Sorted(maps.Keys(c.answers)) {
 		m.Value(float64(c.answers[code]), "code", fmt.Sprint(code))
 	}
+
 	m.Counter("admin_rejected_total", "Requests over TCP that were turned away, by cause.")
 	for _, cause := range []string{rejectHost, rejectSite, rejectToken} {
 		m.Value(float64(c.rejected[cause]), "cause", cause)

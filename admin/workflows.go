@@ -32,7 +32,7 @@ type WorkflowSummary struct {
 	NoProgram bool `json:"noProgram,omitempty"`
 }
 
-// workflowLister is a [Messages] that can count runs. With reuse it may return an earlier count.
+// workflowLister is a [Messages] that can count runs. If reuse is true, it may return an earlier count.
 type workflowLister interface {
 	Workflows(ctx context.Context, reuse bool) (WorkflowList, error)
 }
@@ -43,6 +43,7 @@ func (a *api) listWorkflows(_ http.ResponseWriter, r *http.Request) (any, error)
 	if err := readQuery(r, &params); err != nil {
 		return nil, err
 	}
+
 	lister, ok := a.Messages.(workflowLister)
 	if !ok {
 		return nil, noWorkflows()
