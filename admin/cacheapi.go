@@ -91,7 +91,10 @@ func (a *api) cache(w http.ResponseWriter, r *http.Request) (any, error) {
 	combined := false // whether a stream has a parameter that it does not apply
 	l.params.Visit(func(f *flag.Flag) {
 		ofWatch := *watch && slices.Contains([]string{"watch", "from", "prefix"}, f.Name)
-		combined = combined || (!ofWatch && (*watch || f.Name != "export"))
+		ofExport := !*watch && f.Name == "export"
+		if !ofWatch && !ofExport {
+			combined = true
+		}
 	})
 
 	switch {
@@ -152,7 +155,9 @@ func (a *api) page(name string, l *pageRequest) handler {
 		case AnyOrder:
 			l.Order = stats.Order
 		default:
-			return nil, usage(`the value of the parameter "order" is from another instance, or from before a restart of this one`, "begin again with order="+AnyOrder)
+			return nil, usage(
+				`the value of the parameter "order" is from another instance, or from before a restart of this one`,
+				"begin again with order="+AnyOrder)
 		}
 
 		c, err := stats.Named(name)
@@ -168,10 +173,17 @@ func (a *api) page(name string, l *pageRequest) handler {
 
 		n := pageEnd(entries, limit)
 		p := CachePage{
-			Cache: c.Name, Total: c.Entries, InFlight: c.InFlight, Orphans: c.Orphans, Seq: stats.Seq, Copy: stats.Copy, Lost: stats.Lost,
-			Order: l.Order, Entries: append([]CacheEntry{}, entries[:n]...),
+			Cache:    c.Name,
+			Total:    c.Entries,
+			InFlight: c.InFlight,
+			Orphans:  c.Orphans,
+			Seq:      stats.Seq,
+			Copy:     stats.Copy,
+			Lost:     stats.Lost,
+			Order:    l.Order,
+			Entries:  append([]CacheEntry{}, entries[:n]...),
+			Position: stats.Position,
 		}
-		p.Position = stats.Position
 		if n > 0 && (n < len(entries) || n > limit) {
 			p.Next = entries[n-1].Key
 			p.NextEncoding = entries[n-1].KeyEncoding
@@ -270,7 +282,8 @@ type written struct {
 // of the key: entries that deposed masters wrote but did not replicate.
 func (a *api) cacheWrite(w http.ResponseWriter, r *http.Request, name, key string) (any, error) {
 	var params flag.FlagSet
-	chosen := params.Bool(map[string]string{http.MethodPut: "inFlight", http.MethodDelete: "orphan"}[r.Method], false, "")
+	option := map[string]string{http.MethodPut: "inFlight", http.MethodDelete: "orphan"}[r.Method]
+	chosen := params.Bool(option, false, "")
 	timeout, value, err := readWriteRequest(w, r, &params, maxValueBody)
 	if err != nil {
 		return nil, err
@@ -365,7 +378,8 @@ func readQuery(r *http.Request, params *flag.FlagSet) error {
 
 	for name, given := range values {
 		if params.Lookup(name) == nil || len(given) > 1 {
-			return usage(fmt.Sprintf("the parameter %q is not known here, or is given twice", name), "/v1/openapi.json has all parameters")
+			return usage(fmt.Sprintf("the parameter %q is not known here, or is given twice", name),
+				"/v1/openapi.json has all parameters")
 		}
 		if err := params.Set(name, given[0]); err != nil {
 			return usage(fmt.Sprintf("the parameter %s=%q is not valid: %v", name, given[0], err), "")
@@ -388,7 +402,9 @@ func intParam[T int | int64](params *flag.FlagSet, n *T, name string, most T) {
 
 // readWriteRequest parses the query and reads the body of a request that writes to the cache. The returned
 // timeout limits the wait for free cache space and for replication.
-func readWriteRequest(w http.ResponseWriter, r *http.Request, params *flag.FlagSet, most int64) (timeout time.Duration, body []byte, err error) {
+func readWriteRequest(
+	w http.ResponseWriter, r *http.Request, params *flag.FlagSet, most int64,
+) (timeout time.Duration, body []byte, err error) {
 	ms := putTimeout.Milliseconds()
 	intParam(params, &ms, "timeoutMs", math.MaxInt64)
 	if err = readQuery(r, params); err == nil {
@@ -416,7 +432,8 @@ func readAll(w http.ResponseWriter, r *http.Request, most int64) ([]byte, error)
 
 // withoutNils replaces nil slices and maps with empty ones, so that JSON shows [] and {} instead of null.
 func (s CacheStats) withoutNils() CacheStats {
-	s.Caches, s.Slaves = append([]NamedCache{}, s.Caches...), append([]CacheSlave{}, s.Slaves...)
+	s.Caches = append([]NamedCache{}, s.Caches...)
+	s.Slaves = append([]CacheSlave{}, s.Slaves...)
 	if s.Counters == nil {
 		s.Counters = map[string]uint64{}
 	}

@@ -31,9 +31,19 @@ func withQuery(path string, params ...any) string {
 // requestPath returns path with q and the optional cache name appended as query parameters.
 func (q CacheQuery) requestPath(path, cache string) string {
 	after, encoding := encodeKey(q.After)
-	return withQuery(path, "cache", cache, "after", after, "afterEncoding", encoding, "order", q.Order, "state", q.State, "workflow", q.Workflow,
-		"orphans", q.Orphans, "limit", min(max(q.Limit, 0), maxPage), "olderMs", max(q.OlderMs, 0),
-		"lastMs", max(q.LastMs, 0), "prefix", q.Prefix)
+	return withQuery(path,
+		"cache", cache,
+		"after", after,
+		"afterEncoding", encoding,
+		"order", q.Order,
+		"state", q.State,
+		"workflow", q.Workflow,
+		"orphans", q.Orphans,
+		"limit", min(max(q.Limit, 0), maxPage),
+		"olderMs", max(q.OlderMs, 0),
+		"lastMs", max(q.LastMs, 0),
+		"prefix", q.Prefix,
+	)
 }
 
 // entryPath returns the URL path of a cache entry. If key is empty, it returns the cache's own URL path.
@@ -74,8 +84,11 @@ func (c *Client) CacheExport(ctx context.Context, name string, w io.Writer) erro
 // CacheImport writes exported entries, one per line, to the master. Send a large export in batches of about 1
 // MiB; the server rejects more than 8 MiB. The entries go into the named cache or, if name is empty, into the
 // cache that each line names. CacheImport stops at the first error, and returns the number of lines written.
-func (c *Client) CacheImport(ctx context.Context, name string, lines []byte, timeout time.Duration) (written int, err error) {
-	answer, err := call[imported](ctx, c, http.MethodPost, withQuery("/v1/cache", "cache", name, "timeoutMs", timeoutMs(timeout)), lines)
+func (c *Client) CacheImport(
+	ctx context.Context, name string, lines []byte, timeout time.Duration,
+) (written int, err error) {
+	path := withQuery("/v1/cache", "cache", name, "timeoutMs", timeoutMs(timeout))
+	answer, err := call[imported](ctx, c, http.MethodPost, path, lines)
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Taken, err
 	}
@@ -98,19 +111,26 @@ func (c *Client) CacheGet(ctx context.Context, cache, key string, orphan bool) (
 
 // CachePut writes an entry. Only the master accepts it. timeout limits how long the instance waits for free
 // space and for the slaves; with 0 the instance chooses it.
-func (c *Client) CachePut(ctx context.Context, cache, key string, value []byte, inFlight bool, timeout time.Duration) error {
-	_, err := callEntry[written](ctx, c, http.MethodPut, cache, key, value, "inFlight", inFlight, "timeoutMs", timeoutMs(timeout))
+func (c *Client) CachePut(
+	ctx context.Context, cache, key string, value []byte, inFlight bool, timeout time.Duration,
+) error {
+	_, err := callEntry[written](ctx, c, http.MethodPut, cache, key, value,
+		"inFlight", inFlight, "timeoutMs", timeoutMs(timeout))
 	return err
 }
 
 // CacheRemove removes an entry. If orphan is true, it keeps the entry, and removes the orphans of the key:
 // entries that deposed masters wrote but did not replicate. Only the master accepts this.
 func (c *Client) CacheRemove(ctx context.Context, cache, key string, orphan bool, timeout time.Duration) error {
-	_, err := callEntry[written](ctx, c, http.MethodDelete, cache, key, nil, "orphan", orphan, "timeoutMs", timeoutMs(timeout))
+	_, err := callEntry[written](ctx, c, http.MethodDelete, cache, key, nil,
+		"orphan", orphan, "timeoutMs", timeoutMs(timeout))
 	return err
 }
 
-func callEntry[T any](ctx context.Context, c *Client, method, cache, key string, value []byte, params ...any) (answer T, err error) {
+// callEntry sends a request about one cache entry. params holds query parameters, as for withQuery.
+func callEntry[T any](
+	ctx context.Context, c *Client, method, cache, key string, value []byte, params ...any,
+) (answer T, err error) {
 	if key == "" { // with an empty key the path would mean the whole cache
 		return answer, usage("the key is empty", "")
 	}
@@ -149,7 +169,8 @@ func stream[T any](ctx context.Context, c *Client, path, what string) iter.Seq2[
 			for answer := json.NewDecoder(r); ; {
 				var item T
 				if err := answer.Decode(&item); err != nil {
-					return &Error{Kind: KindNotReached, Detail: "the stream of " + what + " ended: the instance is gone or has cut it off", Err: err}
+					detail := "the stream of " + what + " ended: the instance is gone or has cut it off"
+					return &Error{Kind: KindNotReached, Detail: detail, Err: err}
 				}
 
 				if !yield(item, nil) {

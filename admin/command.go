@@ -76,7 +76,11 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case p.token.authorize(r) != nil:
-			writeProblem(w, &Error{Kind: KindUnauthorized, Detail: "this request needs the API token that the instance passed to its current command", Mend: "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN"})
+			writeProblem(w, &Error{
+				Kind:   KindUnauthorized,
+				Detail: "this request needs the API token that the instance passed to its current command",
+				Mend:   "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN",
+			})
 		case !safe(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:
 			writeProblem(w, &Error{
 				Kind:   KindForbidden,

@@ -12,7 +12,8 @@ var dashboardFiles embed.FS
 
 // dashboardPolicy allows the page to load only its own files, and to send requests only to this server.
 // So a script that somebody hides in the name of a message does not run.
-const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const dashboardPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; " +
+	"connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // dashboardTypes contains the content type of each file of the dashboard, by path.
 var dashboardTypes = map[string]string{
@@ -26,7 +27,8 @@ var dashboardTypes = map[string]string{
 
 // dashboard sends a file of the dashboard. The page requests its data from the other paths of the API.
 func (a *api) dashboard(w http.ResponseWriter, r *http.Request) (any, error) {
-	b, _ := dashboardFiles.ReadFile("dashboard/" + cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")) // cannot fail, because the files are compiled in
+	name := cmp.Or(strings.TrimPrefix(r.URL.Path, "/"), "index.html")
+	b, _ := dashboardFiles.ReadFile("dashboard/" + name) // cannot fail, because the files are compiled in
 
 	h := w.Header()
 	h.Set("Content-Security-Policy", dashboardPolicy)

@@ -38,13 +38,20 @@ func (m *Metrics) family(name, help, kind string) {
 func (m *Metrics) Value(v float64, labels ...string) {
 	m.text = append(m.text, m.name...)
 	for i := 0; i+1 < len(labels); i += 2 {
-		m.text = append(m.text, ",{"[b2i(i == 0)])
-		m.text = append(m.text, labels[i]+`="`+labelEscaper.Replace(strings.ToValidUTF8(labels[i+1], string(utf8.RuneError)))+`"`...)
+		separator := ","
+		if i == 0 {
+			separator = "{"
+		}
+		value := labelEscaper.Replace(strings.ToValidUTF8(labels[i+1], string(utf8.RuneError)))
+		m.text = append(m.text, separator+labels[i]+`="`+value+`"`...)
 	}
 	if len(labels) > 1 {
 		m.text = append(m.text, '}')
 	}
-	m.text = strconv.AppendFloat(append(m.text, ' '), v, 'g', -1, 64) // AppendFloat writes infinity and NaN as the format requires
+
+	// AppendFloat writes infinity and NaN as the format requires.
+	m.text = append(m.text, ' ')
+	m.text = strconv.AppendFloat(m.text, v, 'g', -1, 64)
 	m.text = append(m.text, '\n')
 }
 

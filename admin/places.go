@@ -40,7 +40,11 @@ func (p *semaphore) limit(h handler) handler {
 			select {
 			case p.taken <- struct{}{}:
 			case <-ctx.Done():
-				return nil, &Error{Kind: p.full, Detail: fmt.Sprintf("the instance is already handling %d such requests", cap(p.taken)), Mend: "try again a little later, see Retry-After"}
+				return nil, &Error{
+					Kind:   p.full,
+					Detail: fmt.Sprintf("the instance is already handling %d such requests", cap(p.taken)),
+					Mend:   "try again a little later, see Retry-After",
+				}
 			}
 		}
 

@@ -43,7 +43,12 @@ func (a *api) probe(check func(Status) (answer probeAnswer, yes bool)) handler {
 		s := a.Node.Status()
 		answer, yes := check(s)
 		answer.State = s.Instance.State
-		return nil, writeJSON(w, map[bool]int{true: http.StatusOK, false: http.StatusServiceUnavailable}[yes], "application/json", answer)
+
+		code := http.StatusServiceUnavailable
+		if yes {
+			code = http.StatusOK
+		}
+		return nil, writeJSON(w, code, "application/json", answer)
 	}
 }
 
@@ -86,10 +91,12 @@ func ready(s Status) (probeAnswer, bool) {
 // is ready.
 func unready(s Status) string {
 	state := s.Instance.State
-	v := s.Votes
+	votes := s.Votes
+	isCandidate := state == StateClaiming || (state == StateSlave && s.Instance.Unready == "")
+	lacksVotes := votes != nil && votes.Heard < votes.Needed
 	switch {
-	case s.Master == nil && v != nil && v.Heard < v.Needed && (state == StateClaiming || (state == StateSlave && s.Instance.Unready == "")):
-		return fmt.Sprintf("too few votes are heard: %d, and %d are needed", v.Heard, v.Needed)
+	case s.Master == nil && lacksVotes && isCandidate:
+		return fmt.Sprintf("too few votes are heard: %d, and %d are needed", votes.Heard, votes.Needed)
 	case state != StateMaster && state != StateSlave && state != StateMaintenance:
 		return "it is " + state
 	case s.Instance.Unready != "":
@@ -99,7 +106,10 @@ func unready(s Status) string {
 	case s.Master == nil:
 		return "no master is known"
 	}
-	if i := slices.IndexFunc(s.Problems, func(f Finding) bool { return f.Code == ProblemWitness }); i >= 0 && state == StateSlave && s.Votes != nil && s.Votes.Heard <= s.Votes.Needed {
+
+	noVoteToSpare := votes != nil && votes.Heard <= votes.Needed
+	i := slices.IndexFunc(s.Problems, func(f Finding) bool { return f.Code == ProblemWitness })
+	if i >= 0 && state == StateSlave && noVoteToSpare {
 		return s.Problems[i].Text // the witness has no vote now, so there is no majority if the master fails
 	}
 	return ""

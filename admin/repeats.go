@@ -30,7 +30,8 @@ func (e *CacheEntry) addPublishes(m *mirror.Message) {
 		}
 
 		has := func(mark string) bool { return strings.HasSuffix(s.Name, mark) && ofAdapter }
-		completed, repeats := s.Phase == profiler.Completed, has(markRepeated) || has(markUnknown)
+		completed := s.Phase == profiler.Completed
+		repeats := has(markRepeated) || has(markUnknown)
 		if completed && !has(markUnknown) && !slices.Contains(e.Published, s.Name) {
 			e.Published = append(e.Published, s.Name)
 		}

@@ -40,7 +40,8 @@ func tagOf(line []byte) uint64 {
 
 // parseLine decodes and validates a step. After an error the tag is set if it could be read.
 func parseLine(line []byte) (st streamed, err error) {
-	st.tag, st.size = tagOf(line), len(line)+stepOverhead
+	st.tag = tagOf(line)
+	st.size = len(line) + stepOverhead
 	if st.tag == 0 || bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {
 		return st, usage("the line is not a step",
 			fmt.Sprintf("send %d fields in UTF-8 with tabs between them, and begin with a positive tag", lineFields))

@@ -132,7 +132,11 @@ type StepsFence struct {
 
 func (a *api) report(w http.ResponseWriter, r *http.Request) (any, error) {
 	if a.Steps == nil {
-		return nil, &Error{Kind: KindUnknown, Detail: "this instance accepts no reports of message processing steps", Mend: "its hooks are switched off, or it runs without a cache"}
+		return nil, &Error{
+			Kind:   KindUnknown,
+			Detail: "this instance accepts no reports of message processing steps",
+			Mend:   "its hooks are switched off, or it runs without a cache",
+		}
 	}
 
 	timeout, b, err := readWriteRequest(w, r, new(flag.FlagSet), maxStepsBody)
@@ -166,11 +170,15 @@ func (c *Client) Report(ctx context.Context, timeout time.Duration, steps ...Ste
 		// Reject invalid UTF-8 here, because encoding/json would replace it without an error.
 		for _, text := range []string{s.ID, s.Step, s.Instance, s.Error, s.Payload} {
 			if !utf8.ValidString(text) {
-				return StepsAnswer{}, usage(fmt.Sprintf("steps[%d]: %.64q is not UTF-8", i, text), "a payload is set with SetPayload")
+				return StepsAnswer{}, usage(fmt.Sprintf("steps[%d]: %.64q is not UTF-8", i, text),
+					"a payload is set with SetPayload")
 			}
 		}
 	}
-	answer, err := call[StepsAnswer](ctx, c, http.MethodPost, withQuery("/v1/steps", "timeoutMs", timeoutMs(timeout)), append([]Step{}, steps...)) // without steps this is [], not null
+
+	path := withQuery("/v1/steps", "timeoutMs", timeoutMs(timeout))
+	body := append([]Step{}, steps...) // without steps this is [], not null
+	answer, err := call[StepsAnswer](ctx, c, http.MethodPost, path, body)
 	if e, ok := errors.AsType[*Error](err); ok {
 		answer.Taken = e.Taken
 	}

@@ -27,12 +27,20 @@ func parseSteps(b []byte) ([]Step, error) {
 		into = &list
 	}
 	if err := json.Unmarshal(b, into); err != nil {
-		return nil, usage("the body is no JSON: "+err.Error(), `send one step, such as {"id":"m-1","kind":"service","step":"validate","phase":"started"}, or an array of them`)
+		return nil, usage("the body is no JSON: "+err.Error(),
+			`send one step, such as {"id":"m-1","kind":"service","step":"validate","phase":"started"}, `+
+				"or an array of them")
 	}
 	if len(list) > maxSteps {
-		return nil, &Error{Kind: KindTooLarge, Detail: fmt.Sprintf("there are more than %d steps", maxSteps), Mend: "send the remaining steps in another request"}
+		return nil, &Error{
+			Kind:   KindTooLarge,
+			Detail: fmt.Sprintf("there are more than %d steps", maxSteps),
+			Mend:   "send the remaining steps in another request",
+		}
 	}
-	steps, names := make([]Step, len(list)), json.NewDecoder(bytes.NewReader(b))
+
+	steps := make([]Step, len(list))
+	names := json.NewDecoder(bytes.NewReader(b))
 	if into == &list {
 		_, _ = names.Token() // skips the opening bracket
 	}
@@ -65,14 +73,16 @@ func (s *Step) parse(raw []byte, p *json.Decoder) error {
 
 	// Reject unknown and duplicate fields, which json.Unmarshal accepts. The loop need not skip nested
 	// values: all known fields are scalars, and it stops at the first unknown one.
-	given := 0 // a bit for each field that was given
-	for _, _ = p.Token(); p.More(); {
+	given := 0       // a bit for each field that was given
+	_, _ = p.Token() // skips the opening brace
+	for p.More() {
 		token, _ := p.Token()
 		name, _ := token.(string)
 		value, _ := p.Token()
 		field := slices.Index(stepFields, name)
 		if field < 0 || given&(1<<field) != 0 || value == nil {
-			return usage(fmt.Sprintf("the field %.64q is unknown, null, or given twice", name), "known are: "+strings.Join(stepFields, ", "))
+			return usage(fmt.Sprintf("the field %.64q is unknown, null, or given twice", name),
+				"known are: "+strings.Join(stepFields, ", "))
 		}
 		given |= 1 << field
 	}
@@ -91,9 +101,11 @@ func (s *Step) check() error {
 	case s.ID == "" || s.Step == "":
 		return usage("id or step is missing or empty", "")
 	case max(len(s.ID), len(s.Step), len(s.Instance)) > mirror.MaxName:
-		return &Error{Kind: KindTooLarge, Detail: fmt.Sprintf("id, step or instance has more than %d bytes", mirror.MaxName)}
+		detail := fmt.Sprintf("id, step or instance has more than %d bytes", mirror.MaxName)
+		return &Error{Kind: KindTooLarge, Detail: detail}
 	case s.Error != "" && s.Phase != StepFailed:
-		return usage(`the field "error" is set although the step did not fail`, `write "phase":"failed", or leave it out`)
+		return usage(`the field "error" is set although the step did not fail`,
+			`write "phase":"failed", or leave it out`)
 	case s.Fence && (s.Kind != StepProducer || !begins):
 		return usage(`the field "fence" can be set only at the start of a producer`, "leave it out elsewhere")
 	case s.Alone && !s.Fence:
@@ -118,8 +130,11 @@ func (s *Step) check() error {
 }
 
 func (s *Step) checkTook() error {
+	if s.TookUs == nil {
+		return nil
+	}
+
 	switch {
-	case s.TookUs == nil:
 	case s.Phase != StepCompleted && s.Phase != StepFailed:
 		return usage(`the field "tookUs" can be set only at the end of a step`, "leave it out elsewhere")
 	case *s.TookUs < 0 || *s.TookUs > report.MaxTook.Microseconds():
@@ -128,17 +143,21 @@ func (s *Step) checkTook() error {
 	return nil
 }
 
+// checkExtras checks the fields Parcel, Stamp, Commit and Repeats.
 func (s *Step) checkExtras() error {
 	beginsProducer := s.Kind == StepProducer && s.Phase == StepStarted
+	beginsWorkflow := s.Kind == StepWorkflow && s.Phase == StepStarted
+
 	switch {
 	case s.Parcel != "" && !beginsProducer:
 		return usage(`the field "parcel" can be set only at the start of a producer`, "leave it out elsewhere")
 	case beginsProducer && max(len(s.Parcel), len(s.Stamp)) > mirror.MaxName:
 		return &Error{Kind: KindTooLarge, Detail: fmt.Sprintf("parcel has more than %d bytes", mirror.MaxName)}
-	case beginsProducer && !s.Commit && !s.Repeats: // its stamp is a parcel
+	case beginsProducer && !s.Commit && !s.Repeats:
+		return nil // the stamp of a producer is the id of a parcel, so the rules for stamps do not apply
 	case s.Commit && s.Kind != StepWorkflow:
 		return usage(`the field "commit" can be set only for a workflow`, "leave it out elsewhere")
-	case (s.Repeats || s.Stamp != "") && (s.Kind != StepWorkflow || s.Phase != StepStarted):
+	case (s.Repeats || s.Stamp != "") && !beginsWorkflow:
 		return usage(`the fields "repeats" and "stamp" can be set only at the start of a workflow`,
 			"leave them out elsewhere")
 	case len(s.Stamp) > delivery.MaxStamp:

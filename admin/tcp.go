@@ -54,8 +54,12 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		scheme = "https://"
 		cert = &certificate{cert: cfg.CertFile, key: cfg.KeyFile, log: log}
 		if err := cert.load(); err != nil {
-			return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("load the certificate of the HTTP API: %v", err),
-				Mend: "check the files in failover.admin.tls.cert and failover.admin.tls.key", Err: err}
+			return nil, &Error{
+				Kind:   KindBadListen,
+				Detail: fmt.Sprintf("load the certificate of the HTTP API: %v", err),
+				Mend:   "check the files in failover.admin.tls.cert and failover.admin.tls.key",
+				Err:    err,
+			}
 		}
 	}
 
@@ -68,16 +72,24 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		case errors.Is(err, syscall.EACCES):
 			mend = "choose a port above 1023 with failover.admin.listen"
 		}
-		return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("listen on %s for the HTTP API: %v", cfg.Listen, cause(err)), Mend: mend, Err: err}
+		detail := fmt.Sprintf("listen on %s for the HTTP API: %v", cfg.Listen, cause(err))
+		return nil, &Error{Kind: KindBadListen, Detail: detail, Mend: mend, Err: err}
 	}
 
 	addr := l.Addr().(*net.TCPAddr).AddrPort()
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	loopback := addr.Addr().IsLoopback()
-	if cfg.Token != "" && cert == nil && !loopback && !cfg.Insecure { // config checks IP addresses only, so a host name is checked here
+
+	// Package config checks only IP addresses, so the address of a host name is checked here.
+	tokenInClearText := cfg.Token != "" && cert == nil && !loopback
+	if tokenInClearText && !cfg.Insecure {
 		_ = l.Close()
-		return nil, &Error{Kind: KindBadListen, Detail: fmt.Sprintf("without TLS the token would travel in clear text to %s", addr),
-			Mend: "write failover.admin.tls.cert and failover.admin.tls.key, or 127.0.0.1 in failover.admin.listen, or failover.admin.insecure=true"}
+		return nil, &Error{
+			Kind:   KindBadListen,
+			Detail: fmt.Sprintf("without TLS the token would travel in clear text to %s", addr),
+			Mend: "write failover.admin.tls.cert and failover.admin.tls.key, or 127.0.0.1 in failover.admin.listen, " +
+				"or failover.admin.insecure=true",
+		}
 	}
 
 	return &tcpListener{netutil.LimitListener(l, maxConns), scheme + addr.String(), loopback, cert}, nil
@@ -90,10 +102,16 @@ type connKey struct{}
 // the TCP API.
 func (s *Server) serveTCP(l *tcpListener, srv *http.Server) {
 	srv.ConnState = s.counts.connection
-	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }
-	srv.DisableGeneralOptionsHandler = true // without this, net/http and not authMiddleware answers the request OPTIONS *
+	srv.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return context.WithValue(ctx, connKey{}, c)
+	}
+
+	// Without this, net/http and not authMiddleware answers the request OPTIONS *.
+	srv.DisableGeneralOptionsHandler = true
+
+	// HTTP/1 handles one request at a time on a connection, so the limit on connections also limits the work.
 	srv.Protocols = new(http.Protocols)
-	srv.Protocols.SetHTTP1(true) // HTTP/1 handles one request at a time on a connection, so the limit on connections also limits the work
+	srv.Protocols.SetHTTP1(true)
 
 	serve := srv.Serve
 	if l.cert != nil {
@@ -103,7 +121,8 @@ func (s *Server) serveTCP(l *tcpListener, srv *http.Server) {
 
 	s.cfg.Log.Info().Str("url", l.url).Bool("token", s.cfg.TCP.Token != "").Msg("The HTTP API listens")
 	if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
-		s.cfg.Log.Error().Err(err).Str("url", l.url).Msg("The HTTP API has stopped listening; the Unix socket still answers")
+		s.cfg.Log.Error().Err(err).Str("url", l.url).
+			Msg("The HTTP API has stopped listening; the Unix socket still answers")
 	}
 }
 
@@ -215,9 +234,12 @@ func (s *Server) ownMetrics(m *Metrics) {
 	c := s.counts
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
 	m.OneGauge("admin_connections", "Connections to the HTTP API over TCP.", float64(len(c.open)))
-	m.OneCounter("admin_connections_accepted_total", "Connections to the HTTP API over TCP that were let in.", c.accepted)
-	m.Counter("admin_connections_dropped_total", "Connections to the HTTP API over TCP that ended without an answer: no request came that could be read.")
+	m.OneCounter("admin_connections_accepted_total",
+		"Connections to the HTTP API over TCP that were let in.", c.accepted)
+	m.Counter("admin_connections_dropped_total",
+		"Connections to the HTTP API over TCP that ended without an answer: no request came that could be read.")
 	m.Value(float64(c.silent), "cause", "no-request")
 
 	m.Counter("admin_requests_total", "Requests to the HTTP API over TCP, by the status of the answer.")
