@@ -35,8 +35,8 @@ or to the run of a workflow, use interlok-ha messages.`,
 	return cmd
 }
 
-// cacheCommand sets up cmd as a `cache` subcommand, with flags to select the instance and the cache. The
-// callback receives the selected cache's name, and statistics. Without --cache, these cover all caches.
+// cacheCommand sets up cmd as a `cache` subcommand, with flags to select the instance and the cache. The callback
+// receives the name of the selected cache, and the statistics. Without --cache, the statistics cover all caches.
 func (in *Inspector) cacheCommand(
 	cmd *cobra.Command, run func(cmd *cobra.Command, c *admin.Client, name string, s admin.CacheStats) error,
 ) *cobra.Command {
@@ -46,6 +46,7 @@ func (in *Inspector) cacheCommand(
 		if err != nil {
 			return err
 		}
+
 		one, err := s.Named(name)
 		if err != nil {
 			return err
@@ -53,8 +54,10 @@ func (in *Inspector) cacheCommand(
 		if name != "" {
 			s.Caches = []admin.NamedCache{one}
 		}
+
 		return run(cmd, c, one.Name, s)
 	})
+
 	cmd.Flags().StringVar(&name, "cache", "", "`NAME` of the cache (default: FAILOVER_CACHE, or else the first one)")
 	cli.CompleteFlag(cmd, "cache", func(cmd *cobra.Command) (names []string) {
 		if c, err := in.Connect(cmd); err == nil {
@@ -138,6 +141,7 @@ func (in *Inspector) printItem(cmd *cobra.Command, item admin.CacheItem, payload
 	if err != nil {
 		return err
 	}
+
 	if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
 		if item.Copy != nil && !item.Copy.Connected { // the value may be out of date
 			in.Note(source)
@@ -145,6 +149,7 @@ func (in *Inspector) printItem(cmd *cobra.Command, item admin.CacheItem, payload
 		_, err = in.Out.Write(value)
 		return err
 	}
+
 	in.Note(source)
 	return in.Print(item, func(out *screen.Page) {
 		printEntries(out, []admin.CacheEntry{item.CacheEntry})
@@ -251,6 +256,7 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 	if slices.Contains(keys, "") {
 		return cli.UsageError("a key is empty, so nothing was removed", "")
 	}
+
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
 	removed := []written{}
 	var failed error
@@ -262,6 +268,7 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 			break // the last error comes first, because it decides the exit code
 		}
 	}
+
 	if failed != nil {
 		failed = fmt.Errorf("%w\n%d of %d keys were removed", failed, len(removed), len(keys))
 	}

@@ -23,6 +23,7 @@ All entries are of one moment. To guard against losing the cluster, use backup.`
 			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
 				s.Instance, s.Copy.Of)
 		}
+
 		if err := in.export(cmd.Context(), c, s.Caches); err != nil {
 			return fmt.Errorf("the export is not complete: %w", err)
 		}
@@ -31,13 +32,15 @@ All entries are of one moment. To guard against losing the cluster, use backup.`
 	})
 }
 
-// export prints the given caches, which are one or all. An instance of 0.2.0 exports only one at a time.
+// export prints the given caches, which are either a single one or all. An instance of release 0.2.0 exports only one
+// cache at a time.
 func (in *Inspector) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
 	if len(caches) > 1 {
 		if err := c.CacheExportAll(ctx, in.Out); admin.KindOf(err) != admin.KindUnknown {
 			return err
 		}
 	}
+
 	for _, n := range caches {
 		if err := c.CacheExport(ctx, n.Name, in.Out); err != nil {
 			return err

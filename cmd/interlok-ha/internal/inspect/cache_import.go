@@ -23,7 +23,7 @@ const (
 	// maxLine is the longest line that cache import accepts, in bytes. It is enough for the largest entry, even if
 	// each byte of that entry is escaped.
 	maxLine = 7 << 20
-	// batchBytes is the size from which the lines that were read are sent to the instance.
+	// batchBytes is the size at which a batch of lines is sent to the instance.
 	batchBytes = 1 << 20
 )
 
@@ -49,9 +49,11 @@ brings back entries that were removed after the first.`,
 		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
 		input := bufio.NewReader(in.Stdin)
 		done := " written"
+
 		if magic, _ := input.Peek(len("ILHBACK")); string(magic) == "ILHBACK" {
 			return cli.UsageError("this is a backup, not an export", "interlok-ha restore begins a new cluster with it")
 		}
+
 		if first, _ := input.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
 			done = " written, or there already; the cluster has the rest of the file, or newer changes"
 			if err = i.readAside(cmd.Context(), input); i.unrelated {
@@ -64,6 +66,7 @@ brings back entries that were removed after the first.`,
 		if err != nil {
 			return err
 		}
+
 		result := map[string]int{"written": i.written}
 		if n := i.evictedSince(cmd.Context(), before); n > 0 {
 			result["evicted"] = n
@@ -73,6 +76,7 @@ brings back entries that were removed after the first.`,
 		}
 		return in.Print(result, func(out *screen.Page) { out.Line(i.entries() + done) })
 	})
+
 	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
 	return cmd
 }
@@ -87,18 +91,19 @@ type importer struct {
 	places  []string // where each line of the batch is in the input
 	written int
 
-	unrelated bool // the cache file shares no record with the cluster's log
+	unrelated bool // whether the cache file shares no record with the cluster's log
 }
 
 func (i *importer) entries() string { return screen.Count(i.written, "entry", "entries") }
 
-// evictedSince returns how many entries the instance has evicted since it reported before, or 0 if that is unknown.
+// evictedSince returns how many entries the instance has evicted since it returned the statistics in before. It returns
+// 0 if that is unknown.
 func (i *importer) evictedSince(ctx context.Context, before admin.CacheStats) int {
 	now, _ := i.client.CacheStats(ctx) // the import has succeeded, even if the instance stops now
 	return max(0, int(now.Counters["evictions"])-int(before.Counters["evictions"]))
 }
 
-// fail returns the error for an import that has ended at a place of the input.
+// fail returns the error for an import that has failed at the given place in the input.
 func (i *importer) fail(place string, err error) error {
 	if admin.KindOf(err) == admin.KindNotReached { // the instance may have written a part of the last batch
 		return fmt.Errorf("the import was interrupted: %w; at least %s written, so import the whole file again",
@@ -120,11 +125,13 @@ func (i *importer) flush(ctx context.Context) error {
 	if len(i.places) == 0 {
 		return nil
 	}
+
 	n, err := i.client.CacheImport(ctx, i.into, i.batch, i.timeout)
 	i.written += n
 	if err != nil {
 		return i.fail(i.places[max(0, min(n, len(i.places)-1))], err)
 	}
+
 	i.batch = i.batch[:0]
 	i.places = i.places[:0]
 	return nil
@@ -134,6 +141,7 @@ func (i *importer) flush(ctx context.Context) error {
 func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, maxLine)
+
 	n := 1
 	for ; lines.Scan(); n++ {
 		if line := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff"))); len(line) > 0 {
@@ -142,6 +150,7 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 			}
 		}
 	}
+
 	if err := i.flush(ctx); err != nil || lines.Err() == nil {
 		return err
 	}
@@ -153,7 +162,7 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	return i.fail(fmt.Sprint("line ", n), err)
 }
 
-// readAside makes the changes in a cache.aside that the cluster has lost.
+// readAside imports a cache.aside. It applies only the changes that the cluster has lost.
 func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	log, err := i.client.CacheTerms(ctx)
 	if admin.KindOf(err) == admin.KindUsage {
@@ -163,6 +172,7 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	if err != nil {
 		return err
 	}
+
 	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
 	if err != nil {
 		return &admin.Error{
@@ -172,6 +182,7 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 				"delete it, and if the cluster lacks entries, import an export or another machine's cache.aside",
 		}
 	}
+
 	i.unrelated = shared == 0
 	for _, s := range lost {
 		if err := i.restore(ctx, s); err != nil {
@@ -181,7 +192,8 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	return i.flush(ctx)
 }
 
-// unchanged returns the key of the cluster's version of s, or "" if the cluster has changed or removed it since.
+// unchanged returns the key under which the cluster stores its version of s. It returns "" if the cluster has changed
+// or removed the entry since the file was written.
 func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
 	for _, key := range s.Keys() {
 		now, err := i.client.CacheGet(ctx, s.Cache, key, false)
@@ -208,15 +220,17 @@ func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, er
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	place := "key " + shellWord(s.Key)
 	name := s.Cache
-	if i.into != "" { // what the file's own cache had says nothing about this one
+	if i.into != "" { // that the entry existed in the file's cache says nothing about another cache
 		name = i.into
 		s.Existed = s.Existed && i.into == s.Cache
 	}
+
 	if s.Existed {
 		key, err := i.unchanged(ctx, &s)
 		if err == nil && key == "" {
 			return nil
 		}
+
 		s.Key = key
 		if err == nil && s.Removed {
 			err = i.client.CacheRemove(ctx, name, key, false, i.timeout)
@@ -225,6 +239,7 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 			return i.fail(place, err)
 		}
 	}
+
 	if s.Removed {
 		return nil
 	}

@@ -21,6 +21,7 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 	if limit < math.MaxInt {
 		return fetchPages(q, limit, request)
 	}
+
 	all := q
 	all.After = ""
 	all.Order = admin.AnyOrder
@@ -29,6 +30,7 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 	if admin.KindOf(err) == admin.KindUsage {
 		return fetchPages(q, limit, request)
 	}
+
 	whole.Entries = slices.DeleteFunc(whole.Entries, func(e admin.CacheEntry) bool { return keyOf(e) <= q.After })
 	sortByKey(whole.Entries)
 	whole.Order = ""
@@ -44,6 +46,7 @@ func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin
 		if err != nil {
 			return whole, err
 		}
+
 		p.Entries = append(whole.Entries, p.Entries...)
 		p.Position = cmp.Or(whole.Position, p.Position) // a watch has to begin before the first page
 		whole = p
@@ -54,8 +57,8 @@ func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin
 	return whole, nil
 }
 
-// firstEntries keeps, of the entries that are added in any order, those with the smallest keys. The orphans of one key
-// stay together, even beyond the limit.
+// firstEntries accepts entries in any order, and keeps those with the smallest keys. The orphans of one key stay
+// together, even if that exceeds the limit.
 type firstEntries struct {
 	limit int
 	kept  []admin.CacheEntry

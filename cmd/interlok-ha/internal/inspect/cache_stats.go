@@ -33,10 +33,12 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 	if s.Copy != nil {
 		text = s.Role + ", " + screen.CopyText(s.Copy)
 	}
+
 	out.Field("instance", out.Bold(s.Instance)+"  "+text)
 	out.Field("log", fmt.Sprintf("record %d of epoch %d, %s kept for slaves that lag", s.Seq, s.Epoch,
 		screen.SizeText(s.RingBytes)))
 	out.Field("address", fmt.Sprintf("%s, %s", s.Address, screen.Count(s.Members, "member", "members")))
+
 	var counted []string
 	for _, name := range slices.Sorted(maps.Keys(s.Counters)) {
 		if n := s.Counters[name]; n > 0 {
@@ -44,6 +46,7 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 		}
 	}
 	out.Field("counted", strings.Join(counted, ", "))
+
 	for _, c := range s.Caches {
 		if c.Name == cache.DefaultName && c.RetentionMs > 0 {
 			text := "ids of the last " + screen.AgeText(c.RetentionMs) + " are recognised"
@@ -87,7 +90,7 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 	out.ExtraTable(rows)
 }
 
-// printRemembered prints the workflows that have declared a time, if there are any.
+// printRemembered prints the workflows that have called profiler.Remember, if there are any.
 func printRemembered(out *screen.Page, all []admin.Remembered) {
 	rows := [][]string{{"WORKFLOW", ">PROMISED", ">REMEMBERS", ">ARCHIVED", ">SIZE", "KEY OF THE PROMISE"}}
 	for _, r := range all {
@@ -117,13 +120,15 @@ other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: in.ReserveExitCode1,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		all, err := c.CacheVerify(cmd.Context(), name)
-		// an instance of an earlier release cannot compare copies, and returns a usage error; that exits with 3 too
+		// An instance of an earlier release cannot compare copies, and returns a usage error. That exits with 3 too.
 		if err != nil {
 			return cli.Exit{Code: cli.ExitNotReached, Err: err}
 		}
+
 		if err := in.Print(all, func(out *screen.Page) { printComparison(out, &all) }); err != nil {
 			return err
 		}
+
 		if !all.Equal {
 			return cli.Exit{Code: cli.ExitFailed, Err: fmt.Errorf("the copies of %s differ", name)}
 		}
@@ -133,6 +138,7 @@ other copies are equal. An instance that was stopped gracefully is not asked.`,
 				return cli.Exit{Code: cli.ExitFailed, Err: err}
 			}
 		}
+
 		for _, p := range all.Copies {
 			if p.Fault != "" {
 				return fmt.Errorf("%s could not be compared: %s", p.Instance, p.Fault)
@@ -156,6 +162,7 @@ func printComparison(out *screen.Page, all *cache.Comparison) {
 		rows = append(rows, []string{p.Instance, entries, digest, cmp.Or(p.Fault, p.FileFault)})
 		head = append(head, "ON "+p.Instance)
 	}
+
 	out.Table(rows)
 	rows = [][]string{head}
 	for _, d := range all.Differing {
@@ -171,6 +178,7 @@ func printComparison(out *screen.Page, all *cache.Comparison) {
 		}
 		rows = append(rows, row)
 	}
+
 	out.ExtraTable(rows)
 	if all.More {
 		out.Line("and more")

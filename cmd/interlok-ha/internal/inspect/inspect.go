@@ -35,7 +35,8 @@ func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command
 	return cmd
 }
 
-// noteCut prints a remark that a list is incomplete. A program that has chosen the limit itself does not get it.
+// noteCut prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is left
+// out of output for programs.
 func (in *Inspector) noteCut(cmd *cobra.Command, text string) {
 	if cmd.Flags().Changed("limit") {
 		in.Note(text)

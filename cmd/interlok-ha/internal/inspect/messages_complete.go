@@ -24,22 +24,27 @@ func (in *Inspector) completeIDs(cmd *cobra.Command, args []string, begun string
 	if err != nil || cmd.Args(cmd, append(slices.Clone(args), begun)) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+
 	ctx, cancel := context.WithTimeout(cmd.Context(), suggestionTime)
 	defer cancel()
+
 	q := admin.MessageQuery{State: admin.MessageInFlight, Search: begun, Limit: maxSuggestions}
 	q.Workflow = cmd.Flag("workflow").Value.String()
 	p, _ := c.Messages(ctx, q) // after an error the shell suggests nothing
+
 	var ids []string
 	for _, m := range p.Messages {
 		if strings.HasPrefix(m.ID, begun) && isPlainWord(m.ID) && m.IDEncoding == "" && !slices.Contains(args, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}
+
 	slices.Sort(ids)
 	return slices.Compact(ids), cobra.ShellCompDirectiveNoFileComp
 }
 
-// isPlainWord reports whether a shell can take an id as it is. Ids come from outside, and bash expands suggestions.
+// isPlainWord reports whether an id is safe in a shell without quotes. Ids are untrusted input, and bash expands
+// suggestions.
 func isPlainWord(id string) bool {
 	return strings.IndexAny(id, "-~") != 0 && !strings.ContainsFunc(id, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_./:@+=,%~", r)

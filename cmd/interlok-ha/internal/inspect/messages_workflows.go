@@ -25,6 +25,7 @@ out.`,
 		if err != nil {
 			return err
 		}
+
 		err = in.Print(l, func(out *screen.Page) { printWorkflows(out, l.Workflows) })
 		for _, w := range l.Workflows {
 			if w.ScheduleWarning != "" {
@@ -34,6 +35,7 @@ out.`,
 				in.Note("no program defines the workflow " + w.Name)
 			}
 		}
+
 		in.noteSource(l.MessageSource)
 		return err
 	})
@@ -43,12 +45,14 @@ out.`,
 func printWorkflows(out *screen.Page, list []admin.WorkflowSummary) {
 	words := slices.Concat([]string{admin.MessageInFlight}, flowapi.Phases(), flowapi.States())
 	columns := slices.DeleteFunc(words, func(word string) bool {
-		return word == flowapi.Running // its phases stand for it
+		return word == flowapi.Running // each of its phases has a column instead
 	})
+
 	head := []string{"WORKFLOW"}
 	for _, word := range columns {
 		head = append(head, ">"+strings.ToUpper(word))
 	}
+
 	rows := [][]string{append(head, "NEXT DUE")}
 	for _, w := range list {
 		row := []string{w.Name}

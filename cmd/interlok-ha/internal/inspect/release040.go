@@ -23,6 +23,7 @@ func fetchAndFilter(q admin.CacheQuery, limit int, request pageRequest) (admin.C
 		p.Entries = slices.DeleteFunc(p.Entries, func(e admin.CacheEntry) bool { return !q.Fits(&e) })
 		return p, err
 	})
+
 	for _, e := range p.Entries {
 		first.add(e)
 	}

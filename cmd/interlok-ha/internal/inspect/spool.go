@@ -7,8 +7,9 @@ import (
 	"encoding/json"
 )
 
-// spool keeps a long list compressed, in about a tenth of its JSON. So the list can be received at full speed however
-// slowly the output is read, and a table can be measured before it is printed. The zero value is an empty list.
+// spool stores a long list compressed, in about a tenth of the size of its JSON. The list can thus be received at full
+// speed even if the output is read slowly, and a table can be measured before it is printed. The zero value is an empty
+// list.
 type spool[T any] struct {
 	count  int
 	packed bytes.Buffer
@@ -16,7 +17,7 @@ type spool[T any] struct {
 	err    error // the first error of add or all
 }
 
-// add appends an item. It must not be called after all.
+// add appends an item. It must not be called once the method all has been called.
 func (s *spool[T]) add(item T) {
 	if s.packer == nil {
 		s.packer, _ = flate.NewWriter(&s.packed, flate.BestSpeed) // it fails only for an invalid level
@@ -31,6 +32,7 @@ func (s *spool[T]) all(yield func(T) bool) {
 		return
 	}
 	s.err = cmp.Or(s.err, s.packer.Close())
+
 	in := json.NewDecoder(flate.NewReader(bytes.NewReader(s.packed.Bytes())))
 	for range s.count {
 		var item T
