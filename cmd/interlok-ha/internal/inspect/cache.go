@@ -264,8 +264,12 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 		err := remove(key)
 		if err == nil {
 			removed = append(removed, writtenKey(cache, key))
-		} else if failed = errors.Join(err, failed); admin.KindOf(err) != admin.KindUnknown {
-			break // the last error comes first, because it decides the exit code
+			continue
+		}
+
+		failed = errors.Join(err, failed) // the last error comes first, because it decides the exit code
+		if admin.KindOf(err) != admin.KindUnknown {
+			break
 		}
 	}
 

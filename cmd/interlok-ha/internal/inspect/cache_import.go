@@ -56,7 +56,8 @@ brings back entries that were removed after the first.`,
 
 		if first, _ := input.Peek(1); string(first) == "I" { // a cache.aside begins with I, an export with a brace
 			done = " written, or there already; the cluster has the rest of the file, or newer changes"
-			if err = i.readAside(cmd.Context(), input); i.unrelated {
+			err = i.readAside(cmd.Context(), input)
+			if i.unrelated {
 				done = " written, or there already; the file shares no term with the cluster, " +
 					"so no entry was changed or removed"
 			}
@@ -203,15 +204,19 @@ func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, er
 		if err != nil {
 			return "", err
 		}
-		switch value, err := now.RawValue(); {
-		case err != nil:
+
+		value, err := now.RawValue()
+		if err != nil {
 			return "", err
-		case !s.IsVersion(key, value):
-		case s.Outdated(value, now.Seq):
-			return "", nil
-		default:
-			return key, nil
 		}
+		if !s.IsVersion(key, value) {
+			continue
+		}
+
+		if s.Outdated(value, now.Seq) {
+			return "", nil
+		}
+		return key, nil
 	}
 	return "", nil
 }

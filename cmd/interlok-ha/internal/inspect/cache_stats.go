@@ -150,9 +150,11 @@ other copies are equal. An instance that was stopped gracefully is not asked.`,
 
 // printComparison prints the result of cache verify: a line for each copy, and a line for each entry that differs.
 func printComparison(out *screen.Page, all *cache.Comparison) {
-	head, rows := []string{"KEY"}, [][]string{{"INSTANCE", ">ENTRIES", fmt.Sprintf("DIGEST AT %d", all.Seq), "FAULT"}}
+	head := []string{"KEY"}
+	rows := [][]string{{"INSTANCE", ">ENTRIES", fmt.Sprintf("DIGEST AT %d", all.Seq), "FAULT"}}
 	for _, p := range all.Copies {
-		digest, entries := p.Digest, fmt.Sprint(p.Entries)
+		digest := p.Digest
+		entries := fmt.Sprint(p.Entries)
 		if digest != all.Copies[0].Digest {
 			digest = out.Red(digest)
 		}

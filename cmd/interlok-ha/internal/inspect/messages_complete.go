@@ -34,7 +34,8 @@ func (in *Inspector) completeIDs(cmd *cobra.Command, args []string, begun string
 
 	var ids []string
 	for _, m := range p.Messages {
-		if strings.HasPrefix(m.ID, begun) && isPlainWord(m.ID) && m.IDEncoding == "" && !slices.Contains(args, m.ID) {
+		canOffer := m.IDEncoding == "" && isPlainWord(m.ID)
+		if canOffer && strings.HasPrefix(m.ID, begun) && !slices.Contains(args, m.ID) {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -56,10 +56,11 @@ func printWorkflows(out *screen.Page, list []admin.WorkflowSummary) {
 	rows := [][]string{append(head, "NEXT DUE")}
 	for _, w := range list {
 		row := []string{w.Name}
-		due := ""
 		for _, word := range columns {
 			row = append(row, out.ByState(word, screen.Number(w.Counts[word])))
 		}
+
+		due := ""
 		if w.NextDue != nil {
 			due = w.NextDue.Local().Format(time.DateTime + " MST")
 		}
