@@ -19,8 +19,8 @@ type wholeExporter interface {
 	ExportAll(visit func(name string, e *cache.Entry) bool) error
 }
 
-// backupPatience is how long the reader of a backup may pause, as it does while its own disk is busy.
-const backupPatience = time.Minute
+// backupWriteTimeout is how long the reader of a backup may pause, as it does while its own disk is busy.
+const backupWriteTimeout = time.Minute
 
 // download writes the body of a long response, and extends the write deadline before each write.
 type download struct {
@@ -30,7 +30,7 @@ type download struct {
 
 func (d *download) Write(b []byte) (int, error) {
 	d.begun = true
-	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(backupPatience))
+	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(backupWriteTimeout))
 	return d.w.Write(b)
 }
 

@@ -56,7 +56,7 @@ func (m *Metrics) Value(v float64, labels ...string) {
 }
 
 // Flag adds a sample to the current family, with the value 1 if on is true, and 0 otherwise.
-func (m *Metrics) Flag(on bool, labels ...string) { m.Value(float64(b2i(on)), labels...) }
+func (m *Metrics) Flag(on bool, labels ...string) { m.Value(float64(boolToInt(on)), labels...) }
 
 // OneGauge writes a gauge with one sample and no labels.
 func (m *Metrics) OneGauge(name, help string, v float64) {
@@ -65,7 +65,7 @@ func (m *Metrics) OneGauge(name, help string, v float64) {
 }
 
 // OneFlag writes a gauge with the value 1 or 0 and no labels.
-func (m *Metrics) OneFlag(name, help string, on bool) { m.OneGauge(name, help, float64(b2i(on))) }
+func (m *Metrics) OneFlag(name, help string, on bool) { m.OneGauge(name, help, float64(boolToInt(on))) }
 
 // OneCounter writes a counter with one sample and no labels.
 func (m *Metrics) OneCounter(name, help string, v uint64) {
@@ -85,7 +85,7 @@ func (m *Metrics) String() string { return string(m.text) }
 
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-func b2i(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}

@@ -17,8 +17,8 @@ const (
 	maxSlow    = 2   // requests that copy a part of the cache, have a body of up to 8 MiB, or wait for other instances
 )
 
-// patience is how long a request waits for a free slot when the concurrency limit is reached.
-const patience = 5 * time.Second
+// slotTimeout is how long a request waits for a free slot when the concurrency limit is reached.
+const slotTimeout = 5 * time.Second
 
 // semaphore limits the number of concurrent requests of one kind.
 type semaphore struct {
@@ -35,7 +35,7 @@ func (p *semaphore) limit(h handler) handler {
 		select {
 		case p.taken <- struct{}{}: // a free slot is used even if the context has already ended
 		default:
-			ctx, cancel := context.WithTimeout(r.Context(), patience)
+			ctx, cancel := context.WithTimeout(r.Context(), slotTimeout)
 			defer cancel()
 			select {
 			case p.taken <- struct{}{}:

@@ -39,7 +39,7 @@ func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
 	defer s.mu.Unlock()
 
 	group := new(parcelGroup)
-	queue := s.behind[first.ID]
+	queue := s.queues[first.ID]
 	same := first.Step
 	for i := 1; i < len(queue) && !queue[i].canEnd(&first.Step); i++ {
 		st := &queue[i]

@@ -131,14 +131,14 @@ type certificate struct {
 	cert, key string
 	log       zerolog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	pair   *tls.Certificate
-	looked time.Time
-	failed error // result of the last read; the same error is logged only once
+	mu       sync.Mutex // guards the fields below
+	pair     *tls.Certificate
+	lastRead time.Time
+	failed   error // result of the last read; the same error is logged only once
 }
 
-// certificateEvery is the shortest time between two reads of the certificate's files.
-const certificateEvery = 10 * time.Second
+// certificateInterval is the shortest time between two reads of the certificate's files.
+const certificateInterval = 10 * time.Second
 
 func (c *certificate) load() error {
 	pair, err := smallfile.KeyPair(c.cert, c.key)
@@ -151,8 +151,8 @@ func (c *certificate) load() error {
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now := time.Now(); now.Sub(c.looked) >= certificateEvery {
-		c.looked = now
+	if now := time.Now(); now.Sub(c.lastRead) >= certificateInterval {
+		c.lastRead = now
 		last := c.failed
 		c.failed = c.load()
 		if c.failed != nil && fmt.Sprint(last) != c.failed.Error() {

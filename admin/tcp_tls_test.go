@@ -101,7 +101,7 @@ func TestTLS(t *testing.T) {
 	lookAgain := func() {
 		s.listener.cert.mu.Lock()
 		defer s.listener.cert.mu.Unlock()
-		s.listener.cert.looked = time.Time{}
+		s.listener.cert.lastRead = time.Time{}
 	}
 	lookAgain()
 	if resp, err := get(pool2, 0); err != nil || resp.StatusCode != 404 {
@@ -125,7 +125,7 @@ func TestCertificateIsTriedAgain(t *testing.T) {
 	k := &certificate{cert: cert, key: key, log: zerolog.New(&log)}
 	get := func() *tls.Certificate {
 		t.Helper()
-		k.looked = time.Time{}
+		k.lastRead = time.Time{}
 		pair, err := k.get(nil)
 		if err != nil || pair == nil {
 			t.Fatalf("no certificate: %v", err)
