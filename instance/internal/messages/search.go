@@ -51,7 +51,7 @@ func (s *deepSearch) finds(m *mirror.Message) bool {
 		return true
 	}
 	r := m.Record()
-	return s.findsEffect(&r) || r.EncodedStory != nil && s.findsAttempt(&r)
+	return s.findsEffect(&r) || (r.EncodedStory != nil && s.findsAttempt(&r))
 }
 
 func (s *deepSearch) findsEffect(r *ledger.Record) bool {

@@ -13,7 +13,8 @@ import (
 // be created. So it counts as a failure if a workflow has consumed messages before, and has no source at all now.
 func (s *Sweeper) readSources(a *API, now time.Time) {
 	s.sources = a.cfg.Ledger.Sources()
-	hasSource, consumed := map[string]bool{}, map[string]bool{}
+	hasSource := map[string]bool{}
+	consumed := map[string]bool{}
 	for _, source := range s.sources {
 		hasSource[source.Workflow] = hasSource[source.Workflow] || source.Mode != ledger.Absent
 	}
@@ -26,7 +27,8 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 		if !isKnown {
 			has = a.hasConsumed(name)
 		}
-		if consumed[name] = has; has {
+		consumed[name] = has
+		if has {
 			s.sources[i].Mode = ledger.Failed
 			s.sources[i].Error += ", or was deleted: the workflow has consumed messages before"
 		}

@@ -47,7 +47,8 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 			if m.OverruledCancel != 0 {
 				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: timeOf(m.OverruledCancel)})
 			}
-			end.Type, end.Time = admin.MessageDone, changed
+			end.Type = admin.MessageDone
+			end.Time = changed
 		case a.Error != "":
 			end.Type, end.Time, end.Error = admin.MessageFailed, timeOf(a.Ended), a.Error
 		}

@@ -92,7 +92,8 @@ func (s *summary) estimate(f *filter, now int64) estimate {
 	e := estimate{exact: f.Search == "" && !readsMessages, newest: math.MinInt64}
 	minAge, maxAge := f.OlderMs, cmp.Or(f.NewerMs, math.MaxInt64)
 	for _, g := range s.groups {
-		least, most := max(0, now-g.newest), max(0, now-g.oldest) // the ages of the group
+		least := max(0, now-g.newest)
+		most := max(0, now-g.oldest) // the ages of the group
 		switch {
 		case cmp.Or(f.Workflow, g.workflow) != g.workflow, cmp.Or(f.State, g.state) != g.state:
 		case f.onlyRepeated && !g.mayRepeat, f.onlyUnfinished && !g.mayBeUnfinished, f.onlyInDoubt && !g.mayBeInDoubt:

@@ -19,7 +19,8 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 		return nil, stuck.Verdict{}
 	}
 	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
-	known.Age, known.Diverged = e.Age+a.ahead, e.Orphan != nil
+	known.Age = e.Age + a.ahead
+	known.Diverged = e.Orphan != nil
 	if e.InFlight {
 		known.Age = known.Rest()
 	}

@@ -80,7 +80,8 @@ func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration) {
 	}
 	// A request that gives up must leave its count to the next one, or a slow machine would count without a rest.
 	c.counts = a.countAll(context.WithoutCancel(ctx))
-	c.at, c.rest = time.Now(), 0
+	c.at = time.Now()
+	c.rest = 0
 	for _, named := range a.cfg.Cache.Status().Caches {
 		if named.Spec.Name == cache.DefaultName {
 			c.rest = time.Duration(named.Entries) * restPerEntry
