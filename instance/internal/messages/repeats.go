@@ -24,8 +24,8 @@ func (a *API) setbacks(m *mirror.Message) []runs.Event {
 	return nil
 }
 
-// repeated returns the names of the steps that may have had their effect twice. The hooks store them with the message.
-// For a run they follow from its journal.
+// repeated returns the names of the steps that may have had their effect twice. The hooks store these names with the
+// message. For a run they are derived from its journal.
 func repeated(m *mirror.Message, journal []runs.Event) []string {
 	if journal == nil {
 		return m.Repeated
@@ -48,6 +48,7 @@ func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	seen := tries{tried: map[string]bool{}}
 	for _, e := range events {
 		if seen.repeats(&e) {
@@ -65,14 +66,15 @@ func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
 // stepName returns the NAME of NAME#n.
 func stepName(slot string) string { return slot[:max(0, strings.LastIndexByte(slot, '#'))] }
 
-// tries follows the journal of a run. It finds the steps that begin again after an error, or after an attempt has ended
-// without their outcome. The start of a step is stored late, so the first step after an interruption counts too.
+// tries follows the journal of a run, and finds the steps that begin again after an error, or after an attempt that has
+// ended without their outcome. The start of a step is stored late, so the first step after an interruption counts as
+// repeated too.
 type tries struct {
 	tried       map[string]bool
 	interrupted bool
 }
 
-// repeats takes the next event, and reports whether it ends a repetition of its step.
+// repeats processes the next event, and reports whether it ends a repetition of its step.
 func (t *tries) repeats(e *runs.Event) bool {
 	switch {
 	case e.Type == runs.EventInterrupted:
@@ -92,10 +94,11 @@ func (t *tries) begins(slot string) bool {
 		t.interrupted = t.interrupted && flowapi.PathOf(slot) != ""
 		return false
 	}
+
 	again := t.tried[slot] || t.interrupted
 	t.tried[slot], t.interrupted = true, false
 	return again
 }
 
-// isLibraryStep reports whether a step is one of the library, such as a sleep, and so has no effect.
+// isLibraryStep reports whether a step belongs to the library, as a sleep does. Such a step has no effect.
 func isLibraryStep(slot string) bool { return strings.HasPrefix(slot, "(") }

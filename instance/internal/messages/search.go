@@ -14,11 +14,11 @@ import (
 
 // deepSearch finds the messages that [admin.MessageQuery.Deep] adds.
 type deepSearch struct {
-	// text is in lower case.
+	// text is the search text in lower case.
 	text string
-	// request is how the id of a request with this key begins, in lower case.
+	// request is the prefix of the id of an HTTP request whose idempotency key is the search text, in lower case.
 	request string
-	// run is the key of the run to which a step with this key would belong, or is empty.
+	// run is the key of the run that would own a step whose idempotency key is the search text. It may be empty.
 	run string
 	// isEffectKey says that text has the form of [ledger.Key].
 	isEffectKey bool
@@ -40,7 +40,8 @@ func (a *API) newDeepSearch(text string) *deepSearch {
 
 func (s *deepSearch) isIn(text string) bool { return strings.Contains(strings.ToLower(text), s.text) }
 
-// finds reports whether a message has the key or the error. It never looks at a result.
+// finds reports whether the search text is an idempotency key of the message, or a part of one of its errors. It never
+// searches results.
 func (s *deepSearch) finds(m *mirror.Message) bool {
 	switch {
 	case m.Flow():
@@ -50,6 +51,7 @@ func (s *deepSearch) finds(m *mirror.Message) bool {
 	case strings.HasPrefix(strings.ToLower(m.ID), s.request):
 		return true
 	}
+
 	r := m.Record()
 	return s.findsEffect(&r) || (r.EncodedStory != nil && s.findsAttempt(&r))
 }

@@ -9,8 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// readSources takes the reports of the consumers. A new process cannot tell a deleted topic from one that is still to
-// be created. So it counts as a failure if a workflow has consumed messages before, and has no source at all now.
+// readSources reads the reports of the consumers. A new process cannot distinguish a deleted topic from one that has
+// yet to be created. So a missing source counts as a failure if its workflow has consumed messages before, and has no
+// other source now.
 func (s *Sweeper) readSources(a *API, now time.Time) {
 	s.sources = a.cfg.Ledger.Sources()
 	hasSource := map[string]bool{}
@@ -18,15 +19,18 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 	for _, source := range s.sources {
 		hasSource[source.Workflow] = hasSource[source.Workflow] || source.Mode != ledger.Absent
 	}
+
 	for i, source := range s.sources {
 		name := source.Workflow
 		if _, isSeen := consumed[name]; isSeen || hasSource[name] || now.Sub(source.Since) < stuck.StallTime {
 			continue
 		}
+
 		has, isKnown := s.consumed[name]
 		if !isKnown {
 			has = a.hasConsumed(name)
 		}
+
 		consumed[name] = has
 		if has {
 			s.sources[i].Mode = ledger.Failed
@@ -36,7 +40,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 	s.consumed = consumed
 }
 
-// hasConsumed reports whether the cache has a message of the workflow that is no request of HTTP.
+// hasConsumed reports whether the cache has a delivery of the workflow that is not an HTTP request.
 func (a *API) hasConsumed(workflow string) (found bool) {
 	a.named.Walk("", func(e *cache.Entry) bool {
 		if m, err := mirror.Unmarshal(e.Value); err == nil && m.Workflow == workflow {

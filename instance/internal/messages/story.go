@@ -15,7 +15,7 @@ const eventMissing = "missing"
 // droppedLabel explains why a story lacks attempts or errors.
 const droppedLabel = "details were dropped to save memory; raise failover.cache.max.bytes to keep them"
 
-// actTypes has the type of event for each outcome of an act.
+// actTypes has the type of event for each outcome of a [ledger.Act].
 var actTypes = map[string]string{
 	"":               runs.EventInDoubt,
 	ledger.Completed: runs.EventCompleted,
@@ -39,6 +39,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		before = a.Number
 		isLast := a.Number == m.Attempts
 		all = appendAttempt(all, &a, isLast && m.IsUnderWay())
+
 		end := admin.MessageEvent{Type: runs.EventInterrupted, Attempt: a.Number, Instance: a.Instance}
 		switch {
 		case isLast && m.Runs:
@@ -54,6 +55,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		}
 		all = append(all, end)
 	}
+
 	switch {
 	case m.State == ledger.StateCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
@@ -70,6 +72,7 @@ func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []a
 	if a.Omitted > 0 { // there may be more, because a message that is done keeps only some of its effects
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: "some steps are missing"})
 	}
+
 	for _, act := range a.Acts {
 		row := admin.MessageEvent{
 			Type:     actTypes[act.Outcome],

@@ -11,9 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// A list has the number of all matches, and the messages that were changed last. Both would need the whole cache. So
-// each block of the cache has a summary, which is made when a request needs it, and again only after the block has
-// changed. Writers pay nothing for that.
+// A list contains the number of all matches, and the messages that were changed last. Both would require reading the
+// whole cache. To avoid that, each block of the cache has a summary. It is computed when a request needs it, and again
+// only after the block has changed, so it costs writers nothing.
 
 // summaries has the summary of each block.
 type summaries struct {
@@ -23,15 +23,15 @@ type summaries struct {
 
 // summary describes the messages of one block. It is replaced, and never changed.
 type summary struct {
-	version uint64 // of the block
+	version uint64 // the version of the block
 	groups  []group
 }
 
-// group counts the messages of a block that no filter for a workflow or a state tells apart.
+// group counts the messages of a block that have the same traits.
 type group struct {
 	traits
 	count          int
-	oldest, newest int64 // of their last changes
+	oldest, newest int64 // the earliest and the latest time of their last changes
 }
 
 type traits struct {
@@ -45,12 +45,13 @@ func traitsOf(e *cache.Entry, m *mirror.Message) traits {
 	return traits{m.Workflow, stateOf(m), m.Flow(), e.InFlight, mayRepeat(m), mayBeUnfinished(e, m), mayBeInDoubt(m)}
 }
 
-// summarise returns the blocks of the cache and their summaries. Those are incomplete if ctx has ended, and the next
-// call goes on with the work.
+// summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
+// next call continues the work.
 func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	s := &a.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	blocks := a.named.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
@@ -60,6 +61,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 			blocks.Walk(i, nil, all[i].add)
 		}
 	}
+
 	s.blocks = all
 	return blocks, all
 }
@@ -69,11 +71,13 @@ func (s *summary) add(e *cache.Entry) {
 	if !ok {
 		return
 	}
+
 	t := traitsOf(e, &m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
 	if i < 0 {
 		i, s.groups = len(s.groups), append(s.groups, group{traits: t, oldest: m.Updated, newest: m.Updated})
 	}
+
 	g := &s.groups[i]
 	g.count, g.oldest, g.newest = g.count+1, min(g.oldest, m.Updated), max(g.newest, m.Updated)
 }
@@ -81,9 +85,9 @@ func (s *summary) add(e *cache.Entry) {
 // estimate is what a summary says about the messages that a filter selects.
 type estimate struct {
 	block  int
-	count  int   // at most so many match
-	exact  bool  // exactly so many match
-	newest int64 // none was changed later
+	count  int   // the greatest number of messages that can match
+	exact  bool  // whether exactly that many match
+	newest int64 // no matching message was changed later than this
 }
 
 // estimate applies a filter that is not restricted to the messages in flight.

@@ -18,6 +18,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	if m.Flow() {
 		return nil, stuck.Verdict{}
 	}
+
 	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
 	known.Age = e.Age + a.ahead
 	known.Diverged = e.Orphan != nil
@@ -36,6 +37,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
 	}
+
 	if e.InFlight && !known.Runs && !known.Delivered {
 		known.InDoubt = a.isInDoubt(e)
 	}
@@ -50,9 +52,10 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
 		versions = append(versions, a.named.OrphansOf(e.Key)...)
 	}
+
 	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
 		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
-		entry.Parcels = nil // those that were still due are no doubt
+		entry.Parcels = nil // a parcel that has not begun is not in doubt
 		entry.Advise(false)
 		entry.DoubtBefore(a.cfg.TrustedSince())
 		return entry.Todo == admin.TodoCheck
@@ -62,6 +65,7 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 // LooseEnds returns the findings about the deliveries with a loose end. Their records may have been evicted.
 func (a *API) LooseEnds() stuck.Findings {
 	report, now := stuck.Report{}, a.now()
+
 	for _, e := range a.cfg.Ledger.LooseEnds() {
 		var m stuck.Message
 		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Loose, now.Sub(e.At)

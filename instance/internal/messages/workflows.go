@@ -13,15 +13,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// restPerEntry is for how long a count is reused. It is about 100 times what reading a run in flight takes.
+// restPerEntry is for how long a count is reused, for each entry in the cache. It is about 100 times the time that
+// reading one run in flight takes.
 const restPerEntry = 600 * time.Microsecond
 
-// census has the last count of all runs. Counting reads all runs in flight, so those who poll share one.
+// census has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.
 type census struct {
 	mu     sync.Mutex // guards the fields below, and lets one request count at a time
 	counts tally      // never changed once it is stored
 	at     time.Time
-	rest   time.Duration // for how long they are reused
+	rest   time.Duration // for how long counts is reused
 }
 
 // tally has the numbers of messages by workflow, and then by state and phase.
@@ -33,6 +34,7 @@ func (t tally) add(of traits, word string, n int) {
 	if of.run {
 		counts = t.runs
 	}
+
 	if of.workflow == "" || word == "" {
 		return
 	}
@@ -49,6 +51,7 @@ func (a *API) countAll(ctx context.Context) tally {
 	for _, name := range a.cfg.Runs.Scheduled() {
 		t.runs[name] = map[string]int{}
 	}
+
 	_, all := a.summarise(ctx)
 	for _, s := range all {
 		for _, g := range s.groups {
@@ -57,6 +60,7 @@ func (a *API) countAll(ctx context.Context) tally {
 			}
 		}
 	}
+
 	a.named.WalkInFlight("", func(e *cache.Entry) bool {
 		if m, ok := decode(e); ok {
 			of := traitsOf(e, &m)
@@ -78,9 +82,12 @@ func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration) {
 	if age := time.Since(c.at); reuse && age < c.rest {
 		return c.counts, age
 	}
-	// A request that gives up must leave its count to the next one, or a slow machine would count without a rest.
+
+	// The count is completed even if the request is cancelled, so that the next request can reuse it. Otherwise a slow
+	// machine would never stop counting.
 	c.counts = a.countAll(context.WithoutCancel(ctx))
 	c.at = time.Now()
+
 	c.rest = 0
 	for _, named := range a.cfg.Cache.Status().Caches {
 		if named.Spec.Name == cache.DefaultName {
@@ -95,10 +102,12 @@ func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, er
 	l := admin.WorkflowList{Workflows: []admin.WorkflowSummary{}, MessageSource: a.source(ctx)}
 	counts, age := a.count(ctx, reuse)
 	l.AgeMs = age.Milliseconds()
+
 	defined := a.cfg.Runs.Defined()
 	names := slices.AppendSeq(slices.Collect(maps.Keys(counts.runs)), maps.Keys(defined))
 	names = slices.AppendSeq(names, maps.Keys(counts.hooks))
 	slices.Sort(names)
+
 	for _, name := range slices.Compact(names) {
 		due := a.cfg.Runs.DueOf(name)
 		w := admin.WorkflowSummary{
@@ -110,6 +119,7 @@ func (a *API) Workflows(ctx context.Context, reuse bool) (admin.WorkflowList, er
 			NoProgram: defined != nil && !defined[name] && counts.runs[name] != nil,
 		}
 		w.ScheduleWarning = flowapi.Workflow{Cron: due.Cron}.ScheduleWarning()
+
 		for _, word := range slices.Concat(flowapi.States(), flowapi.Phases()) {
 			w.Counts[word] = counts.runs[name][word]
 		}
