@@ -81,7 +81,8 @@ func (t *tries) repeats(e *runs.Event) bool {
 		t.interrupted = true
 	case e.Type == runs.EventInDoubt && !t.tried[e.Step]:
 		t.tried[e.Step] = true
-	case e.Step == "", e.Error == flowapi.CancelledText: // a cancel is raised in place of the step
+	case e.Step == "", e.Error == flowapi.CancelledText:
+		return false // a cancel is raised in place of the step
 	case e.Type == runs.EventCompleted, e.Type == runs.EventError, e.Type == runs.EventInDoubt:
 		return t.begins(e.Step)
 	}
@@ -96,7 +97,8 @@ func (t *tries) begins(slot string) bool {
 	}
 
 	again := t.tried[slot] || t.interrupted
-	t.tried[slot], t.interrupted = true, false
+	t.tried[slot] = true
+	t.interrupted = false
 	return again
 }
 

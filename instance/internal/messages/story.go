@@ -51,7 +51,9 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 			end.Type = admin.MessageDone
 			end.Time = changed
 		case a.Error != "":
-			end.Type, end.Time, end.Error = admin.MessageFailed, timeOf(a.Ended), a.Error
+			end.Type = admin.MessageFailed
+			end.Time = timeOf(a.Ended)
+			end.Error = a.Error
 		}
 		all = append(all, end)
 	}

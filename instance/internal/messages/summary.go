@@ -34,6 +34,7 @@ type group struct {
 	oldest, newest int64 // the earliest and the latest time of their last changes
 }
 
+// traits are the properties of a message by which a filter can skip it without reading it.
 type traits struct {
 	workflow, state          string
 	run, inFlight, mayRepeat bool
@@ -42,7 +43,15 @@ type traits struct {
 }
 
 func traitsOf(e *cache.Entry, m *mirror.Message) traits {
-	return traits{m.Workflow, stateOf(m), m.Flow(), e.InFlight, mayRepeat(m), mayBeUnfinished(e, m), mayBeInDoubt(m)}
+	return traits{
+		workflow:        m.Workflow,
+		state:           stateOf(m),
+		run:             m.Flow(),
+		inFlight:        e.InFlight,
+		mayRepeat:       mayRepeat(m),
+		mayBeUnfinished: mayBeUnfinished(e, m),
+		mayBeInDoubt:    mayBeInDoubt(m),
+	}
 }
 
 // summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
@@ -75,11 +84,14 @@ func (s *summary) add(e *cache.Entry) {
 	t := traitsOf(e, &m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
 	if i < 0 {
-		i, s.groups = len(s.groups), append(s.groups, group{traits: t, oldest: m.Updated, newest: m.Updated})
+		i = len(s.groups)
+		s.groups = append(s.groups, group{traits: t, oldest: m.Updated, newest: m.Updated})
 	}
 
 	g := &s.groups[i]
-	g.count, g.oldest, g.newest = g.count+1, min(g.oldest, m.Updated), max(g.newest, m.Updated)
+	g.count++
+	g.oldest = min(g.oldest, m.Updated)
+	g.newest = max(g.newest, m.Updated)
 }
 
 // estimate is what a summary says about the messages that a filter selects.
@@ -94,18 +106,30 @@ type estimate struct {
 func (s *summary) estimate(f *filter, now int64) estimate {
 	readsMessages := f.onlyRepeated || f.onlyUnfinished || f.onlyInDoubt
 	e := estimate{exact: f.Search == "" && !readsMessages, newest: math.MinInt64}
-	minAge, maxAge := f.OlderMs, cmp.Or(f.NewerMs, math.MaxInt64)
+	minAge := f.OlderMs
+	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
+
 	for _, g := range s.groups {
-		least := max(0, now-g.newest)
-		most := max(0, now-g.oldest) // the ages of the group
-		switch {
-		case cmp.Or(f.Workflow, g.workflow) != g.workflow, cmp.Or(f.State, g.state) != g.state:
-		case f.onlyRepeated && !g.mayRepeat, f.onlyUnfinished && !g.mayBeUnfinished, f.onlyInDoubt && !g.mayBeInDoubt:
-		case most < minAge, least > maxAge:
-		default:
-			e.count, e.newest = e.count+g.count, max(e.newest, g.newest)
-			e.exact = e.exact && least >= minAge && most <= maxAge
+		leastAge := max(0, now-g.newest)
+		greatestAge := max(0, now-g.oldest)
+		if !f.admits(&g.traits) || greatestAge < minAge || leastAge > maxAge {
+			continue
 		}
+
+		e.count += g.count
+		e.newest = max(e.newest, g.newest)
+		e.exact = e.exact && leastAge >= minAge && greatestAge <= maxAge
 	}
 	return e
+}
+
+// admits reports whether the filter may select a message with these traits.
+func (f *filter) admits(t *traits) bool {
+	switch {
+	case f.Workflow != "" && f.Workflow != t.workflow, f.State != "" && f.State != t.state:
+		return false
+	case f.onlyRepeated && !t.mayRepeat, f.onlyUnfinished && !t.mayBeUnfinished, f.onlyInDoubt && !t.mayBeInDoubt:
+		return false
+	}
+	return true
 }

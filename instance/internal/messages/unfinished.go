@@ -26,14 +26,12 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 		known.Age = known.Rest()
 	}
 
-	switch {
-	case !e.InFlight:
-	case a.cfg.Runs.Leads():
+	if e.InFlight && a.cfg.Runs.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
 		if known.Delivered && known.IsConsumed() && !known.Runs {
 			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
 		}
-	default: // a slave knows only whether the last attempt began in the present term
+	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
 		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
 	}
@@ -64,11 +62,15 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 
 // LooseEnds returns the findings about the deliveries with a loose end. Their records may have been evicted.
 func (a *API) LooseEnds() stuck.Findings {
-	report, now := stuck.Report{}, a.now()
+	report := stuck.Report{}
+	now := a.now()
 
 	for _, e := range a.cfg.Ledger.LooseEnds() {
 		var m stuck.Message
-		m.Key, m.Workflow, m.Loose, m.Age = e.Key, e.Workflow, e.Loose, now.Sub(e.At)
+		m.Key = e.Key
+		m.Workflow = e.Workflow
+		m.Loose = e.Loose
+		m.Age = now.Sub(e.At)
 		for _, t := range stuck.Classify(&m, now).Troubles {
 			t.Loose = e
 			t.Doubt = e.Doubt
