@@ -221,7 +221,7 @@ func TestOpenSteps(t *testing.T) {
 	c.put("m-2", message(t, mirror.Message{ID: "m-2", Workflow: "orders", Step: "orders", State: mirror.InFlight, Attempts: 1}), true)
 	var p CachePage
 	if err := json.Unmarshal(askCache(c, "GET", "/v1/in-flight", "").Body.Bytes(), &p); err != nil || len(p.Entries) != 2 {
-		t.Fatal(p, err)
+		t.Fatalf("page = %+v, error = %v, want 2 entries", p, err)
 	}
 	e := p.Entries[0]
 	if want := []OpenStep{{"publish", StepProducer, 1}, {"publish", StepProducer, 2}, {"enrich", StepService, 2}}; !slices.Equal(e.Open, want) {
@@ -336,7 +336,7 @@ func TestCacheWriteFails(t *testing.T) {
 			w := askCache(c, method, "/v1/cache/FAILOVER_CACHE/k", "v")
 			var p Problem
 			if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || w.Code != tt.code || p.Kind != tt.kind || !strings.Contains(p.Detail, "master is b") {
-				t.Errorf("%s, %s: %d %s", method, tt.kind, w.Code, w.Body)
+				t.Errorf("%s: got %d %s, want %d %s, naming the master", method, w.Code, w.Body, tt.code, tt.kind)
 			}
 		}
 	}
@@ -353,7 +353,7 @@ func TestOddKeys(t *testing.T) {
 	keys := []string{"a/b", "a%2Fb", "//", "/", ".", "..", "../x", "a b+c", "?x=1#y", "é", "\x00", "\n", "\xff\xfe", "%", "\"", "watch", strings.Repeat("\x01", 1<<10)}
 	for i, key := range keys {
 		if w := askCache(c, "PUT", entryPath(DefaultCache, key), fmt.Sprint(i)); w.Code != 200 {
-			t.Fatalf("%q: %d %s", key, w.Code, w.Body)
+			t.Fatalf("PUT %q: got %d %s, want 200", key, w.Code, w.Body)
 		}
 	}
 	if len(c.entries) != len(keys) {
@@ -363,7 +363,7 @@ func TestOddKeys(t *testing.T) {
 		w := askCache(c, "GET", entryPath(DefaultCache, key), "")
 		var got CacheItem
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
-			t.Fatalf("%q: %v: %s", key, err, w.Body)
+			t.Fatalf("GET %q: got %s, want an entry: %v", key, w.Body, err)
 		}
 		if raw, err := got.RawKey(); err != nil || raw != key || got.Value != fmt.Sprint(i) {
 			t.Errorf("%q came back as %q with %q, %v", key, raw, got.Value, err)

@@ -21,7 +21,7 @@ func TestDashboard(t *testing.T) {
 				t.Errorf("remote %v: %s: %d, %s, %d bytes", remote, path, resp.StatusCode, resp.Header.Get("Content-Type"), len(body))
 			}
 			if got := resp.Header.Values("Content-Security-Policy"); !slices.Equal(got, []string{dashboardPolicy}) {
-				t.Errorf("%s: %q", path, got)
+				t.Errorf("%s: Content-Security-Policy = %q, want %q", path, got, dashboardPolicy)
 			}
 			for name, want := range map[string]string{"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "X-Frame-Options": "DENY", "Cache-Control": "no-store"} {
 				if got := resp.Header.Get(name); got != want {
@@ -109,6 +109,6 @@ func TestDashboardOnTheSocket(t *testing.T) {
 	w := httptest.NewRecorder()
 	newAPI(Config{Node: newFakeNode()}, nil).ServeHTTP(w, httptest.NewRequest("HEAD", "/", nil))
 	if w.Code != http.StatusOK || w.Header().Get("Content-Security-Policy") != dashboardPolicy {
-		t.Errorf("%d, %v", w.Code, w.Header())
+		t.Errorf("HEAD /: got %d with %v, want 200 with the policy of the dashboard", w.Code, w.Header())
 	}
 }

@@ -19,7 +19,7 @@ func TestPublicHistoryNamesNoMessages(t *testing.T) {
 	} {
 		_, text := serveTCP(t, Config{}, TCP{Token: token}, tt.remote, nil).do("GET", "/v1/history", "", tt.headers...)
 		if !strings.Contains(text, `"inFlight":1`) || strings.Contains(text, "order-17") != tt.named {
-			t.Errorf("%s: %s", tt.name, text)
+			t.Errorf("%s: history = %s, want 1 message in flight (with its id: %t)", tt.name, text, tt.named)
 		}
 	}
 	for _, owner := range []bool{true, false} {

@@ -16,7 +16,7 @@ func TestMetricsText(t *testing.T) {
 	m.Value(1e21, "of", "ä")
 	m.Value(12345678, "of", "c")
 	if n, err := m.Write([]byte("more 1\n")); n != 7 || err != nil {
-		t.Error(n, err)
+		t.Errorf("Write = %d, %v, want 7, nil", n, err)
 	}
 	const want = `# HELP interlok_ha_up Is it \\ up?\nReally
 # TYPE interlok_ha_up gauge

@@ -81,7 +81,7 @@ func TestStreamsLeaveRoom(t *testing.T) {
 		}
 		for method, path := range map[string]string{"GET": "/readyz", "POST": "/v1/drain"} {
 			if resp, err := dial().ask(method, path, ""); err != nil || resp.StatusCode != 200 {
-				t.Errorf("%s %s: %v, %v", method, path, resp, err)
+				t.Errorf("%s %s: got %v, %v, want 200", method, path, resp, err)
 			}
 		}
 		// Who goes makes room for one who waits.
@@ -220,7 +220,7 @@ func TestCutOffByTheEnd(t *testing.T) {
 	w := httptest.NewRecorder()
 	newAPI(Config{Node: node}, nil).ServeHTTP(w, httptest.NewRequestWithContext(ctx, "POST", "/v1/drain", nil))
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "stopping") {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s, want 503 because the instance is stopping", w.Code, w.Body)
 	}
 }
 

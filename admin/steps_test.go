@@ -195,7 +195,7 @@ func TestStepsRoute(t *testing.T) {
 		"/v1/steps?timeoutMs=no": "a number from 1",
 	} {
 		if w := postSteps(&fakeSteps{}, path, oneStep); w.Code != 400 || !strings.Contains(w.Body.String(), says) {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf("%s: got %d %s, want 400 with %q", path, w.Code, w.Body, says)
 		}
 	}
 	slow := strings.Replace(oneStep, "validate", "slow", 1)
@@ -221,7 +221,7 @@ func TestClientReport(t *testing.T) {
 	publish := Step{ID: "m", Kind: StepProducer, Step: "p", Phase: StepStarted, Fence: true}
 	a, err := c.Report(t.Context(), time.Second, begun, plain, publish)
 	if err != nil || a.Taken != 3 || a.Fence == nil || *a.Fence != *f.fence {
-		t.Fatalf("%+v, %v", a, err)
+		t.Fatalf("Report = %+v, %v, want 3 steps taken and the fence %+v", a, err, *f.fence)
 	}
 	for i, want := range []string{"\xff\x00", "text", ""} {
 		if p, err := f.taken[i].RawPayload(); err != nil || string(p) != want {
@@ -232,7 +232,7 @@ func TestClientReport(t *testing.T) {
 	a, err = c.Report(t.Context(), 0, begun, publish, begun)
 	e, _ := errors.AsType[*Error](err)
 	if a.Taken != 1 || e == nil || e.Kind != KindBusy || e.Taken != 1 || e.Mend != "wait" {
-		t.Errorf("%+v, %#v", a, err)
+		t.Errorf("Report = %+v, %#v, want 1 step taken, and KindBusy with the remedy", a, err)
 	}
 	before := len(f.taken)
 	if _, err := c.Report(t.Context(), 0, Step{ID: "\xff", Kind: StepService, Step: "s", Phase: StepStarted}); KindOf(err) != KindUsage || len(f.taken) != before {
@@ -251,7 +251,7 @@ func FuzzSteps(f *testing.F) {
 		steps, err := parseSteps(b)
 		if err != nil {
 			if KindOf(err) != KindUsage && KindOf(err) != KindTooLarge {
-				t.Fatalf("%v", err)
+				t.Fatalf("error = %v, want KindUsage or KindTooLarge", err)
 			}
 			return
 		}
@@ -266,7 +266,7 @@ func FuzzSteps(f *testing.F) {
 		}
 		second, err := parseSteps(again)
 		if err != nil || len(second) != len(steps) || len(steps) > 0 && !reflect.DeepEqual(steps, second) {
-			t.Fatalf("%q: %v, %v", again, second, err)
+			t.Fatalf("parseSteps(%q) = %v, %v, want %v", again, second, err, steps)
 		}
 	})
 }

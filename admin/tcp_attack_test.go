@@ -85,7 +85,7 @@ func TestProbeWithoutHost(t *testing.T) {
 	c := s.dial()
 	fmt.Fprint(c, "OPTIONS /master HTTP/1.0\r\n\r\n")
 	if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 200 {
-		t.Errorf("%v, %v", resp, err)
+		t.Errorf("OPTIONS /master: got %v, %v, want 200", resp, err)
 	}
 }
 

@@ -221,7 +221,7 @@ func TestWhoMayWhat(t *testing.T) {
 			check("DELETE", "/v1/cache/FAILOVER_CACHE/k", tt.put)
 			for _, method := range []string{"PUT", "PATCH", "DELETE", "CONNECT", "TRACE", "BREW"} {
 				if resp, text := s.do(method, "/v1/drain", "", tt.headers...); resp.StatusCode < 400 {
-					t.Errorf("%s: %d %s", method, resp.StatusCode, text)
+					t.Errorf("%s: got %d %s, want an error status", method, resp.StatusCode, text)
 				}
 			}
 		})
@@ -250,7 +250,7 @@ func TestEventsNeedTokenFromOutside(t *testing.T) {
 		if tt.want == 200 {
 			line, err := bufio.NewReader(resp.Body).ReadString('\n')
 			if err != nil || !strings.Contains(line, `"state"`) {
-				t.Errorf("%q, %v", line, err)
+				t.Errorf("first line = %q, %v, want one with a state", line, err)
 			}
 		}
 		c.Close()
@@ -288,7 +288,7 @@ func TestWrongTokens(t *testing.T) {
 			first = got
 		}
 		if resp.StatusCode != 401 || got != first || strings.Contains(body, token) {
-			t.Errorf("%.80q: %s", headers, got)
+			t.Errorf("%.80q: got %s, want 401 without the token, as in %s", headers, got, first)
 		}
 	}
 	if got := node.ordered(); got != nil {

@@ -187,7 +187,7 @@ func TestDoorErrors(t *testing.T) {
 		err = s.Run(t.Context())
 		e, ok := errors.AsType[*Error](err)
 		if !ok || e.Kind != KindBadListen || !strings.Contains(e.Detail, tt.says) || !strings.Contains(e.Mend, tt.fix) {
-			t.Errorf("%+v: %v", tt.tcp, err)
+			t.Errorf("%+v: error = %v, want KindBadListen with %q and the remedy %q", tt.tcp, err, tt.says, tt.fix)
 		}
 		if _, err := os.Lstat(s.cfg.SocketPath); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%+v: the socket is left behind", tt.tcp)
@@ -196,7 +196,7 @@ func TestDoorErrors(t *testing.T) {
 	for _, tcp := range []TCP{{Listen: "0.0.0.0:0"}, {Listen: "0.0.0.0:0", Token: token, Insecure: true}, {Listen: "localhost:0", Token: token}} {
 		d, err := listenTCP(tcp, zerolog.Nop())
 		if err != nil {
-			t.Errorf("%+v: %v", tcp, err)
+			t.Errorf("%+v: error = %v, want none", tcp, err)
 			continue
 		}
 		if d.loopback != (tcp.Listen == "localhost:0") {

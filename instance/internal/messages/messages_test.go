@@ -195,11 +195,11 @@ func TestRunIsGivenUpRetriedAndCancelled(t *testing.T) {
 	const first = `| 0 started  null| 1 attempt| 1 completed charge#1 "ref"`
 	m.expect(of.ID, "given-up retry"+first+"| 1 in-doubt ship#1| 1 given-up  no")
 	if got, err := m.Retry(t.Context(), of); got.State != admin.MessageRunning {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("Retry = %+v, %v, want the state running", got, err)
 	}
 	m.step(<-tasks, "ship#1", flowapi.Report{})
 	if got, err := m.Cancel(t.Context(), of); got.State != admin.MessageCancelled {
-		t.Fatalf("%+v, %v", got, err)
+		t.Fatalf("Cancel = %+v, %v, want the state cancelled", got, err)
 	}
 	m.expect(of.ID, "cancelled "+first+"| 1 in-doubt ship#1| 1 given-up  no| 1 retried"+
 		"| 2 attempt| 2 in-doubt ship#1| 2 cancelled")

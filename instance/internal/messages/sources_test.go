@@ -176,7 +176,7 @@ func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 		program.Post(sent)
 		m.ahead = c.age
 		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
-			t.Errorf("%+v: %v", c, f)
+			t.Errorf("%+v: findings = %v, want no problem and %d pieces of advice", c, f, c.advice)
 		}
 	}
 }

@@ -96,6 +96,6 @@ func TestPrefixWorksWithAnInstanceThatLacksIt(t *testing.T) {
 	}
 	p, err := fetchAndFilter(admin.CacheQuery{Prefix: "b/", After: "b/1"}, 2, request)
 	if err != nil || len(p.Entries) != 2 || p.Entries[0].Key != "b/2" || p.Next != "b/3" {
-		t.Errorf("%+v, %v", p, err)
+		t.Errorf("page = %+v, error = %v, want 2 entries from b/2, and b/3 as Next", p, err)
 	}
 }

@@ -73,7 +73,7 @@ func TestShellGetsOnlyIDsThatItCannotMisread(t *testing.T) {
 		"show o-1 o":   ":4\n",
 	} {
 		if got, _ := runMessages(t, p, "table", strings.Fields("__complete "+args)...); got != want {
-			t.Errorf("%s: %q", args, got)
+			t.Errorf("%s: suggestions = %q, want %q", args, got, want)
 		}
 	}
 }
