@@ -118,6 +118,7 @@ message is binary, so use messages show ID to read or pipe its steps.`,
 		}
 		return in.printItem(cmd, item, payload, screen.CopyText(item.Copy))
 	})
+
 	fileCommand(cmd, func(f cacheFile) error {
 		item, s, err := f.get(cmd.Flags().Arg(0), orphan)
 		if err != nil {
@@ -126,6 +127,7 @@ message is binary, so use messages show ID to read or pipe its steps.`,
 		in.Note(s.Lost)
 		return in.printItem(cmd, item, payload, s.source)
 	})
+
 	cmd.Flags().BoolVar(&orphan, "orphan", false,
 		"show the orphan of KEY, an entry that only a former master had; the newest if there are several")
 	cmd.Flags().BoolVar(&payload, "payload", false, "write only the payload of a message to a file or a pipe")
@@ -245,6 +247,7 @@ a list of those that were removed.`,
 		}
 		return in.removeAll(name, keys, remove)
 	})
+
 	cmd.Flags().BoolVar(&orphan, "orphan", false,
 		"delete the orphans of KEY, which only former masters had, and keep the entry")
 	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
