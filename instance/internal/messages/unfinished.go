@@ -82,7 +82,7 @@ func (a *API) LooseEnds() stuck.Findings {
 
 // FindLooseEnds lets a new master find the loose ends and the doubts of earlier terms. No delivery waits for it.
 func (a *API) FindLooseEnds(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, readPatience)
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
 		a.cfg.Ledger.FindLooseEnds(a.looseKeys)

@@ -13,9 +13,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// restPerEntry is for how long a count is reused, for each entry in the cache. It is about 100 times the time that
+// reusePerEntry is for how long a count is reused, for each entry in the cache. It is about 100 times the time that
 // reading one run in flight takes.
-const restPerEntry = 600 * time.Microsecond
+const reusePerEntry = 600 * time.Microsecond
 
 // census has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.
 type census struct {
@@ -91,7 +91,7 @@ func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration) {
 	c.rest = 0
 	for _, named := range a.cfg.Cache.Status().Caches {
 		if named.Spec.Name == cache.DefaultName {
-			c.rest = time.Duration(named.Entries) * restPerEntry
+			c.rest = time.Duration(named.Entries) * reusePerEntry
 		}
 	}
 	return c.counts, 0
