@@ -93,18 +93,16 @@ func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
 	}
 }
 
-func TestSilentPeerIsNotAskedToTakeOver(t *testing.T) {
-	w, n, silent, _ := reigning(t, waitsForSuccessor)
+func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
+	w, n, silent, witness := reigning(t, waitsForSuccessor)
 	silent.live = false
+	witness.p.Flags &^= heartbeat.FlagCandidate
 	w.run(2 * down)
 
 	n.step(election.Handover{})
-	w.run(down)
-	n.last(heartbeat.KindPrepare)
-	for i, p := range n.sent {
-		if p.Kind == heartbeat.KindPrepare && slices.Contains(n.to[i], silent.addr) {
-			t.Fatal("the master has asked a silent peer to take over, want only the live one")
-		}
+	w.run(delay)
+	if countEvents(n, election.EventHandoverFails) != 1 {
+		t.Errorf("the events are %q, want that the hand-over has failed", n.eventTypes())
 	}
 }
 

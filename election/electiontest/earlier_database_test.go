@@ -82,10 +82,11 @@ func playStory(t *testing.T, seeds int, story string) {
 // TestRestoreChaos lets an old machine come and go beside a restored one. While both use one database there is no
 // second master (S1), whatever the network does. With two databases that holds while the machines hear each other.
 func TestRestoreChaos(t *testing.T) {
-	restarts := []string{"crash a/start a", "crash b/start b", "crash b/start b", "stop b/start b", "die b/start b"}
+	restarts := []string{"crash a/start a", "crash b/start b", "crash b/start b", "die b/start b"}
 	all := append([]string{
 		"cut a=b/heal", "cut a>b/heal", "cut b>a/heal", "net loss=0.3/net loss=0", "pause a 1s/", "pause b 2s/",
 		"store cut a/store ok", "store cut b/store ok", "store gone/store ok", "store full/store ok",
+		"stop b/start b",
 	}, restarts...)
 
 	for name, c := range map[string]struct {

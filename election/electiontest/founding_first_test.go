@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // TestFirstMasterIsMachineOfInit starts the machines of a new cluster in several orders, and at several intervals.
@@ -18,12 +20,13 @@ func TestFirstMasterIsMachineOfInit(t *testing.T) {
 		"a database": "store true",
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, pause := range pauses {
+			for _, pause := range effort.Every(3, pauses) {
 				for _, order := range []string{"abc", "acb", "bca"} {
 					for _, last := range []time.Duration{pause + time.Second, 2 * pause} {
-						playStory(t, 3, fmt.Sprintf("%s%s; 0s start %c; %v start %c; %v start %c; "+
-							"%v expect master a; %[8]v expect promotions 1",
-							settings, third, order[0], pause, order[1], last, order[2], last+20*time.Second))
+						starts := fmt.Sprintf("0s start %c; %v start %c; %v start %c; ",
+							order[0], pause, order[1], last, order[2])
+						outcome := fmt.Sprintf("%v expect master a; %[1]v expect promotions 1", last+20*time.Second)
+						playStory(t, effort.Count(1, 3), settings+third+"; "+starts+outcome)
 					}
 				}
 			}
