@@ -49,7 +49,8 @@ type sourceKey struct {
 }
 
 func (s *Session) noteSource(c *Call) error {
-	l, key := s.l, sourceKey{s, c.Delivery}
+	l := s.l
+	key := sourceKey{s, c.Delivery}
 	l.store.Lock()
 	defer l.store.Unlock()
 	delete(l.sources, key)

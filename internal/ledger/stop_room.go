@@ -17,7 +17,7 @@ type Meter interface{ Fill() Fill }
 
 // reaches reports whether the records or the bytes have reached the nth part of their limit.
 func (f Fill) reaches(n int) bool {
-	return f.MaxRecords > 0 && n*f.Records >= f.MaxRecords || int64(n)*f.Bytes >= f.MaxBytes
+	return (f.MaxRecords > 0 && n*f.Records >= f.MaxRecords) || int64(n)*f.Bytes >= f.MaxBytes
 }
 
 // refusalOverhead is about how many bytes the record of a refusal takes besides its id and the name of its workflow.
@@ -53,7 +53,8 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 	}
 	refused := room.workflows[r.Workflow]
 	if fill := meter.Fill(); fill.reaches(2) {
-		room.extra.MaxRecords, room.extra.MaxBytes = fill.MaxRecords, fill.MaxBytes
+		room.extra.MaxRecords = fill.MaxRecords
+		room.extra.MaxBytes = fill.MaxBytes
 		if refused != nil && room.extra.reaches(10) {
 			refused.unkept[maphash.String(keySeed, r.Key)] = struct{}{}
 			return false
