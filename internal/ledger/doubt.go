@@ -84,12 +84,12 @@ func (r *Record) Doubt(at time.Time) Doubt {
 	return d
 }
 
-// doubtList has the doubts about the messages that are not in flight. It begins anew with each term.
+// doubtList contains the doubts about the messages that are not in flight. It is reset with each term.
 type doubtList struct {
 	// mu guards the fields below. It is locked after the store.
 	mu     sync.Mutex
 	doubts map[string]Doubt
-	// searched says that the store was searched in this term, and overflowed that a doubt has found no room.
+	// searched says that the store was searched in this term. overflowed says that the list had no room for a doubt.
 	searched, overflowed bool
 }
 
@@ -139,8 +139,8 @@ func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
 	return l.doubts.overflowed
 }
 
-// FindDoubts lists the doubts among the records with these keys. It reads the keys once in a term. It only peeks, or
-// these records would outlast younger done ids.
+// FindDoubts lists the doubts among the records with these keys. It reads the keys once in a term. It uses Store.Peek,
+// because a Load would make these records outlast younger done ids.
 func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 	if !l.doubts.beginSearch() {
 		return

@@ -1,10 +1,11 @@
 package ledger
 
-// Failing returns the messages that have failed at least so often without an effect, and have not ended since. They
-// leave flight between their tries, so a search of the messages in flight misses them.
+// Failing returns the messages that have failed at least the given number of times without an effect, and have not
+// ended since. They are not in flight between their tries, so a search of the messages in flight misses them.
 func (l *Ledger) Failing(tries uint32) (all []Record) {
 	l.store.Lock()
 	defer l.store.Unlock()
+
 	seen := map[string]bool{}
 	for _, f := range l.room.failures {
 		if f.attempts < tries || seen[f.key] {
@@ -18,6 +19,6 @@ func (l *Ledger) Failing(tries uint32) (all []Record) {
 	return all
 }
 
-// IsConsumed reports whether the message comes from a whole consumer of a broker. The only other adapter that delivers
-// is that for HTTP, whose requests all have a fingerprint.
+// IsConsumed reports whether the message comes from the Consume function of a broker's adapter. The only other adapter
+// that delivers is the one for HTTP, whose requests all have a fingerprint.
 func (r *Record) IsConsumed() bool { return r.Source != "" && r.Fingerprint == "" }

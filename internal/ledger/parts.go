@@ -3,7 +3,7 @@ package ledger
 import "slices"
 
 // A handler may go on after the cluster has refused one of its inner deliveries. Its message then gets the loose end
-// Incomplete. This file keeps the names of those parts, and ends the loose end when all of them are done.
+// Incomplete. This file keeps the names of those parts, and removes the loose end when all of them are done.
 
 // maxPartBytes limits the names of a message's refused parts. A message with more of them lists none.
 const maxPartBytes = 4 << 10
@@ -60,7 +60,7 @@ func (r *reservation) partsAtEnd(end *Call) []Part {
 	return limitedParts(parts)
 }
 
-// SettleParts ends the listed loose ends whose refused parts are all done by now. It does not wait for the commit.
+// SettleParts removes the listed loose ends whose refused parts are all done by now. It does not wait for the commit.
 func (l *Ledger) SettleParts() {
 	for _, end := range l.LooseEnds() {
 		if len(end.Parts) > 0 {

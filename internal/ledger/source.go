@@ -19,7 +19,8 @@ const (
 	Reading = "reading"
 	// Waiting says that one of its topics does not exist, and that it has never read that one.
 	Waiting = "waiting"
-	// Absent says the same of its stream, or of all the topics that it names. An earlier master may have read them.
+	// Absent is like Waiting for the consumer's stream, or for all the topics that it names. An earlier master may have
+	// read them.
 	Absent = "absent"
 )
 
@@ -53,6 +54,7 @@ func (s *Session) noteSource(c *Call) error {
 	key := sourceKey{s, c.Delivery}
 	l.store.Lock()
 	defer l.store.Unlock()
+
 	delete(l.sources, key)
 	switch {
 	case c.Mode == Withdrawn:
@@ -62,6 +64,7 @@ func (s *Session) noteSource(c *Call) error {
 	case l.sources == nil:
 		l.sources = map[sourceKey]Source{}
 	}
+
 	l.sources[key] = Source{
 		Workflow:   c.Workflow,
 		Brokers:    c.Brokers,

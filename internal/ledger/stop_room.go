@@ -2,8 +2,9 @@ package ledger
 
 import "hash/maphash"
 
-// The record of a refused message can evict a done id, whose message would then run again. So a planned stop keeps such
-// records while the store is less than half full, and beyond that for a tenth of its limits. It counts the others.
+// The record of a refused message can evict a done id, whose message would then run again. So a planned stop stores
+// such records freely only while the store is less than half full. After that they may use a further tenth of its
+// limits, and the remaining refusals are only counted.
 
 // Fill says how full a store is.
 type Fill struct {
@@ -25,14 +26,14 @@ const refusalOverhead = 230
 
 // stopRoom accounts for the refusals of one planned stop.
 type stopRoom struct {
-	// extra has what was kept while the store was at least half full.
+	// extra counts the records that were stored while the store was at least half full.
 	extra     Fill
 	workflows map[string]*refusedMessages
 }
 
 // refusedMessages describes the refusals of one workflow.
 type refusedMessages struct {
-	// lastKept is the key of the record that will have the count.
+	// lastKept is the key of the record in which SaveUnkept will store the count.
 	lastKept string
 	// unkept has the hashes of the keys without a record, because a source may deliver one message many times.
 	unkept map[uint64]struct{}
@@ -47,10 +48,12 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 	if !evicts {
 		return true
 	}
+
 	room := &l.room.stop
 	if room.workflows == nil {
 		room.workflows = map[string]*refusedMessages{}
 	}
+
 	refused := room.workflows[r.Workflow]
 	if fill := meter.Fill(); fill.reaches(2) {
 		room.extra.MaxRecords = fill.MaxRecords
@@ -62,6 +65,7 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 		room.extra.Records++
 		room.extra.Bytes += int64(refusalOverhead + 2*(len(r.Key)+len(r.Workflow))) // both are stored twice
 	}
+
 	if refused == nil {
 		refused = &refusedMessages{unkept: map[uint64]struct{}{}}
 		room.workflows[r.Workflow] = refused
@@ -70,11 +74,12 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 	return true
 }
 
-// SaveUnkept stores and returns for each workflow how many refused messages have got no record. Call it at the end of a
-// planned stop, whose hand-over commits the numbers.
+// SaveUnkept stores and returns, for each workflow, how many refused messages have no record. Call it at the end of a
+// planned stop, whose handover commits the numbers.
 func (l *Ledger) SaveUnkept() map[string]int {
 	l.store.Lock()
 	defer l.store.Unlock()
+
 	counts := map[string]int{}
 	for workflow, refused := range l.room.stop.workflows {
 		if len(refused.unkept) == 0 {

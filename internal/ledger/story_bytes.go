@@ -17,7 +17,7 @@ import (
 //	producers    like acts
 //	flags        number, left out if it is 0: 1 the story was dropped before
 //
-// No bytes at all stand for a story that was dropped. Readers skip further bytes and flags, because later versions may
+// An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
 const (
 	storyDropped = 1

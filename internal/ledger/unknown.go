@@ -80,8 +80,8 @@ func (r *Record) coveredIDs() map[string]bool {
 	return covered
 }
 
-// firstUnknown returns the effect without a known outcome that the advice names. One that was cut off comes before one
-// that has failed. The result has no name if there is none.
+// firstUnknown returns the effect without a known outcome that the advice names. An effect that was interrupted comes
+// before one that has failed. The result has no name if there is none.
 func (r *Record) firstUnknown() Effect {
 	all := r.Unknown()
 	if len(all) == 0 {
