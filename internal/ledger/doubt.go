@@ -23,7 +23,8 @@ func (r *Record) EffectsInDoubt() (all []Effect) {
 
 	covered := r.coveredIDs()
 	for _, e := range r.Effects {
-		if !e.isSettled() && !e.IsMark() && !e.Retried && !covered[e.ID] {
+		isOpen := !e.isSettled() && !e.IsMark() && !e.Retried
+		if isOpen && !covered[e.ID] {
 			all = append(all, e)
 		}
 	}
@@ -79,7 +80,8 @@ func (r *Record) Doubt(at time.Time) Doubt {
 	if len(effects) > 0 {
 		interrupted := slices.IndexFunc(effects, func(e Effect) bool { return e.State == EffectBegun })
 		first := effects[max(0, interrupted)]
-		d.Effect, d.EffectKey = first.Name, r.KeyOf(first)
+		d.Effect = first.Name
+		d.EffectKey = r.KeyOf(first)
 	}
 	return d
 }
@@ -101,11 +103,13 @@ func (list *doubtList) update(r *Record, age time.Duration) {
 	defer list.mu.Unlock()
 	delete(list.doubts, r.Key)
 
-	switch {
-	case !belongs:
-	case len(list.doubts) < maxDoubts:
+	if !belongs {
+		return
+	}
+
+	if len(list.doubts) < maxDoubts {
 		list.doubts[r.Key] = r.Doubt(time.Now().Add(-age))
-	default:
+	} else {
 		list.overflowed = true
 	}
 }

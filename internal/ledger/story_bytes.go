@@ -67,8 +67,13 @@ func parseStory(b []byte) (s Story) {
 	r := reader{rest: b}
 	for n := r.count(); n > 0 && !r.damaged; n-- {
 		var a Attempt
-		a.Number, a.Began, a.Ended = uint32(r.number()), int64(r.number()), int64(r.number())
-		a.Omitted, a.Instance, a.Error, a.Acts = int(r.number()), string(r.text()), string(r.text()), r.acts()
+		a.Number = uint32(r.number())
+		a.Began = int64(r.number())
+		a.Ended = int64(r.number())
+		a.Omitted = int(r.number())
+		a.Instance = string(r.text())
+		a.Error = string(r.text())
+		a.Acts = r.acts()
 		s.Attempts = append(s.Attempts, a)
 	}
 	s.Producers = r.acts()
