@@ -34,7 +34,8 @@ func (s store) Commit(ctx context.Context, term uint64) error {
 	}
 
 	m.mu.Lock()
-	if m.unheld = cmp.Or(m.unheld, until); err == nil {
+	m.unheld = cmp.Or(m.unheld, until)
+	if err == nil {
 		m.unheld = 0
 	}
 	unheld := m.unheld

@@ -19,7 +19,7 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 		return nil, false
 	}
 	if current == nil {
-		if theirs.State == Done || theirs.State == Failed && len(theirs.DoneBy) > 0 || theirs.PartOf != "" {
+		if theirs.State == Done || (theirs.State == Failed && len(theirs.DoneBy) > 0) || theirs.PartOf != "" {
 			return diverged, false
 		}
 		return nil, false

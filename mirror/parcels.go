@@ -30,7 +30,7 @@ func (f *flight) addParcel(i int, id string) {
 	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
 		s.repeats = s.Publish() && (f.diverged || f.Redone)
 	}
-	s.repeats = s.repeats || s.Publish() && slices.Contains(f.producers[id], s.Name)
+	s.repeats = s.repeats || (s.Publish() && slices.Contains(f.producers[id], s.Name))
 	s.parcels = append(s.parcels, id)
 	names := with(f.producers[id], s.Name)
 	if len(f.Parcels) >= maxParcels && !slices.Contains(f.Parcels, id) {
@@ -91,7 +91,8 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 	if id == "" || len(id) > MaxName || i < 0 || slices.Contains(f.steps[i].parcels, id) {
 		return nil
 	}
-	listed, repeats := slices.Contains(f.Parcels, id), f.steps[i].repeats
+	listed := slices.Contains(f.Parcels, id)
+	repeats := f.steps[i].repeats
 	producers, relist := f.producers[id], f.saveOldestParcel()
 	f.addParcel(i, id)
 
@@ -107,20 +108,24 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		m.writeParcel(&parcel)
 	}
 	return func() {
-		if f.producers[id] = producers; !listed {
+		f.producers[id] = producers
+		if !listed {
 			f.Parcels = without(f.Parcels, id)
 			delete(f.producers, id)
 			relist()
 		}
 		if i := f.find(e); i >= 0 {
-			f.steps[i].parcels, f.steps[i].repeats = without(f.steps[i].parcels, id), repeats
+			f.steps[i].parcels = without(f.steps[i].parcels, id)
+			f.steps[i].repeats = repeats
 		}
 		if _, open := m.openParcel(f.ID, id); !ours || !open {
 			return
 		}
 		if !known {
 			old = parcel
-			old.State, old.Error, old.Steps = Failed, parcelRefused, nil
+			old.State = Failed
+			old.Error = parcelRefused
+			old.Steps = nil
 		}
 		m.writeParcel(&old)
 	}
@@ -172,8 +177,11 @@ func (m *Mirror) endParcels(of string, ids []string, failure string) {
 		if !open {
 			continue
 		}
-		if parcel.State, parcel.Error = Failed, failure; failure == "" {
-			parcel.State, parcel.Steps = Done, nil
+		parcel.State = Failed
+		parcel.Error = failure
+		if failure == "" {
+			parcel.State = Done
+			parcel.Steps = nil
 			parcel.Workflow = parcel.Step // without one, Once would refuse the id in the workflow that receives it
 		}
 		m.writeParcel(&parcel)

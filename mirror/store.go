@@ -68,7 +68,8 @@ func (s store) Declare(id string, flight uint32, source delivery.Source) {
 }
 
 func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
-	all, key := &s.m.book.sources, flightKey{id, flight}
+	all := &s.m.book.sources
+	key := flightKey{id, flight}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.parcels == nil {
