@@ -16,7 +16,7 @@ const maxFailures = 32
 // failure is a step of the current attempt that did not complete.
 type failure struct {
 	step, reason string
-	mended       bool // a step of the same name has completed since
+	mended       bool // whether a step of the same name has completed since
 }
 
 // noteOutcome records the end of a step.
@@ -24,30 +24,35 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 	if e.Flight != f.number {
 		return
 	}
+
 	name := short(e.Step.Name())
 	if e.Phase != profiler.Completed {
 		f.failures = append(f.failures[max(0, len(f.failures)+1-maxFailures):], failure{step: name, reason: reason(e)})
 		return
 	}
+
 	for i := range f.failures {
 		f.failures[i].mended = f.failures[i].mended || f.failures[i].step == name
 	}
 }
 
-// blame returns the value of FailedStep for a message that has just failed. It chooses the first step whose error is
-// part of the message's, which is the innermost of nested steps, and prefers one that was not mended. If the workflow
-// has returned a text of its own, it chooses the last failure that was not mended.
+// blame returns the value of FailedStep for a message that has just failed. It chooses the first step whose error text
+// is part of the message's error, which is the innermost of nested steps. It prefers a step that has not succeeded
+// since. If the workflow has returned an error text of its own, blame chooses the last failed step that has not
+// succeeded since.
 func (f *flight) blame() string {
 	isCause := func(s failure) bool { return strings.Contains(f.Error, s.reason) }
 	i := slices.IndexFunc(f.failures, func(s failure) bool { return isCause(s) && !s.mended })
 	if i < 0 {
 		i = slices.IndexFunc(f.failures, isCause)
 	}
+
 	for last := len(f.failures) - 1; i < 0 && last >= 0; last-- {
 		if !f.failures[last].mended {
 			i = last
 		}
 	}
+
 	if i < 0 || f.failures[i].step == f.Step {
 		return ""
 	}

@@ -11,20 +11,23 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// renewalPoll is how often a master whose commit has failed looks at its lease.
+// renewalPoll is how often a master whose commit has failed checks its lease.
 const renewalPoll = 5 * time.Millisecond
 
 var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
 
-// Commit waits until the last write is committed. If that fails, the slaves are gone, or this master is cut off and
-// about to be replaced. In the first case the service has to answer, and in the second it must not. So Commit then
-// waits until the lease is renewed or has ended. A master that goes on without slaves waits for that only once.
+// Commit waits until the last write is committed. If that fails, either the slaves are gone, or this master is cut off
+// and about to be replaced. In the first case the service has to answer, and in the second it must not. To distinguish
+// them, Commit then waits until the lease is renewed or has ended. A master that goes on without slaves waits like that
+// only once.
 func (s store) Commit(ctx context.Context, term uint64) error {
 	m := s.m
 	_, until := m.cfg.Guard()
+
 	m.mu.Lock()
 	at := m.written
 	m.mu.Unlock()
+
 	var err error
 	if at.N > 0 {
 		err = m.cfg.Cache.HeldOrAlone(ctx, at)
@@ -40,6 +43,7 @@ func (s store) Commit(ctx context.Context, term uint64) error {
 	}
 	unheld := m.unheld
 	m.mu.Unlock()
+
 	for ; ; time.Sleep(renewalPoll) {
 		switch open, until := m.cfg.Guard(); {
 		case !open || m.terms.Load() != term:

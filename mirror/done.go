@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// maxDoneBy limits how many workflows are stored in Message.DoneBy. The oldest go first.
+// maxDoneBy limits how many workflows are stored in Message.DoneBy. The oldest are dropped first.
 const maxDoneBy = 32
 
 // Completed reports whether the named workflow has completed the message with this id. A workflow made with
@@ -16,8 +16,8 @@ func (m *Mirror) Completed(workflow, id string) bool {
 	return msg.completedBy(workflow)
 }
 
-// completion returns the message that says whether the workflow has completed the id. A delivery has a key of its own
-// if another workflow had used the id first.
+// completion returns the stored message that says whether the workflow has completed the id. A delivery is stored under
+// a second cache key if another workflow had used the id first.
 func (m *Mirror) completion(workflow, id string) Message {
 	msg, ok := m.Get(id)
 	if ok && !msg.completedBy(workflow) {

@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// Any workflow can finish a message. But only the workflow that has left a publish in doubt is taken to know its
-// outcome, so the message keeps that publish until this workflow has completed, or the producer has succeeded.
+// Any workflow can finish a message. But only the workflow that has left a publish in doubt is assumed to know its
+// outcome. So the message keeps that publish until this workflow has completed, or the producer has succeeded.
 
 // inheritDoubt notes which workflow has left publishes in doubt in the earlier version of the message.
 func (f *flight) inheritDoubt(old *Message) {

@@ -17,7 +17,7 @@ const (
 	maxDropped  = 1000           // how many are reported
 )
 
-// droppedIDs has the ids that may be those of dropped messages.
+// droppedIDs contains the ids of the messages that may have been dropped.
 type droppedIDs struct {
 	mu   sync.Mutex // guards the fields below
 	ids  map[string]bool
@@ -39,13 +39,15 @@ func (m *Message) isDropped() bool {
 	return m.dropped && m.State == Failed && !m.Cancelled() && time.Since(time.UnixMilli(m.Updated)) < droppedTime
 }
 
-// Dropped searches the cache once in each term, and otherwise reads only the messages that it has noted.
+// Dropped returns the ids of the dropped messages. It searches the cache once in each term, and otherwise reads only
+// the messages that it has noted.
 func (s store) Dropped() []string {
 	d, term := &s.m.dropped, s.Term()+1
 	d.mu.Lock()
 	searched := d.term == term
 	d.term = term
 	d.mu.Unlock()
+
 	if !searched {
 		s.m.named.Walk("", func(e *cache.Entry) bool {
 			if ID(e.Value) != nil && State(e.Value[stateAt]) == Failed {
@@ -56,6 +58,7 @@ func (s store) Dropped() []string {
 			return true
 		})
 	}
+
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.ids, func(id string, _ bool) bool {

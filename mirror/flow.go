@@ -8,13 +8,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// The engine of package flow stores its records as messages too, and the hooks leave those alone.
+// The engine of package flow stores its records as messages too. These constants identify them, so that the hooks do
+// not change them.
 const (
 	// RunPrefix begins the id of each run of a workflow.
 	RunPrefix = "flow/"
-	// PartPrefix begins the ids of the engine's other records, which are no messages to users.
+	// PartPrefix begins the ids of the engine's other records, which users do not see as messages.
 	PartPrefix = cache.PartPrefix
-	// FlowMark begins the payload of all of them.
+	// FlowMark begins the payload of each record of the engine.
 	FlowMark = `{"flow":`
 )
 

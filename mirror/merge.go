@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is that
-// of the other side of a split. A workflow that has completed the message on either side has completed it in the
+// Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the
+// record of the other side of a split. A workflow that has completed the message on either side has completed it in the
 // result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
 // records of the same message. A parcel that only the other side knows is kept, because it has passed a fence.
 //
@@ -18,16 +18,19 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	if err != nil || theirs.Flow() {
 		return nil, false
 	}
+
 	if current == nil {
 		if theirs.State == Done || (theirs.State == Failed && len(theirs.DoneBy) > 0) || theirs.PartOf != "" {
 			return diverged, false
 		}
 		return nil, false
 	}
+
 	ours, err := Unmarshal(current)
 	if err != nil || ours.Flow() || ours.ID != theirs.ID || delivery.Differ(ours.Stamp, theirs.Stamp) {
 		return nil, false
 	}
+
 	switch {
 	case theirs.supersedes(&ours):
 		return theirs.withCompletionsOf(&ours, diverged)
@@ -46,7 +49,7 @@ func (m *Message) supersedes(other *Message) bool {
 	switch {
 	case other.State == Done || other.wasBegunAgain():
 		return false
-	case m.State == Done && m.Workflow == "": // it was settled; a further attempt may have known that
+	case m.State == Done && m.Workflow == "": // Settle has ended it; a further attempt may have known that
 		return other.Attempts <= max(1, m.Attempts)
 	case other.Workflow == "": // only a fence was stored so far
 		return m.State == Done && len(other.DoneBy) == 0

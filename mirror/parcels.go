@@ -11,11 +11,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// A parcel is what a step publishes with an id of its own, although the step counts for its caller's message. That
-// message lists the id. If the step is fenced, the id also gets a record, by which a successor finds it. The record is
-// not in flight for the cache, because a program takes each entry in flight for the input of a workflow.
+// A parcel is something that a step publishes under an id of its own, although the step belongs to its caller's
+// message. That message lists the id. If the step is fenced, the id also gets a record, by which a successor finds it.
+// The cache does not list that record as in flight, because a program treats each entry in flight as the input of a
+// workflow.
 
-// maxParcels limits Message.Parcels. The oldest go first.
+// maxParcels limits Message.Parcels. The oldest are dropped first.
 const maxParcels = 256
 
 const (
@@ -32,6 +33,7 @@ func (f *flight) addParcel(i int, id string) {
 	}
 	s.repeats = s.repeats || (s.Publish() && slices.Contains(f.producers[id], s.Name))
 	s.parcels = append(s.parcels, id)
+
 	names := with(f.producers[id], s.Name)
 	if len(f.Parcels) >= maxParcels && !slices.Contains(f.Parcels, id) {
 		delete(f.producers, f.Parcels[0])
@@ -43,12 +45,13 @@ func (f *flight) addParcel(i int, id string) {
 	f.producers[id] = names
 }
 
-// saveOldestParcel returns a function that lists the oldest parcel of a full list again, if there is room. Otherwise a
-// refused group could displace all parcels that were sent, and a successor would not know that more may be due.
+// saveOldestParcel returns a function that puts the oldest parcel of a full list back, if there is room. Otherwise a
+// refused group could displace all parcels that were sent, and a successor would not know that more may follow.
 func (f *flight) saveOldestParcel() (relist func()) {
 	if len(f.Parcels) < maxParcels {
 		return func() {}
 	}
+
 	id := f.Parcels[0]
 	producers := f.producers[id]
 	return func() {
@@ -58,23 +61,25 @@ func (f *flight) saveOldestParcel() (relist func()) {
 	}
 }
 
-// inheritParcels counts the parcels of earlier attempts for all their producers, because a record does not say which
-// producer has published which parcel.
+// inheritParcels attributes the parcels of earlier attempts to all producers of those attempts, because a record does
+// not say which producer has published which parcel.
 func (f *flight) inheritParcels() {
 	if len(f.Parcels) == 0 {
 		return
 	}
+
 	var names []string
 	for i := range f.steps {
 		names = with(names, f.steps[i].Name)
 	}
+
 	f.producers = make(map[string][]string, len(f.Parcels))
 	for _, id := range f.Parcels {
 		f.producers[id] = names
 	}
 }
 
-// beginParcels begins the parcels that the context of a fence names, and returns the functions that take them back.
+// beginParcels begins the parcels that the context of a fence names, and returns the functions that undo this.
 func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event) (undos []func()) {
 	for _, id := range append([]string{delivery.Parcel(ctx)}, delivery.MoreParcels(ctx)...) {
 		if undo := m.beginParcel(f, e, id); undo != nil {
@@ -84,13 +89,14 @@ func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event)
 	return undos
 }
 
-// beginParcel adds a parcel to the fenced step of an event, and writes its record. It returns a function that takes
-// both back, or nil if there is nothing to do. The caller of either holds m.mu, and writes f afterwards.
+// beginParcel adds a parcel to the fenced step of an event, and writes its record. It returns a function that undoes
+// both, or nil if there is nothing to do. The caller of either function holds m.mu, and writes f afterwards.
 func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func()) {
 	i := f.find(e)
 	if id == "" || len(id) > MaxName || i < 0 || slices.Contains(f.steps[i].parcels, id) {
 		return nil
 	}
+
 	listed := slices.Contains(f.Parcels, id)
 	repeats := f.steps[i].repeats
 	producers, relist := f.producers[id], f.saveOldestParcel()
@@ -107,6 +113,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 		parcel.Steps = []Step{{parcel.Step, profiler.Producer, profiler.Started, 1, parcel.Attempts}}
 		m.writeParcel(&parcel)
 	}
+
 	return func() {
 		f.producers[id] = producers
 		if !listed {
@@ -114,10 +121,12 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 			delete(f.producers, id)
 			relist()
 		}
+
 		if i := f.find(e); i >= 0 {
 			f.steps[i].parcels = without(f.steps[i].parcels, id)
 			f.steps[i].repeats = repeats
 		}
+
 		if _, open := m.openParcel(f.ID, id); !ours || !open {
 			return
 		}
@@ -146,6 +155,7 @@ func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 	if err == nil {
 		return
 	}
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, undo := range slices.Backward(undos) {
@@ -160,7 +170,7 @@ func (m *Mirror) openParcel(of, id string) (Message, bool) {
 	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.book.flights[id] == nil
 }
 
-// missesParcel reports whether e is to end only a parcel, and its id names none. See [report.OnlyParcel].
+// missesParcel reports whether e may only end a parcel, but its id does not name one. See [report.OnlyParcel].
 func (b *book) missesParcel(e *profiler.Event) bool {
 	if e.Step.Instance() != report.OnlyParcel {
 		return false
@@ -177,12 +187,14 @@ func (m *Mirror) endParcels(of string, ids []string, failure string) {
 		if !open {
 			continue
 		}
+
 		parcel.State = Failed
 		parcel.Error = failure
 		if failure == "" {
 			parcel.State = Done
 			parcel.Steps = nil
-			parcel.Workflow = parcel.Step // without one, Once would refuse the id in the workflow that receives it
+			// without a workflow, Once would refuse the id in the workflow that receives it
+			parcel.Workflow = parcel.Step
 		}
 		m.writeParcel(&parcel)
 	}
@@ -201,18 +213,20 @@ func (f *flight) endParcels(ids []string, failure string) {
 	}
 }
 
-// settleParcels ends the parcels of a message that ends. If it is done, so are those that an earlier master has left in
-// doubt, but not those that are still being published.
+// settleParcels ends the parcels of a message that ends. If the message is done, the parcels that an earlier master has
+// left in doubt are done too. Those that are still being published are not.
 func (f *flight) settleParcels(done bool) {
 	if !done {
 		f.endParcels(f.Parcels, parcelLeft)
 		return
 	}
+
 	for _, s := range f.steps {
 		if s.Phase == profiler.Started && s.flight == f.number {
 			f.endParcels(s.parcels, parcelLeft)
 		}
 	}
+
 	f.endParcels(f.Parcels, "")
 	f.Parcels = nil
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// This file notices the producers that may publish a message a second time. A step carries the mark until it leaves the
-// message, so that a refused fence, whose step is removed without having run, leaves none.
+// This file detects the producers that may publish a message a second time. The mark stays on the step until the step
+// is removed from the message. So a step whose fence was refused, and which never ran, leaves no mark.
 
 // isRepeat reports whether s, which begins now, is a producer that may have published the message before. Calls within
 // one attempt publish different things, unless one of them has failed.
@@ -21,8 +21,9 @@ func (f *flight) isRepeat(s Step) bool {
 	})
 }
 
-// redo records that a workflow begins which has completed the message before. What it published then is forgotten, so
-// each producer counts as repeated, also one whose fence has arrived before the start of the workflow.
+// redo records the start of a workflow that has completed the message before. The record no longer says what it
+// published then. So each producer counts as repeated, even one whose fence has arrived before the start of the
+// workflow.
 func (f *flight) redo() {
 	f.Redone = true
 	for i := range f.steps {

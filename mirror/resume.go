@@ -19,10 +19,12 @@ func (m *Mirror) Resume(ctx context.Context, ev profiler.Event) {
 	if _, inherited := m.inherited.Load(ev.ID); !inherited || ev.Step.Instance() == report.OnlyParcel {
 		return
 	}
+
 	m.mu.Lock()
 	f, _ := m.book.startFenced(&ev)
 	at, err := m.write(f)
 	m.mu.Unlock()
+
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, resumeWait)
 		defer cancel()
@@ -30,7 +32,7 @@ func (m *Mirror) Resume(ctx context.Context, ev profiler.Event) {
 	}
 }
 
-// noteInherited records which of the messages in flight no workflow is processing here, for Resume.
+// noteInherited records, for Resume, the messages in flight that no workflow is processing here.
 func (m *Mirror) noteInherited(all []Message) {
 	for part := range slices.Chunk(all, chunk) {
 		m.mu.Lock()

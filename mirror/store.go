@@ -8,11 +8,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// sources contains what adapters have declared about the messages that are being processed. Events have no room for it.
+// sources contains what adapters have declared about the messages that are being processed. A profiler.Event has no
+// field for that.
 type sources struct {
 	mu sync.Mutex // guards the fields below
 	of map[flightKey]delivery.Source
-	// parcels has the ids of their own of producers without a fence, by profiler.Event.Order.
+	// parcels contains the parcel ids of producers without a fence, by profiler.Event.Order.
 	parcels map[flightKey]map[uint32]string
 }
 
@@ -36,13 +37,14 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 		delete(s.parcels, flightKey{id, number})
 		return
 	}
+
 	if s.of == nil {
 		s.of = map[flightKey]delivery.Source{}
 	}
 	s.of[flightKey{id, number}] = source
 }
 
-// takeParcel returns and removes the id of its own that the step of an event has, or "".
+// takeParcel removes and returns the parcel id of an event's step, or returns "".
 func (s *sources) takeParcel(e *profiler.Event) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -70,6 +72,7 @@ func (s store) Declare(id string, flight uint32, source delivery.Source) {
 func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 	all := &s.m.book.sources
 	key := flightKey{id, flight}
+
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.parcels == nil {
@@ -88,10 +91,12 @@ func (s store) Complete(id, step string) {
 	if m.book.flights[id] != nil || len(id) > MaxName {
 		return
 	}
+
 	old, _ := m.Get(id)
 	if old.Flow() || old.Delivered() || m.ledger.Holds(id) {
 		return
 	}
+
 	f := &flight{over: true, Message: Message{
 		ID:       id,
 		Workflow: old.Workflow,

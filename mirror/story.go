@@ -8,15 +8,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// Only an operator reads the story of a delivery, but it takes its memory from the ids of done messages, which prevent
-// duplicates. A story cannot be removed later, because a write would change the order of eviction. So this file decides
-// at each write whether the story is stored, and looks ahead to the time when the cache is full.
+// The story of a delivery is the history of its attempts. Only an operator reads it, but it competes for memory with
+// the ids of done messages, which prevent duplicates. A story cannot be removed later, because a write would change the
+// order of eviction. So this file decides at each write whether the story is stored, and looks ahead to the time when
+// the cache is full.
 
 const (
-	// storyShare is the divisor of the memory that stories may take if the memory can limit the number of ids.
+	// storyShare limits stories to 1/storyShare of the memory, if memory may come to limit the number of ids.
 	storyShare = 100
-	// storyHeadroom is the factor by which the entries in flight must be able to grow otherwise. In a long outage,
-	// stories would otherwise take so much memory that the master gives up messages.
+	// storyHeadroom applies in all other cases. It is the factor by which the entries in flight must still be able to
+	// grow. Without it, stories would take so much memory in a long outage that the master gives up messages.
 	storyHeadroom = 8
 	// entryOverhead is about how much memory the cache needs for an entry, besides its key and its value.
 	entryOverhead = 128
@@ -116,7 +117,8 @@ func (m *Mirror) put(msg *Message) (cache.Pos, error) {
 	return m.put(msg)
 }
 
-// encode encodes a message into m.buf. If the message is too large for the cache, it loses what a delivery can spare.
+// encode encodes a message into m.buf. If a delivery's message is too large for the cache, encode drops the fields that
+// a delivery does not need.
 func (m *Mirror) encode(msg *Message) (err error) {
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	if err != nil || len(m.buf) <= cache.MaxValue || !msg.Delivered() {

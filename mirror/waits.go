@@ -8,7 +8,7 @@ import (
 // retryPause is the longest pause between a refused fence and the next one that still counts as one wait.
 const retryPause = 3 * time.Second
 
-// fenceWaits tracks for how long producers have requested a fence without getting one.
+// fenceWaits tracks how long producers have been requesting a fence without getting one.
 type fenceWaits struct {
 	mu      sync.Mutex // guards the fields below
 	pending int        // calls of Mirror.Fence that have not returned
