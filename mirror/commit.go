@@ -45,7 +45,8 @@ func (s store) Commit(ctx context.Context, term uint64) error {
 	m.mu.Unlock()
 
 	for ; ; time.Sleep(renewalPoll) {
-		switch open, until := m.cfg.Guard(); {
+		open, until := m.cfg.Guard()
+		switch {
 		case !open || m.terms.Load() != term:
 			return errDeposed
 		case until > unheld, until == math.MaxInt64: // a lease without an end is never renewed

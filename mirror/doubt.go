@@ -19,7 +19,8 @@ func (f *flight) inheritDoubt(old *Message) {
 
 // keepsDoubt reports whether s stays with the message although a workflow has completed it.
 func (f *flight) keepsDoubt(s step) bool {
-	if f.doubtOf == "" || !s.inherited || s.Phase == profiler.Completed || slices.Contains(f.DoneBy, f.doubtOf) {
+	isInheritedDoubt := s.inherited && s.Phase != profiler.Completed
+	if f.doubtOf == "" || !isInheritedDoubt || slices.Contains(f.DoneBy, f.doubtOf) {
 		return false
 	}
 	return !slices.ContainsFunc(f.steps, func(o step) bool {

@@ -36,13 +36,15 @@ func (d *droppedIDs) add(id string) {
 }
 
 func (m *Message) isDropped() bool {
-	return m.dropped && m.State == Failed && !m.Cancelled() && time.Since(time.UnixMilli(m.Updated)) < droppedTime
+	hasFailed := m.dropped && m.State == Failed && !m.Cancelled()
+	return hasFailed && time.Since(time.UnixMilli(m.Updated)) < droppedTime
 }
 
 // Dropped returns the ids of the dropped messages. It searches the cache once in each term, and otherwise reads only
 // the messages that it has noted.
 func (s store) Dropped() []string {
-	d, term := &s.m.dropped, s.Term()+1
+	d := &s.m.dropped
+	term := s.Term() + 1
 	d.mu.Lock()
 	searched := d.term == term
 	d.term = term

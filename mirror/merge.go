@@ -20,14 +20,18 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	}
 
 	if current == nil {
-		if theirs.State == Done || (theirs.State == Failed && len(theirs.DoneBy) > 0) || theirs.PartOf != "" {
+		hasCompletion := theirs.State == Done || (theirs.State == Failed && len(theirs.DoneBy) > 0)
+		if hasCompletion || theirs.PartOf != "" {
 			return diverged, false
 		}
 		return nil, false
 	}
 
 	ours, err := Unmarshal(current)
-	if err != nil || ours.Flow() || ours.ID != theirs.ID || delivery.Differ(ours.Stamp, theirs.Stamp) {
+	if err != nil || ours.Flow() {
+		return nil, false
+	}
+	if ours.ID != theirs.ID || delivery.Differ(ours.Stamp, theirs.Stamp) {
 		return nil, false
 	}
 
@@ -35,6 +39,7 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	case theirs.supersedes(&ours):
 		return theirs.withCompletionsOf(&ours, diverged)
 	case ours.supersedes(&theirs):
+		return ours.withCompletionsOf(&theirs, current)
 	case theirs.State == InFlight && ours.State != InFlight:
 		if theirs.wasBegunAgain() || ours.mayHaveRecovered(&theirs) || len(theirs.missingCompletions(&ours)) == 0 {
 			return nil, false

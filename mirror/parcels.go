@@ -56,7 +56,8 @@ func (f *flight) saveOldestParcel() (relist func()) {
 	producers := f.producers[id]
 	return func() {
 		if f.State != Done && len(f.Parcels) < maxParcels && !slices.Contains(f.Parcels, id) {
-			f.Parcels, f.producers[id] = slices.Concat([]string{id}, f.Parcels), producers
+			f.Parcels = slices.Concat([]string{id}, f.Parcels)
+			f.producers[id] = producers
 		}
 	}
 }
@@ -93,13 +94,15 @@ func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event)
 // both, or nil if there is nothing to do. The caller of either function holds m.mu, and writes f afterwards.
 func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func()) {
 	i := f.find(e)
-	if id == "" || len(id) > MaxName || i < 0 || slices.Contains(f.steps[i].parcels, id) {
+	isValid := id != "" && len(id) <= MaxName
+	if !isValid || i < 0 || slices.Contains(f.steps[i].parcels, id) {
 		return nil
 	}
 
 	listed := slices.Contains(f.Parcels, id)
 	repeats := f.steps[i].repeats
-	producers, relist := f.producers[id], f.saveOldestParcel()
+	producers := f.producers[id]
+	relist := f.saveOldestParcel()
 	f.addParcel(i, id)
 
 	old, known := m.Get(id)
@@ -107,8 +110,13 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 	ours := !isUsersEntry && !m.isOwnMessage(id, &old)
 	parcel := old
 	if ours {
-		parcel.ID, parcel.PartOf, parcel.State, parcel.Error = id, f.ID, InFlight, ""
-		parcel.Step, parcel.Instance, parcel.Started = f.steps[i].Name, m.cfg.Instance, e.Time().UnixMilli()
+		parcel.ID = id
+		parcel.PartOf = f.ID
+		parcel.State = InFlight
+		parcel.Error = ""
+		parcel.Step = f.steps[i].Name
+		parcel.Instance = m.cfg.Instance
+		parcel.Started = e.Time().UnixMilli()
 		parcel.Attempts++
 		parcel.Steps = []Step{{parcel.Step, profiler.Producer, profiler.Started, 1, parcel.Attempts}}
 		m.writeParcel(&parcel)
@@ -144,7 +152,8 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 // replace.
 func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
 	hadWorkflow := stored.Workflow != "" && stored.PartOf == ""
-	if hadWorkflow || stored.State == Done || stored.Flow() || stored.Delivered() {
+	hasOtherOwner := stored.Flow() || stored.Delivered()
+	if hadWorkflow || stored.State == Done || hasOtherOwner {
 		return true
 	}
 	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
@@ -234,8 +243,11 @@ func (f *flight) settleParcels(done bool) {
 // settleDelivered ends the parcels that another hook has begun for msg, if the delivery r has ended it. Those that
 // another workflow has left in doubt fail at once, because r cannot know their outcome. The caller holds m.mu.
 func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
+	if len(msg.Parcels) == 0 {
+		return
+	}
+
 	switch {
-	case len(msg.Parcels) == 0:
 	case r.State == ledger.StateDone:
 		m.endParcels(r.ID(), msg.Parcels, "")
 		msg.Parcels = nil

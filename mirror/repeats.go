@@ -17,7 +17,8 @@ func (f *flight) isRepeat(s Step) bool {
 	}
 	return f.diverged || f.Redone || slices.ContainsFunc(f.steps, func(o step) bool {
 		failed := o.Phase != profiler.Started && o.Phase != profiler.Completed
-		return o.Publish() && o.Name == s.Name && (o.Attempt < s.Attempt || failed)
+		isSameProducer := o.Publish() && o.Name == s.Name
+		return isSameProducer && (o.Attempt < s.Attempt || failed)
 	})
 }
 
@@ -35,7 +36,9 @@ func (f *flight) redo() {
 // that attempt may have arrived before its start. Those whose producer the first attempt also called become repeats.
 func (f *flight) overlap(order uint32) {
 	for i := range f.steps {
-		if s := &f.steps[i]; s.flight == f.number && s.Order > order && s.Publish() && len(s.parcels) == 0 {
+		s := &f.steps[i]
+		isOfSecondAttempt := s.flight == f.number && s.Order > order
+		if isOfSecondAttempt && s.Publish() && len(s.parcels) == 0 {
 			s.repeats = s.repeats || slices.ContainsFunc(f.steps, func(o step) bool {
 				return o.Name == s.Name && o.Publish() && o.Order < order
 			})
@@ -48,7 +51,8 @@ func (f *flight) overlap(order uint32) {
 func (f *flight) markRetries(failed int) {
 	for i := failed + 1; i < len(f.steps); i++ {
 		s := &f.steps[i]
-		if s.Publish() && s.Phase == profiler.Started && s.Name == f.steps[failed].Name && len(s.parcels) == 0 {
+		isOpenPublish := s.Publish() && s.Phase == profiler.Started
+		if isOpenPublish && s.Name == f.steps[failed].Name && len(s.parcels) == 0 {
 			s.repeats = true
 		}
 	}

@@ -85,7 +85,8 @@ func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 }
 
 func (s store) Complete(id, step string) {
-	m, now := s.m, time.Now()
+	m := s.m
+	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.book.flights[id] != nil || len(id) > MaxName {
