@@ -21,7 +21,7 @@ func TestDigests(t *testing.T) {
 		producer := a.profiler.Producer(name, profiler.Fence())
 		err := producer.Do(WithDigest(ctx, digest), "", func(context.Context) error { return result })
 		if !errors.Is(err, result) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("the producer %s returned %v, want %v", name, err, result)
 		}
 	}
 	for _, tt := range []struct {

@@ -287,6 +287,6 @@ func TestErrorBesideTheFence(t *testing.T) {
 		t.Fatal(err)
 	}
 	if m, _ := a.Get("o-17"); m.State != Failed || m.Error != bad.Error() {
-		t.Errorf("%v: %s", m.State, m.Error)
+		t.Errorf("the message is %v with the error %q, want failed with %q", m.State, m.Error, bad)
 	}
 }

@@ -231,7 +231,7 @@ func TestUnsettled(t *testing.T) {
 			m.Steps = append(m.Steps, Step{Name: text[:1], Kind: profiler.Producer, Phase: phase, Order: uint32(2 + len(m.Steps)), Attempt: uint32(text[1] - '0')})
 		}
 		if got := m.Unsettled(); got != tt.want {
-			t.Errorf("%q: %v", tt.steps, got)
+			t.Errorf("Unsettled with the steps %q = %v, want %v", tt.steps, got, tt.want)
 		}
 	}
 	many := Message{Steps: slices.Repeat([]Step{{Name: "line", Kind: profiler.Producer, Phase: profiler.Completed, Attempt: 2}}, maxEnded)}

@@ -175,7 +175,7 @@ func TestHandOver(t *testing.T) {
 				t.Fatalf("in flight, in order of their start:\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 			}
 			if string(left[0].Payload) != "bytes" || left[0].Epoch != 1 || left[0].Attempts != 1 || time.Since(time.UnixMilli(left[0].Started)) > time.Minute {
-				t.Errorf("%+v", left[0])
+				t.Errorf("first message = %+v, want its payload, and one recent attempt in epoch 1", left[0])
 			}
 			if open := left[0].Open(); len(open) != 1 || open[0].Name != "validate" || open[0].Kind != profiler.Service {
 				t.Errorf("open: %+v", open)
@@ -360,7 +360,7 @@ func TestMany(t *testing.T) {
 				for i := range each {
 					m, ok := b.Get(fmt.Sprintf("%d-%d", w, i))
 					if !ok || m.State != Done || m.Attempts != uint32(1+i%2) || len(m.Steps) > 0 {
-						t.Fatalf("%d-%d: %+v", w, i, m)
+						t.Fatalf("message %d-%d = %+v, want done after %d attempts, without steps", w, i, m, 1+i%2)
 					}
 				}
 			}

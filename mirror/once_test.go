@@ -61,7 +61,7 @@ func TestOnce(t *testing.T) {
 	}
 	for _, id := range []string{"under way", "left"} {
 		if err := orders.Do(t.Context(), id, func(context.Context) error { return nil }); err != nil {
-			t.Errorf("%s: %v", id, err)
+			t.Errorf("Do(%q) = %v, want nil", id, err)
 		}
 	}
 	a.settled(t)

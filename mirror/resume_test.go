@@ -48,7 +48,7 @@ func TestRefusedFenceLeavesAnInheritedMessageInFlight(t *testing.T) {
 		err := orders.Do(t.Context(), "left", func(ctx context.Context) error { return send.Do(ctx, "", nothing) })
 		a.settled(t)
 		if m, _ := a.Get("left"); !errors.Is(err, cache.ErrNoReplica) || m.State != InFlight || a.Runs("left") {
-			t.Fatalf("%v: %+v", err, m)
+			t.Fatalf("got %v and %+v, want ErrNoReplica and a message in flight that does not run", err, m)
 		}
 	}
 	_ = orders.Do(t.Context(), "left", func(context.Context) error { return errors.New("no stock") })
