@@ -15,8 +15,8 @@ const maxFailures = 32
 
 // failure is a step of the current attempt that did not complete.
 type failure struct {
-	step, reason string
-	mended       bool // whether a step of the same name has completed since
+	step, reason   string
+	succeededSince bool // whether a step of the same name has completed since
 }
 
 // noteOutcome records the end of a step.
@@ -32,7 +32,7 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 	}
 
 	for i := range f.failures {
-		f.failures[i].mended = f.failures[i].mended || f.failures[i].step == name
+		f.failures[i].succeededSince = f.failures[i].succeededSince || f.failures[i].step == name
 	}
 }
 
@@ -42,13 +42,13 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 // succeeded since.
 func (f *flight) blame() string {
 	isCause := func(s failure) bool { return strings.Contains(f.Error, s.reason) }
-	i := slices.IndexFunc(f.failures, func(s failure) bool { return isCause(s) && !s.mended })
+	i := slices.IndexFunc(f.failures, func(s failure) bool { return isCause(s) && !s.succeededSince })
 	if i < 0 {
 		i = slices.IndexFunc(f.failures, isCause)
 	}
 
 	for last := len(f.failures) - 1; i < 0 && last >= 0; last-- {
-		if !f.failures[last].mended {
+		if !f.failures[last].succeededSince {
 			i = last
 		}
 	}

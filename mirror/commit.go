@@ -21,7 +21,7 @@ var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMas
 // them, Commit then waits until the lease is renewed or has ended. A master that goes on without slaves waits like that
 // only once.
 func (s store) Commit(ctx context.Context, term uint64) error {
-	m := s.m
+	m := s.mirror
 	_, until := m.cfg.Guard()
 
 	m.mu.Lock()

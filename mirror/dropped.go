@@ -43,7 +43,7 @@ func (m *Message) isDropped() bool {
 // Dropped returns the ids of the dropped messages. It searches the cache once in each term, and otherwise reads only
 // the messages that it has noted.
 func (s store) Dropped() []string {
-	d := &s.m.dropped
+	d := &s.mirror.dropped
 	term := s.Term() + 1
 	d.mu.Lock()
 	searched := d.term == term
@@ -51,7 +51,7 @@ func (s store) Dropped() []string {
 	d.mu.Unlock()
 
 	if !searched {
-		s.m.named.Walk("", func(e *cache.Entry) bool {
+		s.mirror.named.Walk("", func(e *cache.Entry) bool {
 			if ID(e.Value) != nil && State(e.Value[stateAt]) == Failed {
 				if msg, _ := Unmarshal(e.Value); msg.isDropped() {
 					d.add(msg.ID)
@@ -64,7 +64,7 @@ func (s store) Dropped() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	maps.DeleteFunc(d.ids, func(id string, _ bool) bool {
-		msg, _ := s.m.Get(id)
+		msg, _ := s.mirror.Get(id)
 		return !msg.isDropped()
 	})
 	return slices.Sorted(maps.Keys(d.ids))

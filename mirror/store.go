@@ -58,19 +58,19 @@ func (s *sources) takeParcel(e *profiler.Event) string {
 func (m *Mirror) Deliveries() delivery.Store { return store{m} }
 
 // store implements [delivery.Store] for the profiler.
-type store struct{ m *Mirror }
+type store struct{ mirror *Mirror }
 
 func (s store) Completed(workflow, id, stamp string) bool {
-	msg := s.m.completion(workflow, id)
+	msg := s.mirror.completion(workflow, id)
 	return !delivery.Differ(stamp, msg.Stamp) && msg.completedBy(workflow)
 }
 
 func (s store) Declare(id string, flight uint32, source delivery.Source) {
-	s.m.book.sources.set(id, flight, source)
+	s.mirror.book.sources.set(id, flight, source)
 }
 
 func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
-	all := &s.m.book.sources
+	all := &s.mirror.book.sources
 	key := flightKey{id, flight}
 
 	all.mu.Lock()
@@ -85,7 +85,7 @@ func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 }
 
 func (s store) Complete(id, step string) {
-	m := s.m
+	m := s.mirror
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -113,6 +113,6 @@ func (s store) Complete(id, step string) {
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
-func (s store) Drop(id string, why error) error { return s.m.drop(id, why) }
+func (s store) Drop(id string, why error) error { return s.mirror.drop(id, why) }
 
-func (s store) Term() uint64 { return s.m.terms.Load() }
+func (s store) Term() uint64 { return s.mirror.terms.Load() }

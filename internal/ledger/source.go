@@ -50,7 +50,7 @@ type sourceKey struct {
 }
 
 func (s *Session) noteSource(c *Call) error {
-	l := s.l
+	l := s.ledger
 	key := sourceKey{s, c.Delivery}
 	l.store.Lock()
 	defer l.store.Unlock()
@@ -79,7 +79,7 @@ func (s *Session) noteSource(c *Call) error {
 
 // dropSources removes the reports of a session. The caller holds the store's lock.
 func (s *Session) dropSources() {
-	maps.DeleteFunc(s.l.sources, func(key sourceKey, _ Source) bool { return key.session == s })
+	maps.DeleteFunc(s.ledger.sources, func(key sourceKey, _ Source) bool { return key.session == s })
 }
 
 // Sources returns the reports of the consumers that run, sorted by workflow and then with the oldest first.
