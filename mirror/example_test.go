@@ -12,36 +12,55 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// A Mirror writes the state of each message to FAILOVER_CACHE. This example has only a master; that of package cache
-// shows how a slave receives the entries.
+// The master's Mirror writes the state of each message to FAILOVER_CACHE, and the slave's reads it there.
 func Example() {
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer stop()
 
-	c, err := cache.Open(cache.Config{Cluster: "example", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
-	if err != nil {
+	inSync := make(chan struct{})
+	noteInSync := sync.OnceFunc(func() { close(inSync) })
+	open := func(name string, peers ...string) (*cache.Cache, *mirror.Mirror) {
+		c, err := cache.Open(cache.Config{
+			Cluster:    "example",
+			Name:       name,
+			Bind:       netip.MustParseAddrPort("127.0.0.1:0"),
+			Peers:      peers,
+			AutoFollow: true,
+			OnEvent: func(e cache.Event) {
+				if e.Type == cache.EventInStep && name == "a" {
+					noteInSync()
+				}
+			},
+		})
+		if err != nil {
+			panic(err)
+		}
+		running.Go(func() { _ = c.Run(ctx) })
+
+		m, err := mirror.New(mirror.Config{Cache: c})
+		if err != nil {
+			panic(err)
+		}
+		return c, m
+	}
+	masterCache, master := open("a")
+	_, slave := open("b", masterCache.Addr().String())
+
+	// An instance does this when it has won the election.
+	if err := masterCache.Promote(cache.Reign{Epoch: 1, Instance: masterCache.Instance()}); err != nil {
 		panic(err)
 	}
-	running.Go(func() { _ = c.Run(ctx) })
+	master.Reset()
+	<-inSync
 
 	// The Mirror is a plugin of the profiler.
-	messages, err := mirror.New(mirror.Config{Cache: c})
-	if err != nil {
-		panic(err)
-	}
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{messages}})
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{master}})
 	if err != nil {
 		panic(err)
 	}
 	running.Go(func() { _ = p.Run(ctx) })
-
-	// An instance does this when it has won the election.
-	if err := c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}); err != nil {
-		panic(err)
-	}
-	messages.Reset()
 
 	orders := p.Workflow("orders")
 	fmt.Println(orders.Deliver(ctx, "o-1", func(context.Context) error { return nil }))
@@ -49,8 +68,9 @@ func Example() {
 		return profiler.Permanent(errors.New("sold out"))
 	}))
 
+	// Deliver has waited for the commit, so the slave has both outcomes.
 	for _, id := range []string{"o-1", "o-2"} {
-		message, _ := messages.Get(id)
+		message, _ := slave.Get(id)
 		fmt.Println(message.ID, message.Workflow, message.State)
 	}
 	// Output:
