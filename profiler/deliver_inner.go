@@ -24,7 +24,8 @@ func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Co
 	sh.lock()
 	sh.flight++
 	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
-	m.attempt, m.scope = saturatingInc(sh.failed[id]), scope{Context: ctx, m: m, order: 1}
+	m.attempt = saturatingInc(sh.failed[id])
+	m.scope = scope{Context: ctx, m: m, order: 1}
 	p.open.Add(1)
 	r := sh.acquire(s, m, id, at, false)
 	r.ev.Attempt = m.attempt

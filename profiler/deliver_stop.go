@@ -60,7 +60,8 @@ func (r *refusals) awaitSignal(instance ledger.Caller) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.signalled)
-	r.counts, r.signalled = nil, nil
+	r.counts = nil
+	r.signalled = nil
 }
 
 // delayRefusal keeps a source from using up a message's deliveries while the program cannot know of a planned stop.

@@ -81,7 +81,7 @@ func (q *pluginQueue) dropExcess(events []Event) {
 		// A Fencer gets every start and end. Its queue stays bounded, because the profiler reports no new
 		// messages until it has caught up. Other plugins get only the ends, up to twice the limit, so that
 		// they do not consider a message in flight for ever.
-		if flow && (q.isFencer || e.Phase != Started && len(q.queue) < 2*q.limit) {
+		if flow && (q.isFencer || (e.Phase != Started && len(q.queue) < 2*q.limit)) {
 			q.queue = append(q.queue, *e)
 		} else {
 			lost++
@@ -135,7 +135,7 @@ func (q *pluginQueue) log(text string) {
 func (q *pluginQueue) whenProcessed() <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.checkStuck() || len(q.queue) == 0 && !q.busy {
+	if q.checkStuck() || (len(q.queue) == 0 && !q.busy) {
 		return nil
 	}
 	signal := &q.spareDone
@@ -178,9 +178,13 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 	if len(q.queue) == 0 && q.lost == 0 {
 		return nil, 0
 	}
-	batch, lost = q.queue, q.lost
-	q.queue, q.spare, q.lost = q.spare[:0], batch, 0
-	q.spareDone, q.queueDone = q.queueDone, nil
+	batch = q.queue
+	lost = q.lost
+	q.queue = q.spare[:0]
+	q.spare = batch
+	q.lost = 0
+	q.spareDone = q.queueDone
+	q.queueDone = nil
 	if q.behind {
 		q.behind = false
 		q.p.behind.Add(-1)
@@ -223,7 +227,9 @@ func (q *pluginQueue) done(failure string) {
 		q.panics++
 		q.log(fmt.Sprintf("profiler: plugin %T %s", q.pl, failure))
 	}
-	q.busy, q.stuck, q.processed = false, false, q.taken
+	q.busy = false
+	q.stuck = false
+	q.processed = q.taken
 	clear(q.spare)
 	if cap(q.spare) > 2*q.limit {
 		q.spare = nil

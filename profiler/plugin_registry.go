@@ -104,7 +104,8 @@ func lookUp(name string, extraNames []string) (Factory, error) {
 func split(names string) []string {
 	var list []string
 	for name := range strings.SplitSeq(names, ",") {
-		if name = strings.TrimSpace(name); name == FailoverFactory {
+		name = strings.TrimSpace(name)
+		if name == FailoverFactory {
 			name = "failover"
 		}
 		if name != "" && !slices.Contains(list, name) {

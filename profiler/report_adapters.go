@@ -22,7 +22,7 @@ func (s *Step) claim(ctx context.Context) *delivery.Delivery {
 		return nil
 	}
 	d := delivery.Claim(ctx)
-	if s.once && !d.Source().OnlyFenced || s.fenced {
+	if (s.once && !d.Source().OnlyFenced) || s.fenced {
 		d.Guard()
 	}
 	if p.store != nil && d.Source().Awaits {

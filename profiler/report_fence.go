@@ -61,12 +61,15 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		sh.mu.Unlock()
 		return nil, ErrEnded
 	}
-	ev, remote := r.ev, r.remote
+	ev := r.ev
+	remote := r.remote
 	// The message must not end while the Fencer plugins decide, so register a second, dummy run of the step.
 	// Normally the dummy is discarded without an event. If the step or the whole processing of the message
 	// ends during the wait, the dummy is reported as a refused step.
 	again := sh.acquire(ev.Step, m, ev.ID, ev.At, true)
-	again.ev.Parent, again.ev.Attempt, again.index = cmp.Or(ev.Parent, ev.Order), ev.Attempt, -1
+	again.ev.Parent = cmp.Or(ev.Parent, ev.Order)
+	again.ev.Attempt = ev.Attempt
+	again.index = -1
 	seq := again.seq
 	sh.mu.Unlock()
 

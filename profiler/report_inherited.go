@@ -100,7 +100,9 @@ type inFlightEntry struct {
 func (e inFlightEntry) message() (Unfinished, error) {
 	m := e.Unfinished
 	id, err := decodeText(e.Key, e.KeyEncoding)
-	m.ID, m.Diverged, m.Unsure = string(id), e.Orphan != nil, e.Todo == "check"
+	m.ID = string(id)
+	m.Diverged = e.Orphan != nil
+	m.Unsure = e.Todo == "check"
 	return m, err
 }
 

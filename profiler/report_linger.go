@@ -13,7 +13,8 @@ func (sh *shard) countFenced(m *message, n int) {
 	if sh.fenced == nil {
 		sh.fenced = map[string]int{}
 	}
-	if sh.fenced[m.id] += n; sh.fenced[m.id] == 0 {
+	sh.fenced[m.id] += n
+	if sh.fenced[m.id] == 0 {
 		delete(sh.fenced, m.id)
 	}
 }

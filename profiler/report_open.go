@@ -52,7 +52,8 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	again := m != nil
 	if !again {
 		m = s.newMessage(sh, id, at, from)
-		m.detail, m.scope.Context = d, ctx
+		m.detail = d
+		m.scope.Context = ctx
 		if m.ended {
 			sh.untold++
 			sh.mu.Unlock()
@@ -61,7 +62,8 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		m.mute = p.behind.Load() > 0
 	}
 	r := sh.acquire(s, m, id, at, s.fenced)
-	r.remote, r.from = remote, from
+	r.remote = remote
+	r.from = from
 	if around != nil && around.m == m { // this workflow runs within another workflow of the same message, so it is a step of that workflow
 		r.ev.Parent = around.order
 	} else {
@@ -123,7 +125,8 @@ func (s *Step) newMessage(sh *shard, id string, at time.Duration, from *delivery
 	m.scope = scope{m: m, order: 1}
 	if p := sh.p; p.open.Add(1) > int64(p.cfg.Open) {
 		p.open.Add(-1)
-		m.ended, m.mute = true, true
+		m.ended = true
+		m.mute = true
 	} else {
 		sh.open[id] = m
 		m.delivery = from

@@ -26,7 +26,8 @@ func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string 
 		if m.flow.Stored() {
 			continue
 		}
-		if sh.unstored = true; m.began < before {
+		sh.unstored = true
+		if m.began < before {
 			ids = append(ids, id)
 		}
 	}
