@@ -11,34 +11,39 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// This file gives a delivery its message in the profiler, and lets wrapped and woven steps run inside it. They have
-// their usual events. The ledger owns the message's record, so they are reported to it, and not to the plugin failover.
+// This file creates the profiler's message for a delivery, and lets wrapped and woven steps run inside that delivery.
+// Such steps have their usual events. They are reported to the ledger, which owns the message's record, and not to the
+// plugin failover.
 
 var errNoEffect = errors.New("profiler: a step made with Fence would run again with each delivery of its message; " +
 	"call it inside profiler.Effect")
 
-// openApart begins the workflow of a delivery. Its message is not among the open ones of the shard, because another
-// workflow with the same id has a record of its own. a is nil in the instance, which shows a program's delivery.
+// openApart begins the workflow of a delivery. Its message is not listed in shard.open, because another workflow with
+// the same id has a record of its own. The attempt is nil if the instance is showing a program's delivery to its
+// plugins.
 func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
 	p, sh, at := s.p, s.p.shard(id), time.Since(s.p.base)
+
 	sh.lock()
 	sh.flight++
 	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
 	m.attempt = saturatingInc(sh.failed[id])
 	m.scope = scope{Context: ctx, m: m, order: 1}
 	p.open.Add(1)
+
 	r := sh.acquire(s, m, id, at, false)
 	r.ev.Attempt = m.attempt
 	sp := Span{r: r, seq: r.seq}
 	n := r.start(nil)
 	m.mute = n == 0
 	sh.mu.Unlock()
+
 	p.wakeRun(n, sh.limit)
 	return &m.scope, sp
 }
 
-// attemptAround returns the delivery for which s counts, or nil. A step counts for the delivery in ctx whatever its id
-// is, but a workflow with another id begins a message of its own.
+// attemptAround returns the delivery to which this run of s belongs, or nil. A step belongs to the delivery in ctx
+// whatever its id is, but a workflow with another id begins a message of its own.
 func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	c := s.enclosingScope(ctx, "")
 	if c == nil || c.m.delivered == nil || s.stored {
@@ -56,10 +61,12 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 	if s.fenced && !a.inEffect(ctx) {
 		return ctx, Span{}, errNoEffect
 	}
+
 	sp, err := s.join(ctx, "", time.Since(s.p.base))
 	if err != nil { // the step has outlived the delivery, and is not reported
 		return ctx, Span{}, nil
 	}
+
 	r := sp.r
 	if s.nest || s.fenced || s.kind == Workflow {
 		ctx = &scope{Context: ctx, m: r.m, order: r.ev.Order}
@@ -72,11 +79,13 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		}
 		ctx = fenced
 	}
+
 	r.noted = a
 	kind := s.kind
 	if kind < Channel || kind > Producer {
 		kind = Service
 	}
+
 	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
 	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Step: name, Run: runOf(r.ev.Order)})
 	return ctx, sp, nil
@@ -93,12 +102,13 @@ func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
 
 func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
 
-// coveredByEffect reports whether a fenced step need not ask f, because f stores the message, and has permitted the
-// effect that contains the step.
+// coveredByEffect reports whether a fenced step can run without the permission of f. It can if f stores the message,
+// because f has then permitted the effect that contains the step.
 func coveredByEffect(ctx context.Context, f Fencer) bool {
 	if c := scopeOf(ctx); c == nil || c.m.delivered == nil {
 		return false
 	}
+
 	_, remote := f.(*failover)
 	pl, _ := f.(Plugin)
 	return remote || ledgerOf(pl) != nil

@@ -11,14 +11,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// A release of the program may change the type of a result that is stored already. An HTTP handler turns the error into
-// a status, so this file also passes it to the log and to the record of the message.
+// A new release of the program may change the type of a result that is already stored. An HTTP handler reduces the
+// decoding error to a status code, so this file also writes the error to the log and to the record of the message.
 
 // misfit is a stored result that could not be read.
 type misfit struct {
 	// err is what Effect has returned. Its text may quote the result, which may be a secret.
 	err error
-	// text says the same without any part of the result.
+	// text describes the same error without quoting any part of the result.
 	text string
 }
 
@@ -36,7 +36,7 @@ func (a *attempt) noteMisfit(n effectName, t reflect.Type, why error) error {
 	return m.err
 }
 
-// withoutValue describes an error of decoding, and quotes no value.
+// withoutValue describes a decoding error without quoting a value.
 func withoutValue(err error) string {
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		plain := *mismatch
@@ -68,6 +68,7 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	if m == nil {
 		return
 	}
+
 	slog.Warn("profiler: a delivery cannot read a stored result; let the type of the result accept its former JSON too",
 		"workflow", a.workflow.name, "id", a.id, "error", m.text)
 

@@ -27,7 +27,7 @@ type part struct {
 	isMessage bool
 }
 
-// notePart remembers whether a part, which was called with ctx and has returned err, needs another try. One that the
+// notePart records whether a part, which was called with ctx and has returned err, needs a retry. A part that the
 // handler has cancelled needs none, because a handler that cancels after a permanent error does so in each delivery.
 func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	needsTry := err != nil && !IsPermanent(err) && (!errors.Is(ctx.Err(), context.Canceled) || a.Err() != nil)
@@ -43,15 +43,17 @@ func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	}
 }
 
-// unlessPartFailed removes the mark of [Permanent] from err if it is joined with the error of a part that needs another
-// try. That part would otherwise never get one.
+// unlessPartFailed removes the mark of [Permanent] from err if err is joined with the error of a part that needs a
+// retry. That part would otherwise never be retried.
 func (a *attempt) unlessPartFailed(err error) error {
 	if !IsPermanent(err) {
 		return err
 	}
+
 	a.mu.Lock()
 	failed := slices.Collect(maps.Values(a.failed))
 	a.mu.Unlock()
+
 	for _, other := range failed {
 		if failure.WrapsUnmarked(err, other) {
 			return fmt.Errorf("%w, so this failure is not final: %s", other, textOf(err))

@@ -11,10 +11,11 @@ import (
 // failover.cache.max.bytes leaves no room, the oldest are forgotten early, and the status warns of that.
 //
 // The cluster learns d with the workflow's first delivery, and applies it to all messages of the workflow that it still
-// knows. A shorter time, or none, takes effect when d has passed since the last delivery with d.
+// knows. If a later release of the program shortens or removes the time, that takes effect when d has passed since the
+// last delivery with d.
 //
-// Remember only logs a warning on a step that is no workflow, with [Step.Begin] and [Step.Do], under an instance of
-// release 0.5.0, and if d is less than a second. Remember(0) is the same as no option.
+// Remember has no effect, and logs a warning, on a step that is not a workflow, with [Step.Begin] and [Step.Do], under
+// an instance of release 0.5.0, and if d is less than a second. Remember(0) is the same as no option.
 func Remember(d time.Duration) StepOption {
 	return func(s *Step) { s.remember = min(d, archive.MaxTime) }
 }

@@ -13,16 +13,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 
-// This file makes sure that the result of an effect never changes in silence on its way through JSON.
+// This file makes sure that JSON never changes the result of an effect without a warning or an error.
 
-// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. The result is
-// unchanged after an error, and if its MarshalJSON adds a field, because programs for 0.5.0 get the original then.
+// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. The result
+// stays unchanged after an error. It also stays unchanged if its MarshalJSON adds a field, because programs written for
+// 0.5.0 get the original in that case.
 func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {
 			return nil, err
 		}
 	}
+
 	b, err := json.Marshal(result)
 	if err != nil {
 		return nil, err
@@ -35,6 +37,7 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 		*result = stored
 		return b, nil
 	}
+
 	if stripped, ok := storedjson.Strip(result, b); ok {
 		return stripped, nil
 	}
@@ -55,6 +58,7 @@ func (s *Step) warnOfLoss(effect string, result reflect.Value) {
 	if !found {
 		return
 	}
+
 	t := reflect.TypeOf(result.Interface())
 	if _, warned := s.p.deliveries.lossy.LoadOrStore(lossyResult{effect, t}, true); !warned {
 		slog.Warn("profiler: the handler does not get a field of an effect's result as it was, because JSON drops "+
@@ -77,7 +81,7 @@ func decodeResult[T any](b []byte) (T, error) {
 	return result, nil
 }
 
-// resultTypes has the outcome of checkResultType for each reflect.Type that it has seen.
+// resultTypes caches the outcome of checkResultType for each reflect.Type.
 var resultTypes sync.Map
 
 // checkResultType returns an error if JSON would store nothing of a value with this type.
@@ -94,7 +98,7 @@ func checkResultType(t reflect.Type) error {
 	return err
 }
 
-// whyUnstorable returns why JSON would store nothing of t, or "". outer has the types that contain t.
+// whyUnstorable returns why JSON would store nothing of t, or "". outer lists the types that contain t.
 func whyUnstorable(t reflect.Type, outer []reflect.Type) string {
 	pointer := reflect.PointerTo(t)
 	encodesItself := pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
@@ -102,6 +106,7 @@ func whyUnstorable(t reflect.Type, outer []reflect.Type) string {
 	if encodesItself || slices.Contains(outer, t) {
 		return ""
 	}
+
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
 		return whyUnstorable(t.Elem(), append(outer, t))
@@ -120,7 +125,7 @@ func whyUnstorable(t reflect.Type, outer []reflect.Type) string {
 	return ""
 }
 
-// isStoredField reports whether JSON has this field. An embedded struct counts only by its own fields.
+// isStoredField reports whether JSON stores this field. An embedded struct counts only through its own fields.
 func isStoredField(f reflect.StructField) bool {
 	t := f.Type
 	if t.Kind() == reflect.Pointer {

@@ -28,16 +28,20 @@ func (s *standby) wait(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
+
 	s.request.Do(func() {
 		go func() {
 			defer close(s.over)
 			s.err = awaitMastership(context.WithoutCancel(ctx))
 		}()
 	})
+
 	select {
 	case <-s.over:
 	case <-ctx.Done():
 	}
+
+	// The instance's answer has priority if ctx has ended too.
 	select {
 	case <-s.over:
 		return s.err

@@ -23,7 +23,7 @@ const (
 	// wholeStop is longer than any planned stop. The instance shortens it.
 	wholeStop = 24 * time.Hour
 	// promptRefusals is how many refusals of a message return at once without Graceful. The stop may be waiting for an
-	// effect that tries the message a few times, whereas a broker drops it only after about twenty.
+	// effect that tries the message a few times, and a broker drops a message only after about twenty deliveries.
 	promptRefusals = 10
 	// maxRefused limits the messages whose refusals are counted.
 	maxRefused = 100_000
@@ -37,14 +37,17 @@ type refusals struct {
 	signalled chan struct{}
 }
 
-// count adds a refusal of the attempt's message. It returns their number, and a channel that is closed at the signal.
+// count counts a refusal of the attempt's message. It returns the number of that message's refusals, and a channel that
+// is closed when the program receives the signal to stop.
 func (r *refusals) count(a *attempt) (n int, signalled <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+
 	if r.signalled == nil {
 		r.counts, r.signalled = map[part]int{}, make(chan struct{})
 		go r.awaitSignal(a.caller)
 	}
+
 	message := part{name: a.workflow.name, id: a.id}
 	if r.counts[message] > 0 || len(r.counts) < maxRefused {
 		r.counts[message]++
@@ -52,11 +55,12 @@ func (r *refusals) count(a *attempt) (n int, signalled <-chan struct{}) {
 	return r.counts[message], r.signalled
 }
 
-// awaitSignal ends all waits once the program has had its signal, or has lost its instance.
+// awaitSignal ends all pauses once the program has received the signal to stop, or has lost its instance.
 func (r *refusals) awaitSignal(instance ledger.Caller) {
 	for err := ledger.ErrBeforeSignal; ledger.IsBeforeSignal(err); {
 		_, err = instance.Call(ledger.Call{Op: ledger.OpSignal})
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.signalled)
@@ -64,16 +68,19 @@ func (r *refusals) awaitSignal(instance ledger.Caller) {
 	r.signalled = nil
 }
 
-// delayRefusal keeps a source from using up a message's deliveries while the program cannot know of a planned stop.
+// delayRefusal pauses before a refusal is returned. Otherwise the source would use up its limit of deliveries for the
+// message before the program learns of the planned stop.
 func (a *attempt) delayRefusal(ctx context.Context) {
 	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil { // the stop waits for the outer work
 		return
 	}
+
 	n, signalled := a.workflow.p.deliveries.refusals.count(a)
 	pause := a.workflow.grace
 	if pause == 0 && n > promptRefusals {
 		pause = time.Second << min(n-promptRefusals-1, 16)
 	}
+
 	select {
 	case <-time.After(pause):
 	case <-signalled:

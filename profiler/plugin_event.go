@@ -75,7 +75,7 @@ func (p Phase) String() string {
 //
 // The events of one message arrive in their order, but those of different messages may not. Steps that run at the same
 // time are numbered in the order of their starts. A step has no start event if it ends before the plugins have received
-// that, and before another step of its message begins.
+// its start, and before another step of its message begins.
 type Event struct {
 	ID      string        // id of the message; empty only if Order is 0
 	Step    *Step         // the step that started or ended; never nil
@@ -108,8 +108,8 @@ type Detail struct {
 // A plugin that panics or calls runtime.Goexit is counted and logged. It loses the batch, and receives the next one.
 //
 // A plugin that blocks delays nobody, except with [Block]: then the hooks wait for it, for Config.Patience at most.
-// While its queue is full, it loses all events but the ends of workflows, and those too when the queue has grown to
-// twice its limit. A [Loser] receives the number of lost events.
+// While its queue is full, the plugin loses all events except the ends of workflows. It loses those too once the queue
+// has grown to twice its limit. A [Loser] receives the number of lost events.
 type Plugin interface{ Observe(batch []Event) }
 
 // Fencer is a plugin whose permission is required before a step made with [Fence] runs.
@@ -118,8 +118,8 @@ type Plugin interface{ Observe(batch []Event) }
 // Fence then permits the step by returning a nil error. The step runs with the returned context, which is
 // cancelled when the step ends.
 //
-// A Fencer that blocks makes the step wait until the step's context ends, and one that panics has not agreed. It loses
-// no start or end of a workflow: while its queue is full, new messages are not reported.
+// If a Fencer blocks, the step waits until its context ends. If a Fencer panics, the step is refused. A Fencer loses no
+// start or end of a workflow: while its queue is full, new messages are not reported.
 type Fencer interface {
 	Fence(ctx context.Context, id string, ev Event) (context.Context, error)
 }

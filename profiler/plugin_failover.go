@@ -37,6 +37,7 @@ func openFailover(cfg PluginConfig) (Plugin, error) {
 	if f.log == nil {
 		f.log = func(text string) { fmt.Fprintln(os.Stderr, text) }
 	}
+
 	for range maxConnections {
 		f.tracker.Reporters = append(f.tracker.Reporters, report.New(report.Socket()))
 	}
@@ -52,7 +53,7 @@ func (f *failover) Observe([]Event) {
 	}
 }
 
-// warn logs the first report that fails without an error for the caller.
+// warn logs a failed report whose error no caller receives. Only the first such failure is logged.
 func (f *failover) warn(err error) {
 	if err != nil && !f.warned.Swap(true) {
 		f.log("profiler: a message was not reported; further failures are not logged: " + err.Error())
@@ -71,6 +72,7 @@ func (f *failover) Fence(ctx context.Context, _ string, ev Event) (context.Conte
 	case rs == nil:
 		return nil, ErrEnded
 	}
+
 	if err := rs.fence(ctx, ev.Step); err != nil {
 		return nil, err
 	}

@@ -17,18 +17,22 @@ type pluginQueue struct {
 	room     chan struct{} // receives a value when the queue was emptied
 	gone     chan struct{} // closed when the plugin's goroutine has ended
 
-	mu        sync.Mutex // guards the fields below
-	queue     []Event
-	spare     []Event       // the events that the plugin is processing; swapped with queue
-	queueDone chan struct{} // closed when the plugin has processed the events in queue, or is stuck; nil if no goroutine waits for it
-	spareDone chan struct{} // closed when the plugin has processed the events in spare, or is stuck; nil if no goroutine waits for it
-	lost      uint64        // events lost since the last call of Loser.Lost
-	busy      bool
-	since     time.Duration // when the plugin received its current batch
-	stuck     bool
-	behind    bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
+	mu    sync.Mutex // guards the fields below
+	queue []Event
+	spare []Event // the events that the plugin is processing; swapped with queue
+	// queueDone is closed when the plugin has processed the events in queue, or is stuck. It is nil if nobody waits.
+	queueDone chan struct{}
+	// spareDone is the same for the events in spare.
+	spareDone chan struct{}
+	lost      uint64 // events lost since the last call of Loser.Lost
 
-	// The plugin has processed the events of this many drains, and will have after its present batch.
+	busy   bool
+	since  time.Duration // when the plugin received its current batch
+	stuck  bool
+	behind bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
+
+	// processed is the number of drains whose events the plugin has processed. taken is what that number will be after
+	// the plugin's current batch.
 	processed, taken uint64
 
 	dropped, panics, stucks uint64
@@ -57,12 +61,14 @@ func (q *pluginQueue) put(events []Event) {
 	if len(q.queue)+len(events) > q.limit && q.p.cfg.Overflow == Block {
 		q.wait(len(events))
 	}
+
 	q.checkStuck()
 	if len(q.queue)+len(events) <= q.limit || len(q.queue) == 0 {
 		q.queue = append(q.queue, events...)
 	} else {
 		q.dropExcess(events)
 	}
+
 	q.mu.Unlock()
 	poke(q.wake)
 }
@@ -74,6 +80,7 @@ func (q *pluginQueue) dropExcess(events []Event) {
 		q.behind = true
 		q.p.behind.Add(1)
 	}
+
 	var lost uint64
 	for i := range events {
 		e := &events[i]
@@ -87,6 +94,7 @@ func (q *pluginQueue) dropExcess(events []Event) {
 			lost++
 		}
 	}
+
 	q.lost += lost
 	q.dropped += lost
 }
@@ -99,6 +107,7 @@ func (q *pluginQueue) wait(n int) {
 		if q.busy {
 			left -= time.Since(q.p.base) - q.since
 		}
+
 		q.mu.Unlock()
 		poke(q.wake)
 		select {
@@ -138,6 +147,7 @@ func (q *pluginQueue) whenProcessed() <-chan struct{} {
 	if q.checkStuck() || (len(q.queue) == 0 && !q.busy) {
 		return nil
 	}
+
 	signal := &q.spareDone
 	if len(q.queue) > 0 {
 		signal = &q.queueDone
@@ -178,6 +188,7 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 	if len(q.queue) == 0 && q.lost == 0 {
 		return nil, 0
 	}
+
 	batch = q.queue
 	lost = q.lost
 	q.queue = q.spare[:0]
@@ -185,10 +196,12 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 	q.lost = 0
 	q.spareDone = q.queueDone
 	q.queueDone = nil
+
 	if q.behind {
 		q.behind = false
 		q.p.behind.Add(-1)
 	}
+
 	q.taken = q.p.drainsDone.Load()
 	q.busy, q.since = true, time.Since(q.p.base)
 	poke(q.room)
@@ -209,6 +222,7 @@ func (q *pluginQueue) deliver(batch []Event, lost uint64) {
 			go q.run() // continue on a new goroutine, because runtime.Goexit ends this one
 		}
 	}()
+
 	if l, ok := q.pl.(Loser); ok && lost > 0 {
 		l.Lost(lost)
 	}
@@ -227,9 +241,11 @@ func (q *pluginQueue) done(failure string) {
 		q.panics++
 		q.log(fmt.Sprintf("profiler: plugin %T %s", q.pl, failure))
 	}
+
 	q.busy = false
 	q.stuck = false
 	q.processed = q.taken
+
 	clear(q.spare)
 	if cap(q.spare) > 2*q.limit {
 		q.spare = nil

@@ -35,12 +35,14 @@ var registry = struct {
 func Register(name string, factory Factory) error {
 	registry.Lock()
 	defer registry.Unlock()
+
 	if name == "" || factory == nil || strings.ContainsAny(name, ", \t\n") {
 		return fmt.Errorf("profiler: cannot register plugin %q: the name must not be empty or contain spaces or commas, and the factory must not be nil", name)
 	}
 	if _, taken := registry.factories[name]; taken {
 		return fmt.Errorf("profiler: cannot register plugin %q: the name is taken", name)
 	}
+
 	registry.factories[name] = factory
 	return nil
 }
@@ -88,12 +90,14 @@ func lookUp(name string, extraNames []string) (Factory, error) {
 	if factory := registry.factories[name]; factory != nil {
 		return factory, nil
 	}
-	if report.Socket() != "" { // it is not registered, so that a program can register its own under that name
+	// The plugin failover is not in the registry, so that a program can register its own under that name.
+	if report.Socket() != "" {
 		if name == "failover" {
 			return openFailover, nil
 		}
 		extraNames = append(slices.Clip(extraNames), "failover")
 	}
+
 	known := slices.AppendSeq(slices.Clone(extraNames), maps.Keys(registry.factories))
 	slices.Sort(known)
 	return nil, &UnknownError{Name: name, Known: slices.Compact(known)}
@@ -129,6 +133,7 @@ func Open(names string, cfg PluginConfig) ([]Plugin, error) {
 			if err != nil {
 				return nil, err
 			}
+
 			cfg.Name = name
 			if pl, err = factory(cfg); err == nil && pl == nil {
 				err = errors.New("the plugin's factory returned neither a plugin nor an error")

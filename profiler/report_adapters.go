@@ -7,7 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// storeOf returns the plugin as a store of messages, or nil if it is none.
+// storeOf returns the plugin's store of messages, or nil if it has none.
 func storeOf(pl Plugin) delivery.Store {
 	if h, ok := pl.(interface{ Deliveries() delivery.Store }); ok {
 		return h.Deliveries()
@@ -21,10 +21,12 @@ func (s *Step) claim(ctx context.Context) *delivery.Delivery {
 	if s.stored {
 		return nil
 	}
+
 	d := delivery.Claim(ctx)
 	if (s.once && !d.Source().OnlyFenced) || s.fenced {
 		d.Guard()
 	}
+
 	if p.store != nil && d.Source().Awaits {
 		term := p.store.Term()
 		d.OnWait(func(ctx context.Context) error {
@@ -45,7 +47,9 @@ func (s *Step) commit(ctx context.Context, term uint64) error {
 		defer cancel()
 		defer time.AfterFunc(s.timeout, cancel).Stop()
 	}
-	_ = s.p.flush(ctx, true) // only the end of the term withholds an answer, and Commit reports that
+
+	// The error is ignored, because only the end of the term withholds an answer, and Commit reports that.
+	_ = s.p.flush(ctx, true)
 	return s.p.store.Commit(ctx, term)
 }
 

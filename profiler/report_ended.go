@@ -5,11 +5,11 @@ import (
 	"hash/maphash"
 )
 
-// The duplicate check of Once asks the plugins, which receive the end of a message a little later. This file decides
-// whether the check has to wait for them. It rarely has to, and a wait wakes two other goroutines.
+// The duplicate check of Once queries the plugins, which receive the end of a message with a small delay. This file
+// decides whether the check has to wait for them. It rarely has to, and a wait would wake two other goroutines.
 
-// recentEnds has, for each hash of an id, the number of the drain that moves the latest end of such a message to the
-// plugins at the latest. Two ids with one hash cost only a needless wait.
+// recentEnds contains the number of a drain for each hash of an id. After that drain, the plugins have the latest end
+// of a message with that hash. If two ids have the same hash, that costs only a needless wait.
 type recentEnds [256]uint64
 
 // endSlot returns the entry of sh.ends for an id. The low bits of the hash have chosen the shard.
@@ -24,9 +24,11 @@ func (sh *shard) awaitEnd(ctx context.Context, id string) error {
 	if p.state.Load() != running {
 		return ErrNotRunning
 	}
+
 	sh.mu.Lock()
 	drain := *sh.endSlot(id)
 	sh.mu.Unlock()
+
 	for _, q := range p.queues {
 		if q.isFencer && !q.hasProcessed(drain) {
 			return p.flush(ctx, true)

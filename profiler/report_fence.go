@@ -23,16 +23,19 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 	if r.ev.ID == "" {
 		return nil, ErrNoID
 	}
+
 	if d := r.ev.Step.timeout; d > 0 {
 		ctx, r.cancel = context.WithTimeout(ctx, d)
 	} else {
 		ctx, r.cancel = context.WithCancel(ctx)
 	}
+
 	ctx, err := r.sh.p.askFencers(ctx, r.ev, r.remote)
 	if err != nil {
 		r.m.delivery.Refuse(err)
 		return nil, err
 	}
+
 	r.sh.mu.Lock()
 	defer r.sh.mu.Unlock()
 	if r.m.runs == 0 {
@@ -51,9 +54,11 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	if r == nil {
 		return ctx, nil
 	}
+
 	if own := sp.guest().ownSpan(); own.r != nil {
 		return own.Fence(ctx)
 	}
+
 	sh := r.sh
 	sh.mu.Lock()
 	m := r.m
@@ -61,8 +66,10 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		sh.mu.Unlock()
 		return nil, ErrEnded
 	}
+
 	ev := r.ev
 	remote := r.remote
+
 	// The message must not end while the Fencer plugins decide, so register a second, dummy run of the step.
 	// Normally the dummy is discarded without an event. If the step or the whole processing of the message
 	// ends during the wait, the dummy is reported as a refused step.
@@ -81,6 +88,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		sh.mu.Unlock()
 		return next, err
 	}
+
 	sh.mu.Unlock()
 	Span{again, seq}.finish(Failed, ErrEnded.Error(), outcomeKnown)
 	return nil, ErrEnded
@@ -93,6 +101,7 @@ func (p *Profiler) askFencers(ctx context.Context, ev Event, remote *remoteSpan)
 	if p.failover != nil {
 		ctx = context.WithValue(ctx, remoteKey{}, remote)
 	}
+
 	for _, f := range p.fencers {
 		if coveredByEffect(ctx, f) {
 			if ctx.Err() != nil {
@@ -100,6 +109,7 @@ func (p *Profiler) askFencers(ctx context.Context, ev Event, remote *remoteSpan)
 			}
 			continue
 		}
+
 		next, err := callFence(ctx, f, ev)
 		if err != nil {
 			return nil, err

@@ -28,9 +28,9 @@ type Unfinished struct {
 	// Unsure is true if the receiver must be asked before the message is repeated, which the API calls "check".
 	// Doubt can be empty then, for example because this instance was away when the last master died.
 	Unsure bool
-	// Parcels lists the ids of their own with which producers and fenced steps of the message have begun, the last 256
-	// of them. More may have been due, so such a message is Unsure even if it is published. [Dedupe] skips the
-	// fenced ones that are done.
+	// Parcels lists the last 256 ids that producers and fenced steps of the message have had of their own. The workflow
+	// may have been about to send more, so such a message is Unsure even if it is published. [Dedupe] skips the fenced
+	// parcels that are done.
 	Parcels []string
 }
 
@@ -59,6 +59,7 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 			return nil, err
 		}
 	}
+
 	for query := (url.Values{"limit": {"10000"}}); ; {
 		var page struct {
 			Entries            []inFlightEntry
@@ -67,6 +68,7 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 		if err := getJSON(ctx, "/v1/in-flight?"+query.Encode(), &page); err != nil {
 			return nil, err
 		}
+
 		for _, e := range page.Entries {
 			switch e.Todo {
 			case "":
@@ -74,12 +76,14 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 			case "wait", "retry", "look": // it is being processed, is a run of package flow, or is no message
 				continue
 			}
+
 			m, err := e.complete(ctx)
 			if err != nil {
 				return nil, fmt.Errorf("read %.64q: %w", e.Key, err)
 			}
 			list = append(list, m)
 		}
+
 		if page.Next == "" {
 			return list, nil
 		}
@@ -112,6 +116,7 @@ func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
 	if err != nil {
 		return m, err
 	}
+
 	var item struct {
 		Message struct{ Payload, PayloadEncoding string }
 	}
@@ -119,6 +124,7 @@ func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
 	if missing, ok := errors.AsType[*report.Error](err); ok && missing.Kind == "unknown" {
 		return m, nil // the entry was removed since it was listed
 	}
+
 	if err == nil && item.Message.Payload != "" {
 		m.Payload, err = decodeText(item.Message.Payload, item.Message.PayloadEncoding)
 	}

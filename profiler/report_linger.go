@@ -10,6 +10,7 @@ func (sh *shard) countFenced(m *message, n int) {
 	if source := m.delivery.Source(); sh.p.failover != nil || !source.Awaits || source.Reported {
 		return
 	}
+
 	if sh.fenced == nil {
 		sh.fenced = map[string]int{}
 	}

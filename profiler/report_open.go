@@ -24,6 +24,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	} else if id == "" {
 		id = p.prefix + strconv.FormatUint(p.unnamed.Add(1), 10)
 	}
+
 	d := p.keep(payload)
 	sh := p.shard(id)
 	once := s.once && around == nil
@@ -31,6 +32,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	if around == nil {
 		from = s.claim(ctx)
 	}
+
 	var remote *remoteSpan
 	if once {
 		var err error
@@ -48,6 +50,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 			return ctx, Span{}, remote.abandon(&DuplicateError{ID: id})
 		}
 	}
+
 	m := sh.open[id]
 	again := m != nil
 	if !again {
@@ -61,10 +64,12 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		}
 		m.mute = p.behind.Load() > 0
 	}
+
 	r := sh.acquire(s, m, id, at, s.fenced)
 	r.remote = remote
 	r.from = from
-	if around != nil && around.m == m { // this workflow runs within another workflow of the same message, so it is a step of that workflow
+	// A workflow that runs within another workflow of the same message is a step of that workflow.
+	if around != nil && around.m == m {
 		r.ev.Parent = around.order
 	} else {
 		r.ev.Attempt = saturatingInc(sh.failed[id])
@@ -76,6 +81,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 			sh.repeated++
 		}
 	}
+
 	sp := Span{r: r, seq: r.seq}
 	n := r.start(d)
 	untold := n == 0 && !again && !s.fenced
@@ -84,6 +90,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		m.mute = true
 		sh.untold++
 	}
+
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
 	if untold && p.leftInFlight(id) {
@@ -121,6 +128,7 @@ func (s *Step) newMessage(sh *shard, id string, at time.Duration, from *delivery
 	if _, asked := sh.reserved[id]; asked {
 		sh.reserved[id] = true
 	}
+
 	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, attempt: saturatingInc(sh.failed[id])}
 	m.scope = scope{m: m, order: 1}
 	if p := sh.p; p.open.Add(1) > int64(p.cfg.Open) {
@@ -141,6 +149,7 @@ func (p *Profiler) keep(payload []byte) *Detail {
 	if !p.cfg.Payload || len(payload) == 0 {
 		return nil
 	}
+
 	if len(payload) > p.cfg.MaxPayload {
 		if p.payloads.Add(1) == 1 {
 			p.cfg.Log(fmt.Sprintf("profiler: a payload of %d bytes is not kept, because the limit is %d bytes; further ones are only counted", len(payload), p.cfg.MaxPayload))
@@ -197,9 +206,9 @@ func Duplicate(ctx context.Context) *DuplicateError {
 	return e
 }
 
-// reserve is the duplicate check of a workflow made with Once. It reserves the id for that workflow, or
-// returns a DuplicateError if the message is done or being processed. It calls plugins, so the caller must
-// not hold sh.mu. An instance in another process checks and begins the workflow at once; remote is then its span.
+// reserve is the duplicate check of a workflow made with Once. It reserves the id for that workflow, or returns a
+// DuplicateError if the message is done or being processed. It calls plugins, so the caller must not hold sh.mu. An
+// instance in another process checks and begins the workflow in one request; remote is then the span of that workflow.
 func (sh *shard) reserve(
 	ctx context.Context, s *Step, id string, d *Detail, from *delivery.Delivery,
 ) (remote *remoteSpan, _ error) {
@@ -208,26 +217,32 @@ func (sh *shard) reserve(
 		sh.mu.Unlock()
 		return nil, &DuplicateError{ID: id}
 	}
+
 	sh.reserved[id] = false
 	sh.mu.Unlock()
+
 	err := sh.awaitEnd(ctx, id)
 	if errors.Is(err, ErrNotRunning) {
 		err = nil
 	} else if err != nil {
 		err = unchecked(id, err)
 	}
-	// This check comes first, so that the next one sees a delivery that ends meanwhile.
+
+	// This check comes first, so that the check for completion below sees a delivery that ends meanwhile.
 	if err == nil && isBeingDelivered(sh.p.deliveries.ledger, s.name, id) {
 		err = &DuplicateError{ID: id}
 	}
+
 	for _, pl := range sh.p.cfg.Plugins {
 		if err == nil && !from.Source().Revoked && completed(pl, s.name, id, from.Source().Stamp) {
 			err = &DuplicateError{ID: id, Done: true}
 		}
 	}
+
 	if err == nil {
 		remote, err = sh.p.failover.beginOnce(ctx, s, id, d, from)
 	}
+
 	if err != nil {
 		sh.mu.Lock()
 		delete(sh.reserved, id)
@@ -253,6 +268,7 @@ func completed(pl Plugin, workflow, id, stamp string) bool {
 	if store := storeOf(pl); store != nil && stamp != "" {
 		return store.Completed(workflow, id, stamp)
 	}
+
 	switch known := pl.(type) {
 	case *failover: // the instance decides when the workflow begins
 	case interface {

@@ -18,9 +18,10 @@ func (p *Profiler) OpenLongerThan(d time.Duration) (ids []string) {
 func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if !sh.unstored { // very many stored runs may sleep
+	if !sh.unstored { // this saves the loop, which is long if many runs of durable workflows are sleeping
 		return ids
 	}
+
 	sh.unstored = false
 	for id, m := range sh.open {
 		if m.flow.Stored() {
