@@ -22,7 +22,9 @@ var errNoEffect = errors.New("profiler: a step made with Fence would run again w
 // the same id has a record of its own. The attempt is nil if the instance is showing a program's delivery to its
 // plugins.
 func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
-	p, sh, at := s.p, s.p.shard(id), time.Since(s.p.base)
+	p := s.p
+	sh := p.shard(id)
+	at := time.Since(p.base)
 
 	sh.lock()
 	sh.flight++
@@ -95,7 +97,8 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
 	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: runOf(order), Took: took}
 	if failure != "" {
-		c.Mode, c.Error = ledger.Failed, ledger.Cut(failure, ledger.MaxError)
+		c.Mode = ledger.Failed
+		c.Error = ledger.Cut(failure, ledger.MaxError)
 	}
 	a.post(c)
 }

@@ -75,12 +75,12 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	// A further Deliver returns the text of a permanent error, whereas a repeated request gets its stored response.
 	isRequest := a.x != nil && a.x.Fingerprint != ""
 	isReplayed := end.Mode == ledger.Permanent && !isRequest
-	switch {
-	case end.Mode == ledger.Completed, isReplayed:
-	case strings.Contains(end.Error, m.err.Error()):
-		end.Error = strings.ReplaceAll(end.Error, m.err.Error(), m.text)
-	default:
-		end.Error += ", after: " + m.text
+	if end.Mode != ledger.Completed && !isReplayed {
+		if strings.Contains(end.Error, m.err.Error()) {
+			end.Error = strings.ReplaceAll(end.Error, m.err.Error(), m.text)
+		} else {
+			end.Error += ", after: " + m.text
+		}
 	}
 	end.Error = ledger.Cut(end.Error, ledger.MaxError)
 }

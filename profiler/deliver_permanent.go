@@ -30,7 +30,8 @@ type part struct {
 // notePart records whether a part, which was called with ctx and has returned err, needs a retry. A part that the
 // handler has cancelled needs none, because a handler that cancels after a permanent error does so in each delivery.
 func (a *attempt) notePart(ctx context.Context, p part, err error) {
-	needsTry := err != nil && !IsPermanent(err) && (!errors.Is(ctx.Err(), context.Canceled) || a.Err() != nil)
+	needsTry := err != nil && !IsPermanent(err) && !a.cancelledByHandler(ctx)
+
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
@@ -41,6 +42,11 @@ func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	default:
 		a.failed[p] = err
 	}
+}
+
+// cancelledByHandler reports whether ctx has been cancelled although the attempt goes on.
+func (a *attempt) cancelledByHandler(ctx context.Context) bool {
+	return errors.Is(ctx.Err(), context.Canceled) && a.Err() == nil
 }
 
 // unlessPartFailed removes the mark of [Permanent] from err if err is joined with the error of a part that needs a

@@ -29,7 +29,8 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	switch stored, skipped, err := storedjson.Decode[T](b); {
+	stored, skipped, err := storedjson.Decode[T](b)
+	switch {
 	case err != nil:
 		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
 	case !skipped:
@@ -131,6 +132,8 @@ func isStoredField(f reflect.StructField) bool {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+
 	tag := f.Tag.Get("json")
-	return f.IsExported() && tag != "-" && (!f.Anonymous || t.Kind() != reflect.Struct || tag != "")
+	isFlattened := f.Anonymous && t.Kind() == reflect.Struct && tag == ""
+	return f.IsExported() && tag != "-" && !isFlattened
 }

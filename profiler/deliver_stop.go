@@ -44,7 +44,8 @@ func (r *refusals) count(a *attempt) (n int, signalled <-chan struct{}) {
 	defer r.mu.Unlock()
 
 	if r.signalled == nil {
-		r.counts, r.signalled = map[part]int{}, make(chan struct{})
+		r.counts = map[part]int{}
+		r.signalled = make(chan struct{})
 		go r.awaitSignal(a.caller)
 	}
 

@@ -41,8 +41,13 @@ type pluginQueue struct {
 func newPluginQueue(p *Profiler, pl Plugin) *pluginQueue {
 	_, isFencer := pl.(Fencer)
 	return &pluginQueue{
-		p: p, pl: pl, isFencer: isFencer, limit: 4 * max(p.cfg.Buffer, minBuffer*len(p.shards)),
-		wake: make(chan struct{}, 1), room: make(chan struct{}, 1), gone: make(chan struct{}),
+		p:        p,
+		pl:       pl,
+		isFencer: isFencer,
+		limit:    4 * max(p.cfg.Buffer, minBuffer*len(p.shards)),
+		wake:     make(chan struct{}, 1),
+		room:     make(chan struct{}, 1),
+		gone:     make(chan struct{}),
 	}
 }
 
@@ -84,11 +89,13 @@ func (q *pluginQueue) dropExcess(events []Event) {
 	var lost uint64
 	for i := range events {
 		e := &events[i]
-		flow := e.Step.kind == Workflow || e.Message != 0
+		concernsMessage := e.Step.kind == Workflow || e.Message != 0
+		isEndWithRoom := e.Phase != Started && len(q.queue) < 2*q.limit
+
 		// A Fencer gets every start and end. Its queue stays bounded, because the profiler reports no new
 		// messages until it has caught up. Other plugins get only the ends, up to twice the limit, so that
 		// they do not consider a message in flight for ever.
-		if flow && (q.isFencer || (e.Phase != Started && len(q.queue) < 2*q.limit)) {
+		if concernsMessage && (q.isFencer || isEndWithRoom) {
 			q.queue = append(q.queue, *e)
 		} else {
 			lost++
@@ -203,7 +210,8 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 	}
 
 	q.taken = q.p.drainsDone.Load()
-	q.busy, q.since = true, time.Since(q.p.base)
+	q.busy = true
+	q.since = time.Since(q.p.base)
 	poke(q.room)
 	return batch, lost
 }

@@ -37,7 +37,8 @@ func Register(name string, factory Factory) error {
 	defer registry.Unlock()
 
 	if name == "" || factory == nil || strings.ContainsAny(name, ", \t\n") {
-		return fmt.Errorf("profiler: cannot register plugin %q: the name must not be empty or contain spaces or commas, and the factory must not be nil", name)
+		return fmt.Errorf("profiler: cannot register plugin %q: "+
+			"the name must not be empty or contain spaces or commas, and the factory must not be nil", name)
 	}
 	if _, taken := registry.factories[name]; taken {
 		return fmt.Errorf("profiler: cannot register plugin %q: the name is taken", name)
@@ -66,7 +67,8 @@ func (e *UnknownError) Instead() string {
 	}
 	text := "known are " + strings.Join(e.Known, ", ")
 	if e.Name == "otel" {
-		text += "; otel is a module of its own: a Go program has it that imports github.com/interlok-ha/interlok-ha/profiler/otel"
+		text += "; otel is a module of its own: " +
+			"a Go program has it that imports github.com/interlok-ha/interlok-ha/profiler/otel"
 	}
 	return text
 }

@@ -152,7 +152,8 @@ func (p *Profiler) keep(payload []byte) *Detail {
 
 	if len(payload) > p.cfg.MaxPayload {
 		if p.payloads.Add(1) == 1 {
-			p.cfg.Log(fmt.Sprintf("profiler: a payload of %d bytes is not kept, because the limit is %d bytes; further ones are only counted", len(payload), p.cfg.MaxPayload))
+			p.cfg.Log(fmt.Sprintf("profiler: a payload of %d bytes is not kept, because the limit is %d bytes; "+
+				"further ones are only counted", len(payload), p.cfg.MaxPayload))
 		}
 		return nil
 	}
