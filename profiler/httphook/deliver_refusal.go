@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// refusal is an answer of the middleware itself.
+// refusal is a response that the middleware itself sends in place of the handler's.
 type refusal struct {
 	status int
 	text   string
@@ -57,12 +57,14 @@ func (m *middleware) replace(rec *recorder, outer http.Header, req *request, f *
 	if rec.gin != nil && rec.gin.Written() {
 		rec.abort()
 	}
+
 	rec.discard()
 	clear(rec.Header())
 	maps.Copy(rec.Header(), outer)
 	if f.status != http.StatusUnprocessableEntity {
 		rec.Header().Set("Retry-After", "1")
 	}
+
 	m.writeError(rec, req.with(req.original.Context()), f)
 	rec.refused = true
 }
@@ -73,6 +75,7 @@ func (o Options) writeError(w http.ResponseWriter, r *http.Request, f *refusal) 
 		http.Error(w, f.text, f.status)
 		return
 	}
+
 	own := &errorWriter{ResponseWriter: w, status: f.status}
 	o.Error(own, r, f.status, f.text)
 	own.WriteHeader(f.status)

@@ -7,9 +7,9 @@ import (
 
 // This file recognises the writers of frameworks that behave unlike the server's, without importing the frameworks.
 
-// ginWriter is gin.ResponseWriter. Its WriteHeader only stores a status, and the headers can still change after it.
-// Gin's handlers can also reach it without the recorder, as AbortWithStatus does. So it keeps the status until the
-// body begins.
+// ginWriter is gin.ResponseWriter. Its WriteHeader only stores a status, and the headers can still change afterwards.
+// Gin's handlers can also bypass the recorder, as AbortWithStatus does. Therefore Gin's writer, and not the recorder,
+// keeps the status until the body begins.
 type ginWriter interface {
 	http.ResponseWriter
 	WriteHeaderNow()
@@ -17,7 +17,7 @@ type ginWriter interface {
 	Written() bool
 }
 
-// echoWriter is *echo.Response. Echo writes no error after a handler has begun its response, even if that was
+// echoWriter is *echo.Response. Echo writes no error after a handler has begun its response, even if that response was
 // discarded, so the caller would get 200.
 type echoWriter interface {
 	Before(func())
@@ -35,11 +35,12 @@ func (rec *recorder) outcome() int {
 	return 0
 }
 
-// abort panics, which is the only way in which a handler can give no answer.
+// abort panics, which is the only way for a handler to send no response.
 func (rec *recorder) abort() {
 	if rec.gin != nil { // Gin's Recovery ends that panic and sends the stored status, so make the connection fail
 		rec.gin.WriteHeader(http.StatusServiceUnavailable)
-		_ = http.NewResponseController(rec.gin).SetWriteDeadline(time.Unix(1, 0)) // without it, the status has to do
+		// If the deadline cannot be set, the caller at least gets that status.
+		_ = http.NewResponseController(rec.gin).SetWriteDeadline(time.Unix(1, 0))
 	}
 	panic(http.ErrAbortHandler)
 }

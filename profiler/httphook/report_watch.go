@@ -9,8 +9,8 @@ import (
 )
 
 // watch returns a copy of r for the handler, with a context that is derived from ctx. That context records whether the
-// handler can have noticed that the request was cancelled. If it cannot, a handler that writes nothing has not given
-// up, but leaves the status 200 to the server.
+// handler can have noticed that the request was cancelled. A handler that cannot have noticed, and writes nothing, has
+// not given up: it relies on the server's default status, 200.
 func watch(ctx context.Context, r *http.Request) (*http.Request, *report.Watch) {
 	watched := report.NewWatch(ctx)
 	r = r.WithContext(watched)
@@ -20,7 +20,8 @@ func watch(ctx context.Context, r *http.Request) (*http.Request, *report.Watch) 
 	return r, watched
 }
 
-// watchedBody is the body of a request or response, which fails if the caller leaves before it has arrived.
+// watchedBody is the body of a request or response. It reports to the watch if reading fails, as it does when the
+// caller disconnects.
 type watchedBody struct {
 	io.ReadCloser
 	watch *report.Watch
