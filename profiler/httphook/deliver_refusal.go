@@ -29,6 +29,7 @@ func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *r
 	case err == nil:
 		return nil
 	case errors.Is(err, delivery.ErrUnrecorded):
+		return m.unavailable(err)
 	case errors.Is(err, delivery.ErrDiffers):
 		return &refusal{http.StatusUnprocessableEntity, "the idempotency key was used for a different request"}
 	case errors.Is(err, delivery.ErrCancelled):
