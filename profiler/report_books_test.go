@@ -65,10 +65,10 @@ func TestNothingIsKept(t *testing.T) {
 // The number of attempts ends somewhere, and does not begin anew.
 func TestManyAttempts(t *testing.T) {
 	if got := saturatingInc(1<<16 - 2); got != 1<<16-1 {
-		t.Errorf("%d", got)
+		t.Errorf("saturatingInc(65534) = %d, want 65535", got)
 	}
 	if got := saturatingInc(1<<16 - 1); got != 1<<16-1 {
-		t.Errorf("%d", got)
+		t.Errorf("saturatingInc(65535) = %d, want 65535", got)
 	}
 }
 

@@ -112,7 +112,7 @@ func TestNoContext(t *testing.T) {
 	for _, s := range []*profiler.Step{p.Workflow("a"), p.Service("a"), p.Service("a", profiler.Nest()), p.Producer("a", profiler.Fence())} {
 		for _, way := range ways {
 			if err := way.run(s, none, work(errRan)); err != errRan && way.name != "Begin" {
-				t.Errorf("%s: %v", way.name, err)
+				t.Errorf("%s returned %v, want %v", way.name, err, errRan)
 			}
 		}
 	}

@@ -103,7 +103,7 @@ func TestHandlerContext(t *testing.T) {
 		io.WriteString(w, profiler.ID(r.Context()))
 	})))
 	if code, body, err := get(t, s, "other"); code != 200 || body != "/" || err != nil {
-		t.Errorf("%d %q %v", code, body, err)
+		t.Errorf("response = %d %q, %v; want 200 with the body /", code, body, err)
 	}
 	s.Close()
 	equal(t, heard(t, p, &e), "/ validate completed", "/ orders completed")
@@ -193,6 +193,6 @@ func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
 	p := listen(t, &ear{shut: errShut})
 	s := serve(t, Handler(p.Workflow("orders", profiler.Fence()), nil, http.NotFoundHandler()))
 	if code, body, err := get(t, s, "m1"); code != http.StatusServiceUnavailable {
-		t.Errorf("%d %q %v", code, body, err)
+		t.Errorf("response = %d %q, %v; want 503", code, body, err)
 	}
 }
