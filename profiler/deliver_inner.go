@@ -22,20 +22,20 @@ var errNoEffect = errors.New("profiler: a step made with Fence would run again w
 // the same id has a record of its own. The attempt is nil if the instance is showing a program's delivery to its
 // plugins.
 func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
-	p := s.p
+	p := s.profiler
 	sh := p.shard(id)
 	at := time.Since(p.base)
 
 	sh.lock()
 	sh.flight++
-	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
+	m := &message{shard: sh, id: id, workflow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
 	m.attempt = saturatingInc(sh.failed[id])
-	m.scope = scope{Context: ctx, m: m, order: 1}
+	m.scope = scope{Context: ctx, message: m, order: 1}
 	p.open.Add(1)
 
 	r := sh.acquire(s, m, id, at, false)
-	r.ev.Attempt = m.attempt
-	sp := Span{r: r, seq: r.seq}
+	r.event.Attempt = m.attempt
+	sp := Span{run: r, seq: r.seq}
 	n := r.start(nil)
 	m.mute = n == 0
 	sh.mu.Unlock()
@@ -48,14 +48,14 @@ func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Co
 // whatever its id is, but a workflow with another id begins a message of its own.
 func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	c := s.enclosingScope(ctx, "")
-	if c == nil || c.m.delivered == nil || s.stored {
+	if c == nil || c.message.delivered == nil || s.stored {
 		return nil
 	}
-	ownID := id != "" && id != c.m.id
-	if ownID && (s.kind == Workflow || c.m.delivered.hasEnded()) {
+	ownID := id != "" && id != c.message.id
+	if ownID && (s.kind == Workflow || c.message.delivered.hasEnded()) {
 		return nil
 	}
-	return c.m.delivered
+	return c.message.delivered
 }
 
 // enter is [Step.enter] for a step inside the delivery.
@@ -64,14 +64,14 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		return ctx, Span{}, errNoEffect
 	}
 
-	sp, err := s.join(ctx, "", time.Since(s.p.base))
+	sp, err := s.join(ctx, "", time.Since(s.profiler.base))
 	if err != nil { // the step has outlived the delivery, and is not reported
 		return ctx, Span{}, nil
 	}
 
-	r := sp.r
+	r := sp.run
 	if s.nest || s.fenced || s.kind == Workflow {
-		ctx = &scope{Context: ctx, m: r.m, order: r.ev.Order}
+		ctx = &scope{Context: ctx, message: r.message, order: r.event.Order}
 	}
 	if s.fenced {
 		fenced, err := sp.fence(ctx)
@@ -89,7 +89,7 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 	}
 
 	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
-	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Step: name, Run: runOf(r.ev.Order)})
+	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Step: name, Run: runOf(r.event.Order)})
 	return ctx, sp, nil
 }
 
@@ -108,7 +108,7 @@ func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
 // coveredByEffect reports whether a fenced step can run without the permission of f. It can if f stores the message,
 // because f has then permitted the effect that contains the step.
 func coveredByEffect(ctx context.Context, f Fencer) bool {
-	if c := scopeOf(ctx); c == nil || c.m.delivered == nil {
+	if c := scopeOf(ctx); c == nil || c.message.delivered == nil {
 		return false
 	}
 

@@ -73,7 +73,7 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 		"workflow", a.workflow.name, "id", a.id, "error", m.text)
 
 	// A further Deliver returns the text of a permanent error, whereas a repeated request gets its stored response.
-	isRequest := a.x != nil && a.x.Fingerprint != ""
+	isRequest := a.exchange != nil && a.exchange.Fingerprint != ""
 	isReplayed := end.Mode == ledger.Permanent && !isRequest
 	if end.Mode != ledger.Completed && !isReplayed {
 		if strings.Contains(end.Error, m.err.Error()) {

@@ -37,7 +37,7 @@ func (s *Step) checkRemember() {
 
 // warnOfRemember logs why Remember is ignored, once for each name and reason.
 func (s *Step) warnOfRemember(why string) {
-	if _, warned := s.p.warnedOfRemember.LoadOrStore([2]string{s.name, why}, nil); !warned {
-		s.p.warn("profiler: Remember has no effect on the step " + s.name + ": " + why)
+	if _, warned := s.profiler.warnedOfRemember.LoadOrStore([2]string{s.name, why}, nil); !warned {
+		s.profiler.warn("profiler: Remember has no effect on the step " + s.name + ": " + why)
 	}
 }

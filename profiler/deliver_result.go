@@ -49,8 +49,8 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 
 // lossyResult identifies the results that share a warning.
 type lossyResult struct {
-	effect string
-	t      reflect.Type
+	effect     string
+	resultType reflect.Type
 }
 
 // warnOfLoss logs a field of a result that JSON drops or rounds. It never logs the value, which may be a secret.
@@ -61,7 +61,7 @@ func (s *Step) warnOfLoss(effect string, result reflect.Value) {
 	}
 
 	t := reflect.TypeOf(result.Interface())
-	if _, warned := s.p.deliveries.lossy.LoadOrStore(lossyResult{effect, t}, true); !warned {
+	if _, warned := s.profiler.deliveries.lossy.LoadOrStore(lossyResult{effect, t}, true); !warned {
 		slog.Warn("profiler: the handler does not get a field of an effect's result as it was, because JSON drops "+
 			"unexported fields and rounds large integers in an any; export the field, give it a type that JSON "+
 			`keeps, or tag it with json:"-"`,

@@ -76,7 +76,7 @@ func (a *attempt) delayRefusal(ctx context.Context) {
 		return
 	}
 
-	n, signalled := a.workflow.p.deliveries.refusals.count(a)
+	n, signalled := a.workflow.profiler.deliveries.refusals.count(a)
 	pause := a.workflow.grace
 	if pause == 0 && n > promptRefusals {
 		pause = time.Second << min(n-promptRefusals-1, 16)

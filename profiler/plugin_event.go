@@ -91,7 +91,7 @@ type Event struct {
 }
 
 // Time returns when the event happened, as a wall clock time.
-func (e *Event) Time() time.Time { return e.Step.p.base.Add(e.At) }
+func (e *Event) Time() time.Time { return e.Step.profiler.base.Add(e.At) }
 
 // Detail contains the error text and the payload of an event. It is a separate struct because most events
 // have neither. Plugins must not modify it, because they all receive the same one.

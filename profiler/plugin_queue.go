@@ -9,8 +9,8 @@ import (
 // pluginQueue passes events to one plugin, on a goroutine of its own, so that a slow
 // plugin does not delay the others.
 type pluginQueue struct {
-	p        *Profiler
-	pl       Plugin
+	profiler *Profiler
+	plugin   Plugin
 	wake     chan struct{} // receives a value when there are events; closed when Run ends
 	limit    int           // how many events the queue may hold; more than the buffers of all shards together
 	isFencer bool          // whether the plugin implements Fencer; then it loses no start or end of a workflow
@@ -41,8 +41,8 @@ type pluginQueue struct {
 func newPluginQueue(p *Profiler, pl Plugin) *pluginQueue {
 	_, isFencer := pl.(Fencer)
 	return &pluginQueue{
-		p:        p,
-		pl:       pl,
+		profiler: p,
+		plugin:   pl,
 		isFencer: isFencer,
 		limit:    4 * max(p.cfg.Buffer, minBuffer*len(p.shards)),
 		wake:     make(chan struct{}, 1),
@@ -63,7 +63,7 @@ func (q *pluginQueue) count(s *Stats) {
 // waits until there is room or the plugin is stuck.
 func (q *pluginQueue) put(events []Event) {
 	q.mu.Lock()
-	if len(q.queue)+len(events) > q.limit && q.p.cfg.Overflow == Block {
+	if len(q.queue)+len(events) > q.limit && q.profiler.cfg.Overflow == Block {
 		q.wait(len(events))
 	}
 
@@ -83,7 +83,7 @@ func (q *pluginQueue) put(events []Event) {
 func (q *pluginQueue) dropExcess(events []Event) {
 	if q.isFencer && !q.behind {
 		q.behind = true
-		q.p.behind.Add(1)
+		q.profiler.behind.Add(1)
 	}
 
 	var lost uint64
@@ -110,9 +110,9 @@ func (q *pluginQueue) dropExcess(events []Event) {
 // Config.Patience). The caller holds q.mu.
 func (q *pluginQueue) wait(n int) {
 	for len(q.queue) > 0 && len(q.queue)+n > q.limit && !q.checkStuck() {
-		left := q.p.cfg.Patience
+		left := q.profiler.cfg.Patience
 		if q.busy {
-			left -= time.Since(q.p.base) - q.since
+			left -= time.Since(q.profiler.base) - q.since
 		}
 
 		q.mu.Unlock()
@@ -128,12 +128,12 @@ func (q *pluginQueue) wait(n int) {
 // checkStuck reports whether the plugin is stuck, and logs it the first time. The caller
 // holds q.mu.
 func (q *pluginQueue) checkStuck() bool {
-	if q.busy && !q.stuck && time.Since(q.p.base)-q.since >= q.p.cfg.Patience {
+	if q.busy && !q.stuck && time.Since(q.profiler.base)-q.since >= q.profiler.cfg.Patience {
 		q.stuck = true
 		q.stucks++
 		closeAndClear(&q.spareDone) // wake up Flush, which does not wait for a stuck plugin
 		closeAndClear(&q.queueDone)
-		q.log(fmt.Sprintf("profiler: plugin %T is stuck: Observe has not returned for %v", q.pl, q.p.cfg.Patience))
+		q.log(fmt.Sprintf("profiler: plugin %T is stuck: Observe has not returned for %v", q.plugin, q.profiler.cfg.Patience))
 	}
 	return q.stuck
 }
@@ -143,7 +143,7 @@ func (q *pluginQueue) log(text string) {
 	q.mu.Unlock()
 	defer q.mu.Lock()
 	defer func() { _ = recover() }() // the log function is user code and may panic
-	q.p.cfg.Log(text)
+	q.profiler.cfg.Log(text)
 }
 
 // whenProcessed returns a channel that is closed once the plugin has processed the events queued so far. It
@@ -206,12 +206,12 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 
 	if q.behind {
 		q.behind = false
-		q.p.behind.Add(-1)
+		q.profiler.behind.Add(-1)
 	}
 
-	q.taken = q.p.drainsDone.Load()
+	q.taken = q.profiler.drainsDone.Load()
 	q.busy = true
-	q.since = time.Since(q.p.base)
+	q.since = time.Since(q.profiler.base)
 	poke(q.room)
 	return batch, lost
 }
@@ -231,11 +231,11 @@ func (q *pluginQueue) deliver(batch []Event, lost uint64) {
 		}
 	}()
 
-	if l, ok := q.pl.(Loser); ok && lost > 0 {
+	if l, ok := q.plugin.(Loser); ok && lost > 0 {
 		l.Lost(lost)
 	}
 	if len(batch) > 0 {
-		q.pl.Observe(batch)
+		q.plugin.Observe(batch)
 	}
 	failure = ""
 }
@@ -247,7 +247,7 @@ func (q *pluginQueue) done(failure string) {
 	defer q.mu.Unlock()
 	if failure != "" {
 		q.panics++
-		q.log(fmt.Sprintf("profiler: plugin %T %s", q.pl, failure))
+		q.log(fmt.Sprintf("profiler: plugin %T %s", q.plugin, failure))
 	}
 
 	q.busy = false

@@ -17,7 +17,7 @@ func storeOf(pl Plugin) delivery.Store {
 
 // claim returns the delivery of the message that s is about to begin, or nil if no adapter has declared one.
 func (s *Step) claim(ctx context.Context) *delivery.Delivery {
-	p := s.p
+	p := s.profiler
 	if s.stored {
 		return nil
 	}
@@ -49,14 +49,14 @@ func (s *Step) commit(ctx context.Context, term uint64) error {
 	}
 
 	// The error is ignored, because only the end of the term withholds an answer, and Commit reports that.
-	_ = s.p.flush(ctx, true)
-	return s.p.store.Commit(ctx, term)
+	_ = s.profiler.flush(ctx, true)
+	return s.profiler.store.Commit(ctx, term)
 }
 
 // declare passes the source of a message to the store, before the first event of the message is buffered. The caller
 // holds the lock of the shard.
 func (m *message) declare(source delivery.Source) {
-	if store := m.sh.p.store; store != nil && m.delivery != nil {
+	if store := m.shard.profiler.store; store != nil && m.delivery != nil {
 		store.Declare(m.id, m.flight, source)
 	}
 }

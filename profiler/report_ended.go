@@ -13,14 +13,16 @@ import (
 type recentEnds [256]uint64
 
 // endSlot returns the entry of sh.ends for an id. The low bits of the hash have chosen the shard.
-func (sh *shard) endSlot(id string) *uint64 { return &sh.ends[maphash.String(sh.p.seed, id)>>56] }
+func (sh *shard) endSlot(id string) *uint64 {
+	return &sh.ends[maphash.String(sh.profiler.seed, id)>>56]
+}
 
 // noteEnd records that a message has ended. The caller holds sh.mu until the event is in the buffer.
-func (sh *shard) noteEnd(id string) { *sh.endSlot(id) = sh.p.drainsBegun.Load() + 1 }
+func (sh *shard) noteEnd(id string) { *sh.endSlot(id) = sh.profiler.drainsBegun.Load() + 1 }
 
 // awaitEnd waits until each [Fencer] has processed the last end of the message with this id, if there was one.
 func (sh *shard) awaitEnd(ctx context.Context, id string) error {
-	p := sh.p
+	p := sh.profiler
 	if p.state.Load() != running {
 		return ErrNotRunning
 	}
@@ -42,7 +44,7 @@ func (q *pluginQueue) hasProcessed(drain uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.busy && len(q.queue) == 0 {
-		return drain <= q.p.drainsDone.Load()
+		return drain <= q.profiler.drainsDone.Load()
 	}
 	return drain <= q.processed
 }

@@ -19,29 +19,29 @@ var (
 // fence waits until every [Fencer] plugin permits the step to run, and returns the context that the step must
 // use. It returns ErrEnded if no workflow is processing the message any more after the wait.
 func (sp Span) fence(ctx context.Context) (context.Context, error) {
-	r := sp.r
-	if r.ev.ID == "" {
+	r := sp.run
+	if r.event.ID == "" {
 		return nil, ErrNoID
 	}
 
-	if d := r.ev.Step.timeout; d > 0 {
+	if d := r.event.Step.timeout; d > 0 {
 		ctx, r.cancel = context.WithTimeout(ctx, d)
 	} else {
 		ctx, r.cancel = context.WithCancel(ctx)
 	}
 
-	ctx, err := r.sh.p.askFencers(ctx, r.ev, r.remote)
+	ctx, err := r.shard.profiler.askFencers(ctx, r.event, r.remote)
 	if err != nil {
-		r.m.delivery.Refuse(err)
+		r.message.delivery.Refuse(err)
 		return nil, err
 	}
 
-	r.sh.mu.Lock()
-	defer r.sh.mu.Unlock()
-	if r.m.runs == 0 {
+	r.shard.mu.Lock()
+	defer r.shard.mu.Unlock()
+	if r.message.runs == 0 {
 		return nil, ErrEnded
 	}
-	r.m.waits--
+	r.message.waits--
 	r.waits = false
 	return ctx, nil
 }
@@ -50,37 +50,37 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 // has a fixed deadline; the plugin failover renews it by itself. Fence returns the context for the rest of the step,
 // which is derived from ctx. After an error the step must stop, and the caller must still call End.
 func (sp Span) Fence(ctx context.Context) (context.Context, error) {
-	r := sp.r
+	r := sp.run
 	if r == nil {
 		return ctx, nil
 	}
 
-	if own := sp.guest().ownSpan(); own.r != nil {
+	if own := sp.guest().ownSpan(); own.run != nil {
 		return own.Fence(ctx)
 	}
 
-	sh := r.sh
+	sh := r.shard
 	sh.mu.Lock()
-	m := r.m
+	m := r.message
 	if r.seq != sp.seq || m == nil || m.ended {
 		sh.mu.Unlock()
 		return nil, ErrEnded
 	}
 
-	ev := r.ev
+	ev := r.event
 	remote := r.remote
 
 	// The message must not end while the Fencer plugins decide, so register a second, dummy run of the step.
 	// Normally the dummy is discarded without an event. If the step or the whole processing of the message
 	// ends during the wait, the dummy is reported as a refused step.
 	again := sh.acquire(ev.Step, m, ev.ID, ev.At, true)
-	again.ev.Parent = cmp.Or(ev.Parent, ev.Order)
-	again.ev.Attempt = ev.Attempt
+	again.event.Parent = cmp.Or(ev.Parent, ev.Order)
+	again.event.Attempt = ev.Attempt
 	again.index = -1
 	seq := again.seq
 	sh.mu.Unlock()
 
-	next, err := sh.p.askFencers(ctx, ev, remote)
+	next, err := sh.profiler.askFencers(ctx, ev, remote)
 	sh.mu.Lock()
 	if m.runs > 0 && r.seq == sp.seq {
 		m.waits--

@@ -7,7 +7,7 @@ package profiler
 // countFenced counts the start or the end of a fenced step. An instance does not count the steps that a command
 // reports, because it never receives the end of one that has outlived its workflow. The caller holds sh.mu.
 func (sh *shard) countFenced(m *message, n int) {
-	if source := m.delivery.Source(); sh.p.failover != nil || !source.Awaits || source.Reported {
+	if source := m.delivery.Source(); sh.profiler.failover != nil || !source.Awaits || source.Reported {
 		return
 	}
 

@@ -17,15 +17,15 @@ import (
 // may already be in another workflow. If too many messages are in flight, open returns ErrUntold and does not
 // report the workflow to the plugins.
 func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Duration) (context.Context, Span, error) {
-	p := s.p
+	p := s.profiler
 	around := s.enclosingScope(ctx, id)
 	if around != nil {
-		id = around.m.id
+		id = around.message.id
 	} else if id == "" {
 		id = p.prefix + strconv.FormatUint(p.unnamed.Add(1), 10)
 	}
 
-	d := p.keep(payload)
+	detail := p.keep(payload)
 	sh := p.shard(id)
 	once := s.once && around == nil
 	var from *delivery.Delivery
@@ -36,7 +36,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	var remote *remoteSpan
 	if once {
 		var err error
-		if remote, err = sh.reserve(ctx, s, id, d, from); err != nil {
+		if remote, err = sh.reserve(ctx, s, id, detail, from); err != nil {
 			return ctx, Span{}, err
 		}
 	}
@@ -55,10 +55,10 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	again := m != nil
 	if !again {
 		m = s.newMessage(sh, id, at, from)
-		m.detail = d
+		m.detail = detail
 		m.scope.Context = ctx
 		if m.ended {
-			sh.untold++
+			sh.unreported++
 			sh.mu.Unlock()
 			return &m.scope, Span{}, remote.abandon(ErrUntold)
 		}
@@ -69,12 +69,12 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	r.remote = remote
 	r.from = from
 	// A workflow that runs within another workflow of the same message is a step of that workflow.
-	if around != nil && around.m == m {
-		r.ev.Parent = around.order
+	if around != nil && around.message == m {
+		r.event.Parent = around.order
 	} else {
-		r.ev.Attempt = saturatingInc(sh.failed[id])
+		r.event.Attempt = saturatingInc(sh.failed[id])
 		for range m.runs {
-			r.ev.Attempt = saturatingInc(r.ev.Attempt)
+			r.event.Attempt = saturatingInc(r.event.Attempt)
 		}
 		m.runs++
 		if again {
@@ -82,25 +82,25 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		}
 	}
 
-	sp := Span{r: r, seq: r.seq}
-	n := r.start(d)
-	untold := n == 0 && !again && !s.fenced
-	m.owed = m.owed || once // the next delivery is refused only if the plugins receive the end of this one
-	if untold {
+	sp := Span{run: r, seq: r.seq}
+	n := r.start(detail)
+	unreported := n == 0 && !again && !s.fenced
+	m.mustReportEnd = m.mustReportEnd || once // the next delivery is refused only if the plugins receive the end of this one
+	if unreported {
 		m.mute = true
-		sh.untold++
+		sh.unreported++
 	}
 
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
-	if untold && p.leftInFlight(id) {
+	if unreported && p.leftInFlight(id) {
 		sh.mu.Lock()
-		m.owed = true
+		m.mustReportEnd = true
 		sh.mu.Unlock()
 	}
 
 	if again {
-		return &scope{Context: ctx, m: m, order: r.ev.Order}, sp, nil
+		return &scope{Context: ctx, message: m, order: r.event.Order}, sp, nil
 	}
 	return &m.scope, sp, nil
 }
@@ -129,9 +129,9 @@ func (s *Step) newMessage(sh *shard, id string, at time.Duration, from *delivery
 		sh.reserved[id] = true
 	}
 
-	m := &message{sh: sh, id: id, flow: s, flight: sh.flight, began: at, attempt: saturatingInc(sh.failed[id])}
-	m.scope = scope{m: m, order: 1}
-	if p := sh.p; p.open.Add(1) > int64(p.cfg.Open) {
+	m := &message{shard: sh, id: id, workflow: s, flight: sh.flight, began: at, attempt: saturatingInc(sh.failed[id])}
+	m.scope = scope{message: m, order: 1}
+	if p := sh.profiler; p.open.Add(1) > int64(p.cfg.Open) {
 		p.open.Add(-1)
 		m.ended = true
 		m.mute = true
@@ -230,18 +230,18 @@ func (sh *shard) reserve(
 	}
 
 	// This check comes first, so that the check for completion below sees a delivery that ends meanwhile.
-	if err == nil && isBeingDelivered(sh.p.deliveries.ledger, s.name, id) {
+	if err == nil && isBeingDelivered(sh.profiler.deliveries.ledger, s.name, id) {
 		err = &DuplicateError{ID: id}
 	}
 
-	for _, pl := range sh.p.cfg.Plugins {
+	for _, pl := range sh.profiler.cfg.Plugins {
 		if err == nil && !from.Source().Revoked && completed(pl, s.name, id, from.Source().Stamp) {
 			err = &DuplicateError{ID: id, Done: true}
 		}
 	}
 
 	if err == nil {
-		remote, err = sh.p.failover.beginOnce(ctx, s, id, d, from)
+		remote, err = sh.profiler.failover.beginOnce(ctx, s, id, d, from)
 	}
 
 	if err != nil {

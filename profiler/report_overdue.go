@@ -24,7 +24,7 @@ func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string 
 
 	sh.unstored = false
 	for id, m := range sh.open {
-		if m.flow.Stored() {
+		if m.workflow.Stored() {
 			continue
 		}
 		sh.unstored = true
