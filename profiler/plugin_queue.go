@@ -133,7 +133,8 @@ func (q *pluginQueue) checkStuck() bool {
 		q.stucks++
 		closeAndClear(&q.spareDone) // wake up Flush, which does not wait for a stuck plugin
 		closeAndClear(&q.queueDone)
-		q.log(fmt.Sprintf("profiler: plugin %T is stuck: Observe has not returned for %v", q.plugin, q.profiler.cfg.Patience))
+		q.log(fmt.Sprintf("profiler: plugin %T is stuck: Observe has not returned for %v",
+			q.plugin, q.profiler.cfg.Patience))
 	}
 	return q.stuck
 }

@@ -85,7 +85,8 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	sp := Span{run: r, seq: r.seq}
 	n := r.start(detail)
 	unreported := n == 0 && !again && !s.fenced
-	m.mustReportEnd = m.mustReportEnd || once // the next delivery is refused only if the plugins receive the end of this one
+	// Once refuses the next delivery only if the plugins receive the end of this one.
+	m.mustReportEnd = m.mustReportEnd || once
 	if unreported {
 		m.mute = true
 		sh.unreported++
