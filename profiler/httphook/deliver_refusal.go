@@ -23,7 +23,7 @@ var (
 )
 
 // refusalOf returns the answer to the result of Deliver, or nil if the caller gets the response of a handler.
-func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *refusal {
+func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled bool) *refusal {
 	_, busy := errors.AsType[*profiler.DuplicateError](err)
 	switch {
 	case err == nil:
@@ -36,9 +36,9 @@ func (m *middleware) refusalOf(err error, x *delivery.Exchange, handled bool) *r
 		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
 	case busy:
 		return inProgress
-	case x.Replayed && len(x.Reply.Head) == 0:
+	case exchange.Replayed && len(exchange.Reply.Head) == 0:
 		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
-	case x.Replayed, handled:
+	case exchange.Replayed, handled:
 		return nil
 	}
 	return m.unavailable(err)

@@ -148,13 +148,13 @@ func TestHandlerWriter(t *testing.T) {
 	}
 	bare := struct{ http.ResponseWriter }{httptest.NewRecorder()}
 	rec := &recorder{ResponseWriter: bare}
-	if _, ok := rec.dressed().(http.Flusher); ok {
+	if _, ok := rec.withInterfaces().(http.Flusher); ok {
 		t.Error("flushes what cannot be flushed")
 	}
 	if err := rec.FlushError(); !errors.Is(err, http.ErrNotSupported) {
 		t.Errorf("flush: %v", err)
 	}
-	if _, ok := (&recorder{ResponseWriter: httptest.NewRecorder()}).dressed().(flusher); !ok {
+	if _, ok := (&recorder{ResponseWriter: httptest.NewRecorder()}).withInterfaces().(flusher); !ok {
 		t.Error("does not flush what can be flushed")
 	}
 }
