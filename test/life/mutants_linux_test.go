@@ -87,7 +87,7 @@ var guards = []mutant{
 		"no-quorum: new-address", "honest",
 	},
 	{
-		"a successor forgets the results of steps", "instance/internal/runs/attempt.go",
+		"a successor forgets the results of steps", "instance/internal/runs/replay.go",
 		"task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value, Call: e.Call}", "",
 		"three python: kill-instance", "kept",
 	},
