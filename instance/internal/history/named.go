@@ -86,7 +86,7 @@ func (f *historyFile) encode() []byte {
 			last := len(t.Messages) - 1
 			id, _ := json.Marshal(t.Messages[last])
 			t.Messages = t.Messages[:last]
-			surplus = surplus - len(id)
+			surplus -= len(id)
 		}
 	}
 

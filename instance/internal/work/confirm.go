@@ -94,5 +94,4 @@ func (f *Fence) Confirm(name string) error {
 		return apierror.New(admin.KindRefused, "this instance waits for no fence",
 			"confirm it on the next master, once its status has the problem fence")
 	}
-
 }
