@@ -2,6 +2,7 @@ package manual
 
 import (
 	"os"
+	"os/exec"
 	"regexp"
 	"runtime"
 	"strings"
@@ -84,4 +85,30 @@ func TestLeasesInCache(t *testing.T) {
 	request("02", "192.0.2.102")
 
 	sh.must("for M in $first c; do cut_power; done; rm */run.log")
+}
+
+// TestRestoreBeforeStart runs the guide's script for Litestream, with a stand-in that restores the text "new". If any
+// command of the script fails, the service must not start, because it could find the old database.
+func TestRestoreBeforeStart(t *testing.T) {
+	const standIn = `litestream() { if [ "$1" = restore ]; then echo new >"$3"; else cat current/orders.db; fi; }`
+	script := blocks(t, "files.md", "SQLite with Litestream")[0].text
+
+	for _, test := range []struct{ name, fault, want string }{
+		{"nothing fails", "", "new\n"},
+		{"the store is unreachable", `litestream() { [ "$1" != restore ] && cat current/orders.db; }`, ""},
+		{"the former files cannot be removed", `rm() { [ "$2" != previous ]; }`, ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			here := strings.NewReplacer("/var/lib/orders", ".", "exec litestream", "litestream")
+			lines := []string{"mkdir current; echo old >current/orders.db", standIn, test.fault, here.Replace(script)}
+			cmd := exec.Command("sh", "-c", strings.Join(lines, "\n"))
+			cmd.Dir = t.TempDir()
+
+			got, err := cmd.Output()
+			mustFail := test.want == ""
+			if string(got) != test.want || (err != nil) != mustFail {
+				t.Errorf("the service found %q, with the error %v; want %q", got, err, test.want)
+			}
+		})
+	}
 }
