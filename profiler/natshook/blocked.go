@@ -1,0 +1,86 @@
+package natshook
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+)
+
+// This file leaves a dead server to which the program goes on publishing. Once the socket's buffer is full, each write
+// holds the lock of the connection for a minute. Every method of the client waits for that lock, ForceReconnect too.
+// Only closing the socket ends such a write, and the client then reconnects by itself.
+
+// blockedTimeout is how long no message may arrive before a blocked write is ended. A server may have paused for less
+// than that, because a busy consumer hears from it only at each check.
+const blockedTimeout = pingTimeout + consumer.CheckInterval
+
+// endBlockedWrites closes the socket whenever the connection is blocked, and no message has arrived for timeout. It
+// returns when ctx has ended, and the connection is not blocked. socket is the present result of [socketToLeave].
+func endBlockedWrites(ctx context.Context, conn *nats.Conn, socket net.Conn, timeout time.Duration, log *slog.Logger) {
+	interval := timeout / 20
+	received := atomic.LoadUint64(&conn.InMsgs) // Conn.Stats would wait for the lock.
+	heardAt := time.Now()
+
+	// answer is nil unless a call of socketToLeave is waiting for the lock.
+	var answer chan net.Conn
+	for answer != nil || ctx.Err() == nil {
+		if answer == nil {
+			answer = make(chan net.Conn, 1)
+			go func(answer chan<- net.Conn) { answer <- socketToLeave(conn) }(answer)
+		}
+
+		select {
+		case socket = <-answer:
+			answer = nil
+			consumer.Sleep(ctx, interval)
+		case <-time.After(interval):
+		}
+
+		count := atomic.LoadUint64(&conn.InMsgs)
+		if count != received {
+			received = count
+			heardAt = time.Now()
+		}
+
+		isBlocked := answer != nil
+		if isBlocked && socket != nil && time.Since(heardAt) >= timeout {
+			log.Warn("natshook: the server does not read, so the client tries another", "server", socket.RemoteAddr())
+			_ = socket.Close() // The client may have closed it too.
+			socket = nil
+		}
+	}
+}
+
+// socketToLeave returns the socket of a connection that may change to another server, and otherwise nil. It waits for
+// the lock of the connection.
+//
+// The client has no method for its socket, so this reads two private fields. With a version of the client that lacks
+// them, the result is nil, and a blocked write lasts until its own timeout.
+func socketToLeave(conn *nats.Conn) net.Conn {
+	lock := privateField[sync.RWMutex](conn, "mu")
+	socket := privateField[net.Conn](conn, "conn")
+	if lock == nil || socket == nil || !canChangeServer(&conn.Opts, len(conn.Servers())) {
+		return nil
+	}
+
+	lock.RLock()
+	defer lock.RUnlock()
+	return *socket
+}
+
+// privateField returns a pointer to a field of conn, or nil if it has no field of that name and type.
+func privateField[T any](conn *nats.Conn, name string) *T {
+	field := reflect.ValueOf(conn).Elem().FieldByName(name)
+	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
+		return nil
+	}
+	return (*T)(field.Addr().UnsafePointer())
+}
