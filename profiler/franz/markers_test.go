@@ -2,14 +2,19 @@ package franz
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -100,6 +105,39 @@ func TestStopCommitsPastMarkers(t *testing.T) {
 				t.Errorf("the committed offset is %d, want %d", got, c.want)
 			}
 		})
+	}
+}
+
+// The markers are fetched by a second client, which has to connect as the program does.
+func TestMarkersArePassedWithTLSAndALogin(t *testing.T) {
+	t.Parallel()
+	certified := httptest.NewTLSServer(nil) // It only supplies a certificate, and a client that trusts it.
+	defer certified.Close()
+	trust := &tls.Config{RootCAs: certified.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs}
+	login := []kgo.Opt{kgo.DialTLSConfig(trust), kgo.SASL(plain.Auth{User: "shop", Pass: "example"}.AsMechanism())}
+
+	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"),
+		kfake.TLS(&tls.Config{Certificates: certified.TLS.Certificates}),
+		kfake.EnableSASL(), kfake.Superuser("PLAIN", "shop", "example"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(broker.Close)
+
+	k := &topic{t, broker, client(t, broker, append(login, kgo.TransactionalID("till"))...)}
+	err = k.client.BeginTransaction()
+	k.produce(0, "last")
+	err = errors.Join(err, k.client.EndTransaction(t.Context(), kgo.TryCommit))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	p, _ := profilertest.New(t)
+	k.consume(p, Options{}, succeed, inGroup(login...)...)
+
+	got := k.committed(0)
+	if got != 2 {
+		t.Errorf("the committed offset is %d, want 2", got)
 	}
 }
 
