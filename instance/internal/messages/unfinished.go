@@ -24,6 +24,8 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	known.Diverged = e.Orphan != nil
 	if e.InFlight {
 		known.Age = known.Rest()
+	} else if known.NeedsCheck() {
+		known.Acknowledged = a.cfg.Ledger.IsAcknowledged(m.Workflow, e.N)
 	}
 
 	if e.InFlight && a.cfg.Runs.Leads() {
