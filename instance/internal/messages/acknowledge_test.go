@@ -78,3 +78,12 @@ func TestAcknowledgementOutlastsACancelButNoDelivery(t *testing.T) {
 	m.charge("repeated", io.EOF)
 	m.expectListed(delivery.StateInDoubt, "repeated")
 }
+
+// If the order were only refunded and acknowledged, its customer's next try would ship it.
+func TestAdviceAboutADoubtCancelsBeforeItUndoes(t *testing.T) {
+	m := newMaster(t)
+	m.charge("o-1", io.EOF)
+	m.ahead = 2 * stuck.StallTime
+
+	wantOrder(t, m.advice(), "ask its receiver", "interlok-ha messages cancel ID", "undo", "interlok-ha acknowledge")
+}
