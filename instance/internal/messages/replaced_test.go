@@ -1,0 +1,47 @@
+package messages
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// A topic that is created anew reuses the offsets of all orders that had failed.
+func TestFewReplacedRecordsTakeTheRoomOfDoneIDs(t *testing.T) {
+	const each, kept = 300, 100
+	m := newMaster(t, func(cfg *cache.Config) {
+		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 2*each + kept, Eternal: true}}
+	})
+	program := m.cfg.Ledger.NewSession()
+	consume := func(id, stamp, charge, end string) (warning string) {
+		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: id, Stamp: stamp}
+		answer, err := program.Apply(&begin)
+		m.must(err)
+
+		program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
+		program.Post(ledger.Call{Op: ledger.OpEffectEnd, Effect: "charge", Mode: charge})
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: end})
+		return answer.Warning
+	}
+
+	for i := range each {
+		consume(fmt.Sprint("other/0/", i), "1", ledger.Completed, ledger.Completed)
+	}
+	for i := range each {
+		consume(fmt.Sprint("t/0/", i), "1", ledger.Failed, ledger.Permanent)
+	}
+	for i := range each {
+		id := fmt.Sprint("t/0/", i)
+		warning := consume(id, "2", ledger.Completed, ledger.Completed)
+		wantPart(t, warning, ledger.Key("orders", id, "1", "charge", ""))
+	}
+
+	done := m.List(t.Context(), admin.MessageQuery{State: admin.MessageDone, Limit: 2 * each}).Messages
+	if len(done) != 2*each {
+		t.Errorf("the cache has %d done ids, want all %d", len(done), 2*each)
+	}
+	wantOrder(t, m.advice(), "in-doubt: ", fmt.Sprint(each-1, " more"))
+}
