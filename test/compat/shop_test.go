@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -23,7 +25,8 @@ const shopVerb = "compat-shop"
 const rememberingWorkflow = "payments"
 
 // shop delivers one order, and prints its effects and its end. shipping says how the second effect ends: it "works",
-// "fails", is "refused" for good, or "crashes" the program.
+// "fails", is "refused" for good, or "crashes" the program. It can also work after it "cancels" the order, or after it
+// "mails" in an inner delivery and ignores the error. An id of the form OFFSET#STAMP is a record of Kafka.
 func shop(workflow, id, shipping string) {
 	p, err := profiler.Connect(context.Background())
 	if err != nil {
@@ -38,7 +41,18 @@ func shop(workflow, id, shipping string) {
 	if workflow == rememberingWorkflow {
 		options = append(options, profiler.Remember(72*time.Hour))
 	}
-	err = p.Workflow(workflow, options...).Deliver(context.Background(), id, func(ctx context.Context) error {
+
+	ctx := context.Background()
+	id, stamp, isRecord := strings.Cut(id, "#")
+	if isRecord {
+		ctx = delivery.WithExchange(ctx, &delivery.Exchange{Stamp: stamp, Ordered: true})
+	}
+	mail := func(ctx context.Context) error {
+		_, err := profiler.Effect(ctx, "mail", "", func(context.Context, string) (bool, error) { return true, nil })
+		return err
+	}
+
+	err = p.Workflow(workflow, options...).Deliver(ctx, id, func(ctx context.Context) error {
 		receipt, err := profiler.Effect(ctx, "charge", "", charge)
 		if err != nil {
 			return err
@@ -53,6 +67,11 @@ func shop(workflow, id, shipping string) {
 				return false, profiler.Permanent(errors.New("no such street"))
 			case "crashes":
 				os.Exit(0)
+			case "cancels":
+				operator := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
+				must(operator.CancelMessage(context.Background(), admin.MessageRef{ID: id}, time.Minute))
+			case "mails":
+				_ = p.Workflow("mails").Deliver(ctx, "mail-of-"+id, mail)
 			}
 			return true, nil
 		})
