@@ -8,6 +8,9 @@ import "slices"
 // maxPartBytes limits the names of a message's refused parts. A message with more of them lists none.
 const maxPartBytes = 4 << 10
 
+// maxAllPartBytes limits the names in all listed loose ends together, because they take the memory of done ids.
+const maxAllPartBytes = 64 << 10
+
 // Part names a message that the handler of another one delivers.
 type Part struct {
 	Workflow string `json:"workflow"`
@@ -16,15 +19,34 @@ type Part struct {
 
 // limitedParts returns the parts if they can all be stored, and otherwise nil.
 func limitedParts(parts []Part) []Part {
-	size := 0
-	for _, p := range parts {
-		size += len(p.Workflow) + len(p.ID) + 2
-	}
-
-	if size > maxPartBytes {
+	if sizeOfParts(parts) > maxPartBytes {
 		return nil
 	}
 	return parts
+}
+
+func sizeOfParts(parts []Part) (size int) {
+	for _, p := range parts {
+		size += len(p.Workflow) + len(p.ID) + 2
+	}
+	return size
+}
+
+// hasRoomForParts reports whether the record can be listed with the names of its parts.
+func (list *looseList) hasRoomForParts(r *Record) bool {
+	list.mu.Lock()
+	defer list.mu.Unlock()
+
+	ends := list.kindOf(r).ends
+	if len(ends) >= maxLoose {
+		return false
+	}
+
+	size := sizeOfParts(r.Parts)
+	for _, end := range ends {
+		size += sizeOfParts(end.Parts)
+	}
+	return size <= maxAllPartBytes
 }
 
 func (r *Record) hasIncompleteEffect() bool {
