@@ -28,7 +28,7 @@ func TestRunInWarmStandbyWaitsForMastershipFirst(t *testing.T) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = fmt.Fprint(w, `{"INTERLOK_HA_TOKEN":"7"}`)
 	})}
-	go server.Serve(listener)
+	go func() { _ = server.Serve(listener) }()
 	defer server.Close()
 	t.Setenv("INTERLOK_HA_SOCKET", socket)
 	t.Setenv("INTERLOK_HA_INSTANCE", "a")

@@ -74,7 +74,7 @@ func send(t *testing.T, c net.Conn, text string) {
 // receive fails unless that text comes within the time.
 func receive(t *testing.T, c net.Conn, text string, within time.Duration) {
 	t.Helper()
-	c.SetReadDeadline(time.Now().Add(within))
+	_ = c.SetReadDeadline(time.Now().Add(within))
 	got := make([]byte, len(text))
 	if _, err := io.ReadFull(c, got); err != nil || string(got) != text {
 		t.Fatalf("read %q, %v; want %q", got, err, text)
@@ -89,7 +89,7 @@ func wantErr(t *testing.T, err, want error) {
 }
 
 func readErr(c net.Conn, within time.Duration) error {
-	c.SetReadDeadline(time.Now().Add(within))
+	_ = c.SetReadDeadline(time.Now().Add(within))
 	_, err := c.Read(make([]byte, 1))
 	return err
 }
@@ -110,14 +110,14 @@ func TestBuffer(t *testing.T) {
 	bubble(t, func(t *testing.T, f *Fabric) {
 		f.SetLink(Link{Delay: time.Millisecond, Buffer: 10})
 		a, b := pipe(t, f)
-		a.SetWriteDeadline(time.Now().Add(time.Second))
+		_ = a.SetWriteDeadline(time.Now().Add(time.Second))
 		n, err := a.Write(make([]byte, 11))
 		wantErr(t, err, os.ErrDeadlineExceeded)
 		if n != 10 {
 			t.Errorf("%d bytes were taken", n)
 		}
-		a.SetWriteDeadline(time.Time{})
-		go b.Read(make([]byte, 5))
+		_ = a.SetWriteDeadline(time.Time{})
+		go func() { _, _ = b.Read(make([]byte, 5)) }()
 		if _, err := a.Write(make([]byte, 5)); err != nil {
 			t.Error(err)
 		}
@@ -138,7 +138,7 @@ func TestCutStream(t *testing.T) {
 			receive(t, b, "before", time.Second)
 			wantErr(t, readErr(b, time.Hour), os.ErrDeadlineExceeded)
 			f.Heal("a", "b")
-			b.SetReadDeadline(time.Now().Add(time.Second))
+			_ = b.SetReadDeadline(time.Now().Add(time.Second))
 			got := make([]byte, 5)
 			if _, err := io.ReadFull(b, got); err == nil && string(got) == "after" {
 				delivered++
@@ -185,7 +185,7 @@ func TestStall(t *testing.T) {
 			got = readErr(b, time.Second)
 			when = time.Since(start)
 		}()
-		a.SetWriteDeadline(time.Now().Add(5 * time.Second))
+		_ = a.SetWriteDeadline(time.Now().Add(5 * time.Second))
 		n, err := a.Write(make([]byte, 20))
 		wantErr(t, err, os.ErrDeadlineExceeded)
 		if n != 10 {
@@ -218,8 +218,8 @@ func TestKill(t *testing.T) {
 				wantErr(t, readErr(a, time.Second), c.want)
 				_, err := b.Write([]byte("x"))
 				wantErr(t, err, net.ErrClosed)
-				a.SetDeadline(time.Time{})
-				a.Write([]byte("x"))
+				_ = a.SetDeadline(time.Time{})
+				_, _ = a.Write([]byte("x"))
 				time.Sleep(time.Second)
 				if _, err = a.Write([]byte("x")); err == nil {
 					t.Error("writing to a closed socket still works")
@@ -315,7 +315,7 @@ func TestBacklog(t *testing.T) {
 		}
 		go func() {
 			time.Sleep(5 * time.Second)
-			l.Accept()
+			_, _ = l.Accept()
 		}()
 		start := time.Now()
 		if _, err := h.Dial(t.Context(), to); err != nil || time.Since(start) < 5*time.Second {
@@ -355,7 +355,7 @@ func TestCorrupt(t *testing.T) {
 		f.Corrupt("a", "b")
 		send(t, a, "hello")
 		got := make([]byte, 5)
-		io.ReadFull(b, got)
+		_, _ = io.ReadFull(b, got)
 		if string(got) == "hello" || !f.Corrupted("a", "b") {
 			t.Errorf("got %q", got)
 		}
@@ -405,7 +405,7 @@ func TestDatagrams(t *testing.T) {
 					}
 				}
 				var got []byte
-				b.SetReadDeadline(time.Now().Add(time.Second))
+				_ = b.SetReadDeadline(time.Now().Add(time.Second))
 				for p := make([]byte, 10); ; {
 					n, from, err := b.ReadFrom(p)
 					if err != nil {

@@ -76,7 +76,7 @@ func TestNextMasterSendsOnlyTheUnfinishedOrderAgain(t *testing.T) {
 				defer stop()
 				carrier := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 					var status int
-					fmt.Fscan(r.Body, &status)
+					_, _ = fmt.Fscan(r.Body, &status)
 					if ids <- httphook.ID(r); status == http.StatusServiceUnavailable {
 						stop()
 					}

@@ -30,7 +30,7 @@ func Read(name string) ([]byte, fs.FileInfo, error) {
 	if err != nil {
 		return nil, nil, err // the error already contains the operation and the file's name
 	}
-	defer f.Close() //nolint:errcheck // only read
+	defer f.Close() // the file is only read
 
 	info, err := f.Stat()
 	switch {

@@ -105,8 +105,8 @@ func (k *kernel) latest() (at time.Duration) {
 }
 
 var both = []vip.Address{
-	{netip.MustParsePrefix("192.0.2.10/24"), "eth0"},
-	{netip.MustParsePrefix("2001:db8::10/64"), "eth0"},
+	{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "eth0"},
+	{Prefix: netip.MustParsePrefix("2001:db8::10/64"), Interface: "eth0"},
 }
 
 // world is a master that sends a heartbeat each delay, each of which lets it work

@@ -108,7 +108,7 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 
 	// An address that its interface cannot take does not keep the others from being set.
 	must(os.WriteFile("/proc/sys/net/ipv6/conf/eth0/disable_ipv6", []byte("1"), 0))
-	missing := vip.Address{netip.MustParsePrefix("198.51.100.10/24"), "eth7"}
+	missing := vip.Address{Prefix: netip.MustParsePrefix("198.51.100.10/24"), Interface: "eth7"}
 	list := []vip.Address{v6, missing, v4}
 	if held, err := h.set(list, time.Minute, inTime); err != nil || !slices.Equal(held, []vip.Address{v4}) {
 		t.Errorf("of %v these are set: %v, with the error %v", list, held, err)
@@ -125,9 +125,9 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 	// The kernel's refusal names its address, also in a later batch.
 	var many []vip.Address
 	for ip := v4.Prefix.Addr(); len(many) < 2*batchSize; ip = ip.Next() {
-		many = append(many, vip.Address{netip.PrefixFrom(ip, 32), "eth0"})
+		many = append(many, vip.Address{Prefix: netip.PrefixFrom(ip, 32), Interface: "eth0"})
 	}
-	refused := vip.Address{netip.MustParsePrefix("::1/128"), "eth0"}
+	refused := vip.Address{Prefix: netip.MustParsePrefix("::1/128"), Interface: "eth0"}
 	held, err := h.set(append(many, refused, v6), time.Minute, inTime)
 	if !slices.Equal(held, append(many, v6)) || !strings.Contains(fmt.Sprint(err), refused.String()) {
 		t.Errorf("%d addresses are set, with the error %v", len(held), err)
@@ -135,7 +135,7 @@ func TestNeverTheMachinesOwn(t *testing.T) {
 	step("all have left", func() error { return h.remove(held) }, "")
 
 	// A renewal does not take the address away for a moment.
-	single := vip.Address{netip.MustParsePrefix("2001:db8:1::10/128"), "eth0"}
+	single := vip.Address{Prefix: netip.MustParsePrefix("2001:db8:1::10/128"), Interface: "eth0"}
 	must(add(single, inTime))
 	changes, done := make(chan netlink.AddrUpdate, 16), make(chan struct{})
 	defer close(done)
@@ -173,7 +173,7 @@ func TestProbeWithoutOwnAddress(t *testing.T) {
 	eth0 := &netlink.Veth{LinkAttrs: netlink.NewLinkAttrs(), PeerName: "peer", PeerNamespace: netlink.NsFd(other)}
 	eth0.Name = "eth0"
 	must(netlink.LinkAdd(eth0))
-	taken := vip.Address{netip.MustParsePrefix("192.0.2.10/24"), "eth0"}
+	taken := vip.Address{Prefix: netip.MustParsePrefix("192.0.2.10/24"), Interface: "eth0"}
 	if _, err := Probe([]vip.Address{taken}); err == nil {
 		t.Error("a probe from an interface that is down passes for one without an answer")
 	}
@@ -182,7 +182,7 @@ func TestProbeWithoutOwnAddress(t *testing.T) {
 	addr, err := netlink.ParseAddr(taken.Prefix.String())
 	must(err)
 	must(errors.Join(there.AddrAdd(peer, addr), there.LinkSetUp(peer), netlink.LinkSetUp(eth0)))
-	free := vip.Address{netip.MustParsePrefix("192.0.2.11/24"), "eth0"}
+	free := vip.Address{Prefix: netip.MustParsePrefix("192.0.2.11/24"), Interface: "eth0"}
 	var rivals []Rival
 	for end := time.Now().Add(time.Minute); rivals == nil && time.Now().Before(end); { // a new link drops packets
 		rivals, err = Probe([]vip.Address{free, taken})

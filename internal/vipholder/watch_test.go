@@ -140,7 +140,7 @@ func TestSilenceIsReportedUntilAnAnswer(t *testing.T) {
 func TestManyAddressesAreProbedInTurn(t *testing.T) {
 	var list []vip.Address
 	for ip := netip.MustParseAddr("2001:db8::1"); len(list) < 5*roundSize; ip = ip.Next() {
-		list = append(list, vip.Address{netip.PrefixFrom(ip, 64), "eth0"})
+		list = append(list, vip.Address{Prefix: netip.PrefixFrom(ip, 64), Interface: "eth0"})
 	}
 	synctest.Test(t, func(t *testing.T) {
 		h, l, round := watched(t, list, 'a')

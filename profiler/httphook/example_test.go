@@ -51,7 +51,7 @@ func ExampleHandler() {
 			return
 		}
 		defer resp.Body.Close()
-		io.Copy(io.Discard, resp.Body)
+		_, _ = io.Copy(io.Discard, resp.Body)
 	})))
 
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, orders.URL, nil)

@@ -20,7 +20,7 @@ import (
 func writes(size int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		for range size / 1024 {
-			io.WriteString(w, strings.Repeat("x", 1024))
+			_, _ = io.WriteString(w, strings.Repeat("x", 1024))
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestWhatIsSentBeforeTheCommit(t *testing.T) {
 		{"64 KiB", writes(64 << 10), 0, 64 << 10},
 		{"65 KiB", writes(65 << 10), 65 << 10, 65 << 10},
 		{"a flush", func(w http.ResponseWriter, _ *http.Request) {
-			io.WriteString(w, "abc")
+			_, _ = io.WriteString(w, "abc")
 			w.(http.Flusher).Flush()
 		}, 3, 3},
 	} {
@@ -69,11 +69,11 @@ func TestAnswerWhenMastershipEndsFirst(t *testing.T) {
 		{"without Once or a fence", plain, writes(8 << 10), 200},
 		{"nothing written", once, writes(0), 0},
 		{"a copied body", once, func(w http.ResponseWriter, _ *http.Request) {
-			io.Copy(w, io.LimitReader(strings.NewReader(strings.Repeat("x", maxHeld)), maxHeld))
+			_, _ = io.Copy(w, io.LimitReader(strings.NewReader(strings.Repeat("x", maxHeld)), maxHeld))
 		}, 0},
 		{"a fence after the body", plain, func(w http.ResponseWriter, r *http.Request) {
 			writes(8<<10)(w, r)
-			p.Producer("ship", profiler.Fence()).Do(r.Context(), "", func(context.Context) error { return nil })
+			_ = p.Producer("ship", profiler.Fence()).Do(r.Context(), "", func(context.Context) error { return nil })
 		}, 0},
 		{"done", once, nil, 0},
 		{"a final refusal", once, status(400), 0},
@@ -131,7 +131,7 @@ func TestHeldResponseIsTheSame(t *testing.T) {
 			return err
 		},
 		"a long copy": func(w http.ResponseWriter) error {
-			io.WriteString(w, "first")
+			_, _ = io.WriteString(w, "first")
 			n, err := io.Copy(w, io.LimitReader(strings.NewReader(strings.Repeat("abc", maxHeld)), 3*maxHeld))
 			return errors.Join(err, fmt.Errorf("%d bytes", n))
 		},
@@ -179,7 +179,7 @@ func TestStatusIsSentBeforeAHijack(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	io.WriteString(conn, "GET / HTTP/1.1\r\nHost: shop\r\n\r\n")
+	_, _ = io.WriteString(conn, "GET / HTTP/1.1\r\nHost: shop\r\n\r\n")
 	if line, err := bufio.NewReader(conn).ReadString('\n'); line != "HTTP/1.1 200 OK\r\n" {
 		t.Errorf("got %q, %v", line, err)
 	}

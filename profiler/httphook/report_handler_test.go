@@ -49,7 +49,7 @@ func TestHandler(t *testing.T) {
 		h          http.HandlerFunc
 	}{
 		{"nothing written", "completed", 200, func(http.ResponseWriter, *http.Request) {}},
-		{"written", "completed", 200, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "a") }},
+		{"written", "completed", 200, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, "a") }},
 		{"the caller's fault", "failed: status 404 Not Found", 404, http.NotFound},
 		{"try again later", "failed: status 429 Too Many Requests", 429, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusTooManyRequests)
@@ -67,12 +67,12 @@ func TestHandler(t *testing.T) {
 		}},
 		{"longer than said", "failed: write response: " + http.ErrContentLength.Error(), 200, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Length", "1")
-			io.WriteString(w, "ab")
-			io.WriteString(w, "c")
+			_, _ = io.WriteString(w, "ab")
+			_, _ = io.WriteString(w, "c")
 		}},
 		{"a body that is left out", "completed", 204, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusNoContent)
-			io.WriteString(w, "null")
+			_, _ = io.WriteString(w, "null")
 		}},
 		{"panic", "panicked", 0, func(http.ResponseWriter, *http.Request) { panic("out of cheese") }},
 		{"abort", "panicked", 0, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
@@ -100,7 +100,7 @@ func TestHandlerContext(t *testing.T) {
 		_, span := inner.Begin(r.Context(), "")
 		var err error
 		span.End(&err)
-		io.WriteString(w, profiler.ID(r.Context()))
+		_, _ = io.WriteString(w, profiler.ID(r.Context()))
 	})))
 	if code, body, err := get(t, s, "other"); code != 200 || body != "/" || err != nil {
 		t.Errorf("response = %d %q, %v; want 200 with the body /", code, body, err)

@@ -52,18 +52,18 @@ func TestOutcomeAfterTheCallerHasLeft(t *testing.T) {
 	}{
 		{"nothing written", "failed: the handler wrote no response: context canceled", func(http.ResponseWriter) {}},
 		{"only a status", "completed", func(w http.ResponseWriter) { w.WriteHeader(http.StatusCreated) }},
-		{"a large body", "completed", func(w http.ResponseWriter) { io.WriteString(w, large) }},
+		{"a large body", "completed", func(w http.ResponseWriter) { _, _ = io.WriteString(w, large) }},
 		{"a copied body", "completed", func(w http.ResponseWriter) {
-			io.Copy(w, io.LimitReader(strings.NewReader(large), 4<<20))
+			_, _ = io.Copy(w, io.LimitReader(strings.NewReader(large), 4<<20))
 		}},
 		{"an aborted copy, as of a ReverseProxy", "completed", func(w http.ResponseWriter) {
-			io.WriteString(w, large)
+			_, _ = io.WriteString(w, large)
 			panic(http.ErrAbortHandler)
 		}},
 		{"an abort without an answer", "panicked", func(http.ResponseWriter) { panic(http.ErrAbortHandler) }},
 		{"a flushed body", "completed", func(w http.ResponseWriter) {
 			for range 100 {
-				io.WriteString(w, large[:10000])
+				_, _ = io.WriteString(w, large[:10000])
 				w.(http.Flusher).Flush()
 			}
 		}},
@@ -99,7 +99,7 @@ func TestSilentHandlerWhoseCallerHasLeft(t *testing.T) {
 		handler    func(r *http.Request, leave func())
 	}{
 		{"finishes its work", "completed", strings.NewReader("order"), func(r *http.Request, leave func()) {
-			io.ReadAll(r.Body)
+			_, _ = io.ReadAll(r.Body)
 			_ = r.Context().Err()
 			leave()
 			_ = context.WithoutCancel(r.Context()).Done()
@@ -120,7 +120,7 @@ func TestSilentHandlerWhoseCallerHasLeft(t *testing.T) {
 		}},
 		{"gets half a body", gaveUp, iotest.ErrReader(io.ErrUnexpectedEOF), func(r *http.Request, leave func()) {
 			leave()
-			io.ReadAll(r.Body)
+			_, _ = io.ReadAll(r.Body)
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestErrorAfterAnUnsupportedFlushHasFailed(t *testing.T) {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}
 	}))
-	get(t, serve(t, http.TimeoutHandler(h, time.Hour, "")), "m1")
+	_, _, _ = get(t, serve(t, http.TimeoutHandler(h, time.Hour, "")), "m1")
 	equal(t, heard(t, p, &e), "m1 orders failed: status 500 Internal Server Error")
 }
 
@@ -171,7 +171,7 @@ func TestHijackBehindMiddlewareIsAnAnswer(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	returned := make(chan struct{})
-	get(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	_, _, _ = get(t, serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer close(returned)
 		h.ServeHTTP(logged{w}, r.WithContext(ctx))
 	})), "m1")

@@ -30,7 +30,7 @@ func TestFailureAfterTheReturnIsSentAndRecorded(t *testing.T) {
 		keep := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { kept = w })
 		w := postWithID(t.Context(), Handler(p.Workflow("orders", profiler.Once()), nil, keep))
 		kept.WriteHeader(status)
-		io.WriteString(kept, "late")
+		_, _ = io.WriteString(kept, "late")
 		if w.Code != status || w.Body.String() != "late" {
 			t.Errorf("the caller gets %d %q, want %d", w.Code, w.Body, status)
 		}
@@ -46,7 +46,7 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 	send := func(ctx context.Context) {
 		r, _ := http.NewRequestWithContext(ctx, http.MethodGet, carrier.URL, nil)
 		if resp, err := Transport(ship, carrier.Client().Transport).RoundTrip(r); err == nil {
-			io.Copy(io.Discard, resp.Body)
+			_, _ = io.Copy(io.Discard, resp.Body)
 			resp.Body.Close()
 		}
 	}
@@ -61,20 +61,20 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 		want    int
 		handler func(ctx context.Context, leave func())
 	}{
-		{"a fence completes", 200, func(ctx context.Context, _ func()) { ship.Do(ctx, "", uses(nil)) }},
-		{"a fence fails", 503, func(ctx context.Context, _ func()) { ship.Do(ctx, "", uses(io.EOF)) }},
+		{"a fence completes", 200, func(ctx context.Context, _ func()) { _ = ship.Do(ctx, "", uses(nil)) }},
+		{"a fence fails", 503, func(ctx context.Context, _ func()) { _ = ship.Do(ctx, "", uses(io.EOF)) }},
 		{"a step fails for its own reason", 200, func(ctx context.Context, _ func()) {
-			check.Do(ctx, "", func(context.Context) error { return io.EOF })
+			_ = check.Do(ctx, "", func(context.Context) error { return io.EOF })
 		}},
 		{"a step copes with a failure", 200, func(ctx context.Context, _ func()) {
-			check.Do(ctx, "", func(ctx context.Context) error {
-				ship.Do(ctx, "", uses(io.EOF))
+			_ = check.Do(ctx, "", func(ctx context.Context) error {
+				_ = ship.Do(ctx, "", uses(io.EOF))
 				return nil
 			})
 		}},
 		{"a use before a step", 503, func(ctx context.Context, _ func()) {
 			ctx.Done()
-			ship.Do(ctx, "", uses(nil))
+			_ = ship.Do(ctx, "", uses(nil))
 		}},
 		{"a use beside a step", 503, func(ctx context.Context, _ func()) {
 			_, span := check.Begin(ctx, "")
@@ -100,22 +100,22 @@ func TestOnlyAStepThatFailsIsASignOfGivingUp(t *testing.T) {
 		}},
 		{"a producer follows a step without an error", 200, func(ctx context.Context, leave func()) {
 			withoutError(check, true)(ctx, leave)
-			ship.Do(context.WithoutCancel(ctx), "", uses(nil))
+			_ = ship.Do(context.WithoutCancel(ctx), "", uses(nil))
 		}},
 		{"the producer has only the id of the request", 200, func(ctx context.Context, leave func()) {
-			ship.Do(context.Background(), "m1", uses(nil))
+			_ = ship.Do(context.Background(), "m1", uses(nil))
 			withoutError(check, true)(ctx, leave)
 		}},
 		{"a producer with only that id fails", 503, func(ctx context.Context, leave func()) {
-			ship.Do(context.Background(), "m1", uses(io.EOF))
+			_ = ship.Do(context.Background(), "m1", uses(io.EOF))
 			withoutError(check, true)(ctx, leave)
 		}},
 		{"a step without an error follows a service", 503, func(ctx context.Context, leave func()) {
-			check.Do(ctx, "", uses(nil))
+			_ = check.Do(ctx, "", uses(nil))
 			withoutError(check, true)(ctx, leave)
 		}},
 		{"a step copes with one without an error", 200, func(ctx context.Context, leave func()) {
-			check.Do(ctx, "", func(ctx context.Context) error {
+			_ = check.Do(ctx, "", func(ctx context.Context) error {
 				withoutError(check, true)(ctx, leave)
 				return nil
 			})

@@ -41,7 +41,7 @@ func serveHTTP(ctx context.Context, p *profiler.Profiler) {
 			return
 		}
 		w.WriteHeader(http.StatusCreated)
-		io.WriteString(w, receipt)
+		_, _ = io.WriteString(w, receipt)
 	})))
 }
 

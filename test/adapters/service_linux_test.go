@@ -64,7 +64,7 @@ func serve(adapter string) {
 // serveOnce runs a service whose adapter works with Once and Fence.
 func serveOnce(ctx context.Context, adapter string) {
 	p := must(profiler.New(profiler.Config{Plugins: must(profiler.Open("failover", profiler.PluginConfig{}))}))
-	go p.Run(context.WithoutCancel(ctx))
+	go func() { _ = p.Run(context.WithoutCancel(ctx)) }()
 	s := &service{
 		orders:   p.Workflow("orders", profiler.Once()),
 		ship:     p.Producer("ship", profiler.Fence()),
@@ -76,7 +76,7 @@ func serveOnce(ctx context.Context, adapter string) {
 	case "gRPC":
 		server := grpc.NewServer(grpc.UnaryInterceptor(grpchook.UnaryServer(s.orders, nil)))
 		grpc_health_v1.RegisterHealthServer(server, s)
-		go server.Serve(s.listener)
+		go func() { _ = server.Serve(s.listener) }()
 		<-ctx.Done()
 		server.GracefulStop()
 	case "Watermill":
@@ -94,7 +94,7 @@ func listen(ctx context.Context) net.Listener {
 // serveUntil serves requests until ctx ends, and lets those in progress finish.
 func serveUntil(ctx context.Context, l net.Listener, h http.Handler) {
 	server := &http.Server{Handler: h}
-	go server.Serve(l)
+	go func() { _ = server.Serve(l) }()
 	<-ctx.Done()
 	must(0, server.Shutdown(context.WithoutCancel(ctx)))
 }
@@ -190,7 +190,7 @@ func (p pushed) Subscribe(ctx context.Context, _ string) (<-chan *message.Messag
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})}
-	go server.Serve(p.Listener)
+	go func() { _ = server.Serve(p.Listener) }()
 	context.AfterFunc(ctx, func() {
 		_ = server.Shutdown(context.WithoutCancel(ctx)) // it returns when no handler sends any more
 		close(messages)

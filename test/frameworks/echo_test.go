@@ -41,7 +41,7 @@ func TestRefusalThatEchoWritesLateIsFinalAfterAnEffect(t *testing.T) {
 			}
 			if tt.refund {
 				refund := func(context.Context, string) (int, error) { return 1, nil }
-				profiler.Effect(c.Request().Context(), "refund", "", refund)
+				_, _ = profiler.Effect(c.Request().Context(), "refund", "", refund)
 			}
 			if tt.takeover {
 				return echo.ErrGone

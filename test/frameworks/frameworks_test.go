@@ -92,7 +92,7 @@ func startWithLastEnds(t *testing.T) *profiler.Profiler {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go p.Run(t.Context())
+	go func() { _ = p.Run(t.Context()) }()
 	for errors.Is(p.Flush(t.Context()), profiler.ErrNotRunning) {
 		runtime.Gosched()
 	}

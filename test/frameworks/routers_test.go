@@ -15,7 +15,7 @@ func plainHandlers() map[string]http.HandlerFunc {
 	success := func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Location", "/orders/1")
 		w.WriteHeader(http.StatusCreated)
-		io.WriteString(w, `{"order":1}`)
+		_, _ = io.WriteString(w, `{"order":1}`)
 	}
 	return map[string]http.HandlerFunc{
 		"success": success,
@@ -49,7 +49,7 @@ func plainRouter(inside hook, handled func()) http.Handler {
 		handle(scenario, h)
 	}
 	handle("timeout", http.TimeoutHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		expire(r.Context())
+		_ = expire(r.Context())
 		for _, err := w.Write(nil); err == nil; { // if it returned at once, TimeoutHandler might take that for success
 			_, err = w.Write(nil)
 		}
@@ -72,7 +72,7 @@ func chiRouter(inside hook, handled func()) http.Handler {
 	for scenario, h := range plainHandlers() {
 		router.Post("/"+scenario, h)
 	}
-	slow := func(_ http.ResponseWriter, r *http.Request) { expire(r.Context()) }
+	slow := func(_ http.ResponseWriter, r *http.Request) { _ = expire(r.Context()) }
 	router.With(chimiddleware.Timeout(timeout)).Post("/timeout", slow)
 	return router
 }
@@ -96,7 +96,7 @@ func echoRouter(inside hook, handled func()) http.Handler {
 	})
 	e.POST("/panic", func(echo.Context) error { panic(errClosed) })
 	e.POST("/late-panic", func(c echo.Context) error {
-		success(c)
+		_ = success(c)
 		panic(errClosed)
 	})
 	slow := func(c echo.Context) error { return expire(c.Request().Context()) }

@@ -263,7 +263,7 @@ func TestUnwinding(t *testing.T) {
 	}
 	run("fine", func() {})
 	run("recovers", func() {
-		defer func() { recover() }()
+		defer func() { _ = recover() }()
 		panic("x")
 	})
 	boom := errors.New("boom")

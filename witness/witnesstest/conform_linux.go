@@ -41,12 +41,12 @@ func Conform(t *testing.T, s *Server, d Driver) {
 	t.Run("a dead host is left for the next", func(t *testing.T) {
 		first, second := newProxy(t, s), newProxy(t, s)
 		store := Open(t, d.URL(first.addr+","+second.addr), "test")
-		Await(t, store, "")
+		_ = Await(t, store, "")
 		defer first.cut()()
 		if err := try(t, store, 100*time.Millisecond); err == nil {
 			t.Fatal("the first host was not in use")
 		}
-		Await(t, store, "")
+		_ = Await(t, store, "")
 	})
 	t.Run("options work or are refused by name", func(t *testing.T) {
 		url := d.URL(newProxy(t, s).addr) + "?"
@@ -65,14 +65,14 @@ func Conform(t *testing.T, s *Server, d Driver) {
 	t.Run("the advice works", func(t *testing.T) {
 		store := Open(t, d.Restricted(), awkward)
 		d.Administer(Advice(t, try(t, store, time.Minute)))
-		Await(t, store, "")
+		_ = Await(t, store, "")
 	})
 }
 
 // spares has a client give up again and again during a fault, and counts its connections.
 func spares(t *testing.T, p *proxy, d Driver, fault func() (end func())) {
 	store := Open(t, d.URL(p.addr), "test")
-	Await(t, store, "")
+	_ = Await(t, store, "")
 	end := fault()
 	failures := 0
 	for limit := time.Now().Add(time.Minute); failures < 12 && time.Now().Before(limit); {
@@ -85,7 +85,7 @@ func spares(t *testing.T, p *proxy, d Driver, fault func() (end func())) {
 	if most > 2 || failures == 0 {
 		t.Errorf("after %d failed requests the server had %d connections of one client", failures, most)
 	}
-	Await(t, store, "")
+	_ = Await(t, store, "")
 }
 
 // Open returns the Store for a URL, and closes it when the test ends.

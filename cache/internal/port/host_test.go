@@ -47,7 +47,7 @@ func TestListenBusy(t *testing.T) {
 			t.Errorf("with the %s port taken: %v", network, err)
 		}
 		// The predecessor's keeper lets go.
-		freed := time.AfterFunc(150*time.Millisecond, func() { free() })
+		freed := time.AfterFunc(150*time.Millisecond, func() { _ = free() })
 		h.Wait = BusyWait
 		l, p, err = h.Listen(at)
 		if err != nil {

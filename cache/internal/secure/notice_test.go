@@ -25,13 +25,13 @@ func TestDeathNoticeInstead(t *testing.T) {
 	for _, cut := range []int{0, 1, 4, 59} { // where a segment may end
 		client, keeper := connected(t)
 		go func() {
-			keeper.Write(all[:cut])
+			_, _ = keeper.Write(all[:cut])
 			if cut > 0 {
-				io.ReadFull(keeper, make([]byte, 1)) // its ClientHello is here
+				_, _ = io.ReadFull(keeper, make([]byte, 1)) // its ClientHello is here
 			}
-			keeper.Write(all[cut:])
-			keeper.(*net.TCPConn).CloseWrite()
-			io.Copy(io.Discard, keeper)
+			_, _ = keeper.Write(all[cut:])
+			_ = keeper.(*net.TCPConn).CloseWrite()
+			_, _ = io.Copy(io.Discard, keeper)
 		}()
 		_, err := dialled(newTestGuard(t, "c", keyA), client)
 		if o, ok := errors.AsType[*DeadError](err); !ok || o.Notice != want {

@@ -48,8 +48,8 @@ func TestManInTheMiddle(t *testing.T) {
 	}()
 	left, right := stranger(t, him, true), stranger(t, him2, false)
 	var wg sync.WaitGroup
-	wg.Go(func() { io.Copy(right, left) })
-	wg.Go(func() { io.Copy(left, right) })
+	wg.Go(func() { _, _ = io.Copy(right, left) })
+	wg.Go(func() { _, _ = io.Copy(left, right) })
 	if err := <-serverErr; !errors.Is(err, ErrWrongKey) {
 		t.Errorf("the server says %v", err)
 	}
@@ -81,7 +81,7 @@ func TestImpostor(t *testing.T) {
 				if _, err := io.ReadFull(s, proof); err != nil {
 					t.Error(err)
 				}
-				s.Write(answer(proof))
+				_, _ = s.Write(answer(proof))
 				s.Close()
 			}()
 			if _, err := dialled(g, client); err == nil {
@@ -99,16 +99,18 @@ func TestStranger(t *testing.T) {
 		say  func(conn net.Conn)
 		want error
 	}{
-		"random proof": {func(c net.Conn) { stranger(t, c, false).Write(bytes.Repeat([]byte{9}, 36)) }, ErrWrongKey},
+		"random proof": {func(c net.Conn) {
+			_, _ = stranger(t, c, false).Write(bytes.Repeat([]byte{9}, 36))
+		}, ErrWrongKey},
 		"the right id": {func(c net.Conn) {
-			stranger(t, c, false).Write(append(g.keys.Load().stream[0].id(), make([]byte, 32)...))
+			_, _ = stranger(t, c, false).Write(append(g.keys.Load().stream[0].id(), make([]byte, 32)...))
 		}, ErrWrongKey},
 		"garbage like TLS": {func(c net.Conn) {
-			c.Write(append([]byte{FirstTLS}, "ET / HTTP/1.1\r\n\r\n"...))
+			_, _ = c.Write(append([]byte{FirstTLS}, "ET / HTTP/1.1\r\n\r\n"...))
 		}, frame.ErrMalformed},
-		"the clear": {func(c net.Conn) { c.Write([]byte(plainMagic)) }, ErrNeedsKey},
+		"the clear": {func(c net.Conn) { _, _ = c.Write([]byte(plainMagic)) }, ErrNeedsKey},
 		"an old TLS": {func(c net.Conn) {
-			tls.Client(c, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}).Handshake()
+			_ = tls.Client(c, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12}).Handshake()
 		}, frame.ErrMalformed},
 		"nothing, and the end": {func(c net.Conn) { c.Close() }, io.EOF},
 	} {
@@ -118,7 +120,7 @@ func TestStranger(t *testing.T) {
 			go func() {
 				defer close(done)
 				tt.say(him)
-				io.Copy(io.Discard, him)
+				_, _ = io.Copy(io.Discard, him)
 			}()
 			if _, err := accepted(g, server); !errors.Is(err, tt.want) {
 				t.Errorf("the server says %v, want %v", err, tt.want)
@@ -145,7 +147,7 @@ func TestSecrecy(t *testing.T) {
 		t.Fatal(err)
 	}
 	text := []byte("what nobody else should read")
-	go out.Write(text)
+	go func() { _, _ = out.Write(text) }()
 	got := make([]byte, len(text))
 	if _, err := io.ReadFull(in, got); err != nil || !bytes.Equal(got, text) {
 		t.Errorf("got %q, %v", got, err)

@@ -28,10 +28,12 @@ func BenchmarkRun(b *testing.B) {
 	e.Open()
 	defer e.End()
 	ctx, tasks := b.Context(), make(chan flowapi.Task, 1)
-	go e.Work(ctx, flowapi.Work{Workflows: []flowapi.Workflow{{Name: "w"}}}, func(t flowapi.Task) error {
-		tasks <- t
-		return nil
-	})
+	go func() {
+		_ = e.Work(ctx, flowapi.Work{Workflows: []flowapi.Workflow{{Name: "w"}}}, func(t flowapi.Task) error {
+			tasks <- t
+			return nil
+		})
+	}()
 	<-tasks
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {

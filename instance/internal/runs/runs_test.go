@@ -83,10 +83,12 @@ func (s *side) must(err error) {
 }
 
 func (s *side) work(w flowapi.Workflow) {
-	go s.Work(s.t.Context(), flowapi.Work{Workflows: []flowapi.Workflow{w}}, func(t flowapi.Task) error {
-		s.tasks <- t
-		return nil
-	})
+	go func() {
+		_ = s.Work(s.t.Context(), flowapi.Work{Workflows: []flowapi.Workflow{w}}, func(t flowapi.Task) error {
+			s.tasks <- t
+			return nil
+		})
+	}()
 	<-s.tasks
 }
 

@@ -24,7 +24,7 @@ func TestTimeOfARunIncludesEarlierTerms(t *testing.T) {
 	times := make(runTimes, 1)
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{times}})
 	b.must(err)
-	go p.Run(t.Context())
+	go func() { _ = p.Run(t.Context()) }()
 	b.cfg.Profiler = p
 
 	a.start("1")

@@ -378,7 +378,7 @@ func TestStepsBusy(t *testing.T) {
 			ended := make(chan error, 1)
 			taken := 0
 			go func() {
-				r.report("m1 workflow w started")
+				_, _ = r.report("m1 workflow w started")
 				for {
 					a, err := r.report("m1 service s completed")
 					taken += a.Taken

@@ -46,7 +46,7 @@ func peers(t *testing.T) []peer {
 		}, nil},
 		disabledDo(), disabledSpan(),
 		ours(t, "Do", do),
-		ours(t, "Begin, End", func(ctx context.Context, s *profiler.Step) { spanned(ctx, s) }),
+		ours(t, "Begin, End", func(ctx context.Context, s *profiler.Step) { _ = spanned(ctx, s) }),
 		viaWrap(t), wholeMessage(t),
 		ours(t, "plugin log", do, logplugin.New(zerolog.New(io.Discard))),
 		logZero(), logZeroOnce(), logSlog(), metrics(), traces(t),
@@ -80,7 +80,7 @@ func disabledSpan() peer {
 		ctx := context.Background()
 		return func(n int) {
 			for range n {
-				spanned(ctx, step)
+				_ = spanned(ctx, step)
 			}
 		}
 	}, nil}
