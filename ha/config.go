@@ -37,7 +37,7 @@ type Config struct {
 	// read. Without a key, anyone on the network can take part.
 	KeyFile string
 	// Lease is how long a silent master keeps its role; 0 means five seconds. A shorter lease gives a faster
-	// take-over, but a master whose process pauses for that long is replaced too. It has to be the same on all
+	// takeover, but a master whose process pauses for that long is replaced too. It has to be the same on all
 	// instances.
 	Lease time.Duration
 
@@ -48,7 +48,7 @@ type Config struct {
 	// for longest are evicted. Set it on all instances if the maps have the only copy of your data.
 	NoEviction bool
 	// Work is an optional function that is called each time this instance becomes master. It has to return
-	// when its context ends, which happens when mastership ends or a hand-over begins. Deliver messages here, with
+	// when its context ends, which happens when mastership ends or a handover begins. Deliver messages here, with
 	// m.Profiler(), as the package comment shows.
 	//
 	// If Work returns nil while this instance is still master, the instance leaves the cluster. If it returns

@@ -49,12 +49,12 @@ const (
 // the same path, headers and RemoteAddr whichever instance has received the request, except for headers about the
 // connection. Answers can be streams, and WebSocket works, but [http.ResponseController.EnableFullDuplex] does not.
 //
-// A planned hand-over waits for running calls of h, as [http.Server.Shutdown] does. Their contexts end after
-// failover.workload.stop.timeout (ten seconds), and a second later the hand-over goes on without them. If mastership
+// A planned handover waits for running calls of h, as [http.Server.Shutdown] does. Their contexts end after
+// failover.workload.stop.timeout (ten seconds), and a second later the handover goes on without them. If mastership
 // is lost, their contexts end at once. Work that must never run beside the next master belongs in [Cluster.Do].
 //
-// New requests wait during a hand-over, so a stream must not hold it up. The context of a WebSocket, or of a GET that
-// accepts only text/event-stream, therefore ends as soon as a hand-over begins, which waits a second for it. Any other
+// New requests wait during a handover, so a stream must not hold it up. The context of a WebSocket, or of a GET that
+// accepts only text/event-stream, therefore ends as soon as a handover begins, which waits a second for it. Any other
 // handler that runs for long should return once [Cluster.Master] is false.
 //
 // h is called at most once for a request. The answer 503 Service Unavailable means that h was not called, so the client

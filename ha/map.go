@@ -49,7 +49,7 @@ func (c *Cluster) Put(ctx context.Context, key string, value []byte) error {
 // The returned map also has Remove, Swap (compare and swap), and Listing and WatchFrom to follow all changes. Its
 // method Read corresponds to [Cluster.Get]; its own Get does not wait for a new master's first commit.
 //
-// WatchFrom can end with [cache.ErrLagged] at any time, for example after a take-over. Begin again with Listing then.
+// WatchFrom can end with [cache.ErrLagged] at any time, for example after a takeover. Begin again with Listing then.
 func (c *Cluster) Map(name string) (*cache.Named, error) {
 	m, err := c.node.Cache(name)
 	if err != nil {

@@ -34,7 +34,7 @@ const (
 	// healthier instance is available.
 	Hindering = ReasonStarting - 1 - Barring
 	// Passing is the set of [Reasons] that are temporary, such as a cache that is still being copied. A
-	// planned hand-over waits for them to clear.
+	// planned handover waits for them to clear.
 	Passing = reasonsEnd - ReasonStarting
 )
 

@@ -37,7 +37,7 @@ func (m *Master) Epoch() uint64 { return m.term.Epoch() }
 func (m *Master) Open() bool { return m.node.manager.Guard().Open() }
 
 // Context returns a context for finishing work that has already started. Unlike the context that is passed to
-// the work function, it stays valid during a planned hand-over. It ends when the hand-over times out,
+// the work function, it stays valid during a planned handover. It ends when the handover times out,
 // mastership is lost, or the work function returns.
 func (m *Master) Context() context.Context { return m.term.Context() }
 
@@ -79,8 +79,8 @@ func (m *Master) Settle(id string, s mirror.State) error { return m.node.mirror.
 // there. Once mastership has ended, a write fails with cache.ErrNotMaster.
 func (m *Master) Cache(name string) (*cache.Named, error) { return m.node.Cache(name) }
 
-// Linger lifts the time limit of a planned hand-over for the rest of this call of the work function. When
-// failover.workload.stop.timeout is over, [Master.Context] still ends, but the hand-over goes on waiting for the
+// Linger lifts the time limit of a planned handover for the rest of this call of the work function. When
+// failover.workload.stop.timeout is over, [Master.Context] still ends, but the handover goes on waiting for the
 // function. The limit after a loss of mastership stays.
 func (m *Master) Linger() { m.term.Linger() }
 

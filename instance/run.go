@@ -87,7 +87,7 @@ type Config struct {
 	// Stdin, Stdout and Stderr are passed to Command if they are files.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
-	// Now is a channel for an immediate shutdown. Closing it stops the instance without a hand-over, and
+	// Now is a channel for an immediate shutdown. Closing it stops the instance without a handover, and
 	// without notifying the peers.
 	Now <-chan struct{}
 	// Forward is a channel of signals. The instance sends each signal that it reads from the channel to the
@@ -99,7 +99,7 @@ type Config struct {
 
 // Run takes part in the cluster until ctx ends, and calls the work function each time this instance becomes
 // master. The function's context is cancelled when mastership ends. The function must then return in time, or
-// Run calls Config.Abort. The limit is failover.workload.stop.timeout in a planned hand-over, and otherwise
+// Run calls Config.Abort. The limit is failover.workload.stop.timeout in a planned handover, and otherwise
 // failover.workload.fence.timeout.
 //
 // If the function returns while this instance is master, failover.workload.restart decides what follows. By

@@ -88,7 +88,7 @@ func (m *Machine) checkGuard() {
 	}
 }
 
-// lose ends mastership without a hand-over, for example because there is another master. If the work is
+// lose ends mastership without a handover, for example because there is another master. If the work is
 // running, this instance sends no pings until the work has stopped, and only then becomes a slave.
 func (m *Machine) lose(cause election.Cause, why string, to heartbeat.InstanceID) {
 	working := m.state != heartbeat.StateOpening
@@ -124,7 +124,7 @@ func JavaNext(timeout time.Duration) string {
 	return "a Java instance is next: after a hand-over nobody is master for up to " + (timeout + JavaMonitor).String()
 }
 
-// beginHandover begins a hand-over, if this instance is master. The work gets the time that it needs to end
+// beginHandover begins a handover, if this instance is master. The work gets the time that it needs to end
 // in an orderly way.
 func (m *Machine) beginHandover(cause election.Cause, why string) {
 	switch m.state {
@@ -178,7 +178,7 @@ func (m *Machine) workStopped() {
 	}
 }
 
-// resign turns this master into a slave at the end of a hand-over. It sends a ping at once, so that an
+// resign turns this master into a slave at the end of a handover. It sends a ping at once, so that an
 // interlok-ha successor need not wait for the timeout.
 func (m *Machine) resign(why string) {
 	m.lease = lease{}

@@ -15,7 +15,7 @@ import (
 )
 
 // LossRecord keeps the last loss of cache entries until an operator acknowledges it. It is a file with one
-// sentence in the state directory, so that neither a hand-over nor a restart hides the loss.
+// sentence in the state directory, so that neither a handover nor a restart hides the loss.
 type LossRecord struct {
 	path string
 	disk async.Queue // changes the file in the background, because the disk may hang

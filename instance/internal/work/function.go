@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// errHandedOver is the cause with which the context of Config.Function ends in a planned hand-over. If mastership
+// errHandedOver is the cause with which the context of Config.Function ends in a planned handover. If mastership
 // was lost instead, the cause is cache.ErrNotMaster.
 var errHandedOver = errors.New("node: mastership is handed over")
 
@@ -42,7 +42,7 @@ type workCall struct {
 	term   *Term
 	cancel context.CancelCauseFunc // ends the context of the function, and Term.Context
 	drain  context.CancelCauseFunc // ends the context of the function only
-	ends   chan bool               // receives true for a hand-over and false for a loss, each at most once
+	ends   chan bool               // receives true for a handover and false for a loss, each at most once
 	done   chan struct{}           // closed when the function has returned
 
 	// Read the fields below only after Config.Function and function.watch have both returned.
@@ -183,7 +183,7 @@ func (w *function) watch(r *workCall) {
 	why := "in time after the hand-over began, so this process ends: make it return when its context ends, " +
 		"or raise failover.workload.stop.timeout"
 
-	// stopDeadline is the time by which Config.Function must return. It is 0 until a planned hand-over begins.
+	// stopDeadline is the time by which Config.Function must return. It is 0 until a planned handover begins.
 	// leaseEnd is the last known expiry of this instance's lease.
 	var stopDeadline, leaseEnd time.Duration
 	for lost := false; !lost; {
@@ -287,7 +287,7 @@ func (t *Term) Stopping() { t.stopping.Store(true) }
 // timeout.
 func (t *Term) Linger() { t.lingers.Store(true) }
 
-// Context returns a context that, unlike that of the function, stays valid during a planned hand-over.
+// Context returns a context that, unlike that of the function, stays valid during a planned handover.
 func (t *Term) Context() context.Context { return t.ctx }
 
 // Epoch returns the present epoch. It can grow during a call.

@@ -41,7 +41,7 @@ type runner struct {
 type task interface {
 	// begin starts the command or function, and arranges for runner.ended to be called when it exits.
 	begin()
-	// end ends the command or function. In a planned hand-over it gets time to finish what it is doing.
+	// end ends the command or function. In a planned handover it gets time to finish what it is doing.
 	end(planned bool)
 	// stopped is called once runner.Stop has taken effect and the command or function is no longer running.
 	stopped()
@@ -122,7 +122,7 @@ func (r *runner) start() {
 }
 
 // ended handles the exit of the command or function. The restart policy decides what follows: a restart, a
-// hand-over, or the shutdown of this instance. In the last case, the instance returns workErr if it is not nil.
+// handover, or the shutdown of this instance. In the last case, the instance returns workErr if it is not nil.
 func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.running = false
 	r.setState("stopped")
