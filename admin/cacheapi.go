@@ -349,7 +349,7 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 				continue
 			}
 
-			c.Time = (Time{time.Now()})
+			c.Time = Time{time.Now()}
 			if !out.write(c.Op, c) {
 				return false
 			}

@@ -21,7 +21,7 @@ func (c *client) rejectsExtras(response reply, batch []Event) bool {
 func withoutExtras(batch []Event) []Event {
 	kept := batch[:0]
 	for i, e := range batch {
-		e.Extras = (Extras{})
+		e.Extras = Extras{}
 		if e.Phase == Running {
 			answer(batch[i:i+1], verdict{})
 		} else {

@@ -43,6 +43,7 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 	now := meta.Sequence
 	inARow := now.Consumer == before.Consumer+1
 
+	// A redelivery gets a new number in the consumer's sequence, but does not advance in the stream.
 	if meta.NumDelivered > 1 {
 		if inARow {
 			p.latest.Consumer++
@@ -50,10 +51,11 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 		return
 	}
 
-	if inARow && before.Consumer > 0 && now.Stream > before.Stream+1 {
-		hasShrunk := meta.NumPending+1 < p.backlog
-		if hasShrunk || !p.expectsGaps {
-			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: hasShrunk})
+	skipsMessages := before.Consumer > 0 && now.Stream > before.Stream+1
+	if inARow && skipsMessages {
+		lostBacklog := meta.NumPending+1 < p.backlog // this delivery accounts for only one waiting message
+		if lostBacklog || !p.expectsGaps {
+			p.gaps = append(p.gaps, gap{first: before.Stream + 1, last: now.Stream - 1, hadBacklog: lostBacklog})
 		}
 	}
 
