@@ -275,6 +275,7 @@ func (x *ehcache) cache(e *element) {
 	}
 
 	x.names[name] = true
+	// Any other cache gets an empty loader, so that the failover.cache.* keys do not apply to it.
 	if name != failoverCache {
 		l = newLoader(Source{})
 	}

@@ -39,8 +39,8 @@ type Committed struct {
 	Complete []heartbeat.InstanceID
 	// Lagging is true if the copies do not reach the quorum without borrowed votes.
 	Lagging bool
-	// Needed is true if a write has had to wait since the copies began to lag, and the settings allow the master to
-	// commit without its slaves.
+	// Needed says that the cache needs borrowed votes: a write has had to wait since the copies began to lag, and the
+	// settings allow the master to commit without its slaves.
 	Needed bool
 }
 

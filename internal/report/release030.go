@@ -3,7 +3,7 @@ package report
 // An instance of 0.3.0 or earlier offers no stream, and rejects a whole request for a field of [Extras]. The reporter
 // then leaves these fields out, so that the program behaves as one of 0.3.0 does.
 
-// rejectsExtras reports whether a reply comes from such an old instance, which has rejected a batch for its extras.
+// rejectsExtras reports whether an instance of 0.3.0 or earlier has rejected the batch because an event has [Extras].
 func (c *client) rejectsExtras(response reply, batch []Event) bool {
 	if response.status != 400 || c.offered {
 		return false
@@ -16,8 +16,8 @@ func (c *client) rejectsExtras(response reply, batch []Event) bool {
 	return false
 }
 
-// withoutExtras returns the batch in the form that such an old instance accepts. An event that only carries extras is
-// left out, and answered at once.
+// withoutExtras returns the batch in the form that an instance of 0.3.0 or earlier accepts. An event that only carries
+// [Extras] is left out, and answered at once.
 func withoutExtras(batch []Event) []Event {
 	kept := batch[:0]
 	for i, e := range batch {

@@ -122,8 +122,8 @@ func (s State) Public() string {
 type Scope int
 
 const (
-	// Processes selects only what has or starts processes. It is for the moment before a kill, which would
-	// interrupt an unmount or the ExecStop= of a oneshot unit.
+	// Processes is like All, but skips mounts, targets, and oneshot units that have exited. Use it shortly before a
+	// kill, because the kill would interrupt an unmount or the ExecStop= of a oneshot unit.
 	Processes Scope = iota
 	// All selects all units and their pending starts.
 	All

@@ -15,11 +15,11 @@ import (
 type Answer struct {
 	// History also has the name and the id of the instance.
 	admin.History
-	// Members is empty in the answers of 0.2.0 and earlier releases.
+	// Members lists the cluster's members. It is empty in the answers of 0.2.0 and earlier releases.
 	Members statedir.List `json:"members"`
-	// Report is nil in the answers of 0.5.0 and earlier releases.
+	// Report describes the state of the instance. It is nil in the answers of 0.5.0 and earlier releases.
 	Report *Report `json:"report"`
-	// Profile is sent only by a master of 0.5.0 or a later release.
+	// Profile has the durations of workflows and steps. It is sent only by a master of 0.5.0 or a later release.
 	Profile *admin.Profile `json:"profile,omitempty"`
 }
 

@@ -56,7 +56,7 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 			Strs("before", s.awaited).Strs("now", firstFew(r.Signals)).
 			Msg("A run waits for other signals than before, so the wait begins anew with its own timeout")
 	} else if s.due != 0 {
-		return
+		return // the sleep or wait has begun before, and keeps its deadline
 	}
 
 	now := time.Now().UnixMilli()
@@ -64,7 +64,7 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 		Type:   EventSleep,
 		At:     now,
 		Step:   r.Step,
-		Until:  now + 1 + timeoutOf(r),
+		Until:  now + 1 + timeoutOf(r), // now is rounded down, and the sleep must not end early
 		Began:  a.stamp(),
 		Awaits: firstFew(r.Signals),
 	}
