@@ -258,7 +258,7 @@ func (x *ehcache) listener(e *element) {
 func (x *ehcache) cache(e *element) {
 	c := &x.s.Cache
 	name := ""
-	l := x.loader
+	keys := x.loader
 
 	e.attrs["name"] += "" // adds an empty name if there is none, so that the fault is reported
 	x.set(e, "name", value("name", &name, func(v string) (string, *Fault) {
@@ -277,37 +277,37 @@ func (x *ehcache) cache(e *element) {
 	x.names[name] = true
 	// Any other cache gets an empty loader, so that the failover.cache.* keys do not apply to it.
 	if name != failoverCache {
-		l = newLoader(Source{})
+		keys = newLoader(Source{})
 	}
 
 	if _, ok := e.attrs["eternal"]; !ok {
 		e.attrs["eternal"] = "false" // Ehcache's default
 	}
 
-	x.setKey(l, e, "eternal", "failover.cache.eternal")
-	x.setKey(l, e, "maxEntriesLocalHeap", cacheEntries)
-	x.setKey(l, e, "maxElementsInMemory", cacheEntries) // older name of maxEntriesLocalHeap
-	x.setKey(l, e, "timeToIdleSeconds", "failover.cache.time.to.idle")
-	x.setKey(l, e, "timeToLiveSeconds", "failover.cache.time.to.live")
+	x.setKey(keys, e, "eternal", "failover.cache.eternal")
+	x.setKey(keys, e, "maxEntriesLocalHeap", cacheEntries)
+	x.setKey(keys, e, "maxElementsInMemory", cacheEntries) // older name of maxEntriesLocalHeap
+	x.setKey(keys, e, "timeToIdleSeconds", "failover.cache.time.to.idle")
+	x.setKey(keys, e, "timeToLiveSeconds", "failover.cache.time.to.live")
 	if n, ok := parseSize(e.attrs[maxHeap]); ok {
 		x.heap += n
 		delete(e.attrs, maxHeap)
 	}
 
-	r := x.factory(e, "cacheEventListenerFactory")
-	x.setKey(l, r, "replicateAsynchronously", "failover.cache.replicate.asynchronously")
-	replicated := r.name != "" || name == failoverCache
+	replicator := x.factory(e, "cacheEventListenerFactory")
+	x.setKey(keys, replicator, "replicateAsynchronously", "failover.cache.replicate.asynchronously")
+	replicated := replicator.name != "" || name == failoverCache
 	puts := replicated
 	updates := replicated
 	removals := replicated
-	x.set(r, "replicatePuts", boolean(&puts))
-	x.set(r, "replicateUpdates", boolean(&updates))
-	x.set(r, "replicateRemovals", boolean(&removals))
+	x.set(replicator, "replicatePuts", boolean(&puts))
+	x.set(replicator, "replicateUpdates", boolean(&updates))
+	x.set(replicator, "replicateRemovals", boolean(&removals))
 
 	x.collectIgnored(e)
-	x.collectIgnored(r)
+	x.collectIgnored(replicator)
 
-	spec := l.s.Cache.spec(name)
+	spec := keys.s.Cache.spec(name)
 	spec.LocalPuts = !puts
 	spec.LocalUpdates = !updates
 	spec.LocalRemovals = !removals

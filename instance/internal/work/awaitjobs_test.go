@@ -31,8 +31,8 @@ func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
 		s := &config.Settings{Workload: config.Workload{StopTimeout: tt.stop, JobTimeout: tt.job}}
 		w := &Command{runner: &runner{cfg: &Config{Settings: s}, now: func() time.Duration { return 0 }}}
 		keeper := &graceRecorder{}
-		r := &unitRun{process: keeper, unitWork: &unitWork{cfg: w.cfg}, unwanted: func() {}, leave: func() {}}
-		r.patient, r.hurry = context.WithCancel(t.Context())
+		r := &unitRun{process: keeper, unitWork: &unitWork{cfg: w.cfg}, beginUnitsStop: func() {}, requestStop: func() {}}
+		r.untilHurry, r.hurry = context.WithCancel(t.Context())
 		r.begun.Store(true)
 		w.proc.Store(&run{process: r})
 		if w.end(tt.planned); keeper.grace != tt.want {

@@ -90,7 +90,7 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 	p.checkSettings(&cs)
 	p.checkHere(&cs)
 	p.checkCommand(ctx, &cs)
-	p.foresee(ctx, &cs)
+	p.addSetupChecks(ctx, &cs)
 	p.checkDisk(&cs)
 	p.checkState(&cs)
 	p.checkSecrets(ctx, &cs)
