@@ -17,7 +17,7 @@ type Answer struct {
 	admin.History
 	// Members lists the cluster's members. It is empty in the answers of 0.2.0 and earlier releases.
 	Members statedir.List `json:"members"`
-	// Report describes the state of the instance. It is nil in the answers of 0.5.0 and earlier releases.
+	// Report has the settings and keys of the instance. It is nil in the answers of 0.5.0 and earlier releases.
 	Report *Report `json:"report"`
 	// Profile has the durations of workflows and steps. It is sent only by a master of 0.5.0 or a later release.
 	Profile *admin.Profile `json:"profile,omitempty"`
