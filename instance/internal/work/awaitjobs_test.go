@@ -31,7 +31,9 @@ func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
 		s := &config.Settings{Workload: config.Workload{StopTimeout: tt.stop, JobTimeout: tt.job}}
 		w := &Command{runner: &runner{cfg: &Config{Settings: s}, now: func() time.Duration { return 0 }}}
 		keeper := &graceRecorder{}
-		r := &unitRun{process: keeper, unitWork: &unitWork{cfg: w.cfg}, beginUnitsStop: func() {}, requestStop: func() {}}
+		r := &unitRun{
+			process: keeper, unitWork: &unitWork{cfg: w.cfg}, beginUnitsStop: func() {}, requestStop: func() {},
+		}
 		r.untilHurry, r.hurry = context.WithCancel(t.Context())
 		r.begun.Store(true)
 		w.proc.Store(&run{process: r})
