@@ -1,6 +1,7 @@
-#!/bin/bash
+#!/bin/sh
 # Prints the licences of all modules that the program links on Linux. It takes them from the versions in go.mod.
-set -euo pipefail
+# It needs no bash, which Go's image for Alpine lacks.
+set -eu
 cd "$(dirname "$0")/.."
 
 cat <<'END'
@@ -10,7 +11,10 @@ golang.org/x/sys.
 END
 
 format='{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}{{end}}'
-GOOS=linux CGO_ENABLED=0 go list -deps -f "$format" ./cmd/interlok-ha | LC_ALL=C sort -u | while read -r module dir; do
+modules=$(GOOS=linux CGO_ENABLED=0 go list -deps -f "$format" ./cmd/interlok-ha)
+
+echo "$modules" | LC_ALL=C sort -u | while read -r module dir; do
+	dir=${dir:-vendor/${module%@*}} # Go names no folder for a vendored module.
 	files=$(ls "$dir" | grep -iE '^(licen[cs]e|copying|notice|patents)' | LC_ALL=C sort) ||
 		{ echo "$module has no licence file in $dir; find its licence before you release" >&2; exit 1; }
 
