@@ -57,12 +57,13 @@ func TestAdapters(t *testing.T) {
 	}
 }
 
-// Without tags, `go get` of an adapter brings the commit of the core that the adapter requires. An older version would
-// lack this version's fixes.
+// Without tags, `go get` of an adapter brings the commit of the core that the adapter requires. That commit has to have
+// this version, and the fixes that the changelog lists for it. The version alone may have been set before the fixes.
 func TestAdaptersRequireThisVersion(t *testing.T) {
 	system.Test(t)
 	const versionFile, versionLine = "cmd/interlok-ha/version.go", `(?m)^const version = "(.*)"`
 	want := find(t, read(t, "../../"+versionFile), versionLine)
+	wantFixes := countFixes(read(t, "../../CHANGELOG.md"), want)
 
 	adapters, err := filepath.Glob("../../profiler/*/go.mod")
 	if err != nil || len(adapters) == 0 {
@@ -74,7 +75,22 @@ func TestAdaptersRequireThisVersion(t *testing.T) {
 		if got != want {
 			t.Errorf("%s requires a commit of version %s, want %s; run packaging/require-core.sh", file, got, want)
 		}
+
+		gotFixes := countFixes(command(t, "../..", "git", "show", commit+":CHANGELOG.md"), want)
+		if gotFixes < wantFixes {
+			t.Errorf("%s requires a commit whose changelog has %d fixes for %s, want %d; run packaging/require-core.sh",
+				file, gotFixes, want, wantFixes)
+		}
 	}
+}
+
+// countFixes returns how many important fixes the changelog lists for the version.
+func countFixes(changelog, version string) int {
+	_, release, _ := strings.Cut(changelog, "\n## "+version+"\n")
+	release, _, _ = strings.Cut(release, "\n## ")
+	_, fixes, _ := strings.Cut(release, "\n### Important fixes\n")
+	fixes, _, _ = strings.Cut(fixes, "\n### ")
+	return strings.Count(fixes, "\n- ")
 }
 
 // After a release, `go get` finds each adapter by its tag, and with it the core of that release.
