@@ -82,7 +82,7 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		ctx = fenced
 	}
 
-	r.noted = a
+	r.reportedTo = a
 	kind := s.kind
 	if kind < Channel || kind > Producer {
 		kind = Service

@@ -61,7 +61,7 @@ func (s *Step) warnOfLoss(effect string, result reflect.Value) {
 	}
 
 	t := reflect.TypeOf(result.Interface())
-	if _, warned := s.profiler.deliveries.lossy.LoadOrStore(lossyResult{effect, t}, true); !warned {
+	if _, warned := s.profiler.deliveries.warnedOfLoss.LoadOrStore(lossyResult{effect, t}, true); !warned {
 		slog.Warn("profiler: the handler does not get a field of an effect's result as it was, because JSON drops "+
 			"unexported fields and rounds large integers in an any; export the field, give it a type that JSON "+
 			`keeps, or tag it with json:"-"`,

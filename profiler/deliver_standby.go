@@ -11,16 +11,16 @@ import (
 // standby keeps a command that was started in warm standby from working before its instance is master. It is nil if
 // no wait is needed. One request is enough, because such a command is stopped at the end of the term.
 type standby struct {
-	request sync.Once
-	over    chan struct{} // closed when the instance has answered
-	err     error
+	request  sync.Once
+	answered chan struct{} // closed when the instance has answered
+	err      error
 }
 
 func newStandby() *standby {
 	if !report.Standby() {
 		return nil
 	}
-	return &standby{over: make(chan struct{})}
+	return &standby{answered: make(chan struct{})}
 }
 
 // wait returns nil once the command may work.
@@ -31,19 +31,19 @@ func (s *standby) wait(ctx context.Context) error {
 
 	s.request.Do(func() {
 		go func() {
-			defer close(s.over)
+			defer close(s.answered)
 			s.err = awaitMastership(context.WithoutCancel(ctx))
 		}()
 	})
 
 	select {
-	case <-s.over:
+	case <-s.answered:
 	case <-ctx.Done():
 	}
 
 	// The instance's answer has priority if ctx has ended too.
 	select {
-	case <-s.over:
+	case <-s.answered:
 		return s.err
 	default:
 		return fmt.Errorf("wait for mastership: %w", ctx.Err())

@@ -26,16 +26,16 @@ type pluginQueue struct {
 	spareDone chan struct{}
 	lost      uint64 // events lost since the last call of Loser.Lost
 
-	busy   bool
-	since  time.Duration // when the plugin received its current batch
-	stuck  bool
-	behind bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
+	busy       bool
+	batchBegan time.Duration // when the plugin received its current batch
+	stuck      bool
+	behind     bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
 
 	// processed is the number of drains whose events the plugin has processed. taken is what that number will be after
 	// the plugin's current batch.
 	processed, taken uint64
 
-	dropped, panics, stucks uint64
+	dropped, panics, timesStuck uint64
 }
 
 func newPluginQueue(p *Profiler, pl Plugin) *pluginQueue {
@@ -51,12 +51,12 @@ func newPluginQueue(p *Profiler, pl Plugin) *pluginQueue {
 	}
 }
 
-func (q *pluginQueue) count(s *Stats) {
+func (q *pluginQueue) addStats(s *Stats) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s.Dropped += q.dropped
 	s.Panics += q.panics
-	s.Stuck += q.stucks
+	s.Stuck += q.timesStuck
 }
 
 // put adds events to the plugin's queue. Only Run's goroutine calls it. If Config.Overflow is Block, put
@@ -64,7 +64,7 @@ func (q *pluginQueue) count(s *Stats) {
 func (q *pluginQueue) put(events []Event) {
 	q.mu.Lock()
 	if len(q.queue)+len(events) > q.limit && q.profiler.cfg.Overflow == Block {
-		q.wait(len(events))
+		q.waitForRoom(len(events))
 	}
 
 	q.checkStuck()
@@ -83,7 +83,7 @@ func (q *pluginQueue) put(events []Event) {
 func (q *pluginQueue) dropExcess(events []Event) {
 	if q.isFencer && !q.behind {
 		q.behind = true
-		q.profiler.behind.Add(1)
+		q.profiler.fencersBehind.Add(1)
 	}
 
 	var lost uint64
@@ -106,13 +106,13 @@ func (q *pluginQueue) dropExcess(events []Event) {
 	q.dropped += lost
 }
 
-// wait blocks until the queue has room for n more events, or until the plugin counts as stuck (see
+// waitForRoom blocks until the queue has room for n more events, or until the plugin counts as stuck (see
 // Config.Patience). The caller holds q.mu.
-func (q *pluginQueue) wait(n int) {
+func (q *pluginQueue) waitForRoom(n int) {
 	for len(q.queue) > 0 && len(q.queue)+n > q.limit && !q.checkStuck() {
 		left := q.profiler.cfg.Patience
 		if q.busy {
-			left -= time.Since(q.profiler.base) - q.since
+			left -= time.Since(q.profiler.base) - q.batchBegan
 		}
 
 		q.mu.Unlock()
@@ -128,9 +128,9 @@ func (q *pluginQueue) wait(n int) {
 // checkStuck reports whether the plugin is stuck, and logs it the first time. The caller
 // holds q.mu.
 func (q *pluginQueue) checkStuck() bool {
-	if q.busy && !q.stuck && time.Since(q.profiler.base)-q.since >= q.profiler.cfg.Patience {
+	if q.busy && !q.stuck && time.Since(q.profiler.base)-q.batchBegan >= q.profiler.cfg.Patience {
 		q.stuck = true
-		q.stucks++
+		q.timesStuck++
 		closeAndClear(&q.spareDone) // wake up Flush, which does not wait for a stuck plugin
 		closeAndClear(&q.queueDone)
 		q.log(fmt.Sprintf("profiler: plugin %T is stuck: Observe has not returned for %v",
@@ -207,12 +207,12 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 
 	if q.behind {
 		q.behind = false
-		q.profiler.behind.Add(-1)
+		q.profiler.fencersBehind.Add(-1)
 	}
 
 	q.taken = q.profiler.drainsDone.Load()
 	q.busy = true
-	q.since = time.Since(q.profiler.base)
+	q.batchBegan = time.Since(q.profiler.base)
 	poke(q.room)
 	return batch, lost
 }
@@ -226,7 +226,7 @@ func (q *pluginQueue) deliver(batch []Event, lost uint64) {
 		if r != nil {
 			failure = fmt.Sprint("panicked: ", r)
 		}
-		q.done(failure)
+		q.finishBatch(failure)
 		if r == nil && failure != "" {
 			go q.run() // continue on a new goroutine, because runtime.Goexit ends this one
 		}
@@ -241,9 +241,9 @@ func (q *pluginQueue) deliver(batch []Event, lost uint64) {
 	failure = ""
 }
 
-// done marks the current batch as processed. If the plugin panicked or called runtime.Goexit, failure
+// finishBatch marks the current batch as processed. If the plugin panicked or called runtime.Goexit, failure
 // describes that for the log; otherwise it is empty.
-func (q *pluginQueue) done(failure string) {
+func (q *pluginQueue) finishBatch(failure string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if failure != "" {

@@ -15,8 +15,8 @@ func storeOf(pl Plugin) delivery.Store {
 	return nil
 }
 
-// claim returns the delivery of the message that s is about to begin, or nil if no adapter has declared one.
-func (s *Step) claim(ctx context.Context) *delivery.Delivery {
+// claimDelivery returns the delivery of the message that s is about to begin, or nil if no adapter has declared one.
+func (s *Step) claimDelivery(ctx context.Context) *delivery.Delivery {
 	p := s.profiler
 	if s.stored {
 		return nil

@@ -41,8 +41,8 @@ func (sp Span) fence(ctx context.Context) (context.Context, error) {
 	if r.message.runs == 0 {
 		return nil, ErrEnded
 	}
-	r.message.waits--
-	r.waits = false
+	r.message.fenceWaits--
+	r.awaitsFence = false
 	return ctx, nil
 }
 
@@ -83,7 +83,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	next, err := sh.profiler.askFencers(ctx, ev, remote)
 	sh.mu.Lock()
 	if m.runs > 0 && r.seq == sp.seq {
-		m.waits--
+		m.fenceWaits--
 		sh.release(again)
 		sh.mu.Unlock()
 		return next, err

@@ -77,7 +77,7 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 				continue
 			}
 
-			m, err := e.complete(ctx)
+			m, err := e.messageWithPayload(ctx)
 			if err != nil {
 				return nil, fmt.Errorf("read %.64q: %w", e.Key, err)
 			}
@@ -110,8 +110,8 @@ func (e inFlightEntry) message() (Unfinished, error) {
 	return m, err
 }
 
-// complete returns the message with its payload, which the list does not contain.
-func (e inFlightEntry) complete(ctx context.Context) (Unfinished, error) {
+// messageWithPayload returns the message with its payload, which the list does not contain.
+func (e inFlightEntry) messageWithPayload(ctx context.Context) (Unfinished, error) {
 	m, err := e.message()
 	if err != nil {
 		return m, err

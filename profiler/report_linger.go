@@ -20,5 +20,5 @@ func (sh *shard) countFenced(m *message, n int) {
 	}
 }
 
-// lingers reports whether a fenced step has outlived the failed workflow of a message. The caller holds sh.mu.
-func (sh *shard) lingers(id string) bool { return sh.fenced[id] > 0 && sh.failed[id] > 0 }
+// hasLingeringStep reports whether a fenced step has outlived the failed workflow of a message. The caller holds sh.mu.
+func (sh *shard) hasLingeringStep(id string) bool { return sh.fenced[id] > 0 && sh.failed[id] > 0 }

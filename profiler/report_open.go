@@ -22,15 +22,15 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 	if around != nil {
 		id = around.message.id
 	} else if id == "" {
-		id = p.prefix + strconv.FormatUint(p.unnamed.Add(1), 10)
+		id = p.unnamedPrefix + strconv.FormatUint(p.unnamed.Add(1), 10)
 	}
 
-	detail := p.keep(payload)
+	detail := p.copyPayload(payload)
 	sh := p.shard(id)
 	once := s.once && around == nil
 	var from *delivery.Delivery
 	if around == nil {
-		from = s.claim(ctx)
+		from = s.claimDelivery(ctx)
 	}
 
 	var remote *remoteSpan
@@ -62,7 +62,7 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 			sh.mu.Unlock()
 			return &m.scope, Span{}, remote.abandon(ErrUntold)
 		}
-		m.mute = p.behind.Load() > 0
+		m.mute = p.fencersBehind.Load() > 0
 	}
 
 	r := sh.acquire(s, m, id, at, s.fenced)
@@ -140,19 +140,19 @@ func (s *Step) newMessage(sh *shard, id string, at time.Duration, from *delivery
 		sh.open[id] = m
 		m.delivery = from
 		m.declare(from.Source())
-		sh.unstored = sh.unstored || !s.Stored()
+		sh.mayHaveUnstored = sh.mayHaveUnstored || !s.Stored()
 	}
 	return m
 }
 
-// keep returns a copy of a message's payload, or nil if payloads are not kept or this one is too long.
-func (p *Profiler) keep(payload []byte) *Detail {
+// copyPayload returns a copy of a message's payload, or nil if payloads are not kept or this one is too long.
+func (p *Profiler) copyPayload(payload []byte) *Detail {
 	if !p.cfg.Payload || len(payload) == 0 {
 		return nil
 	}
 
 	if len(payload) > p.cfg.MaxPayload {
-		if p.payloads.Add(1) == 1 {
+		if p.oversizedPayloads.Add(1) == 1 {
 			p.cfg.Log(fmt.Sprintf("profiler: a payload of %d bytes is not kept, because the limit is %d bytes; "+
 				"further ones are only counted", len(payload), p.cfg.MaxPayload))
 		}
@@ -215,7 +215,7 @@ func (sh *shard) reserve(
 	ctx context.Context, s *Step, id string, d *Detail, from *delivery.Delivery,
 ) (remote *remoteSpan, _ error) {
 	sh.mu.Lock()
-	if _, asked := sh.reserved[id]; asked || sh.open[id] != nil || sh.lingers(id) {
+	if _, asked := sh.reserved[id]; asked || sh.open[id] != nil || sh.hasLingeringStep(id) {
 		sh.mu.Unlock()
 		return nil, &DuplicateError{ID: id}
 	}
@@ -227,7 +227,7 @@ func (sh *shard) reserve(
 	if errors.Is(err, ErrNotRunning) {
 		err = nil
 	} else if err != nil {
-		err = unchecked(id, err)
+		err = uncheckedDuplicate(id, err)
 	}
 
 	// This check comes first, so that the check for completion below sees a delivery that ends meanwhile.
@@ -258,9 +258,9 @@ func isBeingDelivered(l *ledger.Ledger, workflow, id string) bool {
 	return l != nil && (l.Delivers(workflow, id) || l.OwesUndo(workflow, id))
 }
 
-// unchecked returns the error for a message that may be done or in progress elsewhere, so that a caller of Begin
+// uncheckedDuplicate returns the error for a message that may be done or in progress elsewhere, so that a caller of Begin
 // refuses it too.
-func unchecked(id string, cause error) error {
+func uncheckedDuplicate(id string, cause error) error {
 	return fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w",
 		&DuplicateError{ID: id}, cause)
 }

@@ -18,16 +18,16 @@ func (p *Profiler) OpenLongerThan(d time.Duration) (ids []string) {
 func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	if !sh.unstored { // this saves the loop, which is long if many runs of durable workflows are sleeping
+	if !sh.mayHaveUnstored { // this saves the loop, which is long if many runs of durable workflows are sleeping
 		return ids
 	}
 
-	sh.unstored = false
+	sh.mayHaveUnstored = false
 	for id, m := range sh.open {
 		if m.workflow.Stored() {
 			continue
 		}
-		sh.unstored = true
+		sh.mayHaveUnstored = true
 		if m.began < before {
 			ids = append(ids, id)
 		}

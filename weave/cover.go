@@ -41,8 +41,8 @@ func (l *loader) goFlags() (flags []string) {
 	return flags
 }
 
-// covers reports whether the go command may measure coverage. `go test` accepts flags after the packages too.
-func (l *loader) covers() bool {
+// measuresCoverage reports whether the go command may measure coverage. `go test` accepts flags after the packages too.
+func (l *loader) measuresCoverage() bool {
 	return slices.ContainsFunc(slices.Concat(l.goFlags(), l.cfg.Args), func(arg string) bool {
 		return strings.HasPrefix(arg, "-cover") || strings.HasPrefix(arg, "--cover")
 	})

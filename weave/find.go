@@ -25,8 +25,8 @@ type Point struct {
 	// -1 if there is no such parameter.
 	ctx, message int
 	// id is a Go expression for the message's id, in which %s is the message. It is empty if no parameter has an id.
-	id            string
-	failsWithLast bool // whether the last result of the function is an error
+	id           string
+	returnsError bool // whether the last result of the function is an error
 }
 
 // String describes the function and its step in one line of text.
@@ -161,7 +161,7 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 	}
 
 	p.Fenced = p.Fenced || (p.Kind == "producer" && f.cfg.Fence)
-	if p.Fenced && !p.failsWithLast {
+	if p.Fenced && !p.returnsError {
 		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
 		p.Fenced = false
 	}
@@ -272,13 +272,13 @@ func (p *Point) readSignature(sig *types.Signature) {
 	}
 
 	if n := sig.Results().Len(); n > 0 {
-		p.failsWithLast = types.Identical(sig.Results().At(n-1).Type(), types.Universe.Lookup("error").Type())
+		p.returnsError = types.Identical(sig.Results().At(n-1).Type(), types.Universe.Lookup("error").Type())
 	}
 }
 
 // isStep reports whether the method's signature qualifies it as a step without a directive: it takes a
 // context and a message first, and returns an error last.
-func (p *Point) isStep() bool { return p.ctx == 0 && p.message == 1 && p.failsWithLast }
+func (p *Point) isStep() bool { return p.ctx == 0 && p.message == 1 && p.returnsError }
 
 // kindOf returns the kind of step for a method, judged by the interface that it implements or else by its
 // name. It returns "" if the method is not a step.
@@ -338,12 +338,12 @@ func idOf(t types.Type, from *types.Package) string {
 		case *types.Func:
 			s := obj.Signature()
 			if s.Params().Len() == 0 && s.Results().Len() == 1 {
-				if as := text(s.Results().At(0).Type(), "%s."+word+"()"); as != "" {
+				if as := stringConversion(s.Results().At(0).Type(), "%s."+word+"()"); as != "" {
 					return as
 				}
 			}
 		case *types.Var:
-			if as := text(obj.Type(), "%s."+word); as != "" {
+			if as := stringConversion(obj.Type(), "%s."+word); as != "" {
 				return as
 			}
 		}
@@ -351,9 +351,9 @@ func idOf(t types.Type, from *types.Package) string {
 	return ""
 }
 
-// text returns a Go expression that converts expr, of type t, to a string. It returns "" if t has no
+// stringConversion returns a Go expression that converts expr, of type t, to a string. It returns "" if t has no
 // conversion.
-func text(t types.Type, expr string) string {
+func stringConversion(t types.Type, expr string) string {
 	if types.Identical(t, types.Typ[types.String]) {
 		return expr
 	}

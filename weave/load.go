@@ -20,8 +20,8 @@ import (
 	"strings"
 )
 
-// listed is the output of `go list -json` for a package or a module.
-type listed struct {
+// listEntry is the output of `go list -json` for a package or a module.
+type listEntry struct {
 	ImportPath, Name, Dir, Export, ForTest string
 	GoFiles, CgoFiles, Imports             []string
 	Module                                 *module
@@ -38,7 +38,7 @@ type module struct {
 
 // source is a package of the program's main module, with its syntax trees and types.
 type source struct {
-	*listed
+	*listEntry
 	files []*file
 	types *types.Package
 }
@@ -57,8 +57,8 @@ type loader struct {
 	replace map[string]string // maps each file that the caller's own -overlay replaces to its replacement
 	fset    *token.FileSet
 	info    *types.Info
-	// linked is true if the program can import package hook from the module interlok-ha, and so needs no copy of it.
-	linked bool
+	// canImportHook is true if the program can import package hook from the module interlok-ha, and so needs no copy of it.
+	canImportHook bool
 
 	// substitutes has an entry for the path of each changed or copied file. It is nil without -cover.
 	substitutes map[string]substitute
@@ -84,11 +84,11 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		return nil, err
 	}
 
-	usesProfiler := slices.ContainsFunc(all, func(p *listed) bool { return p.ImportPath == profilerPath })
+	usesProfiler := slices.ContainsFunc(all, func(p *listEntry) bool { return p.ImportPath == profilerPath })
 	if usesProfiler && !slices.Contains(args, hookPath) {
 		// The go command cannot list files and a package together. An error only means that a copy is needed.
 		hook, _ := l.goList(ctx, "-json=ImportPath,Dir,Error", "--", hookPath)
-		l.linked = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
+		l.canImportHook = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
 	}
 
 	var own []*source
@@ -96,12 +96,12 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 	byPath := map[string]*source{}
 	for _, p := range all {
 		if p.ImportPath == hookPath && p.Error == nil && p.Dir != "" {
-			l.linked = true
+			l.canImportHook = true
 		}
 		if p.ForTest != "" || strings.HasSuffix(p.ImportPath, ".test") || !isOwn(p) {
 			continue
 		}
-		s := &source{listed: p}
+		s := &source{listEntry: p}
 		own = append(own, s)
 		byPath[p.ImportPath] = s
 	}
@@ -128,14 +128,14 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 	}
 	imp := &sourceImporter{own: byPath, other: importer.ForCompiler(l.fset, "gc", openExport)}
 	for _, s := range own {
-		l.check(s, imp)
+		l.typeCheck(s, imp)
 	}
 	return own, nil
 }
 
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
 // hook, nor package profiler, nor a package below profiler.
-func isOwn(p *listed) bool {
+func isOwn(p *listEntry) bool {
 	if p.Module == nil && p.ImportPath != "command-line-arguments" {
 		return false
 	}
@@ -164,7 +164,7 @@ func (l *loader) exportFiles(ctx context.Context, paths []string) (map[string]st
 	return m, nil
 }
 
-func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) {
+func (l *loader) goList(ctx context.Context, args ...string) ([]*listEntry, error) {
 	cmd := exec.CommandContext(ctx, l.cfg.Go, l.cmd.listArgs(args...)...)
 	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)
 	cmd.Env = l.cfg.Environ
@@ -177,9 +177,9 @@ func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) 
 		return nil, fmt.Errorf("go list: %w", err)
 	}
 
-	var all []*listed
+	var all []*listEntry
 	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
-		p := new(listed)
+		p := new(listEntry)
 		if err := dec.Decode(p); err != nil {
 			return nil, fmt.Errorf("cannot parse the output of go list: %w", err)
 		}
@@ -188,9 +188,9 @@ func (l *loader) goList(ctx context.Context, args ...string) ([]*listed, error) 
 	return all, nil
 }
 
-// check parses a package and determines its types. It ignores errors in the program, because the compiler
+// typeCheck parses a package and determines its types. It ignores errors in the program, because the compiler
 // reports them better.
-func (l *loader) check(s *source, imp types.Importer) {
+func (l *loader) typeCheck(s *source, imp types.Importer) {
 	var trees []*ast.File
 	for _, name := range slices.Concat(s.GoFiles, s.CgoFiles) {
 		if !filepath.IsAbs(name) {

@@ -86,7 +86,7 @@ func (r *rewriter) weave(p *Point, step string) {
 
 	result := ""
 	end := "nil"
-	if p.failsWithLast {
+	if p.returnsError {
 		last := d.Type.Results.NumFields() - 1
 		result = r.ensureNames(d.Type.Results, "r", last)[last]
 		end = "&" + result

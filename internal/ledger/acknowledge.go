@@ -26,7 +26,7 @@ func (l *Ledger) IsAcknowledged(workflow string, written uint64) bool {
 // Acknowledge clears, for an operator, the listed loose ends and doubts, and those of the records with these keys. It
 // does not wait for the commit.
 func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
-	if l.lease(l.term.Load()) == 0 {
+	if l.leaseLeft(l.term.Load()) == 0 {
 		return
 	}
 

@@ -17,8 +17,8 @@ type Part struct {
 	ID       string `json:"id"`
 }
 
-// limitedParts returns the parts if they can all be stored, and otherwise nil.
-func limitedParts(parts []Part) []Part {
+// storableParts returns the parts if they can all be stored, and otherwise nil.
+func storableParts(parts []Part) []Part {
 	if sizeOfParts(parts) > maxPartBytes {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (r *reservation) inheritParts() {
 
 // partsAtEnd returns the refused parts with which a delivery ends, or nil unless they are all known and needed.
 func (r *reservation) partsAtEnd(end *Call) []Part {
-	reported := limitedParts(end.Parts)
+	reported := storableParts(end.Parts)
 	isUnreported := end.Incomplete && len(reported) == 0
 	mayRunAgain := r.State != StateDone && !r.isFinal()
 	isNeeded := r.Loose.Incomplete || (mayRunAgain && r.hasIncompleteEffect())
@@ -79,7 +79,7 @@ func (r *reservation) partsAtEnd(end *Call) []Part {
 			parts = append(parts, p)
 		}
 	}
-	return limitedParts(parts)
+	return storableParts(parts)
 }
 
 // SettleParts removes the listed loose ends whose refused parts are all done by now. It does not wait for the commit.

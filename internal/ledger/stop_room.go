@@ -16,8 +16,8 @@ type Fill struct {
 // Meter is implemented by a [Store] that evicts records.
 type Meter interface{ Fill() Fill }
 
-// reaches reports whether the records or the bytes have reached the nth part of their limit.
-func (f Fill) reaches(n int) bool {
+// reachesOneIn reports whether the records or the bytes have reached the nth part of their limit.
+func (f Fill) reachesOneIn(n int) bool {
 	return (f.MaxRecords > 0 && n*f.Records >= f.MaxRecords) || int64(n)*f.Bytes >= f.MaxBytes
 }
 
@@ -55,10 +55,10 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 	}
 
 	refused := room.workflows[r.Workflow]
-	if fill := meter.Fill(); fill.reaches(2) {
+	if fill := meter.Fill(); fill.reachesOneIn(2) {
 		room.extra.MaxRecords = fill.MaxRecords
 		room.extra.MaxBytes = fill.MaxBytes
-		if refused != nil && room.extra.reaches(10) {
+		if refused != nil && room.extra.reachesOneIn(10) {
 			refused.unkept[maphash.String(keySeed, r.Key)] = struct{}{}
 			return false
 		}

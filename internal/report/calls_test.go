@@ -10,7 +10,7 @@ import (
 
 func TestRenewalOvertakesPacedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &stream{open: map[int64]*sentEvent{}, pace: make(chan struct{}, maxUnread), gone: make(chan struct{})}
+		s := &stream{open: map[int64]*sentEvent{}, pacedSlots: make(chan struct{}, maxUnread), gone: make(chan struct{})}
 		s.writing = true // so the lines stay in s.lines
 		const calls = 3 * maxUnread
 		errs := make(chan error, calls+1)
@@ -32,7 +32,7 @@ func TestRenewalOvertakesPacedCalls(t *testing.T) {
 		go request(false)
 		wantLines(maxUnread+1, "with the renewal")
 
-		s.deliver(fmt.Appendf(nil, "%d\t500\n", s.tag)) // the earlier calls still wait for their commit
+		s.dispatchAnswers(fmt.Appendf(nil, "%d\t500\n", s.tag)) // the earlier calls still wait for their commit
 		if err := <-errs; err != nil {
 			t.Errorf("the renewal got %v", err)
 		}

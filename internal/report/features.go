@@ -34,8 +34,8 @@ func featuresOf(h header) features {
 
 func (f features) has(name string) bool { return slices.Contains(f, name) }
 
-// fit returns the event without the fields that the instance would reject.
-func (f features) fit(e Event) Event {
+// withoutUnsupported returns the event without the fields that the instance would reject.
+func (f features) withoutUnsupported(e Event) Event {
 	if e.Took != 0 && !f.has(FeatureTook) {
 		e.Took = 0
 	}
@@ -58,7 +58,7 @@ func (r *Reporter) storesParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
 	s := streams[r.client.socket]
-	return r.parcels.Load() || (s != nil && s.features.has(FeatureParcel))
+	return r.acceptsParcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
 // groupsParcels reports whether there is a stream on which parcels need not wait for one commit each.

@@ -25,21 +25,21 @@ type Message struct {
 	published atomic.Pointer[atomic.Bool]
 
 	// trackMu guards the fields below.
-	runs      int     // runs counts the workflows that are running.
-	starts    int     // starts counts the workflows that have begun.
-	accepted  int     // accepted is the number of the last start that the instance has accepted.
-	owed      bool    // owed is true if a start was queued, so that the end has to be queued too.
-	err       error   // err says why the instance has refused a start.
-	failure   string  // failure is the last error of a workflow.
-	workflow  Event   // workflow is the start of the workflow that the instance considers open.
-	completed []Event // completed has the starts of the workflows that have completed.
+	runs        int     // runs counts the workflows that are running.
+	starts      int     // starts counts the workflows that have begun.
+	accepted    int     // accepted is the number of the last start that the instance has accepted.
+	startQueued bool    // startQueued is true if a start was queued, so that the end has to be queued too.
+	err         error   // err says why the instance has refused a start.
+	failure     string  // failure is the last error of a workflow.
+	workflow    Event   // workflow is the start of the workflow that the instance considers open.
+	completed   []Event // completed has the starts of the workflows that have completed.
 
-	steps   []openStep    // steps has the steps that are running.
-	expired []Event       // expired has the fenced steps that have failed after their permit had expired.
-	parcels chan struct{} // parcels has a value while the fence of a parcel waits.
-	fenced  bool          // fenced is true once a step has requested a fence.
-	onFence []func()
-	atEnd   map[*func()]struct{}
+	steps      []openStep    // steps has the steps that are running.
+	expired    []Event       // expired has the fenced steps that have failed after their permit had expired.
+	parcelTurn chan struct{} // parcelTurn has a value while the fence of a parcel waits.
+	fenced     bool          // fenced is true once a step has requested a fence.
+	onFence    []func()
+	atEnd      map[*func()]struct{}
 }
 
 // BeforeEnd makes a woven workflow call fn before it ends the message, unless forget is called first. It returns false
@@ -148,7 +148,7 @@ func (m *Message) endOf(workflow Event, failure string) Event {
 	if failure != "" && len(m.expired) > 0 && !Interrupted(failure) {
 		failure = ErrNoTime.Error() + ": " + failure
 	}
-	return endOf(workflow, failure, m.owed)
+	return endOf(workflow, failure, m.startQueued)
 }
 
 // Interrupted reports whether the error of a workflow says that it has failed because a permit had expired.

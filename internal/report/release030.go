@@ -5,7 +5,7 @@ package report
 
 // rejectsExtras reports whether an instance of 0.3.0 or earlier has rejected the batch because an event has [Extras].
 func (c *client) rejectsExtras(response reply, batch []Event) bool {
-	if response.status != 400 || c.offered {
+	if response.status != 400 || c.offersStream {
 		return false
 	}
 	for i := range batch {

@@ -16,29 +16,29 @@ type Span struct {
 	Err     error // Err says why the instance has not recorded the workflow.
 
 	woven    bool
-	over     bool  // over is true once End has been called.
+	hasEnded bool  // hasEnded is true once End has been called.
 	workflow Event // workflow has an empty ID unless the span keeps its message open.
 	nested   bool  // nested is true if that workflow is reported only as a step.
 
-	start    Event     // start has an empty ID unless the span is a step.
-	own      *openStep // own is nil if the run belongs to one of Message.steps.
-	outside  bool      // outside is true if the step began outside of any workflow.
-	recorded bool      // recorded is true if the instance may have received the start of the step.
-	dropped  bool      // dropped is true if the queue had no room for that start.
-	parcel   string    // parcel is the id of what the producer publishes, if that is not the message.
-	noTime   bool      // noTime is true if the fence has failed with ErrNoTime.
-	counted  bool      // counted is true if trackedID.permits counts the span.
-	permit   atomic.Pointer[Permit]
+	start          Event     // start has an empty ID unless the span is a step.
+	own            *openStep // own is nil if the run belongs to one of Message.steps.
+	outside        bool      // outside is true if the step began outside of any workflow.
+	recorded       bool      // recorded is true if the instance may have received the start of the step.
+	dropped        bool      // dropped is true if the queue had no room for that start.
+	parcel         string    // parcel is the id of what the producer publishes, if that is not the message.
+	permitTooShort bool      // permitTooShort is true if the fence has failed with ErrNoTime.
+	counted        bool      // counted is true if trackedID.permits counts the span.
+	permit         atomic.Pointer[Permit]
 }
 
 // openStep stands for the overlapping runs of one step with one message. It has completed only if all of them have.
 type openStep struct {
-	start    Event
-	began    time.Time // began is when the first run began.
-	runs     int
-	recorded bool   // recorded is true if the instance may have received a start.
-	owed     bool   // owed is true if a start was queued.
-	failure  string // failure is the first error of a run.
+	start       Event
+	began       time.Time // began is when the first run began.
+	runs        int
+	recorded    bool   // recorded is true if the instance may have received a start.
+	startQueued bool   // startQueued is true if a start was queued.
+	failure     string // failure is the first error of a run.
 }
 
 // IsWorkflow reports whether the span has begun a workflow.
@@ -109,10 +109,10 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	}
 	m.fenced = true
 	m.onFence = nil
-	if e.Stamp != "" && m.parcels == nil {
-		m.parcels = make(chan struct{}, 1)
+	if e.Stamp != "" && m.parcelTurn == nil {
+		m.parcelTurn = make(chan struct{}, 1)
 	}
-	turn := m.parcels
+	turn := m.parcelTurn
 	trackMu.Unlock()
 
 	// If the instance commits parcels one by one, their fences take turns. A renewal would otherwise wait for all of
@@ -136,7 +136,7 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	defer trackMu.Unlock()
 	sp.permit.Store(permit)
 	sp.recorded = sp.recorded || recorded
-	sp.noTime = errors.Is(err, ErrNoTime)
+	sp.permitTooShort = errors.Is(err, ErrNoTime)
 	if err == nil && m.tracked != nil && !sp.counted {
 		sp.counted = true
 		m.tracked.permits++
@@ -180,11 +180,11 @@ func (sp *Span) End(failure string, commit bool) (wait func() []error, ended boo
 	defer trackMu.Unlock()
 
 	m := sp.Message
-	if sp.over {
+	if sp.hasEnded {
 		return nil, false
 	}
 
-	sp.over = true
+	sp.hasEnded = true
 	if sp.start.ID != "" {
 		sp.endStep(failure)
 	}
@@ -238,7 +238,7 @@ func (sp *Span) endStep(failure string) {
 	m := sp.Message
 	step := sp.step()
 	step.recorded = step.recorded || sp.recorded
-	step.owed = step.owed || !sp.dropped
+	step.startQueued = step.startQueued || !sp.dropped
 	step.failure = cmp.Or(step.failure, failure)
 	step.runs--
 	if step.runs > 0 {
@@ -246,7 +246,7 @@ func (sp *Span) endStep(failure string) {
 	}
 
 	if step.recorded && (m.Open.Load() || sp.outside) { // a late end would count for the next attempt
-		end := endOf(sp.start, step.failure, step.owed)
+		end := endOf(sp.start, step.failure, step.startQueued)
 		end.Took = time.Since(step.began)
 		m.Reporter.Add(end)
 	}
@@ -258,14 +258,14 @@ func (sp *Span) endStep(failure string) {
 func (sp *Span) endPermit(failed bool) {
 	m := sp.Message
 	permit := sp.Permit()
-	if permit == nil && !sp.noTime {
+	if permit == nil && !sp.permitTooShort {
 		return
 	}
 
 	run := sp.start
 	run.Stamp = sp.parcel
 	m.expired = slices.DeleteFunc(m.expired, func(e Event) bool { return e == run })
-	if failed && (sp.noTime || permit.expired()) {
+	if failed && (sp.permitTooShort || permit.expired()) {
 		m.expired = append(m.expired, run)
 	}
 

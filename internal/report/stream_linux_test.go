@@ -150,7 +150,7 @@ func FuzzAnswers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		answer := make(chan verdict, 1)
 		s := &stream{open: map[int64]*sentEvent{1: {Event{answer: answer}, new(Reporter)}}}
-		if rest := s.deliver(text); strings.Contains(string(rest), "\n") || len(answer)+len(s.open) != 1 {
+		if rest := s.dispatchAnswers(text); strings.Contains(string(rest), "\n") || len(answer)+len(s.open) != 1 {
 			t.Errorf("%q is left, with %d answers and %d open events", rest, len(answer), len(s.open))
 		}
 	})

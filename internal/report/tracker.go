@@ -75,7 +75,7 @@ func (entry *trackedID) dropIfUnused() {
 // BeginWorkflow reports that a workflow begins a message, which another one may have begun too. Unless the tracker is
 // woven it waits for the answer, and a refusal is in Span.Err. The caller has to end the span in any case.
 func (t Tracker) BeginWorkflow(e Event) *Span {
-	sp := &Span{woven: t.Woven, workflow: e.name()}
+	sp := &Span{woven: t.Woven, workflow: e.identity()}
 	trackMu.Lock()
 	defer trackMu.Unlock()
 
@@ -98,7 +98,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 		sp.Err = &Error{Kind: "duplicate", State: "in-flight", Detail: "a fenced step of the last attempt still runs"}
 	case t.Woven:
 		if queued := m.Reporter.Add(e); queued {
-			m.owed = true
+			m.startQueued = true
 		} else if m.accepted > 0 {
 			return sp // the instance still considers the earlier workflow open
 		}
@@ -107,7 +107,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 		trackMu.Unlock()
 		sp.Err = answer()
 		trackMu.Lock()
-		m.owed = m.owed || sp.Err == nil
+		m.startQueued = m.startQueued || sp.Err == nil
 	}
 
 	if sp.Err != nil {
@@ -129,7 +129,7 @@ func (t Tracker) BeginNested(m *Message, e Event) *Span {
 
 	trackMu.Lock()
 	if m.woven && m.runs > 0 {
-		sp.workflow = e.name()
+		sp.workflow = e.identity()
 		sp.nested = true
 		m.tracked.workflows++
 		m.runs++
@@ -148,7 +148,7 @@ func (t Tracker) Settle(id string) {
 
 	for _, r := range t.Reporters { // without a stream, the end of a parcel uses the connection of its message
 		if r.isSending() {
-			r.Flush(answerTime)
+			r.Flush(answerTimeout)
 		}
 	}
 	_ = t.Reporters[0].Send(CommitOf(id))() // After an error there is nothing left to wait for.
@@ -162,7 +162,7 @@ func CommitOf(id string) Event {
 // In returns a span of m, with which the caller begins a step.
 func (t Tracker) In(m *Message) *Span { return &Span{Message: m, woven: t.Woven} }
 
-// name returns the part of a start that identifies its step.
-func (e *Event) name() Event {
+// identity returns the part of a start that identifies its step.
+func (e *Event) identity() Event {
 	return Event{ID: e.ID, Kind: e.Kind, Step: e.Step, Instance: e.Instance, Phase: Started}
 }

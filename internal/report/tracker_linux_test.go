@@ -69,7 +69,7 @@ func TestOnceRefusesAMessageWhoseFencedStepLingers(t *testing.T) {
 }
 
 func TestFenceIsNotSentWhile1024OthersWait(t *testing.T) {
-	_, lines := farEnd(t, t.Name(), answerTime)
+	_, lines := farEnd(t, t.Name(), answerTimeout)
 	r, fence := New(t.Name()), Event{ID: "m", Kind: "producer", Phase: Started}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -95,7 +95,7 @@ func TestFenceIsNotSentWhile1024OthersWait(t *testing.T) {
 	for range limit {
 		<-sent
 	}
-	if len(waiting) != 0 {
-		t.Errorf("%d places stay occupied", len(waiting))
+	if len(fenceSlots) != 0 {
+		t.Errorf("%d places stay occupied", len(fenceSlots))
 	}
 }

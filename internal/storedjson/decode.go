@@ -37,8 +37,8 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 // CheckSkipped decodes b into a T, and returns an error if b has a field that this T does not encode again.
 func CheckSkipped[T any](b []byte) error {
 	stored := treeOf(b)
-	now := rewritten(json.RawMessage(b), reflect.TypeFor[T]())
-	return compareFields(stored, now, onlyIn)
+	now := reencodedTree(json.RawMessage(b), reflect.TypeFor[T]())
+	return compareFields(stored, now, fieldOnlyIn)
 }
 
 // addsFields reports whether a part of t has the method MarshalJSON, and is read without UnmarshalJSON.

@@ -32,7 +32,7 @@ func checkFields(stored any, t reflect.Type) (err error) {
 	case t.Kind() == reflect.Pointer:
 		return checkFields(stored, t.Elem())
 	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Marshaler]()):
-		return compareFields(stored, rewritten(stored, t), renamed)
+		return compareFields(stored, reencodedTree(stored, t), renamedField)
 	case t.Kind() == reflect.Struct:
 		for _, name := range slices.Sorted(maps.Keys(object)) {
 			field := fieldType(t, name)
@@ -77,9 +77,9 @@ func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	return found
 }
 
-// rewritten decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil if
+// reencodedTree decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil if
 // that fails.
-func rewritten(stored any, t reflect.Type) any {
+func reencodedTree(stored any, t reflect.Type) any {
 	// MarshalJSON may panic, because it can rely on unexported fields, which are not stored.
 	defer func() { _ = recover() }()
 
@@ -90,13 +90,13 @@ func rewritten(stored any, t reflect.Type) any {
 	return treeOf(b)
 }
 
-// renamed returns the name of a stored field in whose place a type now writes another field, or "". A field that is
+// renamedField returns the name of a stored field in whose place a type now writes another field, or "". A field that is
 // merely absent does not count, because MarshalJSON may add it only at times.
-func renamed(stored, now map[string]any) string {
-	if onlyIn(now, stored) == "" {
+func renamedField(stored, now map[string]any) string {
+	if fieldOnlyIn(now, stored) == "" {
 		return ""
 	}
-	return onlyIn(stored, now)
+	return fieldOnlyIn(stored, now)
 }
 
 // compareFields walks two trees together, and returns an error if lostIn returns a field's name for a pair of their
@@ -121,8 +121,8 @@ func compareFields(stored, now any, lostIn func(stored, now map[string]any) stri
 	return err
 }
 
-// onlyIn returns the name of a field that a has and b lacks, or "". It ignores the case of letters.
-func onlyIn(a, b map[string]any) (found string) {
+// fieldOnlyIn returns the name of a field that a has and b lacks, or "". It ignores the case of letters.
+func fieldOnlyIn(a, b map[string]any) (found string) {
 	has := map[string]bool{}
 	for name := range b {
 		has[strings.ToLower(name)] = true

@@ -12,10 +12,10 @@ import (
 
 // shape is what the search for lost fields needs to know about a type.
 type shape struct {
-	// trusted says that the type encodes or decodes itself.
-	trusted bool
-	// plain says that the type loses nothing, unless it is inside an interface.
-	plain bool
+	// hasOwnEncoding says that the type encodes or decodes itself.
+	hasOwnEncoding bool
+	// isLossless says that the type loses nothing, unless it is inside an interface.
+	isLossless bool
 	// fields has the fields of a struct that JSON stores, and those that it drops because they are unexported.
 	fields []shapeField
 }
@@ -39,29 +39,29 @@ var shapes sync.Map
 func shapeOf(t reflect.Type) *shape {
 	s, known := shapes.Load(t)
 	if !known {
-		s = &shape{trusted: isTrusted(t), plain: isPlain(t, map[reflect.Type]bool{}), fields: fieldsOf(t)}
+		s = &shape{hasOwnEncoding: hasOwnEncoding(t), isLossless: isLossless(t, map[reflect.Type]bool{}), fields: fieldsOf(t)}
 		shapes.Store(t, s)
 	}
 	return s.(*shape)
 }
 
-func isTrusted(t reflect.Type) bool {
+func hasOwnEncoding(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return readsItself(t) || pointer.Implements(reflect.TypeFor[json.Marshaler]()) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
-func isPlain(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] || isTrusted(t) {
+func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] || hasOwnEncoding(t) {
 		return true
 	}
 	seen[t] = true
 
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return isPlain(t.Elem(), seen)
+		return isLossless(t.Elem(), seen)
 	case reflect.Struct:
-		mayLose := func(f shapeField) bool { return !f.isStored() || !isPlain(f.typ, seen) }
+		mayLose := func(f shapeField) bool { return !f.isStored() || !isLossless(f.typ, seen) }
 		return !slices.ContainsFunc(fieldsOf(t), mayLose)
 	default:
 		return t.Kind() != reflect.Interface

@@ -14,11 +14,11 @@ func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 	stripped = strip(b, t)
 
 	read, _, err := Decode[T](stripped)
-	if err != nil || !survives(reflect.ValueOf(v), reflect.ValueOf(&read)) {
+	if err != nil || !survivesRoundTrip(reflect.ValueOf(v), reflect.ValueOf(&read)) {
 		return nil, false
 	}
 
-	again, _ := json.Marshal(rewritten(stripped, t)) // A tree is valid JSON.
+	again, _ := json.Marshal(reencodedTree(stripped, t)) // A tree is valid JSON.
 	return stripped, reflect.DeepEqual(treeOf(stripped), treeOf(strip(again, t)))
 }
 
@@ -84,10 +84,10 @@ func readsItself(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// survives reports whether the decoded value read has everything that the original v has, also in fields that JSON
+// survivesRoundTrip reports whether the decoded value read has everything that the original v has, also in fields that JSON
 // leaves out. Unlike reflect.DeepEqual, it treats nil as equal to empty, and trusts a type that has decoded itself,
 // such as time.Time.
-func survives(v, read reflect.Value) bool {
+func survivesRoundTrip(v, read reflect.Value) bool {
 	if !v.IsValid() || !read.IsValid() {
 		return v.IsValid() == read.IsValid()
 	}
@@ -101,19 +101,19 @@ func survives(v, read reflect.Value) bool {
 	same := true
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		return survives(v.Elem(), read.Elem())
+		return survivesRoundTrip(v.Elem(), read.Elem())
 	case reflect.Struct:
 		for i := range v.NumField() {
-			same = same && survives(v.Field(i), read.Field(i))
+			same = same && survivesRoundTrip(v.Field(i), read.Field(i))
 		}
 	case reflect.Slice, reflect.Array:
 		same = v.Len() == read.Len()
 		for i := range v.Len() {
-			same = same && survives(v.Index(i), read.Index(i))
+			same = same && survivesRoundTrip(v.Index(i), read.Index(i))
 		}
 	case reflect.Map:
 		for key, value := range v.Seq2() {
-			same = same && survives(value, read.MapIndex(key))
+			same = same && survivesRoundTrip(value, read.MapIndex(key))
 		}
 	case reflect.Func:
 		return v.IsNil()

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// failureTime is how long the error of a fetch is reported. The client repeats a lasting error within that time, and
+// failureLifetime is how long the error of a fetch is reported. The client repeats a lasting error within that time, and
 // sends no notice when the error has ended.
-const failureTime = 15 * time.Second
+const failureLifetime = 15 * time.Second
 
 // leaderErrors are normal while a partition moves to another broker. If one of them lasts, checkPartitions reports it.
 var leaderErrors = []error{
@@ -77,7 +77,7 @@ func (f *failures) notePoll(name partitionName, err error) {
 	defer f.mu.Unlock()
 	delete(f.polls, name)
 	if err != nil {
-		f.polls[name] = failure{err, time.Now().Add(failureTime)}
+		f.polls[name] = failure{err, time.Now().Add(failureLifetime)}
 	}
 }
 
@@ -107,7 +107,7 @@ func (f *failures) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, request kgo
 	case err == nil:
 		delete(f.brokers, broker.NodeID)
 	case hasFailed:
-		until := time.Now().Add(failureTime + request.DurationE2E()) // The next fetch may take as long to fail.
+		until := time.Now().Add(failureLifetime + request.DurationE2E()) // The next fetch may take as long to fail.
 		f.brokers[broker.NodeID] = failure{fmt.Errorf("fetch from broker %d: %w", broker.NodeID, err), until}
 	default:
 		f.brokers[broker.NodeID] = failure{}

@@ -21,7 +21,7 @@ func TestOnlyTheMarkOfAFormerTopicVoidsAnOffset(t *testing.T) {
 		"a mirrored cluster": {mark(17, topicState{cluster: "west", id: [16]byte{1}}), false},
 		"an upgraded broker": {mark(17, topicState{cluster: "east"}), false},
 	} {
-		if got := parseStored(17, 0, c.metadata).isOfFormer(present); got != c.void {
+		if got := parseStored(17, 0, c.metadata).isOfDeletedTopic(present); got != c.void {
 			t.Errorf("%s: the offset is void: %t", name, got)
 		}
 	}

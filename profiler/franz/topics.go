@@ -25,9 +25,9 @@ type topicState struct {
 	// err is the error of the latest answer.
 	err error
 
-	// original is how many partitions the topic had when the call began, if counted is true.
-	original int32
-	counted  bool
+	// initialPartitions is how many partitions the topic had when the call began, if counted is true.
+	initialPartitions int32
+	hasInitialCount   bool
 	// recreated says that the topic was created anew during the call.
 	recreated bool
 	// wasRead says that the call has been assigned a partition, and that the topic has not been missing since.
@@ -40,8 +40,8 @@ func (t topicState) isDenied() bool { return errors.Is(t.err, kerr.TopicAuthoriz
 
 func (t topicState) has(partition int32) bool { return !t.isMissing() && partition < t.partitions }
 
-// differ reports whether two ids are known to belong to different topics.
-func differ(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
+// areDifferentTopics reports whether two ids are known to belong to different topics.
+func areDifferentTopics(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
 
 func createdAnew(topic string) error { return fmt.Errorf("the topic %s was created anew", topic) }
 
@@ -97,12 +97,12 @@ func (c *catalog) update(cluster string, answer kmsg.MetadataResponseTopic) (bef
 		now.cluster = cluster
 		now.id = answer.TopicID
 		now.partitions = int32(len(answer.Partitions))
-		now.recreated = now.recreated || differ(before.id, now.id)
+		now.recreated = now.recreated || areDifferentTopics(before.id, now.id)
 	}
 
-	if !now.counted && (now.err == nil || now.isMissing()) {
-		now.original = now.partitions
-		now.counted = true
+	if !now.hasInitialCount && (now.err == nil || now.isMissing()) {
+		now.initialPartitions = now.partitions
+		now.hasInitialCount = true
 	}
 	now.wasRead = now.wasRead && !now.isMissing()
 	c.byName[orEmpty(answer.Topic)] = now
@@ -116,9 +116,9 @@ func orEmpty(text *string) string {
 	return *text
 }
 
-// lookUp updates the catalog. If a topic was created anew, it restarts the reader, because a client never adopts the
+// lookUpTopics updates the catalog. If a topic was created anew, it restarts the reader, because a client never adopts the
 // new id of a topic.
-func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
+func (r *reader) lookUpTopics(ctx context.Context, names []string) (err error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // A nil list would request all topics.
 	for _, name := range names {
@@ -132,11 +132,11 @@ func (r *reader) lookUp(ctx context.Context, names []string) (err error) {
 
 	for _, answer := range response.Topics {
 		before, now := r.topics.update(orEmpty(response.ClusterID), answer)
-		hasGrown := before.counted && now.partitions > before.partitions
+		hasGrown := before.hasInitialCount && now.partitions > before.partitions
 		isPermittedAgain := before.isDenied() && now.err == nil
 
 		switch {
-		case differ(before.id, now.id):
+		case areDifferentTopics(before.id, now.id):
 			err = createdAnew(orEmpty(answer.Topic))
 			r.restart(err)
 		case hasGrown, isPermittedAgain:

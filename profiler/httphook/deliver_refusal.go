@@ -53,8 +53,8 @@ func (m *middleware) unavailable(err error) *refusal {
 	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}
 }
 
-// replace answers in place of the handler, with the headers that outer middleware had set.
-func (m *middleware) replace(rec *recorder, outer http.Header, req *request, f *refusal) {
+// replaceResponse answers in place of the handler, with the headers that outer middleware had set.
+func (m *middleware) replaceResponse(rec *recorder, outer http.Header, req *request, f *refusal) {
 	if rec.gin != nil && rec.gin.Written() {
 		rec.abort()
 	}
@@ -66,7 +66,7 @@ func (m *middleware) replace(rec *recorder, outer http.Header, req *request, f *
 		rec.Header().Set("Retry-After", "1")
 	}
 
-	m.writeError(rec, req.with(req.original.Context()), f)
+	m.writeError(rec, req.copyWith(req.original.Context()), f)
 	rec.refused = true
 }
 

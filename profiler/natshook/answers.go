@@ -13,8 +13,8 @@ import (
 // of a failing message, during which the server may hold the other messages back.
 const idleTime = 20 * time.Second
 
-// answers detects that the server waits in vain for acknowledgements. Requests for messages still succeed then.
-type answers struct {
+// ackWatch detects that the server waits in vain for acknowledgements. Requests for messages still succeed then.
+type ackWatch struct {
 	// mu guards the fields below.
 	mu sync.Mutex
 	// at is the time of the latest answer to the server, and err is its error.
@@ -24,7 +24,7 @@ type answers struct {
 
 // note records an answer to the server, such as an acknowledgement. An error counts only if the message was delivered
 // before, because a single answer may get lost.
-func (a *answers) note(deliveries uint64, err error) {
+func (a *ackWatch) note(deliveries uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.at = time.Now()
@@ -34,7 +34,7 @@ func (a *answers) note(deliveries uint64, err error) {
 }
 
 // check returns why the consumer does not advance, or nil. isBusy says whether a message is being handled.
-func (a *answers) check(info *jetstream.ConsumerInfo, isBusy bool) error {
+func (a *ackWatch) check(info *jetstream.ConsumerInfo, isBusy bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 

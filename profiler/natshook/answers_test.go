@@ -9,7 +9,7 @@ import (
 )
 
 func TestMessageOfADeadMasterThatHoldsOthersBackIsReported(t *testing.T) {
-	var a answers
+	var a ackWatch
 	info := &jetstream.ConsumerInfo{NumPending: 5, NumAckPending: 1, Config: jetstream.ConsumerConfig{MaxAckPending: 1}}
 	if a.check(info, false) == nil {
 		t.Error("nothing is reported")

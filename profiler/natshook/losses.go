@@ -178,7 +178,7 @@ func (d *durable) streamInfo(ctx context.Context) (*jetstream.StreamInfo, error)
 
 	earlier := d.js.Conn().LastError()
 	stream, err := d.js.Stream(ctx, d.stream)
-	d.streamErr = d.explain(err, earlier)
+	d.streamErr = d.explainTimeout(err, earlier)
 	if d.streamErr != nil {
 		return nil, d.streamErr
 	}

@@ -42,8 +42,8 @@ func (m message) isLast() bool {
 	return m.config.MaxDeliver > 0 && int(m.meta.NumDelivered) >= m.config.MaxDeliver
 }
 
-// keep prevents another delivery of the message until release is called.
-func (m message) keep() (release func()) {
+// keepInProgress prevents another delivery of the message until release is called.
+func (m message) keepInProgress() (release func()) {
 	interval := atMost(time.Second, m.config.AckWait/3)
 	for _, wait := range m.config.BackOff {
 		interval = atMost(interval, wait/3)
@@ -73,7 +73,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 	case err == nil:
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
-		err = r.durable.explain(m.DoubleAck(limited), m.connErr)
+		err = r.durable.explainTimeout(m.DoubleAck(limited), m.connErr)
 	case consumer.IsFinal(err):
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()
@@ -95,7 +95,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 		err = nil
 	}
 
-	r.answers.note(m.meta.NumDelivered, err)
+	r.acks.note(m.meta.NumDelivered, err)
 	if err != nil {
 		log.Warn("natshook: the server may have missed the answer, and then delivers again", "id", id, "error", err)
 	}
@@ -104,7 +104,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 // deliver returns the outcome of a message, and the duration of its last try. While the cluster refuses the message,
 // deliver keeps it and tries again, because each return to the server counts against MaxDeliver.
 func (r *reader) deliver(ctx context.Context, m message, id string) (took time.Duration, err error) {
-	defer m.keep()()
+	defer m.keepInProgress()()
 	handle := func(ctx context.Context) error { return r.fn(ctx, m.Msg) }
 
 	err = ctx.Err()

@@ -18,8 +18,8 @@ const maxPause = 10 * time.Minute
 type retries struct {
 	// mu guards the fields below.
 	mu sync.Mutex
-	// booked is the end of the last booking.
-	booked time.Time
+	// bookedUntil is the end of the last booking.
+	bookedUntil time.Time
 	// longest is the longest pause so far.
 	longest time.Duration
 }
@@ -30,8 +30,8 @@ func (r *retries) pause(now time.Time, tries int, took time.Duration) time.Durat
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	ahead := min(max(r.booked.Sub(now), -took), maxPause)
-	r.booked = now.Add(ahead + 2*took)
+	ahead := min(max(r.bookedUntil.Sub(now), -took), maxPause)
+	r.bookedUntil = now.Add(ahead + 2*took)
 
 	pause := max(ahead, consumer.Pause(tries))
 	r.longest = max(r.longest, pause)

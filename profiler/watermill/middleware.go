@@ -50,7 +50,7 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 				w := previous.(*workflow)
 				w.endIfAnswered()
 				w.recordLateNack()
-				if (w.revoked() || w.retriedWith(msg)) && w.repeating.CompareAndSwap(false, true) {
+				if (w.isRevoked() || w.retriedWith(msg)) && w.repeating.CompareAndSwap(false, true) {
 					repeated = w
 				}
 			}
@@ -75,7 +75,7 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 				}
 				w.endIfAnswered()
 				w.recordLateNack()
-				if !w.revoked() {
+				if !w.isRevoked() {
 					latest.CompareAndDelete(id, w)
 				}
 			}()
@@ -128,7 +128,7 @@ func handle(
 		return nil, out, err
 	}
 
-	w.adopt(ctx, out, step.Fenced())
+	w.attachOutput(ctx, out, step.Fenced())
 	unackable := w.acked == nil || w.nacked == nil // The message was not created by NewMessage.
 	if unackable || (len(out) == 0 && d.Waits()) {
 		if len(out) == 0 {

@@ -45,8 +45,8 @@ type workflow struct {
 // workflowKey is the context key for the *workflow of a message.
 type workflowKey struct{}
 
-// adopt connects the messages that the handler has returned to the workflow, whose context is ctx.
-func (w *workflow) adopt(ctx context.Context, out []*message.Message, fenced bool) {
+// attachOutput connects the messages that the handler has returned to the workflow, whose context is ctx.
+func (w *workflow) attachOutput(ctx context.Context, out []*message.Message, fenced bool) {
 	if !fenced {
 		ctx = context.WithoutCancel(ctx) // An outer Timeout cancels ctx before the router publishes.
 	}
@@ -79,7 +79,7 @@ func claimEnd(messages []*message.Message) *workflow {
 
 // end ends the workflow before its message is acked. An error means that the message must not be acked.
 func (w *workflow) end() error {
-	failed := closed(w.nacked) // The handler itself may have nacked the message.
+	failed := isClosed(w.nacked) // The handler itself may have nacked the message.
 	w.endIfAnswered()
 	w.span.End(&w.failure)
 
@@ -88,8 +88,8 @@ func (w *workflow) end() error {
 	return err
 }
 
-// revoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
-func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
+// isRevoked reports whether the message was nacked although its end is committed, because outer middleware has failed.
+func (w *workflow) isRevoked() bool { return isClosed(w.nacked) && w.done.Load() }
 
 // recordLateNack handles a message that was nacked after it had been stored as done. It reports one more attempt,
 // which fails, so that profiler.Once accepts the next delivery, even in another process. It reports only once, and
@@ -98,7 +98,7 @@ func (w *workflow) revoked() bool { return closed(w.nacked) && w.done.Load() }
 // This process still remembers the nack afterwards, because the report can be lost, and an instance of release 0.3.0
 // may ignore it.
 func (w *workflow) recordLateNack() {
-	if !w.revoked() {
+	if !w.isRevoked() {
 		return
 	}
 
@@ -125,10 +125,10 @@ func (w *workflow) recordLateNack() {
 // retriedWith reports whether msg is the workflow's own message, which outer middleware such as Retry passes in again
 // after the end was committed, and before any ack.
 func (w *workflow) retriedWith(msg *message.Message) bool {
-	return !closed(w.acked) && w.done.Load() && w.acked == msg.Acked()
+	return !isClosed(w.acked) && w.done.Load() && w.acked == msg.Acked()
 }
 
-func closed(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

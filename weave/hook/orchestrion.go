@@ -63,13 +63,13 @@ func idOf(message any) string {
 
 	for _, word := range []string{"ID", "Id", "GetID", "GetId", "MessageID", "UniqueID", "GetUniqueID", "UUID"} {
 		if m := v.MethodByName(word); m.IsValid() && m.Type().NumIn() == 0 && m.Type().NumOut() == 1 {
-			if text, ok := plain(m.Call(nil)[0]); ok {
+			if text, ok := asText(m.Call(nil)[0]); ok {
 				return text
 			}
 		}
 		if s := reflect.Indirect(v); s.Kind() == reflect.Struct {
 			if f := s.FieldByName(word); f.IsValid() && f.CanInterface() {
-				if text, ok := plain(f); ok {
+				if text, ok := asText(f); ok {
 					return text
 				}
 			}
@@ -78,7 +78,7 @@ func idOf(message any) string {
 	return ""
 }
 
-func plain(v reflect.Value) (string, bool) {
+func asText(v reflect.Value) (string, bool) {
 	if v.Kind() == reflect.String {
 		return v.String(), true
 	}

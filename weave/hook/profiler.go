@@ -29,8 +29,8 @@ func Context(ctx context.Context, p *profiler.Profiler) context.Context {
 
 func init() { beginInProfiler = begin }
 
-// delivering has a *boundProfiler for each *profiler.Profiler in whose deliveries a woven step has run.
-var delivering sync.Map
+// boundByProfiler has a *boundProfiler for each *profiler.Profiler in whose deliveries a woven step has run.
+var boundByProfiler sync.Map
 
 // boundTo returns the profiler of the delivery in ctx, or else the one from [Context], or nil.
 func boundTo(ctx context.Context) *boundProfiler {
@@ -40,9 +40,9 @@ func boundTo(ctx context.Context) *boundProfiler {
 		return b
 	}
 
-	known, ok := delivering.Load(p)
+	known, ok := boundByProfiler.Load(p)
 	if !ok {
-		known, _ = delivering.LoadOrStore(p, &boundProfiler{p: p})
+		known, _ = boundByProfiler.LoadOrStore(p, &boundProfiler{p: p})
 	}
 	return known.(*boundProfiler)
 }
@@ -59,7 +59,7 @@ func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Sp
 		sp.refused = context.Cause(ctx)
 	}
 
-	sp.other = func(err *error, how string) {
+	sp.endInProfiler = func(err *error, how string) {
 		if how != "" {
 			e := errors.New(how)
 			err = &e
