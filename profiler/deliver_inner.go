@@ -11,16 +11,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// This file creates the profiler's message for a delivery, and lets wrapped and woven steps run inside that delivery.
-// Such steps have their usual events. They are reported to the ledger, which owns the message's record, and not to the
-// plugin failover.
+// This file creates the profiler's message for a delivery, and lets the steps of Step.Do, Step.Begin, Wrap and package
+// weave run inside that delivery. Such steps have their usual events. They are reported to the ledger, which owns the
+// message's record, and not to the plugin failover.
 
 var errNoEffect = errors.New("profiler: a step made with Fence would run again with each delivery of its message; " +
 	"call it inside profiler.Effect")
 
-// openApart begins the workflow of a delivery. Its message is not listed in shard.open, because another workflow with
-// the same id has a record of its own. The attempt is nil if the instance is showing a program's delivery to its
-// plugins.
+// openApart begins the workflow of a delivery as a message that is not listed in shard.open. It stays apart from
+// another workflow with the same id, which has a record of its own. The attempt is nil if the delivery runs in a
+// command, and the instance only passes its events to its own plugins.
 func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
 	p := s.profiler
 	sh := p.shard(id)
@@ -58,7 +58,8 @@ func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	return c.message.delivered
 }
 
-// enter is [Step.enter] for a step inside the delivery.
+// enter reports the start of a step inside the delivery, as [Step.enter] does outside of one. After an error the step
+// must not run. A step made with Fence may run only inside an effect.
 func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, error) {
 	if s.fenced && !a.inEffect(ctx) {
 		return ctx, Span{}, errNoEffect
@@ -103,6 +104,7 @@ func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
 	a.post(c)
 }
 
+// runOf returns the value of ledger.Call.Run for the step with this Event.Order.
 func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
 
 // coveredByEffect reports whether a fenced step can run without the permission of f. It can if f stores the message,

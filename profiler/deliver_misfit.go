@@ -14,7 +14,7 @@ import (
 // A new release of the program may change the type of a result that is already stored. An HTTP handler reduces the
 // decoding error to a status code, so this file also writes the error to the log and to the record of the message.
 
-// misfit is a stored result that could not be read.
+// misfit is the error of a stored result that could not be decoded into the type that the handler expects.
 type misfit struct {
 	// err is what Effect has returned. Its text may quote the result, which may be a secret.
 	err error

@@ -27,8 +27,9 @@ type part struct {
 	isMessage bool
 }
 
-// notePart records whether a part, which was called with ctx and has returned err, needs a retry. A part that the
-// handler has cancelled needs none, because a handler that cancels after a permanent error does so in each delivery.
+// notePart records whether an effect or an inner delivery, which was called with ctx and has returned err, needs a
+// retry. One that the handler has cancelled needs none, because a handler that cancels after a permanent error does so
+// in each delivery.
 func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	needsTry := err != nil && !IsPermanent(err) && !a.cancelledByHandler(ctx)
 
@@ -49,8 +50,8 @@ func (a *attempt) cancelledByHandler(ctx context.Context) bool {
 	return errors.Is(ctx.Err(), context.Canceled) && a.Err() == nil
 }
 
-// unlessPartFailed removes the mark of [Permanent] from err if err is joined with the error of a part that needs a
-// retry. That part would otherwise never be retried.
+// unlessPartFailed returns err, but without the mark of [Permanent] if err is joined with the error of an effect or an
+// inner delivery that needs a retry. That retry would otherwise never happen.
 func (a *attempt) unlessPartFailed(err error) error {
 	if !IsPermanent(err) {
 		return err

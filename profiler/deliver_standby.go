@@ -50,6 +50,7 @@ func (s *standby) wait(ctx context.Context) error {
 	}
 }
 
+// awaitMastership blocks until the instance that has started this program is master.
 func awaitMastership(ctx context.Context) error {
 	if _, err := report.Get(ctx, report.Socket(), "/v1/wait"); err != nil {
 		return fmt.Errorf("wait for mastership: %w", err)

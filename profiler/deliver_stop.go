@@ -22,14 +22,15 @@ func Graceful() StepOption { return func(s *Step) { s.grace = wholeStop } }
 const (
 	// wholeStop is longer than any planned stop. The instance shortens it.
 	wholeStop = 24 * time.Hour
-	// promptRefusals is how many refusals of a message return at once without Graceful. The stop may be waiting for an
-	// effect that tries the message a few times, and a broker drops a message only after about twenty deliveries.
+	// promptRefusals is how many refusals of a message Deliver returns without a pause, unless the workflow has
+	// Graceful. A planned stop may be waiting for an effect that tries the message a few times, and a broker drops a
+	// message only after about twenty deliveries.
 	promptRefusals = 10
 	// maxRefused limits the messages whose refusals are counted.
 	maxRefused = 100_000
 )
 
-// refusals counts how often a planned stop has refused each message before the program's signal.
+// refusals counts how often a planned stop has refused each message, until the program receives the signal to stop.
 type refusals struct {
 	// mu guards the fields below, which are nil unless a signal is awaited.
 	mu        sync.Mutex

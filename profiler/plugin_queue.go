@@ -26,15 +26,16 @@ type pluginQueue struct {
 	spareDone chan struct{}
 	lost      uint64 // events lost since the last call of Loser.Lost
 
-	busy       bool
+	busy       bool          // whether the plugin is processing a batch
 	batchBegan time.Duration // when the plugin received its current batch
-	stuck      bool
-	behind     bool // whether Profiler.behind counts this queue, because it was full and is not emptied yet
+	stuck      bool          // whether that batch has taken longer than Config.Patience
+	behind     bool          // whether Profiler.fencersBehind counts this queue, which is still full
 
-	// processed is the number of drains whose events the plugin has processed. taken is what that number will be after
-	// the plugin's current batch.
+	// processed is the number of the last call of Profiler.drain whose events the plugin has processed. taken is what
+	// that number will be after the plugin's current batch.
 	processed, taken uint64
 
+	// These are the queue's shares of Stats.Dropped, Stats.Panics and Stats.Stuck.
 	dropped, panics, timesStuck uint64
 }
 

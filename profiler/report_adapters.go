@@ -15,7 +15,8 @@ func storeOf(pl Plugin) delivery.Store {
 	return nil
 }
 
-// claimDelivery returns the delivery of the message that s is about to begin, or nil if no adapter has declared one.
+// claimDelivery returns what an adapter has declared in ctx about the message that s is about to begin, or nil. If the
+// adapter waits for the commit of the message's end, claimDelivery also sets up that wait.
 func (s *Step) claimDelivery(ctx context.Context) *delivery.Delivery {
 	p := s.profiler
 	if s.stored {

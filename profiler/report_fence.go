@@ -94,6 +94,8 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 	return nil, ErrEnded
 }
 
+// askFencers requests the permission for a step from each [Fencer] in turn, and stops at the first refusal. Each one
+// receives the context that the one before has returned, and the last context is the result.
 func (p *Profiler) askFencers(ctx context.Context, ev Event, remote *remoteSpan) (context.Context, error) {
 	if len(p.fencers) == 0 {
 		return nil, ErrNoFencer

@@ -2,7 +2,7 @@ package profiler
 
 // This file keeps Once from accepting a message while a fenced step of its failed attempt is still running, as it is
 // behind http.TimeoutHandler. The effect would otherwise run twice at the same time. In a command of `interlok-ha run`
-// the tracker of package report does that, because it sees woven steps too.
+// the tracker of package report does that, because it also sees the steps that package weave has inserted.
 
 // countFenced counts the start or the end of a fenced step. An instance does not count the steps that a command
 // reports, because it never receives the end of one that has outlived its workflow. The caller holds sh.mu.

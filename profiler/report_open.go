@@ -258,8 +258,8 @@ func isBeingDelivered(l *ledger.Ledger, workflow, id string) bool {
 	return l != nil && (l.Delivers(workflow, id) || l.OwesUndo(workflow, id))
 }
 
-// uncheckedDuplicate returns the error for a message that may be done or in progress elsewhere, so that a caller of Begin
-// refuses it too.
+// uncheckedDuplicate returns the error for a message whose duplicate check has failed with the given cause. The message
+// may be done or in progress elsewhere, so the error wraps a DuplicateError, and a caller of Begin refuses it too.
 func uncheckedDuplicate(id string, cause error) error {
 	return fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w",
 		&DuplicateError{ID: id}, cause)

@@ -15,6 +15,8 @@ func (p *Profiler) OpenLongerThan(d time.Duration) (ids []string) {
 	return ids
 }
 
+// appendBegunBefore appends the ids of the shard's open messages that began before the given time, which is counted
+// from Profiler.Base. It leaves out those of workflows made with Stored.
 func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()

@@ -64,6 +64,7 @@ type stepInterface struct {
 	iface *types.Interface
 }
 
+// finder collects the functions that become steps, and the warnings about them.
 type finder struct {
 	*loader
 	interfaces []stepInterface
@@ -381,6 +382,7 @@ func returnsOnlyString(sig *types.Signature) bool {
 	return types.Identical(sig.Results().At(0).Type(), types.Typ[types.String])
 }
 
+// imports reports whether a file imports the package with this path.
 func imports(f *ast.File, path string) bool {
 	return slices.ContainsFunc(f.Imports, func(s *ast.ImportSpec) bool { return s.Path.Value == `"`+path+`"` })
 }

@@ -14,7 +14,7 @@ type command struct {
 	flags      []string // build flags that `go list` needs too
 	overlay    string   // value of the flag -overlay, if the user has given it to the go command
 	dir        string   // value of the flag -C, the folder to change to
-	before     []string // flags between verb and packages, without -C, -overlay and -vet
+	before     []string // flags between subcommand and packages, without -C, -overlay and -vet
 	after      []string // all arguments that follow the flags
 	pkgs       []string // packages or files to build; empty: the package in dir
 }

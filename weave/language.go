@@ -26,12 +26,12 @@ func (m *module) lacksGenerics() bool {
 	return m != nil && version.Compare("go"+cmp.Or(m.GoVersion, "1.16"), "go1.18") < 0
 }
 
-// withoutGenerics returns the expression for an id with a call of the function in anyNumberSource.
+// withoutGenerics returns the Go expression for an id with hook.AnyNumber in place of the generic hook.Number.
 func withoutGenerics(id string) string {
 	return strings.Replace(id, "hook.Number(", "hook.AnyNumber(", 1)
 }
 
-// anyNumberSource is a further file of the copy, if a module lacks generics.
+// anyNumberSource is added to the copy of package hook if a module's Go version has no generics.
 const anyNumberSource = `package hook
 
 import "reflect"

@@ -57,7 +57,8 @@ type loader struct {
 	replace map[string]string // maps each file that the caller's own -overlay replaces to its replacement
 	fset    *token.FileSet
 	info    *types.Info
-	// canImportHook is true if the program can import package hook from the module interlok-ha, and so needs no copy of it.
+	// canImportHook is true if the program can import package hook from the module interlok-ha, and so needs no copy of
+	// it.
 	canImportHook bool
 
 	// substitutes has an entry for the path of each changed or copied file. It is nil without -cover.
@@ -164,6 +165,7 @@ func (l *loader) exportFiles(ctx context.Context, paths []string) (map[string]st
 	return m, nil
 }
 
+// goList runs `go list` with the build flags of the go command, and decodes the JSON that it prints.
 func (l *loader) goList(ctx context.Context, args ...string) ([]*listEntry, error) {
 	cmd := exec.CommandContext(ctx, l.cfg.Go, l.cmd.listArgs(args...)...)
 	cmd.Dir = filepath.Join(l.cfg.Dir, l.cmd.dir)

@@ -52,6 +52,8 @@ func rewriteForCover(
 	return r.text(), replace
 }
 
+// newRewriter collects the insertions for a file: the import of package hook, a variable and the calls for each step,
+// and the Flush in main.
 func newRewriter(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) *rewriter {
 	r := &rewriter{fset: fset, file: f}
 	r.insert(f.ast.Name.End(), fmt.Sprintf("; import %shook %q", prefix, hook))
@@ -80,6 +82,8 @@ func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
 	r.insertions = append(r.insertions, insertion{at: r.offset(d.Body.Lbrace + 1), text: statements, statements: true})
 }
 
+// weave inserts the statements that report a function's start and end, and that return early if its fence is refused.
+// step is the name of the variable with its hook.Step.
 func (r *rewriter) weave(p *Point, step string) {
 	d := p.decl
 	params := r.ensureNames(d.Type.Params, "p", p.ctx, p.message)
@@ -127,6 +131,7 @@ func (r *rewriter) ensureNames(list *ast.FieldList, kind string, needed ...int) 
 			r.insert(f.Type.Pos(), name+" ")
 		}
 
+		// A single result without parentheses needs them once it has a name.
 		if !list.Opening.IsValid() {
 			f := list.List[0]
 			r.insertions[len(r.insertions)-1].text = "(" + r.insertions[len(r.insertions)-1].text

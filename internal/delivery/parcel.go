@@ -10,7 +10,7 @@ func WithParcel(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, parcelKey{}, id)
 }
 
-// Parcel returns the id from [WithParcel], or "".
+// Parcel returns the own id of a step that belongs to its caller's message, as set by [WithParcel], or "".
 func Parcel(ctx context.Context) string {
 	id, _ := ctx.Value(parcelKey{}).(string)
 	return id
@@ -18,7 +18,8 @@ func Parcel(ctx context.Context) string {
 
 type moreParcelsKey struct{}
 
-// WithMoreParcels returns the context for a fence that also begins these parcels, so that they share its commit.
+// WithMoreParcels returns the context for a fence that also begins the steps with these own ids, so that they share its
+// commit.
 func WithMoreParcels(ctx context.Context, ids []string) context.Context {
 	return context.WithValue(ctx, moreParcelsKey{}, ids)
 }

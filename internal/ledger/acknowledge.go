@@ -5,38 +5,43 @@ import "iter"
 // Acknowledger is implemented by a [Store] that can acknowledge ended messages without a write to their records. Its
 // Load then sets Journal.Acknowledged. The methods may be called with or without the lock.
 type Acknowledger interface {
-	// AcknowledgeEnded acknowledges the doubts about all messages of a workflow that have ended by now.
+	// AcknowledgeEnded ends the advice to check effects in doubt, for all messages of a workflow that have ended by
+	// now.
 	AcknowledgeEnded(workflow string) error
-	// IsAcknowledged reports whether that covers an ended message. written is the number of its last write.
+	// IsAcknowledged reports whether a call of AcknowledgeEnded covers an ended message. written is the number of the
+	// message's last write.
 	IsAcknowledged(workflow string, written uint64) bool
 }
 
-// AcknowledgeEnded calls that method of the store, and reports whether it has succeeded.
+// AcknowledgeEnded calls [Acknowledger.AcknowledgeEnded], and reports whether the store has that method and has
+// succeeded.
 func (l *Ledger) AcknowledgeEnded(workflow string) bool {
 	store, ok := l.store.(Acknowledger)
 	return ok && store.AcknowledgeEnded(workflow) == nil
 }
 
-// IsAcknowledged calls that method of the store, if it has one.
+// IsAcknowledged calls [Acknowledger.IsAcknowledged]. It returns false if the store lacks that method.
 func (l *Ledger) IsAcknowledged(workflow string, written uint64) bool {
 	store, ok := l.store.(Acknowledger)
 	return ok && store.IsAcknowledged(workflow, written)
 }
 
-// Acknowledge clears, for an operator, the listed loose ends and doubts, and those of the records with these keys. It
-// does not wait for the commit.
+// Acknowledge ends the advice about messages that may be half done or have effects in doubt, because an operator has
+// checked them. It empties the lists of such messages, and updates the records with these keys. It does not wait for
+// the commit.
 func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
 	if l.leaseLeft(l.term.Load()) == 0 {
 		return
 	}
 
-	defer l.loose.reset() // the next search finds the loose ends that are new, or could not be cleared
+	defer l.loose.reset() // the next search lists the half-done messages that are new, or could not be cleared
 	l.doubts.reset(true)
 	for key := range keys {
 		l.acknowledge(key)
 	}
 }
 
+// acknowledge stores in one record that an operator has checked its message, unless a delivery of it is in progress.
 func (l *Ledger) acknowledge(key string) {
 	l.store.Lock()
 	defer l.store.Unlock()
@@ -51,7 +56,8 @@ func (l *Ledger) acknowledge(key string) {
 	acknowledged := r
 	acknowledged.Acknowledged = r.Acknowledged || hasDoubt
 	acknowledged.dropLooseEnd()
-	// An exhausted message starts a new period in flight, in which its source can deliver it again.
+	// If the source had given up a message that is still in flight, the write counts as a change. That starts a new
+	// period in which the source can deliver the message again.
 	acknowledged.Tidied = !isLoose || r.State != StateInFlight
 
 	if l.store.Save(&acknowledged) == nil {

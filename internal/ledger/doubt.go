@@ -11,11 +11,12 @@ import (
 // effects, and lists the ended messages about which the master has advice. The list is in memory, so that it also
 // has the messages that were evicted in this term.
 
-// maxDoubts limits the list of doubts, which then takes about 25 MB.
+// maxDoubts limits the list of ended messages that an operator should check. A full list takes about 25 MB.
 const maxDoubts = 100_000
 
-// EffectsInDoubt returns the effects that may have happened, and that no undo covers. Of a message that is done it
-// returns only those of [Record.Unknown], because its handler has ignored the others on purpose.
+// EffectsInDoubt returns the effects that may have happened, and that no undo with the same id has reversed. Of a
+// message that is done it returns only those of [Record.Unknown], because its handler has ignored the others on
+// purpose.
 func (r *Record) EffectsInDoubt() (all []Effect) {
 	if r.State == StateDone {
 		return r.Unknown()
@@ -61,7 +62,8 @@ func (r *Record) IsSettledConflict() bool {
 	return isUndone && len(r.EffectsInDoubt()) == 0
 }
 
-// Doubt describes a message for which [Record.NeedsCheck] or [Record.HasOverruledCancel] is true.
+// Doubt describes a message that an operator should check: an effect may have happened although the message has not
+// succeeded, or the message is done despite a cancel. See [Record.NeedsCheck] and [Record.HasOverruledCancel].
 type Doubt struct {
 	Key, Workflow string
 	At            time.Time
@@ -86,7 +88,8 @@ func (r *Record) Doubt(at time.Time) Doubt {
 	return d
 }
 
-// doubtList contains the doubts about the messages that are not in flight. It is reset with each term.
+// doubtList contains the messages that are not in flight, and that an operator should check. It is reset with each
+// term.
 type doubtList struct {
 	// mu guards the fields below. It is locked after the store.
 	mu     sync.Mutex
@@ -95,7 +98,8 @@ type doubtList struct {
 	searched, overflowed bool
 }
 
-// update lists or removes a record whose message has changed age ago.
+// update adds a record to the list if an operator should check it, and otherwise removes it. age is the time since its
+// message has changed.
 func (list *doubtList) update(r *Record, age time.Duration) {
 	belongs := r.State != StateInFlight && (r.NeedsCheck() || r.HasOverruledCancel())
 
@@ -123,7 +127,7 @@ func (list *doubtList) reset(searched bool) {
 	list.overflowed = false
 }
 
-// beginSearch reports whether the store has yet to be searched in this term.
+// beginSearch reports whether the store has yet to be searched in this term, and counts that search as done.
 func (list *doubtList) beginSearch() (needed bool) {
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -143,8 +147,9 @@ func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
 	return l.doubts.overflowed
 }
 
-// FindDoubts lists the doubts among the records with these keys. It reads the keys once in a term. It uses Store.Peek,
-// because a Load would make these records outlast younger done ids.
+// FindDoubts adds to the list those records with these keys that an operator should check. It reads the keys once in a
+// term. It uses Store.Peek, because after a Load the store would evict the records of younger done messages before
+// these.
 func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 	if !l.doubts.beginSearch() {
 		return
@@ -160,7 +165,8 @@ func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 	}
 }
 
-// NoteGivenUp lists the doubt about a message that the master has just ended without the ledger, if there is one.
+// NoteGivenUp is called after the master has ended a message without the ledger. It lists that message if an operator
+// should check it.
 func (l *Ledger) NoteGivenUp(key string) {
 	l.store.Lock()
 	defer l.store.Unlock()

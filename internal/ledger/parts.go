@@ -2,13 +2,15 @@ package ledger
 
 import "slices"
 
-// A handler may go on after the cluster has refused one of its inner deliveries. Its message then gets the loose end
-// Incomplete. This file keeps the names of those parts, and removes the loose end when all of them are done.
+// A handler may deliver further messages, its parts, and go on after the cluster has refused one of them. Its record
+// then gets Loose.Incomplete. This file keeps the names of the refused parts, and clears that flag when all of them are
+// done.
 
-// maxPartBytes limits the names of a message's refused parts. A message with more of them lists none.
+// maxPartBytes limits the names of the refused inner deliveries of one message. A message with more of them lists none.
 const maxPartBytes = 4 << 10
 
-// maxAllPartBytes limits the names in all listed loose ends together, because they take the memory of done ids.
+// maxAllPartBytes limits those names for all listed messages together, because they take memory in which the store
+// would otherwise remember done messages.
 const maxAllPartBytes = 64 << 10
 
 // Part names a message that the handler of another one delivers.
@@ -32,7 +34,7 @@ func sizeOfParts(parts []Part) (size int) {
 	return size
 }
 
-// hasRoomForParts reports whether the record can be listed with the names of its parts.
+// hasRoomForParts reports whether the record can be listed with the names of its refused inner deliveries.
 func (list *looseList) hasRoomForParts(r *Record) bool {
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -53,8 +55,9 @@ func (r *Record) hasIncompleteEffect() bool {
 	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
 }
 
-// inheritParts is called before the record changes for the next attempt. That attempt calls the inner deliveries again,
-// except for those inside completed effects. An attempt that was interrupted has not reported its parts.
+// inheritParts decides which refused inner deliveries the record keeps for the next attempt, and is called before the
+// record changes. That attempt repeats the inner deliveries, except for those inside completed effects. An attempt that
+// was interrupted has not reported which ones were refused.
 func (r *reservation) inheritParts() {
 	skipsParts := r.hasIncompleteEffect()
 	r.lacksParts = skipsParts && (r.Open || len(r.Parts) == 0)
@@ -63,7 +66,8 @@ func (r *reservation) inheritParts() {
 	}
 }
 
-// partsAtEnd returns the refused parts with which a delivery ends, or nil unless they are all known and needed.
+// partsAtEnd returns the refused inner deliveries that the record keeps at the end of a delivery. It returns nil unless
+// they are all known and needed.
 func (r *reservation) partsAtEnd(end *Call) []Part {
 	reported := storableParts(end.Parts)
 	isUnreported := end.Incomplete && len(reported) == 0
@@ -82,7 +86,8 @@ func (r *reservation) partsAtEnd(end *Call) []Part {
 	return storableParts(parts)
 }
 
-// SettleParts removes the listed loose ends whose refused parts are all done by now. It does not wait for the commit.
+// SettleParts ends the advice about each listed message whose refused inner deliveries are all done by now. It does not
+// wait for the commit.
 func (l *Ledger) SettleParts() {
 	for _, end := range l.LooseEnds() {
 		if len(end.Parts) > 0 {
@@ -91,6 +96,8 @@ func (l *Ledger) SettleParts() {
 	}
 }
 
+// settleParts clears Loose.Incomplete of one message if its refused inner deliveries are all done. Otherwise it
+// shortens their list up to the first one that is not.
 func (l *Ledger) settleParts(end LooseEnd) {
 	l.store.Lock()
 	defer l.store.Unlock()
@@ -120,7 +127,7 @@ func (l *Ledger) settleParts(end LooseEnd) {
 	}
 }
 
-// isDone reports whether a part is done. It does not delay the eviction of its record.
+// isDone reports whether the message of an inner delivery is done. It does not delay the eviction of its record.
 func (l *Ledger) isDone(p Part) bool {
 	return slices.ContainsFunc([]string{p.ID, SecondKey(p.Workflow, p.ID)}, func(key string) bool {
 		r := l.store.Peek(key)
@@ -128,7 +135,7 @@ func (l *Ledger) isDone(p Part) bool {
 	})
 }
 
-// setParts replaces the parts of a listed loose end.
+// setParts replaces the refused inner deliveries that the list has for a message.
 func (list *looseList) setParts(key string, parts []Part) {
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -141,7 +148,7 @@ func (list *looseList) setParts(key string, parts []Part) {
 	}
 }
 
-// dropIncomplete removes the loose end Incomplete of a message from the list.
+// dropIncomplete removes a message from the list, if it is listed because of Loose.Incomplete.
 func (list *looseList) dropIncomplete(key string) {
 	list.mu.Lock()
 	defer list.mu.Unlock()

@@ -49,6 +49,7 @@ type sourceKey struct {
 	number  uint64
 }
 
+// noteSource carries out OpSource. It replaces or removes the report of one consumer.
 func (s *Session) noteSource(c *Call) error {
 	l := s.ledger
 	key := sourceKey{s, c.Delivery}

@@ -2,9 +2,9 @@ package ledger
 
 import "hash/maphash"
 
-// The record of a refused message can evict a done id, whose message would then run again. So a planned stop stores
-// such records freely only while the store is less than half full. After that they may use a further tenth of its
-// limits, and the remaining refusals are only counted.
+// The record of a refused message can evict that of a done message, which would then run again. So a planned stop
+// stores such records freely only while the store is less than half full. After that they may use a further tenth of
+// its limits, and the remaining refusals are only counted.
 
 // Fill says how full a store is.
 type Fill struct {
@@ -41,8 +41,8 @@ type refusedMessages struct {
 
 var keySeed = maphash.MakeSeed()
 
-// admitRefusal reports whether a refused message gets a record, and otherwise counts it. The first one of each workflow
-// gets one in any case.
+// admitRefusal reports whether the store has room for the record of a message that a planned stop has refused, and
+// otherwise counts the message. The first one of each workflow gets a record in any case.
 func (l *Ledger) admitRefusal(r *Record) bool {
 	meter, evicts := l.store.(Meter)
 	if !evicts {

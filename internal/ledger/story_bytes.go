@@ -29,7 +29,7 @@ const (
 
 var actOutcomes = [actOutcomeMask + 1]string{"", Failed, Completed, Permanent, Skipped}
 
-// DroppedStory returns what a store keeps in place of a story for which it has no room.
+// DroppedStory returns what a store keeps in place of Record.EncodedStory if it has no room for that.
 func DroppedStory() []byte { return []byte{} }
 
 func (s *Story) encode() []byte {
@@ -58,7 +58,8 @@ func appendActs(b []byte, acts []Act) []byte {
 	return b
 }
 
-// parseStory decodes a story. A damaged one counts as empty, because it must not keep its message from running.
+// parseStory decodes Record.EncodedStory. A damaged value counts as empty, because it must not keep its message from
+// running.
 func parseStory(b []byte) (s Story) {
 	if len(b) == 0 {
 		return Story{Dropped: b != nil}

@@ -31,13 +31,14 @@ func (r *reservation) flagUnknown(end *Call) {
 		switch {
 		case e.isSettled(), e.IsMark(), covered[e.ID]:
 			e.Unknown = false
-		case e.Nested: // its outer effect stands for it, unless that has failed for good and the message is undone
+		// Its outer effect stands for it, unless that has failed for good and the message is undone.
+		case e.Nested:
 			e.Unknown = followsRefusal && (unreached || e.State == EffectFailed)
 		case e.State == EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
 			e.Unknown = unreached
 		case r.marks > 0: // an undo gives the effect up
 			e.Unknown = true
-		case isDeclined: // scripts retry the messages with a loose end, and this one has to stay declined
+		case isDeclined: // scripts retry the messages that may be half done, and this one has to stay failed
 			e.Unknown = false
 		case isLateStatus(end): // the flag of the delivery before stays
 		default:
@@ -49,11 +50,13 @@ func (r *reservation) flagUnknown(end *Call) {
 	}
 }
 
-// isLateStatus reports whether a delivery ends like those in which httphook only adds a status to the delivery before.
-// These run no handler, so they reach no effect. Released programs declare that in no other way.
+// isLateStatus reports whether a delivery ends like those in which httphook only stores a status that a framework has
+// written after the delivery before. These run no handler, so they reach no effect. Released programs declare that in
+// no other way.
 func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
 
-// coveredIDs says for each id whether an undo has succeeded with it, and exactly one other effect has it.
+// coveredIDs returns the ids of the effects that an undo has reversed. That needs an undo that has succeeded with the
+// same id, and exactly one other effect with that id.
 func (r *Record) coveredIDs() map[string]bool {
 	undos := r.Undos()
 	if len(undos) == 0 {

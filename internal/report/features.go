@@ -17,7 +17,7 @@ const FeatureTook = "tookUs"
 // an id of its own.
 const FeatureParcel = "parcel"
 
-// FeatureParcelGroups says that the instance commits the waiting parcels of a stream together.
+// FeatureParcelGroups says that the fences of producers with their own ids share a commit if they wait on one stream.
 const FeatureParcelGroups = "parcelGroups"
 
 // MaxTook is the longest time that a report can have.
@@ -45,15 +45,16 @@ func (f features) withoutUnsupported(e Event) Event {
 	return e
 }
 
+// needsFeature reports whether the event has a field that an instance of 0.4.0 would reject.
 func (e *Event) needsFeature() bool { return e.Took > 0 || e.hasParcel() }
 
-// hasParcel reports whether Stamp is the id of a parcel, as it is in a line of the stream.
+// hasParcel reports whether the event is that of a producer with an id of its own. Stamp then contains that id.
 func (e *Event) hasParcel() bool { return e.Kind == "producer" && e.Stamp != "" }
 
 // tookUs returns the event's time as it is sent.
 func (e *Event) tookUs() int64 { return min(e.Took, MaxTook).Round(time.Microsecond).Microseconds() }
 
-// storesParcels reports whether the instance has listed FeatureParcel.
+// storesParcels reports whether the instance stores the own ids of producers, as it does if it lists FeatureParcel.
 func (r *Reporter) storesParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -61,7 +62,8 @@ func (r *Reporter) storesParcels() bool {
 	return r.acceptsParcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
-// groupsParcels reports whether there is a stream on which parcels need not wait for one commit each.
+// groupsParcels reports whether there is a stream on which the fences of producers with their own ids need not wait for
+// one commit each.
 func (r *Reporter) groupsParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()

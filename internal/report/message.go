@@ -9,16 +9,19 @@ import (
 	"time"
 )
 
-// Message lasts from the start of the first workflow with an id to the end of the last one. A context carries it from
-// a step to the steps inside it. Woven and wrapped steps share it, so that its events stay in order. A woven step
-// outside of any workflow has a Message that is never open.
+// Message is the state of a message from the start of the first workflow with its id to the end of the last one. A
+// context carries it from a step to the steps inside it.
+//
+// A step is woven if package weave has inserted it, and wrapped if the program reports it through package profiler.
+// Both kinds share the Message, so that its events stay in order. A woven step outside of any workflow has a Message
+// that is never open.
 type Message struct {
 	ID       string
 	Reporter *Reporter
 	Open     atomic.Bool // Open is true if a workflow has begun the message, and not ended.
 
 	tracked *trackedID // tracked is nil if no workflow has begun the message.
-	woven   bool       // woven is true if the first workflow is woven.
+	woven   bool       // woven is true if package weave has inserted the first workflow.
 	began   time.Time
 
 	// published points to the field Watch.published of the message's handler, or is nil.
@@ -34,16 +37,17 @@ type Message struct {
 	workflow    Event   // workflow is the start of the workflow that the instance considers open.
 	completed   []Event // completed has the starts of the workflows that have completed.
 
-	steps      []openStep    // steps has the steps that are running.
-	expired    []Event       // expired has the fenced steps that have failed after their permit had expired.
-	parcelTurn chan struct{} // parcelTurn has a value while the fence of a parcel waits.
-	fenced     bool          // fenced is true once a step has requested a fence.
-	onFence    []func()
-	atEnd      map[*func()]struct{}
+	steps   []openStep // steps has the steps that are running.
+	expired []Event    // expired has the fenced steps that have failed after their permit had expired.
+	// parcelTurn has a value while a producer with an id of its own waits for its fence.
+	parcelTurn chan struct{}
+	fenced     bool                 // fenced is true once a step has requested a fence.
+	onFence    []func()             // onFence has the functions of OnFence that wait for the first fence.
+	atEnd      map[*func()]struct{} // atEnd has the functions of BeforeEnd.
 }
 
-// BeforeEnd makes a woven workflow call fn before it ends the message, unless forget is called first. It returns false
-// if the message is not open.
+// BeforeEnd makes a workflow that package weave has inserted call fn before it ends the message, unless forget is
+// called first. It returns false if the message is not open.
 func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
@@ -114,7 +118,7 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 	}
 
 	m.tracked.message = nil
-	for fn := range m.atEnd { // a wrapped workflow has outlived the woven one, and cannot wait here
+	for fn := range m.atEnd { // a workflow of package profiler has ended last, and cannot wait here
 		go (*fn)()
 	}
 
@@ -133,7 +137,8 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		}
 	}
 
-	// Woven functions need not pass their context on, so the workflows that have completed may be parts of this one.
+	// The functions that package weave has changed need not pass their context on, so the workflows that have completed
+	// may be parts of this one.
 	othersHaveCompleted := len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow)
 	if sp.woven && failure != "" && othersHaveCompleted {
 		ends = append(ends, m.endOf(sp.workflow, failure))

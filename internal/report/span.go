@@ -15,7 +15,7 @@ type Span struct {
 	Message *Message
 	Err     error // Err says why the instance has not recorded the workflow.
 
-	woven    bool
+	woven    bool  // woven is true if package weave has inserted the step.
 	hasEnded bool  // hasEnded is true once End has been called.
 	workflow Event // workflow has an empty ID unless the span keeps its message open.
 	nested   bool  // nested is true if that workflow is reported only as a step.
@@ -50,7 +50,7 @@ func (sp *Span) IsProducer() bool { return sp.start.Kind == "producer" }
 // Permit returns the permission of the step, or nil if it has none.
 func (sp *Span) Permit() *Permit { return sp.permit.Load() }
 
-// ErrEnded is Span.Err of a wrapped step whose message is not open.
+// ErrEnded is Span.Err of a step of package profiler whose message is not open.
 var ErrEnded = errors.New("its message has ended")
 
 // BeginStep reports the start of a step. If it is fenced, that is left to [Span.Fence]. The argument parcel is the id
@@ -115,8 +115,8 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	turn := m.parcelTurn
 	trackMu.Unlock()
 
-	// If the instance commits parcels one by one, their fences take turns. A renewal would otherwise wait for all of
-	// them.
+	// If the instance needs one commit for each producer with an id of its own, the fences of such producers take
+	// turns. A renewal would otherwise wait for all of them.
 	if e.Stamp != "" && !m.Reporter.groupsParcels() {
 		select {
 		case turn <- struct{}{}:
@@ -147,12 +147,13 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 // TakePermit replaces the step's permit with that of own, which is the same step in another message.
 func (sp *Span) TakePermit(own *Span) { sp.permit.Swap(own.permit.Load()).Stop() }
 
-// OnlyParcel is the Instance of a workflow whose end counts only if its id is stored as a parcel. The argument of a
-// woven producer can be any message, such as an order that has failed and about which it sends a mail.
+// OnlyParcel is the Instance of a workflow whose end counts only if the instance has stored its id as a producer's own.
+// The argument of a producer that package weave has found can be any message, such as an order that has failed and
+// about which it sends a mail.
 const OnlyParcel = "(parcel)"
 
-// CompleteParcel reports the parcel of a fenced step, if it has one, as a message that is done. A woven step does so
-// only if the instance has stored the parcel's start, which 0.4.0 does not.
+// CompleteParcel reports the own id of a fenced step, if it has one, as a message that is done. A step that package
+// weave has inserted does so only if the instance has stored that id at the start, which 0.4.0 does not.
 func (sp *Span) CompleteParcel() {
 	e := sp.start
 	r := sp.Message.Reporter
@@ -173,8 +174,8 @@ func (sp *Span) CompleteParcel() {
 
 // End queues the end of the span, which has completed if failure is empty. It blocks only for [Message.BeforeEnd].
 //
-// For a wrapped workflow the caller must call wait, which returns the instance's answers. With commit, the last of them
-// comes only after the commit. The result ended says whether the message has ended with this span.
+// For a workflow of package profiler the caller must call wait, which returns the instance's answers. With commit, the
+// last of them comes only after the commit. The result ended says whether the message has ended with this span.
 func (sp *Span) End(failure string, commit bool) (wait func() []error, ended bool) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
@@ -207,7 +208,8 @@ func (sp *Span) End(failure string, commit bool) (wait func() []error, ended boo
 	return nil, len(ends) > 0
 }
 
-// endAwaited is the part of [Span.End] for a wrapped workflow. The caller holds trackMu.
+// endAwaited is the part of [Span.End] for a workflow of package profiler, whose caller waits for the instance's
+// answers. The caller holds trackMu.
 func (sp *Span) endAwaited(failure string, commit bool) (wait func() []error, ended bool) {
 	m := sp.Message
 	ends := m.endWorkflow(sp, failure)

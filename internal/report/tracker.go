@@ -13,7 +13,7 @@ import (
 // their order. It is locked before mu.
 var trackMu sync.Mutex
 
-// tracked has the ids that this process is working on, for woven and wrapped steps alike.
+// tracked has the ids that this process is working on, for the steps of package weave and package profiler alike.
 var tracked = map[trackedKey]*trackedID{}
 
 type trackedKey struct{ socket, id string }
@@ -34,8 +34,8 @@ type trackedID struct {
 type Tracker struct {
 	// Reporters all have the same socket. A new id gets the reporter that has the fewest ids.
 	Reporters []*Reporter
-	// Woven is for steps that the program's author has not placed, and that must not slow it down. Their workflows wait
-	// for no answer, and their steps are reported also outside of any workflow.
+	// Woven is for the steps that package weave has inserted. The program's author has not placed them, so they must
+	// not slow it down. Their workflows wait for no answer, and their steps are reported also outside of any workflow.
 	Woven bool
 }
 
@@ -72,8 +72,8 @@ func (entry *trackedID) dropIfUnused() {
 	}
 }
 
-// BeginWorkflow reports that a workflow begins a message, which another one may have begun too. Unless the tracker is
-// woven it waits for the answer, and a refusal is in Span.Err. The caller has to end the span in any case.
+// BeginWorkflow reports that a workflow begins a message, which another one may have begun too. Unless t.Woven is set
+// it waits for the answer, and a refusal is in Span.Err. The caller has to end the span in any case.
 func (t Tracker) BeginWorkflow(e Event) *Span {
 	sp := &Span{woven: t.Woven, workflow: e.identity()}
 	trackMu.Lock()
@@ -120,8 +120,8 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	return sp
 }
 
-// BeginNested reports a woven workflow as a service of the open message m. If a woven workflow has begun m too, the
-// message stays open until this one has ended, because it may run in a goroutine of its own.
+// BeginNested reports a workflow that package weave has inserted as a service of the open message m. If such a workflow
+// has begun m too, the message stays open until this one has ended, because it may run in a goroutine of its own.
 func (t Tracker) BeginNested(m *Message, e Event) *Span {
 	sp := t.In(m)
 	service := e
@@ -146,7 +146,8 @@ func (t Tracker) Settle(id string) {
 		return
 	}
 
-	for _, r := range t.Reporters { // without a stream, the end of a parcel uses the connection of its message
+	// Without a stream, the end of a producer's own id uses the connection of its message.
+	for _, r := range t.Reporters {
 		if r.isSending() {
 			r.Flush(answerTimeout)
 		}

@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// Watch is a context that counts the uses through which its holder can notice that it has ended. An adapter gives one
-// to a handler, to find out whether the handler may have given up. Each step gets a Watch of its own, whose uses count
-// for the handler unless the step completes. The methods that context.Context lacks do nothing if the Watch is nil.
+// Watch is a context that counts the calls through which its holder can notice that it has ended, such as those of
+// Done. They are called uses. An adapter gives a Watch to a handler, to find out whether the handler may have given up.
+// Each step gets a Watch of its own, whose uses count for the handler unless the step completes. The methods that
+// context.Context lacks do nothing if the Watch is nil.
 type Watch struct {
 	context.Context                 // Context provides the values and the deadline.
 	source          context.Context // source ends at the same time, but its uses are not counted.
@@ -71,8 +72,9 @@ func WatchStep(ctx context.Context, producer bool) (context.Context, *Watch) {
 	return ctx, nil
 }
 
-// Unwatch returns an equal context whose uses do not count, and the Watch that would have counted them. It returns ctx
-// and nil if ctx has no Watch, or has a cancellation of its own, which was counted when it was derived.
+// Unwatch returns a context like ctx in which calls of Done and Err do not count for the handler, and the Watch that
+// would have counted them. It returns ctx and nil if ctx has no Watch, or has a cancellation of its own, which was
+// counted when it was derived.
 func Unwatch(ctx context.Context) (context.Context, *Watch) {
 	if ctx == nil {
 		return nil, nil
@@ -110,7 +112,8 @@ func (w *Watch) Value(key any) any {
 	return w.Context.Value(key)
 }
 
-// Note counts a use, such as a failed read from a connection that ends with the context.
+// Note records that the holder can have noticed the end of the context in another way, such as a failed read from a
+// connection that ends with it.
 func (w *Watch) Note() { w.add(1) }
 
 // Used reports whether the holder of the context can have noticed its end. Steps without an error result do not count
@@ -122,7 +125,8 @@ func (w *Watch) Used() bool {
 	return w.uses.Load() > 0 || (w.unchecked.Load() > 0 && !w.published.Load())
 }
 
-// Complete subtracts the uses of a step that has completed. Later uses of its context count again.
+// Complete is called when the Watch's step has completed. What the step has done with its context so far then no longer
+// suggests that the handler has given up. Later uses count again.
 func (w *Watch) Complete() {
 	if w == nil {
 		return
@@ -156,6 +160,7 @@ func (w *Watch) Fenced(ctx context.Context) context.Context {
 	return w.own
 }
 
+// add adds n to the uses of w, and of all Watches around it.
 func (w *Watch) add(n int64) {
 	for ; w != nil; w = w.outer {
 		w.uses.Add(n)

@@ -21,7 +21,8 @@ func treeOf(b []byte) (tree any) {
 
 func unknownField(name string) error { return fmt.Errorf("json: unknown field %q", name) }
 
-// checkFields returns an error if a stored tree has a field that t lacks, and that no MarshalJSON method has added.
+// checkFields returns an error if the decoded JSON stored has a field that t lacks, and that no MarshalJSON method has
+// added.
 func checkFields(stored any, t reflect.Type) (err error) {
 	object, _ := stored.(map[string]any)
 	list, _ := stored.([]any)
@@ -77,8 +78,8 @@ func fieldType(t reflect.Type, name string) (found reflect.Type) {
 	return found
 }
 
-// reencodedTree decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil if
-// that fails.
+// reencodedTree decodes a stored tree into the type t, and returns the tree that this value encodes to. It returns nil
+// if that fails.
 func reencodedTree(stored any, t reflect.Type) any {
 	// MarshalJSON may panic, because it can rely on unexported fields, which are not stored.
 	defer func() { _ = recover() }()
@@ -90,8 +91,8 @@ func reencodedTree(stored any, t reflect.Type) any {
 	return treeOf(b)
 }
 
-// renamedField returns the name of a stored field in whose place a type now writes another field, or "". A field that is
-// merely absent does not count, because MarshalJSON may add it only at times.
+// renamedField returns the name of a stored field in whose place a type now writes another field, or "". A field that
+// is merely absent does not count, because MarshalJSON may add it only at times.
 func renamedField(stored, now map[string]any) string {
 	if fieldOnlyIn(now, stored) == "" {
 		return ""
@@ -99,8 +100,8 @@ func renamedField(stored, now map[string]any) string {
 	return fieldOnlyIn(stored, now)
 }
 
-// compareFields walks two trees together, and returns an error if lostIn returns a field's name for a pair of their
-// objects.
+// compareFields walks two decoded JSON values together. It returns an error if lostIn returns a field's name for a pair
+// of their objects.
 func compareFields(stored, now any, lostIn func(stored, now map[string]any) string) (err error) {
 	switch stored := stored.(type) {
 	case []any:

@@ -14,7 +14,7 @@ import (
 type shape struct {
 	// hasOwnEncoding says that the type encodes or decodes itself.
 	hasOwnEncoding bool
-	// isLossless says that the type loses nothing, unless it is inside an interface.
+	// isLossless says that JSON keeps every value of the type, unless that is inside an interface.
 	isLossless bool
 	// fields has the fields of a struct that JSON stores, and those that it drops because they are unexported.
 	fields []shapeField
@@ -51,6 +51,8 @@ func hasOwnEncoding(t reflect.Type) bool {
 		pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
+// isLossless reports whether t has no unexported field and no interface in any of its parts, apart from the types that
+// encode or decode themselves.
 func isLossless(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] || hasOwnEncoding(t) {
 		return true

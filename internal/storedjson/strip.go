@@ -78,15 +78,16 @@ func stripObject(b json.RawMessage, t reflect.Type) json.RawMessage {
 	return b
 }
 
+// readsItself reports whether t has its own method for decoding JSON or text.
 func readsItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
-// survivesRoundTrip reports whether the decoded value read has everything that the original v has, also in fields that JSON
-// leaves out. Unlike reflect.DeepEqual, it treats nil as equal to empty, and trusts a type that has decoded itself,
-// such as time.Time.
+// survivesRoundTrip reports whether the decoded value read has everything that the original v has, also in fields that
+// JSON leaves out. Unlike reflect.DeepEqual, it treats nil as equal to empty, and trusts a type that has decoded
+// itself, such as time.Time.
 func survivesRoundTrip(v, read reflect.Value) bool {
 	if !v.IsValid() || !read.IsValid() {
 		return v.IsValid() == read.IsValid()

@@ -136,6 +136,8 @@ func (c *profiledClient) Request(ctx context.Context, e event.Event) (answer *ev
 	return answer, result
 }
 
+// do calls send as a run of the step, and returns its result. If the step is refused, send is not called, and the
+// result is the reason.
 func (c *profiledClient) do(
 	ctx context.Context, e event.Event, send func(context.Context) protocol.Result,
 ) protocol.Result {

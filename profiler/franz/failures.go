@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// failureLifetime is how long the error of a fetch is reported. The client repeats a lasting error within that time, and
-// sends no notice when the error has ended.
+// failureLifetime is how long the error of a fetch is reported. The client repeats a lasting error within that time,
+// and sends no notice when the error has ended.
 const failureLifetime = 15 * time.Second
 
 // leaderErrors are normal while a partition moves to another broker. If one of them lasts, checkPartitions reports it.
@@ -72,6 +72,7 @@ func (r *reader) noteFetch(name partitionName, err error) {
 	r.failures.notePoll(name, err)
 }
 
+// notePoll replaces the error that a poll has returned for a partition. A nil error removes it.
 func (f *failures) notePoll(name partitionName, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -110,7 +111,7 @@ func (f *failures) OnBrokerE2E(broker kgo.BrokerMetadata, key int16, request kgo
 		until := time.Now().Add(failureLifetime + request.DurationE2E()) // The next fetch may take as long to fail.
 		f.brokers[broker.NodeID] = failure{fmt.Errorf("fetch from broker %d: %w", broker.NodeID, err), until}
 	default:
-		f.brokers[broker.NodeID] = failure{}
+		f.brokers[broker.NodeID] = failure{} // the first failure has no time, so it is not reported
 	}
 }
 

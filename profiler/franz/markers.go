@@ -23,11 +23,12 @@ const (
 	// batch even if that is larger.
 	tailBytes     = 1 << 20
 	allTailsBytes = 8 << 20
-	// lastTailTimeout is how long a stop or a rebalance waits for the tails. The successor fetches them too.
+	// lastTailTimeout is how long a stop or a rebalance waits for the fetch of the last transaction markers. The
+	// successor fetches them too.
 	lastTailTimeout = time.Second
 )
 
-// tail is the part of a partition that follows its position.
+// tail is the part of a partition from the offset that would be committed now to the end of the log.
 type tail struct {
 	name    partitionName
 	topicID [16]byte
@@ -47,7 +48,8 @@ func (r *reader) passMarkersRegularly(ctx context.Context) {
 	}
 }
 
-// passMarkers moves the position of each idle partition to its next record, or to its end.
+// passMarkers moves the position of each idle partition past transaction markers and aborted records, to its next
+// record or to its end.
 func (r *reader) passMarkers(ctx context.Context, timeout time.Duration) {
 	if r.client.OptValue(kgo.KeepControlRecords) == true {
 		return // The program has asked for markers, so they are delivered like records.
@@ -89,7 +91,8 @@ func (r *reader) tailsByLeader() map[int32][]tail {
 	return tails
 }
 
-// passTails fetches tails from their leader, and reports whether a position has moved.
+// passTails fetches the rest of some idle partitions from the broker that leads them, and moves their positions past
+// the transaction markers. It reports whether a position has moved.
 func (r *reader) passTails(ctx context.Context, leader int32, tails []tail) (hasMoved bool, _ error) {
 	client, err := r.openTailClient()
 	if err != nil {
@@ -127,7 +130,7 @@ func (r *reader) passTails(ctx context.Context, leader int32, tails []tail) (has
 	return hasMoved, nil
 }
 
-// tailRequest returns a fetch that does not wait for records.
+// tailRequest returns a request that fetches the given ends of partitions, and does not wait for new records.
 func tailRequest(tails []tail, isolation int8) *kmsg.FetchRequest {
 	request := kmsg.NewPtrFetchRequest()
 	request.IsolationLevel = isolation
@@ -193,8 +196,8 @@ func (r *reader) moveIdle(t tail, to kgo.EpochOffset) bool {
 	return true
 }
 
-// openTailClient returns the client that fetches tails. It is created at the first call, so that a topic without
-// transactions usually needs no further connection.
+// openTailClient returns the second client, which fetches the markers of transactions. It is created at the first call,
+// so that a topic without transactions usually needs no further connection.
 func (r *reader) openTailClient() (_ *kgo.Client, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

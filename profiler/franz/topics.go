@@ -25,7 +25,8 @@ type topicState struct {
 	// err is the error of the latest answer.
 	err error
 
-	// initialPartitions is how many partitions the topic had when the call began, if counted is true.
+	// initialPartitions is how many partitions the topic had when the call of Consume began, if hasInitialCount is
+	// true.
 	initialPartitions int32
 	hasInitialCount   bool
 	// recreated says that the topic was created anew during the call.
@@ -116,8 +117,8 @@ func orEmpty(text *string) string {
 	return *text
 }
 
-// lookUpTopics updates the catalog. If a topic was created anew, it restarts the reader, because a client never adopts the
-// new id of a topic.
+// lookUpTopics requests the state of the named topics from a broker, and stores it in r.topics. If a topic was created
+// anew, it restarts the reader, because a client never adopts the new id of a topic.
 func (r *reader) lookUpTopics(ctx context.Context, names []string) (err error) {
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics = []kmsg.MetadataRequestTopic{} // A nil list would request all topics.
@@ -168,6 +169,7 @@ func (r *reader) isolation() int8 {
 // readUncommitted is the isolation level at which the end of a partition includes the open transactions.
 const readUncommitted int8 = 0
 
+// listOffsetsWith is listOffsets with the given isolation level in place of the client's.
 func (r *reader) listOffsetsWith(
 	ctx context.Context, isolation int8, at map[partitionName]int64,
 ) (_ map[partitionName]int64, err error) {

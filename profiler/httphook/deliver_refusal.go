@@ -22,7 +22,8 @@ var (
 	unknownCaller = &refusal{http.StatusUnauthorized, "the caller is not known"}
 )
 
-// refusalOf returns the answer to the result of Deliver, or nil if the caller gets the response of a handler.
+// refusalOf returns the middleware's own response for a result of Deliver, or nil if the client gets the present or the
+// stored response of the handler. handled says whether the handler was called.
 func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled bool) *refusal {
 	_, busy := errors.AsType[*profiler.DuplicateError](err)
 	switch {
@@ -53,7 +54,8 @@ func (m *middleware) unavailable(err error) *refusal {
 	return &refusal{http.StatusServiceUnavailable, "the request could not be recorded; send it again"}
 }
 
-// replaceResponse answers in place of the handler, with the headers that outer middleware had set.
+// replaceResponse discards the handler's response, and writes the refusal f instead. outer has the headers that outer
+// middleware had set, which stay.
 func (m *middleware) replaceResponse(rec *recorder, outer http.Header, req *request, f *refusal) {
 	if rec.gin != nil && rec.gin.Written() {
 		rec.abort()

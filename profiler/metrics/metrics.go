@@ -184,6 +184,7 @@ func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 	return b.WriteTo(w)
 }
 
+// labels returns the Prometheus labels that identify the row's step.
 func (r *Row) labels() string {
 	kind := strings.ToLower(r.Kind.String())
 	return fmt.Sprintf(`kind="%s",step="%s",instance="%s"`, kind, labelValue(r.Name), labelValue(r.Instance))

@@ -9,8 +9,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// idleTime is how long without an acknowledgement a full consumer counts as blocked. It is longer than the usual pauses
-// of a failing message, during which the server may hold the other messages back.
+// idleTime is how long a consumer that has reached its MaxAckPending may go without an acknowledgement before it counts
+// as blocked. It is longer than the usual pauses of a failing message, during which the server may hold the other
+// messages back.
 const idleTime = 20 * time.Second
 
 // ackWatch detects that the server waits in vain for acknowledgements. Requests for messages still succeed then.

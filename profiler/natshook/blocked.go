@@ -14,9 +14,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 )
 
-// This file leaves a dead server to which the program goes on publishing. Once the socket's buffer is full, each write
-// holds the lock of the connection for a minute. Every method of the client waits for that lock, ForceReconnect too.
-// Only closing the socket ends such a write, and the client then reconnects by itself.
+// This file disconnects from a dead server to which the program goes on publishing. Once the socket's buffer is full,
+// each write holds the lock of the connection for a minute. Every method of the client waits for that lock,
+// ForceReconnect too. Only closing the socket ends such a write, and the client then reconnects by itself.
 
 // blockedTimeout is how long no message may arrive before a blocked write is ended. A server may have paused for less
 // than that, because a busy consumer hears from it only at each check.

@@ -94,6 +94,7 @@ func (d *durable) compareFilters(actual filter) (advice string) {
 
 var plainWord = regexp.MustCompile(`^[\w.-]+$`)
 
+// shellWord quotes a text for a shell, if that is necessary.
 func shellWord(text string) string {
 	if plainWord.MatchString(text) {
 		return text

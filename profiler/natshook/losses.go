@@ -23,6 +23,7 @@ type gap struct {
 	predecessor time.Time
 }
 
+// noEnd is the value of gap.last while the end of the gap is not known.
 const noEnd = math.MaxUint64
 
 // progress collects the gaps between two checks.
@@ -87,6 +88,7 @@ func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 	}
 }
 
+// beginAt continues from the position and the backlog that the server reports for the consumer.
 func (p *progress) beginAt(info *jetstream.ConsumerInfo) {
 	p.latest = jetstream.SequencePair{Consumer: info.Delivered.Consumer, Stream: info.Delivered.Stream}
 	p.backlog = info.NumPending
@@ -99,8 +101,9 @@ const (
 	lostToDeletion = removedUnread + "the consumer was deleted, and the stream has interest retention"
 )
 
-// loss returns the part of a gap that the stream has lost, with the text for the log. The text is empty if the stream's
-// state shows no loss. readsAll says that no filter explains a gap.
+// loss returns the part of the gap whose messages the server has removed unread, with the text for the log. The text is
+// empty if the stream's state shows no loss. readsAll says that the consumer's filter selects every message of the
+// stream.
 func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text string) {
 	state := &stream.State
 	wasDeleted := !g.predecessor.IsZero()
@@ -131,7 +134,8 @@ func (g gap) loss(stream *jetstream.StreamInfo, readsAll bool) (_ gap, text stri
 	return g, ""
 }
 
-// logLosses compares the collected gaps with the stream's state, in one request.
+// logLosses logs the messages that the server has removed unread. It finds them by comparing the collected gaps in the
+// sequence numbers with the stream's state, in one request.
 func (d *durable) logLosses(ctx context.Context) {
 	gaps := d.progress.gaps
 	d.progress.gaps = nil

@@ -64,6 +64,8 @@ func (p *Plugin) Observe(batch []profiler.Event) {
 	}
 }
 
+// observe starts or ends the span of one step. When the last workflow of a message ends, the spans that are still open
+// end too.
 func (p *Plugin) observe(ev *profiler.Event) {
 	m, _ := p.messages.Peek(ev.ID)
 

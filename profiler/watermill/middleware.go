@@ -33,7 +33,8 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 		id = ID
 	}
 
-	// latest has the latest *workflow of each message that is unanswered or revoked, by the message's id.
+	// latest has the latest *workflow of each message, by the message's id. An entry stays until the ack or nack, and
+	// longer if the message was nacked after it had been stored as done.
 	var latest sync.Map
 	return func(next message.HandlerFunc) message.HandlerFunc {
 		if step == nil {
@@ -42,7 +43,8 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
-			var repeated *workflow // repeated is the workflow whose revoked end lets this delivery run.
+			// repeated is the earlier workflow that was stored as done but not acked, so that this delivery may run.
+			var repeated *workflow
 
 			// A nacked message can be redelivered before the goroutine below has ended the span of the previous
 			// delivery. End that span now, to keep the profiler's events in order.

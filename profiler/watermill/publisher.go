@@ -57,6 +57,7 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 	return nil
 }
 
+// publish publishes messages that belong to one message id, as one run of the step.
 func (p *publisher) publish(ctx context.Context, id, topic string, messages []*message.Message) error {
 	if ctx.Err() != nil && fromHandler(ctx) {
 		// Watermill's Timeout middleware leaves a cancelled context on the message. The router still publishes that

@@ -37,8 +37,8 @@ type workflow struct {
 	// lateNack makes recordLateNack report only once.
 	lateNack sync.Once
 
-	// repeating is set while a delivery repeats the revoked workflow, and stays set unless that delivery fails. Other
-	// deliveries are then ordinary duplicates.
+	// repeating is set while a delivery repeats this workflow, which was stored as done but not acked. It stays set
+	// unless that delivery fails. Other deliveries are then ordinary duplicates.
 	repeating atomic.Bool
 }
 

@@ -78,6 +78,7 @@ func idOf(message any) string {
 	return ""
 }
 
+// asText returns v if it is a string, or else the result of its String method. It returns false if v has neither.
 func asText(v reflect.Value) (string, bool) {
 	if v.Kind() == reflect.String {
 		return v.String(), true

@@ -29,7 +29,7 @@ func Context(ctx context.Context, p *profiler.Profiler) context.Context {
 
 func init() { beginInProfiler = begin }
 
-// boundByProfiler has a *boundProfiler for each *profiler.Profiler in whose deliveries a woven step has run.
+// boundByProfiler has a *boundProfiler for each *profiler.Profiler in whose deliveries a step of this package has run.
 var boundByProfiler sync.Map
 
 // boundTo returns the profiler of the delivery in ctx, or else the one from [Context], or nil.
@@ -47,6 +47,7 @@ func boundTo(ctx context.Context) *boundProfiler {
 	return known.(*boundProfiler)
 }
 
+// begin starts a step in the profiler that ctx carries. It returns a nil Span if there is none.
 func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Span) {
 	b := boundTo(ctx)
 	if b == nil {
@@ -69,6 +70,7 @@ func begin(ctx context.Context, s *Step, id func() string) (context.Context, *Sp
 	return ctx, sp
 }
 
+// step returns the profiler's step that reports for s, and creates it on first use.
 func (b *boundProfiler) step(s *Step) *profiler.Step {
 	if made, ok := b.steps.Load(s); ok {
 		return made.(*profiler.Step)

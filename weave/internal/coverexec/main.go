@@ -1,5 +1,6 @@
-// Coverexec is the -toolexec program of a woven build with -cover. The cover tool ignores the overlay, so coverexec
-// gives it the files that package weave has prepared, and puts the hooks into its output. Other tools run unchanged.
+// Coverexec is the -toolexec program of `interlok-ha weave` for a build with -cover. The cover tool ignores the
+// overlay, so coverexec gives it the files that package weave has prepared, and puts the hooks into its output. Other
+// tools run unchanged.
 //
 // Package weave builds it from this one file, so it imports only the standard library.
 package main
@@ -15,7 +16,7 @@ import (
 	"strings"
 )
 
-// substitute is weave.substitute.
+// substitute says how one source file passes through the cover tool. It is a copy of the type in package weave.
 type substitute struct {
 	Input   string
 	Replace []string
@@ -34,6 +35,7 @@ func main() {
 	}
 }
 
+// run runs the tool in args. plan is the name of the file that lists the substitutes for the cover tool.
 func run(plan string, args []string) error {
 	if i := slices.Index(args, "-outfilelist"); i >= 0 {
 		return cover(plan, args, args[i+1], args[i+2:])
@@ -53,7 +55,7 @@ func command(args []string) *exec.Cmd {
 	return cmd
 }
 
-// printVersion changes the version of the cover tool, so that the build cache keeps its woven output apart.
+// printVersion prints a changed version of the cover tool, so that the build cache keeps the output with hooks apart.
 func printVersion(args []string) error {
 	out, err := exec.Command(args[0], args[1:]...).Output()
 	fmt.Print(strings.Replace(string(out), " version ", " version woven ", 1))
