@@ -10,7 +10,11 @@ import (
 
 func TestRenewalOvertakesPacedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &stream{open: map[int64]*sentEvent{}, pacedSlots: make(chan struct{}, maxUnread), gone: make(chan struct{})}
+		s := &stream{
+			open:       map[int64]*sentEvent{},
+			pacedSlots: make(chan struct{}, maxUnread),
+			gone:       make(chan struct{}),
+		}
 		s.writing = true // so the lines stay in s.lines
 		const calls = 3 * maxUnread
 		errs := make(chan error, calls+1)

@@ -39,7 +39,11 @@ var shapes sync.Map
 func shapeOf(t reflect.Type) *shape {
 	s, known := shapes.Load(t)
 	if !known {
-		s = &shape{hasOwnEncoding: hasOwnEncoding(t), isLossless: isLossless(t, map[reflect.Type]bool{}), fields: fieldsOf(t)}
+		s = &shape{
+			hasOwnEncoding: hasOwnEncoding(t),
+			isLossless:     isLossless(t, map[reflect.Type]bool{}),
+			fields:         fieldsOf(t),
+		}
 		shapes.Store(t, s)
 	}
 	return s.(*shape)
