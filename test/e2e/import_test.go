@@ -95,7 +95,7 @@ func TestImportAside(t *testing.T) {
 	c.Do("cache", "rm", "finished")
 	c.Do("cache", "rm", "removed-since")
 	if out, err := cacheImport(c, damaged); err != nil || strings.Contains(out, "shares no term") {
-		t.Fatal(err, out)
+		t.Fatalf("the import gives the error %v, want none and no warning about terms:\n%s", err, out)
 	}
 	unreadable := bytes.Clone(damaged)
 	unreadable[20] ^= 1
@@ -157,7 +157,7 @@ func TestImportAsideFollowsAMessage(t *testing.T) {
 	report("moved-since"+side, mirror.InFlight)
 	put("moved-since", "value-new")
 	if out, err := cacheImport(c, damaged); err != nil {
-		t.Fatal(err, out)
+		t.Fatalf("the import gives the error %v, want none:\n%s", err, out)
 	}
 	export := c.Do("cache", "export")
 	if strings.Contains(export, `"inFlight":true`) || !strings.Contains(export, "value-new") {

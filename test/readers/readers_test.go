@@ -101,7 +101,7 @@ func TestMetrics(t *testing.T) {
 	for end := time.Now().Add(10 * time.Second); !bytes.Contains(text, []byte(`step="quick"`)) && time.Now().Before(end); {
 		_, resp, b := get(t, c, "GET", "/metrics", "")
 		if text = b; resp.StatusCode != 200 {
-			t.Fatalf("%d: %s", resp.StatusCode, b)
+			t.Fatalf("/metrics has the status %d, want 200: %s", resp.StatusCode, b)
 		}
 		if kind := resp.Header.Get("Content-Type"); expfmt.ResponseFormat(resp.Header).FormatType() != expfmt.TypeTextPlain {
 			t.Fatalf("content type %q", kind)
