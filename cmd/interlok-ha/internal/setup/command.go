@@ -126,7 +126,8 @@ func (m *Machine) checkArguments(args []string) error {
 	return nil
 }
 
-// hidden returns the path of a file, or of the target of its links, if the service cannot see it.
+// hiddenPath returns the path of a file, or of the target of its links, if the service cannot see it. Otherwise it
+// returns "".
 func hidden(service map[string]string, path string) string {
 	// The administrator has chosen which files the service sees.
 	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" {
@@ -168,7 +169,7 @@ func mayRun(ctx context.Context, service map[string]string, path string) bool {
 	return passesTest(ctx, service, "-x", path)
 }
 
-// passesTest runs test(1) with the user and the groups of a service.
+// passesTest runs test(1) with the user and the groups of a service. It returns true if the test cannot be run.
 func passesTest(ctx context.Context, service map[string]string, flag, path string) bool {
 	account, err := user.Lookup(service["User"])
 	if err != nil {

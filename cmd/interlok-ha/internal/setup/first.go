@@ -76,8 +76,8 @@ func hasLaterCluster() bool {
 	return len(found) > 0
 }
 
-// markLeft writes leftFile, so that a later cluster does not answer the scripts of the first, such as cron jobs that
-// call is-master.
+// markLeft records in a file that the machine has left its first cluster. Otherwise a later cluster would answer the
+// scripts of the first, such as cron jobs that call is-master.
 func (l *Leave) markLeft(context.Context) error {
 	path := filepath.Join(SystemDir, leftFile)
 	isFirst := l.Settings != nil && ServiceOf(l.File) == Service
@@ -93,7 +93,7 @@ func (l *Leave) markLeft(context.Context) error {
 	return nil
 }
 
-// unmarkLeft removes the file of markLeft together with the last of the later clusters.
+// unmarkLeft removes the record that the machine has left its first cluster, once it has no other cluster either.
 func (l *Leave) unmarkLeft() {
 	if path := filepath.Join(SystemDir, leftFile); !hasLaterCluster() && os.Remove(path) == nil {
 		l.result.Changed = append(l.result.Changed, path)

@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 )
 
-// giveBack removes the drop-ins of the units and of the instance. It disables the units first, so that an interruption
-// never leaves a unit that starts at boot while the master runs it too.
+// giveBack returns the units to the user's control: it removes their drop-ins and those of the instance. It disables
+// the units first, so that an interruption never leaves a unit that starts at boot while the master runs it too.
 func (l *Leave) giveBack(ctx context.Context) error {
 	if l.Service == nil {
 		return nil
@@ -108,8 +108,8 @@ func (l *Leave) startersOf(ctx context.Context, unit string) []string {
 	})
 }
 
-// checkStarters returns a harm and a remedy for each unit that would start the service here, while the master runs it
-// too, once the service is given back and disabled.
+// checkStarters finds the other units that would start the service here after this machine has left, while the master
+// runs it too. It returns a sentence about the harm, and a remedy, for each.
 func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 	if l.standing.isLast() {
 		return nil, nil
@@ -134,7 +134,7 @@ func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 	return harms, remedies
 }
 
-// isEnabledFor reports whether a starter depends on a unit through a link that [Leave.stopUnit] removes.
+// isEnabledFor reports whether starter depends on unit through a link that `systemctl disable` removes.
 func isEnabledFor(ctx context.Context, unit, starter string) bool {
 	if outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		return false

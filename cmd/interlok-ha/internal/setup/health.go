@@ -13,6 +13,7 @@ import (
 
 // This file has the checks about the health check.
 
+// healthOnSlaves warns of a health check that runs on slaves too, only because that is the default.
 func (s Site) healthOnSlaves(context.Context) []Finding {
 	if len(s.Settings.Health.Command) == 0 || s.Settings.Shown(keyHealthOn).Origin != "default" {
 		return nil

@@ -10,14 +10,14 @@ import (
 )
 
 var (
-	// plainLease is what init writes without a flag. Scripts rely on it.
+	// plainLease is the lease that init writes unless a flag sets another. Scripts rely on it.
 	plainLease = pauses.Lease{Delay: 200 * time.Millisecond, Retries: 5, HasQuorum: true}
 	// advisedLease outlasts the snapshot of a virtual machine. The manual passes it to init.
 	advisedLease = pauses.Lease{Delay: 200 * time.Millisecond, Retries: 15, HasQuorum: true}
 )
 
-// LeaseNote says which pause restarts the service, and how to change that. It returns "" if the user has chosen a
-// lease.
+// LeaseNote says how long a pause of the machine must be to restart the service, and how to change that. It returns ""
+// if the user has chosen a lease.
 func (w *Wish) LeaseNote() string {
 	if slices.ContainsFunc(w.Sets, isAboutLease) {
 		return ""

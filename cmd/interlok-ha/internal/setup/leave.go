@@ -36,6 +36,7 @@ type Left struct {
 	Next    []string `json:"next"`
 }
 
+// addSentence formats a sentence, and appends it to the list.
 func add(list *[]string, text string, args ...any) { *list = append(*list, fmt.Sprintf(text, args...)) }
 
 // Check returns what Run would do, in sentences for the user, or a refusal. It changes nothing.
@@ -84,8 +85,8 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	return effects, nil
 }
 
-// findStanding determines the standing of this machine. It refuses files and instances that init or join may not have
-// set up.
+// findStanding determines the role of this machine in its cluster. It refuses files and instances that init or join may
+// not have set up.
 func (l *Leave) findStanding(ctx context.Context) error {
 	s := l.Settings
 	if text, _ := read(l.File); l.Purge && !strings.Contains(text, writtenBy) {
@@ -120,7 +121,8 @@ func (l *Leave) Run(ctx context.Context) (Left, error) {
 	return l.result, nil
 }
 
-// endMembership ends the membership. With Force, a step that fails is left to the user, with a note.
+// endMembership removes this machine from the cluster's members. With Force, a step that fails is left to the user,
+// with a note.
 func (l *Leave) endMembership(ctx context.Context) error {
 	s := l.standing
 	if !s.member {
@@ -147,6 +149,7 @@ func (l *Leave) endMembership(ctx context.Context) error {
 	return nil
 }
 
+// handOverAndRemove hands the service over if this machine is master, and then removes the machine from the members.
 func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	s := l.standing
 	// A removal would hand over too, but it cannot be undone if the handover fails.
@@ -182,7 +185,8 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	return nil
 }
 
-// handOver returns the new master. If the service has worked here, it waits until the service works there.
+// handOver makes another machine master, and returns its name. If the service has worked here, it waits until the
+// service works there.
 func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 	master, err = l.Instance.Switchover(ctx, "", 0)
 	if err != nil || !serviceIs(admin.ServiceWorks, *l.standing.status) {

@@ -53,7 +53,8 @@ func (m *Machine) addMembership(dir string) {
 	}
 }
 
-// Invite returns the plan for the token of this machine, once its files are written.
+// Invite returns p with the cluster's id and its present members, for the token that other machines join with. Call it
+// once the files of this machine are written.
 func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	s, err := m.loadAsUser()
 	if err != nil {
@@ -78,7 +79,8 @@ func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
 	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a answer) bool { return a.founded })
 }
 
-// presentPeers returns failover.peers without the outdated entries, and with the later members. Names stay names.
+// presentPeers returns failover.peers without the outdated entries, and with the members that have joined later. It
+// does not replace host names by addresses.
 func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (peers []string) {
 	var covered []netip.Addr
 	allHaveCome := len(list.Members) >= 2*s.Election.Quorum-1
@@ -182,4 +184,5 @@ func (m *Machine) separateState() {
 	}
 }
 
+// nameSuffix returns what is appended to the cluster's id to give a named instance its own state directory.
 func nameSuffix(name string) string { return fmt.Sprintf(".%.4x", sha256.Sum256([]byte(name))) }

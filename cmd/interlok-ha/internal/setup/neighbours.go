@@ -16,6 +16,7 @@ import (
 // askTime limits the wait for peers, which may be off, or behind a firewall that is not open yet.
 const askTime = 1500 * time.Millisecond
 
+// secondClusterHint returns the advice on how to set up a second cluster with the given name.
 func secondCluster(name string) string {
 	return "a second cluster on the same machines needs init --port 2720, and --dir " + SystemDir + "/" + name
 }
@@ -74,6 +75,8 @@ type answer struct {
 	err     error
 }
 
+// checkAnswers refuses a name that a peer already has, and reports the peers that have another key. first is true for
+// init.
 func (m *Machine) checkAnswers(answers []answer, first bool) error {
 	var strangers []netip.Addr
 	for _, a := range answers {

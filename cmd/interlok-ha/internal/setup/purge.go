@@ -69,6 +69,8 @@ func isOfOtherCluster(s *config.Settings) bool {
 	return id != "" && s.ClusterID != "" && id != s.ClusterID
 }
 
+// purgeState deletes the instance's files in the state directory, and the directory too if it is the default one and
+// empty. Files of the user, and the state of another cluster, stay.
 func (l *Leave) purgeState() error {
 	dir := l.Settings.StateDir
 	if isOfOtherCluster(l.Settings) {

@@ -89,6 +89,7 @@ func stateFiles(dir string) (names []string, _ error) {
 	return names, err
 }
 
+// checkRestore returns an error if the settings do not fit the backup, or the state directory is already used.
 func checkRestore(b *cache.BackupReader, s *config.Settings) error {
 	switch {
 	case !s.Election.Candidate || !s.Cache.Copy:
@@ -111,6 +112,7 @@ func checkRestore(b *cache.BackupReader, s *config.Settings) error {
 	return err
 }
 
+// writeState writes the cache of a backup to dir, with an epoch above all that were used before.
 func writeState(b *cache.BackupReader, s *config.Settings, dir string) error {
 	epoch := restoredEpoch(b.Pos.Epoch, time.Now())
 	cfg := cache.Config{Dir: dir, Cluster: s.Cluster, MaxBytes: s.Cache.MaxBytes, RingBytes: s.Cache.RingBytes}

@@ -27,6 +27,7 @@ type standing struct {
 	howToStart     string // howToStart says how the user starts the instance.
 }
 
+// standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
 	s := standing{name: settings.Name, needed: max(1, settings.Election.Quorum)}
 	if settings.Election.Witness != "" {
@@ -66,12 +67,14 @@ func (s standing) isMaster() bool {
 	return s.status != nil && s.status.Instance.Role == admin.RoleMaster
 }
 
+// isVoter reports whether the status lists this machine among the voters.
 func (s standing) votes() bool {
 	isOwn := func(v admin.Voter) bool { return v.Name == s.name }
 	return s.status != nil && s.status.Votes != nil && slices.ContainsFunc(s.status.Votes.Voters.Items(), isOwn)
 }
 
-// harm says what the cluster would lose without this machine, and how to prevent that. Both are empty if it may leave.
+// harmOfLeaving says what the cluster would lose without this machine, and how to prevent that. Both are empty if it
+// may leave.
 func (s standing) harm() (what, remedy string) {
 	const (
 		needed    = ", so the others may need its vote or its copy of the cache"
@@ -116,7 +119,8 @@ func serviceIs(state string, s admin.Status) bool {
 	return s.Service != nil && s.Service.State == state
 }
 
-// surplus returns how many more votes than a master needs are present without this machine. A spare counts as one.
+// surplusVotes returns how many more votes than a master needs are present without this machine. A spare, which is a
+// member that can get a vote, counts as one.
 func (s standing) surplus() int {
 	votes := s.status.Votes
 	if votes == nil {
@@ -154,8 +158,8 @@ func (s standing) isLastReserve() bool {
 	return s.surplus() < 1 || s.candidates() < 2
 }
 
-// isLast reports whether the cluster surely does not go on without this machine. Silence does not show that, so the
-// stored members must also be too few to elect a master.
+// isLastMember reports whether the cluster surely does not go on without this machine. Silent peers do not prove that,
+// so the stored members must also be too few to elect a master.
 func (s standing) isLast() bool {
 	if !s.member || s.status == nil {
 		return s.founder

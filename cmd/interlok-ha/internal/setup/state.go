@@ -25,6 +25,7 @@ func (m *Machine) userSource() config.Source {
 	return src
 }
 
+// loadAsUser loads the file of settings as an instance of the present user would.
 func (m *Machine) loadAsUser() (*config.Settings, error) {
 	src := m.userSource()
 	src.File = m.File
@@ -43,6 +44,7 @@ func (m *Machine) checkNotRemoved() error {
 		"this machine was removed from the cluster")
 }
 
+// wasRemoved reports whether the state directory records that this machine was removed from its cluster for good.
 func wasRemoved(s *config.Settings) bool {
 	own := failover.Named{Dir: s.StateDir}.Member(s.Cluster)
 	isOwn := func(r statedir.Removal) bool { return r.Final && r.ID == own }
@@ -78,6 +80,8 @@ func (m *Machine) CreateState(first bool) {
 // isMember reports whether the files are surely for this machine, and not made here for another one.
 func (m *Machine) isMember() bool { return m.listed || m.Starts || m.loaded.Cache.Advertise.Host != "" }
 
+// prepareState creates the state directory for the instance's user, or only reserves it if that user is unknown. If
+// founds is true, it also permits the instance to found the cluster.
 func (m *Machine) prepareState(s *config.Settings, founds bool) error {
 	dir := s.StateDir
 	isDefault := s.Shown(keyStateDir).Origin == "default"
@@ -148,6 +152,7 @@ func makeOwnDir(dir string, uid, gid int) error {
 	return giveTo(dir, uid, gid)
 }
 
+// giveTo changes the owner of a file. It does nothing unless this process runs as root.
 func giveTo(path string, uid, gid int) error {
 	if os.Geteuid() != 0 {
 		return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// stored returns the settings that the files in a folder have today: those of all machines, and those of this one.
+// storedSettings returns the settings in the folder dir: those that all machines share, and those of this one.
 func stored(dir string) (shared, own map[string]string, _ error) {
 	file, err := filepath.Abs(filepath.Join(dir, SettingsFile))
 	if err != nil {
@@ -68,7 +68,7 @@ func withoutCards(addresses string) string {
 	return strings.Join(list, ";")
 }
 
-// Again returns the plan of a machine that is set up, as its files have it today. An empty dir means SystemDir.
+// StoredPlan returns the plan of a machine that is set up, as its files have it today. An empty dir means SystemDir.
 func Again(dir string, command []string) (p Plan, own map[string]string, err error) {
 	p.Key, err = ExistingKey(cmp.Or(dir, SystemDir))
 	if err == nil && p.Key != "" {

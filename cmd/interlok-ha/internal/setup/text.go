@@ -32,7 +32,7 @@ var sections = []struct {
 
 var propertyEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\f", `\f`)
 
-// writtenBy begins the settings that init or join has written.
+// writtenBy is the beginning of a file of settings that init or join has written.
 const writtenBy = "# Written by interlok-ha init or join."
 
 // settingsText returns the text of bootstrap.properties.
@@ -68,6 +68,7 @@ var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 // Quote joins words for a shell.
 func Quote(words ...string) string { return quote(words, strings.NewReplacer(`'`, `'\''`)) }
 
+// quote joins words, and puts those with special characters in single quotes, within which inQuotes escapes them.
 func quote(words []string, inQuotes *strings.Replacer) string {
 	quoted := slices.Clone(words)
 	for i, word := range words {

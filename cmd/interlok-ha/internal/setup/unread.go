@@ -7,9 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// UnreadSettings returns the files that a user may have meant who runs an instance with the settings s, and without a
-// FILE. They are the files of this machine's clusters, and those that Interlok finds from the current folder. A file is
-// left out if s names another cluster. root is "/", except in tests.
+// UnreadSettings returns the files of settings that a user may have meant, who has started an instance without a FILE.
+// They are the files of this machine's clusters, and those that Interlok finds from the current folder. A file is left
+// out if s, the settings in effect, name another cluster. root is "/", except in tests.
 func UnreadSettings(root string, s *config.Settings) (unread []string) {
 	dir := filepath.Join(root, SystemDir)
 	ofLaterClusters, _ := filepath.Glob(filepath.Join(dir, "*", SettingsFile)) // fails only for a wrong pattern

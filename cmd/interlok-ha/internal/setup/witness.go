@@ -60,6 +60,7 @@ func (s Site) votesShareMachine(ctx context.Context) []Finding {
 		"that machine, and the rest may be too few for a master", strings.Join(hosts, ", "))
 }
 
+// witnessAnswers warns if the witness database cannot be read from this machine.
 func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	if s.Settings.Election.Witness == "" || s.Offline {
 		return nil

@@ -54,6 +54,7 @@ func cardTowards(peer netip.Addr) string {
 	return card
 }
 
+// firewallZones names the zones of firewalld in which the packets of the peers arrive.
 func (s Site) firewallZones(ctx context.Context) []Finding {
 	active := outputOf(ctx, "firewall-cmd", "--get-active-zones")
 	if active == "" {

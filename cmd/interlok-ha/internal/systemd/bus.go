@@ -95,12 +95,14 @@ func (b *Bus) authenticate() error {
 // Close closes the connection.
 func (b *Bus) Close() { _ = b.conn.Close() }
 
+// call calls a method of one of systemd's objects, and waits at most callTimeout for the answer.
 func (b *Bus) call(ctx context.Context, path dbus.ObjectPath, method string, args ...any) *dbus.Call {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return b.conn.Object(busName, path).CallWithContext(ctx, method, 0, args...)
 }
 
+// callManager calls a method of systemd's Manager interface. It times the requests that start or stop a unit.
 func (b *Bus) manager(ctx context.Context, method string, args ...any) *dbus.Call {
 	if b.requests != nil && (method == "StartUnit" || method == "StopUnit") {
 		b.requests.begin()
@@ -256,7 +258,8 @@ type jobProperty struct {
 	Path dbus.ObjectPath
 }
 
-// change decodes a signal. The name is empty unless the signal has the new state of a watched unit.
+// decodeChange returns the name and the new state of the watched unit that a signal is about. The name is empty for any
+// other signal.
 func (b *Bus) change(signal *dbus.Signal) (unit string, s state) {
 	var api string
 	var changed properties

@@ -15,10 +15,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// oldestSystemd is the first version in which LoadCredential= reads from a socket, as the gate needs.
+// oldestSystemd is the first version in which LoadCredential= reads from a socket. That is needed for the gate, the
+// socket without which the units do not start.
 const oldestSystemd = 247
 
-// Machine has the facts about this machine that the guarantee depends on.
+// Machine has the facts that decide whether this machine can start and kill units safely.
 type Machine struct {
 	Cgroup  error  // Cgroup is the reason why no cgroup can be killed, or nil.
 	Systemd string // Systemd is a version, such as "252.38-1".

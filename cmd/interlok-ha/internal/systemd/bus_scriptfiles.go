@@ -11,8 +11,8 @@ import (
 // scriptFiles reads the files that the commands of units name.
 var scriptFiles = impatientReader{patience: 2 * time.Second, open: readRegular}
 
-// impatientReader reads files without hanging on one. A script may merely mention a path on a file server that is
-// down. That is the same on all machines, and must not keep them from starting the service.
+// timedReader reads files with a time limit. A script may merely mention a path on a file server that is down. All
+// machines would hang on that path, and none would start the service.
 type impatientReader struct {
 	patience time.Duration
 	open     func(file string) []byte

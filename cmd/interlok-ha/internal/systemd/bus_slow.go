@@ -14,7 +14,7 @@ import (
 // slowRequest is the time from which a request counts as slow.
 const slowRequest = 5 * time.Second
 
-// requests times the requests to start or stop a unit, which are sent one at a time.
+// requestTimer times the requests to start or stop a unit, which are sent one at a time.
 type requests struct {
 	// mu guards the other fields.
 	mu sync.Mutex
@@ -22,7 +22,7 @@ type requests struct {
 	sent time.Time
 	// waited is the time that all earlier requests have taken.
 	waited time.Duration
-	// advice is about the last slow request, if there was one.
+	// advice is the warning about the last slow request, if there was one.
 	advice []units.Advice
 }
 
@@ -32,6 +32,7 @@ func (r *requests) begin() {
 	r.sent = time.Now()
 }
 
+// end records that systemd has answered the pending request, and keeps a warning if the answer was slow.
 func (r *requests) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

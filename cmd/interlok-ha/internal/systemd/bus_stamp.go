@@ -20,9 +20,10 @@ import (
 // stampTimeout limits the wait for the service that deletes a stamp, which delays the start of the units.
 const stampTimeout = 10 * time.Second
 
+// stampOf returns the path of the file in which systemd stores when a timer last fired.
 func stampOf(timer string) string { return "/var/lib/systemd/timers/stamp-" + timer }
 
-// stampUnitOf returns the name of the service that deletes the stamp of a timer.
+// stampUnitOf returns the name of the service that deletes a timer's stamp, the file with the time when it last fired.
 func stampUnitOf(timer string) string {
 	return slicePrefix + "-stamp-" + strings.TrimSuffix(timer, ".timer") + ".service"
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// Unit is the definition of a unit, as far as the guarantee depends on it.
+// Unit has those parts of a unit's definition that decide whether it can be kept to one machine.
 type Unit struct {
 	Name         string // the real name, not an alias
 	LoadState    string
@@ -30,14 +30,14 @@ type Unit struct {
 	Barriers   []string // paths that must not exist for a start
 	Optional   bool     // whether it has a condition besides that of `unit setup`
 
-	// These fields describe a service.
+	// These fields describe a service. BeforeAndAfter has the commands of ExecStartPre= and ExecStartPost=.
 	Type, User, PAMName string
 	PIDFile             string
 	RemainAfterExit     bool
-	Start, Around       []Command // ExecStart=, and ExecStartPre= with ExecStartPost=
+	Start, Around       []Command // Start has those of ExecStart=.
 	HasStop             bool      // whether it has an ExecStop=
 
-	Accept bool // of a socket
+	Accept bool // whether a socket has Accept=yes
 	Timer  Timer
 	Mount  Mount
 }
@@ -138,6 +138,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 
 var shellScript = regexp.MustCompile(`^#![^\n]*[/ ](a|ba|da|k|z)?sh\b`)
 
+// commands returns the commands in a property such as ExecStart, with the text of the scripts that they name.
 func commands(p properties, name string) (list []Command) {
 	for _, e := range get[[]execProperty](p, name) {
 		c := Command{Args: append([]string{e.Path}, e.Args[min(1, len(e.Args)):]...), MayFail: e.MayFail}
@@ -173,6 +174,7 @@ func (c *Command) readScripts() {
 	c.Nested = read(comment.ReplaceAllString(c.Script, ""))
 }
 
+// readMount returns the definition of a mount from the files that its properties name.
 func readMount(p properties) Mount {
 	fragment := get[string](p, "FragmentPath")
 	values := assignments(append([]string{fragment}, p.words("DropInPaths")...))
@@ -211,6 +213,7 @@ func (u *Unit) is(types ...string) bool { return hasType(u.Name, types...) }
 
 func hasType(name string, types ...string) bool { return slices.Contains(types, path.Ext(name)) }
 
+// isTrigger reports whether the unit starts another one when an event occurs.
 func (u *Unit) isTrigger() bool { return u.is(".socket", ".timer", ".path") }
 
 // isJob reports whether the unit is inactive again when it has done its work.
@@ -232,7 +235,7 @@ func (u *Unit) outlastsKill() bool { return u.hasState() || u.isTrigger() }
 // hasState reports whether the unit sets something up that lasts until it is stopped.
 func (u *Unit) hasState() bool { return u.is(".mount") || (u.RemainAfterExit && !u.isGroup()) }
 
-// prepared reports whether the drop-in of `unit setup` for the given slice is in effect.
+// isPreparedFor reports whether the drop-in of `unit setup` for the given slice is in effect.
 func (u *Unit) prepared(slice string) bool {
 	inSlice := u.Slice == slice || !u.is(".service", ".mount")
 	return inSlice && slices.Contains(u.Conditions, CgroupOf(slice).Gate)

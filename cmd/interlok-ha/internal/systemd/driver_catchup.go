@@ -22,9 +22,10 @@ import (
 // Leaving the timers active on slaves would not do: AccuracySec= and RandomizedDelaySec= delay one due time
 // differently on each machine, so it could fire on both sides of a takeover.
 
-// skipPrefix begins the name of the file beside the gate that makes systemd skip a job. The job's name follows.
+// skipPrefix begins the name of a file whose existence makes systemd skip a job. The job's name follows.
 const skipPrefix = "skip-"
 
+// skipFile returns the path of the file that makes systemd skip a job. It lies in the folder of the socket gate.
 func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate), skipPrefix+job) }
 
 // catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
@@ -32,7 +33,7 @@ type catchUp struct {
 	task
 	early   []string  // early has the names of the timers that may fire for an earlier due time.
 	pause   *pause    // pause is nil unless the units restart within a term.
-	since   time.Time // since is the last due time that belongs to other terms, or to the pause.
+	since   time.Time // Due times up to since belong to other terms, or to the pause.
 	stopped bool      // stopped is true once the stop of the job was requested.
 }
 
@@ -106,7 +107,7 @@ func (s schedule) mayCatchUp(hasStamp bool) bool {
 	return len(s.due) > 0 && remembers && !s.atStart
 }
 
-// admitJobs stops skipping the jobs whose timers have nothing left to catch up on.
+// endCatchUps stops skipping the jobs whose timers can no longer fire for an earlier due time.
 func (d *Driver) admitJobs(ctx context.Context) {
 	d.catchUps = slices.DeleteFunc(d.catchUps, func(c *catchUp) bool {
 		if !d.isOver(ctx, c) {
@@ -124,8 +125,8 @@ func (d *Driver) admitJobs(ctx context.Context) {
 	})
 }
 
-// isOver reports whether no start of a job is pending or still to come for an earlier due time. It stops the job if
-// that is necessary to get there.
+// isCatchUpOver reports whether no start of a skipped job is pending or still to come for an earlier due time. It stops
+// the job if that is necessary to get there.
 func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	schedules, err := d.bus.schedules(ctx, c.early)
 	if err != nil {
@@ -151,7 +152,7 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	return c.isSettled(schedules, states)
 }
 
-// owes reports whether one of the timers will still fire for an earlier due time.
+// willFireForEarlierDue reports whether one of the timers will still fire for a due time up to c.since.
 func (c *catchUp) owes(schedules map[string]schedule) bool {
 	return slices.ContainsFunc(c.early, func(timer string) bool { return schedules[timer].owes(c.since) })
 }
@@ -172,7 +173,7 @@ func (c *catchUp) isSettled(schedules map[string]schedule, states map[string]sta
 	return !c.owes(schedules) && !isBusy(c.job.Name) && !slices.ContainsFunc(c.early, mayFire)
 }
 
-// isCatchUp reports whether a job is skipped by skipCatchUps, so that a start of it does no work.
+// isSkipped reports whether systemd skips a job for now, because its timer may fire for an earlier due time.
 func (d *Driver) isCatchUp(job string) bool {
 	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return c.job.Name == job })
 }

@@ -10,7 +10,8 @@ import (
 // The drop-ins of 0.3.0 and earlier lack the condition by which systemd skips a job. Until `unit setup` has run again,
 // the gate makes such a start fail instead, before its first command.
 
-// maxCredential is CREDENTIAL_SIZE_MAX in systemd. A greater answer is the only way for the gate to fail one start.
+// maxCredential is CREDENTIAL_SIZE_MAX in systemd. A starting service reads a credential from the instance's gate
+// socket, and a longer answer is the only way to fail that one start.
 const maxCredential = 1 << 20
 
 // Refusal returns what the gate has to answer to a job that is to be skipped, or nil for any other client. The address
@@ -26,12 +27,13 @@ func Refusal(gate, client string) []byte {
 	return make([]byte, maxCredential+1)
 }
 
+// isSkippable reports whether the unit has the condition by which a file makes systemd skip its start.
 func (u *Unit) isSkippable(slice string) bool {
 	return slices.Contains(u.Barriers, skipFile(CgroupOf(slice).Gate, u.Name))
 }
 
-// keepSkippable drops the helpers that lack the condition, because their failure would end the term. It reports whether
-// the job can be skipped or refused.
+// keepSkippable drops the helper units that cannot be skipped, because their failure would end the term. It reports
+// whether the start of the job itself can be skipped, or made to fail by [Refusal].
 func (t *task) keepSkippable(slice string) bool {
 	t.helpers = slices.DeleteFunc(slices.Clone(t.helpers), func(m Member) bool { return !m.isSkippable(slice) })
 	return t.job.is(".service") || t.job.isSkippable(slice)

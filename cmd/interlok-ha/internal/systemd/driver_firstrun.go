@@ -15,7 +15,7 @@ func (t task) startsAtBoot() bool {
 		slices.ContainsFunc(t.timers, func(m Member) bool { return m.Timer.SinceBoot })
 }
 
-// examineFirstRun records a limit for the timers of a task that would never fire on a new master.
+// examineFirstRun records a warning for each timer of a task that would never fire on a new master.
 func (p *planner) examineFirstRun(t task) {
 	firesAlone := func(m Member) bool { return m.Timer.SinceStart || len(m.Timer.Calendar) > 0 }
 	if t.startsAtBoot() || slices.ContainsFunc(t.timers, firesAlone) {

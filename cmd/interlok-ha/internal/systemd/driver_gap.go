@@ -23,7 +23,8 @@ type gap struct {
 	due time.Time
 }
 
-// noteGaps records that the timers have started. The timers of a paused job have had no new gap.
+// noteGaps records that the timers have started, which ends the time for which they were active on no machine. It
+// leaves out the jobs that are only paused for a restart of the units.
 func (d *Driver) noteGaps() {
 	for _, t := range d.plan.tasks {
 		if d.term.pauses[t.job.Name] == nil {
@@ -49,7 +50,8 @@ func (d *Driver) noteRun(unit string, c *unitHistory, s state) {
 	}
 }
 
-// dueInGap returns a due time in the gap of a job that has not run since on any machine, or zero.
+// dueInGap returns a time at which a job fell due while its timers were active on no machine. It returns zero if there
+// is none, or if the job has run since on any machine.
 func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	g := d.term.gaps[t.job.Name]
 	if g == nil || (g.searched && g.due.IsZero()) {

@@ -22,7 +22,7 @@ type unitHistory struct {
 	// began is when the unit last became busy after being inactive. It is zero once [Driver.noteRun] has reported that
 	// run.
 	began time.Time
-	// suspects are the jobs that may have ended the unit.
+	// suspects are the runs of jobs that were under way when the unit ended, and so may have ended it.
 	suspects suspects
 }
 

@@ -8,6 +8,7 @@ import (
 
 // This file follows the jobs of timers. No other machine repeats a job that is interrupted.
 
+// runsJob reports whether a job in this state is queued to start, runs, or waits for its restart.
 func (s state) runsJob() bool { return s.job == "start" || (!s.isInactive() && s.sub != "exited") }
 
 // triesJob is like runsJob, but false between two tries of a job that has Restart=.
@@ -52,7 +53,8 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 	return running
 }
 
-// cutsOff reports whether the keeper or a shutdown is ending the units. The keeper removes the gate before its kill.
+// isCuttingOffJobs reports whether the units are being ended by force: by a shutdown, or by the keeper, the process
+// that kills them. The keeper removes the gate socket before its kill.
 func (d *Driver) cutsOff(ctx context.Context) bool {
 	return !gateIsOpen(d.plan.Slice) ||
 		managerProperty[string](context.WithoutCancel(ctx), d.bus, "SystemState") == "stopping"

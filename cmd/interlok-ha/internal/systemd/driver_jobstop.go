@@ -12,7 +12,8 @@ type suspects struct {
 	complete bool
 }
 
-// noteStopsByJobs updates the suspects of each unit. It is called after each event, because a job can be very short.
+// noteStopsByJobs records for each unit which jobs were under way when it ended. It is called after each event, because
+// a job can be very short.
 func noteStopsByJobs(members []Member, histories map[string]*unitHistory) {
 	jobs := map[string]state{}
 	roles := rolesOf(members)
@@ -52,10 +53,11 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 	s.complete = unit.isInactive() && unit.job == ""
 }
 
-// isUnderWay is like triesJob for the state in an event, which lacks the type of a pending request.
+// isUnderWay reports whether a job runs or is about to start. It is for the state in an event, which lacks the type of
+// a pending request.
 func (s state) isUnderWay() bool { return s.triesJob() || (s.isInactive() && s.job != "") }
 
-// running returns the name of a suspect that still runs, or "".
+// runningJob returns the name of a job that may have ended the unit and still runs, or "".
 func (s *suspects) running(members []Member, states map[string]state) string {
 	roles := rolesOf(members)
 	for _, m := range members {
@@ -67,8 +69,8 @@ func (s *suspects) running(members []Member, states map[string]state) string {
 	return ""
 }
 
-// meantToStop reports whether there are suspects, and none has failed. A job that has failed was probably going to
-// start the unit again.
+// stoppedOnPurpose reports whether jobs were under way when the unit ended, and none has failed. A job that has failed
+// was probably going to start the unit again.
 func (s *suspects) meantToStop() bool {
 	for _, run := range s.runs {
 		if run.active == "failed" || run.awaitsRestart() {

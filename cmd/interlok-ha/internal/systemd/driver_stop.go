@@ -117,6 +117,7 @@ func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.
 	return states, failure
 }
 
+// queueStop requests the stop of a unit, and does not wait for it.
 func (d *Driver) queueStop(ctx context.Context, m Member) error {
 	mode := "replace"
 	// During a shutdown, systemd orders the unmount after the end of the instance. The instance waits for the
@@ -130,7 +131,7 @@ func (d *Driver) queueStop(ctx context.Context, m Member) error {
 	return nil
 }
 
-// settle waits until none of the members has a job. It returns their last known states, or nil.
+// awaitRequests waits until no start or stop of a member is pending. It returns their last known states, or nil.
 func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state, error) {
 	for {
 		states, err := d.readStates(ctx)
@@ -146,7 +147,7 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 	}
 }
 
-// stopped waits for the stop jobs of the members, and returns an error if one is still active.
+// awaitStops waits for the requested stops of the members, and returns an error if one is still active.
 func (d *Driver) stopped(ctx context.Context, members []Member) (map[string]state, error) {
 	states, err := d.settle(ctx, members)
 	return states, cmp.Or(err, checkStopped(members, states))

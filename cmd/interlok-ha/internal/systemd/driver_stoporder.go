@@ -9,12 +9,12 @@ import (
 
 // This file decides which units stop in which order, and whether a stop has succeeded.
 
-// stopSequence divides a stop into batches. Daemons stop side by side, as far as their After= allows. A unit with state
-// stops alone: after all that started later, and before all that started earlier.
+// stopSequence divides a stop into batches. Daemons stop side by side, as far as their After= allows. A unit that has
+// set something up, such as a mount, stops alone: after all that started later, and before all that started earlier.
 type stopSequence struct {
 	scope  units.Scope
 	rest   []Member // rest has the members that are still to be considered, as stopOrder returns them.
-	alone  []Member // alone has the unit with state that has ended the last batch, and forms the next one.
+	alone  []Member // alone has a unit that must stop by itself, and forms the next batch.
 	last   []Member // last is the last batch.
 	needed []string // needed has the units that stay active for a file system that is still mounted.
 }
@@ -97,7 +97,7 @@ func stopOrder(members []Member) []Member {
 	return append(triggers, slices.DeleteFunc(members, Member.isTrigger)...)
 }
 
-// isDue reports whether a member in the state s has to be stopped.
+// needsStop reports whether a member in the state s has to be stopped.
 func isDue(m Member, s state, scope units.Scope) bool {
 	switch {
 	case scope == units.Leftovers:

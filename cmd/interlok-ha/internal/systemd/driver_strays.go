@@ -15,7 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// searchInterval is the time between two searches for strays. Each reads the whole process table.
+// searchInterval is the time between two searches for processes that have left the slice. Each search reads the whole
+// process table.
 const searchInterval = 5 * time.Second
 
 // process is an entry of the process table.
@@ -133,6 +134,7 @@ func (p process) isOutside(slice string) bool {
 	return p.pid != 0 && !strings.HasPrefix(p.cgroup, "/"+slice+"/") && p.cgroup != "/init.scope"
 }
 
+// record keeps p as the escaped process of a unit, unless one is known already.
 func (s *strays) record(unit string, p process) {
 	if s.found == nil {
 		s.found = map[string]process{}
@@ -142,7 +144,8 @@ func (s *strays) record(unit string, p process) {
 	}
 }
 
-// add records the strays in a process table. main has the unit of each main process.
+// recordAll records the processes in a table that have left the slice, or request containers. main has the unit of each
+// main process.
 func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 	for pid, p := range table {
 		unit := main[pid]
@@ -159,7 +162,7 @@ func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 	}
 }
 
-// problems returns a sentence for each stray that still lives, also after the term.
+// problems returns a sentence for each escaped process that still lives, also after the term.
 func (s *strays) problems() (list []string) {
 	maps.DeleteFunc(s.found, func(_ string, p process) bool { return readProcess(p.pid).born != p.born })
 	for _, unit := range slices.Sorted(maps.Keys(s.found)) {
@@ -168,6 +171,7 @@ func (s *strays) problems() (list []string) {
 	return list
 }
 
+// problem returns the sentence, with a remedy, that reports p as an escaped process of the unit.
 func (p process) problem(unit string) string {
 	remedy := "start it without a login session and without a daemon"
 	switch {

@@ -13,13 +13,13 @@ import (
 // restart changes when a timer fires. So the timers stay active until the term ends. Their jobs cannot run while the
 // units are down, and are started afterwards if they have fallen due.
 
-// pauseTimeout limits the calls of systemd at the beginning of a pause, which delay the stop of the units.
+// pauseTimeout limits the time for reading the timers before a restart of the units, because that delays their stop.
 const pauseTimeout = 5 * time.Second
 
 // term is what a Driver remembers from one run of the units to the next. The zero value stands for a slave.
 type term struct {
 	begun      bool
-	lastWorked time.Time         // see [units.Observer]
+	lastWorked time.Time         // the last time at which an earlier master is known to have worked
 	pauses     map[string]*pause // by the name of the job
 	gaps       map[string]*gap   // by the name of the job
 	advice     []units.Advice    // the result of the last reviewJobs
@@ -72,8 +72,8 @@ func (p *pause) owesRun(schedules map[string]schedule, run lastRun) bool {
 	return run.began.Before(due) && !run.pending
 }
 
-// pauseTimers begins a pause for each job, unless the term has ended. The timers of a job without a pause are stopped,
-// and start as in a new term.
+// pauseTimers prepares a restart of the units within a term: it marks each job as paused, so that its timers stay
+// active. The timers of a job that cannot be paused are stopped later, and start as in a new term.
 func (d *Driver) pauseTimers(ctx context.Context) {
 	if !d.term.begun {
 		return
@@ -116,7 +116,7 @@ func (d *Driver) isPaused(m Member) bool {
 	})
 }
 
-// endPause starts a job that has fallen due in its pause. Call it when the job is no longer skipped.
+// endPause starts a job that has fallen due while the units restarted. Call it when the job is no longer skipped.
 func (d *Driver) endPause(ctx context.Context, t task) error {
 	p := d.term.pauses[t.job.Name]
 	if p == nil {

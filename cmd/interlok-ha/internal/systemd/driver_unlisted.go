@@ -65,7 +65,7 @@ func (d *Driver) stoppable() []Member {
 	return p.Members
 }
 
-// gateIsOpen reports whether the instance with the given slice runs its units now.
+// gateIsOpen reports whether the instance with the given slice runs its units now. Its gate socket exists only then.
 func gateIsOpen(slice string) bool {
 	_, err := os.Lstat(CgroupOf(slice).Gate)
 	return err == nil
@@ -89,7 +89,8 @@ func (b *Bus) Adopt(ctx context.Context, slice string, members []Member) (names 
 	return names, nil
 }
 
-// foreignCgroup returns the cgroup of a service that runs where no keeper kills it, or "".
+// foreignCgroup returns the cgroup of a service that runs outside our slices, where it would outlive the instance, or
+// "".
 func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
 	if cgroup := serviceProperty[string](ctx, b, service, "ControlGroup"); !strings.Contains(cgroup, "/"+slicePrefix) {
 		return cgroup
@@ -129,8 +130,8 @@ func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) 
 	return failures
 }
 
-// planRest plans the listed units without those that `unit remove` has removed since the instance started, and returns
-// the names of these too. It leaves none out if no service would remain.
+// planWithoutRemoved plans the listed units without those that `unit remove` has removed since the instance started,
+// and returns the names of these too. It leaves none out if no service would remain.
 func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
 	var rest []string
 	for _, name := range d.listed {
@@ -153,7 +154,7 @@ func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_
 }
 
 // mayLeaveOut reports whether all files of a listed unit are gone, and the other units may run without it. Without a
-// mount they would write to the folder below it, and a unit that they pull in would run where no keeper kills it.
+// mount they would write to the folder below it, and a unit that they pull in would run outside the slice.
 func (d *Driver) mayLeaveOut(root string, files Files) bool {
 	for _, text := range files {
 		if rootOf([]byte(text)) == root {

@@ -29,14 +29,15 @@ type unitVerdict struct {
 	phase   phase
 	started bool   // started is true if the unit has started, and does more than group others.
 	why     string // why says why the unit does not work.
-	gone    string // gone is about a daemon that is missing without a failure, which is no reason to end the others.
-	idle    string // idle is about a daemon that was skipped, which matters if nothing else works.
-	job     string // job is the name of a running job that may have ended the unit.
-	paused  bool   // paused is true if a job has stopped the unit on purpose.
-	byHand  string // byHand is the name of the unit if it was stopped while no job ran.
+	// missingText reports a daemon that is missing without a failure, which is no reason to end the others.
+	gone   string
+	idle   string // skippedText reports a daemon that was skipped, which matters if nothing else works.
+	job    string // job is the name of a running job that may have ended the unit.
+	paused bool   // paused is true if a job has stopped the unit on purpose.
+	byHand string // byHand is the name of the unit if it was stopped while no job ran.
 }
 
-// snapshot has the members at one moment.
+// snapshot has the units of the service, with their roles and states at one moment.
 type snapshot struct {
 	members      []Member
 	roles        map[string]role
@@ -127,7 +128,8 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 	return p
 }
 
-// missingDaemon returns the fields gone and idle of the verdict for a member in the phase p.
+// missingDaemon returns the messages about a daemon that has no process although it has not failed. gone is set if it
+// should run, and idle if it was merely skipped.
 func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle string) {
 	quoted := Quote([]string{m.Name})
 	switch {

@@ -43,7 +43,8 @@ func (b *Bus) MountedDisks(ctx context.Context, p *Plan) (list []Finding) {
 	return list
 }
 
-// checkUnmounted returns an error if one of the given mount tables has a disk of the plan.
+// checkUnmounted returns an error if a disk of the plan is mounted. tables is a pattern for the mountinfo files to
+// search.
 func (b *Bus) checkUnmounted(ctx context.Context, p *Plan, tables string) error {
 	for _, m := range p.disks() {
 		if where := findMount(tables, b.deviceNames(ctx, m.Mount.What)); where != "" {

@@ -10,10 +10,12 @@ import (
 
 // This file has the rules by which `unit setup` refuses a unit, or names a limit.
 
+// refuse records a reason why the units must not be prepared.
 func (p *planner) refuse(remedy, format string, args ...any) {
 	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy, Refusal: true})
 }
 
+// noteLimit records a warning that does not keep the units from being prepared.
 func (p *planner) limit(remedy, format string, args ...any) {
 	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
@@ -24,6 +26,7 @@ func (p *planner) note(f Finding) {
 	}
 }
 
+// examine records the refusals and warnings for one member, and for the units that it pulls in or is started by.
 func (p *planner) examine(m Member) {
 	switch {
 	case m.is(".mount"):
@@ -98,6 +101,7 @@ func (p *planner) examineNeighbour(m, u *Unit) {
 		Quote([]string{u.Name}), "%s pulls in %s, which would stay active on two machines", m.Name, u.Name)
 }
 
+// examineMount refuses a mount that the instance cannot keep to the master.
 func (p *planner) examineMount(u *Unit) {
 	m := u.Mount
 	switch {
@@ -119,6 +123,7 @@ func (p *planner) examineMount(u *Unit) {
 	}
 }
 
+// examineService looks for the ways in which the processes of a service could outlive the kill of the slice.
 func (p *planner) examineService(u *Unit) {
 	if u.PAMName != "" {
 		p.refuse("remove PAMName=; User= is enough to change the user",
@@ -166,8 +171,8 @@ func (p *planner) examineRemain(u *Unit) {
 	}
 }
 
-// examineCommand looks for the escape e in a command of the service u. It refuses only what is in ExecStart=,
-// because the other commands usually end by themselves.
+// examineCommand looks in a command of the service u for a call of the program e, which leaves the cgroup. It refuses
+// only what is in ExecStart=, for which main is true, because the other commands usually end by themselves.
 func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	if e.redirects && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
 		return
@@ -219,7 +224,8 @@ type escape struct {
 	redirects bool
 }
 
-// certainty says where a call of an escape is a reason to refuse a unit. Elsewhere it is a limit.
+// certainty says where the call of a program that leaves the cgroup is a reason to refuse a unit. Elsewhere the call
+// only causes a warning.
 type certainty int
 
 const (
@@ -228,7 +234,8 @@ const (
 	inScripts // This includes commands.
 )
 
-// call matches a program where a shell expects a command, also behind wrappers such as nohup.
+// callPattern returns a pattern that matches a program where a shell expects a command, also behind wrappers such as
+// nohup.
 func call(program string) *regexp.Regexp {
 	const (
 		start   = "(?m)(?:^|[;&|(){`])[ \t]*"
@@ -249,14 +256,15 @@ const (
 		`tmpfs|nfs4?|cifs|proc|sysfs|devpts|hugetlbfs)(?:[\s,]|$)`
 )
 
-// containerClient returns the escape for the programs that request containers from a daemon.
+// containerClient describes the programs that request containers from a daemon, such as docker.
 var containerClient = sync.OnceValue(func() escape {
 	return escape{
 		pattern: call(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
 	}
 })
 
-// escapes returns only the well-known escapes. The others are found while the unit runs; see driver_strays.go.
+// escapes returns the well-known programs that start processes outside their cgroup. Others are found while the unit
+// runs; see driver_strays.go.
 var escapes = sync.OnceValue(func() []escape {
 	return []escape{
 		{pattern: call(`su`), certain: inScripts, remedy: changeUser},

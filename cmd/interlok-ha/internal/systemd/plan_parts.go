@@ -30,8 +30,8 @@ func (p *Plan) lostParts(files Files) (list []string) {
 	return list
 }
 
-// Unnamed returns a limit that names the members that are not listed, because nothing says whether they have to run. It
-// leaves out jobs and the units that a trigger starts: listing these would start them once more in each term.
+// Unnamed returns a warning that names the members that are not listed, because nothing says whether they have to run.
+// It leaves out jobs and the units that a trigger starts: listing these would start them once more in each term.
 func (p *Plan) Unnamed() []Finding {
 	var names []string
 	for _, m := range p.Members {

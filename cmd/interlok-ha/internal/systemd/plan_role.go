@@ -39,7 +39,8 @@ func rolesOf(members []Member) map[string]role {
 	return roles
 }
 
-// startedFrom returns the names of the roots, and of the members to which a chain of links leads from a root.
+// startedFrom returns the names of the members for which isRoot is true, and of all that they start, directly or not.
+// links reports whether one member starts another.
 func startedFrom(members []Member, isRoot func(Member) bool, links func(from, to Member) bool) map[string]bool {
 	found := map[string]bool{}
 	var visit func(Member)

@@ -22,8 +22,9 @@ func SliceOf(instance string) string {
 	return name + ".slice"
 }
 
-// CgroupOf returns the cgroup of a slice, with the path of its gate. Other users cannot plant a socket there: only
-// root can create /run/<slice>, and only root and the instance's group can enter it.
+// CgroupOf returns the cgroup of a slice, with the path of its gate, the socket without which its units do not start.
+// Other users cannot plant a socket there: only root can create /run/<slice>, and only root and the instance's group
+// can enter it.
 func CgroupOf(slice string) workload.Cgroup {
 	return workload.Cgroup{
 		Dir:  CgroupFolder(slice),

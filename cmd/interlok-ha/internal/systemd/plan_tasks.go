@@ -16,6 +16,7 @@ type task struct {
 	helpers []Member // what only the job pulls in, directly or not; they need not be members of the plan
 }
 
+// units returns all units that run when the timer fires. The job is the last.
 func (t task) units() []Member { return append(slices.Clone(t.helpers), t.job) }
 
 func (t task) has(name string) bool { return slices.Contains(Names(t.units()), name) }
@@ -26,11 +27,12 @@ func skipDropInOf(unit string) string {
 	return filepath.Join(unitFolder, unit+".d", "interlok-ha-skip.conf")
 }
 
+// skipCondition returns the line of a drop-in that makes systemd skip the unit while its skip file exists.
 func skipCondition(gate, unit string) string {
 	return "ConditionPathExists=!" + skipFile(gate, unit) + "\n"
 }
 
-// findTasks sets the tasks of the plan, and notes the work that cannot be skipped because others start it too.
+// findTasks finds what each timer starts. It warns of work that cannot be skipped because other units start it too.
 func (p *planner) findTasks(ctx context.Context) error {
 	for _, m := range p.Members {
 		if !m.is(".service", ".target") || !hasTimer(m, p.Members) {
@@ -52,6 +54,8 @@ func (p *planner) findTasks(ctx context.Context) error {
 	return nil
 }
 
+// taskOf returns the timers of a job, and the units that only this job pulls in. It warns of another job that this one
+// shares with other units, because a new master can repeat that.
 func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 	t := task{job: job}
 	for _, timer := range timersAmong(p.Members) {

@@ -41,7 +41,8 @@ func (s Setup) keepsPersistentOff(m Member) bool {
 	return s.Instance.replaced && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
 }
 
-// Postponed returns a limit for each timer that cannot get its Persistent= back yet.
+// Postponed returns a warning for each timer whose Persistent=, which an earlier release has turned off, has to stay
+// off.
 func (s Setup) Postponed() (list []Finding) {
 	for _, m := range s.Plan.Members {
 		if m.Timer.LostPersistent && s.keepsPersistentOff(m) {
@@ -89,8 +90,8 @@ func (d *Driver) adviseSetup() (list []units.Advice) {
 	return list
 }
 
-// RestoreStamps writes the stamps of the active timers that are about to get their Persistent= back. Otherwise their
-// next restart would find a stamp from before the first setup, or none.
+// RestoreStamps writes the stamps, the files with the time of the last firing, of the active timers that are about to
+// get their Persistent= back. Otherwise their next restart would find a stamp from before the first setup, or none.
 func (b *Bus) RestoreStamps(ctx context.Context, plan *Plan) error {
 	for _, m := range plan.Members {
 		if !m.Timer.LostPersistent {
