@@ -77,9 +77,9 @@ func CheckInstalled(ctx context.Context, service map[string]string, command []st
 	}
 
 	switch {
-	case hidden(service, path) != "":
+	case hiddenPath(service, path) != "":
 		return refuse(installHint, "%s hides home and temporary folders, so it would not find %s", service["Id"],
-			hidden(service, path))
+			hiddenPath(service, path))
 	case !mayRun(ctx, service, path):
 		return refuse("chmod o+rx the program and its folders", "%s runs as the user %s, who may not run %s",
 			service["Id"], service["User"], path)
@@ -118,7 +118,7 @@ func (m *Machine) checkArguments(args []string) error {
 				return refuse("write the whole path; if it means no file, run this in another folder",
 					"the service would not find %s, because it starts in /", name)
 			}
-		} else if path := hidden(m.service, name); path != "" {
+		} else if path := hiddenPath(m.service, name); path != "" {
 			return refuse("move it, for example to /srv or /etc, on each machine that can be master",
 				"%s hides home and temporary folders, so COMMAND would not find %s", Service, path)
 		}
@@ -128,7 +128,7 @@ func (m *Machine) checkArguments(args []string) error {
 
 // hiddenPath returns the path of a file, or of the target of its links, if the service cannot see it. Otherwise it
 // returns "".
-func hidden(service map[string]string, path string) string {
+func hiddenPath(service map[string]string, path string) string {
 	// The administrator has chosen which files the service sees.
 	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" {
 		return ""

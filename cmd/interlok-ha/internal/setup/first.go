@@ -22,7 +22,7 @@ var clusterLine = regexp.MustCompile(`(?m)^[ \t]*failover\.cluster[ \t=:]+(\S+)`
 
 // clusterIn returns failover.cluster as a file of settings has it, or "" if the file lacks it or cannot be read.
 func clusterIn(file string) string {
-	text, _ := read(file) // an error leaves it empty
+	text, _ := readText(file) // an error leaves it empty
 	if line := clusterLine.FindStringSubmatch(text); line != nil {
 		return line[1]
 	}
@@ -34,7 +34,7 @@ func clusterIn(file string) string {
 func FirstCluster(root string) (name string, isSetUp bool) {
 	dir := filepath.Join(root, SystemDir)
 	file := filepath.Join(dir, SettingsFile)
-	text, closed := read(file)
+	text, closed := readText(file)
 
 	isEnabled := exists(filepath.Join(root, unitDir, "multi-user.target.wants", Service))
 	wasSetUp := strings.Contains(text, writtenBy) || exists(filepath.Join(dir, leftFile))
@@ -89,7 +89,7 @@ func (l *Leave) markLeft(context.Context) error {
 		return err
 	}
 	l.result.Changed = append(l.result.Changed, path)
-	add(&l.result.Notes, "subcommands still need --cluster for the other clusters of this machine")
+	addSentence(&l.result.Notes, "subcommands still need --cluster for the other clusters of this machine")
 	return nil
 }
 

@@ -18,7 +18,7 @@ func settingsWith(t *testing.T, pairs ...string) *config.Settings {
 	for pair := range slices.Chunk(pairs, 2) {
 		settings[pair[0]] = pair[1]
 	}
-	s, err := load(settings)
+	s, err := loadSettings(settings)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestForesee(t *testing.T) {
 		{"notify.command", keyFence, "/no/fence", keyNotify, "/no/mailer", keyCandidate, "false"},
 	} {
 		var got []string
-		for _, f := range (Site{Settings: settingsWith(t, tt[1:]...), Offline: true}).Foresee(t.Context(), "firewall") {
+		for _, f := range (Site{Settings: settingsWith(t, tt[1:]...), Offline: true}).RunChecks(t.Context(), "firewall") {
 			got = append(got, f.Check)
 			if f.Weight == Obstacle {
 				t.Errorf("%v is refused, but release 0.2.0 has accepted it", tt[1:])
@@ -84,7 +84,7 @@ func TestSubcommandsMeanTheFirstCluster(t *testing.T) {
 		{ofInit, "mail trial web", "web"},
 		{ofInit, "mail", ""},
 		{writtenBy, "mail web", "web"},
-		{sample, "mail", "mail"},
+		{sampleSettings, "mail", "mail"},
 	} {
 		root := t.TempDir()
 		put(t, filepath.Join(root, SystemDir, SettingsFile), tt.settings)

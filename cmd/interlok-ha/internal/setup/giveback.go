@@ -19,7 +19,7 @@ func (l *Leave) giveBack(ctx context.Context) error {
 	}
 
 	_, files := systemd.PreparedBy(l.Service["Id"])
-	if text, _ := read(addressFile); text == addressDropIn && l.Service["Id"] == Service {
+	if text, _ := readText(addressFile); text == addressDropIn && l.Service["Id"] == Service {
 		files[addressFile] = text
 	}
 	if len(files) == 0 {
@@ -46,14 +46,14 @@ func (l *Leave) giveBack(ctx context.Context) error {
 
 	slices.Sort(listed)
 	when := "to run the service on this machine alone"
-	if !l.standing.isLast() {
+	if !l.standing.isLastMember() {
 		when = "only once the service runs on no other machine"
 		l.noteStarters(ctx)
 	} else if len(l.Settings.Network.Addresses) > 0 {
-		add(&l.result.Notes, "no machine has %s now; if clients use it, add it to this machine's network settings",
+		addSentence(&l.result.Notes, "no machine has %s now; if clients use it, add it to this machine's network settings",
 			l.Settings.Shown(keyAddress).Value)
 	}
-	add(&l.result.Next, "%s: systemctl enable --now %s", when, Quote(slices.Compact(listed)...))
+	addSentence(&l.result.Next, "%s: systemctl enable --now %s", when, Quote(slices.Compact(listed)...))
 	return nil
 }
 
@@ -80,8 +80,8 @@ func (l *Leave) stopUnit(ctx context.Context, unit string) error {
 	// If this machine has lost its majority as master, the unit was killed and has failed. The reset fails if systemd
 	// has unloaded the unit.
 	_ = systemctl(ctx, "reset-failed", "--", unit)
-	if l.standing.isLast() || outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
-		add(&l.result.Done, "stopped %s", unit)
+	if l.standing.isLastMember() || outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
+		addSentence(&l.result.Done, "stopped %s", unit)
 		return nil
 	}
 
@@ -90,7 +90,7 @@ func (l *Leave) stopUnit(ctx context.Context, unit string) error {
 	if err := systemctl(ctx, "disable", "--no-reload", "--", unit); err != nil {
 		return err
 	}
-	add(&l.result.Done, "stopped and disabled %s", unit)
+	addSentence(&l.result.Done, "stopped and disabled %s", unit)
 
 	if target != "" && !exists(link) { // systemctl also removes the link to a unit file in another folder
 		return os.Symlink(target, link)
@@ -111,7 +111,7 @@ func (l *Leave) startersOf(ctx context.Context, unit string) []string {
 // checkStarters finds the other units that would start the service here after this machine has left, while the master
 // runs it too. It returns a sentence about the harm, and a remedy, for each.
 func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
-	if l.standing.isLast() {
+	if l.standing.isLastMember() {
 		return nil, nil
 	}
 
@@ -123,7 +123,7 @@ func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 				continue
 			}
 
-			add(&harms, "%s would start %s here while the master runs it too", by, unit)
+			addSentence(&harms, "%s would start %s here while the master runs it too", by, unit)
 			remedy := "remove the dependency of " + by + " on " + unit + " and run systemctl daemon-reload"
 			if p["UnitFileState"] == "enabled" {
 				remedy += ", or run systemctl disable --now " + Quote(by)
@@ -156,7 +156,7 @@ func isEnabledFor(ctx context.Context, unit, starter string) bool {
 func (l *Leave) noteStarters(ctx context.Context) {
 	for _, unit := range l.units {
 		if by := l.startersOf(ctx, unit); len(by) > 0 {
-			add(&l.result.Notes, "%s can still start %s here while the master runs it too; remove that dependency",
+			addSentence(&l.result.Notes, "%s can still start %s here while the master runs it too; remove that dependency",
 				strings.Join(by, " "), unit)
 		}
 	}

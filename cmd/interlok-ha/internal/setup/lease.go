@@ -18,7 +18,7 @@ var (
 
 // LeaseNote says how long a pause of the machine must be to restart the service, and how to change that. It returns ""
 // if the user has chosen a lease.
-func (w *Wish) LeaseNote() string {
+func (w *InitFlags) LeaseNote() string {
 	if slices.ContainsFunc(w.Sets, isAboutLease) {
 		return ""
 	}

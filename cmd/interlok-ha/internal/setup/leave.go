@@ -25,11 +25,11 @@ type Leave struct {
 
 	standing standing
 	units    []string // units has the units that are prepared for the service.
-	result   Left
+	result   LeaveResult
 }
 
-// Left is the output of `leave`.
-type Left struct {
+// LeaveResult is the output of `leave`.
+type LeaveResult struct {
 	Done    []string `json:"done"`
 	Changed []string `json:"changed"` // paths that were removed or edited
 	Notes   []string `json:"notes"`
@@ -37,7 +37,9 @@ type Left struct {
 }
 
 // addSentence formats a sentence, and appends it to the list.
-func add(list *[]string, text string, args ...any) { *list = append(*list, fmt.Sprintf(text, args...)) }
+func addSentence(list *[]string, text string, args ...any) {
+	*list = append(*list, fmt.Sprintf(text, args...))
+}
 
 // Check returns what Run would do, in sentences for the user, or a refusal. It changes nothing.
 func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
@@ -48,11 +50,11 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 		if err := l.findStanding(ctx); err != nil {
 			return nil, err
 		}
-		add(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
+		addSentence(&effects, "This machine leaves the cluster %s.", l.Settings.Cluster)
 	}
 
 	harms, remedies := l.checkStarters(ctx)
-	if harm, remedy := l.standing.harm(); harm != "" {
+	if harm, remedy := l.standing.harmOfLeaving(); harm != "" {
 		harms = append(harms, harm)
 		remedies = append(remedies, remedy)
 	}
@@ -66,21 +68,21 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	case harm != "" && !l.Force:
 		return nil, conflict(remedy+"; to leave anyway, or to take the cluster apart, add --force", "%s", harm)
 	case harm != "":
-		add(&effects, "It is forced to, although %s.", harm)
+		addSentence(&effects, "It is forced to, although %s.", harm)
 	case l.standing.isLastReserve():
-		add(&effects, "The rest of the cluster may not survive the failure of another machine.")
+		addSentence(&effects, "The rest of the cluster may not survive the failure of another machine.")
 	}
 
 	if l.standing.isMaster() {
-		add(&effects, "It is the master, so the service stops here.")
+		addSentence(&effects, "It is the master, so the service stops here.")
 	}
-	if units := strings.Join(l.units, " "); units != "" && l.standing.isLast() {
-		add(&effects, "These units are stopped and given back: %s", units)
+	if units := strings.Join(l.units, " "); units != "" && l.standing.isLastMember() {
+		addSentence(&effects, "These units are stopped and given back: %s", units)
 	} else if units != "" {
-		add(&effects, "These units are stopped, disabled and given back: %s", units)
+		addSentence(&effects, "These units are stopped, disabled and given back: %s", units)
 	}
 	if l.Purge && l.Settings != nil {
-		add(&effects, "%s, its key and the state in %s are deleted.", l.File, l.Settings.StateDir)
+		addSentence(&effects, "%s, its key and the state in %s are deleted.", l.File, l.Settings.StateDir)
 	}
 	return effects, nil
 }
@@ -89,7 +91,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 // not have set up.
 func (l *Leave) findStanding(ctx context.Context) error {
 	s := l.Settings
-	if text, _ := read(l.File); l.Purge && !strings.Contains(text, writtenBy) {
+	if text, _ := readText(l.File); l.Purge && !strings.Contains(text, writtenBy) {
 		return conflict("leave out --purge, and delete the settings, the key and "+s.StateDir+" by hand",
 			"%s was not written by init or join", l.File)
 	}
@@ -110,8 +112,8 @@ func (l *Leave) findStanding(ctx context.Context) error {
 }
 
 // Run leaves the cluster. After an error it returns what it has done, and a second call does the rest.
-func (l *Leave) Run(ctx context.Context) (Left, error) {
-	l.result = Left{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
+func (l *Leave) Run(ctx context.Context) (LeaveResult, error) {
+	l.result = LeaveResult{Done: []string{}, Changed: []string{}, Notes: []string{}, Next: []string{}}
 	steps := []func(context.Context) error{l.endMembership, l.markLeft, l.stop, l.noteCutJobs, l.giveBack, l.purge}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -129,7 +131,7 @@ func (l *Leave) endMembership(ctx context.Context) error {
 		return nil
 	}
 
-	harm, _ := s.harm()
+	harm, _ := s.harmOfLeaving()
 	if harm == "" {
 		err := l.handOverAndRemove(ctx)
 		if err == nil || !l.Force || ctx.Err() != nil {
@@ -138,11 +140,11 @@ func (l *Leave) endMembership(ctx context.Context) error {
 		harm = err.Error()
 	}
 
-	if !s.isLast() {
-		add(&l.result.Notes, "the others still count this machine as a member: %s", harm)
-		add(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
-		if s.status == nil || s.status.Master == nil || s.surplus() < 0 {
-			add(&l.result.Notes, "members rm needs a master; if too few votes remain to elect one, "+
+	if !s.isLastMember() {
+		addSentence(&l.result.Notes, "the others still count this machine as a member: %s", harm)
+		addSentence(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
+		if s.status == nil || s.status.Master == nil || s.surplusVotes() < 0 {
+			addSentence(&l.result.Notes, "members rm needs a master; if too few votes remain to elect one, "+
 				"interlok-ha status on the other machines says where to force one first")
 		}
 	}
@@ -158,7 +160,7 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("this machine stays a member, because it cannot hand over: %w", err)
 		}
-		add(&l.result.Done, "handed over to %s", master)
+		addSentence(&l.result.Done, "handed over to %s", master)
 	}
 
 	if s.status.Votes == nil { // without a quorum, an instance that stops is no member any more
@@ -173,14 +175,14 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 		return err
 	}
 
-	if standingOf(ctx, l.Settings, l.Instance).votes() {
-		add(&l.result.Done, "%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
+	if standingOf(ctx, l.Settings, l.Instance).isVoter() {
+		addSentence(&l.result.Done, "%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
 			"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
 	} else {
-		add(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
+		addSentence(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
 	}
 	if s.isLastReserve() {
-		add(&l.result.Notes, "until another machine joins, the cluster may not survive the next failure")
+		addSentence(&l.result.Notes, "until another machine joins, the cluster may not survive the next failure")
 	}
 	return nil
 }
@@ -229,7 +231,7 @@ func (l *Leave) stop(ctx context.Context) error {
 			return err
 		}
 		_ = systemctl(ctx, "reset-failed", unit) // this fails if systemd has unloaded the unit
-		add(&l.result.Done, "stopped and disabled %s", unit)
+		addSentence(&l.result.Done, "stopped and disabled %s", unit)
 	}
 
 	if l.Settings == nil || !isInUse(l.Settings.StateDir) {
@@ -242,7 +244,7 @@ func (l *Leave) stop(ctx context.Context) error {
 			Mend:   "stop it, and run this again",
 		}
 	}
-	add(&l.result.Next, "stop the instance, and see that nothing starts it again")
+	addSentence(&l.result.Next, "stop the instance, and see that nothing starts it again")
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 
 // masterOfThree is the standing of the master a, beside the slave b and the witness w.
 func masterOfThree() standing {
-	return standing{name: "a", member: true, others: 2, needed: 2, status: &admin.Status{
+	return standing{name: "a", member: true, otherMembers: 2, machinesNeeded: 2, status: &admin.Status{
 		Instance: admin.Instance{Role: admin.RoleMaster},
 		Master:   &admin.Master{Name: "a"},
 		Peers:    []admin.Peer{{Name: "b"}, {Name: "w", Candidate: new(false)}},
@@ -39,13 +39,13 @@ func TestWhoMayLeave(t *testing.T) {
 		"a spare stands in": {func(s *standing) { s.status.Votes = heard("ab", "d") }, "", false},
 		"nobody is in sync": {func(s *standing) { s.status.Cache.InSync = nil }, "only complete copy", false},
 		"b is drained":      {func(s *standing) { s.status.Peers[0].Barred = "drained" }, "no other machine", false},
-		"stopped":           {func(s *standing) { s.status, s.others = nil, 1 }, "does not answer", false},
+		"stopped":           {func(s *standing) { s.status, s.otherMembers = nil, 1 }, "does not answer", false},
 		"cut off":           {func(s *standing) { s.status.Master, s.status.Peers = nil, nil }, "no master", false},
 		"not restarted":     {func(s *standing) { s.runsOldRelease = true }, "earlier release", false},
 		"a wrong init":      {func(s *standing) { *s = standing{founder: true} }, "", true},
 		"a wrong join":      {func(s *standing) { *s = standing{} }, "", false},
 		"the others have left": {func(s *standing) {
-			s.status.Master, s.status.Peers, s.others = nil, nil, 1
+			s.status.Master, s.status.Peers, s.otherMembers = nil, nil, 1
 		}, "no master", true},
 		"the service fails on b": {func(s *standing) {
 			s.status.Instance.Role, s.status.Service = admin.RoleSlave, &admin.Service{State: admin.ServiceDown}
@@ -53,9 +53,9 @@ func TestWhoMayLeave(t *testing.T) {
 	} {
 		s := masterOfThree()
 		tt.change(&s)
-		harm, _ := s.harm()
-		if !strings.Contains(harm, tt.harm) || tt.harm == "" && harm != "" || s.isLast() != tt.last {
-			t.Errorf("%s: harm %q and last %v, want %q and %v", name, harm, s.isLast(), tt.harm, tt.last)
+		harm, _ := s.harmOfLeaving()
+		if !strings.Contains(harm, tt.harm) || tt.harm == "" && harm != "" || s.isLastMember() != tt.last {
+			t.Errorf("%s: harm %q and last %v, want %q and %v", name, harm, s.isLastMember(), tt.harm, tt.last)
 		}
 	}
 }

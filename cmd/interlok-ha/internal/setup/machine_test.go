@@ -92,17 +92,17 @@ func TestRunningServiceWouldIgnoreNewFiles(t *testing.T) {
 }
 
 func TestAnswersOfPeers(t *testing.T) {
-	stranger, off := answer{err: probe.ErrOtherKey}, answer{err: errors.New("no answer")}
+	stranger, off := peerAnswer{err: probe.ErrOtherKey}, peerAnswer{err: errors.New("no answer")}
 	for _, tt := range []struct {
-		answers []answer
+		answers []peerAnswer
 		first   bool
 		want    string
 	}{
-		{[]answer{off, off}, true, ""},
-		{[]answer{off, stranger}, true, "another key already runs"},
-		{[]answer{{name: "a"}, stranger}, false, ""},
-		{[]answer{stranger, stranger}, false, "another key than the token"},
-		{[]answer{{name: "b"}, off}, false, "already has the name b"},
+		{[]peerAnswer{off, off}, true, ""},
+		{[]peerAnswer{off, stranger}, true, "another key already runs"},
+		{[]peerAnswer{{name: "a"}, stranger}, false, ""},
+		{[]peerAnswer{stranger, stranger}, false, "another key than the token"},
+		{[]peerAnswer{{name: "b"}, off}, false, "already has the name b"},
 	} {
 		m := &Machine{loaded: &config.Settings{Name: "b", Election: config.Election{Quorum: 2}}}
 		expect(t, tt, m.checkAnswers(tt.answers, tt.first), tt.want)

@@ -30,7 +30,7 @@ func keysOf(text string) []config.Secret {
 
 // addMembership adds the id and the members of the plan to the settings. A machine that is set up keeps its own.
 func (m *Machine) addMembership(dir string) {
-	if shared, _, err := stored(dir); err == nil {
+	if shared, _, err := storedSettings(dir); err == nil {
 		m.wasSetUp = true
 
 		// In a running cluster the peers are only where the search begins, so the machine keeps its own list.
@@ -76,7 +76,7 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 // peersHaveHadTerm reports whether a peer has seen a term. The peers are queried because the state of this member may
 // be in a container, or belong to another user.
 func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
-	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a answer) bool { return a.founded })
+	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a peerAnswer) bool { return a.founded })
 }
 
 // presentPeers returns failover.peers without the outdated entries, and with the members that have joined later. It
@@ -84,7 +84,7 @@ func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
 func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (peers []string) {
 	var covered []netip.Addr
 	allHaveCome := len(list.Members) >= 2*s.Election.Quorum-1
-	for _, entry := range split(s.Shown(keyPeers).Value) {
+	for _, entry := range splitList(s.Shown(keyPeers).Value) {
 		found, _ := Resolve(ctx, s, entry) // a name that has no address now stays in the list
 		isAt := func(m statedir.Member) bool { return slices.Contains(found, m.Addr.Addr()) }
 		removed := slices.ContainsFunc(list.Removals, func(r statedir.Removal) bool {
@@ -111,16 +111,16 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 	return peers
 }
 
-// admitted returns the addresses that the firewall has to admit. They are those of the other peers that have not been
+// addressesToAdmit returns the addresses that the firewall has to admit. They are those of the other peers that have not been
 // removed from the cluster, and those of the stored members that failover.peers lacks, because they have joined later.
-func (m *Machine) admitted() []netip.Addr {
+func (m *Machine) addressesToAdmit() []netip.Addr {
 	s, err := m.loadAsUser()
 	if err != nil { // the machine is not set up yet
-		return m.others
+		return m.otherAddresses
 	}
 
 	stored := statedir.ReadList(s.StateDir)
-	list := slices.DeleteFunc(slices.Clone(m.others), func(a netip.Addr) bool {
+	list := slices.DeleteFunc(slices.Clone(m.otherAddresses), func(a netip.Addr) bool {
 		isGone := func(r statedir.Removal) bool { return r.Final && r.Addr.Addr() == a }
 		return slices.ContainsFunc(stored.Removals, isGone)
 	})
@@ -140,12 +140,12 @@ func shortName(host string) string {
 	return strings.ToLower(name)
 }
 
-// explainSpare adds a note if the cluster has more members than can vote, so that this machine is a spare.
-func (m *Machine) explainSpare() {
+// noteIfSpare adds a note if the cluster has more members than can vote, so that this machine is a spare.
+func (m *Machine) noteIfSpare() {
 	s := m.loaded
 	votes := len(s.Network.Peers)
 	quorum := s.Election.Quorum
-	isBeyondPeers := !m.listed && !m.hasUnresolved && s.Cache.Advertise.Host == ""
+	isBeyondPeers := !m.isAmongPeers && !m.hasUnresolved && s.Cache.Advertise.Host == ""
 	if isBeyondPeers {
 		votes++
 	}

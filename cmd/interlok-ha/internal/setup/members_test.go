@@ -29,7 +29,7 @@ func TestTokenOfARunningCluster(t *testing.T) {
 		must(err)
 		return m
 	}
-	plan, _, err := Wish{Cluster: "o", Peers: []string{"203.0.113.1,203.0.113.2,203.0.113.3"}, Port: 2710}.Plan()
+	plan, _, err := InitFlags{Cluster: "o", Peers: []string{"203.0.113.1,203.0.113.2,203.0.113.3"}, Port: 2710}.Plan()
 	must(err)
 	plan.Key = "q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA="
 	state := failover.Named{Dir: t.TempDir(), Name: "a", Chosen: true}
@@ -58,7 +58,7 @@ func TestTokenOfARunningCluster(t *testing.T) {
 		}
 	}
 
-	if got := fmt.Sprint(setUp(plan, first).admitted()); got != "[203.0.113.1 203.0.113.2 203.0.113.4]" {
+	if got := fmt.Sprint(setUp(plan, first).addressesToAdmit()); got != "[203.0.113.1 203.0.113.2 203.0.113.4]" {
 		t.Errorf("the firewall admits %s, want the present members", got)
 	}
 

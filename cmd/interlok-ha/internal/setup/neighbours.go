@@ -13,11 +13,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// askTime limits the wait for peers, which may be off, or behind a firewall that is not open yet.
-const askTime = 1500 * time.Millisecond
+// askTimeout limits the wait for peers, which may be off, or behind a firewall that is not open yet.
+const askTimeout = 1500 * time.Millisecond
 
 // secondClusterHint returns the advice on how to set up a second cluster with the given name.
-func secondCluster(name string) string {
+func secondClusterHint(name string) string {
 	return "a second cluster on the same machines needs init --port 2720, and --dir " + SystemDir + "/" + name
 }
 
@@ -34,14 +34,14 @@ func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 		if m.Starts {
 			return conflict("stop it, or give init another --port", taken, s.Cache.Bind.Port())
 		}
-		m.note(taken+"; %s", s.Cache.Bind.Port(), secondCluster(s.Cluster))
+		m.note(taken+"; %s", s.Cache.Bind.Port(), secondClusterHint(s.Cluster))
 	}
 
 	return m.checkAnswers(m.askPeers(ctx), first)
 }
 
 // askPeers queries the instances on the other machines.
-func (m *Machine) askPeers(ctx context.Context) []answer {
+func (m *Machine) askPeers(ctx context.Context) []peerAnswer {
 	s := m.loaded
 	var keys probe.Keys
 	for _, k := range keysOf(m.plan.Key) {
@@ -52,23 +52,23 @@ func (m *Machine) askPeers(ctx context.Context) []answer {
 	}
 
 	own := ListedAddress(ctx, s)
-	ctx, cancel := context.WithTimeout(ctx, askTime)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 
-	answers := make([]answer, len(m.others))
+	answers := make([]peerAnswer, len(m.otherAddresses))
 	var wg sync.WaitGroup
-	for i, a := range m.others {
+	for i, a := range m.otherAddresses {
 		wg.Go(func() {
 			report, err := probe.Ask(ctx, own, netip.AddrPortFrom(a, s.Network.Port), keys, probe.Query{})
-			answers[i] = answer{from: a, name: report.Name, founded: report.Founded, err: err}
+			answers[i] = peerAnswer{from: a, name: report.Name, founded: report.Founded, err: err}
 		})
 	}
 	wg.Wait()
 	return answers
 }
 
-// answer is the reply of a peer to a query with the key of the plan.
-type answer struct {
+// peerAnswer is the reply of a peer to a query with the key of the plan.
+type peerAnswer struct {
 	from    netip.Addr
 	name    string
 	founded bool
@@ -77,7 +77,7 @@ type answer struct {
 
 // checkAnswers refuses a name that a peer already has, and reports the peers that have another key. first is true for
 // init.
-func (m *Machine) checkAnswers(answers []answer, first bool) error {
+func (m *Machine) checkAnswers(answers []peerAnswer, first bool) error {
 	var strangers []netip.Addr
 	for _, a := range answers {
 		switch {
@@ -95,7 +95,7 @@ func (m *Machine) checkAnswers(answers []answer, first bool) error {
 	switch {
 	case first:
 		return conflict("init runs on one machine only: run join here, with the token that interlok-ha init "+
-			"prints there; "+secondCluster(m.loaded.Cluster), "an instance with another key already runs on %v",
+			"prints there; "+secondClusterHint(m.loaded.Cluster), "an instance with another key already runs on %v",
 			strangers[0])
 	case len(strangers) >= m.loaded.Election.Quorum:
 		return conflict("interlok-ha init, without flags, prints today's token on a machine of the cluster",

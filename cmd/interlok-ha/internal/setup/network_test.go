@@ -30,7 +30,7 @@ func TestAddressOnTheWrongInterfaceIsARisk(t *testing.T) {
 		"fe80::10/64@eth1":     "",
 	} {
 		prefix, card, _ := strings.Cut(written, "@")
-		got := onWrongCard(vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: card}, twoCards)
+		got := checkInterface(vip.Address{Prefix: netip.MustParsePrefix(prefix), Interface: card}, twoCards)
 		if right == "" {
 			if got != nil {
 				t.Errorf("%s: found %v, want nothing", written, got)
@@ -60,7 +60,7 @@ func TestJoinMayChangeOnlyTheInterfaces(t *testing.T) {
 		"2001:db8::10/64@ens3":                      true,
 		"":                                          true,
 	} {
-		wish := Wish{Cluster: "o", Peers: []string{"203.0.113.1,203.0.113.2,203.0.113.3"}, Port: 2710,
+		wish := InitFlags{Cluster: "o", Peers: []string{"203.0.113.1,203.0.113.2,203.0.113.3"}, Port: 2710,
 			Addresses: []string{"203.0.113.10", "2001:db8::10/64@eth0"}}
 		plan, _, err := wish.Plan()
 		if err != nil {
@@ -90,7 +90,7 @@ func TestJoinTakesTheAdviceAboutAMissingInterface(t *testing.T) {
 		t.Fatalf("found %v, want two obstacles that advise join --set", found)
 	}
 	own, err := OwnSettings([]string{strings.Split(found[0].Remedy, "'")[1]})
-	if got := strings.Join(split(own[keyAddress]), ";"); err != nil || got != list {
+	if got := strings.Join(splitList(own[keyAddress]), ";"); err != nil || got != list {
 		t.Errorf("join takes the addresses %q with the error %v, want %q", got, err, list)
 	}
 }

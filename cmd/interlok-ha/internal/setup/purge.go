@@ -26,13 +26,13 @@ func (l *Leave) purge(context.Context) error {
 	}
 
 	if !l.Purge {
-		if text, _ := read(l.File); strings.Contains(text, writtenBy) {
+		if text, _ := readText(l.File); strings.Contains(text, writtenBy) {
 			command := purgeCommand(l.File)
 			// The stopped instance cannot show that this machine may leave.
 			if l.standing.member && !wasRemoved(l.Settings) {
 				command += " --force"
 			}
-			add(&l.result.Next, "to delete settings, key and state: %s", command)
+			addSentence(&l.result.Next, "to delete settings, key and state: %s", command)
 		}
 		return nil
 	}
@@ -45,7 +45,7 @@ func (l *Leave) purge(context.Context) error {
 	paths := []string{filepath.Join(dir, KeyFile), l.File}
 	if key := l.Settings.KeyFile(); key != paths[0] {
 		paths = paths[1:]
-		add(&l.result.Notes, "the key stays, because it is not in the file that init or join wrote")
+		addSentence(&l.result.Notes, "the key stays, because it is not in the file that init or join wrote")
 	}
 
 	for _, path := range paths {
@@ -64,7 +64,7 @@ func (l *Leave) purge(context.Context) error {
 
 // isOfOtherCluster reports whether the settings name a state directory that has the id of another cluster.
 func isOfOtherCluster(s *config.Settings) bool {
-	home, _ := read(filepath.Join(s.StateDir, "home")) // a directory without the file has no id
+	home, _ := readText(filepath.Join(s.StateDir, "home")) // a directory without the file has no id
 	id, _, _ := strings.Cut(home, "\n")
 	return id != "" && s.ClusterID != "" && id != s.ClusterID
 }
@@ -74,7 +74,7 @@ func isOfOtherCluster(s *config.Settings) bool {
 func (l *Leave) purgeState() error {
 	dir := l.Settings.StateDir
 	if isOfOtherCluster(l.Settings) {
-		add(&l.result.Notes, "%s stays, because it belongs to another cluster", dir)
+		addSentence(&l.result.Notes, "%s stays, because it belongs to another cluster", dir)
 		return nil
 	}
 
@@ -96,7 +96,7 @@ func (l *Leave) purgeState() error {
 		l.result.Changed = append(l.result.Changed, dir)
 	}
 	if len(kept) > 0 {
-		add(&l.result.Notes, "these files stay in %s, because they are no state: %s", dir, Quote(kept...))
+		addSentence(&l.result.Notes, "these files stay in %s, because they are no state: %s", dir, Quote(kept...))
 	}
 
 	if l.Settings.Shown(keyStateDir).Origin != "default" {
@@ -121,14 +121,14 @@ func (l *Leave) purgeCommandLine() error {
 		return nil
 	}
 
-	text, err := read(argsFile)
+	text, err := readText(argsFile)
 	at := argsPattern.FindStringIndex(text)
 	if at == nil {
 		return err
 	}
 
 	if _, ok := parseArgsLine(text[at[0]:at[1]]); !ok {
-		add(&l.result.Notes, "the ARGS in %s stay, because they were written by hand", argsFile)
+		addSentence(&l.result.Notes, "the ARGS in %s stay, because they were written by hand", argsFile)
 		return nil
 	}
 

@@ -51,7 +51,7 @@ func Restore(b *cache.BackupReader, s *config.Settings, file string, service map
 		defer removeIfEmpty(s)
 		return errors.Join(err, os.RemoveAll(stage))
 	}
-	return moveUp(stage, uid, gid)
+	return moveToParent(stage, uid, gid)
 }
 
 // UndoRestore empties the state directory after a successful [Restore], unless an instance has used it since.
@@ -122,8 +122,8 @@ func writeState(b *cache.BackupReader, s *config.Settings, dir string) error {
 	return failover.SaveRestored(dir, epoch)
 }
 
-// moveUp gives the files of dir to a user, moves them to the parent directory, and removes dir.
-func moveUp(dir string, uid, gid int) error {
+// moveToParent gives the files of dir to a user, moves them to the parent directory, and removes dir.
+func moveToParent(dir string, uid, gid int) error {
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
 		from := filepath.Join(dir, f.Name())

@@ -63,7 +63,7 @@ func TestQuorum(t *testing.T) {
 }
 
 func TestSampleIsThePackages(t *testing.T) {
-	if b, err := os.ReadFile("../../../../packaging/bootstrap.properties"); string(b) != sample {
+	if b, err := os.ReadFile("../../../../packaging/bootstrap.properties"); string(b) != sampleSettings {
 		t.Errorf("init would not replace %q (%v)", b, err)
 	}
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// statusTime limits the wait for an instance that is frozen.
-const statusTime = 5 * time.Second
+// statusTimeout limits the wait for an instance that is frozen.
+const statusTimeout = 5 * time.Second
 
 // standing is the role of this machine in its cluster. It decides whether the machine may leave.
 type standing struct {
-	name    string
-	member  bool          // member is true if the machine has seen a master, and was not removed since.
-	founder bool          // founder is true if init ran here, and the cluster has had no master yet.
-	others  int           // others is the number of other members in the state directory.
-	needed  int           // needed is the number of machines that it takes to elect a master.
-	status  *admin.Status // status is nil if the instance of this machine does not answer.
+	name           string
+	member         bool          // member is true if the machine has seen a master, and was not removed since.
+	founder        bool          // founder is true if init ran here, and the cluster has had no master yet.
+	otherMembers   int           // otherMembers is the number of other members in the state directory.
+	machinesNeeded int           // machinesNeeded is the number of machines that it takes to elect a master.
+	status         *admin.Status // status is nil if the instance of this machine does not answer.
 	// runsOldRelease is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
 	runsOldRelease bool
 	howToStart     string // howToStart says how the user starts the instance.
@@ -29,13 +29,13 @@ type standing struct {
 
 // standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
-	s := standing{name: settings.Name, needed: max(1, settings.Election.Quorum)}
+	s := standing{name: settings.Name, machinesNeeded: max(1, settings.Election.Quorum)}
 	if settings.Election.Witness != "" {
-		s.needed = max(1, s.needed-1)
+		s.machinesNeeded = max(1, s.machinesNeeded-1)
 	}
 
 	if instance != nil {
-		ctx, cancel := context.WithTimeout(ctx, statusTime)
+		ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 		defer cancel()
 		if status, err := instance.Status(ctx); err == nil {
 			s.status = &status
@@ -50,15 +50,15 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 		return s
 	}
 
-	s.others = len(statedir.ReadList(dir).Members) - 1
-	if s.others < 0 { // 0.2.0 stores no members
-		s.others = s.needed
+	s.otherMembers = len(statedir.ReadList(dir).Members) - 1
+	if s.otherMembers < 0 { // 0.2.0 stores no members
+		s.otherMembers = s.machinesNeeded
 	}
 
 	hadTerm := hasHadTerm(dir) || (s.status != nil && s.status.Master != nil)
 	s.founder = !hadTerm && exists(statedir.Founder(dir))
 	if hadTerm {
-		s.member = !wasRemoved(settings) || s.isMaster() || s.votes()
+		s.member = !wasRemoved(settings) || s.isMaster() || s.isVoter()
 	}
 	return s
 }
@@ -68,14 +68,14 @@ func (s standing) isMaster() bool {
 }
 
 // isVoter reports whether the status lists this machine among the voters.
-func (s standing) votes() bool {
+func (s standing) isVoter() bool {
 	isOwn := func(v admin.Voter) bool { return v.Name == s.name }
 	return s.status != nil && s.status.Votes != nil && slices.ContainsFunc(s.status.Votes.Voters.Items(), isOwn)
 }
 
 // harmOfLeaving says what the cluster would lose without this machine, and how to prevent that. Both are empty if it
 // may leave.
-func (s standing) harm() (what, remedy string) {
+func (s standing) harmOfLeaving() (what, remedy string) {
 	const (
 		needed    = ", so the others may need its vote or its copy of the cache"
 		joinFirst = "first start the other instances, or run interlok-ha join on another machine"
@@ -92,7 +92,7 @@ func (s standing) harm() (what, remedy string) {
 			s.howToStart + ", and run this again"
 	case status.Master == nil:
 		return "this machine knows no master" + needed, "interlok-ha status says how to get one"
-	case s.surplus() < 0:
+	case s.surplusVotes() < 0:
 		return fmt.Sprintf("the cluster loses its majority without %s: a master needs %d votes", s.name,
 			status.Votes.Needed), joinFirst
 	case s.isOnlyFallback():
@@ -121,7 +121,7 @@ func serviceIs(state string, s admin.Status) bool {
 
 // surplusVotes returns how many more votes than a master needs are present without this machine. A spare, which is a
 // member that can get a vote, counts as one.
-func (s standing) surplus() int {
+func (s standing) surplusVotes() int {
 	votes := s.status.Votes
 	if votes == nil {
 		return len(s.livePeers())
@@ -155,14 +155,14 @@ func (s standing) isLastReserve() bool {
 	if !s.member || s.status == nil {
 		return false
 	}
-	return s.surplus() < 1 || s.candidates() < 2
+	return s.surplusVotes() < 1 || s.candidates() < 2
 }
 
 // isLastMember reports whether the cluster surely does not go on without this machine. Silent peers do not prove that,
 // so the stored members must also be too few to elect a master.
-func (s standing) isLast() bool {
+func (s standing) isLastMember() bool {
 	if !s.member || s.status == nil {
 		return s.founder
 	}
-	return s.status.Votes != nil && s.others < s.needed && len(s.livePeers()) == 0
+	return s.status.Votes != nil && s.otherMembers < s.machinesNeeded && len(s.livePeers()) == 0
 }

@@ -78,7 +78,9 @@ func (m *Machine) CreateState(first bool) {
 }
 
 // isMember reports whether the files are surely for this machine, and not made here for another one.
-func (m *Machine) isMember() bool { return m.listed || m.Starts || m.loaded.Cache.Advertise.Host != "" }
+func (m *Machine) isMember() bool {
+	return m.isAmongPeers || m.Starts || m.loaded.Cache.Advertise.Host != ""
+}
 
 // prepareState creates the state directory for the instance's user, or only reserves it if that user is unknown. If
 // founds is true, it also permits the instance to found the cluster.

@@ -15,7 +15,7 @@ import (
 )
 
 // storedSettings returns the settings in the folder dir: those that all machines share, and those of this one.
-func stored(dir string) (shared, own map[string]string, _ error) {
+func storedSettings(dir string) (shared, own map[string]string, _ error) {
 	file, err := filepath.Abs(filepath.Join(dir, SettingsFile))
 	if err != nil {
 		return nil, nil, err
@@ -46,7 +46,7 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 			shared[row.Key] = row.Value[strings.LastIndex(row.Value, ":"):]
 		case row.Key == keyAddress:
 			own[row.Key] = row.Value
-			shared[row.Key] = withoutCards(row.Value)
+			shared[row.Key] = withoutInterfaces(row.Value)
 		default:
 			shared[row.Key] = row.Value
 		}
@@ -54,9 +54,9 @@ func stored(dir string) (shared, own map[string]string, _ error) {
 	return shared, own, nil
 }
 
-// withoutCards removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
-func withoutCards(addresses string) string {
-	list := split(addresses)
+// withoutInterfaces removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
+func withoutInterfaces(addresses string) string {
+	list := splitList(addresses)
 	here := withoutFloating(subnets(), addresses)
 	for i, item := range list {
 		prefix, card, _ := strings.Cut(item, "@")
@@ -69,15 +69,15 @@ func withoutCards(addresses string) string {
 }
 
 // StoredPlan returns the plan of a machine that is set up, as its files have it today. An empty dir means SystemDir.
-func Again(dir string, command []string) (p Plan, own map[string]string, err error) {
+func StoredPlan(dir string, command []string) (p Plan, own map[string]string, err error) {
 	p.Key, err = ExistingKey(cmp.Or(dir, SystemDir))
 	if err == nil && p.Key != "" {
-		p.Settings, own, err = stored(cmp.Or(dir, SystemDir))
+		p.Settings, own, err = storedSettings(cmp.Or(dir, SystemDir))
 	}
 
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && p.Settings[keyPeers] == "":
-		return p, nil, errNoWish
+		return p, nil, errMissingFlags
 	case err != nil:
 		return p, nil, err
 	case p.Settings[keyQuorum] == "" || p.Settings[keyBind] == "":
@@ -98,7 +98,7 @@ func Again(dir string, command []string) (p Plan, own map[string]string, err err
 // Complete adds to a plan what the files of this machine have beyond it, so that the token of a second init never
 // lacks what the first one was given, or what was added by hand. [Prepare] reports files that cannot be read.
 func (p *Plan) Complete(dir string) {
-	shared, _, err := stored(cmp.Or(dir, SystemDir))
+	shared, _, err := storedSettings(cmp.Or(dir, SystemDir))
 	if err != nil {
 		return
 	}
@@ -112,7 +112,7 @@ func (p *Plan) Complete(dir string) {
 
 // storedCommand returns the command that the service of the package is started with.
 func storedCommand() ([]string, error) {
-	text, err := read(argsFile)
+	text, err := readText(argsFile)
 	line := argsPattern.FindString(text)
 	if line == "" {
 		return nil, err

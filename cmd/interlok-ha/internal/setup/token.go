@@ -61,7 +61,7 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	text := found[2]
 	question := "The token is not complete yet. Paste the rest, or press Enter.\n"
 	for range maxLines {
-		if p, whole := decode(text); whole {
+		if p, whole := decodeToken(text); whole {
 			return p, nil
 		}
 
@@ -76,8 +76,8 @@ func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	return Plan{}, refuse(hint, "the token is incomplete or damaged")
 }
 
-// decode parses a token without its prefix. It reports false if the token is cut short or damaged.
-func decode(text string) (p Plan, whole bool) {
+// decodeToken parses a token without its prefix. It reports false if the token is cut short or damaged.
+func decodeToken(text string) (p Plan, whole bool) {
 	b, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || binary.BigEndian.Uint32(b) != crc32.ChecksumIEEE(b[4:]) || json.Unmarshal(b[4:], &p) != nil {
 		return Plan{}, false

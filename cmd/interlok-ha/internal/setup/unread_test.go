@@ -26,7 +26,7 @@ func TestUnreadSettings(t *testing.T) {
 		want  []string
 	}{
 		{"no file", nil, nil, nil},
-		{"the example of the package", files{system: sample}, nil, nil},
+		{"the example of the package", files{system: sampleSettings}, nil, nil},
 		{"two clusters", files{system: web, later: mail}, nil, []string{system, later}},
 		{"Interlok's places", files{current: "a=b", below: "a=b"}, nil, []string{current, below}},
 		{"a named cluster", files{system: web, later: mail}, []string{keyCluster + "=mail"}, []string{later}},

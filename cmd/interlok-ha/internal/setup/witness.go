@@ -24,11 +24,11 @@ func splitWitness(text string) (hosts []string, options url.Values) {
 	options, _ = url.ParseQuery(query) // the driver reports a wrong option
 
 	list, _, _ := strings.Cut(rest[strings.LastIndex(rest, "@")+1:], "/")
-	for _, host := range split(list) {
+	for _, host := range splitList(list) {
 		hosts = append(hosts, (&url.URL{Host: host}).Hostname())
 	}
 	if options.Has("host") {
-		hosts = split(options.Get("host"))
+		hosts = splitList(options.Get("host"))
 	}
 	return hosts, options
 }
@@ -66,7 +66,7 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 		return nil
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, lookupTime)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	store, err := instance.OpenWitness(s.Settings)
 	if err == nil {
@@ -94,7 +94,7 @@ func (s Site) witnessFiles(ctx context.Context) (list []Finding) {
 		case errors.Is(err, fs.ErrNotExist):
 			list = append(list, finding(Risk, "copy it here, because a token carries no files",
 				"%s names %s, which this machine lacks", keyWitness, path)...)
-		case s.Service != nil && (hidden(s.Service, path) != "" || !MayRead(ctx, s.Service, path)):
+		case s.Service != nil && (hiddenPath(s.Service, path) != "" || !MayRead(ctx, s.Service, path)):
 			list = append(list, finding(Risk, "keep it in "+SystemDir+", and give it to the user "+s.Service["User"],
 				"%s names %s, which %s cannot read", keyWitness, path, s.Service["Id"])...)
 		}

@@ -43,8 +43,8 @@ func zoneOf(active string, from netip.Addr, card string) (found string) {
 	return found
 }
 
-// cardTowards returns the interface of the route to a peer, or "". It sends nothing.
-func cardTowards(peer netip.Addr) string {
+// interfaceTowards returns the interface of the route to a peer, or "". It sends nothing.
+func interfaceTowards(peer netip.Addr) string {
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(netip.AddrPortFrom(peer, 1)))
 	if err != nil {
 		return ""
@@ -63,7 +63,7 @@ func (s Site) firewallZones(ctx context.Context) []Finding {
 
 	var places []string
 	for _, a := range slices.DeleteFunc(s.peerAddresses(ctx), IsOwn) {
-		if zone := zoneOf(active, a, cardTowards(a)); zone != "" {
+		if zone := zoneOf(active, a, interfaceTowards(a)); zone != "" {
 			places = append(places, "--zone="+zone+" for "+a.String())
 		}
 	}

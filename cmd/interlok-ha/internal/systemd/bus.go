@@ -43,7 +43,7 @@ type Bus struct {
 	watched map[dbus.ObjectPath]string // watched has the names of the units whose signals arrive.
 
 	// requests times each start and stop. It may be nil.
-	requests *requests
+	requests *requestTimer
 }
 
 // Connect connects to the system bus.
@@ -103,7 +103,7 @@ func (b *Bus) call(ctx context.Context, path dbus.ObjectPath, method string, arg
 }
 
 // callManager calls a method of systemd's Manager interface. It times the requests that start or stop a unit.
-func (b *Bus) manager(ctx context.Context, method string, args ...any) *dbus.Call {
+func (b *Bus) callManager(ctx context.Context, method string, args ...any) *dbus.Call {
 	if b.requests != nil && (method == "StartUnit" || method == "StopUnit") {
 		b.requests.begin()
 		defer b.requests.end()
@@ -138,7 +138,7 @@ var denials = []string{
 // denial. It changes nothing: systemd asks polkit first, and then rejects the request, because only a start can
 // isolate.
 func (b *Bus) checkPermission(ctx context.Context, unit string) error {
-	err := b.manager(ctx, "StopUnit", unit, "isolate").Err
+	err := b.callManager(ctx, "StopUnit", unit, "isolate").Err
 	if e, ok := errors.AsType[dbus.Error](err); ok && slices.Contains(denials, e.Name) {
 		return err
 	}
@@ -147,7 +147,7 @@ func (b *Bus) checkPermission(ctx context.Context, unit string) error {
 
 // Reload makes systemd read its unit files again.
 func (b *Bus) Reload(ctx context.Context) error {
-	if err := b.manager(ctx, "Reload").Err; err != nil {
+	if err := b.callManager(ctx, "Reload").Err; err != nil {
 		return fmt.Errorf("cannot reload systemd: %w", err)
 	}
 	return nil
@@ -219,7 +219,7 @@ func (b *Bus) states(ctx context.Context, members []Member) (map[string]state, e
 		JobPath dbus.ObjectPath
 	}
 
-	if err := b.manager(ctx, "ListUnitsByPatterns", []string{}, Names(members)).Store(&rows); err != nil {
+	if err := b.callManager(ctx, "ListUnitsByPatterns", []string{}, Names(members)).Store(&rows); err != nil {
 		return nil, fmt.Errorf("cannot get the state of the units from systemd: %w", err)
 	}
 
@@ -233,7 +233,7 @@ func (b *Bus) states(ctx context.Context, members []Member) (map[string]state, e
 // watch subscribes to the changes of the members.
 func (b *Bus) watch(ctx context.Context, members []Member) (err error) {
 	if len(b.watched) == 0 {
-		err = b.manager(ctx, "Subscribe").Err
+		err = b.callManager(ctx, "Subscribe").Err
 	}
 
 	for _, m := range members {
@@ -260,7 +260,7 @@ type jobProperty struct {
 
 // decodeChange returns the name and the new state of the watched unit that a signal is about. The name is empty for any
 // other signal.
-func (b *Bus) change(signal *dbus.Signal) (unit string, s state) {
+func (b *Bus) decodeChange(signal *dbus.Signal) (unit string, s state) {
 	var api string
 	var changed properties
 	var invalidated []string

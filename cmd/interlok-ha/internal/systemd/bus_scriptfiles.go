@@ -9,18 +9,18 @@ import (
 )
 
 // scriptFiles reads the files that the commands of units name.
-var scriptFiles = impatientReader{patience: 2 * time.Second, open: readRegular}
+var scriptFiles = timedReader{timeout: 2 * time.Second, open: readRegular}
 
 // timedReader reads files with a time limit. A script may merely mention a path on a file server that is down. All
 // machines would hang on that path, and none would start the service.
-type impatientReader struct {
-	patience time.Duration
-	open     func(file string) []byte
-	reading  sync.Map // reading has the files whose read has not returned yet.
+type timedReader struct {
+	timeout time.Duration
+	open    func(file string) []byte
+	reading sync.Map // reading has the files whose read has not returned yet.
 }
 
 // read returns the content of a file, or nil. It does not try a file again on which an earlier read still hangs.
-func (r *impatientReader) read(file string) []byte {
+func (r *timedReader) read(file string) []byte {
 	if _, hangs := r.reading.LoadOrStore(file, true); hangs {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (r *impatientReader) read(file string) []byte {
 	select {
 	case content := <-result:
 		return content
-	case <-time.After(r.patience):
+	case <-time.After(r.timeout):
 		return nil
 	}
 }

@@ -11,7 +11,7 @@ func TestFileThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var opened atomic.Int32
 		back := make(chan struct{})
-		r := impatientReader{patience: time.Second, open: func(string) []byte {
+		r := timedReader{timeout: time.Second, open: func(string) []byte {
 			opened.Add(1)
 			<-back
 			return []byte("text")

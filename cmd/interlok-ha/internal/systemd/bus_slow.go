@@ -15,7 +15,7 @@ import (
 const slowRequest = 5 * time.Second
 
 // requestTimer times the requests to start or stop a unit, which are sent one at a time.
-type requests struct {
+type requestTimer struct {
 	// mu guards the other fields.
 	mu sync.Mutex
 	// sent is when the pending request was sent. It is zero if there is none.
@@ -26,14 +26,14 @@ type requests struct {
 	advice []units.Advice
 }
 
-func (r *requests) begin() {
+func (r *requestTimer) begin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sent = time.Now()
 }
 
 // end records that systemd has answered the pending request, and keeps a warning if the answer was slow.
-func (r *requests) end() {
+func (r *requestTimer) end() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -51,7 +51,7 @@ func (r *requests) end() {
 	r.waited += took
 }
 
-func (r *requests) advise() []units.Advice {
+func (r *requestTimer) advise() []units.Advice {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.advice

@@ -54,7 +54,7 @@ func (b *Bus) deleteStamp(ctx context.Context, timer string) bool {
 	defer cancel()
 	unit := stampUnitOf(timer)
 	// The request fails if the setup is from 0.4.0 or earlier, which has not written the service.
-	if b.manager(ctx, "StartUnit", unit, "replace").Err != nil {
+	if b.callManager(ctx, "StartUnit", unit, "replace").Err != nil {
 		return false
 	}
 

@@ -29,7 +29,7 @@ func TestScheduleOwes(t *testing.T) {
 			schedule{due: []uint64{900, 1100}, next: 1200, maxDelay: 500, lastFired: 1002}, false,
 		},
 	} {
-		if got := tt.owes(term); got != tt.want {
+		if got := tt.willFireForDueBy(term); got != tt.want {
 			t.Errorf("%s: got %v", name, got)
 		}
 	}

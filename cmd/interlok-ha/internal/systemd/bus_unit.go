@@ -25,17 +25,17 @@ type Unit struct {
 	Triggers []string
 	After    []string
 
-	Slice      string
-	Conditions []string // paths that must exist for a start
-	Barriers   []string // paths that must not exist for a start
-	Optional   bool     // whether it has a condition besides that of `unit setup`
+	Slice             string
+	Conditions        []string // paths that must exist for a start
+	NegatedConditions []string // paths that must not exist for a start
+	Optional          bool     // whether it has a condition besides that of `unit setup`
 
 	// These fields describe a service. BeforeAndAfter has the commands of ExecStartPre= and ExecStartPost=.
-	Type, User, PAMName string
-	PIDFile             string
-	RemainAfterExit     bool
-	Start, Around       []Command // Start has those of ExecStart=.
-	HasStop             bool      // whether it has an ExecStop=
+	Type, User, PAMName   string
+	PIDFile               string
+	RemainAfterExit       bool
+	Start, BeforeAndAfter []Command // Start has those of ExecStart=.
+	HasStop               bool      // whether it has an ExecStop=
 
 	Accept bool // whether a socket has Accept=yes
 	Timer  Timer
@@ -97,7 +97,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		PIDFile:         get[string](p, "PIDFile"),
 		RemainAfterExit: get[bool](p, "RemainAfterExit"),
 		Start:           commands(p, "ExecStart"),
-		Around:          append(commands(p, "ExecStartPre"), commands(p, "ExecStartPost")...),
+		BeforeAndAfter:  append(commands(p, "ExecStartPre"), commands(p, "ExecStartPost")...),
 		HasStop:         len(get[[]execProperty](p, "ExecStop")) > 0,
 		Accept:          get[bool](p, "Accept"),
 	}
@@ -117,7 +117,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 			continue
 		}
 		if c.Negate {
-			u.Barriers = append(u.Barriers, c.Argument)
+			u.NegatedConditions = append(u.NegatedConditions, c.Argument)
 		} else {
 			u.Conditions = append(u.Conditions, c.Argument)
 		}
@@ -171,7 +171,7 @@ func (c *Command) readScripts() {
 	}
 
 	c.Script = read(strings.Join(c.Args, " "))
-	c.Nested = read(comment.ReplaceAllString(c.Script, ""))
+	c.Nested = read(shellComment.ReplaceAllString(c.Script, ""))
 }
 
 // readMount returns the definition of a mount from the files that its properties name.
@@ -236,7 +236,7 @@ func (u *Unit) outlastsKill() bool { return u.hasState() || u.isTrigger() }
 func (u *Unit) hasState() bool { return u.is(".mount") || (u.RemainAfterExit && !u.isGroup()) }
 
 // isPreparedFor reports whether the drop-in of `unit setup` for the given slice is in effect.
-func (u *Unit) prepared(slice string) bool {
+func (u *Unit) isPreparedFor(slice string) bool {
 	inSlice := u.Slice == slice || !u.is(".service", ".mount")
 	return inSlice && slices.Contains(u.Conditions, CgroupOf(slice).Gate)
 }

@@ -31,14 +31,14 @@ func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate)
 // catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
 type catchUp struct {
 	task
-	early   []string  // early has the names of the timers that may fire for an earlier due time.
-	pause   *pause    // pause is nil unless the units restart within a term.
-	since   time.Time // Due times up to since belong to other terms, or to the pause.
-	stopped bool      // stopped is true once the stop of the job was requested.
+	earlyTimers []string  // earlyTimers has the names of the timers that may fire for an earlier due time.
+	pause       *pause    // pause is nil unless the units restart within a term.
+	since       time.Time // Due times up to since belong to other terms, or to the pause.
+	stopped     bool      // stopped is true once the stop of the job was requested.
 }
 
-// skip makes systemd skip each start of a job.
-func (d *Driver) skip(job string) error {
+// skipJob makes systemd skip each start of a job.
+func (d *Driver) skipJob(job string) error {
 	if err := os.WriteFile(skipFile(CgroupOf(d.plan.Slice).Gate, job), nil, 0o644); err != nil {
 		return fmt.Errorf("cannot keep %s from running twice: %w", job, err)
 	}
@@ -49,7 +49,7 @@ func (d *Driver) skip(job string) error {
 func (d *Driver) skipTask(t task) error {
 	t.keepSkippable(d.plan.Slice)
 	for _, m := range t.units() {
-		if err := d.skip(m.Name); err != nil {
+		if err := d.skipJob(m.Name); err != nil {
 			return err
 		}
 	}
@@ -71,7 +71,7 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 			}
 		}
 
-		if (len(c.early) == 0 && c.pause == nil) || !c.keepSkippable(d.plan.Slice) {
+		if (len(c.earlyTimers) == 0 && c.pause == nil) || !c.keepSkippable(d.plan.Slice) {
 			continue
 		}
 		if err := d.skipTask(c.task); err != nil {
@@ -96,7 +96,7 @@ func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) err
 
 	hasStamp := timer.Timer.Persistent && !d.bus.deleteStamp(ctx, timer.Name)
 	if s.mayCatchUp(hasStamp) {
-		c.early = append(c.early, timer.Name)
+		c.earlyTimers = append(c.earlyTimers, timer.Name)
 	}
 	return nil
 }
@@ -104,13 +104,13 @@ func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) err
 // mayCatchUp reports whether a timer that is about to start may fire for an earlier due time.
 func (s schedule) mayCatchUp(hasStamp bool) bool {
 	remembers := hasStamp || !s.isNew
-	return len(s.due) > 0 && remembers && !s.atStart
+	return len(s.due) > 0 && remembers && !s.firesAtStart
 }
 
 // endCatchUps stops skipping the jobs whose timers can no longer fire for an earlier due time.
-func (d *Driver) admitJobs(ctx context.Context) {
+func (d *Driver) endCatchUps(ctx context.Context) {
 	d.catchUps = slices.DeleteFunc(d.catchUps, func(c *catchUp) bool {
-		if !d.isOver(ctx, c) {
+		if !d.isCatchUpOver(ctx, c) {
 			return false
 		}
 
@@ -127,8 +127,8 @@ func (d *Driver) admitJobs(ctx context.Context) {
 
 // isCatchUpOver reports whether no start of a skipped job is pending or still to come for an earlier due time. It stops
 // the job if that is necessary to get there.
-func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
-	schedules, err := d.bus.schedules(ctx, c.early)
+func (d *Driver) isCatchUpOver(ctx context.Context, c *catchUp) bool {
+	schedules, err := d.bus.schedules(ctx, c.earlyTimers)
 	if err != nil {
 		return false
 	}
@@ -139,7 +139,7 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 	}
 
 	if c.mustStopJob(schedules, states) {
-		c.stopped = d.bus.manager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil
+		c.stopped = d.bus.callManager(ctx, "StopUnit", c.job.Name, "ignore-dependencies").Err == nil
 		return false
 	}
 
@@ -153,8 +153,8 @@ func (d *Driver) isOver(ctx context.Context, c *catchUp) bool {
 }
 
 // willFireForEarlierDue reports whether one of the timers will still fire for a due time up to c.since.
-func (c *catchUp) owes(schedules map[string]schedule) bool {
-	return slices.ContainsFunc(c.early, func(timer string) bool { return schedules[timer].owes(c.since) })
+func (c *catchUp) willFireForEarlierDue(schedules map[string]schedule) bool {
+	return slices.ContainsFunc(c.earlyTimers, func(timer string) bool { return schedules[timer].willFireForDueBy(c.since) })
 }
 
 // mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. When it
@@ -163,18 +163,18 @@ func (c *catchUp) owes(schedules map[string]schedule) bool {
 func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]state) bool {
 	job := states[c.job.Name]
 	isAboutToStart := job.job == "start" || job.awaitsRestart()
-	return isAboutToStart || (c.owes(schedules) && !c.stopped)
+	return isAboutToStart || (c.willFireForEarlierDue(schedules) && !c.stopped)
 }
 
 // isSettled reports whether the job is at rest, and its timers are stopped or wait for a due time of this term.
 func (c *catchUp) isSettled(schedules map[string]schedule, states map[string]state) bool {
 	isBusy := func(unit string) bool { return !states[unit].isInactive() || states[unit].job != "" }
 	mayFire := func(timer string) bool { return !schedules[timer].settled && isBusy(timer) }
-	return !c.owes(schedules) && !isBusy(c.job.Name) && !slices.ContainsFunc(c.early, mayFire)
+	return !c.willFireForEarlierDue(schedules) && !isBusy(c.job.Name) && !slices.ContainsFunc(c.earlyTimers, mayFire)
 }
 
 // isSkipped reports whether systemd skips a job for now, because its timer may fire for an earlier due time.
-func (d *Driver) isCatchUp(job string) bool {
+func (d *Driver) isSkipped(job string) bool {
 	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return c.job.Name == job })
 }
 

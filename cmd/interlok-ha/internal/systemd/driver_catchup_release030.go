@@ -29,7 +29,7 @@ func Refusal(gate, client string) []byte {
 
 // isSkippable reports whether the unit has the condition by which a file makes systemd skip its start.
 func (u *Unit) isSkippable(slice string) bool {
-	return slices.Contains(u.Barriers, skipFile(CgroupOf(slice).Gate, u.Name))
+	return slices.Contains(u.NegatedConditions, skipFile(CgroupOf(slice).Gate, u.Name))
 }
 
 // keepSkippable drops the helper units that cannot be skipped, because their failure would end the term. It reports
@@ -42,7 +42,7 @@ func (t *task) keepSkippable(slice string) bool {
 // forgetRefusal clears the failure that a Refusal may have left.
 func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 	if !job.isSkippable(d.plan.Slice) {
-		_ = d.bus.manager(ctx, "ResetFailedUnit", job.Name) // fails for a unit that systemd has unloaded
+		_ = d.bus.callManager(ctx, "ResetFailedUnit", job.Name) // fails for a unit that systemd has unloaded
 	}
 }
 
@@ -50,7 +50,7 @@ func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 func (p *Plan) Outdated() (jobs []Member) {
 	for _, t := range p.tasks {
 		lacks := slices.ContainsFunc(t.units(), func(m Member) bool { return !m.isSkippable(p.Slice) })
-		if lacks && t.job.prepared(p.Slice) {
+		if lacks && t.job.isPreparedFor(p.Slice) {
 			jobs = append(jobs, t.job)
 		}
 	}

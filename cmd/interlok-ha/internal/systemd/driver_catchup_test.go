@@ -13,7 +13,7 @@ func TestMayCatchUp(t *testing.T) {
 		{schedule{due: daily}, false, true},
 		{schedule{due: daily, isNew: true}, false, false},
 		{schedule{due: daily, isNew: true}, true, true},
-		{schedule{due: daily, atStart: true}, true, false},
+		{schedule{due: daily, firesAtStart: true}, true, false},
 		{schedule{}, true, false},
 	} {
 		if got := tt.timer.mayCatchUp(tt.hasStamp); got != tt.want {
@@ -42,7 +42,7 @@ func TestEndOfCatchUp(t *testing.T) {
 		{schedule{}, "timer:inactive/dead/start", false, "wait"},
 		{schedule{}, "timer:failed/failed/", false, "admit"},
 	} {
-		c := catchUp{early: names("timer"), since: timeOf(began), stopped: tt.wasStopped}
+		c := catchUp{earlyTimers: names("timer"), since: timeOf(began), stopped: tt.wasStopped}
 		c.job = Member{Unit: &Unit{Name: "job"}}
 		schedules, states, got := map[string]schedule{"timer": tt.timer}, parseStates(tt.states), "wait"
 		if c.mustStopJob(schedules, states) {

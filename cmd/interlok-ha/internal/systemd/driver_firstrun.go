@@ -23,7 +23,7 @@ func (p *planner) examineFirstRun(t task) {
 	}
 	for _, timer := range t.timers {
 		if timer.Timer.SinceJob {
-			p.limit("add OnActiveSec= to the timer", "%s has only OnUnitActiveSec= or OnUnitInactiveSec=, so on a new "+
+			p.noteLimit("add OnActiveSec= to the timer", "%s has only OnUnitActiveSec= or OnUnitInactiveSec=, so on a new "+
 				"master it does not fire until somebody starts %s", timer.Name, t.job.Name)
 		}
 	}
@@ -48,8 +48,8 @@ func (d *Driver) startFirstRuns(ctx context.Context, states map[string]state, tr
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
 		awaitsBootRun := t.stalledTimer(states) != "" && t.startsAtBoot()
-		if awaitsBootRun && !d.isCatchUp(job) && !slices.Contains(tried, job) {
-			_ = d.bus.manager(ctx, "StartUnit", job, "replace") // after an error, reviewJobs reports the timer
+		if awaitsBootRun && !d.isSkipped(job) && !slices.Contains(tried, job) {
+			_ = d.bus.callManager(ctx, "StartUnit", job, "replace") // after an error, reviewJobs reports the timer
 			tried = append(tried, job)
 		}
 	}

@@ -35,7 +35,7 @@ func (d *Driver) noteGaps() {
 
 // noteRun records the run of a timer's job when it has ended by itself. s is the state that follows c.last.
 func (d *Driver) noteRun(unit string, c *unitHistory, s state) {
-	if d.runs == nil || d.term.gaps[unit] == nil || d.isCatchUp(unit) {
+	if d.runs == nil || d.term.gaps[unit] == nil || d.isSkipped(unit) {
 		return
 	}
 

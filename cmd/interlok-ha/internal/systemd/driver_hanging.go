@@ -19,14 +19,14 @@ func (s state) stopsByItself() bool {
 // timeStop records the state of the unit, and returns for how long it has been stopping without a request.
 func (c *unitHistory) timeStop(s state, now time.Time) time.Duration {
 	if !s.stopsByItself() {
-		c.stopping = time.Time{}
+		c.stoppingSince = time.Time{}
 		return 0
 	}
 
-	if c.stopping.IsZero() {
-		c.stopping = now
+	if c.stoppingSince.IsZero() {
+		c.stoppingSince = now
 	}
-	return now.Sub(c.stopping)
+	return now.Sub(c.stoppingSince)
 }
 
 // overdueStops returns the services that have crashed, and have been stopping for longer than a planned stop may take.

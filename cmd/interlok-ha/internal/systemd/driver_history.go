@@ -14,10 +14,10 @@ type unitHistory struct {
 	ran     bool // ran is true if the unit has been active with processes since it was last inactive.
 	stopped bool // stopped is true if a request ended the unit last, such as that of `systemctl stop`.
 
-	since  time.Time // since is when the unit was first seen with processes after its start.
-	daemon bool      // daemon is true once these processes have lived for daemonAge.
+	processesSince time.Time // processesSince is when the unit was first seen with processes after its start.
+	hasDaemon      bool      // hasDaemon is true once these processes have lived for daemonAge.
 
-	stopping time.Time // stopping is when the unit began to stop without a request, or zero.
+	stoppingSince time.Time // stoppingSince is when the unit began to stop without a request, or zero.
 
 	// began is when the unit last became busy after being inactive. It is zero once [Driver.noteRun] has reported that
 	// run.
@@ -35,10 +35,10 @@ func outlivesDaemon(m Member, s state) bool { return m.RemainAfterExit && s.acti
 
 // sawProcesses records that a unit with RemainAfterExit= has processes, and whether they count as a daemon yet.
 func (c *unitHistory) sawProcesses(now time.Time) {
-	if c.since.IsZero() {
-		c.since = now
+	if c.processesSince.IsZero() {
+		c.processesSince = now
 	}
-	c.daemon = now.Sub(c.since) >= daemonAge
+	c.hasDaemon = now.Sub(c.processesSince) >= daemonAge
 }
 
 // observe records the next state of the unit. It reports whether the unit has failed and will be started again.
@@ -54,8 +54,8 @@ func (c *unitHistory) observe(s state) (crashed bool) {
 	case s.sub == "start":
 		c.started = true
 		c.stopped = false
-		c.since = time.Time{}
-		c.daemon = false
+		c.processesSince = time.Time{}
+		c.hasDaemon = false
 	case c.up && (s.active == "deactivating" || s.isInactive()):
 		c.stopped = c.stopped || s.job != "" || c.last.job != ""
 	}
@@ -65,7 +65,7 @@ func (c *unitHistory) observe(s state) (crashed bool) {
 		c.ran = false
 	}
 	if s.active != "deactivating" {
-		c.stopping = time.Time{}
+		c.stoppingSince = time.Time{}
 	}
 
 	c.last = s
@@ -78,9 +78,9 @@ func (s state) awaitsRestart() bool { return strings.HasPrefix(s.sub, "auto-rest
 type phase int
 
 const (
-	skipped  phase = iota // it was not started, and did not have to be
-	finished              // it has done a job, or waits for its trigger
-	holding               // it is active without a process
+	skipped              phase = iota // it was not started, and did not have to be
+	finished                          // it has done a job, or waits for its trigger
+	activeWithoutProcess              // it is active without a process
 	working
 	starting
 	interrupted // it is on its way down, or waits for its restart
@@ -110,7 +110,7 @@ func phaseOf(m Member, s state, c unitHistory) (p phase, why string) {
 	case s.sub == "exited" && m.Type == "forking" && c.ran:
 		return failed, "has lost its processes"
 	case !s.isInactive() && (s.sub == "exited" || m.is(".mount", ".target")):
-		return holding, ""
+		return activeWithoutProcess, ""
 	case !s.isInactive():
 		return working, ""
 	case !c.started && (m.Listed || m.is(".mount")):

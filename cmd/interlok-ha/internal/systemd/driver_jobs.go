@@ -33,14 +33,14 @@ func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
 // noteJobs passes the unfinished jobs to the observer, and reports whether one still runs.
 func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running bool) {
 	var jobs []string
-	members := d.stoppable()
+	members := d.stoppableMembers()
 	for _, m := range members {
-		if !isTimerJob(m, members) || d.isCatchUp(m.Name) {
+		if !isTimerJob(m, members) || d.isSkipped(m.Name) {
 			continue
 		}
 
 		runs := states[m.Name].runsJob()
-		if runs || (slices.Contains(d.jobs, m.Name) && d.cutsOff(ctx)) {
+		if runs || (slices.Contains(d.jobs, m.Name) && d.isCuttingOffJobs(ctx)) {
 			jobs = append(jobs, m.Name)
 		}
 		running = running || runs
@@ -55,7 +55,7 @@ func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running
 
 // isCuttingOffJobs reports whether the units are being ended by force: by a shutdown, or by the keeper, the process
 // that kills them. The keeper removes the gate socket before its kill.
-func (d *Driver) cutsOff(ctx context.Context) bool {
+func (d *Driver) isCuttingOffJobs(ctx context.Context) bool {
 	return !gateIsOpen(d.plan.Slice) ||
 		managerProperty[string](context.WithoutCancel(ctx), d.bus, "SystemState") == "stopping"
 }
@@ -64,10 +64,10 @@ func (d *Driver) cutsOff(ctx context.Context) bool {
 func (d *Driver) FinishJobs(ctx context.Context) {
 	d.pauseTimers(ctx)
 
-	members := d.stoppable()
+	members := d.stoppableMembers()
 	for _, m := range members { // some timers cannot be stopped yet
 		if isTimerJob(m, members) && !slices.Contains(d.jobs, m.Name) {
-			_ = d.skip(m.Name) // after an error, a job that starts now is reported as cut off
+			_ = d.skipJob(m.Name) // after an error, a job that starts now is reported as cut off
 		}
 	}
 
@@ -81,7 +81,7 @@ func (d *Driver) FinishJobs(ctx context.Context) {
 		}
 	}
 
-	for ; ctx.Err() == nil; d.await(ctx) {
+	for ; ctx.Err() == nil; d.awaitEvent(ctx) {
 		if states, err := d.readStates(ctx); err != nil || !d.noteJobs(ctx, states) {
 			return
 		}

@@ -58,7 +58,7 @@ func (s *suspects) update(unit state, jobs map[string]state) {
 func (s state) isUnderWay() bool { return s.triesJob() || (s.isInactive() && s.job != "") }
 
 // runningJob returns the name of a job that may have ended the unit and still runs, or "".
-func (s *suspects) running(members []Member, states map[string]state) string {
+func (s *suspects) runningJob(members []Member, states map[string]state) string {
 	roles := rolesOf(members)
 	for _, m := range members {
 		runs := roles[m.Name] == roleJob && m.is(".service") && states[m.Name].triesJob()
@@ -71,7 +71,7 @@ func (s *suspects) running(members []Member, states map[string]state) string {
 
 // stoppedOnPurpose reports whether jobs were under way when the unit ended, and none has failed. A job that has failed
 // was probably going to start the unit again.
-func (s *suspects) meantToStop() bool {
+func (s *suspects) stoppedOnPurpose() bool {
 	for _, run := range s.runs {
 		if run.active == "failed" || run.awaitsRestart() {
 			return false

@@ -29,7 +29,7 @@ func (d *Driver) Stop(ctx context.Context, scope units.Scope) error {
 		return d.checkMachine(ctx)
 	}
 
-	if mayBeMounted(d.watched(), states) || d.checkDisks(ctx, scope) != nil {
+	if mayBeMounted(d.watchedMembers(), states) || d.checkDisks(ctx, scope) != nil {
 		return mountedError{err}
 	}
 	return err
@@ -41,7 +41,7 @@ func (d *Driver) checkMachine(ctx context.Context) error {
 
 	err := d.checkStartable()
 	// The units are not read again before the stop, because a script may lie on a mount that hangs.
-	if time.Since(d.readAt) >= planAge {
+	if time.Since(d.readAt) >= maxPlanAge {
 		err = d.reread(ctx)
 	}
 
@@ -82,7 +82,7 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 		scope = units.Processes
 	}
 
-	members := slices.DeleteFunc(d.stoppable(), func(m Member) bool {
+	members := slices.DeleteFunc(d.stoppableMembers(), func(m Member) bool {
 		return slices.Contains(d.hanging, m.Name) || d.isPaused(m)
 	})
 	states, err := d.stopMembers(ctx, members, scope)
@@ -108,7 +108,7 @@ func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.
 			failure = cmp.Or(failure, d.queueStop(ctx, m))
 		}
 
-		now, err := d.stopped(ctx, batch)
+		now, err := d.awaitStops(ctx, batch)
 		failure = cmp.Or(failure, err)
 		if now != nil {
 			states = now
@@ -125,14 +125,14 @@ func (d *Driver) queueStop(ctx context.Context, m Member) error {
 	if m.is(".mount") && d.bus.isShuttingDown(ctx) {
 		mode = "ignore-dependencies"
 	}
-	if err := d.bus.manager(ctx, "StopUnit", m.Name, mode).Err; err != nil {
+	if err := d.bus.callManager(ctx, "StopUnit", m.Name, mode).Err; err != nil {
 		return fmt.Errorf("cannot stop %s: %w", m.Name, err)
 	}
 	return nil
 }
 
 // awaitRequests waits until no start or stop of a member is pending. It returns their last known states, or nil.
-func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state, error) {
+func (d *Driver) awaitRequests(ctx context.Context, members []Member) (map[string]state, error) {
 	for {
 		states, err := d.readStates(ctx)
 		i := slices.IndexFunc(members, func(m Member) bool { return states[m.Name].job != "" })
@@ -140,7 +140,7 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 			return states, err
 		}
 
-		d.await(ctx)
+		d.awaitEvent(ctx)
 		if ctx.Err() != nil {
 			return states, fmt.Errorf("%s takes too long to %s", members[i].Name, states[members[i].Name].job)
 		}
@@ -148,8 +148,8 @@ func (d *Driver) settle(ctx context.Context, members []Member) (map[string]state
 }
 
 // awaitStops waits for the requested stops of the members, and returns an error if one is still active.
-func (d *Driver) stopped(ctx context.Context, members []Member) (map[string]state, error) {
-	states, err := d.settle(ctx, members)
+func (d *Driver) awaitStops(ctx context.Context, members []Member) (map[string]state, error) {
+	states, err := d.awaitRequests(ctx, members)
 	return states, cmp.Or(err, checkStopped(members, states))
 }
 

@@ -36,7 +36,7 @@ func (q *stopSequence) next(states map[string]state) []Member {
 			q.needed = append(q.needed, m.After...)
 			continue
 		}
-		if !isDue(m, states[m.Name], q.scope) {
+		if !needsStop(m, states[m.Name], q.scope) {
 			continue
 		}
 
@@ -98,7 +98,7 @@ func stopOrder(members []Member) []Member {
 }
 
 // needsStop reports whether a member in the state s has to be stopped.
-func isDue(m Member, s state, scope units.Scope) bool {
+func needsStop(m Member, s state, scope units.Scope) bool {
 	switch {
 	case scope == units.Leftovers:
 		return !s.isInactive()

@@ -21,12 +21,12 @@ const searchInterval = 5 * time.Second
 
 // process is an entry of the process table.
 type process struct {
-	pid, parent int
-	name        string
-	born        string // born is the start time, which distinguishes this process from a later one with the same id.
-	cgroup      string
-	call        string // call is the command by which the process requests containers from a daemon, or "".
-	byHand      bool   // byHand is true if only a PID file shows that the process belongs to a unit.
+	pid, parent   int
+	name          string
+	startTime     string // startTime is the start time, which distinguishes this process from a later one with the same id.
+	cgroup        string
+	containerCall string // containerCall is the command by which the process requests containers from a daemon, or "".
+	byHand        bool   // stoppedByHand is true if only a PID file shows that the process belongs to a unit.
 }
 
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.
@@ -45,7 +45,7 @@ func readProcess(pid int) (p process) {
 		return p
 	}
 
-	p = process{pid: pid, name: string(stat[open+1 : end]), born: fields[19], cgroup: strings.TrimSpace(cgroup)}
+	p = process{pid: pid, name: string(stat[open+1 : end]), startTime: fields[19], cgroup: strings.TrimSpace(cgroup)}
 	p.parent, _ = strconv.Atoi(fields[1])
 	return p
 }
@@ -69,7 +69,7 @@ func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {
 			p := readProcess(pid)
 			if strings.HasPrefix(p.cgroup, "/"+plan.Slice+"/") {
-				p.call = containerCall(p)
+				p.containerCall = containerCall(p)
 			}
 			table[pid] = p
 		}
@@ -82,7 +82,7 @@ func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 		}
 	}
 
-	s.add(table, main, plan.Slice)
+	s.recordAll(table, main, plan.Slice)
 	s.searchPIDFiles(plan)
 }
 
@@ -100,7 +100,7 @@ func containerCall(p process) string {
 // because another machine may have written one elsewhere.
 func (s *strays) searchPIDFiles(plan *Plan) {
 	for _, m := range plan.Members {
-		if !strings.HasPrefix(m.PIDFile, "/run/") || !m.prepared(plan.Slice) {
+		if !strings.HasPrefix(m.PIDFile, "/run/") || !m.isPreparedFor(plan.Slice) {
 			continue
 		}
 		if p := writerOf(m.PIDFile); p.isOutside(plan.Slice) {
@@ -120,7 +120,7 @@ func writerOf(file string) process {
 	}
 
 	p := readProcess(pid)
-	ticks, _ := strconv.ParseInt(p.born, 10, 64)
+	ticks, _ := strconv.ParseInt(p.startTime, 10, 64)
 	const tick = 10 * time.Millisecond // USER_HZ is 100
 	if age := boottime.Now() - time.Duration(ticks)*tick; age+time.Second < time.Since(info.ModTime()) {
 		return process{}
@@ -146,14 +146,14 @@ func (s *strays) record(unit string, p process) {
 
 // recordAll records the processes in a table that have left the slice, or request containers. main has the unit of each
 // main process.
-func (s *strays) add(table map[int]process, main map[int]string, slice string) {
+func (s *strays) recordAll(table map[int]process, main map[int]string, slice string) {
 	for pid, p := range table {
 		unit := main[pid]
 		if below, inside := strings.CutPrefix(table[p.parent].cgroup, "/"+slice+"/"); inside {
 			unit, _, _ = strings.Cut(below, "/")
 		}
 
-		if p.call != "" {
+		if p.containerCall != "" {
 			unit, _, _ = strings.Cut(strings.TrimPrefix(p.cgroup, "/"+slice+"/"), "/")
 			s.record(unit, p)
 		} else if unit != "" && p.isOutside(slice) {
@@ -164,7 +164,7 @@ func (s *strays) add(table map[int]process, main map[int]string, slice string) {
 
 // problems returns a sentence for each escaped process that still lives, also after the term.
 func (s *strays) problems() (list []string) {
-	maps.DeleteFunc(s.found, func(_ string, p process) bool { return readProcess(p.pid).born != p.born })
+	maps.DeleteFunc(s.found, func(_ string, p process) bool { return readProcess(p.pid).startTime != p.startTime })
 	for _, unit := range slices.Sorted(maps.Keys(s.found)) {
 		list = append(list, s.found[unit].problem(unit))
 	}
@@ -175,9 +175,9 @@ func (s *strays) problems() (list []string) {
 func (p process) problem(unit string) string {
 	remedy := "start it without a login session and without a daemon"
 	switch {
-	case p.call != "":
+	case p.containerCall != "":
 		return fmt.Sprintf("%s calls `%s`, whose containers lie outside its cgroup, so they can run on two "+
-			"machines; %s", unit, p.call, useCgroup)
+			"machines; %s", unit, p.containerCall, useCgroup)
 	case strings.HasSuffix(p.cgroup, "/"+unit): // it was started while the unit was not prepared
 		remedy = "as root: systemctl restart " + Quote([]string{unit})
 	case p.byHand:

@@ -12,8 +12,8 @@ import (
 
 func TestContainerClientIsAStray(t *testing.T) {
 	var s strays
-	s.add(map[int]process{
-		2: {pid: 2, parent: 1, cgroup: "/interlok_ha.slice/a.service", call: "docker run"},
+	s.recordAll(map[int]process{
+		2: {pid: 2, parent: 1, cgroup: "/interlok_ha.slice/a.service", containerCall: "docker run"},
 	}, nil, "interlok_ha.slice")
 	if got := s.found["a.service"].problem("a.service"); !strings.Contains(got, "calls `docker run`") {
 		t.Errorf("the problem is %q", got)

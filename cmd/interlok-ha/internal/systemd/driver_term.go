@@ -53,7 +53,7 @@ type pause struct {
 // noteStopped records that a timer has not stayed active, as when it is PartOf= a unit that has stopped. It starts anew
 // at the given time, and may then fire for a due time that it has had already.
 func (p *pause) noteStopped(timer string, until time.Time) {
-	p.missed = p.missed || p.schedules[timer].owes(until)
+	p.missed = p.missed || p.schedules[timer].willFireForDueBy(until)
 	delete(p.schedules, timer)
 }
 
@@ -86,7 +86,7 @@ func (d *Driver) pauseTimers(ctx context.Context) {
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
 		// The timers of a job that is still skipped may fire for another term.
-		if !d.term.mayPause(job) || d.isCatchUp(job) || !t.keepSkippable(d.plan.Slice) {
+		if !d.term.mayPause(job) || d.isSkipped(job) || !t.keepSkippable(d.plan.Slice) {
 			continue
 		}
 		if schedules, err := d.bus.schedules(ctx, Names(t.timers)); err == nil {
@@ -131,7 +131,7 @@ func (d *Driver) endPause(ctx context.Context, t task) error {
 	// The run is read after the schedules, so that it shows if a timer has started the job meanwhile.
 	run, err := d.bus.lastRun(ctx, t.job.Name)
 	if err == nil && p.owesRun(schedules, run) {
-		err = d.bus.manager(ctx, "StartUnit", t.job.Name, "replace").Err
+		err = d.bus.callManager(ctx, "StartUnit", t.job.Name, "replace").Err
 	}
 
 	if err == nil {

@@ -73,7 +73,7 @@ func TestLostParts(t *testing.T) {
 	}
 	for root, want := range map[string]bool{"all.service": false, "b.service": true} {
 		dropIn := "#" + setupMark + root + "\nConditionPathExists=" + CgroupOf(slice).Gate + "\n"
-		if got := d.plan.forgets("b.service", []byte(dropIn)); got != want {
+		if got := d.plan.isLeftOutOfSettings("b.service", []byte(dropIn)); got != want {
 			t.Errorf("b.service was prepared by %s, and counts as forgotten: %v", root, got)
 		}
 	}

@@ -52,15 +52,15 @@ func (d *Driver) readUnlisted(ctx context.Context) error {
 	return nil
 }
 
-// watched returns the units whose states the driver reads.
-func (d *Driver) watched() []Member { return slices.Concat(d.plan.Members, d.unlisted) }
+// watchedMembers returns the units whose states the driver reads.
+func (d *Driver) watchedMembers() []Member { return slices.Concat(d.plan.Members, d.unlisted) }
 
-// stoppable returns the units that must not be active outside a term, in the order of their start.
-func (d *Driver) stoppable() []Member {
+// stoppableMembers returns the units that must not be active outside a term, in the order of their start.
+func (d *Driver) stoppableMembers() []Member {
 	if len(d.unlisted) == 0 {
-		return d.managed()
+		return d.managedMembers()
 	}
-	p := planner{Plan: Plan{Members: append(d.managed(), d.unlisted...)}}
+	p := planner{Plan: Plan{Members: append(d.managedMembers(), d.unlisted...)}}
 	p.sort()
 	return p.Members
 }
@@ -81,7 +81,7 @@ func (b *Bus) Adopt(ctx context.Context, slice string, members []Member) (names 
 			continue
 		}
 
-		if err := b.manager(ctx, "TryRestartUnit", m.Name, "replace").Err; err != nil {
+		if err := b.callManager(ctx, "TryRestartUnit", m.Name, "replace").Err; err != nil {
 			return names, fmt.Errorf("cannot restart %s: %w", m.Name, err)
 		}
 		names = append(names, m.Name)
@@ -102,10 +102,10 @@ func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
 // files of `unit setup` that instance may no longer stop them, and could only kill them. Release returns their names.
 // It stops nothing while the job of a timer among them runs.
 func Release(ctx context.Context, roots []string) (names []string, err error) {
-	if err := forRunning(ctx, roots, func(d *Driver, own []Member) error { return d.checkIdle(ctx, own) }); err != nil {
+	if err := forEachRunning(ctx, roots, func(d *Driver, own []Member) error { return d.checkIdle(ctx, own) }); err != nil {
 		return nil, err
 	}
-	err = forRunning(ctx, roots, func(d *Driver, own []Member) error {
+	err = forEachRunning(ctx, roots, func(d *Driver, own []Member) error {
 		names = append(names, Names(own)...)
 		_, err := d.stopMembers(ctx, own, units.All)
 		return err
@@ -113,8 +113,8 @@ func Release(ctx context.Context, roots []string) (names []string, err error) {
 	return names, err
 }
 
-// forRunning calls do with the units that were prepared under each of the names, if their instance runs them now.
-func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) error) (failures error) {
+// forEachRunning calls do with the units that were prepared under each of the names, if their instance runs them now.
+func forEachRunning(ctx context.Context, roots []string, do func(*Driver, []Member) error) (failures error) {
 	for _, root := range slices.Backward(roots) {
 		d, err := Open(ctx, []string{root}, nil, nil)
 		if err != nil { // the files of a unit that is gone must be removable
@@ -122,7 +122,7 @@ func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) 
 		}
 
 		if gateIsOpen(d.plan.Slice) && len(Existing([]string{root})) > 0 {
-			own := slices.DeleteFunc(d.managed(), func(m Member) bool { return PreparedAs(m.Name) != root })
+			own := slices.DeleteFunc(d.managedMembers(), func(m Member) bool { return PreparedAs(m.Name) != root })
 			failures = errors.Join(failures, do(d, own))
 		}
 		d.Close()
@@ -132,7 +132,7 @@ func forRunning(ctx context.Context, roots []string, do func(*Driver, []Member) 
 
 // planWithoutRemoved plans the listed units without those that `unit remove` has removed since the instance started,
 // and returns the names of these too. It leaves none out if no service would remain.
-func (d *Driver) planRest(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
+func (d *Driver) planWithoutRemoved(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
 	var rest []string
 	for _, name := range d.listed {
 		if d.plan != nil && d.mayLeaveOut(name, files) {

@@ -16,8 +16,8 @@ type verdict struct {
 	why   string
 	over  bool  // whether nothing will work again by itself
 	err   error // nil if the units are not over, or have ended well
-	// byHand is the name of a unit whose stop has ended the service, if no job of the cluster can have requested it.
-	byHand string
+	// stoppedByHand is the name of a unit whose stop has ended the service, if no job of the cluster can have requested it.
+	stoppedByHand string
 }
 
 func failedVerdict(why string) verdict {
@@ -30,11 +30,11 @@ type unitVerdict struct {
 	started bool   // started is true if the unit has started, and does more than group others.
 	why     string // why says why the unit does not work.
 	// missingText reports a daemon that is missing without a failure, which is no reason to end the others.
-	gone   string
-	idle   string // skippedText reports a daemon that was skipped, which matters if nothing else works.
-	job    string // job is the name of a running job that may have ended the unit.
-	paused bool   // paused is true if a job has stopped the unit on purpose.
-	byHand string // byHand is the name of the unit if it was stopped while no job ran.
+	missingText string
+	skippedText string // skippedText reports a daemon that was skipped, which matters if nothing else works.
+	job         string // job is the name of a running job that may have ended the unit.
+	paused      bool   // paused is true if a job has stopped the unit on purpose.
+	byHand      string // stoppedByHand is the name of the unit if it was stopped while no job ran.
 }
 
 // snapshot has the units of the service, with their roles and states at one moment.
@@ -46,9 +46,9 @@ type snapshot struct {
 	hasProcesses func(unit string) bool
 }
 
-// judge derives the state of the service from that of its members. hasProcesses is called for units that are
+// judgeService derives the state of the service from that of its members. hasProcesses is called for units that are
 // active without a main process.
-func judge(
+func judgeService(
 	members []Member, states map[string]state, histories map[string]*unitHistory, hasProcesses func(string) bool,
 ) verdict {
 	now := snapshot{
@@ -69,7 +69,7 @@ func judge(
 		seen[u.phase] = true
 		sum.add(u)
 	}
-	return combine(sum, seen)
+	return combineVerdicts(sum, seen)
 }
 
 // add includes the verdict of the next unit, except for its phase.
@@ -77,8 +77,8 @@ func (u *unitVerdict) add(next unitVerdict) {
 	u.why = cmp.Or(u.why, next.why)
 	u.job = cmp.Or(u.job, next.job)
 	u.byHand = cmp.Or(u.byHand, next.byHand)
-	u.gone = cmp.Or(next.gone, u.gone)
-	u.idle = cmp.Or(next.idle, u.idle)
+	u.missingText = cmp.Or(next.missingText, u.missingText)
+	u.skippedText = cmp.Or(next.skippedText, u.skippedText)
 	u.started = u.started || next.started
 	u.paused = u.paused || next.paused
 }
@@ -88,7 +88,7 @@ func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	p, why := phaseOf(m, s.states[m.Name], c)
 	if s.roles[m.Name] == roleTrigger && p.hasEnded() {
 		gone := m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
-		return unitVerdict{phase: irrelevant, gone: gone}
+		return unitVerdict{phase: irrelevant, missingText: gone}
 	}
 
 	u := unitVerdict{phase: s.phaseInService(m, p)}
@@ -97,14 +97,14 @@ func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	}
 
 	u.started = u.phase != skipped && !m.isGroup()
-	u.gone, u.idle = s.missingDaemon(m, u.phase, c)
+	u.missingText, u.skippedText = s.missingDaemon(m, u.phase, c)
 	if u.phase == p && why != "" {
 		u.why = m.Name + " " + why
 	}
 
 	if u.phase.hasEnded() {
-		u.job = c.suspects.running(s.members, s.states)
-		u.paused = p == stopped && c.suspects.meantToStop()
+		u.job = c.suspects.runningJob(s.members, s.states)
+		u.paused = p == stopped && c.suspects.stoppedOnPurpose()
 	}
 	if u.phase == stopped && len(c.suspects.runs) == 0 {
 		u.byHand = m.Name
@@ -120,9 +120,9 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 		return irrelevant
 	case onDemand && s.states[m.Name].isInactive():
 		return finished
-	case onDemand, p == holding && m.is(".service") && s.hasProcesses(m.Name):
+	case onDemand, p == activeWithoutProcess && m.is(".service") && s.hasProcesses(m.Name):
 		return working
-	case p == holding && m.is(".mount") && s.hasServices: // A mount alone is not the service.
+	case p == activeWithoutProcess && m.is(".mount") && s.hasServices: // A mount alone is not the service.
 		return irrelevant
 	}
 	return p
@@ -133,13 +133,13 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle string) {
 	quoted := Quote([]string{m.Name})
 	switch {
-	case p == holding && c.daemon && m.Type == "oneshot":
+	case p == activeWithoutProcess && c.hasDaemon && m.Type == "oneshot":
 		gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a " +
 			"failure; if they were a job, let its command wait for them"
-	case p == holding && c.daemon:
+	case p == activeWithoutProcess && c.hasDaemon:
 		gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
 			"Type=oneshot if it is a job"
-	case p == holding && m.Type == "forking": // An init script often reports success whatever happens.
+	case p == activeWithoutProcess && m.Type == "forking": // An init script often reports success whatever happens.
 		gone = m.Name + " is active without a process: see journalctl -u " + quoted +
 			" and restart it, or give it Type=oneshot if it has no daemon"
 	case p == skipped && mustStart(m, s.members, s.states):
@@ -154,10 +154,10 @@ func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle st
 	return gone, idle
 }
 
-// combine returns the verdict for units of which none has failed. seen has their phases, and sum has the rest of their
+// combineVerdicts returns the verdict for units of which none has failed. seen has their phases, and sum has the rest of their
 // verdicts.
-func combine(sum unitVerdict, seen map[phase]bool) verdict {
-	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.gone)}
+func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
+	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.missingText)}
 	if sum.why != "" {
 		v.state = units.Down
 	}
@@ -175,10 +175,10 @@ func combine(sum unitVerdict, seen map[phase]bool) verdict {
 			"it again, the term ends with the job"
 	case !sum.started && seen[skipped]:
 		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")
-	case seen[exited], seen[stopped], !seen[holding]:
-		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true, byHand: sum.byHand}
+	case seen[exited], seen[stopped], !seen[activeWithoutProcess]:
+		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true, stoppedByHand: sum.byHand}
 	default:
-		v.why = cmp.Or(v.why, sum.idle)
+		v.why = cmp.Or(v.why, sum.skippedText)
 	}
 	return v
 }

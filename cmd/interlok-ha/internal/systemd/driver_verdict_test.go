@@ -119,12 +119,12 @@ func TestJudge(t *testing.T) {
 			}
 			noteStopsByJobs(members, histories)
 		}
-		v := judge(members, states, histories, func(string) bool { return false })
+		v := judgeService(members, states, histories, func(string) bool { return false })
 		got := string(v.state)
 		switch {
 		case v.err != nil:
 			got = "failed"
-		case v.over && v.byHand != "":
+		case v.over && v.stoppedByHand != "":
 			got = "by hand"
 		case v.over:
 			got = "ended"
@@ -147,7 +147,7 @@ func TestDaemonOfOneshot(t *testing.T) {
 		c, now := &unitHistory{}, time.Now()
 		c.sawProcesses(now)
 		c.sawProcesses(now.Add(lived))
-		v := judge([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
+		v := judgeService([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
 		if v.over || (v.why != "") != isProblem {
 			t.Errorf("after %v: %+v", lived, v)
 		}
@@ -163,7 +163,7 @@ func TestDaemonThatRemains(t *testing.T) {
 		c.sawProcesses(now.Add(time.Minute))
 	}
 	states := map[string]state{m.Name: {active: "active", sub: "exited"}}
-	v := judge([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
+	v := judgeService([]Member{m}, states, map[string]*unitHistory{m.Name: c}, func(string) bool { return false })
 	if v.over || !strings.Contains(v.why, "remove RemainAfterExit=") {
 		t.Errorf("the verdict is %+v", v)
 	}

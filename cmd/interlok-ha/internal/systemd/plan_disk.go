@@ -29,7 +29,7 @@ func (p *Plan) disks() []Member {
 // the first master from mounting it too.
 func (b *Bus) MountedDisks(ctx context.Context, p *Plan) (list []Finding) {
 	for _, m := range p.disks() {
-		if m.prepared(p.Slice) {
+		if m.isPreparedFor(p.Slice) {
 			continue
 		}
 		if where := findMount(allTables, b.deviceNames(ctx, m.Mount.What)); where != "" {

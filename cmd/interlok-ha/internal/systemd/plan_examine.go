@@ -12,15 +12,15 @@ import (
 
 // refuse records a reason why the units must not be prepared.
 func (p *planner) refuse(remedy, format string, args ...any) {
-	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy, Refusal: true})
+	p.addFinding(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy, Refusal: true})
 }
 
 // noteLimit records a warning that does not keep the units from being prepared.
-func (p *planner) limit(remedy, format string, args ...any) {
-	p.note(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy})
+func (p *planner) noteLimit(remedy, format string, args ...any) {
+	p.addFinding(Finding{Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
-func (p *planner) note(f Finding) {
+func (p *planner) addFinding(f Finding) {
 	if !slices.Contains(p.Findings, f) {
 		p.Findings = append(p.Findings, f)
 	}
@@ -31,7 +31,7 @@ func (p *planner) examine(m Member) {
 	switch {
 	case m.is(".mount"):
 		p.examineMount(m.Unit)
-	case ofMachine(m.Unit):
+	case belongsToMachine(m.Unit):
 		p.refuse("name only the units of your service",
 			"%s belongs to the machine, which needs it as a slave too", m.Name)
 		return
@@ -41,16 +41,16 @@ func (p *planner) examine(m Member) {
 		p.refuse("set Accept=no, with a service that accepts connections itself",
 			"%s starts a unit for each connection, which could run on two machines", m.Name)
 	case m.is(".timer"):
-		p.limit("", "%s does not catch up on a new master, even with Persistent=: a job that falls due "+
+		p.noteLimit("", "%s does not catch up on a new master, even with Persistent=: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
 		if m.Timer.HasOffset {
-			p.limit("write RandomizedDelaySec= instead", "the RandomizedOffsetSec= of %s differs between machines, "+
+			p.noteLimit("write RandomizedDelaySec= instead", "the RandomizedOffsetSec= of %s differs between machines, "+
 				"so a new master can repeat its last job", m.Name)
 		}
 	}
 
 	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
-		p.limit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
+		p.noteLimit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
 	}
 	if m.NoManual {
 		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
@@ -61,14 +61,14 @@ func (p *planner) examine(m Member) {
 
 	for _, name := range m.Pulls {
 		u := p.units[name]
-		if u == nil || p.has(u.Name) || ofMachine(u) {
+		if u == nil || p.has(u.Name) || belongsToMachine(u) {
 			continue
 		}
 		switch {
 		case u.LoadState == "loaded":
 			p.examineNeighbour(m.Unit, u)
 		case m.isGroup():
-			p.limit("if it is needed, install, unmask or correct it, and run this again",
+			p.noteLimit("if it is needed, install, unmask or correct it, and run this again",
 				"%s will not start %s, whose state is %s", m.Name, name, u.LoadState)
 		}
 	}
@@ -82,7 +82,7 @@ func (p *planner) examine(m Member) {
 			p.refuse("remove it, or x-systemd.automount in /etc/fstab",
 				"%s would mount %s on any machine", name, m.Name)
 		case hasType(name, ".socket", ".timer", ".path"):
-			p.limit("name it too", "%s, which triggers %s, is not prepared and fails on a slave", name, m.Name)
+			p.noteLimit("name it too", "%s, which triggers %s, is not prepared and fails on a slave", name, m.Name)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (p *planner) examineNeighbour(m, u *Unit) {
 		return !p.has(name) && hasType(name, ".target", ".socket", ".automount")
 	})
 	if startedAnyway || (u.Type == "oneshot" && !u.HasStop) {
-		p.limit("if it must be on the master only, name it too",
+		p.noteLimit("if it must be on the master only, name it too",
 			"%s pulls in %s, which is not prepared and can be active on each machine", m.Name, u.Name)
 		return
 	}
@@ -107,7 +107,7 @@ func (p *planner) examineMount(u *Unit) {
 	switch {
 	case !m.Defined:
 		p.refuse("write a unit file for it, or a line with noauto in /etc/fstab", "%s is only mounted by hand", u.Name)
-	case ofMachine(u):
+	case belongsToMachine(u):
 		p.refuse("name a mount for the data of your service", "%s belongs to the machine", u.Name)
 	case m.Auto:
 		p.refuse("add noauto to its line in /etc/fstab", "`mount -a` would mount %s on two machines", m.Where)
@@ -142,7 +142,7 @@ func (p *planner) examineService(u *Unit) {
 		for _, c := range u.Start {
 			p.examineCommand(u, c, e, true)
 		}
-		for _, c := range u.Around {
+		for _, c := range u.BeforeAndAfter {
 			p.examineCommand(u, c, e, false)
 		}
 	}
@@ -159,14 +159,14 @@ func (p *planner) examineRemain(u *Unit) {
 	}
 
 	detaches := slices.ContainsFunc(u.Start, func(c Command) bool {
-		return inBackground.MatchString(strings.Join(c.Args, " ") + "\n" + comment.ReplaceAllString(c.Script, ""))
+		return inBackground.MatchString(strings.Join(c.Args, " ") + "\n" + shellComment.ReplaceAllString(c.Script, ""))
 	})
 	switch {
 	case u.Type != "oneshot":
 		p.refuse("remove RemainAfterExit=, or give it Type=oneshot if it is a job",
 			"%s stays active when its process ends, so no other machine would take over", u.Name)
 	case detaches:
-		p.limit("if that is a daemon, give the unit Type=forking",
+		p.noteLimit("if that is a daemon, give the unit Type=forking",
 			"%s may leave a process in the background, at whose end no other machine takes over", u.Name)
 	}
 }
@@ -174,7 +174,7 @@ func (p *planner) examineRemain(u *Unit) {
 // examineCommand looks in a command of the service u for a call of the program e, which leaves the cgroup. It refuses
 // only what is in ExecStart=, for which main is true, because the other commands usually end by themselves.
 func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
-	if e.redirects && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
+	if e.mayCallSystemctl && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
 		return
 	}
 
@@ -194,13 +194,13 @@ func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
 	}
 
 	switch {
-	case e.lasts && certain:
+	case e.leavesMount && certain:
 		p.refuse(e.remedy, "%s calls `%s`, so a disk can be mounted on two machines", u.Name, found)
 	case certain && main:
 		p.refuse(e.remedy, "%s starts its work by `%s`, outside its cgroup, so it can run on two machines",
 			u.Name, found)
 	default:
-		p.limit(e.remedy, "%s may call `%s`: work that is started so can run on two machines", u.Name, found)
+		p.noteLimit(e.remedy, "%s may call `%s`: work that is started so can run on two machines", u.Name, found)
 	}
 }
 
@@ -215,13 +215,13 @@ var shellOption = regexp.MustCompile(`\b\w{0,2}sh( -\w+)* -\w*c\w* `)
 
 // escape is a program that starts processes outside the cgroup of its caller.
 type escape struct {
-	pattern *regexp.Regexp // The first group of pattern is the call, and the second one has the further arguments.
-	unless  *regexp.Regexp // unless matches the arguments with which the processes stay in the cgroup. It may be nil.
-	certain certainty
-	remedy  string
-	lasts   bool // lasts is true if the program leaves a mount behind, and not a process.
-	// redirects is true for a program that does the work itself when systemd calls it, and else calls systemctl.
-	redirects bool
+	pattern     *regexp.Regexp // The first group of pattern is the call, and the second one has the further arguments.
+	unless      *regexp.Regexp // unless matches the arguments with which the processes stay in the cgroup. It may be nil.
+	certain     certainty
+	remedy      string
+	leavesMount bool // leavesMount is true if the program leaves a mount behind, and not a process.
+	// mayCallSystemctl is true for a program that does the work itself when systemd calls it, and else calls systemctl.
+	mayCallSystemctl bool
 }
 
 // certainty says where the call of a program that leaves the cgroup is a reason to refuse a unit. Elsewhere the call
@@ -236,7 +236,7 @@ const (
 
 // callPattern returns a pattern that matches a program where a shell expects a command, also behind wrappers such as
 // nohup.
-func call(program string) *regexp.Regexp {
+func callPattern(program string) *regexp.Regexp {
 	const (
 		start   = "(?m)(?:^|[;&|(){`])[ \t]*"
 		wrapper = `(?:(?:(?:\S*/)?(?:exec|eval|nohup|env|nice|ionice|setsid|sudo|timeout|flock|if|then|else|do)|` +
@@ -259,7 +259,7 @@ const (
 // containerClient describes the programs that request containers from a daemon, such as docker.
 var containerClient = sync.OnceValue(func() escape {
 	return escape{
-		pattern: call(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
+		pattern: callPattern(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
 	}
 })
 
@@ -267,40 +267,40 @@ var containerClient = sync.OnceValue(func() escape {
 // runs; see driver_strays.go.
 var escapes = sync.OnceValue(func() []escape {
 	return []escape{
-		{pattern: call(`su`), certain: inScripts, remedy: changeUser},
-		{pattern: call(`runuser` + anyOptions + `(?:-|-l|--login)`), certain: inScripts, remedy: changeUser},
-		{pattern: call(`sudo`), remedy: changeUser},
-		{pattern: call(`at` + anyOptions + `(?:now|\d\S*)`), remedy: "start the job directly, or by a timer"},
+		{pattern: callPattern(`su`), certain: inScripts, remedy: changeUser},
+		{pattern: callPattern(`runuser` + anyOptions + `(?:-|-l|--login)`), certain: inScripts, remedy: changeUser},
+		{pattern: callPattern(`sudo`), remedy: changeUser},
+		{pattern: callPattern(`at` + anyOptions + `(?:now|\d\S*)`), remedy: "start the job directly, or by a timer"},
 		containerClient(),
-		{pattern: call(`"?\$\{?\w*(?i:docker|compose)\w*\}?"?` + startsContainer), remedy: useCgroup},
+		{pattern: callPattern(`"?\$\{?\w*(?i:docker|compose)\w*\}?"?` + startsContainer), remedy: useCgroup},
 		{
-			pattern: call(`(?:virsh|lxc|incus)` + anyOptions + `start`),
+			pattern: callPattern(`(?:virsh|lxc|incus)` + anyOptions + `start`),
 			certain: inCommands,
 			remedy:  "run the guest in the foreground of the unit, as qemu-system or systemd-nspawn do",
 		},
 		{
-			pattern:   call(`(?:pg_ctlcluster|/etc/init\.d/\S+)` + anyOptions + `(?:start|restart)`),
-			remedy:    "it calls systemctl, so name the unit that does the work",
-			redirects: true,
+			pattern:          callPattern(`(?:pg_ctlcluster|/etc/init\.d/\S+)` + anyOptions + `(?:start|restart)`),
+			remedy:           "it calls systemctl, so name the unit that does the work",
+			mayCallSystemctl: true,
 		},
 		{
-			pattern: call(`podman(?:-compose)?` + startsContainer),
+			pattern: callPattern(`podman(?:-compose)?` + startsContainer),
 			unless:  regexp.MustCompile(`--cgroups[= ](split|disabled)`),
 			certain: inScripts,
 			remedy:  "use a Quadlet, or `podman run --cgroups=split`",
 		},
 		{
-			pattern: call(`systemd-run|(?:systemctl|machinectl|(?:service|invoke-rc\.d) +\S+)` + anyOptions +
+			pattern: callPattern(`systemd-run|(?:systemctl|machinectl|(?:service|invoke-rc\.d) +\S+)` + anyOptions +
 				`(?:start|restart)`),
 			certain: inCommands,
 			remedy:  "name the unit that does the work",
 		},
 		{
-			pattern: call(`mount`),
-			unless:  regexp.MustCompile(mountsNoDisk),
-			certain: inCommands,
-			remedy:  "write a .mount unit, and name it too",
-			lasts:   true,
+			pattern:     callPattern(`mount`),
+			unless:      regexp.MustCompile(mountsNoDisk),
+			certain:     inCommands,
+			remedy:      "write a .mount unit, and name it too",
+			leavesMount: true,
 		},
 	}
 })
@@ -308,13 +308,13 @@ var escapes = sync.OnceValue(func() []escape {
 // staysInUnit matches the ways to keep a program from calling systemctl.
 var staysInUnit = regexp.MustCompile(`--foreground|--skip-systemctl-redirect|SYSTEMCTL_SKIP_REDIRECT=`)
 
-var comment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
+var shellComment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
 
 // find returns the first call of the program in the text of a shell script, or "".
 func (e escape) find(text string) string {
-	text = comment.ReplaceAllString(strings.ReplaceAll(text, "\\\n", " "), "")
+	text = shellComment.ReplaceAllString(strings.ReplaceAll(text, "\\\n", " "), "")
 	for _, m := range e.pattern.FindAllStringSubmatch(text, -1) {
-		if e.redirects && staysInUnit.MatchString(m[0]) {
+		if e.mayCallSystemctl && staysInUnit.MatchString(m[0]) {
 			continue
 		}
 		if e.unless == nil || !e.unless.MatchString(m[2]) {

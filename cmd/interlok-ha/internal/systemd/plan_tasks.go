@@ -39,7 +39,7 @@ func (p *planner) findTasks(ctx context.Context) error {
 			continue
 		}
 		if !isOnDemand(m, p.Members) {
-			p.limit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
+			p.noteLimit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
 				"can repeat it", m.Name)
 			continue
 		}
@@ -97,7 +97,7 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 
 	for _, u := range shared {
 		if u.isJob() && !t.has(u.Name) {
-			p.limit("if that does harm, run its command as an ExecStartPre= instead", "other units than %s start %s "+
+			p.noteLimit("if that does harm, run its command as an ExecStartPre= instead", "other units than %s start %s "+
 				"too, so a new master can repeat it", job.Name, u.Name)
 		}
 	}
@@ -113,7 +113,7 @@ func (p *planner) pullers(ctx context.Context) (map[string][]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if ofMachine(u) {
+		if belongsToMachine(u) {
 			continue
 		}
 
@@ -133,5 +133,5 @@ func (p *planner) startsAnew(u *Unit) bool {
 		return !p.Members[i].Listed
 	}
 	isJobOrTarget := u.isJob() || u.is(".target")
-	return u.LoadState == "loaded" && !ofMachine(u) && isJobOrTarget
+	return u.LoadState == "loaded" && !belongsToMachine(u) && isJobOrTarget
 }

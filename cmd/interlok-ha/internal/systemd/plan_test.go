@@ -272,7 +272,7 @@ func TestSliceOf(t *testing.T) {
 func TestStrays(t *testing.T) {
 	const slice = "interlok_ha.slice"
 	var s strays
-	s.add(map[int]process{
+	s.recordAll(map[int]process{
 		2: {pid: 2, parent: 1, cgroup: "/interlok_ha.slice/a.service"},
 		3: {pid: 3, parent: 2, cgroup: "/user.slice"},
 		4: {pid: 4, parent: 1, cgroup: "/user.slice"},

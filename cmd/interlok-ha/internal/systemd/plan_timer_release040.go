@@ -38,7 +38,7 @@ func (s Setup) downgradeLine(timer string) string {
 // keepsPersistentOff reports whether a timer's drop-in turns Persistent= off, and the instance was not restarted after
 // the upgrade.
 func (s Setup) keepsPersistentOff(m Member) bool {
-	return s.Instance.replaced && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
+	return s.Instance.runsOldProgram && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
 }
 
 // Postponed returns a warning for each timer whose Persistent=, which an earlier release has turned off, has to stay
@@ -83,7 +83,7 @@ func (d *Driver) adviseSetup() (list []units.Advice) {
 				Kind: units.TimerDiffers,
 				Unit: m.Name,
 				Text: "an earlier release has turned off the Persistent= of " + m.Name + ", so a restart of that " +
-					"timer can repeat its job" + d.setUpAgain(),
+					"timer can repeat its job" + d.setupHint(),
 			})
 		}
 	}
