@@ -68,7 +68,8 @@ It is not encrypted, and has neither the key nor the settings.`,
 	})
 }
 
-// readBackup passes a backup to use, and shows the progress.
+// readBackup opens the stream in as a backup, and calls use with it, while it shows the progress. It returns a summary
+// of the backup.
 func (a *app) readBackup(
 	ctx context.Context, name string, in io.Reader, use func(*cache.BackupReader) error,
 ) (backupResult, error) {
@@ -119,7 +120,8 @@ func replaceFile(name string, fill func(io.Writer) error) error {
 	return err
 }
 
-// syncingFile syncs a few megabytes at a time. Commits on the same disk would wait behind one sync of a gigabyte.
+// syncingFile syncs its file after every few megabytes, because the cache's commits to the same disk would have to wait
+// for one large sync.
 type syncingFile struct {
 	file     *os.File
 	unsynced int

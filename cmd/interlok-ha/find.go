@@ -103,7 +103,8 @@ func instancesWith(root string, s *config.Settings) ([]admin.Found, error) {
 	return found, err
 }
 
-// findWith is like instancesWith, but also looks in the user's other place if root has no such instance.
+// findWith returns the instances below root that may have been started with the given settings. If there are none, it
+// looks where the user's other kind of session, a login or a cron job, keeps its sockets.
 func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
 	found, err := instancesWith(root, s)
 	if len(found) > 0 || err != nil {
@@ -117,8 +118,9 @@ func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
 	return instancesWith(other, s)
 }
 
-// otherRootWith returns the first of [otherRoots] in which a matching instance runs, or "". It skips a place that
-// another user could have tampered with, by the rules with which an instance checks the folder of its socket.
+// otherRootWith returns the first socket folder of the user's other sessions in which a matching instance runs, or "".
+// It skips a folder that another user could have tampered with, by the rules with which an instance checks the folder
+// of its socket.
 func (a *app) otherRootWith(cluster, name string) string {
 	isExposed := func(f admin.Found) bool { return !isOwnFolder(filepath.Dir(f.Path), 0o077) }
 

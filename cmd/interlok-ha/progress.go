@@ -13,7 +13,7 @@ import (
 type progress struct {
 	in          io.Reader
 	interrupted func() error
-	terminal    io.Writer // nil: nothing is shown
+	terminal    io.Writer // where the progress is shown; nil if there is no terminal
 	read, total int64     // nothing is shown while total is 0
 	shown       time.Time
 }

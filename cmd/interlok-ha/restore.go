@@ -62,7 +62,7 @@ SETTINGS is ` + systemFile + ` unless another is named.`,
 	return cmd
 }
 
-// restore restores the backup with the given name for the settings s, which were read from file.
+// restore fills the state directory from the backup with the given name. s has the settings, which were read from file.
 func (a *app) restore(ctx context.Context, name string, s *config.Settings, file string) (backupResult, error) {
 	in, err := os.Open(name)
 	if err != nil {

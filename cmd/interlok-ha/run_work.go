@@ -17,7 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// masterWork is what `run` runs on the master.
+// masterWork describes the command or the units that an instance runs while it is master.
 type masterWork struct {
 	command []string
 	environ []string
@@ -25,7 +25,7 @@ type masterWork struct {
 	units   units.Driver // nil unless failover.workload.unit is set
 }
 
-// workOf returns what this instance runs as master. It returns an error unless the instance could also end that: the
+// workOf returns what this instance runs as master. It returns an error if the instance would be unable to end the
 // command, its containers, or the units.
 func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
 	w = masterWork{command: command, environ: a.environ}
@@ -70,7 +70,8 @@ func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 	return nil
 }
 
-// containerCgroup returns the cgroup that failover.workload.cgroup names.
+// containerCgroup returns the cgroup that failover.workload.cgroup names. It returns an error if the instance could not
+// kill that cgroup, or runs in it.
 func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	if err := systemd.CheckCgroup2(); err != nil {
 		return cgroup, cli.UsageError("failover.workload.cgroup: its processes could not be ended: "+err.Error(),

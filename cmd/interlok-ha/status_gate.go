@@ -7,9 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. The status does not report
-// this as a problem, because it happens after each start and soon ends. But a script that waits for `status
-// --exit-code` must not stop the next machine yet.
+// whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. Such a phase follows each
+// start and soon ends, so it is not among the problems of the status. But a script that waits for `status --exit-code`
+// must not stop the next machine during it.
 func whyNotReliable(s admin.Status) string {
 	unready := func(code string) bool {
 		return slices.ContainsFunc(s.Instance.Unready.Items(), func(f admin.Finding) bool { return f.Code == code })

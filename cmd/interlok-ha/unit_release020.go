@@ -15,7 +15,7 @@ import (
 // A master of release 0.2.0 or earlier hands over to a slave with more units, and does not stop a unit that it does not
 // list. So no unit may be added while such a candidate runs.
 
-// checkUpgraded returns an error if units are added to a running cluster that has such a candidate.
+// checkUpgraded returns an error if units are added to a running cluster in which a candidate runs 0.2.0 or earlier.
 func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Member) error {
 	if len(added) == 0 || s.Cluster == "" {
 		return nil
@@ -32,8 +32,8 @@ func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Memb
 	return nil
 }
 
-// refuseMixed returns the error of checkUpgraded for the status of a running instance. A unit that this instance lists
-// may always be prepared again.
+// refuseMixedReleases returns an error if a unit is added while the status shows a candidate that runs 0.2.0 or
+// earlier. A unit that this instance already lists may always be prepared again.
 func refuseMixed(s admin.Status, added []systemd.Member) error {
 	i := slices.IndexFunc(added, func(m systemd.Member) bool {
 		return s.Workload == nil || !slices.Contains(s.Workload.Command, m.Root)

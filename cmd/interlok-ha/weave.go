@@ -55,6 +55,8 @@ func weaveArgs(_ *cobra.Command, args []string) error {
 	return nil
 }
 
+// weave adds the hooks to copies of the source files in a temporary folder, and runs the go command with those. If show
+// is true, it lists where it has added hooks.
 func (a *app) weave(ctx context.Context, cfg weave.Config, show bool) error {
 	temp, err := os.MkdirTemp("", "interlok-ha-weave-")
 	if err != nil {

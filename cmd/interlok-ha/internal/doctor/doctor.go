@@ -49,14 +49,14 @@ func (cs Checks) Failed() int {
 	return len(slices.DeleteFunc(slices.Clone(cs), func(c Check) bool { return c.Result != Failed }))
 }
 
-// Patient is what the caller knows about this machine before the checks run.
+// Machine has what the caller knows about this machine before the checks run.
 type Patient struct {
 	Settings *config.Settings
-	File     string            // path of the settings; empty: they come from the environment
+	File     string            // path of the settings, or "" if they come from the environment
 	Version  string            // the version of this program
 	Warnings []string          // the warnings of `config check` about this machine
 	Witness  string            // what the witness database has answered
-	Service  map[string]string // properties of the service that reads File; nil: there is none
+	Service  map[string]string // properties of the service that reads File, or nil if there is none
 	Command  []string          // the command that this service passes to the instance
 
 	Status      *admin.Status  // nil if no instance answers here
@@ -98,6 +98,7 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 	return append(cs, p.checkPeers(ctx)...)
 }
 
+// checkSettings reports the settings with their warnings, and warns of a cluster without a quorum or a key.
 func (p Patient) checkSettings(cs *Checks) {
 	s := p.Settings
 	cs.ok("settings", "instance %s of cluster %s, quorum %d, lease %v", p.name(), s.Cluster, s.Election.Quorum,

@@ -21,7 +21,7 @@ import (
 // maxSkew is how far clocks may differ. Leases do not depend on them, but the expiry of entries and the history do.
 const maxSkew = 2 * time.Second
 
-// visit has the results of probing one peer.
+// peerProbe has the results of probing one peer.
 type visit struct {
 	host      string // the peer as the settings name it
 	at        netip.AddrPort
@@ -172,7 +172,7 @@ func (p Patient) ownCachePort() uint16 {
 	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
 }
 
-// visit examines a peer. We may know a peer with several addresses only by the source address of its multicast
+// examinePeer probes a peer. We may know a peer with several addresses only by the source address of its multicast
 // packets, although its cache listens at another address. So if the peer reports another address as its own, and
 // answers there, the result at that address counts.
 func (p Patient) visit(ctx context.Context, v *visit) {
@@ -198,7 +198,7 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 	}
 }
 
-// probeAt probes the ports at the address of a visit, and requests a report from the peer.
+// probeAt probes the ports at the address v.at, requests a report from the peer, and stores the results in v.
 func (p Patient) probeAt(ctx context.Context, v *visit) {
 	s := p.Settings
 	q := probe.Query{Port: s.Network.Port}
@@ -271,7 +271,7 @@ func (p Patient) livePeerAt(at netip.AddrPort) *admin.Peer {
 	return nil
 }
 
-// checkVisit turns a visit into checks.
+// checkProbe turns the results of probing a peer into checks.
 func (p Patient) checkVisit(cs *Checks, v *visit) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
@@ -330,7 +330,7 @@ func (p Patient) checkReturnPath(cs *Checks, v *visit) {
 	}
 }
 
-// compare reports what differs between the peer and this machine.
+// compareWithPeer reports the settings, versions and clocks that differ between the peer and this machine.
 func (p Patient) compare(cs *Checks, v *visit) {
 	r := v.report
 	own := p.Settings.Shared()

@@ -283,7 +283,7 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 	return errors.Join(failed, in.Print(removed, func(*screen.Page) {}))
 }
 
-// written is the result of a write or a removal.
+// writeResult is the output of a write or a removal.
 type written struct {
 	Cache       string `json:"cache"`
 	Key         string `json:"key"`

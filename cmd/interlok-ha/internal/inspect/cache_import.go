@@ -85,7 +85,7 @@ brings back entries that were removed after the first.`,
 // importer sends the lines of an export to the master, in batches.
 type importer struct {
 	client  *admin.Client
-	into    string // name of the cache; empty: the one that each line names
+	into    string // name of the target cache, or "" for the one that each line names
 	timeout time.Duration
 
 	batch   []byte
@@ -113,6 +113,7 @@ func (i *importer) fail(place string, err error) error {
 	return fmt.Errorf("%s: %w (%s written before this line)", place, err, i.entries())
 }
 
+// add appends a line to the batch, and sends the batch once it is full. place says where the line is in the input.
 func (i *importer) add(ctx context.Context, place string, line []byte) error {
 	i.batch = append(append(i.batch, line...), '\n')
 	i.places = append(i.places, place)
@@ -122,6 +123,7 @@ func (i *importer) add(ctx context.Context, place string, line []byte) error {
 	return i.flush(ctx)
 }
 
+// flush sends the batch. Its error names the first line that was not written.
 func (i *importer) flush(ctx context.Context) error {
 	if len(i.places) == 0 {
 		return nil
@@ -163,7 +165,8 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 	return i.fail(fmt.Sprint("line ", n), err)
 }
 
-// readAside imports a cache.aside. It applies only the changes that the cluster has lost.
+// readAside imports a cache.aside, a cache file that an instance could not load at its start. It applies only the
+// changes that the cluster has lost.
 func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	log, err := i.client.CacheTerms(ctx)
 	if admin.KindOf(err) == admin.KindUsage {
@@ -193,8 +196,8 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	return i.flush(ctx)
 }
 
-// unchanged returns the key under which the cluster stores its version of s. It returns "" if the cluster has changed
-// or removed the entry since the file was written.
+// keyIfUnchanged returns the key under which the cluster stores its version of s. It returns "" if the cluster has
+// changed or removed the entry since the file was written.
 func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
 	for _, key := range s.Keys() {
 		now, err := i.client.CacheGet(ctx, s.Cache, key, false)

@@ -37,6 +37,7 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 	return whole, err
 }
 
+// fetchPages requests pages until it has limit entries or there are no more, and joins them into one page.
 func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin.CachePage, err error) {
 	whole.Entries = []admin.CacheEntry{} // without this, JSON would show null in place of an empty list
 	for p, err := range admin.Pages(q, func(q admin.CacheQuery) (admin.CachePage, error) {
@@ -57,7 +58,7 @@ func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin
 	return whole, nil
 }
 
-// firstEntries accepts entries in any order, and keeps those with the smallest keys. The orphans of one key stay
+// firstEntries accepts entries in any order, and keeps those with the smallest keys. Entries with the same key stay
 // together, even if that exceeds the limit.
 type firstEntries struct {
 	limit int
@@ -81,6 +82,7 @@ func (f *firstEntries) add(e admin.CacheEntry) {
 	}
 }
 
+// trim sorts the entries, and drops those beyond the limit. It never separates entries with the same key.
 func (f *firstEntries) trim() {
 	sortByKey(f.kept)
 	for i := f.limit; i < len(f.kept); i++ {

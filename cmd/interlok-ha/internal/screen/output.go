@@ -104,7 +104,7 @@ func (out *Page) Field(label, text string) {
 	out.Line(out.Faint(fmt.Sprintf("%-10s", label)) + text)
 }
 
-// Style colours terminal output if it is true, and leaves the text plain otherwise.
+// Style is true if the output is coloured. Its methods return their text unchanged otherwise.
 type Style bool
 
 // paint wraps text in colour marks: placeholder bytes that never occur in UTF-8. Real ANSI codes would be
@@ -176,6 +176,7 @@ func stat(w io.Writer) (os.FileInfo, error) {
 // PrintLine writes one line, and escapes control characters in it.
 func PrintLine(w io.Writer, text string) { fmt.Fprintln(w, safe(text)) }
 
+// renderLine escapes the control characters in a text, and turns its colour marks into ANSI codes.
 func safe(text string) string { return colours.Replace(escape.Text(text, marks)) }
 
 // Note prints a remark to standard error, unless --output chooses a format for programs.

@@ -107,7 +107,8 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	}
 }
 
-// measure returns the columns that are not empty, or all if there are no rows.
+// measureColumns returns the columns with the widths of their cells. It leaves out the empty ones, unless there are no
+// rows.
 func measure(head []string, rows iter.Seq[[]string]) []*column {
 	columns := make([]*column, len(head))
 	for i, name := range head {

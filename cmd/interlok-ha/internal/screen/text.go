@@ -43,7 +43,8 @@ func CopyText(c *admin.CacheCopy) string {
 	return text
 }
 
-// PullText returns a clause that says whether a slave without a stream updates its copy from its peers, or "".
+// PullText is for a slave that is not connected to a master. It returns a clause that says whether the slave updates
+// its copy through its peers, or "".
 func PullText(c *admin.CacheCopy) string {
 	switch {
 	case c == nil:
