@@ -34,6 +34,7 @@ func (d *download) Write(b []byte) (int, error) {
 	return d.w.Write(b)
 }
 
+// backup streams a backup of all caches to the client.
 func (a *api) backup(w http.ResponseWriter, r *http.Request) (any, error) {
 	node, ok := a.Node.(backupTaker)
 	if !ok {

@@ -217,6 +217,7 @@ func pageEnd(entries []CacheEntry, limit int) int {
 	return len(entries)
 }
 
+// cacheGet serves one entry with its value, or only the raw value if the client accepts application/octet-stream.
 func (a *api) cacheGet(w http.ResponseWriter, r *http.Request, name, key string) (any, error) {
 	var params flag.FlagSet
 	orphan := params.Bool("orphan", false, "")
@@ -253,6 +254,7 @@ func (a *api) digest(w http.ResponseWriter, r *http.Request) (any, error) {
 	return a.slow.limit(a.compare)(w, r)
 }
 
+// compare serves the comparison of a cache's copies on all instances.
 func (a *api) compare(_ http.ResponseWriter, r *http.Request) (any, error) {
 	c, ok := a.Caches.(Comparer)
 	if !ok {
@@ -440,7 +442,8 @@ func (s CacheStats) withoutNils() CacheStats {
 	return s
 }
 
-// replacer is a [Caches] in which an entry and a message can have the same key.
+// replaceChecker is a [Caches] in which a plain entry and a message can have the same key, so that an existing key does
+// not show whether a put replaces something.
 type replacer interface {
 	// Replaces reports whether a put of this value would replace an existing value.
 	Replaces(name, key string, value []byte) bool

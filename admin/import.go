@@ -12,7 +12,7 @@ import (
 // commitWait waits for the commit of a put. It is nil if there is nothing to wait for.
 type commitWait = func(context.Context) error
 
-// batcher is a [Caches] whose puts can share a commit.
+// batchPutter is a [Caches] whose puts can share a commit.
 type batcher interface {
 	BeginPut(ctx context.Context, name, key string, value []byte, inFlight bool) (commitWait, error)
 }
@@ -46,6 +46,8 @@ func (a *api) importLines(w http.ResponseWriter, r *http.Request) (any, error) {
 	return imported{n}, nil
 }
 
+// importLine writes one line of an export to the cache into, or to the one that the line names if into is empty. It
+// returns the wait for the commit.
 func (a *api) importLine(ctx context.Context, into string, line []byte, timeout time.Duration) (commitWait, error) {
 	var l CacheLine
 	key, value, err := l.parse(line)

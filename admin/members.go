@@ -25,7 +25,7 @@ type Member struct {
 	Live bool `json:"live"`
 }
 
-// roster is a [Node] that stores the members.
+// memberStore is a [Node] that stores the members.
 type roster interface {
 	Members() Members
 	RemoveMember(ctx context.Context, name string, confirmed bool) error

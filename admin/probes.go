@@ -54,6 +54,7 @@ func (a *api) probe(check func(Status) (answer probeAnswer, yes bool)) handler {
 
 func alive(Status) (probeAnswer, bool) { return probeAnswer{Status: "ok"}, true }
 
+// isRole returns a probe that passes if the instance has the role, and is neither starting nor stopping its service.
 func isRole(role string) func(Status) (probeAnswer, bool) {
 	return func(s Status) (probeAnswer, bool) {
 		isJob := func(f Finding) bool { return f.Code == UnreadyJob }

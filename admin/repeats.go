@@ -18,7 +18,8 @@ const (
 // adapterID matches the ids that the jar makes. The marks mean nothing in the messages of other programs.
 var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
 
-// addPublishes fills Published and Doubt.
+// addPublishes lists the steps of m that have published it in e.Published, and those that may have, or will be
+// repeated, in e.Doubt.
 func (e *CacheEntry) addPublishes(m *mirror.Message) {
 	// Any service or error handler of an adapter may have had an effect, and only producers are fenced.
 	ofAdapter := adapterID.MatchString(m.ID)

@@ -15,14 +15,14 @@ import (
 //	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" "stamp" PAYLOAD-IN-BASE64
 const lineFields = 10
 
-// streamed is a step that was received as a line of the stream, or a batch of calls.
+// streamItem is a step that was received as a line of the stream, or a batch of requests about deliveries.
 type streamed struct {
 	Step
 	tag     uint64
 	awaited bool // whether the program waits for the answer
 	size    int  // how much it counts toward maxStreamHeld
 
-	// group is set if an earlier fence of the same producer stores this fence's parcel too.
+	// group is set if an earlier, fenced start of the same producer also stores the id that this step publishes under.
 	group *parcelGroup
 
 	calls []ledger.Pending // calls that wait for a commit; if there are any, Step is not set

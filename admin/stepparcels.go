@@ -4,13 +4,15 @@ package admin
 // recorded in order, so each parcel would wait for a separate commit. To avoid that, the first fence also stores the
 // parcels whose fences are queued behind it. Those fences then only renew the step's permit to publish.
 
-// parcelStore is a [Steps] that supports parcels.
+// parcelStore is a [Steps] that supports parcels, which are items that a producer publishes under ids of their own.
 type parcelStore interface {
-	// StoresParcels declares that a fence stores its parcel, and those of delivery.MoreParcels.
+	// StoresParcels declares that a fenced start of a producer stores the id that it publishes under, and the further
+	// ids in delivery.MoreParcels.
 	StoresParcels()
 }
 
-// beginsParcel reports whether st is the fence of a parcel. A line has the parcel's id in place of the stamp.
+// beginsParcel reports whether st is the fenced start of a producer that publishes under another id than that of its
+// message. A line has that id in place of the stamp.
 func (st *streamed) beginsParcel() bool {
 	isFencedProducer := st.Fence && st.Kind == StepProducer
 	return isFencedProducer && st.Stamp != "" && st.Stamp != st.ID
@@ -21,15 +23,16 @@ func (st *streamed) canEnd(step *Step) bool {
 	return st.Kind == StepWorkflow || (st.Step.Step == step.Step && st.Phase != StepStarted)
 }
 
-// parcelGroup has the parcels that wait behind a fence of their producer, and share its outcome.
+// parcelGroup has the ids of a producer's queued publishes, which are stored by the commit of an earlier one, and share
+// its outcome.
 type parcelGroup struct {
 	ids []string
-	// refusal is the error of that fence. Only the worker of the message uses it.
+	// refusal is the error of the earlier publish's fence. Only the worker of the message uses it.
 	refusal error
 }
 
-// gatherParcels removes the parcels from the fences that wait behind first, and returns them as a group. It
-// returns nil unless first begins a parcel.
+// gatherParcels removes the ids from the queued publishes of the same producer as first, and returns them as a group,
+// so that one commit stores them all. It returns nil unless first publishes under an id of its own.
 func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
 	if _, ok := s.api.Steps.(parcelStore); !ok || !first.beginsParcel() {
 		return nil

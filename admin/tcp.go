@@ -44,9 +44,11 @@ type tcpListener struct {
 	net.Listener
 	url      string       // URL of the API on this listener
 	loopback bool         // whether only this machine can reach the address
-	cert     *certificate // certificate for TLS; nil: no TLS
+	cert     *certificate // certificate for TLS, or nil without TLS
 }
 
+// listenTCP loads the certificate, and opens the listener of the HTTP API. It refuses settings with which the token
+// would cross the network in clear text.
 func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 	var cert *certificate
 	scheme := "http://"
@@ -148,6 +150,8 @@ func (c *certificate) load() error {
 	return err
 }
 
+// get returns the certificate for a TLS handshake. It reads the files again if that is due, and keeps the old
+// certificate if they cannot be used.
 func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

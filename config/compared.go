@@ -12,7 +12,7 @@ type scope int
 
 const (
 	// ofCandidates is for a setting that changes what a master does. It is the zero value, so that a new setting is
-	// compared unless the table says otherwise.
+	// compared between the candidates unless its key names another scope.
 	ofCandidates scope = iota
 	// ofCopies is for a setting that each instance with a copy of the cache uses.
 	ofCopies
@@ -49,6 +49,7 @@ func (s *Settings) Compared() (plain, secret map[string]string) {
 	return plain, secret
 }
 
+// isInScope reports whether this instance is one of those that should agree on settings of the given scope.
 func (s *Settings) isIn(sc scope) bool {
 	switch sc {
 	case ofCandidates:

@@ -21,9 +21,9 @@ type ehcache struct {
 	ignored []string        // attributes and elements that have no effect here
 }
 
-// harmless lists the attributes and elements of an ehcache.xml that are ignored without a warning. Some
-// request behaviour that our caches have anyway. The rest configure features that do not exist here, such as
-// disk storage, off-heap memory and transactions.
+// ignoredSilently lists the attributes and elements of an ehcache.xml that are ignored without a warning. Some request
+// behaviour that our caches have anyway. The rest configure features that do not exist here, such as disk storage,
+// off-heap memory and transactions.
 var harmless = strings.Fields(`
 	name updateCheck monitoring dynamicConfig defaultTransactionTimeoutInSeconds diskStore sizeOfPolicy
 	transactionManagerLookup cacheManagerEventListenerFactory terracottaConfig managementRESTService defaultCache
@@ -128,6 +128,7 @@ func (x *ehcache) factory(parent *element, name string) *element {
 	return e
 }
 
+// faultIn records an error in the named attribute of e, with its line in the file.
 func (x *ehcache) faultIn(e *element, name string, bad *Fault) {
 	x.fault(x.file+":"+e.lineOf(name), name, bad)
 }

@@ -52,6 +52,7 @@ func unsafeInName(r rune) bool {
 // if it is a supported one. A name without a suffix means a service.
 var unitName = regexp.MustCompile(`^[A-Za-z0-9_\\][A-Za-z0-9:_.@\\-]*?(\.(service|target|socket|timer|path|mount))?$`)
 
+// parseUnit checks the name of a systemd unit, and adds .service if it has no type.
 func parseUnit(u string) (string, *Fault) {
 	m := unitName.FindStringSubmatch(u)
 	isTemplate := strings.Contains(u, "@.") || strings.HasSuffix(u, "@")
@@ -106,6 +107,7 @@ func parseWord(v string) (string, *Fault) {
 	return v, nil
 }
 
+// isPlainWord reports whether v is UTF-8 without a slash, a space or a control character.
 func plain(v string) bool {
 	return utf8.ValidString(v) && !strings.ContainsFunc(v, func(r rune) bool {
 		return r == '/' || unicode.IsSpace(r) || unicode.IsControl(r)

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
+// variablePattern matches what looks like a variable of a shell or a template, such as ${HOST}.
 var placeholder = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Za-z_]\w*|\{\{.*`)
 
-// unexpanded rejects a value that relies on shell expansion, such as ${HOST} or a leading ~, which settings
-// do not support. Settings that contain a command line are exempt, because the command may expand variables
-// itself.
+// checkUnexpanded rejects a value that relies on shell expansion, such as ${HOST} or a leading ~, which settings do not
+// support. Settings that contain a command line are exempt, because the command may expand variables itself.
 func unexpanded(k *Key, value, path string) *Fault {
 	variable := placeholder.FindString(value)
 	if variable != "" && k.Secret { // what looks like a variable may be a part of a password
@@ -35,13 +35,13 @@ func unexpanded(k *Key, value, path string) *Fault {
 
 const quoteMarks = "\"'`“”„‟‘’‚«»"
 
-// nested matches a key, such as "failover.name=", inside the value of another setting. A key ends up there if
-// a user separates settings with commas, or ends a line with a backslash, which continues it.
+// nestedKey matches a key, such as "failover.name=", inside the value of another setting. A key ends up there if a user
+// separates settings with commas, or ends a line with a backslash, which continues it.
 var nested = regexp.MustCompile(`failover\.[a-z.]+\s*[=:]`)
 
-// slipHint returns a hint if a value seems to include text by mistake: surrounding quotes, a trailing
-// comment, or the next setting. The parser does not strip such text, so "orders" with quotes names a
-// different cluster than orders without them.
+// strayTextHint returns a hint if a value seems to include text by mistake: surrounding quotes, a trailing comment, or
+// the next setting. The parser does not strip such text, so "orders" with quotes names a different cluster than orders
+// without them.
 func slipHint(k *Key, value string) string {
 	switch {
 	case k.kind.name == commandKind: // a command may contain quotes, # and =
@@ -66,7 +66,7 @@ var spellings = func() (names []string) {
 	return names
 }()
 
-// unknown handles an unrecognized key in a properties file. Most such keys are ignored, because the file is
+// checkUnknownKey handles an unrecognized key in a properties file. Most such keys are ignored, because the file is
 // shared with the user's application. A key that resembles one of ours causes a fault or a warning.
 func (l *loader) unknown(place, key, value string) {
 	folded := fold(key)
