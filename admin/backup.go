@@ -14,21 +14,21 @@ type backupTaker interface {
 	Backup(ctx context.Context, w io.Writer) error
 }
 
-// wholeExporter is a [Caches] that can export all caches at one position.
-type wholeExporter interface {
+// allCachesExporter is a [Caches] that can export all caches at one position.
+type allCachesExporter interface {
 	ExportAll(visit func(name string, e *cache.Entry) bool) error
 }
 
 // backupWriteTimeout is how long the reader of a backup may pause, as it does while its own disk is busy.
 const backupWriteTimeout = time.Minute
 
-// download writes the body of a long response, and extends the write deadline before each write.
-type download struct {
+// downloadWriter writes the body of a long response, and extends the write deadline before each write.
+type downloadWriter struct {
 	w     http.ResponseWriter
 	begun bool
 }
 
-func (d *download) Write(b []byte) (int, error) {
+func (d *downloadWriter) Write(b []byte) (int, error) {
 	d.begun = true
 	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(backupWriteTimeout))
 	return d.w.Write(b)
@@ -47,7 +47,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) (any, error) {
 		return nil, nil
 	}
 
-	body := &download{w: w}
+	body := &downloadWriter{w: w}
 	if err := node.Backup(r.Context(), body); !body.begun {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) (any, error) {
 
 // exportAll streams the entries of all caches.
 func (a *api) exportAll(w http.ResponseWriter, r *http.Request) (any, error) {
-	c, ok := a.Caches.(wholeExporter)
+	c, ok := a.Caches.(allCachesExporter)
 	if !ok {
 		return nil, &Error{Kind: KindUnknown, Detail: "this instance exports only one cache at a time"}
 	}

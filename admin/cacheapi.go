@@ -347,7 +347,7 @@ func (a *api) watch(w http.ResponseWriter, r *http.Request) (any, error) {
 	prefix := r.URL.Query().Get("prefix")
 	send := func(changes []CacheChange) bool {
 		for _, c := range changes {
-			if !c.concerns(prefix) {
+			if !c.matchesPrefix(prefix) {
 				continue
 			}
 
@@ -444,7 +444,7 @@ func (s CacheStats) withoutNils() CacheStats {
 
 // replaceChecker is a [Caches] in which a plain entry and a message can have the same key, so that an existing key does
 // not show whether a put replaces something.
-type replacer interface {
+type replaceChecker interface {
 	// Replaces reports whether a put of this value would replace an existing value.
 	Replaces(name, key string, value []byte) bool
 }

@@ -17,7 +17,7 @@ import (
 // a nil CommandPort.
 type CommandPort struct {
 	listener net.Listener
-	token    secret
+	token    tokenHash
 	issued   atomic.Value // the last result of Renew, as a string
 }
 
@@ -81,7 +81,7 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 				Detail: "this request needs the API token that the instance passed to its current command",
 				Mend:   "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN",
 			})
-		case !safe(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:
+		case !isReadOnly(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:
 			writeProblem(w, &Error{
 				Kind:   KindForbidden,
 				Detail: "this API token allows only reading, writing entries and reporting steps",

@@ -13,7 +13,7 @@ import (
 type commitWait = func(context.Context) error
 
 // batchPutter is a [Caches] whose puts can share a commit.
-type batcher interface {
+type batchPutter interface {
 	BeginPut(ctx context.Context, name, key string, value []byte, inFlight bool) (commitWait, error)
 }
 
@@ -58,14 +58,14 @@ func (a *api) importLine(ctx context.Context, into string, line []byte, timeout 
 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if c, ok := a.Caches.(batcher); ok {
+	if c, ok := a.Caches.(batchPutter); ok {
 		return c.BeginPut(ctx, into, key, value, l.InFlight)
 	}
 	return nil, a.Caches.Put(ctx, into, key, value, l.InFlight)
 }
 
 func (a *api) wouldReplace(name, key string, value []byte) bool {
-	if maps, ok := a.Caches.(replacer); ok {
+	if maps, ok := a.Caches.(replaceChecker); ok {
 		return maps.Replaces(name, key, value)
 	}
 	_, _, missing := a.Caches.Get(name, key, false)

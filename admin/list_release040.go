@@ -19,7 +19,7 @@ func lacksParameter(err error, name string) bool {
 // filterChanges yields the errors, and the changes of the keys that begin with prefix.
 func filterChanges(all iter.Seq2[CacheChange, error], prefix string, yield func(CacheChange, error) bool) {
 	for change, err := range all {
-		if (err != nil || change.concerns(prefix)) && !yield(change, err) {
+		if (err != nil || change.matchesPrefix(prefix)) && !yield(change, err) {
 			return
 		}
 	}

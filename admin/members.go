@@ -26,7 +26,7 @@ type Member struct {
 }
 
 // memberStore is a [Node] that stores the members.
-type roster interface {
+type memberStore interface {
 	Members() Members
 	RemoveMember(ctx context.Context, name string, confirmed bool) error
 }
@@ -37,23 +37,23 @@ type removeMemberBody struct {
 	Yes bool `json:"yes,omitempty"`
 }
 
-var errNoRoster = &Error{Kind: KindRefused, Detail: "this instance stores no members"}
+var errNoMemberStore = &Error{Kind: KindRefused, Detail: "this instance stores no members"}
 
 func (a *api) members(http.ResponseWriter, *http.Request) (any, error) {
-	node, ok := a.Node.(roster)
+	node, ok := a.Node.(memberStore)
 	if !ok {
-		return nil, errNoRoster
+		return nil, errNoMemberStore
 	}
 	return node.Members(), nil
 }
 
 func (a *api) removeMember(ctx context.Context, body removeMemberBody) (any, error) {
-	node, ok := a.Node.(roster)
+	node, ok := a.Node.(memberStore)
 	switch {
 	case body.Name == "":
 		return nil, usage("name is missing", `write {"name":"c"}`)
 	case !ok:
-		return nil, errNoRoster
+		return nil, errNoMemberStore
 	}
 
 	err := node.RemoveMember(ctx, body.Name, body.Yes)

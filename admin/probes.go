@@ -63,7 +63,7 @@ func isRole(role string) func(Status) (probeAnswer, bool) {
 		answer := probeAnswer{Role: s.Instance.Role}
 		works := !s.Instance.Starting && !stops
 		if answer.Role == role && !works {
-			answer.Reason = unready(s)
+			answer.Reason = whyUnready(s)
 		}
 		return answer, answer.Role == role && works
 	}
@@ -82,15 +82,15 @@ const UnreadyLacking = "lacking"
 func ready(s Status) (probeAnswer, bool) {
 	isLacking := func(f Finding) bool { return f.Code == UnreadyLacking }
 	s.Instance.Unready = ListOf(slices.DeleteFunc(s.Instance.Unready.Items(), isLacking))
-	if reason := unready(s); reason != "" {
+	if reason := whyUnready(s); reason != "" {
 		return probeAnswer{Status: "not ready", Reason: reason}, false
 	}
 	return probeAnswer{Status: "ready"}, true
 }
 
-// unready returns why the instance is neither a working master nor a slave that could take over, or "" if it
+// whyUnready returns why the instance is neither a working master nor a slave that could take over, or "" if it
 // is ready.
-func unready(s Status) string {
+func whyUnready(s Status) string {
 	state := s.Instance.State
 	votes := s.Votes
 	isCandidate := state == StateClaiming || (state == StateSlave && s.Instance.Unready == "")

@@ -45,13 +45,13 @@ type ProfileRow struct {
 	Share float64 `json:"share"`
 }
 
-// profiled is implemented by a [Node] that times the steps of workflows.
-type profiled interface {
+// profileSource is implemented by a [Node] that times the steps of workflows.
+type profileSource interface {
 	Profile(ctx context.Context) (Profile, error)
 }
 
 func (a *api) profile(_ http.ResponseWriter, r *http.Request) (any, error) {
-	node, ok := a.Node.(profiled)
+	node, ok := a.Node.(profileSource)
 	if !ok {
 		return nil, &Error{Kind: KindUnknown, Detail: "this instance keeps no profile"}
 	}

@@ -16,11 +16,11 @@ import (
 const lineFields = 10
 
 // streamItem is a step that was received as a line of the stream, or a batch of requests about deliveries.
-type streamed struct {
+type streamItem struct {
 	Step
 	tag     uint64
 	awaited bool // whether the program waits for the answer
-	size    int  // how much it counts toward maxStreamHeld
+	size    int  // how much it counts toward maxStreamBacklog
 
 	// group is set if an earlier, fenced start of the same producer also stores the id that this step publishes under.
 	group *parcelGroup
@@ -39,7 +39,7 @@ func tagOf(line []byte) uint64 {
 }
 
 // parseLine decodes and validates a step. After an error the tag is set if it could be read.
-func parseLine(line []byte) (st streamed, err error) {
+func parseLine(line []byte) (st streamItem, err error) {
 	st.tag = tagOf(line)
 	st.size = len(line) + stepOverhead
 	if st.tag == 0 || bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {

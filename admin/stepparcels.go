@@ -13,13 +13,13 @@ type parcelStore interface {
 
 // beginsParcel reports whether st is the fenced start of a producer that publishes under another id than that of its
 // message. A line has that id in place of the stamp.
-func (st *streamed) beginsParcel() bool {
+func (st *streamItem) beginsParcel() bool {
 	isFencedProducer := st.Fence && st.Kind == StepProducer
 	return isFencedProducer && st.Stamp != "" && st.Stamp != st.ID
 }
 
 // canEnd reports whether st can end the given step of its message.
-func (st *streamed) canEnd(step *Step) bool {
+func (st *streamItem) canEnd(step *Step) bool {
 	return st.Kind == StepWorkflow || (st.Step.Step == step.Step && st.Phase != StepStarted)
 }
 
@@ -33,7 +33,7 @@ type parcelGroup struct {
 
 // gatherParcels removes the ids from the queued publishes of the same producer as first, and returns them as a group,
 // so that one commit stores them all. It returns nil unless first publishes under an id of its own.
-func (s *stepStream) gatherParcels(first *streamed) *parcelGroup {
+func (s *stepStream) gatherParcels(first *streamItem) *parcelGroup {
 	if _, ok := s.api.Steps.(parcelStore); !ok || !first.beginsParcel() {
 		return nil
 	}

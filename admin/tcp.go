@@ -136,7 +136,7 @@ type certificate struct {
 	mu       sync.Mutex // guards the fields below
 	pair     *tls.Certificate
 	lastRead time.Time
-	failed   error // result of the last read; the same error is logged only once
+	readErr  error // result of the last read; the same error is logged only once
 }
 
 // certificateInterval is the shortest time between two reads of the certificate's files.
@@ -157,10 +157,10 @@ func (c *certificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	defer c.mu.Unlock()
 	if now := time.Now(); now.Sub(c.lastRead) >= certificateInterval {
 		c.lastRead = now
-		last := c.failed
-		c.failed = c.load()
-		if c.failed != nil && fmt.Sprint(last) != c.failed.Error() {
-			c.log.Error().Err(c.failed).Msg("The new certificate of the HTTP API cannot be used; the old one stays")
+		last := c.readErr
+		c.readErr = c.load()
+		if c.readErr != nil && fmt.Sprint(last) != c.readErr.Error() {
+			c.log.Error().Err(c.readErr).Msg("The new certificate of the HTTP API cannot be used; the old one stays")
 		}
 	}
 	return c.pair, nil
@@ -177,7 +177,7 @@ func (c *certificate) err() error {
 	_, _ = c.get(nil) // never fails
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.failed
+	return c.readErr
 }
 
 // Causes for which requests are rejected.
@@ -189,12 +189,12 @@ const (
 
 // tcpCounts holds the counters behind the metrics of the TCP API.
 type tcpCounts struct {
-	mu       sync.Mutex // guards all fields
-	accepted uint64
-	silent   int               // connections that ended without a valid request
-	open     map[net.Conn]bool // open connections; the value is true once a valid request has come
-	answers  map[int]int       // number of answers by status code
-	rejected map[string]int    // number of rejected requests by cause
+	mu             sync.Mutex // guards all fields
+	accepted       uint64
+	withoutRequest int               // connections that ended without a valid request
+	open           map[net.Conn]bool // open connections; the value is true once a valid request has come
+	answers        map[int]int       // number of answers by status code
+	rejected       map[string]int    // number of rejected requests by cause
 }
 
 // connection is the [http.Server.ConnState] callback. It counts opened and closed connections.
@@ -207,7 +207,7 @@ func (c *tcpCounts) connection(conn net.Conn, state http.ConnState) {
 		c.open[conn] = false
 	case http.StateClosed:
 		if !c.open[conn] {
-			c.silent++
+			c.withoutRequest++
 		}
 		delete(c.open, conn)
 	}
@@ -244,7 +244,7 @@ func (s *Server) ownMetrics(m *Metrics) {
 		"Connections to the HTTP API over TCP that were let in.", c.accepted)
 	m.Counter("admin_connections_dropped_total",
 		"Connections to the HTTP API over TCP that ended without an answer: no request came that could be read.")
-	m.Value(float64(c.silent), "cause", "no-request")
+	m.Value(float64(c.withoutRequest), "cause", "no-request")
 
 	m.Counter("admin_requests_total", "Requests to the HTTP API over TCP, by the status of the answer.")
 	for _, code := range slices.Sorted(maps.Keys(c.answers)) {

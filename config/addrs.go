@@ -32,7 +32,7 @@ func isHost(v string) bool {
 	if _, err := netip.ParseAddr(v); err == nil {
 		return true
 	}
-	return v != "" && len(v) <= 253 && plain(v) && !strings.ContainsAny(v, "*:;,[]%@\"'")
+	return v != "" && len(v) <= 253 && isPlainWord(v) && !strings.ContainsAny(v, "*:;,[]%@\"'")
 }
 
 // ambiguousPort returns a fault for an IPv6 address without brackets whose last group could be a port. For
@@ -163,7 +163,7 @@ func parseFloating(item string) (vip.Address, *Fault) {
 	p, err := netip.ParsePrefix(prefix)
 	a := p.Addr()
 	switch {
-	case ifi == "" || !plain(ifi):
+	case ifi == "" || !isPlainWord(ifi):
 		return vip.Address{}, complain(writeFloating, "%s names no interface", quote(item))
 	case err != nil || a.Is4In6() || a.IsMulticast() || a.IsUnspecified() || p.Bits() < a.BitLen()-1 && a == p.Masked().Addr():
 		return vip.Address{}, complain(writeFloating, "%s is not the address of a machine with a prefix length", quote(prefix))

@@ -32,7 +32,7 @@ func (s *Settings) Compared() (plain, secret map[string]string) {
 	keys := keysOf(s)
 	special := s.specialTexts()
 	for _, k := range keys {
-		if !s.isIn(k.scope) || !s.uses(k, keys) {
+		if !s.isInScope(k.scope) || !s.uses(k, keys) {
 			continue
 		}
 
@@ -50,7 +50,7 @@ func (s *Settings) Compared() (plain, secret map[string]string) {
 }
 
 // isInScope reports whether this instance is one of those that should agree on settings of the given scope.
-func (s *Settings) isIn(sc scope) bool {
+func (s *Settings) isInScope(sc scope) bool {
 	switch sc {
 	case ofCandidates:
 		return s.Election.Candidate

@@ -5,20 +5,20 @@ import (
 	"os"
 )
 
-// loaded records what [Load] has read, so that later edits of the file can be found.
-type loaded struct {
+// loadedValues records what [Load] has read, so that later edits of the file can be found.
+type loadedValues struct {
 	src    Source
 	values map[string]string // by Key.Name
 }
 
 // snapshot returns the values that the loader has read. It returns nil if there is no file, or if the file cannot be
 // read again, as with a pipe. It must be called before the defaults are filled in.
-func (l *loader) snapshot() *loaded {
+func (l *loader) snapshot() *loadedValues {
 	if info, err := os.Stat(l.src.File); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
 
-	s := &loaded{src: l.src, values: map[string]string{}}
+	s := &loadedValues{src: l.src, values: map[string]string{}}
 	for _, k := range l.keys {
 		s.values[k.Name] = l.valueOf(k)
 	}

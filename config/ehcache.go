@@ -24,7 +24,7 @@ type ehcache struct {
 // ignoredSilently lists the attributes and elements of an ehcache.xml that are ignored without a warning. Some request
 // behaviour that our caches have anyway. The rest configure features that do not exist here, such as disk storage,
 // off-heap memory and transactions.
-var harmless = strings.Fields(`
+var ignoredSilently = strings.Fields(`
 	name updateCheck monitoring dynamicConfig defaultTransactionTimeoutInSeconds diskStore sizeOfPolicy
 	transactionManagerLookup cacheManagerEventListenerFactory terracottaConfig managementRESTService defaultCache
 	cacheLoaderTimeoutMillis clearOnFlush copyOnRead copyOnWrite diskAccessStripes diskExpiryThreadIntervalSeconds
@@ -49,12 +49,12 @@ func (l *loader) readEhcache(file string, b []byte) {
 
 	x := &ehcache{loader: l, file: file, names: make(map[string]bool)}
 	root := roots[0]
-	x.provider(x.factory(root, "cacheManagerPeerProviderFactory"))
-	x.listener(x.factory(root, "cacheManagerPeerListenerFactory"))
+	x.readProvider(x.takeFactory(root, "cacheManagerPeerProviderFactory"))
+	x.readListener(x.takeFactory(root, "cacheManagerPeerListenerFactory"))
 
 	root.children = slices.DeleteFunc(root.children, func(e *element) bool {
 		if e.name == "cache" {
-			x.cache(e)
+			x.readCache(e)
 		}
 		return e.name == "cache"
 	})
@@ -87,11 +87,11 @@ const maxHeap = "maxBytesLocalHeap"
 // missingSeparator matches a line end between two properties that have no comma between them.
 var missingSeparator = regexp.MustCompile(`\n\s*([\w.]+\s*=)`)
 
-// factory returns the options of an RMI factory, as the attributes of an element. For example,
+// takeFactory returns the options of an RMI factory, as the attributes of an element. For example,
 // properties="a=1, b=2" becomes the attributes a and b. Without such a factory, the element is empty.
 //
 // It removes all RMI factories with the given element name from parent, and uses the last one.
-func (x *ehcache) factory(parent *element, name string) *element {
+func (x *ehcache) takeFactory(parent *element, name string) *element {
 	e := new(element)
 	parent.children = slices.DeleteFunc(parent.children, func(kid *element) bool {
 		class := kid.attrs["class"]
@@ -143,7 +143,7 @@ func (x *ehcache) set(e *element, name string, k kind) {
 	delete(e.attrs, name)
 	v = strings.TrimSpace(v)
 	var bad *Fault
-	if variable := placeholder.FindString(v); variable != "" { // Ehcache in Java would insert a system property
+	if variable := variablePattern.FindString(v); variable != "" { // Ehcache in Java would insert a system property
 		bad = complain("write the value itself", "%s is not expanded", quote(variable))
 	} else if _, err := strconv.Atoi(v); err != nil && strings.HasPrefix(k.name, "duration") {
 		bad = complain("write a number without a unit", "%s is not a whole number", quote(v))
@@ -170,21 +170,21 @@ func (x *ehcache) setKey(l *loader, e *element, name, key string) {
 // collectIgnored adds the element's remaining attributes and children to the warning about ignored settings.
 func (x *ehcache) collectIgnored(e *element) {
 	for name, v := range e.attrs {
-		if what := name + "=" + v; !slices.Contains(harmless, name) && !slices.Contains(harmless, what) {
+		if what := name + "=" + v; !slices.Contains(ignoredSilently, name) && !slices.Contains(ignoredSilently, what) {
 			x.ignored = append(x.ignored, quoteKey(what))
 		}
 	}
 
 	for _, kid := range e.children {
-		if class := kid.attrs["class"]; !slices.Contains(harmless, kid.name) {
+		if class := kid.attrs["class"]; !slices.Contains(ignoredSilently, kid.name) {
 			x.ignored = append(x.ignored, quoteKey(cmp.Or(class[strings.LastIndexByte(class, '.')+1:], kid.name)))
 		}
 	}
 }
 
-// provider applies the <cacheManagerPeerProviderFactory> element, which selects how caches discover each
+// readProvider applies the <cacheManagerPeerProviderFactory> element, which selects how caches discover each
 // other: by multicast or from a list of addresses.
-func (x *ehcache) provider(e *element) {
+func (x *ehcache) readProvider(e *element) {
 	c := &x.s.Cache
 	ttl := x.s.Cache.TTL
 	discovery := "automatic"
@@ -224,9 +224,9 @@ func parseRMI(v string) (peers []Peer, bad *Fault) {
 	return peers, nil
 }
 
-// listener applies the <cacheManagerPeerListenerFactory> element, which sets the listen address for
+// readListener applies the <cacheManagerPeerListenerFactory> element, which sets the listen address for
 // replication.
-func (x *ehcache) listener(e *element) {
+func (x *ehcache) readListener(e *element) {
 	x.setKey(x.loader, e, "socketTimeoutMillis", cacheTimeout)
 	name := ""
 	number := 0
@@ -254,9 +254,9 @@ func (x *ehcache) listener(e *element) {
 	x.given[cacheBind] = given{place: x.file + ":" + e.lineOf("hostName"), written: "hostName", value: name}
 }
 
-// cache reads the settings of one <cache> element. For the default cache (FAILOVER_CACHE), the
+// readCache reads the settings of one <cache> element. For the default cache (FAILOVER_CACHE), the
 // failover.cache.* keys override them.
-func (x *ehcache) cache(e *element) {
+func (x *ehcache) readCache(e *element) {
 	c := &x.s.Cache
 	name := ""
 	keys := x.loader
@@ -295,7 +295,7 @@ func (x *ehcache) cache(e *element) {
 		delete(e.attrs, maxHeap)
 	}
 
-	replicator := x.factory(e, "cacheEventListenerFactory")
+	replicator := x.takeFactory(e, "cacheEventListenerFactory")
 	x.setKey(keys, replicator, "replicateAsynchronously", "failover.cache.replicate.asynchronously")
 	replicated := replicator.name != "" || name == failoverCache
 	puts := replicated

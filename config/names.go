@@ -63,14 +63,14 @@ func parseUnit(u string) (string, *Fault) {
 			"%s is not the name of a unit", quote(u))
 	case m[1] != "":
 		return u, nil
-	case otherUnit.MatchString(u):
+	case unsupportedUnit.MatchString(u):
 		return u, complain("name a service, target, socket, timer, path or mount",
 			"a unit such as %s cannot be limited to one machine", quote(u))
 	}
 	return u + ".service", nil
 }
 
-var otherUnit = regexp.MustCompile(`\.(automount|swap|slice|scope|device)$`)
+var unsupportedUnit = regexp.MustCompile(`\.(automount|swap|slice|scope|device)$`)
 
 // parseCgroup parses a cgroup path or the name of a systemd slice, and returns the path relative to the
 // cgroup root. As in systemd, the slice a-b.slice becomes a.slice/a-b.slice.
@@ -99,8 +99,8 @@ func parseCgroup(v string) (string, *Fault) {
 
 // parseWord checks the name of an interface or a plugin.
 func parseWord(v string) (string, *Fault) {
-	isWindowsName := runtime.GOOS == "windows" && plain(strings.ReplaceAll(v, " ", "")) // such as "Ethernet 2"
-	if !plain(v) && !isWindowsName {
+	isWindowsName := runtime.GOOS == "windows" && isPlainWord(strings.ReplaceAll(v, " ", "")) // such as "Ethernet 2"
+	if !isPlainWord(v) && !isWindowsName {
 		return v, complain("write one name such as eth0, or several with commas between them",
 			"%s has a space, a / or a control character", quote(v))
 	}
@@ -108,7 +108,7 @@ func parseWord(v string) (string, *Fault) {
 }
 
 // isPlainWord reports whether v is UTF-8 without a slash, a space or a control character.
-func plain(v string) bool {
+func isPlainWord(v string) bool {
 	return utf8.ValidString(v) && !strings.ContainsFunc(v, func(r rune) bool {
 		return r == '/' || unicode.IsSpace(r) || unicode.IsControl(r)
 	})

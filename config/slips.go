@@ -9,12 +9,12 @@ import (
 )
 
 // variablePattern matches what looks like a variable of a shell or a template, such as ${HOST}.
-var placeholder = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Za-z_]\w*|\{\{.*`)
+var variablePattern = regexp.MustCompile(`\$\{[^}]*\}?|\$[A-Za-z_]\w*|\{\{.*`)
 
 // checkUnexpanded rejects a value that relies on shell expansion, such as ${HOST} or a leading ~, which settings do not
 // support. Settings that contain a command line are exempt, because the command may expand variables itself.
-func unexpanded(k *Key, value, path string) *Fault {
-	variable := placeholder.FindString(value)
+func checkUnexpanded(k *Key, value, path string) *Fault {
+	variable := variablePattern.FindString(value)
 	if variable != "" && k.Secret { // what looks like a variable may be a part of a password
 		return complain("write the value itself, and in a URL $ as %24 and { as %7B",
 			"it seems to contain a variable, which is not expanded")
@@ -37,18 +37,18 @@ const quoteMarks = "\"'`“”„‟‘’‚«»"
 
 // nestedKey matches a key, such as "failover.name=", inside the value of another setting. A key ends up there if a user
 // separates settings with commas, or ends a line with a backslash, which continues it.
-var nested = regexp.MustCompile(`failover\.[a-z.]+\s*[=:]`)
+var nestedKey = regexp.MustCompile(`failover\.[a-z.]+\s*[=:]`)
 
 // strayTextHint returns a hint if a value seems to include text by mistake: surrounding quotes, a trailing comment, or
 // the next setting. The parser does not strip such text, so "orders" with quotes names a different cluster than orders
 // without them.
-func slipHint(k *Key, value string) string {
+func strayTextHint(k *Key, value string) string {
 	switch {
 	case k.kind.name == commandKind: // a command may contain quotes, # and =
 		return ""
 	case strings.Contains(value, " #"), strings.Contains(value, "\t#"):
 		return "a # after a value is part of it: put comments on lines of their own"
-	case nested.MatchString(value):
+	case nestedKey.MatchString(value):
 		return "another key is part of the value: put each on a line of its own, without a \\ before it"
 	case strings.Trim(value, quoteMarks) != value:
 		return "quotes are part of a value: leave them out"
@@ -58,8 +58,8 @@ func slipHint(k *Key, value string) string {
 	return ""
 }
 
-// spellings has the names and aliases of all keys.
-var spellings = func() (names []string) {
+// keySpellings has the names and aliases of all keys.
+var keySpellings = func() (names []string) {
 	for _, k := range Keys() {
 		names = append(append(names, k.Name), k.Aliases...)
 	}
@@ -68,8 +68,8 @@ var spellings = func() (names []string) {
 
 // checkUnknownKey handles an unrecognized key in a properties file. Most such keys are ignored, because the file is
 // shared with the user's application. A key that resembles one of ours causes a fault or a warning.
-func (l *loader) unknown(place, key, value string) {
-	folded := fold(key)
+func (l *loader) checkUnknownKey(place, key, value string) {
+	folded := normalizeKey(key)
 	// Recognize a known key that has extra text before it ("export failover.name=a") or lacks the "failover."
 	// prefix ("quorum=2").
 	inner := cmp.Or(ownKey.FindString(folded+"="+value), "failover."+folded)
@@ -85,9 +85,9 @@ func (l *loader) unknown(place, key, value string) {
 
 var ownKey = regexp.MustCompile(`failover\.[a-z.]+`)
 
-// fold normalizes a key for fuzzy matching. It strips a leading -D, converts to lower case, and replaces
+// normalizeKey normalizes a key for fuzzy matching. It strips a leading -D, converts to lower case, and replaces
 // underscores and dashes with dots.
-func fold(key string) string {
+func normalizeKey(key string) string {
 	key = strings.TrimPrefix(strings.TrimSpace(key), "-D")
 	return strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(key))
 }
@@ -96,22 +96,22 @@ func fold(key string) string {
 // edits of a known key, or if its first component is within two edits of "failover".
 func resemblesKey(folded string) bool {
 	family, _, dotted := strings.Cut(folded, ".")
-	if dotted && near(family, "failover") {
+	if dotted && isWithinTwoEdits(family, "failover") {
 		return true
 	}
-	return slices.ContainsFunc(spellings, func(known string) bool { return near(folded, known) })
+	return slices.ContainsFunc(keySpellings, func(known string) bool { return isWithinTwoEdits(folded, known) })
 }
 
-func near(a, b string) bool {
+func isWithinTwoEdits(a, b string) bool {
 	const most = 2
-	return max(len(a)-len(b), len(b)-len(a)) <= most && distance(a, b) <= most
+	return max(len(a)-len(b), len(b)-len(a)) <= most && editDistance(a, b) <= most
 }
 
 var likeEnvPrefix = regexp.MustCompile(`^interlo[ck]+\.(ha\.)?`)
 
-// meantByEnv returns the key that an environment variable was probably meant to set, or "".
-func meantByEnv(name string, environ []string) string {
-	folded := fold(name)
+// keyIntendedByEnv returns the key that an environment variable was probably meant to set, or "".
+func keyIntendedByEnv(name string, environ []string) string {
+	folded := normalizeKey(name)
 	prefix := likeEnvPrefix.FindStringSubmatch(folded)
 	if prefix == nil {
 		return ""
@@ -124,7 +124,7 @@ func meantByEnv(name string, environ []string) string {
 		return "" // Kubernetes sets these for a service called interlok-ha
 	case key == "cluster" && Lookup(environ, envPrefix+"ID") != "":
 		return "" // an instance sets INTERLOK_HA_CLUSTER for its command, so this is no misspelt key
-	case resemblesKey(key), prefix[1] != "" && slices.Contains(spellings, "failover."+key):
+	case resemblesKey(key), prefix[1] != "" && slices.Contains(keySpellings, "failover."+key):
 		return key
 	}
 	return ""
@@ -138,7 +138,7 @@ const maxGuesses, maxGuessLen = 100, 100
 func (l *loader) noSuchKey(place, written, key string) {
 	instead := "remove it, or choose one that `interlok-ha config show` lists"
 	if len(l.faults) < maxGuesses && len(key) <= maxGuessLen {
-		guess := nearest(fold(key))
+		guess := nearestKey(normalizeKey(key))
 		if place == environment {
 			guess = envName(guess)
 		}
@@ -147,18 +147,18 @@ func (l *loader) noSuchKey(place, written, key string) {
 	l.fault(place, written, complain(instead, "no such key"))
 }
 
-// nearest returns the known key with the smallest edit distance to name. It also matches a name that is cut
+// nearestKey returns the known key with the smallest edit distance to name. It also matches a name that is cut
 // short or lacks the "failover." prefix.
-func nearest(name string) string {
+func nearestKey(name string) string {
 	edits := func(known string) int { // twice the distance, and one more if name is similar only to the start of known
 		start := known[:min(len(name), len(known))]
-		return min(2*distance(name, known), 2*distance(name, start)+1, 2*distance("failover."+name, known))
+		return min(2*editDistance(name, known), 2*editDistance(name, start)+1, 2*editDistance("failover."+name, known))
 	}
-	return slices.MinFunc(spellings, func(a, b string) int { return cmp.Compare(edits(a), edits(b)) })
+	return slices.MinFunc(keySpellings, func(a, b string) int { return cmp.Compare(edits(a), edits(b)) })
 }
 
-// distance returns the number of characters to insert, delete or replace to turn a into b.
-func distance(a, b string) int {
+// editDistance returns the number of characters to insert, delete or replace to turn a into b.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1) // row[j] is the distance between the processed part of a and the first j bytes of b
 	for j := range row {
 		row[j] = j

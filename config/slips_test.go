@@ -189,7 +189,7 @@ func TestNearest(t *testing.T) {
 		{"failover.slave.postion", "failover.slave.position"},
 		{"failover.workload.fence", "failover.workload.fence.timeout"},
 	} {
-		if got := nearest(tt.wrong); got != tt.want {
+		if got := nearestKey(tt.wrong); got != tt.want {
 			t.Errorf("nearest(%.40s) = %s, want %s", tt.wrong, got, tt.want)
 		}
 	}
@@ -197,7 +197,7 @@ func TestNearest(t *testing.T) {
 		a, b string
 		want int
 	}{{"", "", 0}, {"", "ab", 2}, {"ab", "", 2}, {"delay", "dealy", 2}, {"kitten", "sitting", 3}, {"abc", "abc", 0}} {
-		if got := distance(tt.a, tt.b); got != tt.want {
+		if got := editDistance(tt.a, tt.b); got != tt.want {
 			t.Errorf("distance(%q, %q) = %d, want %d", tt.a, tt.b, got, tt.want)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
-// progress is a reader that shows on a terminal how much has been read, and ends when its subcommand is interrupted.
-type progress struct {
+// progressReader is a reader that shows on a terminal how much has been read, and ends when its subcommand is interrupted.
+type progressReader struct {
 	in          io.Reader
 	interrupted func() error
 	terminal    io.Writer // where the progress is shown; nil if there is no terminal
@@ -18,8 +18,8 @@ type progress struct {
 	shown       time.Time
 }
 
-func (a *app) progressOf(ctx context.Context, in io.Reader) *progress {
-	p := &progress{in: in, interrupted: ctx.Err}
+func (a *app) progressOf(ctx context.Context, in io.Reader) *progressReader {
+	p := &progressReader{in: in, interrupted: ctx.Err}
 	if screen.IsTerminal(a.stderr) {
 		p.terminal = a.stderr
 	}
@@ -28,7 +28,7 @@ func (a *app) progressOf(ctx context.Context, in io.Reader) *progress {
 
 const clearLine = "\r\x1b[K"
 
-func (p *progress) Read(b []byte) (int, error) {
+func (p *progressReader) Read(b []byte) (int, error) {
 	if err := p.interrupted(); err != nil {
 		return 0, err
 	}
@@ -43,7 +43,7 @@ func (p *progress) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (p *progress) clear() {
+func (p *progressReader) clear() {
 	if !p.shown.IsZero() {
 		fmt.Fprint(p.terminal, clearLine)
 	}

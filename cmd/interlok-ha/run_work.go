@@ -90,7 +90,7 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 			"name a cgroup for the containers alone, such as orders.slice")
 	}
 
-	if twin := dockerTwin(name); twin != "" && !runsIn(twin) {
+	if twin := dockerCgroupfsPath(name); twin != "" && !runsIn(twin) {
 		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
 		// An instance that is not root may have been given the named cgroup alone.
 		if err == nil && (workload.Cgroup{Dir: systemd.CgroupFolder(twin)}).Check() == nil {
@@ -106,10 +106,10 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	return cgroup, nil
 }
 
-// dockerTwin returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup. That driver
+// dockerCgroupfsPath returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup. That driver
 // treats a name without a leading slash as relative to the slice of the daemon. The result is "" if that cgroup could
 // belong to a unit of the machine.
-func dockerTwin(name string) string {
+func dockerCgroupfsPath(name string) string {
 	base := path.Base(name)
 	switch ext := path.Ext(base); {
 	case ext == ".slice" && !strings.HasPrefix(base, "system-"):

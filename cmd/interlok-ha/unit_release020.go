@@ -26,7 +26,7 @@ func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Memb
 	found, _ := instancesWith(systemSockets, s) // a machine is usually prepared before its instance runs
 	for _, f := range found {
 		if status, err := admin.NewClient(f.Path).Status(ctx); err == nil {
-			return refuseMixed(status, added)
+			return refuseMixedReleases(status, added)
 		}
 	}
 	return nil
@@ -34,7 +34,7 @@ func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Memb
 
 // refuseMixedReleases returns an error if a unit is added while the status shows a candidate that runs 0.2.0 or
 // earlier. A unit that this instance already lists may always be prepared again.
-func refuseMixed(s admin.Status, added []systemd.Member) error {
+func refuseMixedReleases(s admin.Status, added []systemd.Member) error {
 	i := slices.IndexFunc(added, func(m systemd.Member) bool {
 		return s.Workload == nil || !slices.Contains(s.Workload.Command, m.Root)
 	})

@@ -18,7 +18,7 @@ func TestNoUnitIsAddedToAMixedCluster(t *testing.T) {
 		{own: version, peer: "0.2.0", unit: "new.service", witness: true},
 		{own: "0.2.0", peer: "0.2.0", unit: "web.service"},
 	} {
-		err := refuseMixed(admin.Status{
+		err := refuseMixedReleases(admin.Status{
 			Instance: admin.Instance{Version: tt.own},
 			Peers:    []admin.Peer{{Version: tt.peer, Candidate: new(!tt.witness)}},
 			Workload: &admin.Workload{Command: []string{"interlok-ha", "unit", "run", "web.service"}},

@@ -50,7 +50,7 @@ func (cs Checks) Failed() int {
 }
 
 // Machine has what the caller knows about this machine before the checks run.
-type Patient struct {
+type Machine struct {
 	Settings *config.Settings
 	File     string            // path of the settings, or "" if they come from the environment
 	Version  string            // the version of this program
@@ -86,9 +86,9 @@ func Unreadable(err error) (cs Checks) {
 }
 
 // Examine runs all checks.
-func (p Patient) Examine(ctx context.Context) (cs Checks) {
+func (p Machine) Examine(ctx context.Context) (cs Checks) {
 	p.checkSettings(&cs)
-	p.checkHere(&cs)
+	p.addConfigWarnings(&cs)
 	p.checkCommand(ctx, &cs)
 	p.addSetupChecks(ctx, &cs)
 	p.checkDisk(&cs)
@@ -99,7 +99,7 @@ func (p Patient) Examine(ctx context.Context) (cs Checks) {
 }
 
 // checkSettings reports the settings with their warnings, and warns of a cluster without a quorum or a key.
-func (p Patient) checkSettings(cs *Checks) {
+func (p Machine) checkSettings(cs *Checks) {
 	s := p.Settings
 	cs.ok("settings", "instance %s of cluster %s, quorum %d, lease %v", p.name(), s.Cluster, s.Election.Quorum,
 		s.Down())
@@ -124,8 +124,8 @@ func (p Patient) checkSettings(cs *Checks) {
 // keyOfWarning finds the setting that a warning of `config check` is about.
 var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
 
-// checkHere turns the findings of `config check` on this machine into checks.
-func (p Patient) checkHere(cs *Checks) {
+// addConfigWarnings turns the findings of `config check` on this machine into checks.
+func (p Machine) addConfigWarnings(cs *Checks) {
 	s := p.Settings
 	warned := map[string]bool{}
 
@@ -156,7 +156,7 @@ func (p Patient) checkHere(cs *Checks) {
 }
 
 // checkInstance reports whether the instance runs, and turns the problems and the advice of its status into checks.
-func (p Patient) checkInstance(cs *Checks) {
+func (p Machine) checkInstance(cs *Checks) {
 	unit := strings.TrimSuffix(p.Service["Id"], ".service")
 	enabled := p.Service["UnitFileState"] == "enabled"
 	shouldRun := p.Service != nil && (enabled || p.Service["ActiveState"] != "inactive")
@@ -221,7 +221,7 @@ func (p Patient) checkInstance(cs *Checks) {
 }
 
 // runsWithOtherSettings reports whether the timing or the quorum in the status differs from the file's.
-func (p Patient) runsWithOtherSettings() bool {
+func (p Machine) runsWithOtherSettings() bool {
 	have := p.Status.Settings
 	want := p.Settings.Election
 	differs := have.DelayMs != want.Delay.Milliseconds() || have.Retries != want.Retries || have.Quorum != want.Quorum

@@ -41,7 +41,7 @@ func TestSecretsOfRoot(t *testing.T) {
 	s.Admin.TLSCert, s.Admin.TLSKey = "/etc/passwd", file
 	for account, want := range map[string][]string{"root": nil, "nobody": {"token", "certificate"}} {
 		var cs Checks
-		Patient{Settings: s, Service: map[string]string{"User": account}}.checkSecrets(t.Context(), &cs)
+		Machine{Settings: s, Service: map[string]string{"User": account}}.checkSecrets(t.Context(), &cs)
 		if !slices.Equal(failed(cs), want) {
 			t.Errorf("as %s: %+v, want failures of %v", account, cs, want)
 		}
@@ -54,7 +54,7 @@ func TestUnhealthySlave(t *testing.T) {
 		t.Fatal(err)
 	}
 	for code, want := range map[string][]string{"drained": nil, "health": {"health"}} {
-		p := Patient{Settings: s, Status: &admin.Status{}}
+		p := Machine{Settings: s, Status: &admin.Status{}}
 		p.Status.Instance.Unready = admin.ListOf([]admin.Finding{{Code: code}})
 		var cs Checks
 		if p.checkInstance(&cs); !slices.Equal(failed(cs), want) {
@@ -71,7 +71,7 @@ func TestAddressThatNeverAnsweredIsAWarning(t *testing.T) {
 	}
 	advice := []admin.Finding{{Code: admin.AdviceRestartDue}, {Code: admin.AdviceAddressSilent, Text: "silent"}}
 	var cs Checks
-	Patient{Settings: s, Status: &admin.Status{Advice: advice}}.checkInstance(&cs)
+	Machine{Settings: s, Status: &admin.Status{Advice: advice}}.checkInstance(&cs)
 	if !slices.Contains(cs, Check{Name: "address", Result: Warning, Text: "silent"}) {
 		t.Errorf("the checks are %+v", cs)
 	}

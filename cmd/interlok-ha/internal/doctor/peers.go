@@ -22,7 +22,7 @@ import (
 const maxSkew = 2 * time.Second
 
 // peerProbe has the results of probing one peer.
-type visit struct {
+type peerProbe struct {
 	host      string // the peer as the settings name it
 	at        netip.AddrPort
 	from      netip.Addr // the address by which the peers know this machine; zero if it is not listed
@@ -36,7 +36,7 @@ type visit struct {
 
 // peers returns the peers to probe. With a cluster id, they are the stored members once the voters are agreed on,
 // because failover.peers may then be outdated.
-func (p Patient) peers() (list []config.Peer) {
+func (p Machine) peers() (list []config.Peer) {
 	agreed := p.Status != nil && p.Status.Votes != nil && p.Status.Votes.Agreed
 	if p.Settings.ClusterID == "" || !agreed || len(p.Members) == 0 {
 		return p.Settings.Network.Peers
@@ -51,7 +51,7 @@ func (p Patient) peers() (list []config.Peer) {
 }
 
 // checkPeers examines all peers at the same time.
-func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
+func (p Machine) checkPeers(ctx context.Context) (cs Checks) {
 	s := p.Settings
 	if s.Design == config.Design33 || len(s.Network.Peers) == 0 {
 		p.listStatusPeers(&cs)
@@ -59,7 +59,7 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 	}
 
 	listed := setup.ListedAddress(ctx, s)
-	var visits []*visit
+	var visits []*peerProbe
 	var wg sync.WaitGroup
 	for _, peer := range p.peers() {
 		found, err := setup.Resolve(ctx, s, peer.Host)
@@ -76,19 +76,19 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 				continue
 			}
 
-			v := &visit{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port), from: listed}
+			v := &peerProbe{host: peer.Host, at: netip.AddrPortFrom(a, peer.Port), from: listed}
 			if peer.Port != s.Network.Port {
 				v.host = v.at.String()
 			}
 			visits = append(visits, v)
-			wg.Go(func() { p.visit(ctx, v) })
+			wg.Go(func() { p.examinePeer(ctx, v) })
 		}
 	}
 	wg.Wait()
 
 	names := map[string]string{p.name(): "this machine"}
 	for _, v := range visits {
-		p.checkVisit(&cs, v)
+		p.checkProbe(&cs, v)
 		if v.report == nil {
 			continue
 		}
@@ -99,14 +99,14 @@ func (p Patient) checkPeers(ctx context.Context) (cs Checks) {
 		names[v.report.Name] = v.host
 	}
 
-	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.report == nil }) {
+	if !slices.ContainsFunc(visits, func(v *peerProbe) bool { return v.report == nil }) {
 		p.checkUnlisted(&cs, names)
 	}
 	return cs
 }
 
 // checkUnlisted warns of the instances whose heartbeats arrive, but that are not among the peers that sent a report.
-func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
+func (p Machine) checkUnlisted(cs *Checks, reported map[string]string) {
 	if p.Status == nil {
 		return
 	}
@@ -128,7 +128,7 @@ func (p Patient) checkUnlisted(cs *Checks, reported map[string]string) {
 }
 
 // version returns the version of the instance that runs here, or else the version of this program.
-func (p Patient) version() string {
+func (p Machine) version() string {
 	if p.Status == nil {
 		return p.Version
 	}
@@ -137,7 +137,7 @@ func (p Patient) version() string {
 
 // ignoresPings reports whether an instance does not answer because its release is older than doctor. Its TCP port then
 // still shows that the network path is open.
-func (p Patient) ignoresPings(version string, ports probe.Ports) bool {
+func (p Machine) ignoresPings(version string, ports probe.Ports) bool {
 	if p.Status == nil || p.Status.Instance.Version == "" { // the instances of a Go program state no version
 		return false
 	}
@@ -146,7 +146,7 @@ func (p Patient) ignoresPings(version string, ports probe.Ports) bool {
 	return silent && slices.Contains([]string{"", "(devel)", "0.1.0"}, version)
 }
 
-func (p Patient) name() string {
+func (p Machine) name() string {
 	if p.Status != nil {
 		return p.Status.Instance.Name
 	}
@@ -154,7 +154,7 @@ func (p Patient) name() string {
 }
 
 // listStatusPeers lists the peers of the status. It is used if the settings name no peers that could be probed.
-func (p Patient) listStatusPeers(cs *Checks) {
+func (p Machine) listStatusPeers(cs *Checks) {
 	if p.Status == nil || len(p.Status.Peers) == 0 {
 		cs.add(Warning, "peers", "where the network has no multicast, as in most clouds, name them in failover.peers",
 			"no other instance is known")
@@ -168,14 +168,14 @@ func (p Patient) listStatusPeers(cs *Checks) {
 }
 
 // ownCachePort returns the port at which peers reach this machine's cache, or 0 if it is not fixed.
-func (p Patient) ownCachePort() uint16 {
+func (p Machine) ownCachePort() uint16 {
 	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
 }
 
 // examinePeer probes a peer. We may know a peer with several addresses only by the source address of its multicast
 // packets, although its cache listens at another address. So if the peer reports another address as its own, and
 // answers there, the result at that address counts.
-func (p Patient) visit(ctx context.Context, v *visit) {
+func (p Machine) examinePeer(ctx context.Context, v *peerProbe) {
 	p.probeAt(ctx, v)
 	r := v.report
 	if r == nil || r.Chosen {
@@ -187,7 +187,7 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 		return
 	}
 
-	second := visit{
+	second := peerProbe{
 		host: strings.Replace(v.host, v.at.Addr().String(), r.Own.String(), 1),
 		at:   netip.AddrPortFrom(r.Own, v.at.Port()),
 		from: v.from,
@@ -199,7 +199,7 @@ func (p Patient) visit(ctx context.Context, v *visit) {
 }
 
 // probeAt probes the ports at the address v.at, requests a report from the peer, and stores the results in v.
-func (p Patient) probeAt(ctx context.Context, v *visit) {
+func (p Machine) probeAt(ctx context.Context, v *peerProbe) {
 	s := p.Settings
 	q := probe.Query{Port: s.Network.Port}
 	if bound := s.Cache.Bind.Addr(); !bound.IsValid() || bound.IsUnspecified() || p.isListed(bound) {
@@ -240,7 +240,7 @@ func (p Patient) probeAt(ctx context.Context, v *visit) {
 	}
 }
 
-func (p Patient) isListed(a netip.Addr) bool {
+func (p Machine) isListed(a netip.Addr) bool {
 	return slices.ContainsFunc(p.Settings.Network.Peers, func(peer config.Peer) bool { return peer.Host == a.String() })
 }
 
@@ -259,7 +259,7 @@ func portsWith(p probe.Ports, port, cachePort uint16, outcomes ...probe.Outcome)
 }
 
 // livePeerAt returns the peer of the status whose heartbeats come from an address, if there is one.
-func (p Patient) livePeerAt(at netip.AddrPort) *admin.Peer {
+func (p Machine) livePeerAt(at netip.AddrPort) *admin.Peer {
 	if p.Status == nil {
 		return nil
 	}
@@ -272,7 +272,7 @@ func (p Patient) livePeerAt(at netip.AddrPort) *admin.Peer {
 }
 
 // checkProbe turns the results of probing a peer into checks.
-func (p Patient) checkVisit(cs *Checks, v *visit) {
+func (p Machine) checkProbe(cs *Checks, v *peerProbe) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
 	}
@@ -305,12 +305,12 @@ func (p Patient) checkVisit(cs *Checks, v *visit) {
 		cs.add(Failed, v.host, "look for lost packets, or too small an MTU", "it sends no report: %v", v.err)
 	case v.report != nil:
 		p.checkReturnPath(cs, v)
-		p.compare(cs, v)
+		p.compareWithPeer(cs, v)
 	}
 }
 
 // checkReturnPath turns the peer's probes of this machine into checks.
-func (p Patient) checkReturnPath(cs *Checks, v *visit) {
+func (p Machine) checkReturnPath(cs *Checks, v *peerProbe) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.report.Back, p.Settings.Network.Port, p.ownCachePort(), outcomes...)
 	}
@@ -331,7 +331,7 @@ func (p Patient) checkReturnPath(cs *Checks, v *visit) {
 }
 
 // compareWithPeer reports the settings, versions and clocks that differ between the peer and this machine.
-func (p Patient) compare(cs *Checks, v *visit) {
+func (p Machine) compareWithPeer(cs *Checks, v *peerProbe) {
 	r := v.report
 	own := p.Settings.Shared()
 	before := len(*cs)
@@ -360,7 +360,7 @@ func (p Patient) compare(cs *Checks, v *visit) {
 
 // describeEqualSettings says what a peer is known to have in common with this machine. A probe has room for only
 // a few settings, and the running instances compare the others.
-func (p Patient) describeEqualSettings(peer string) string {
+func (p Machine) describeEqualSettings(peer string) string {
 	const probed = "accepts this machine's packets, and has the same lease, quorum, version and time"
 	if p.Status == nil || p.Status.Comparison == nil || !slices.Contains(p.Status.Comparison.Compared, peer) {
 		return probed + "; most other settings were not compared"

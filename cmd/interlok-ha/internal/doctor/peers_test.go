@@ -21,53 +21,53 @@ func TestJudge(t *testing.T) {
 	}
 	all := func(o probe.Outcome) probe.Ports { return probe.Ports{Heartbeat: o, CacheTCP: o, CacheUDP: o} }
 	at := netip.MustParseAddrPort("192.0.2.2:2710")
-	for want, change := range map[string]func(*Patient, *visit){
-		"":                              func(*Patient, *visit) {},
-		"failed: no answer at TCP 2711": func(_ *Patient, v *visit) { v.ports.CacheTCP = probe.Silent },
-		"failed: it gets no answer from this machine at UDP 2711": func(_ *Patient, v *visit) {
+	for want, change := range map[string]func(*Machine, *peerProbe){
+		"":                              func(*Machine, *peerProbe) {},
+		"failed: no answer at TCP 2711": func(_ *Machine, v *peerProbe) { v.ports.CacheTCP = probe.Silent },
+		"failed: it gets no answer from this machine at UDP 2711": func(_ *Machine, v *peerProbe) {
 			v.report.Back.CacheUDP = probe.Silent
 		},
-		"failed: it is refused by this machine at UDP 2710": func(_ *Patient, v *visit) {
+		"failed: it is refused by this machine at UDP 2710": func(_ *Machine, v *peerProbe) {
 			v.report.Back.Heartbeat = probe.Refused
 		},
-		"failed: nothing listens at UDP 2710, UDP 2711, TCP 2711": func(_ *Patient, v *visit) {
+		"failed: nothing listens at UDP 2710, UDP 2711, TCP 2711": func(_ *Machine, v *peerProbe) {
 			v.ports, v.report = all(probe.Refused), nil
 		},
 		"warning: UDP 2710, UDP 2711, TCP 2711 can be reached, " +
-			"and no instance listens yet": func(p *Patient, v *visit) {
+			"and no instance listens yet": func(p *Machine, v *peerProbe) {
 			p.Status, v.ports, v.report = nil, all(probe.Refused), nil
 		},
-		"warning: its heartbeats arrive, but its release does not answer doctor": func(p *Patient, v *visit) {
+		"warning: its heartbeats arrive, but its release does not answer doctor": func(p *Machine, v *peerProbe) {
 			p.Status.Instance.Version = "0.1.0" // the package is new, and no instance has been restarted yet
 			p.Status.Peers = []admin.Peer{{Address: at.String(), Version: "0.1.0"}}
 			v.ports.Heartbeat, v.ports.CacheUDP, v.report = probe.Silent, probe.Silent, nil
 		},
-		"failed: no answer at UDP 2710, UDP 2711": func(p *Patient, v *visit) {
+		"failed: no answer at UDP 2710, UDP 2711": func(p *Machine, v *peerProbe) {
 			p.Status.Peers = []admin.Peer{{Address: at.String(), Version: "2"}}
 			v.ports.Heartbeat, v.ports.CacheUDP, v.report = probe.Silent, probe.Silent, nil
 		},
 		"warning: it cannot check its way to this machine, whose instance does not answer doctor\n" +
-			"warning: it runs version 1, and this is 0.1.0": func(p *Patient, v *visit) {
+			"warning: it runs version 1, and this is 0.1.0": func(p *Machine, v *peerProbe) {
 			p.Status.Instance.Version = "0.1.0"
 			v.report.Back.Heartbeat, v.report.Back.CacheUDP = probe.Silent, probe.Silent
 		},
-		"failed: it has another key": func(_ *Patient, v *visit) { v.report, v.err = nil, probe.ErrOtherKey },
-		`failed: failover.quorum is "2" there and "0" here`: func(_ *Patient, v *visit) {
+		"failed: it has another key": func(_ *Machine, v *peerProbe) { v.report, v.err = nil, probe.ErrOtherKey },
+		`failed: failover.quorum is "2" there and "0" here`: func(_ *Machine, v *peerProbe) {
 			v.report.Settings["failover.quorum"] = "2"
 		},
-		"warning: it runs version 2, and this is 1": func(_ *Patient, v *visit) { v.report.Version = "2" },
-		"failed: its clock differs by 1m0s":         func(_ *Patient, v *visit) { v.skew = -time.Minute },
-		"warning: its cache announces another address, 172.17.0.2:2711": func(_ *Patient, v *visit) {
+		"warning: it runs version 2, and this is 1": func(_ *Machine, v *peerProbe) { v.report.Version = "2" },
+		"failed: its clock differs by 1m0s":         func(_ *Machine, v *peerProbe) { v.skew = -time.Minute },
+		"warning: its cache announces another address, 172.17.0.2:2711": func(_ *Machine, v *peerProbe) {
 			v.report.Cache = netip.MustParseAddrPort("172.17.0.2:2711")
 			v.report.Own = v.report.Cache.Addr()
 		},
 	} {
-		p := Patient{Settings: s, Version: "1", Status: &admin.Status{Instance: admin.Instance{Version: "1"}}}
-		v := &visit{at: at, cachePort: 2711, ports: all(probe.Answered),
+		p := Machine{Settings: s, Version: "1", Status: &admin.Status{Instance: admin.Instance{Version: "1"}}}
+		v := &peerProbe{at: at, cachePort: 2711, ports: all(probe.Answered),
 			report: &probe.Report{Version: "1", Settings: s.Shared(), Own: at.Addr(), Back: all(probe.Answered)}}
 		change(&p, v)
 		var cs Checks
-		p.checkVisit(&cs, v)
+		p.checkProbe(&cs, v)
 		var got []string
 		for _, c := range cs {
 			if c.Result != OK && c.Remedy != "" {
@@ -86,8 +86,8 @@ func TestPeerIsExaminedAtItsOwnAddress(t *testing.T) {
 	for nameThere, want := range map[string]string{"b": "127.0.0.2", "another": "127.0.0.1"} {
 		at := answerAt(t, netip.MustParseAddrPort("127.0.0.1:0"), probe.Report{Name: "b", Own: own})
 		answerAt(t, netip.AddrPortFrom(own, at.Port()), probe.Report{Name: nameThere, Own: own})
-		v := &visit{host: "127.0.0.1", at: at}
-		Patient{Settings: &config.Settings{}}.visit(t.Context(), v)
+		v := &peerProbe{host: "127.0.0.1", at: at}
+		Machine{Settings: &config.Settings{}}.examinePeer(t.Context(), v)
 		if v.report == nil || v.at.Addr().String() != want || v.host != want {
 			t.Errorf("with %s at the second address the visit is %+v, want one of %s", nameThere, v, want)
 		}
@@ -121,7 +121,7 @@ func answerAt(t *testing.T, at netip.AddrPort, report probe.Report) netip.AddrPo
 func TestHeardInstancesThatWereNotChecked(t *testing.T) {
 	peers := []admin.Peer{{Name: "b"}, {Name: "c"}, {Name: "d", State: "silent"}}
 	var cs Checks
-	Patient{Status: &admin.Status{Peers: peers}}.checkUnlisted(&cs, map[string]string{"b": "192.0.2.2"})
+	Machine{Status: &admin.Status{Peers: peers}}.checkUnlisted(&cs, map[string]string{"b": "192.0.2.2"})
 	if len(cs) != 1 || cs[0].Name != "c" {
 		t.Errorf("the checks are %+v, want one about c", cs)
 	}
@@ -130,7 +130,7 @@ func TestHeardInstancesThatWereNotChecked(t *testing.T) {
 func TestCommandThatASlaveLacks(t *testing.T) {
 	missing := []string{filepath.Join(t.TempDir(), "orders")}
 	s := &config.Settings{Election: config.Election{Candidate: true}}
-	for _, p := range []Patient{
+	for _, p := range []Machine{
 		{Settings: s, Command: missing},
 		{Settings: s, Status: &admin.Status{Workload: &admin.Workload{Command: missing}}},
 	} {
@@ -150,7 +150,7 @@ func TestOnlyComparedSettingsAreCalledTheSame(t *testing.T) {
 		{Compared: both}:             "not compared without a key",
 		{Compared: both, Keys: keys}: "has the same key, settings, version and time",
 	} {
-		p := Patient{Status: &admin.Status{Comparison: c}}
+		p := Machine{Status: &admin.Status{Comparison: c}}
 		if got := p.describeEqualSettings("b"); !strings.HasSuffix(got, want) {
 			t.Errorf("with %+v: %q, want %q", c, got, want)
 		}

@@ -22,7 +22,7 @@ var serviceStateHome = "/var/lib"
 
 // checkState reports whether a start would be refused because of a state directory, either the instance's own or one
 // beside it. The answer depends on the user, so it checks as the user of the service, if there is one.
-func (p Patient) checkState(cs *Checks) {
+func (p Machine) checkState(cs *Checks) {
 	nearest := nearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
 	if runs && p.Service["ActiveState"] != "active" { // something else has started it, perhaps as another user
@@ -72,7 +72,7 @@ func (p Patient) checkState(cs *Checks) {
 
 // cannotCreateState reports whether the state directory is missing, and the service's user may not write to nearest,
 // the last directory on its path that exists.
-func (p Patient) cannotCreateState(nearest string) bool {
+func (p Machine) cannotCreateState(nearest string) bool {
 	if nearest == p.Settings.StateDir || p.Service["User"] == "" || p.startCorrectsOwners() {
 		return false
 	}
@@ -83,7 +83,7 @@ func (p Patient) cannotCreateState(nearest string) bool {
 }
 
 // isReadOnlyForService reports whether the unit protects all files, and names no exception for the state directory.
-func (p Patient) isReadOnlyForService() bool {
+func (p Machine) isReadOnlyForService() bool {
 	writable := strings.Fields(p.Service["ReadWritePaths"] + " " + p.Service["BindPaths"])
 	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) {
 		writable = append(writable, filepath.Join(serviceStateHome, name))
@@ -95,14 +95,14 @@ func (p Patient) isReadOnlyForService() bool {
 }
 
 // hasStateBelow reports whether the state directory is top, or is inside it.
-func (p Patient) hasStateBelow(top string) bool {
+func (p Machine) hasStateBelow(top string) bool {
 	return strings.HasPrefix(p.Settings.StateDir+"/", strings.TrimSuffix(top, "/")+"/")
 }
 
 // startCorrectsOwners reports whether starting the service makes its user the owner of the state directory and its
 // files. interlok-ha.service does that at every start. For a directory named in StateDirectory=, systemd does it only
 // if that directory itself has the wrong user or group.
-func (p Patient) startCorrectsOwners() bool {
+func (p Machine) startCorrectsOwners() bool {
 	for name := range strings.FieldsSeq(p.Service["StateDirectory"]) { // a drop-in may add some for the command
 		if top := filepath.Join(serviceStateHome, name); p.hasStateBelow(top) {
 			return !p.belongsToService(top)
@@ -114,7 +114,7 @@ func (p Patient) startCorrectsOwners() bool {
 }
 
 // belongsToService reports whether a file has both the user and the group of the service.
-func (p Patient) belongsToService(path string) bool {
+func (p Machine) belongsToService(path string) bool {
 	account, err := user.Lookup(cmp.Or(p.Service["User"], "root"))
 	if err != nil {
 		return false

@@ -27,16 +27,16 @@ func TestFormerStateDirectory(t *testing.T) {
 	defer func(was string) { serviceStateHome = was }(serviceStateHome)
 	for name, tt := range map[string]struct {
 		owner   int
-		patient Patient
+		patient Machine
 		want    Result
 	}{
-		"root has restored it":    {0, Patient{Service: service}, Failed},
-		"it is the service's":     {nobody, Patient{Service: service}, ""},
-		"the instance runs":       {0, Patient{Service: service, Status: &admin.Status{}}, ""},
-		"the start corrects root": {0, Patient{Service: chowning}, ""},
-		"systemd corrects groups": {0, Patient{Service: regrouping}, ""},
-		"and a stranger":          {12345, Patient{Service: chowning}, ""},
-		"it is another user's":    {nobody, Patient{}, ""},
+		"root has restored it":    {0, Machine{Service: service}, Failed},
+		"it is the service's":     {nobody, Machine{Service: service}, ""},
+		"the instance runs":       {0, Machine{Service: service, Status: &admin.Status{}}, ""},
+		"the start corrects root": {0, Machine{Service: chowning}, ""},
+		"systemd corrects groups": {0, Machine{Service: regrouping}, ""},
+		"and a stranger":          {12345, Machine{Service: chowning}, ""},
+		"it is another user's":    {nobody, Machine{}, ""},
 	} {
 		home := t.TempDir()
 		serviceStateHome = home
@@ -76,7 +76,7 @@ func TestStateDirectoryOfRoot(t *testing.T) {
 	service := map[string]string{"User": "nobody", "ActiveState": "inactive"}
 	for status, want := range map[*admin.Status]int{nil: 1, {}: 0} {
 		var cs Checks
-		Patient{Settings: &config.Settings{StateDir: dir}, Service: service, Status: status}.checkState(&cs)
+		Machine{Settings: &config.Settings{StateDir: dir}, Service: service, Status: status}.checkState(&cs)
 		if len(cs) != want || cs.Failed() != want {
 			t.Errorf("running: %v, and the checks are %+v", status != nil, cs)
 		}
@@ -98,7 +98,7 @@ func TestStateDirectoryOutsideTheUnit(t *testing.T) {
 		service := map[string]string{"ProtectSystem": "strict"}
 		service[tt.property] = tt.value
 		var cs Checks
-		Patient{Settings: &config.Settings{StateDir: "/nowhere/state"}, Service: service}.checkState(&cs)
+		Machine{Settings: &config.Settings{StateDir: "/nowhere/state"}, Service: service}.checkState(&cs)
 		if len(cs) != tt.warnings || cs.Failed() > 0 {
 			t.Errorf("%s=%s: %+v, want %d warnings", tt.property, tt.value, cs, tt.warnings)
 		}
@@ -135,7 +135,7 @@ func TestStateDirectoryOfTheNextStart(t *testing.T) {
 			service["User"] = "root"
 		}
 		var cs Checks
-		Patient{Settings: &config.Settings{StateDir: dir}, Service: service, Status: &admin.Status{}}.checkState(&cs)
+		Machine{Settings: &config.Settings{StateDir: dir}, Service: service, Status: &admin.Status{}}.checkState(&cs)
 		if got := append(cs, Check{})[0].Result; got != tt.want {
 			t.Errorf("if %s, the checks are %+v, want %q", name, cs, tt.want)
 		}

@@ -224,11 +224,11 @@ committed. Otherwise it does not wait until the slaves have the entry.`,
 	})
 	cmd.Flags().BoolVar(&inFlight, "in-flight", false,
 		"keep the entry until it is removed, or written again without this flag")
-	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeoutHelp)
 	return cmd
 }
 
-const writeTimeout = "`TIME` to wait for space and for the slaves, such as 30s (default: 5s)"
+const writeTimeoutHelp = "`TIME` to wait for space and for the slaves, such as 30s (default: 5s)"
 
 func (in *Inspector) cacheRmCmd() *cobra.Command {
 	var orphan bool
@@ -251,7 +251,7 @@ a list of those that were removed.`,
 
 	cmd.Flags().BoolVar(&orphan, "orphan", false,
 		"delete the orphans of KEY, which only former masters had, and keep the entry")
-	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeoutHelp)
 	return cmd
 }
 
@@ -262,7 +262,7 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 	}
 
 	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	removed := []written{}
+	removed := []writeResult{}
 	var failed error
 	for _, key := range keys {
 		err := remove(key)
@@ -284,15 +284,15 @@ func (in *Inspector) removeAll(cache string, keys []string, remove func(key stri
 }
 
 // writeResult is the output of a write or a removal.
-type written struct {
+type writeResult struct {
 	Cache       string `json:"cache"`
 	Key         string `json:"key"`
 	KeyEncoding string `json:"keyEncoding,omitempty"`
 }
 
-func writtenKey(cache, key string) written {
+func writtenKey(cache, key string) writeResult {
 	e := admin.DescribeEntry(key, nil, false)
-	return written{cache, e.Key, e.KeyEncoding}
+	return writeResult{cache, e.Key, e.KeyEncoding}
 }
 
 // printWritten prints the result of a cache write if the output format is JSON or YAML. By default it prints

@@ -46,7 +46,7 @@ missing keys are added. Import such a file only once, because a second import
 brings back entries that were removed after the first.`,
 		Example: `  interlok-ha cache import <cache.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, before admin.CacheStats) (err error) {
-		i := &importer{client: c, into: cmd.Flag("cache").Value.String(), timeout: timeout}
+		i := &importer{client: c, targetCache: cmd.Flag("cache").Value.String(), timeout: timeout}
 		input := bufio.NewReader(in.Stdin)
 		done := " written"
 
@@ -75,18 +75,18 @@ brings back entries that were removed after the first.`,
 				"; to keep all, raise failover.cache.max.entries (or failover.cache.max.bytes, if memory is the " +
 				"limit) on all machines, restart them, and import again"
 		}
-		return in.Print(result, func(out *screen.Page) { out.Line(i.entries() + done) })
+		return in.Print(result, func(out *screen.Page) { out.Line(i.writtenText() + done) })
 	})
 
-	cli.TimeoutFlag(cmd, &timeout, writeTimeout)
+	cli.TimeoutFlag(cmd, &timeout, writeTimeoutHelp)
 	return cmd
 }
 
 // importer sends the lines of an export to the master, in batches.
 type importer struct {
-	client  *admin.Client
-	into    string // name of the target cache, or "" for the one that each line names
-	timeout time.Duration
+	client      *admin.Client
+	targetCache string // name of the target cache, or "" for the one that each line names
+	timeout     time.Duration
 
 	batch   []byte
 	places  []string // where each line of the batch is in the input
@@ -95,7 +95,7 @@ type importer struct {
 	unrelated bool // whether the cache file shares no record with the cluster's log
 }
 
-func (i *importer) entries() string { return screen.Count(i.written, "entry", "entries") }
+func (i *importer) writtenText() string { return screen.Count(i.written, "entry", "entries") }
 
 // evictedSince returns how many entries the instance has evicted since it returned the statistics in before. It returns
 // 0 if that is unknown.
@@ -108,9 +108,9 @@ func (i *importer) evictedSince(ctx context.Context, before admin.CacheStats) in
 func (i *importer) fail(place string, err error) error {
 	if admin.KindOf(err) == admin.KindNotReached { // the instance may have written a part of the last batch
 		return fmt.Errorf("the import was interrupted: %w; at least %s written, so import the whole file again",
-			err, i.entries())
+			err, i.writtenText())
 	}
-	return fmt.Errorf("%s: %w (%s written before this line)", place, err, i.entries())
+	return fmt.Errorf("%s: %w (%s written before this line)", place, err, i.writtenText())
 }
 
 // add appends a line to the batch, and sends the batch once it is full. place says where the line is in the input.
@@ -129,7 +129,7 @@ func (i *importer) flush(ctx context.Context) error {
 		return nil
 	}
 
-	n, err := i.client.CacheImport(ctx, i.into, i.batch, i.timeout)
+	n, err := i.client.CacheImport(ctx, i.targetCache, i.batch, i.timeout)
 	i.written += n
 	if err != nil {
 		return i.fail(i.places[max(0, min(n, len(i.places)-1))], err)
@@ -198,7 +198,7 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 
 // keyIfUnchanged returns the key under which the cluster stores its version of s. It returns "" if the cluster has
 // changed or removed the entry since the file was written.
-func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
+func (i *importer) keyIfUnchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
 	for _, key := range s.Keys() {
 		now, err := i.client.CacheGet(ctx, s.Cache, key, false)
 		if admin.KindOf(err) == admin.KindUnknown {
@@ -228,13 +228,13 @@ func (i *importer) unchanged(ctx context.Context, s *cache.Salvaged) (string, er
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	place := "key " + shellWord(s.Key)
 	name := s.Cache
-	if i.into != "" { // that the entry existed in the file's cache says nothing about another cache
-		name = i.into
-		s.Existed = s.Existed && i.into == s.Cache
+	if i.targetCache != "" { // that the entry existed in the file's cache says nothing about another cache
+		name = i.targetCache
+		s.Existed = s.Existed && i.targetCache == s.Cache
 	}
 
 	if s.Existed {
-		key, err := i.unchanged(ctx, &s)
+		key, err := i.keyIfUnchanged(ctx, &s)
 		if err == nil && key == "" {
 			return nil
 		}

@@ -35,9 +35,9 @@ func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command
 	return cmd
 }
 
-// noteCut prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is left
+// noteTruncated prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is left
 // out of output for programs.
-func (in *Inspector) noteCut(cmd *cobra.Command, text string) {
+func (in *Inspector) noteTruncated(cmd *cobra.Command, text string) {
 	if cmd.Flags().Changed("limit") {
 		in.Note(text)
 	} else {

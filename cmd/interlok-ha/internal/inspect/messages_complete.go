@@ -14,8 +14,8 @@ import (
 
 // The shell waits for the suggestions, so they are limited.
 const (
-	maxSuggestions = 1000
-	suggestionTime = 2 * time.Second
+	maxSuggestions    = 1000
+	suggestionTimeout = 2 * time.Second
 )
 
 // completeIDs suggests the ids of the messages in flight to the shell.
@@ -25,7 +25,7 @@ func (in *Inspector) completeIDs(cmd *cobra.Command, args []string, begun string
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 
-	ctx, cancel := context.WithTimeout(cmd.Context(), suggestionTime)
+	ctx, cancel := context.WithTimeout(cmd.Context(), suggestionTimeout)
 	defer cancel()
 
 	q := admin.MessageQuery{State: admin.MessageInFlight, Search: begun, Limit: maxSuggestions}

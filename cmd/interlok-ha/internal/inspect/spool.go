@@ -7,10 +7,10 @@ import (
 	"encoding/json"
 )
 
-// spool stores a long list compressed, in about a tenth of the size of its JSON. The list can thus be received at full
+// compressedList stores a long list compressed, in about a tenth of the size of its JSON. The list can thus be received at full
 // speed even if the output is read slowly, and a table can be measured before it is printed. The zero value is an empty
 // list.
-type spool[T any] struct {
+type compressedList[T any] struct {
 	count  int
 	packed bytes.Buffer
 	packer *flate.Writer
@@ -18,7 +18,7 @@ type spool[T any] struct {
 }
 
 // add appends an item. It must not be called once the method all has been called.
-func (s *spool[T]) add(item T) {
+func (s *compressedList[T]) add(item T) {
 	if s.packer == nil {
 		s.packer, _ = flate.NewWriter(&s.packed, flate.BestSpeed) // it fails only for an invalid level
 	}
@@ -27,7 +27,7 @@ func (s *spool[T]) add(item T) {
 }
 
 // all yields the items. It can be called several times.
-func (s *spool[T]) all(yield func(T) bool) {
+func (s *compressedList[T]) all(yield func(T) bool) {
 	if s.packer == nil {
 		return
 	}

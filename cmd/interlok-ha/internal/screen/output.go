@@ -174,10 +174,10 @@ func stat(w io.Writer) (os.FileInfo, error) {
 }
 
 // PrintLine writes one line, and escapes control characters in it.
-func PrintLine(w io.Writer, text string) { fmt.Fprintln(w, safe(text)) }
+func PrintLine(w io.Writer, text string) { fmt.Fprintln(w, renderLine(text)) }
 
 // renderLine escapes the control characters in a text, and turns its colour marks into ANSI codes.
-func safe(text string) string { return colours.Replace(escape.Text(text, marks)) }
+func renderLine(text string) string { return colours.Replace(escape.Text(text, marks)) }
 
 // Note prints a remark to standard error, unless --output chooses a format for programs.
 func (p *Printer) Note(text string) {

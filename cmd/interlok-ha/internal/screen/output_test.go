@@ -9,7 +9,7 @@ func TestColourOnlyOnTerminals(t *testing.T) {
 	if StyleOf(new(strings.Builder), func(string) string { return "" }) {
 		t.Error("a pipe is coloured")
 	}
-	if got := safe(Style(false).Red("x") + Style(true).Red("y")); got != "x\x1b[31my\x1b[0m" {
+	if got := renderLine(Style(false).Red("x") + Style(true).Red("y")); got != "x\x1b[31my\x1b[0m" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -22,7 +22,7 @@ func TestSafe(t *testing.T) {
 		"\x1b[31mred":              `\u001b[31mred`, // as our own colours look
 		"one\ntwo\u009b":           `one\u000atwo\u009b`,
 	} {
-		if got := safe(in); got != want {
+		if got := renderLine(in); got != want {
 			t.Errorf("%q became %q, want %q", in, got, want)
 		}
 	}

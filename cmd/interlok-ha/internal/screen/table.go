@@ -18,7 +18,7 @@ const (
 	// being truncated, so that users can still copy its text.
 	maxColumnWidth = 50
 	minWrapWidth   = 24 // the last column wraps in its place only if it gets at least this width
-	gap            = "  "
+	columnGap      = "  "
 )
 
 // UsualColumns is the width of a terminal that does not report one.
@@ -51,9 +51,9 @@ func (c *column) cell(row []string) string { return escape.Text(cmp.Or(row[c.ind
 func (c *column) pad(text string, to int) string {
 	fill := strings.Repeat(" ", max(0, to-textWidth(text)))
 	if c.alignRight {
-		return fill + text + gap
+		return fill + text + columnGap
 	}
-	return text + fill + gap
+	return text + fill + columnGap
 }
 
 // Table writes a table whose header is rows[0]; see [Page.LongTable].
@@ -63,7 +63,7 @@ func (out *Page) Table(rows [][]string) { out.LongTable(rows[0], slices.Values(r
 // begins with ">". Empty columns are left out. A file or a pipe receives one line for each row, and a terminal a table
 // that fits its width. Only a last column whose header begins with "~" is cut to achieve that.
 func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
-	columns := measure(head, rows)
+	columns := measureColumns(head, rows)
 	if len(columns) == 0 {
 		return
 	}
@@ -109,7 +109,7 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 
 // measureColumns returns the columns with the widths of their cells. It leaves out the empty ones, unless there are no
 // rows.
-func measure(head []string, rows iter.Seq[[]string]) []*column {
+func measureColumns(head []string, rows iter.Seq[[]string]) []*column {
 	columns := make([]*column, len(head))
 	for i, name := range head {
 		c := &column{index: i}
@@ -143,7 +143,7 @@ func shorten(text string, room int) string {
 // below each row, with their names. A long first cell gets a line of its own.
 func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 	widths := []int{columns[0].widthUpTo(out.Columns / 2)}
-	used := widths[0] + len(gap)
+	used := widths[0] + len(columnGap)
 	for i, c := range columns[1:] {
 		w := c.widthUpTo(1 << 30)
 		room := out.Columns - used
@@ -154,7 +154,7 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 			break
 		}
 		widths = append(widths, w)
-		used += w + len(gap)
+		used += w + len(columnGap)
 	}
 
 	last := len(widths) - 1
@@ -186,14 +186,14 @@ func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
 		}
 
 		if !isHeading {
-			out.belowRow(columns[last+1:], row)
+			out.writeBelowRow(columns[last+1:], row)
 		}
 		isHeading = false
 	}
 }
 
-// belowRow writes the cells of a row with the names of their columns, as many on a line as fit.
-func (out *Page) belowRow(columns []*column, row []string) {
+// writeBelowRow writes the cells of a row with the names of their columns, as many on a line as fit.
+func (out *Page) writeBelowRow(columns []*column, row []string) {
 	line := ""
 	for _, c := range columns {
 		cell := strings.TrimSpace(c.cell(row))
@@ -201,19 +201,19 @@ func (out *Page) belowRow(columns []*column, row []string) {
 			continue
 		}
 		if c.mayTruncate {
-			cell = shorten(cell, max(2, out.Columns-textWidth(gap+c.name+": ")))
+			cell = shorten(cell, max(2, out.Columns-textWidth(columnGap+c.name+": ")))
 		}
 
 		next := out.Faint(strings.ToLower(c.name)+":") + " " + cell
-		if line != "" && textWidth(gap+line+next) > out.Columns {
-			out.Wrapped(gap, strings.TrimSpace(line))
+		if line != "" && textWidth(columnGap+line+next) > out.Columns {
+			out.Wrapped(columnGap, strings.TrimSpace(line))
 			line = ""
 		}
-		line += next + gap
+		line += next + columnGap
 	}
 
 	if line != "" {
-		out.Wrapped(gap, strings.TrimSpace(line))
+		out.Wrapped(columnGap, strings.TrimSpace(line))
 	}
 }
 
@@ -243,7 +243,7 @@ func breakAt(text string, room int) int {
 			space = i
 		}
 
-		used += firstWidth(text[i:])
+		used += firstRuneWidth(text[i:])
 		if used > room {
 			return cmp.Or(space, i)
 		}
@@ -254,13 +254,13 @@ func breakAt(text string, room int) int {
 // textWidth returns how many cells of a terminal a text takes.
 func textWidth(text string) (n int) {
 	for i := range text {
-		n += firstWidth(text[i:])
+		n += firstRuneWidth(text[i:])
 	}
 	return n
 }
 
-// firstWidth returns the width of the first character of a text. Marks for colours are not valid UTF-8, and have none.
-func firstWidth(text string) int {
+// firstRuneWidth returns the width of the first character of a text. Marks for colours are not valid UTF-8, and have none.
+func firstRuneWidth(text string) int {
 	r, size := utf8.DecodeRuneInString(text)
 	switch {
 	case r < utf8.RuneSelf:

@@ -88,9 +88,9 @@ func yamlNumber(text string) string {
 	return digits + "e" + exponent
 }
 
-// notText matches the unquoted scalars that YAML 1.1 or 1.2 does not read as strings. The encoder quotes only some of
+// nonStringScalar matches the unquoted scalars that YAML 1.1 or 1.2 does not read as strings. The encoder quotes only some of
 // them.
-var notText = sync.OnceValue(func() *regexp.Regexp {
+var nonStringScalar = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?i:` + strings.Join([]string{
 		`y|n|yes|no|on|off|true|false|null|~|=|<<|`,
 		`[-+]?\.(inf|nan)`,
@@ -104,5 +104,5 @@ var notText = sync.OnceValue(func() *regexp.Regexp {
 // needsQuotes reports whether a string must be in double quotes. Only double quotes can escape line breaks and control
 // characters, which YAML 1.1 and 1.2 read differently.
 func needsQuotes(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) || notText().MatchString(text)
+	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) || nonStringScalar().MatchString(text)
 }
