@@ -9,7 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
-// progressReader is a reader that shows on a terminal how much has been read, and ends when its subcommand is interrupted.
+// progressReader is a reader that shows on a terminal how much has been read, and ends when its subcommand is
+// interrupted.
 type progressReader struct {
 	in          io.Reader
 	interrupted func() error

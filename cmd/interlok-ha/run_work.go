@@ -106,9 +106,9 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 	return cgroup, nil
 }
 
-// dockerCgroupfsPath returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup. That driver
-// treats a name without a leading slash as relative to the slice of the daemon. The result is "" if that cgroup could
-// belong to a unit of the machine.
+// dockerCgroupfsPath returns the cgroup in which Docker's driver cgroupfs puts the containers for the named cgroup.
+// That driver treats a name without a leading slash as relative to the slice of the daemon. The result is "" if that
+// cgroup could belong to a unit of the machine.
 func dockerCgroupfsPath(name string) string {
 	base := path.Base(name)
 	switch ext := path.Ext(base); {

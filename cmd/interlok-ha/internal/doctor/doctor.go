@@ -1,4 +1,4 @@
-// Package doctor has the checks of `interlok-ha doctor`. Start with [Patient.Examine]. The caller passes in the
+// Package doctor has the checks of `interlok-ha doctor`. Start with [Machine.Examine]. The caller passes in the
 // findings of `config check` and `status`. This package adds checks of the disk and the service, and probes the
 // connection to each peer in both directions.
 package doctor

@@ -35,8 +35,8 @@ func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command
 	return cmd
 }
 
-// noteTruncated prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is left
-// out of output for programs.
+// noteTruncated prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is
+// left out of output for programs.
 func (in *Inspector) noteTruncated(cmd *cobra.Command, text string) {
 	if cmd.Flags().Changed("limit") {
 		in.Note(text)

@@ -7,9 +7,9 @@ import (
 	"encoding/json"
 )
 
-// compressedList stores a long list compressed, in about a tenth of the size of its JSON. The list can thus be received at full
-// speed even if the output is read slowly, and a table can be measured before it is printed. The zero value is an empty
-// list.
+// compressedList stores a long list compressed, in about a tenth of the size of its JSON. The list can thus be received
+// at full speed even if the output is read slowly, and a table can be measured before it is printed. The zero value is
+// an empty list.
 type compressedList[T any] struct {
 	count  int
 	packed bytes.Buffer

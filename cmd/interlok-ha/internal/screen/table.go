@@ -259,7 +259,8 @@ func textWidth(text string) (n int) {
 	return n
 }
 
-// firstRuneWidth returns the width of the first character of a text. Marks for colours are not valid UTF-8, and have none.
+// firstRuneWidth returns the width of the first character of a text. Marks for colours are not valid UTF-8, and have
+// none.
 func firstRuneWidth(text string) int {
 	r, size := utf8.DecodeRuneInString(text)
 	switch {

@@ -88,8 +88,8 @@ func yamlNumber(text string) string {
 	return digits + "e" + exponent
 }
 
-// nonStringScalar matches the unquoted scalars that YAML 1.1 or 1.2 does not read as strings. The encoder quotes only some of
-// them.
+// nonStringScalar matches the unquoted scalars that YAML 1.1 or 1.2 does not read as strings. The encoder quotes only
+// some of them.
 var nonStringScalar = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?i:` + strings.Join([]string{
 		`y|n|yes|no|on|off|true|false|null|~|=|<<|`,
@@ -104,5 +104,6 @@ var nonStringScalar = sync.OnceValue(func() *regexp.Regexp {
 // needsQuotes reports whether a string must be in double quotes. Only double quotes can escape line breaks and control
 // characters, which YAML 1.1 and 1.2 read differently.
 func needsQuotes(text string) bool {
-	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) || nonStringScalar().MatchString(text)
+	return strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) ||
+		nonStringScalar().MatchString(text)
 }

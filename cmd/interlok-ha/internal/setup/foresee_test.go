@@ -39,7 +39,8 @@ func TestForesee(t *testing.T) {
 		{"notify.command", keyFence, "/no/fence", keyNotify, "/no/mailer", keyCandidate, "false"},
 	} {
 		var got []string
-		for _, f := range (Site{Settings: settingsWith(t, tt[1:]...), Offline: true}).RunChecks(t.Context(), "firewall") {
+		for _, f := range (Site{Settings: settingsWith(t, tt[1:]...), Offline: true}).
+			RunChecks(t.Context(), "firewall") {
 			got = append(got, f.Check)
 			if f.Weight == Obstacle {
 				t.Errorf("%v is refused, but release 0.2.0 has accepted it", tt[1:])

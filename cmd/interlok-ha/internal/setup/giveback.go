@@ -50,7 +50,8 @@ func (l *Leave) giveBack(ctx context.Context) error {
 		when = "only once the service runs on no other machine"
 		l.noteStarters(ctx)
 	} else if len(l.Settings.Network.Addresses) > 0 {
-		addSentence(&l.result.Notes, "no machine has %s now; if clients use it, add it to this machine's network settings",
+		addSentence(&l.result.Notes,
+			"no machine has %s now; if clients use it, add it to this machine's network settings",
 			l.Settings.Shown(keyAddress).Value)
 	}
 	addSentence(&l.result.Next, "%s: systemctl enable --now %s", when, Quote(slices.Compact(listed)...))
@@ -156,7 +157,8 @@ func isEnabledFor(ctx context.Context, unit, starter string) bool {
 func (l *Leave) noteStarters(ctx context.Context) {
 	for _, unit := range l.units {
 		if by := l.startersOf(ctx, unit); len(by) > 0 {
-			addSentence(&l.result.Notes, "%s can still start %s here while the master runs it too; remove that dependency",
+			addSentence(&l.result.Notes,
+				"%s can still start %s here while the master runs it too; remove that dependency",
 				strings.Join(by, " "), unit)
 		}
 	}

@@ -142,7 +142,8 @@ func (l *Leave) endMembership(ctx context.Context) error {
 
 	if !s.isLastMember() {
 		addSentence(&l.result.Notes, "the others still count this machine as a member: %s", harm)
-		addSentence(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s", Quote(s.name))
+		addSentence(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s",
+			Quote(s.name))
 		if s.status == nil || s.status.Master == nil || s.surplusVotes() < 0 {
 			addSentence(&l.result.Notes, "members rm needs a master; if too few votes remain to elect one, "+
 				"interlok-ha status on the other machines says where to force one first")
@@ -176,8 +177,9 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	}
 
 	if standingOf(ctx, l.Settings, l.Instance).isVoter() {
-		addSentence(&l.result.Done, "%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
-			"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
+		addSentence(&l.result.Done,
+			"%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
+				"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
 	} else {
 		addSentence(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
 	}

@@ -76,7 +76,8 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 // peersHaveHadTerm reports whether a peer has seen a term. The peers are queried because the state of this member may
 // be in a container, or belong to another user.
 func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
-	return m.wasSetUp && m.isMember() && slices.ContainsFunc(m.askPeers(ctx), func(a peerAnswer) bool { return a.founded })
+	return m.wasSetUp && m.isMember() &&
+		slices.ContainsFunc(m.askPeers(ctx), func(a peerAnswer) bool { return a.founded })
 }
 
 // presentPeers returns failover.peers without the outdated entries, and with the members that have joined later. It
@@ -111,8 +112,9 @@ func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (
 	return peers
 }
 
-// addressesToAdmit returns the addresses that the firewall has to admit. They are those of the other peers that have not been
-// removed from the cluster, and those of the stored members that failover.peers lacks, because they have joined later.
+// addressesToAdmit returns the addresses that the firewall has to admit. They are those of the other peers that have
+// not been removed from the cluster, and those of the stored members that failover.peers lacks, because they have
+// joined later.
 func (m *Machine) addressesToAdmit() []netip.Addr {
 	s, err := m.loadAsUser()
 	if err != nil { // the machine is not set up yet

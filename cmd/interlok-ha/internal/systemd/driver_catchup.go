@@ -154,7 +154,9 @@ func (d *Driver) isCatchUpOver(ctx context.Context, c *catchUp) bool {
 
 // willFireForEarlierDue reports whether one of the timers will still fire for a due time up to c.since.
 func (c *catchUp) willFireForEarlierDue(schedules map[string]schedule) bool {
-	return slices.ContainsFunc(c.earlyTimers, func(timer string) bool { return schedules[timer].willFireForDueBy(c.since) })
+	return slices.ContainsFunc(c.earlyTimers, func(timer string) bool {
+		return schedules[timer].willFireForDueBy(c.since)
+	})
 }
 
 // mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. When it

@@ -23,8 +23,9 @@ func (p *planner) examineFirstRun(t task) {
 	}
 	for _, timer := range t.timers {
 		if timer.Timer.SinceJob {
-			p.noteLimit("add OnActiveSec= to the timer", "%s has only OnUnitActiveSec= or OnUnitInactiveSec=, so on a new "+
-				"master it does not fire until somebody starts %s", timer.Name, t.job.Name)
+			p.noteLimit("add OnActiveSec= to the timer",
+				"%s has only OnUnitActiveSec= or OnUnitInactiveSec=, so on a new "+
+					"master it does not fire until somebody starts %s", timer.Name, t.job.Name)
 		}
 	}
 }

@@ -23,10 +23,10 @@ const searchInterval = 5 * time.Second
 type process struct {
 	pid, parent   int
 	name          string
-	startTime     string // startTime is the start time, which distinguishes this process from a later one with the same id.
+	startTime     string // startTime distinguishes this process from a later one with the same id.
 	cgroup        string
 	containerCall string // containerCall is the command by which the process requests containers from a daemon, or "".
-	byHand        bool   // stoppedByHand is true if only a PID file shows that the process belongs to a unit.
+	byHand        bool   // byHand is true if only a PID file shows that the process belongs to a unit.
 }
 
 // readProcess reads an entry of the process table. The result is zero for a process that has ended.

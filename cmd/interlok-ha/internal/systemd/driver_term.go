@@ -19,7 +19,7 @@ const pauseTimeout = 5 * time.Second
 // term is what a Driver remembers from one run of the units to the next. The zero value stands for a slave.
 type term struct {
 	begun      bool
-	lastWorked time.Time         // the last time at which an earlier master is known to have worked
+	lastWorked time.Time         // when the service last worked before this term; zero if that is unknown
 	pauses     map[string]*pause // by the name of the job
 	gaps       map[string]*gap   // by the name of the job
 	advice     []units.Advice    // the result of the last reviewJobs

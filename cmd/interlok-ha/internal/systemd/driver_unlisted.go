@@ -102,7 +102,9 @@ func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
 // files of `unit setup` that instance may no longer stop them, and could only kill them. Release returns their names.
 // It stops nothing while the job of a timer among them runs.
 func Release(ctx context.Context, roots []string) (names []string, err error) {
-	if err := forEachRunning(ctx, roots, func(d *Driver, own []Member) error { return d.checkIdle(ctx, own) }); err != nil {
+	if err := forEachRunning(ctx, roots, func(d *Driver, own []Member) error {
+		return d.checkIdle(ctx, own)
+	}); err != nil {
 		return nil, err
 	}
 	err = forEachRunning(ctx, roots, func(d *Driver, own []Member) error {
@@ -132,7 +134,9 @@ func forEachRunning(ctx context.Context, roots []string, do func(*Driver, []Memb
 
 // planWithoutRemoved plans the listed units without those that `unit remove` has removed since the instance started,
 // and returns the names of these too. It leaves none out if no service would remain.
-func (d *Driver) planWithoutRemoved(ctx context.Context, from Definitions, files Files) (_ *Plan, removed []string, _ error) {
+func (d *Driver) planWithoutRemoved(
+	ctx context.Context, from Definitions, files Files,
+) (_ *Plan, removed []string, _ error) {
 	var rest []string
 	for _, name := range d.listed {
 		if d.plan != nil && d.mayLeaveOut(name, files) {

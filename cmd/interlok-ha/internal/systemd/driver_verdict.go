@@ -16,7 +16,8 @@ type verdict struct {
 	why   string
 	over  bool  // whether nothing will work again by itself
 	err   error // nil if the units are not over, or have ended well
-	// stoppedByHand is the name of a unit whose stop has ended the service, if no job of the cluster can have requested it.
+	// stoppedByHand is the name of a unit whose stop has ended the service, if no job of the cluster can have requested
+	// it.
 	stoppedByHand string
 }
 
@@ -34,7 +35,7 @@ type unitVerdict struct {
 	skippedText string // skippedText reports a daemon that was skipped, which matters if nothing else works.
 	job         string // job is the name of a running job that may have ended the unit.
 	paused      bool   // paused is true if a job has stopped the unit on purpose.
-	byHand      string // stoppedByHand is the name of the unit if it was stopped while no job ran.
+	byHand      string // byHand is the name of the unit if it was stopped while no job ran.
 }
 
 // snapshot has the units of the service, with their roles and states at one moment.
@@ -154,8 +155,8 @@ func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle st
 	return gone, idle
 }
 
-// combineVerdicts returns the verdict for units of which none has failed. seen has their phases, and sum has the rest of their
-// verdicts.
+// combineVerdicts returns the verdict for units of which none has failed. seen has their phases, and sum has the rest
+// of their verdicts.
 func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
 	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.missingText)}
 	if sum.why != "" {
@@ -176,7 +177,12 @@ func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
 	case !sum.started && seen[skipped]:
 		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")
 	case seen[exited], seen[stopped], !seen[activeWithoutProcess]:
-		return verdict{state: units.Down, why: cmp.Or(sum.why, "all units have ended"), over: true, stoppedByHand: sum.byHand}
+		return verdict{
+			state:         units.Down,
+			why:           cmp.Or(sum.why, "all units have ended"),
+			over:          true,
+			stoppedByHand: sum.byHand,
+		}
 	default:
 		v.why = cmp.Or(v.why, sum.skippedText)
 	}

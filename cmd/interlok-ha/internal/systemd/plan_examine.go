@@ -44,13 +44,15 @@ func (p *planner) examine(m Member) {
 		p.noteLimit("", "%s does not catch up on a new master, even with Persistent=: a job that falls due "+
 			"while there is no master is left out, and OnBootSec= and OnActiveSec= apply on each new master", m.Name)
 		if m.Timer.HasOffset {
-			p.noteLimit("write RandomizedDelaySec= instead", "the RandomizedOffsetSec= of %s differs between machines, "+
-				"so a new master can repeat its last job", m.Name)
+			p.noteLimit("write RandomizedDelaySec= instead",
+				"the RandomizedOffsetSec= of %s differs between machines, "+
+					"so a new master can repeat its last job", m.Name)
 		}
 	}
 
 	if m.isGroup() && !slices.ContainsFunc(m.parts(), p.has) {
-		p.noteLimit("if it stands for other units, enable them and run this again", "%s starts nothing that works", m.Name)
+		p.noteLimit("if it stands for other units, enable them and run this again",
+			"%s starts nothing that works", m.Name)
 	}
 	if m.NoManual {
 		p.refuse("remove RefuseManualStart= and RefuseManualStop=", "the instance could not start and stop %s", m.Name)
@@ -216,7 +218,7 @@ var shellOption = regexp.MustCompile(`\b\w{0,2}sh( -\w+)* -\w*c\w* `)
 // escape is a program that starts processes outside the cgroup of its caller.
 type escape struct {
 	pattern     *regexp.Regexp // The first group of pattern is the call, and the second one has the further arguments.
-	unless      *regexp.Regexp // unless matches the arguments with which the processes stay in the cgroup. It may be nil.
+	unless      *regexp.Regexp // unless matches arguments that keep the processes in the cgroup. It may be nil.
 	certain     certainty
 	remedy      string
 	leavesMount bool // leavesMount is true if the program leaves a mount behind, and not a process.
@@ -259,7 +261,9 @@ const (
 // containerClient describes the programs that request containers from a daemon, such as docker.
 var containerClient = sync.OnceValue(func() escape {
 	return escape{
-		pattern: callPattern(`(?:docker(?:-compose)?|nerdctl)` + startsContainer), certain: inScripts, remedy: useCgroup,
+		pattern: callPattern(`(?:docker(?:-compose)?|nerdctl)` + startsContainer),
+		certain: inScripts,
+		remedy:  useCgroup,
 	}
 })
 

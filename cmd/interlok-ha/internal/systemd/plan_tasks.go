@@ -39,8 +39,9 @@ func (p *planner) findTasks(ctx context.Context) error {
 			continue
 		}
 		if !isOnDemand(m, p.Members) {
-			p.noteLimit("let only the timer start it", "%s has a timer, and is also listed or pulled in, so a new master "+
-				"can repeat it", m.Name)
+			p.noteLimit("let only the timer start it",
+				"%s has a timer, and is also listed or pulled in, so a new master "+
+					"can repeat it", m.Name)
 			continue
 		}
 
@@ -97,8 +98,9 @@ func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 
 	for _, u := range shared {
 		if u.isJob() && !t.has(u.Name) {
-			p.noteLimit("if that does harm, run its command as an ExecStartPre= instead", "other units than %s start %s "+
-				"too, so a new master can repeat it", job.Name, u.Name)
+			p.noteLimit("if that does harm, run its command as an ExecStartPre= instead",
+				"other units than %s start %s "+
+					"too, so a new master can repeat it", job.Name, u.Name)
 		}
 	}
 	return t, nil
