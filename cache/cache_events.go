@@ -20,6 +20,7 @@ type eventQueue struct {
 	queue []Event
 }
 
+// maxEvents is the length of the queue at which events are dropped, unless they are in electionEvents.
 const maxEvents = 4096
 
 // put queues an event, or drops it if the queue is full. It does not block.

@@ -7,10 +7,11 @@ type signal chan struct{}
 
 func newSignal() signal { return make(signal, 1) }
 
+// notify raises the signal. It never blocks.
 func (s signal) notify() {
 	select {
 	case s <- struct{}{}:
-	default:
+	default: // the signal is raised already
 	}
 }
 
@@ -25,6 +26,7 @@ func (n *condition) next() <-chan struct{} {
 	return n.signalled
 }
 
+// broadcast wakes all goroutines that wait for the condition.
 func (n *condition) broadcast() {
 	if n.signalled != nil {
 		close(n.signalled)

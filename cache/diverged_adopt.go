@@ -19,9 +19,9 @@ type divergedAdopter struct {
 	// pendingDiverged has the diverged entries that are not in the log of the present master yet.
 	pendingDiverged map[divergedID]*divergedEntry
 
-	adoptionEvents     [2]Event // events to emit: one for the adopted entries, and one for the refused ones
-	completionIndex    completionIndex
-	revivedAllDiverged bool // reviveAllDiverged has finished in this term
+	adoptionEvents     [2]Event        // events to emit: one for the adopted entries, and one for the refused ones
+	completionIndex    completionIndex // finds the records that have finished or removed a key
+	revivedAllDiverged bool            // reviveAllDiverged has finished in this term
 }
 
 // addPendingDiverged queues diverged entries for delivery to the current master. Before each one it calls pause, which
@@ -87,7 +87,8 @@ func (c *divergedAdopter) adoptDiverged(body []byte) error {
 	return nil
 }
 
-// logDiverged appends diverged entries to the replication log. It skips duplicates.
+// logDiverged appends diverged entries to the replication log, and merges or restores each as a current entry if the
+// rules allow that. It skips duplicates, and counts the adopted and the refused entries in c.adoptionEvents.
 func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 	adopted := &c.adoptionEvents[0]
 	refused := &c.adoptionEvents[1]
@@ -117,6 +118,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			continue
 		}
 
+		// Unfinished work is not resumed if its write was never acknowledged, or if it may have been completed since.
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
 		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
 			if !c.wasNeverAcknowledged(t, o) && !reported {
@@ -139,7 +141,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		rec := o.record(t.cacheIndex)
 		_ = c.local.addDiverged(t, rec, c.local.log.Append(rec)) // cannot fail, because rec was encoded above
 		if t.isArchive() {
-			c.clearDiverged(t, o.key) // The entry is merged now, and of no use to an operator.
+			c.clearDiverged(t, o.key) // The archive has merged the entry, so an operator need not see it as diverged.
 			continue
 		}
 

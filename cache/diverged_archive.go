@@ -3,7 +3,7 @@ package cache
 import "github.com/interlok-ha/interlok-ha/internal/archive"
 
 // After a split without a quorum, the master merges the archives of both sides. A note is an entry of the archive that
-// stores a promise or a loss (PROTOCOL.md §10.11).
+// says for how long a workflow's ids are remembered, or that some were dropped too early (PROTOCOL.md §10.11).
 
 // isArchiveNote reports whether a diverged entry is a note of the archive. Notes are adopted first, because they decide
 // which other entries are archived.
@@ -22,8 +22,8 @@ func archiveNotesFirst(all []*divergedEntry) []*divergedEntry {
 	return append(notes, others...)
 }
 
-// adoptArchiveNotes logs the pending diverged entries that are notes of the archive. They stay pending, and are skipped
-// as duplicates later.
+// adoptArchiveNotes appends to the log the pending diverged entries for which isArchiveNote is true. They stay pending,
+// and are skipped as duplicates later.
 func (c *divergedAdopter) adoptArchiveNotes() {
 	if !c.writable {
 		return
@@ -35,7 +35,8 @@ func (c *divergedAdopter) adoptArchiveNotes() {
 	}
 }
 
-// mergedArchiveEntry is mergedEntry for the archive a.
+// mergedArchiveEntry returns the value that the archive a has to store for the diverged entry o, or nil if the archive
+// stays unchanged. The later write wins.
 func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 	if c.cfg.Quorum && !o.committed {
 		// The evictions that follow this entry are not committed either, so adopting it could only undo a removal.

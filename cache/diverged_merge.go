@@ -26,13 +26,13 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 			current = []byte{} // nil stands for a missing entry
 		}
 	} else if t.hasEvictedMessage && o.writtenAt < t.newestEvictedFinishedAt && !c.wouldArchive(o) {
-		return nil, false // It would have been evicted by now, and must not displace a newer message.
+		return nil, false // The diverged entry would have been evicted by now, and must not displace a newer message.
 	}
 
 	value, inFlight = c.cfg.Merge(current, o.value)
 	isInFlightAlready := o.inFlight || (e != nil && e.inFlight)
 	if inFlight && !isInFlightAlready {
-		return nil, false // A diverged entry that is only listed must not put work in flight.
+		return nil, false // Neither side has the entry in flight, so the merge must not put it in flight.
 	}
 	return value, inFlight
 }
@@ -48,8 +48,8 @@ func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	return !isMapEntry && !c.wasNeverAcknowledged(t, o)
 }
 
-// mergeDiverged writes the result of mergedEntry to the table. It returns false if there is no result, so that the
-// ordinary rules apply.
+// mergeDiverged merges a diverged entry with the current entry of its key, and stores the result. It returns false if
+// mergedEntry has no result, so that the rules of diverged_revive.go apply.
 func (c *divergedAdopter) mergeDiverged(t *table, o *divergedEntry) bool {
 	value, inFlight := c.mergedEntry(t, o)
 	if value == nil {

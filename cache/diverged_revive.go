@@ -57,8 +57,8 @@ func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 // reviveDiverged stores a diverged entry in flight as a current entry, so that the work is not lost. If the key was
 // finished or removed later, it drops the diverged entry instead.
 //
-// After a revival the diverged entry stays listed until the work is finished. This warns users that two masters may
-// have processed the entry.
+// The diverged entry also stays listed until the work is finished. This warns users that two masters may have processed
+// the entry.
 func (c *divergedAdopter) reviveDiverged(t *table, o *divergedEntry) {
 	if !o.inFlight || t.spec.LocalPuts || t.spec.LocalUpdates {
 		return
@@ -82,8 +82,8 @@ func (c *divergedAdopter) reviveDiverged(t *table, o *divergedEntry) {
 	}
 }
 
-// writeForDiverged logs and stores the current entry that results from reviving or merging a diverged entry. It ignores
-// all limits.
+// writeForDiverged logs and stores the current entry that results from restoring or merging a diverged entry. It
+// ignores all limits.
 func (c *divergedAdopter) writeForDiverged(t *table, key string, value []byte, writtenAt int64, inFlight bool) {
 	e := t.peek(key)
 	r := oplog.Record{Op: oplog.OpPut, Cache: t.cacheIndex, WrittenAt: writtenAt, Key: bytesOf(key), Value: value}
@@ -97,8 +97,9 @@ func (c *divergedAdopter) writeForDiverged(t *table, key string, value []byte, w
 	t.set(e, key, value, c.local.log.Append(&r), writtenAt, inFlight)
 }
 
-// reviveAllDiverged calls reviveDiverged for the newest diverged entry of each key. This is needed if the previous
-// master ran a release before 0.1.0, which did not revive them. It releases the lock periodically.
+// reviveAllDiverged calls reviveDiverged for the newest diverged entry of each key, so that unfinished work is resumed.
+// This is needed if the previous master ran a release before 0.1.0, which did not do that. It releases the lock
+// periodically.
 func (c *divergedAdopter) reviveAllDiverged() {
 	term := c.local.lastTerm()
 	visited := uint32(0)
@@ -140,7 +141,8 @@ func (c *divergedAdopter) dropDivergedInFlight(t *table, key string) {
 }
 
 // If a table lacks a key, the entry may have been removed, evicted, or never written. Only the log in memory shows
-// which. So before a diverged entry is revived, both the slave that has it and the master search their logs.
+// which. So before a diverged entry is restored as a current one, both the slave that has it and the master search
+// their logs.
 
 // completionRecord is a record that has finished or removed an entry.
 type completionRecord struct {
@@ -151,16 +153,17 @@ type completionRecord struct {
 // completionIndex finds the last record in memory that has finished or removed a key. It exists only while diverged
 // entries arrive.
 type completionIndex struct {
-	replica     *replica
+	replica     *replica                    // the copy whose log is indexed
 	indexedUpTo uint64                      // number of the last record in the index
 	last        map[uint64]completionRecord // by completionKey
 	usedAt      time.Duration
 }
 
-// completionIndexLifetime is how long an unused index is kept.
+// completionIndexLifetime is how long a completionIndex is kept after its last use.
 const completionIndexLifetime = 5 * time.Second
 
-// indexCompletions adds a part of the log to the index, and reports whether the index is complete.
+// indexCompletions adds the next segment of the log to c.completionIndex, and reports whether the index now covers the
+// whole log.
 func (c *divergedAdopter) indexCompletions() (done bool) {
 	completions := &c.completionIndex
 	if completions.replica != c.local {

@@ -24,6 +24,7 @@ const (
 	maxFreeVersionBytes = 4 << 10 // a version with a larger value is not kept for reuse
 )
 
+// tableKey identifies a key in one table.
 type tableKey struct {
 	table *table
 	key   string
@@ -48,7 +49,8 @@ func (v *priorVersion) memory() int64 { return int64(len(v.key)+len(v.entry.Valu
 // hidesWrites reports whether writes to the table t that wait for their commit are hidden until then.
 func (c *master) hidesWrites(t *table) bool { return c.cfg.Quorum && t.spec.Synchronous }
 
-// hideWrite keeps the entry old, which record n is about to replace or remove. old is nil if the key has no entry.
+// hideWrite saves the entry old, which record n is about to replace or remove, so that readers see it until n is
+// committed. old is nil if the key has no entry.
 func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64) {
 	h := &c.hiddenWrites
 	v := h.newVersion()
@@ -72,7 +74,7 @@ func (c *master) hideWrite(t *table, key string, old *entry, n uint64, now int64
 	h.memory += v.memory()
 }
 
-// newVersion returns an empty version. Its value is empty, and not nil.
+// newVersion returns an empty priorVersion, and reuses a dropped one if possible. Its value is empty, and not nil.
 func (h *hiddenWrites) newVersion() *priorVersion {
 	last := len(h.freeVersions) - 1
 	if last < 0 {
@@ -83,7 +85,8 @@ func (h *hiddenWrites) newVersion() *priorVersion {
 	return v
 }
 
-// index returns the committed version of each key that has uncommitted ones.
+// index returns the committed version of each key that has uncommitted writes. It first adds the versions that were
+// saved since the last call.
 func (h *hiddenWrites) index() map[tableKey]*priorVersion {
 	for ; h.firstUnindexed != nil; h.firstUnindexed = h.firstUnindexed.next {
 		v := h.firstUnindexed
@@ -101,7 +104,8 @@ func (h *hiddenWrites) index() map[tableKey]*priorVersion {
 	return h.committedByKey
 }
 
-// revealCommittedWrites drops the versions that committed records have replaced.
+// revealCommittedWrites shows readers the writes that are now committed, by dropping the versions that those writes
+// have replaced.
 func (c *master) revealCommittedWrites() {
 	h := &c.hiddenWrites
 	if h.first == nil {
@@ -144,13 +148,15 @@ func (h *hiddenWrites) unindex(v *priorVersion) {
 	h.committedByKey[v.tableKey] = v.nextOfSameKey
 }
 
-// dropHiddenWrites discards all prior versions, because this instance follows another master's log now.
+// dropHiddenWrites discards the versions that readers see in place of uncommitted writes, because this instance follows
+// another master's log now.
 func (c *master) dropHiddenWrites() {
 	c.hiddenWrites = hiddenWrites{}
 	c.logChanged.broadcast()
 }
 
-// committedVersion returns the version that readers see of a key with hidden writes. For other keys it returns nil.
+// committedVersion returns the version that readers see of a key with uncommitted writes. For other keys it returns
+// nil.
 func (h *hiddenWrites) committedVersion(t *table, key string) *priorVersion {
 	if h.first == nil {
 		return nil
@@ -166,8 +172,8 @@ func (h *hiddenWrites) visibleUpTo() uint64 {
 	return h.first.replacedBy - 1
 }
 
-// appendHiddenEntries appends to found the committed entries of t that have hidden writes, if wanted is true for them.
-// The table itself may have no entry for such a key.
+// appendHiddenEntries appends to found the committed entries of t whose keys have uncommitted writes, if wanted is true
+// for them. The table itself may have no entry for such a key.
 func (h *hiddenWrites) appendHiddenEntries(found []bucket, t *table, wanted func(bucket, *Entry) bool) []bucket {
 	for _, v := range h.index() {
 		if v.table != t || !v.exists {
@@ -197,9 +203,9 @@ func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	return n
 }
 
-// awaitMemoryForHiddenWrite waits until there is memory to hide another write, and returns the table to write to. Prior
-// versions may take Config.RingBytes. They use the memory that is set aside for an incoming snapshot, which a master
-// does not need.
+// awaitMemoryForHiddenWrite waits until there is memory to keep one more replaced entry for readers until its write is
+// committed. It returns the table to write to. Such entries may take Config.RingBytes. They use the memory that is set
+// aside for an incoming snapshot, which a master does not need.
 func (n *Named) awaitMemoryForHiddenWrite(ctx context.Context) (*table, error) {
 	c := n.cache
 	for {

@@ -53,7 +53,7 @@ func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)
 	}
 }
 
-// batch has copies of entries, whose values share one buffer.
+// entryBatch has copies of entries, whose values share one buffer.
 type batch struct {
 	entries []Entry
 	values  []byte
@@ -77,6 +77,7 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 	defer c.mu.Unlock()
 	now := c.now()
 
+	// An entry whose removal is not committed has no slot any more, so it counts as part of the first block.
 	if block == 0 && next == 0 {
 		for at, v := range c.hiddenWrites.index() {
 			isRemovalHidden := at.table == b.table && v.exists && b.table.peek(at.key) == nil
@@ -103,8 +104,8 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 	return next
 }
 
-// committed returns the entry that readers see for a key. e is the key's entry in the table, or nil. committed copies
-// nothing.
+// committedEntry returns the entry that readers see for a key, without copying its value. e is the key's entry in the
+// table, or nil.
 func (b Blocks) committed(key string, e *entry, now int64) (Entry, bool) {
 	if v := b.named.cache.hiddenWrites.committedVersion(b.table, key); v != nil {
 		return v.entry, v.exists

@@ -229,6 +229,7 @@ func (n *Named) InFlightKeys() []string {
 	return n.inFlightKeys()
 }
 
+// inFlightKeys is InFlightKeys for a caller that holds the mutex.
 func (n *Named) inFlightKeys() []string {
 	t := n.table()
 	keys := make([]string, 0, len(t.inFlight))
@@ -236,6 +237,7 @@ func (n *Named) inFlightKeys() []string {
 		keys = append(keys, strings.Clone(t.slots.at(slot).entry.key()))
 	}
 
+	// Add the keys that stay in flight for readers, because the write that ends them is not committed.
 	isInFlight := func(_ bucket, e *Entry) bool { return e.InFlight }
 	for _, p := range n.cache.hiddenWrites.appendHiddenEntries(nil, t, isInFlight) {
 		if e := t.peek(p.entry.key()); e == nil || !e.inFlight {

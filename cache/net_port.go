@@ -97,12 +97,14 @@ type rejectLog struct {
 	logged map[rejectKey]struct{} // causes and addresses that were logged in the present minute
 }
 
+// rejectReason is one cause for refusing a connection, with its counter and its text for the log.
 type rejectReason struct {
 	err   error
 	count *uint64
 	text  string
 }
 
+// rejectKey identifies the log lines that count as repetitions of each other.
 type rejectKey struct {
 	count   *uint64 // the counter of a refusal; nil for a warning about something else
 	subject string  // subject of a warning; empty for a refusal
@@ -110,10 +112,11 @@ type rejectKey struct {
 }
 
 const (
-	warnInterval = time.Minute
-	maxWarnings  = 64
+	warnInterval = time.Minute // the period for which the rate limit applies
+	maxWarnings  = 64          // the most lines that are logged in one warnInterval
 )
 
+// newRejectLog returns a rejectLog that counts the refusals in n, under the mutex mu.
 func newRejectLog(log zerolog.Logger, mu *sync.Mutex, n *Counters) *rejectLog {
 	return &rejectLog{log: log, mu: mu, logged: make(map[rejectKey]struct{}, maxWarnings), reasons: []rejectReason{
 		{secure.ErrWrongKey, &n.RefusedKey,

@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 )
 
-// sourcePatience is how long the source may have no new records before a slave asks other peers too. A source that
-// pulls as well gets its records only once in each pullInterval.
+// sourceIdleTimeout is how long the peer from which a slave pulls may have no new records before the slave asks other
+// peers too. A peer that pulls as well gets its records only once in each pullInterval.
 const sourcePatience = 3 * pullInterval
 
 // puller finds a peer that has more of the master's log, and pulls from it. It lasts while the slave has no stream, and
@@ -23,9 +23,9 @@ type puller struct {
 
 	source   *gossip.Member // the peer that is asked first; nil if no useful peer is known
 	searchAt time.Duration  // from this time on, other peers are asked too
-	turn     int            // selects the next of those peers
+	turn     int            // counts the requests to other peers, so that they are asked in turn
 
-	// declined has the peers that could not continue this copy, and the copy's position at that time. They get no
+	// unusablePeers has the peers that could not continue this copy, and the copy's position at that time. They get no
 	// further request for that position, because they would begin a snapshot for each.
 	declined map[gossip.ID]Pos
 }
@@ -34,8 +34,8 @@ func newPuller(c *Cache, ruleOff pullrule.Rule) *puller {
 	return &puller{cache: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
 }
 
-// pull requests new records from the source, and from one other peer if the source has had none for a while. It returns
-// the values for Following.Through and Following.Stuck.
+// pull requests new records from p.source, and from one other peer if p.source has had none for a while. It returns the
+// name of the peer that supplies the records, or else the reason why none can, if that is known.
 func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	if p.source != nil {
 		source := *p.source
@@ -105,11 +105,12 @@ func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reig
 	}
 }
 
-// request opens a session with a peer, for its records or only for its position. It returns nil unless the peer
+// dialPeer opens a session with a peer, for its records or only for its position. It returns nil unless the peer
 // answers, and its log ends in the given term.
 func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
-	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id, because
-	// even epoch 0 of a real instance would outrank the promise of a peer that has just started.
+	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id. Even
+	// epoch 0 of a real instance would be a newer term for a peer that has just started, which would then promise to
+	// follow it.
 	h := p.cache.newHello(modePull, Reign{})
 	h.noCopy = !records
 	if p.ruleOff == pullrule.NoTerm {

@@ -7,13 +7,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// archiveState is the state that a copy derives from the entries of the archive. The archive's table keeps the notes of
-// promises and losses in its list of messages. So its list of entries, from which it evicts, has only segments.
+// archiveState is the state that a copy derives from the entries of the archive. The archive's table keeps its notes,
+// which say for how long ids are remembered or that some were lost, in its list of messages. So its list of entries,
+// from which it evicts, has only segments of hashed ids.
 type archiveState struct {
 	*archive.Catalog
-	// ahead has the entries of the default cache that this master has archived ahead of their removal, by slot.
+	// ahead has the entries of the default cache that this master has archived before their removal, by slot.
 	ahead map[uint32]archivedEntry
-	// The entries in the slots below unscheduled may expire earlier than the timing wheel expects.
+	// The entries in the slots below slotsToReschedule may expire earlier than the timing wheel expects.
 	unscheduled uint32
 }
 
@@ -37,7 +38,7 @@ func (e *entry) forCatalog() archive.Entry {
 	return archive.Entry{Key: e.key(), Value: e.value(), WrittenAt: e.writtenAt, Number: e.slot, Memory: e.memory()}
 }
 
-// segmentsWith returns the segments of the archive t that have the id of h, the newest first.
+// segmentsWith returns the entries of the archive t that list the id of h, the newest first.
 func (t *table) segmentsWith(h archive.Hash) (all []*entry) {
 	for slot := range t.archived.Candidates(h) {
 		if e := t.slots.at(slot).entry; e != nil && !slices.Contains(all, e) {
@@ -53,7 +54,7 @@ func (t *table) segmentsWith(h archive.Hash) (all []*entry) {
 	return all
 }
 
-// isArchivedAhead reports whether the archive t is known to have e, an entry of the default cache.
+// isArchivedAhead reports whether this master has already written e, an entry of the default cache, to the archive t.
 func (t *table) isArchivedAhead(e *entry) bool {
 	known, ok := t.archived.ahead[e.slot]
 	if !ok || known.record != e.recordNumber {
@@ -64,7 +65,8 @@ func (t *table) isArchivedAhead(e *entry) bool {
 	return segment != nil && segment.recordNumber == known.segmentRecord
 }
 
-// rescheduleBatch schedules the expiry of some entries of the archive t anew, after a promise was removed.
+// rescheduleBatch schedules the expiry of some entries of the archive t anew, because a workflow's ids are now
+// remembered for a shorter time. It reports whether all entries are scheduled.
 func (t *table) rescheduleBatch() (done bool) {
 	for range min(evictionBatchSize, t.archived.unscheduled) {
 		t.archived.unscheduled--
@@ -92,7 +94,8 @@ func (t *table) workflowOf(e *entry) []byte {
 	return nil
 }
 
-// noteDropped notes that this copy drops a message or a segment that a promise may cover.
+// noteDropped notes that this copy drops a message, or an entry of the archive, whose ids a workflow may still need.
+// machines names the instances whose memory was the limit.
 func (r *replica) noteDropped(t *table, e *entry, cause archive.Cause, machines string) {
 	if r.archive != nil {
 		loss := archive.Loss{Cause: cause, EndedAt: e.writtenAt, Machines: machines}

@@ -32,11 +32,13 @@ type gossipDigest struct {
 
 const digestVersion = 1
 
+// append appends the digest of the instance id to b, in the format of gossipDigest.
 func (d digest) append(b []byte, id InstanceID) []byte {
 	b, _ = binary.Append(b, binary.BigEndian, gossipDigest{digestVersion, id, d}) // cannot fail for a fixed size
 	return b
 }
 
+// parseDigest decodes a gossipDigest.
 func parseDigest(b []byte) (id InstanceID, d digest, err error) {
 	var all gossipDigest
 	if _, err := binary.Decode(b, binary.BigEndian, &all); err != nil || all.Version != digestVersion {
@@ -67,9 +69,9 @@ const (
 	saveDigestEvery = 4096
 	maxSavedDigests = 16
 
-	compareTries         = 100 // how many times to check whether the copies have reached the same record
-	compareInterval      = 20 * time.Millisecond
-	maxListedDifferences = 1000
+	compareTries         = 100                   // how many times to check whether the copies have reached the same record
+	compareInterval      = 20 * time.Millisecond // the pause between two of those checks
+	maxListedDifferences = 1000                  // the most entries that a comparison lists as different
 )
 
 // saveDigests saves each table's digest every saveDigestEvery records, so that copies can be compared later. n must

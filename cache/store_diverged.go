@@ -18,7 +18,7 @@ type divergedHeader struct {
 	Flags uint8
 }
 
-// flagCommitted is the bit in divergedHeader.Flags that stores the field committed. Releases up to 0.2.0 ignore it.
+// flagCommitted is the bit in divergedHeader.Flags that stores divergedEntry.committed. Releases up to 0.2.0 ignore it.
 const flagCommitted = 2
 
 const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
@@ -53,8 +53,8 @@ type divergedEntry struct {
 	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
 }
 
-// record encodes a diverged entry as a record for the log or a snapshot. A dropped one becomes a tombstone
-// (oplog.OpDivergedDropped), which only snapshots contain.
+// record encodes a diverged entry as a record for the log or a snapshot. A dropped one gets the operation
+// oplog.OpDivergedDropped, which only snapshots contain.
 func (o *divergedEntry) record(cache uint8) *oplog.Record {
 	flags := boolByte(o.inFlight)*oplog.FlagInFlight | boolByte(o.committed)*flagCommitted
 	head := divergedHeader{o.term, o.originalRecord, flags}
@@ -107,11 +107,11 @@ func (r *replica) knowsDiverged(o *divergedEntry) bool {
 }
 
 // addDiverged adds the diverged entry in rec to this copy; n is the record's number in the log. If the diverged entry
-// was already dropped, only a tombstone is stored.
+// was already dropped, the copy only remembers that it was.
 //
-// A diverged entry that was pending when a file was written becomes pending again, so that the later records of that
-// file have the same effect as before the restart. A copy without the map pendingDiverged stores such a diverged entry
-// like the others.
+// A diverged entry that was not in the log yet when a file was written goes back to r.pendingDiverged, so that the
+// later records of that file have the same effect as before the restart. A copy without that map stores such a diverged
+// entry like the others.
 func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	o, err := parseDiverged(t.spec.Name, rec)
 	if err != nil {
@@ -154,7 +154,7 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	return nil
 }
 
-// forgetOneTombstone deletes an arbitrary tombstone, to make room for another diverged entry.
+// forgetOneTombstone forgets an arbitrary one of the dropped diverged entries, to make room for another diverged entry.
 func (r *replica) forgetOneTombstone() {
 	for id, o := range r.diverged {
 		if o.dropped {
@@ -207,6 +207,7 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 		}
 	}
 
+	// Entries in flight are collected first, because the limit applies only to the finished ones.
 	for _, inFlight := range []bool{true, false} {
 		for _, t := range r.tables {
 			same := newer.tableNamed(t.spec.Name)
@@ -262,6 +263,7 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 		return true
 	}
 
+	// Collect the diverged entries in flight whose keys the newer copy lacks.
 	type work struct{ over, begunSince bool }
 	lacking := map[uint64]*work{}
 	workOf := map[*divergedEntry]*work{}
@@ -279,6 +281,7 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 		}
 	}
 
+	// Search this log for the record with which the work on each of those keys last began.
 	for read := uint64(0); len(lacking) > 0 && read < r.log.Last(); {
 		read = r.log.Scan(read, func(rec *oplog.Record, n uint64) {
 			w := lacking[completionKey(rec.Cache, rec.KeyString())]
@@ -306,7 +309,7 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 }
 
 // keyOfDiverged returns the key under which this table stores the current version of a diverged entry. For a message
-// that may be its alternate key.
+// that may be its id with a suffix; see messageKey.
 func (t *table) keyOfDiverged(o *divergedEntry) string {
 	if t.isMessage(o.key, o.value) {
 		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)

@@ -20,11 +20,13 @@ const (
 	shardShift = 56
 )
 
+// shard is one of the independent hash tables of an index.
 type shard struct {
 	buckets []bucket // the length is a power of two; at most three quarters are in use
 	used    int
 }
 
+// bucket is one position in a shard.
 type bucket struct {
 	hash  uint64
 	entry *entry // nil if the bucket is free
@@ -90,6 +92,7 @@ func (x *index) add(e *entry) {
 	p.used++
 }
 
+// put stores s in the first free bucket at or after the position of its hash.
 func (p *shard) put(s bucket) {
 	mask := len(p.buckets) - 1
 	at := int(s.hash) & mask

@@ -7,8 +7,9 @@ import "math/rand/v2"
 // pages, so growing copies none of them.
 type slots struct {
 	pages    []*[slotsPerPage]slot
-	versions []uint64 // for each page, the value of changes after its last change; see Blocks
-	// counts the changes; it begins at random, so that a table that replaces another one has other versions
+	versions []uint64 // for each page, the value of changeCount after its last change; see Blocks
+	// changeCount counts the changes. It begins at random, so that a table that replaces another one has other
+	// versions.
 	changes       uint64
 	firstFree     uint32 // head of the list of free slots, which slot.older links
 	highWaterMark uint32 // the first slot that was never in use
@@ -27,7 +28,7 @@ type slot struct {
 
 const (
 	slotsPerPage    = 256
-	maxDeferredUses = 64
+	maxDeferredUses = 64 // how many uses markUsed collects before it updates the LRU list
 
 	// These two slots are the sentinels of the LRU lists: one for the entries, and one for the finished messages that
 	// have a limit of their own.
@@ -35,6 +36,7 @@ const (
 	messageListHead = 1
 )
 
+// newSlots returns slots without entries, in which both LRU lists are empty.
 func newSlots() slots {
 	first := [slotsPerPage]slot{messageListHead: {newer: messageListHead, older: messageListHead}}
 	return slots{

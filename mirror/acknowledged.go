@@ -9,23 +9,26 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// An operator may acknowledge thousands of ended deliveries at once. A write to each would let them outlast younger
-// done ids, and filters by age would select them again. So one note for each workflow stands for all ended deliveries
-// that were written before it.
+// An operator may acknowledge thousands of ended deliveries at once. Rewriting each of them would make the cache keep
+// them longer than newer done messages, and filters by age would select them again. So one extra entry for each
+// workflow, called a note, acknowledges all ended deliveries that were written before it.
 //
-// A note has the form of the engine's records, which every release hides from lists and maps. It names its workflow, so
-// it is evicted after the older records of that workflow.
+// A note has the form of the records of package flow, which every release hides from lists and maps. It names its
+// workflow, so it is evicted after the older records of that workflow.
 
 var _ ledger.Acknowledger = (*records)(nil)
 
-// acknowledgedPrefix and the name of a workflow are the id of a note.
+// acknowledgedPrefix, followed by the name of a workflow, is the id of the entry that acknowledges its ended
+// deliveries.
 const acknowledgedPrefix = PartPrefix + "acknowledged/"
 
+// isAcknowledgement reports whether msg is an entry that AcknowledgeEnded has written.
 func isAcknowledgement(msg *Message) bool {
 	return msg.Flow() && strings.HasPrefix(msg.ID, acknowledgedPrefix)
 }
 
-// AcknowledgeEnded implements [ledger.Acknowledger].
+// AcknowledgeEnded implements [ledger.Acknowledger]. It writes one entry that acknowledges all deliveries of the
+// workflow that have ended so far.
 func (s *records) AcknowledgeEnded(workflow string) error {
 	note := Message{
 		ID:       acknowledgedPrefix + workflow,
@@ -43,13 +46,15 @@ func (s *records) AcknowledgeEnded(workflow string) error {
 	return err
 }
 
-// IsAcknowledged implements [ledger.Acknowledger].
+// IsAcknowledged implements [ledger.Acknowledger]. It reports whether the log record with the number written is older
+// than the workflow's last acknowledgement.
 func (s *records) IsAcknowledged(workflow string, written uint64) bool {
 	note, exists := s.mirror.named.Message(acknowledgedPrefix + workflow)
 	return exists && written < note.N
 }
 
-// applyAcknowledgement copies to r what a note says about its entry e, so that this outlasts the next write of r.
+// applyAcknowledgement sets r.Acknowledged if an operator has acknowledged the workflow's deliveries since the entry e
+// was written. The acknowledgement then outlasts the next write of r.
 func (s *records) applyAcknowledgement(r *ledger.Record, e *cache.Entry) {
 	if !e.InFlight && r.NeedsCheck() {
 		r.Acknowledged = s.IsAcknowledged(r.Workflow, e.N)

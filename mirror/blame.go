@@ -13,13 +13,14 @@ import (
 // maxFailures limits how many failed steps of one attempt are remembered. The oldest are dropped first.
 const maxFailures = 32
 
-// failure is a step of the current attempt that did not complete.
+// stepFailure is a step of the current attempt that did not complete.
 type failure struct {
 	step, reason   string
 	succeededSince bool // whether a step of the same name has completed since
 }
 
-// noteOutcome records the end of a step.
+// noteOutcome records in f.failures that a step of the current attempt has failed, or that a step which had failed has
+// now completed.
 func (f *flight) noteOutcome(e *profiler.Event) {
 	if e.Flight != f.number {
 		return
@@ -36,9 +37,9 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 	}
 }
 
-// blame returns the value of FailedStep for a message that has just failed. It chooses the first step whose error text
-// is part of the message's error, which is the innermost of nested steps. It prefers a step that has not succeeded
-// since. If the workflow has returned an error text of its own, blame chooses the last failed step that has not
+// findFailedStep returns the value of FailedStep for a message that has just failed. It chooses the first step whose
+// error text is part of the message's error, which is the innermost of nested steps. It prefers a step that has not
+// succeeded since. If the workflow has returned an error text of its own, it chooses the last failed step that has not
 // succeeded since.
 func (f *flight) blame() string {
 	isCause := func(s failure) bool { return strings.Contains(f.Error, s.reason) }

@@ -36,6 +36,7 @@ func (s store) Commit(ctx context.Context, term uint64) error {
 		return errDeposed
 	}
 
+	// Note the end of the lease at the first failed commit. A later end shows that the lease was renewed since.
 	m.mu.Lock()
 	m.unheld = cmp.Or(m.unheld, until)
 	if err == nil {

@@ -16,8 +16,8 @@ func (m *Mirror) Completed(workflow, id string) bool {
 	return msg.completedBy(workflow)
 }
 
-// completion returns the stored message that says whether the workflow has completed the id. A delivery is stored under
-// a second cache key if another workflow had used the id first.
+// completionRecord returns the stored message that says whether the workflow has completed the id. A delivery is stored
+// under a second cache key if another workflow had used the id first.
 func (m *Mirror) completion(workflow, id string) Message {
 	msg, ok := m.Get(id)
 	if ok && !msg.completedBy(workflow) {
@@ -28,6 +28,8 @@ func (m *Mirror) completion(workflow, id string) Message {
 	return msg
 }
 
+// completedBy reports whether the workflow has completed the message. A message that is done and names no workflow, as
+// Mirror.Settle can leave it, counts for every workflow.
 func (m *Message) completedBy(workflow string) bool {
 	settled := m.State == Done && m.Workflow == ""
 	return settled || slices.Contains(m.doneBy(), short(workflow))
@@ -41,16 +43,16 @@ func (m *Message) doneBy() []string {
 	return m.DoneBy
 }
 
-// with returns a copy of names that ends with name.
+// withName returns a copy of names that ends with name, and has at most maxDoneBy elements.
 func with(names []string, name string) []string { return withLimit(names, name, maxDoneBy) }
 
-// withLimit is like with, and drops the first names beyond the limit.
+// withNameLimited returns a copy of names that ends with name. It drops the first names beyond the limit.
 func withLimit(names []string, name string, limit int) []string {
 	names = without(names, name)
 	return slices.Concat(names[max(0, len(names)+1-limit):], []string{name})
 }
 
-// without returns names without name, and leaves the argument unchanged.
+// withoutName returns names without name, and leaves the argument unchanged.
 func without(names []string, name string) []string {
 	i := slices.Index(names, name)
 	if i < 0 {

@@ -9,19 +9,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// A message is dropped if it has failed after it was inherited, and its source does not repeat it. It is no longer in
-// flight, so only the memory of the program can bring it back.
+// A message counts as dropped if an earlier master left it in flight, it has then failed here, and its source does not
+// deliver it again. It is no longer in flight, so only the memory of the program can bring it back.
 
 const (
-	droppedTime = 24 * time.Hour // for how long such a message is reported
-	maxDropped  = 1000           // how many are reported
+	droppedTime = 24 * time.Hour // for how long a dropped message is reported
+	maxDropped  = 1000           // how many dropped messages are reported
 )
 
-// droppedIDs contains the ids of the messages that may have been dropped.
+// droppedIDs contains the ids of the messages for which isDropped may be true.
 type droppedIDs struct {
 	mu   sync.Mutex // guards the fields below
 	ids  map[string]bool
-	term uint64 // 1 plus the term in which the cache was last searched
+	term uint64 // the term in which the cache was last searched, plus 1 so that 0 means never
 }
 
 func (d *droppedIDs) add(id string) {
@@ -35,16 +35,19 @@ func (d *droppedIDs) add(id string) {
 	}
 }
 
+// isDropped reports whether the message has recently failed after an earlier master left it in flight, and its source
+// will not deliver it again.
 func (m *Message) isDropped() bool {
 	hasFailed := m.dropped && m.State == Failed && !m.Cancelled()
 	return hasFailed && time.Since(time.UnixMilli(m.Updated)) < droppedTime
 }
 
-// Dropped returns the ids of the dropped messages. It searches the cache once in each term, and otherwise reads only
-// the messages that it has noted.
+// Dropped returns the ids of the messages that have failed after an earlier master left them in flight, and that no
+// source delivers again. It searches the cache once in each term, and otherwise reads only the messages that it has
+// noted.
 func (s store) Dropped() []string {
 	d := &s.mirror.dropped
-	term := s.Term() + 1
+	term := s.Term() + 1 // 0 stands for a cache that was never searched
 	d.mu.Lock()
 	searched := d.term == term
 	d.term = term

@@ -10,7 +10,8 @@ import (
 // Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the
 // record of the other side of a split. A workflow that has completed the message on either side has completed it in the
 // result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
-// records of the same message. A parcel that only the other side knows is kept, because it has passed a fence.
+// records of the same message. A record with [Message].PartOf that only the other side has is kept, because its fenced
+// step was allowed to run.
 //
 // Runs of package flow are not merged, because each consists of several records.
 func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
@@ -56,7 +57,7 @@ func (m *Message) supersedes(other *Message) bool {
 		return false
 	case m.State == Done && m.Workflow == "": // Settle has ended it; a further attempt may have known that
 		return other.Attempts <= max(1, m.Attempts)
-	case other.Workflow == "": // only a fence was stored so far
+	case other.Workflow == "": // only the start of a fenced step was stored so far
 		return m.State == Done && len(other.DoneBy) == 0
 	}
 	return slices.Contains(m.doneBy(), other.Workflow)
@@ -92,5 +93,5 @@ func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byt
 			encoded = b
 		}
 	}
-	return encoded, m.State == InFlight && m.PartOf == "" // a parcel is not in flight for the cache
+	return encoded, m.State == InFlight && m.PartOf == "" // the cache never lists a record with PartOf as in flight
 }

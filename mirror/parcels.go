@@ -19,13 +19,15 @@ import (
 // maxParcels limits Message.Parcels. The oldest are dropped first.
 const maxParcels = 256
 
+// These are the error texts in the record of a parcel that has failed without an error of its own.
 const (
 	parcelRefused = "its fence was refused"
 	parcelLeft    = "the message to which it belongs has ended before it"
 )
 
-// addParcel records that the step with the given index publishes a parcel. The step then counts as repeated only if
-// its producer has begun that parcel before. If the message lists no parcel yet, earlier calls may have published any.
+// addParcel records that the step with the index i publishes something under an id of its own, a parcel. The step then
+// counts as repeated only if its producer has begun that parcel before. If the message lists no parcel yet, earlier
+// calls may have published any.
 func (f *flight) addParcel(i int, id string) {
 	s := &f.steps[i]
 	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
@@ -45,8 +47,9 @@ func (f *flight) addParcel(i int, id string) {
 	f.producers[id] = names
 }
 
-// saveOldestParcel returns a function that puts the oldest parcel of a full list back, if there is room. Otherwise a
-// refused group could displace all parcels that were sent, and a successor would not know that more may follow.
+// saveOldestParcel returns a function that puts the oldest id back into Message.Parcels after it was dropped from the
+// full list, if there is room. Otherwise the ids of a refused step could displace all ids that were sent, and a
+// successor would not know that more may follow.
 func (f *flight) saveOldestParcel() (relist func()) {
 	if len(f.Parcels) < maxParcels {
 		return func() {}
@@ -62,8 +65,8 @@ func (f *flight) saveOldestParcel() (relist func()) {
 	}
 }
 
-// inheritParcels attributes the parcels of earlier attempts to all producers of those attempts, because a record does
-// not say which producer has published which parcel.
+// inheritParcels attributes each id in Message.Parcels to all producers of earlier attempts, because a record does not
+// say which producer has published which id.
 func (f *flight) inheritParcels() {
 	if len(f.Parcels) == 0 {
 		return
@@ -80,7 +83,8 @@ func (f *flight) inheritParcels() {
 	}
 }
 
-// beginParcels begins the parcels that the context of a fence names, and returns the functions that undo this.
+// beginParcels calls beginParcel for each id under which a fenced step is about to publish, as ctx names them. It
+// returns the functions that undo this.
 func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event) (undos []func()) {
 	for _, id := range append([]string{delivery.Parcel(ctx)}, delivery.MoreParcels(ctx)...) {
 		if undo := m.beginParcel(f, e, id); undo != nil {
@@ -90,8 +94,9 @@ func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event)
 	return undos
 }
 
-// beginParcel adds a parcel to the fenced step of an event, and writes its record. It returns a function that undoes
-// both, or nil if there is nothing to do. The caller of either function holds m.mu, and writes f afterwards.
+// beginParcel adds a parcel, which is a publish under an id of its own, to the fenced step of an event. It also writes
+// a record for that id. It returns a function that undoes both, or nil if there is nothing to do. The caller of either
+// function holds m.mu, and writes f afterwards.
 func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func()) {
 	i := f.find(e)
 	isValid := id != "" && len(id) <= MaxName
@@ -105,6 +110,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 	relist := f.saveOldestParcel()
 	f.addParcel(i, id)
 
+	// Write the parcel's record, unless the id belongs to another message or to an entry of the program.
 	old, known := m.Get(id)
 	isUsersEntry := !known && m.named.HasMessage(id)
 	ours := !isUsersEntry && !m.isOwnMessage(id, &old)
@@ -135,6 +141,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 			f.steps[i].repeats = repeats
 		}
 
+		// Restore the earlier record of the id. If there was none, store the parcel as failed.
 		if _, open := m.openParcel(f.ID, id); !ours || !open {
 			return
 		}
@@ -148,8 +155,8 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 	}
 }
 
-// isOwnMessage reports whether an id, whose record is stored, names a message that the start of a parcel must not
-// replace.
+// isOwnMessage reports whether an id belongs to a message in its own right, which a step that publishes under the same
+// id must not overwrite. stored is the id's record.
 func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
 	hadWorkflow := stored.Workflow != "" && stored.PartOf == ""
 	hasOtherOwner := stored.Flow() || stored.Delivered()
@@ -159,7 +166,7 @@ func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
 	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
 }
 
-// refuseParcels calls the functions from beginParcels if the fence has failed with err.
+// refuseParcels undoes beginParcels if the fence has failed with err, because the step will then publish nothing.
 func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 	if err == nil {
 		return
@@ -173,13 +180,14 @@ func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
-// openParcel returns the record of an id, and whether it is that of a parcel of the given message that has not ended.
+// openParcel returns the record of an id, and whether that is an unfinished publish of the message with the id of.
 func (m *Mirror) openParcel(of, id string) (Message, bool) {
 	parcel, _ := m.Get(id)
 	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.book.flights[id] == nil
 }
 
-// missesParcel reports whether e may only end a parcel, but its id does not name one. See [report.OnlyParcel].
+// isEndOfUnknownParcel reports whether e may only end a publish that has its own id (a parcel), but no such publish has
+// the id of e. See [report.OnlyParcel].
 func (b *book) missesParcel(e *profiler.Event) bool {
 	if e.Step.Instance() != report.OnlyParcel {
 		return false
@@ -188,8 +196,8 @@ func (b *book) missesParcel(e *profiler.Event) bool {
 	return stored.PartOf == "" || b.flights[e.ID] != nil
 }
 
-// endParcels ends the open ones among the parcels of a message. They are done if failure is empty. The caller holds
-// m.mu.
+// endParcels ends the records of the given ids, if they are unfinished publishes of the message with the id of. They
+// are done if failure is empty, and otherwise fail with that text. The caller holds m.mu.
 func (m *Mirror) endParcels(of string, ids []string, failure string) {
 	for _, id := range ids {
 		parcel, open := m.openParcel(of, id)
@@ -209,21 +217,22 @@ func (m *Mirror) endParcels(of string, ids []string, failure string) {
 	}
 }
 
-// parcelEnd is a change to the records of parcels, which waits for the next write of their message.
+// parcelEnd is the outcome of publishes with ids of their own. It is stored at the next write of their message.
 type parcelEnd struct {
 	ids     []string
-	failure string
+	failure string // the error text; empty if the publishes are done
 }
 
-// endParcels queues the end of parcels. They are done if failure is empty.
+// endParcels queues the outcome of the publishes with these ids for the next write of f. They are done if failure is
+// empty.
 func (f *flight) endParcels(ids []string, failure string) {
 	if len(ids) > 0 {
 		f.parcelEnds = append(f.parcelEnds, parcelEnd{ids, failure})
 	}
 }
 
-// settleParcels ends the parcels of a message that ends. If the message is done, the parcels that an earlier master has
-// left in doubt are done too. Those that are still being published are not.
+// settleParcels ends the publishes in Message.Parcels when their message ends. If the message is done, those whose
+// outcome an earlier master has left unknown are done too. Those that are still running fail.
 func (f *flight) settleParcels(done bool) {
 	if !done {
 		f.endParcels(f.Parcels, parcelLeft)
@@ -240,8 +249,9 @@ func (f *flight) settleParcels(done bool) {
 	f.Parcels = nil
 }
 
-// settleDelivered ends the parcels that another hook has begun for msg, if the delivery r has ended it. Those that
-// another workflow has left in doubt fail at once, because r cannot know their outcome. The caller holds m.mu.
+// settleDelivered ends the publishes in msg.Parcels, which a hook outside the ledger has begun, if the delivery r has
+// ended msg. Those whose outcome another workflow has left unknown fail at once, because r cannot know it. The caller
+// holds m.mu.
 func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
 	if len(msg.Parcels) == 0 {
 		return
@@ -256,7 +266,8 @@ func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
 	}
 }
 
-// writeParcel stores the record of a parcel. After an error its message still lists the id.
+// writeParcel stores the record of a publish that has its own id. It ignores errors, because the message that has
+// published it still lists the id.
 func (m *Mirror) writeParcel(parcel *Message) {
 	parcel.Updated = time.Now().UnixMilli()
 	if b, err := parcel.AppendBinary(nil); err == nil {
@@ -266,8 +277,8 @@ func (m *Mirror) writeParcel(parcel *Message) {
 	}
 }
 
-// endedAttempts returns the attempts of a record that the end of a parcel is about to replace. The start of the parcel
-// has counted its attempt already.
+// endedAttempts returns how many attempts to count for m before a new attempt with its id is added. In a record with
+// PartOf, the start of the fenced step has counted that new attempt already.
 func (m *Message) endedAttempts() uint32 {
 	if m.PartOf != "" {
 		return max(m.Attempts, 1) - 1

@@ -22,7 +22,7 @@ func (f *flight) isRepeat(s Step) bool {
 	})
 }
 
-// redo records the start of a workflow that has completed the message before. The record no longer says what it
+// markRedone records the start of a workflow that has completed the message before. The record no longer says what it
 // published then. So each producer counts as repeated, even one whose fence has arrived before the start of the
 // workflow.
 func (f *flight) redo() {
@@ -32,8 +32,9 @@ func (f *flight) redo() {
 	}
 }
 
-// overlap handles a second attempt that begins, at the given order, while the message is still in flight. Fences of
-// that attempt may have arrived before its start. Those whose producer the first attempt also called become repeats.
+// markOverlapRepeats handles a second attempt that begins, at the given order, while the message is still in flight.
+// Fenced steps of that attempt may have been recorded before its start. They are marked as repeats if the first attempt
+// has called the same producer.
 func (f *flight) overlap(order uint32) {
 	for i := range f.steps {
 		s := &f.steps[i]
@@ -46,8 +47,8 @@ func (f *flight) overlap(order uint32) {
 	}
 }
 
-// markRetries marks the later calls of the producer that has failed at the given index. Their fences may have arrived
-// before that failure.
+// markRetries marks as repeats the later calls of the producer that has failed at the given index. Mirror.Fence may
+// have recorded them before the event of that failure arrived.
 func (f *flight) markRetries(failed int) {
 	for i := failed + 1; i < len(f.steps); i++ {
 		s := &f.steps[i]
@@ -58,7 +59,7 @@ func (f *flight) markRetries(failed int) {
 	}
 }
 
-// keepRepeat stores the mark of a step that has run, and is about to be removed.
+// keepRepeatMark adds the producer of s to f.Repeated if s was a repeat, because s is about to be removed.
 func (f *flight) keepRepeat(s *step) { f.Repeated = withRepeat(f.Repeated, s) }
 
 // repeated returns the names of the producers that were repeated, in any attempt.
@@ -70,6 +71,7 @@ func (f *flight) repeated() []string {
 	return names
 }
 
+// withRepeat returns names with the producer of s added, if s may publish the message a second time.
 func withRepeat(names []string, s *step) []string {
 	if !s.repeats || slices.Contains(names, s.Name) {
 		return names

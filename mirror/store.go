@@ -13,10 +13,11 @@ import (
 type sources struct {
 	mu sync.Mutex // guards the fields below
 	of map[flightKey]delivery.Source
-	// parcels contains the parcel ids of producers without a fence, by profiler.Event.Order.
+	// parcels contains the ids of their own under which producers without a fence publish, by profiler.Event.Order.
 	parcels map[flightKey]map[uint32]string
 }
 
+// flightKey identifies one attempt: the message's id, and its profiler.Event.Flight.
 type flightKey struct {
 	id     string
 	number uint32
@@ -44,7 +45,7 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 	s.of[flightKey{id, number}] = source
 }
 
-// takeParcel removes and returns the parcel id of an event's step, or returns "".
+// takeParcel removes and returns the id of its own under which an event's step publishes, or returns "".
 func (s *sources) takeParcel(e *profiler.Event) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,15 +61,18 @@ func (m *Mirror) Deliveries() delivery.Store { return store{m} }
 // store implements [delivery.Store] for the profiler.
 type store struct{ mirror *Mirror }
 
+// Completed reports whether the workflow has completed the message with this id and stamp.
 func (s store) Completed(workflow, id, stamp string) bool {
 	msg := s.mirror.completion(workflow, id)
 	return !delivery.Differ(stamp, msg.Stamp) && msg.completedBy(workflow)
 }
 
+// Declare stores what an adapter knows about the source of a message, for one attempt.
 func (s store) Declare(id string, flight uint32, source delivery.Source) {
 	s.mirror.book.sources.set(id, flight, source)
 }
 
+// DeclareParcel stores the id of its own under which the step with the given order publishes.
 func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 	all := &s.mirror.book.sources
 	key := flightKey{id, flight}
@@ -84,6 +88,8 @@ func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 	all.parcels[key][order] = short(parcel)
 }
 
+// Complete marks a message as done at the named step. It does nothing if a workflow is processing the message, or if
+// the ledger or package flow owns it.
 func (s store) Complete(id, step string) {
 	m := s.mirror
 	now := time.Now()
@@ -113,6 +119,8 @@ func (s store) Complete(id, step string) {
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
+// Drop marks a message in flight as failed, unless a workflow is processing it.
 func (s store) Drop(id string, why error) error { return s.mirror.drop(id, why) }
 
+// Term returns a number that changes each time this instance becomes master.
 func (s store) Term() uint64 { return s.mirror.terms.Load() }

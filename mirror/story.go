@@ -14,16 +14,19 @@ import (
 // the cache is full.
 
 const (
-	// storyShare limits stories to 1/storyShare of the memory, if memory may come to limit the number of ids.
+	// storyShare limits the histories of attempts to 1/storyShare of the memory, if memory may come to limit the number
+	// of ids.
 	storyShare = 100
-	// storyHeadroom applies in all other cases. It is the factor by which the entries in flight must still be able to
-	// grow. Without it, stories would take so much memory in a long outage that the master gives up messages.
+	// storyHeadroom applies if the number of ids reaches its limit before the memory does. It is the factor by which
+	// the entries in flight must still be able to grow. Without it, the histories would take so much memory in a long
+	// outage that the master gives up messages.
 	storyHeadroom = 8
 	// entryOverhead is about how much memory the cache needs for an entry, besides its key and its value.
 	entryOverhead = 128
 )
 
-// storyBudget limits the stories of finished messages to a share of the memory that done messages take.
+// storyBudget limits the stories (histories of attempts) of finished messages to a share of the memory that done
+// messages take.
 type storyBudget struct {
 	// credit is in bytes of done messages. A byte of a story costs storyShare of them.
 	credit int64
@@ -32,11 +35,12 @@ type storyBudget struct {
 // earn adds the credit for a message that is done, and takes size bytes of memory.
 func (b *storyBudget) earn(size int64) { b.credit += size }
 
-// refund returns the cost of the story of a finished message that was written again.
+// refund returns to the budget what a finished message's history of attempts has cost, because a new write has replaced
+// it.
 func (b *storyBudget) refund(story []byte) { b.credit += storyShare * int64(len(story)) }
 
-// spend pays for a story, and reports whether the credit was enough. Credit beyond the size of the cache expires,
-// because the messages that have earned it are gone.
+// spend pays for storing a history of attempts, and reports whether the credit was enough. Credit beyond the size of
+// the cache expires, because the messages that have earned it are gone.
 func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
 	b.credit = min(b.credit, fill.MaxBytes)
 
@@ -49,14 +53,15 @@ func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
 	return true
 }
 
-// fill returns how near the cache is to evicting messages.
+// cacheFill returns how near the cache is to evicting messages.
 func (m *Mirror) fill() (f ledger.Fill) {
 	f.MaxRecords, _ = m.named.MessageLimits()
 	f.Records, f.Bytes, f.MaxBytes = m.named.MessageFill()
 	return f
 }
 
-// hasRoomForStory reports whether a message may keep its story. size is the memory that it takes with the story.
+// hasRoomForStory reports whether a message may keep its story, the history of its attempts. size is the memory that it
+// takes with the story.
 func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
 	fill := m.fill()
 	if m.isLimitedByCount(fill, size) {
@@ -85,17 +90,18 @@ func (m *Mirror) isLimitedByCount(fill ledger.Fill, size int64) bool {
 	return fill.Bytes+further*max(size, averageSize) <= fill.MaxBytes/2
 }
 
-// hasStory reports whether a story is stored with the message.
+// hasStory reports whether the history of its attempts is stored with the message.
 func (m *Message) hasStory() bool { return len(m.story) > 0 }
 
-// dropStory replaces the message's story, if it has one, by the mark of a dropped story.
+// dropStory replaces the history of the message's attempts, if it has one, by a mark that says that it was dropped.
 func (m *Message) dropStory() {
 	if m.hasStory() {
 		m.story = ledger.DroppedStory()
 	}
 }
 
-// put writes a message without waiting for slaves, and drops its story unless memory is ample. The caller holds m.mu.
+// put writes a message without waiting for slaves, and drops the history of its attempts unless memory is ample. The
+// caller holds m.mu.
 func (m *Mirror) put(msg *Message) (cache.Pos, error) {
 	err := m.encode(msg)
 	if err != nil {
@@ -125,7 +131,7 @@ func (m *Mirror) encode(msg *Message) (err error) {
 		return err
 	}
 
-	// Another hook has stored the payload and the parcels.
+	// A hook outside the ledger has stored the payload and Parcels, so the delivery can do without them.
 	msg.Payload = nil
 	msg.Parcels = nil
 	msg.dropStory()

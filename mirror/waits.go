@@ -16,6 +16,7 @@ type fenceWaits struct {
 	refused time.Time  // when a fence was last refused; zero if one was granted after that
 }
 
+// begin records that a call of Mirror.Fence has begun.
 func (w *fenceWaits) begin(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -25,6 +26,7 @@ func (w *fenceWaits) begin(now time.Time) {
 	w.pending++
 }
 
+// end records that a call of Mirror.Fence has returned, and whether it allowed its step to run.
 func (w *fenceWaits) end(now time.Time, granted bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -36,12 +38,12 @@ func (w *fenceWaits) end(now time.Time, granted bool) {
 	}
 }
 
-// waiting reports whether a producer waits, or is about to try again. The caller holds w.mu.
+// isWaiting reports whether a producer waits, or is about to try again. The caller holds w.mu.
 func (w *fenceWaits) waiting(now time.Time) bool {
 	return w.pending > 0 || now.Sub(w.refused) <= retryPause
 }
 
-// length returns for how long producers are known to have waited. A producer that was refused may have given up.
+// waitTime returns for how long producers are known to have waited. A producer that was refused may have given up.
 func (w *fenceWaits) length(now time.Time) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -19,7 +19,8 @@ type Budget struct {
 	// present size, which Others includes.
 	MapLimit, Maps int64
 
-	// Reserve is the memory that the maps have to leave for messages. Unlike Limit, it does not depend on a witness.
+	// Reserve is the memory that the maps have to leave for messages. Unlike Limit, it does not depend on the instances
+	// that never become master.
 	Reserve int64
 
 	// Log is the memory that the replication log may take on the master.
@@ -29,8 +30,8 @@ type Budget struct {
 	Machines map[string]int64
 }
 
-// usualLog is the default size of the log in memory, and usualRecords is about the memory of the default number of
-// records. A small machine has less of both, but they grow when its limit is raised.
+// defaultLogBytes is the default size of the log in memory, and defaultRecordBytes is about the memory of the default
+// number of records. A small machine has less of both, but they grow when its limit is raised.
 const usualLog, usualRecords = 64 << 20, 64 << 20
 
 // Room returns how much memory the archive may take. That is the memory that other entries leave, but at least half of
@@ -70,6 +71,7 @@ func (b *Budget) maxBytesFor(limit int64) int64 {
 // Smallest names the instance whose memory limits the archive, and those that have hardly more.
 func (b *Budget) Smallest() string { return b.machinesBelow(b.Limit + b.Limit/4) }
 
+// machinesBelow returns the names of the instances that have less memory than limit, as a text for the operator.
 func (b *Budget) machinesBelow(limit int64) string {
 	var names []string
 	for name, has := range b.Machines {

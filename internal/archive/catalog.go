@@ -9,22 +9,23 @@ import (
 	"time"
 )
 
-// These constants limit the notes, because those are never evicted.
+// These constants limit the entries that record declared times and losses, because those are never evicted.
 const (
 	maxWorkflows = 1024
-	// maxPromises is how many different times a workflow can have at once.
+	// maxPromises is how many different times for remembering its deliveries a workflow can have at once.
 	maxPromises = 8
 )
 
-// promiseLingers is for how long a promise stays after its last delivery was forgotten. Without the promise, the
-// eviction of a record that is younger than this would cause the advice to declare a time.
+// promiseGraceTime is for how long, in ms, a workflow's declared time stays in the archive after its last delivery was
+// forgotten. Without that entry, the eviction of a record that is younger than this would cause the advice to declare a
+// time.
 const promiseLingers = int64(time.Hour / time.Millisecond)
 
 // Catalog is the index and the summary that a copy of the cache derives from the entries of its archive.
 type Catalog struct {
 	Index
 	workflows map[string]*workflow
-	// hasUnlogged is false only if no workflow has an unlogged loss.
+	// hasUnloggedLoss is false only if no workflow has a loss that is still to be written to the log.
 	hasUnlogged bool
 }
 
@@ -33,8 +34,8 @@ type workflow struct {
 	entries  int
 	promises []promise
 
-	// loss is the loss in the workflow's note. unlogged is a later loss, which this copy has not written to the log
-	// yet.
+	// loss is the loss that the archive has an entry for. unloggedLoss is a later one, which this copy has not written
+	// to the log yet.
 	loss, unlogged Loss
 
 	// ids and memory are the sums over the segments, including their part of the index.
@@ -47,7 +48,8 @@ type workflow struct {
 // NewCatalog returns the catalog of an empty archive.
 func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} }
 
-// Add adds an entry. To replace one, call Add with the new entry, and then [Catalog.Remove] with the old one.
+// Add adds an entry of the archive to the catalog: a declared time, a loss, or a segment of ids. To replace one, call
+// Add with the new entry, and then [Catalog.Remove] with the old one.
 func (c *Catalog) Add(e Entry) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.count(name, 1)
@@ -95,7 +97,8 @@ func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	return false
 }
 
-// count changes the number of a workflow's entries, and returns the workflow.
+// countEntries adds change to the number of a workflow's entries, and returns the workflow. The catalog lists a
+// workflow only while it has entries.
 func (c *Catalog) count(name string, change int) *workflow {
 	w := c.workflows[name]
 	if w == nil {
@@ -110,7 +113,7 @@ func (c *Catalog) count(name string, change int) *workflow {
 	return w
 }
 
-// allPromises returns the promises of w, which may be nil.
+// allPromises returns the times for which w has asked to have its deliveries remembered. w may be nil.
 func (w *workflow) allPromises() []promise {
 	if w == nil {
 		return nil
@@ -118,6 +121,7 @@ func (w *workflow) allPromises() []promise {
 	return w.promises
 }
 
+// promisedUntil returns the time until which w needs a record that was written at writtenAt, or math.MinInt64.
 func (w *workflow) promisedUntil(writtenAt int64) int64 {
 	until := int64(math.MinInt64)
 	for _, p := range w.allPromises() {
@@ -127,7 +131,7 @@ func (w *workflow) promisedUntil(writtenAt int64) int64 {
 }
 
 // PromisedUntil returns the time until which a record of the workflow has to be remembered. It returns math.MinInt64 if
-// the workflow has no promise.
+// the workflow has declared no time.
 func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
 	return c.workflows[string(workflow)].promisedUntil(writtenAt)
 }
@@ -138,13 +142,14 @@ func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
 }
 
-// PromisedBefore reports whether the workflow has a promise that was last declared before the given time.
+// PromisedBefore reports whether the workflow has a time for remembering its deliveries that was last declared before
+// at.
 func (c *Catalog) PromisedBefore(workflow []byte, at int64) bool {
 	earlier := func(p promise) bool { return p.declaredAt < at }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), earlier)
 }
 
-// IsFirstPromise reports whether key is that of a promise for a workflow that has none.
+// IsFirstPromise reports whether an entry with this key would declare a time for a workflow that has none yet.
 func (c *Catalog) IsFirstPromise(key string) bool {
 	name, _, ok := parsePromise(Entry{Key: key})
 	return ok && len(c.workflows[name].allPromises()) == 0
@@ -156,7 +161,7 @@ func (c *Catalog) ExpiresAt(e Entry) int64 {
 	if _, p, ok := parsePromise(e); ok {
 		return p.reach() + p.time + promiseLingers
 	}
-	// A loss lingers too, because an import may bring it before its promise.
+	// The entry of a loss stays for promiseGraceTime too, because an import may bring it before its promise.
 	if name, _, ok := parseLoss(e); ok {
 		return max(e.WrittenAt+promiseLingers, c.workflows[name].promisedUntil(e.WrittenAt))
 	}
@@ -172,7 +177,8 @@ func (c *Catalog) ExpiresAt(e Entry) int64 {
 	return e.WrittenAt + s.Keep
 }
 
-// Renewal is what a master has to write for a promise. Its fields are empty if there is nothing to do.
+// Renewal is what a master has to write to declare or renew the time for which a workflow's deliveries are remembered.
+// Its fields are empty if there is nothing to do.
 type Renewal struct {
 	Put Entry
 	// Remove is the key of a promise that Put makes superfluous.
@@ -200,7 +206,8 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 		p = slices.MaxFunc(made, func(a, b promise) int { return cmp.Compare(a.declaredAt, b.declaredAt) })
 	case w == nil && len(c.workflows) >= maxWorkflows:
 		return r, fmt.Errorf("%d other workflows have it, which is the limit", maxWorkflows)
-	// The promise with the longest time stands in for any further one.
+	// The workflow has all the promises that it may have, so the longest one is renewed instead, or is replaced if d is
+	// longer still.
 	case len(made) >= maxPromises:
 		p = slices.MaxFunc(made, byTime)
 		if p.time < ms {
@@ -221,14 +228,15 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 	return r, nil
 }
 
-// CountEnded counts deliveries of a workflow that has a promise, for the forecast.
+// CountEnded counts ended deliveries of a workflow that the catalog lists, for the forecast of its memory.
 func (c *Catalog) CountEnded(name string, n int, now int64) {
 	if w := c.workflows[name]; w != nil && n > 0 {
 		w.throughput.add(now, int64(n))
 	}
 }
 
-// NoteLoss records that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the note for the log.
+// NoteLoss records that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the entry that reports
+// this in the log.
 func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
 		w.unlogged = l
@@ -236,8 +244,8 @@ func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	}
 }
 
-// TakeLosses returns the notes of losses that a master has to write. self is the master's name, which is used for a
-// loss that names no machine.
+// TakeLosses returns the entries that a master has to write for the losses that are not in the log yet. self is the
+// master's name, which is used for a loss that names no machine.
 func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 	if !c.hasUnlogged {
 		return nil
@@ -262,7 +270,7 @@ func (w *workflow) breaksPromise(l Loss, now int64) bool {
 	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
 }
 
-// kept returns the time, back from now, for which the promises have kept all deliveries of w. w may be nil.
+// keptFor returns the time, back from now, for which all deliveries of w are still remembered. w may be nil.
 func (w *workflow) kept(now int64) (kept int64) {
 	for _, p := range w.allPromises() {
 		if p.until(now) > now {

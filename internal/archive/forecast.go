@@ -9,7 +9,7 @@ import (
 // periods of a window have reached it, and a short window predicts only the near future. The long windows detect
 // senders that work in batches, such as once a night.
 
-// periods is how many complete periods a window has.
+// periodsPerWindow is how many complete periods each window of the forecast has.
 const periods = 6
 
 // windows lists the length of each window's periods, and how far ahead it predicts.
@@ -24,9 +24,11 @@ var windows = [...]struct{ period, horizon time.Duration }{
 // usualIDMemory is how many bytes an id takes in a full segment and in the index.
 const usualIDMemory = 22
 
-// meter counts events in the present period of each window, and in the complete ones before it.
+// rateMeter counts events in the present period of each window, and in the complete ones before it. The periods of a
+// window are a ring buffer.
 type meter [len(windows)][periods + 1]struct{ period, count int64 }
 
+// add counts n events at the time now.
 func (m *meter) add(now, n int64) {
 	for i, w := range windows {
 		period := max(0, now) / w.period.Milliseconds()
@@ -39,7 +41,8 @@ func (m *meter) add(now, n int64) {
 	}
 }
 
-// rate returns the events per second. It is the highest rate that most periods of a window have reached.
+// rate returns the events per second in windows[window]. It is the highest rate that most periods of that window have
+// reached.
 func (m *meter) rate(window int, now int64) float64 {
 	length := windows[window].period
 	var counts [periods]int64
@@ -65,8 +68,8 @@ type Shortage struct {
 	Machines string
 }
 
-// demand returns how many bytes a second the workflow adds at the rate of a window, and the most memory that it will
-// then take.
+// demand returns how many bytes a second the workflow adds at the rate that windows[window] has measured, and the most
+// memory that it will then take.
 func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	// The average includes one usual segment, so that the first few ids do not decide it.
 	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
@@ -79,7 +82,8 @@ func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	return growth, peak
 }
 
-// forecast returns the workflows that will lose deliveries. The shortest window that predicts a loss decides.
+// forecast returns the workflows that will lose deliveries for lack of memory, if their rates continue. The shortest
+// window that predicts a loss decides.
 func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 	if b == nil {
 		return nil

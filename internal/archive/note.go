@@ -7,8 +7,10 @@ import (
 	"time"
 )
 
-// Notes are text, so that an operator can read and remove them. Their keys have a slash, and those of segments have
-// none. Each value begins with the time of its entry, because the sides of a split exchange only values that differ.
+// A note says for how long a workflow's deliveries are remembered (a promise), or that some were dropped too early (a
+// loss). Notes are text, so that an operator can read and remove them. Their keys have a slash, and those of segments
+// have none. Each value begins with the time of its entry, because the sides of a split exchange only values that
+// differ.
 //
 //	remember/TIME/WORKFLOW   DECLARED KEPT
 //	forgot/WORKFLOW          ENDED CAUSE MACHINES
@@ -17,7 +19,8 @@ const (
 	lossPrefix    = "forgot/"
 )
 
-// IsNote reports whether a key of the archive is not that of a segment.
+// IsNote reports whether a key of the archive is that of a note, such as a declared time or a loss, and not that of a
+// segment of ids.
 func IsNote(key string) bool { return strings.Contains(key, "/") }
 
 // Entry is an entry of the archive's cache.
@@ -33,16 +36,19 @@ type Entry struct {
 // promise says for how long a workflow's deliveries are remembered.
 type promise struct {
 	key        string
-	time       int64
-	declaredAt int64
-	// kept is the time, back from declaredAt, for which the workflow had kept all its deliveries.
+	time       int64 // for how long the deliveries are remembered, in ms
+	declaredAt int64 // when the promise was last declared or renewed
+	// keptFor is the time, back from declaredAt, for which the workflow had kept all its deliveries.
 	kept int64
 }
 
+// entry returns the entry of the archive that stores the promise.
 func (p promise) entry() Entry {
 	return Entry{Key: p.key, Value: fmt.Appendf(nil, "%d %d", p.declaredAt, p.kept), WrittenAt: p.declaredAt}
 }
 
+// parsePromise decodes an entry with the key remember/TIME/WORKFLOW. ok is false for any other key, and for an invalid
+// time.
 func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
 	rest, ok := strings.CutPrefix(e.Key, promisePrefix)
 	if !ok {
@@ -66,14 +72,15 @@ func IsMalformedPromise(key string) bool {
 	return strings.HasPrefix(key, promisePrefix) && (!ok || workflow == "")
 }
 
-// period returns the time after which a delivery renews the promise.
+// renewalPeriod returns the time, in ms, after which a delivery renews the promise.
 func (p promise) period() int64 { return min(max(p.time/32, 1000), 60_000) }
 
-// reach returns the latest time at which a delivery can end, and still be kept for the whole promised time.
+// lastCoveredEnd returns the latest time at which a delivery can end, and still be kept for the whole promised time.
 func (p promise) reach() int64 { return p.declaredAt + 2*p.period() }
 
-// until returns the time until which the promise keeps a record. A record that was written after [promise.reach] is
-// kept too while the promise lasts, because a record can be rewritten long after its delivery has ended.
+// keepsUntil returns the time until which the promise keeps a record. A record that was written after
+// [promise.lastCoveredEnd] is kept too while the promise lasts, because a record can be rewritten long after its
+// delivery has ended.
 func (p promise) until(writtenAt int64) int64 { return min(writtenAt, p.reach()) + p.time }
 
 // Cause says why deliveries were dropped before their time. The words are stored.
@@ -86,7 +93,7 @@ const (
 	EarlierRelease  Cause = "release"
 )
 
-// Loss says that a promise is broken. The zero value means that it is not.
+// Loss says that deliveries were dropped before their promised time. The zero value means that none were.
 type Loss struct {
 	Cause Cause
 	// EndedAt is when the newest of the dropped deliveries had ended.
@@ -95,11 +102,13 @@ type Loss struct {
 	Machines string
 }
 
+// entry returns the entry of the archive that stores the workflow's loss.
 func (l Loss) entry(workflow string) Entry {
 	value := fmt.Appendf(nil, "%d %s %s", l.EndedAt, l.Cause, l.Machines)
 	return Entry{Key: lossPrefix + workflow, Value: value, WrittenAt: l.EndedAt}
 }
 
+// parseLoss decodes an entry with the key forgot/WORKFLOW. ok is false for any other key.
 func parseLoss(e Entry) (workflow string, _ Loss, ok bool) {
 	if workflow, ok = strings.CutPrefix(e.Key, lossPrefix); !ok {
 		return "", Loss{}, false

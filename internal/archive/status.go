@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Status says how well a workflow's promise is kept.
+// Status says whether a workflow's deliveries are remembered for as long as it has asked.
 type Status struct {
 	Workflow string
 	// Promised is the longest time that is in force, and Key is the key of that promise. Both are empty if the workflow

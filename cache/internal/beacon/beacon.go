@@ -51,7 +51,7 @@ const (
 	version    = 1
 	headerSize = 50
 	macSize    = 16
-	firstPause = 250 * time.Millisecond // the pause after the first beacon; it doubles up to lastPause
+	firstPause = 250 * time.Millisecond // the pause after the first beacon; it doubles up to maxPause
 	lastPause  = 5 * time.Second
 	retryPause = 10 * time.Second // the pause before the next try after a socket error
 )
@@ -113,6 +113,7 @@ func (b *Beacon) runOnce(ctx context.Context) error {
 	return conn.Run(ctx, func(d []byte, from netip.AddrPort, _ bool) { b.handle(d, from) })
 }
 
+// send multicasts beacons until ctx ends. The pauses grow, and vary at random by a fifth.
 func (b *Beacon) send(ctx context.Context, conn Conn) {
 	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, lastPause) {
 		if err := conn.Multicast(b.datagram()); err != nil && ctx.Err() == nil {
@@ -122,7 +123,7 @@ func (b *Beacon) send(ctx context.Context, conn Conn) {
 	}
 }
 
-// handle processes a received datagram.
+// handle passes the address in a peer's beacon to OnPeer, or reports why the beacon is rejected.
 func (b *Beacon) handle(d []byte, from netip.AddrPort) {
 	id, addr, err := b.parse(d)
 	if errors.Is(err, errNotBeacon) || errors.Is(err, errCluster) {
@@ -192,7 +193,7 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 	return h.Instance, netip.AddrPortFrom(netip.AddrFrom16(h.IP).Unmap(), h.Port), nil
 }
 
-// signed reports whether a beacon is signed with one of the keys.
+// isSignedWith reports whether the beacon d is signed with one of the keys. id is the key's id from its header.
 func signed(d []byte, id byte, keys [][]byte) bool {
 	end := len(d) - macSize
 	return end >= headerSize && slices.ContainsFunc(keys, func(k []byte) bool {

@@ -25,7 +25,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
-// With these values, a silent member becomes suspect within a second, and counts as dead two seconds later.
+// These constants configure memberlist. With them, a silent member becomes suspect within a second, and counts as dead
+// two seconds later.
 const (
 	suspicionMult    = 2
 	pushPullInterval = 15 * time.Second
@@ -75,7 +76,7 @@ type Config struct {
 // concurrent use, whether or not memberlist is running.
 type Gossip struct {
 	cfg       Config
-	self      string
+	self      string // this instance's name in memberlist: its id in hex
 	keyring   *memberlist.Keyring
 	datagrams chan *memberlist.Packet // received packets that memberlist will read
 	conns     chan net.Conn           // connections that memberlist will read
@@ -137,7 +138,7 @@ func (g *Gossip) KeysChanged(previous *secure.Keys) {
 	}
 }
 
-// config returns the configuration for one instance of memberlist.
+// memberlistConfig returns the configuration for one instance of memberlist.
 func (g *Gossip) config(d *delegate, t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.self // The name is new at each start, so the peers do not confuse it with a dead one.

@@ -32,7 +32,7 @@ const (
 	resolveTimeout = 2 * time.Second
 )
 
-// target is an address that gossip tries to join.
+// joinTarget is an address that gossip tries to join.
 type target struct {
 	configured bool          // the configuration names the address
 	lost       ID            // the member that had this address before it disappeared
@@ -43,7 +43,7 @@ type target struct {
 	expected ID // the instance that is known to have this address now; if zero, any instance is accepted
 }
 
-// isMetBy reports whether a member at the target's address makes a join needless.
+// isMetBy reports whether m, a member at the target's address, is the one that was wanted, so that no join is needed.
 func (t *target) isMetBy(m Member) bool { return t.expected == ID{} || t.expected == m.Instance }
 
 // dialable reports whether an instance can have this address.
@@ -92,7 +92,8 @@ func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 	g.addTarget(a, lost, after, announcedJoinPause)
 }
 
-// addTarget returns the target for address a. A new one is due after the given delay, and a known one within atMost.
+// addTarget returns the target for address a, and creates it if necessary. A new one is due after the given delay, and
+// an existing one within atMost. If there are maxTargets already, one that is not configured makes room.
 func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duration) *target {
 	now := time.Now()
 	name := a.String()
@@ -138,7 +139,7 @@ func (g *Gossip) noteJoined(name string) {
 	}
 }
 
-// rejoin keeps trying to join each known peer, with a pause between the attempts, until ctx ends.
+// runJoinLoop keeps trying to join each known peer, with a pause between the attempts, until ctx ends.
 func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 	var joins errgroup.Group
 	defer func() { _ = joins.Wait() }() // no join returns an error
@@ -217,7 +218,7 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	notify(g.joinDue)
 }
 
-// needsJoin reports whether the target with the given name still lacks its member at address a.
+// needsJoin reports whether gossip still has to join the address a, to which the target with the given name resolves.
 func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -27,7 +27,7 @@ type Dialer struct {
 	failures map[netip.AddrPort]failures
 }
 
-// failures has the times of the first and the last of a series of failed dials.
+// failureSeries has the times of the first and the last of a series of failed dials.
 type failures struct{ first, last time.Time }
 
 // NewDialer returns a Dialer that connects with dial.
@@ -46,6 +46,7 @@ func (d *Dialer) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) 
 	return conn, err
 }
 
+// noteFailure records a failed dial, and forgets the addresses whose last failure is too old.
 func (d *Dialer) noteFailure(to netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -93,7 +93,7 @@ func (h Host) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 	return source.Dial(ctx, net.Dialer{KeepAliveConfig: keepAlive}, "tcp", own, to)
 }
 
-// advertised returns the address that peers should use to reach a socket. For a socket that is bound to all
+// reachableAddr returns the address that peers should use to reach a socket. For a socket that is bound to all
 // interfaces, it picks this host's first private address, or else a public one, or else loopback.
 func advertised(bound netip.AddrPort) netip.AddrPort {
 	ip := bound.Addr().Unmap()

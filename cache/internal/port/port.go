@@ -24,9 +24,9 @@ const (
 	// maxDatagram is the size of the read buffer in bytes, larger than any datagram that gossip sends.
 	maxDatagram = 2048
 
-	failPause    = 5 * time.Millisecond
+	failPause    = 5 * time.Millisecond // the first pause after a socket error; it doubles with each error
 	failPauseMax = time.Second
-	maxFails     = 20
+	maxFails     = 20 // how many socket errors in a row end a loop; see backOff
 )
 
 // Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
@@ -147,7 +147,7 @@ func (p *Port) AcceptOn(ctx context.Context, l net.Listener, do func(net.Conn)) 
 	for fails := 0; ; fails++ {
 		conn, err := l.Accept()
 		if err == nil {
-			fails = -1
+			fails = -1 // the loop increments this to 0
 			do(conn)
 			continue
 		}
@@ -172,6 +172,8 @@ func (p *Port) Receive(ctx context.Context, do func(b []byte, from net.Addr)) er
 	return p.withSockets(func(b *sockets) error { return p.receive(ctx, b.packets, do) })
 }
 
+// receive reads datagrams from one socket until it is closed. It answers the pings of package probe itself, and passes
+// all other datagrams to the callback.
 func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte, net.Addr)) error {
 	buf := make([]byte, maxDatagram)
 	for fails := 0; ; fails++ {
@@ -186,7 +188,7 @@ func (p *Port) receive(ctx context.Context, from net.PacketConn, do func([]byte,
 			continue
 		}
 
-		fails = -1
+		fails = -1 // the loop increments this to 0
 		if pong := probe.Pong(buf[:n]); pong != nil {
 			_, _ = from.WriteTo(pong, addr) // If this fails, the sender repeats its ping.
 		} else {

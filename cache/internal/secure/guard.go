@@ -30,7 +30,7 @@ type Guard struct {
 	cert tls.Certificate
 	keys atomic.Pointer[Keys]
 
-	mu     sync.Mutex // guards the fields below, and Conn.known
+	mu     sync.Mutex // guards the fields below, and Conn.authenticated
 	conns  map[*Conn]struct{}
 	closed bool
 }
