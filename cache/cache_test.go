@@ -61,7 +61,7 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 func idleCache() *Cache {
 	return newCache(Config{
 		Caches:    []Spec{{Name: DefaultName, Eternal: true}},
-		MaxBytes:  minBytes,
+		MaxBytes:  lowestMaxBytes,
 		RingBytes: 1 << 20,
 	})
 }

@@ -155,7 +155,7 @@ type completionRecord struct {
 type completionIndex struct {
 	replica     *replica                    // the copy whose log is indexed
 	indexedUpTo uint64                      // number of the last record in the index
-	last        map[uint64]completionRecord // by completionKey
+	lastByKey   map[uint64]completionRecord // by completionKey
 	usedAt      time.Duration
 }
 
@@ -167,13 +167,13 @@ const completionIndexLifetime = 5 * time.Second
 func (c *divergedAdopter) indexCompletions() (done bool) {
 	completions := &c.completionIndex
 	if completions.replica != c.local {
-		*completions = completionIndex{replica: c.local, last: map[uint64]completionRecord{}}
+		*completions = completionIndex{replica: c.local, lastByKey: map[uint64]completionRecord{}}
 	}
 
 	completions.usedAt = c.uptime()
 	completions.indexedUpTo = c.local.log.Scan(completions.indexedUpTo, func(rec *oplog.Record, n uint64) {
 		if rec.CompletesEntry() {
-			completions.last[completionKey(rec.Cache, rec.KeyString())] = completionRecord{n, rec.WrittenAt}
+			completions.lastByKey[completionKey(rec.Cache, rec.KeyString())] = completionRecord{n, rec.WrittenAt}
 		}
 	})
 	return completions.indexedUpTo == c.local.log.Last()
@@ -184,7 +184,7 @@ func (c *divergedAdopter) lastCompletion(t *table, key string) completionRecord 
 	for done := false; !done; {
 		done = c.indexCompletions()
 	}
-	return c.completionIndex.last[completionKey(t.cacheIndex, key)]
+	return c.completionIndex.lastByKey[completionKey(t.cacheIndex, key)]
 }
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. Only this

@@ -28,7 +28,7 @@ func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			spec.Name, spec.LocalRemovals = DefaultName, true
-			rules := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{spec}, minBytes }
+			rules := func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{spec}, lowestMaxBytes }
 			a, b := start(t, "a", rules), start(t, "b", rules)
 			a.promote(1)
 			b.Follow(a.term(1), a.Addr())
@@ -54,7 +54,7 @@ func TestSlavesAreBoundedWithoutRemovals(t *testing.T) {
 // What diverged and is finished takes no room from what is in flight, and leaves most of
 // what the master itself remembers.
 func TestDivergedEntriesAreEvicted(t *testing.T) {
-	small := func(cfg *Config) { cfg.MaxBytes = minBytes }
+	small := func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes }
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(9)
 	b.promote(1)
@@ -135,7 +135,7 @@ func TestLoadKeepsToTheBounds(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.stop()
-	b := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.MaxBytes = dir, minBytes })
+	b := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.MaxBytes = dir, lowestMaxBytes })
 	held, most := b.memory()
 	_, newest := b.named().Get("k999")
 	_, flies := b.named().Get("flight")

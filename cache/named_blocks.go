@@ -23,7 +23,7 @@ func (n *Named) Blocks() Blocks {
 	defer n.cache.mu.Unlock()
 
 	t := n.table()
-	b := Blocks{Versions: slices.Clone(t.slots.versions), named: n, table: t}
+	b := Blocks{Versions: slices.Clone(t.slots.pageVersions), named: n, table: t}
 	b.Versions[0] = 0 // The first block also has the entries whose removal is not committed.
 	for at := range n.cache.hiddenWrites.index() {
 		if e := t.peek(at.key); e != nil {
@@ -36,8 +36,8 @@ func (n *Named) Blocks() Blocks {
 // Walk calls visit for the entries of one block, as [Named.Walk] does for all. It neither copies nor visits an entry
 // for whose key wanted returns false. wanted may be nil. It must be quick, because the cache is locked while it runs.
 func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)) {
-	copied := batches.Get().(*batch)
-	defer batches.Put(copied)
+	copied := entryBatchPool.Get().(*entryBatch)
+	defer entryBatchPool.Put(copied)
 
 	for next := 0; next < slotsPerPage; {
 		next = b.copyEntries(copied, block, next, wanted)
@@ -54,15 +54,15 @@ func (b Blocks) Walk(block int, wanted func(key string) bool, visit func(*Entry)
 }
 
 // entryBatch has copies of entries, whose values share one buffer.
-type batch struct {
+type entryBatch struct {
 	entries []Entry
 	values  []byte
 }
 
-var batches = sync.Pool{New: func() any { return &batch{values: []byte{}} }}
+var entryBatchPool = sync.Pool{New: func() any { return &entryBatch{values: []byte{}} }}
 
 // add appends an entry to the batch, and copies its value into the batch's buffer.
-func (to *batch) add(e Entry) {
+func (to *entryBatch) add(e Entry) {
 	at := len(to.values)
 	to.values = append(to.values, e.Value...)
 	e.Value = to.values[at:len(to.values):len(to.values)]
@@ -71,7 +71,7 @@ func (to *batch) add(e Entry) {
 
 // copyEntries copies the entries of a block to a batch, beginning at the index next. It returns the index at which the
 // following call continues.
-func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) bool) int {
+func (b Blocks) copyEntries(to *entryBatch, block, next int, wanted func(key string) bool) int {
 	c := b.named.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -94,7 +94,7 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 			continue
 		}
 
-		if seen, ok := b.committed(e.key(), e, now); ok {
+		if seen, ok := b.committedEntry(e.key(), e, now); ok {
 			to.add(seen)
 		}
 		if len(to.values) >= walkBatchBytes {
@@ -106,7 +106,7 @@ func (b Blocks) copyEntries(to *batch, block, next int, wanted func(key string) 
 
 // committedEntry returns the entry that readers see for a key, without copying its value. e is the key's entry in the
 // table, or nil.
-func (b Blocks) committed(key string, e *entry, now int64) (Entry, bool) {
+func (b Blocks) committedEntry(key string, e *entry, now int64) (Entry, bool) {
 	if v := b.named.cache.hiddenWrites.committedVersion(b.table, key); v != nil {
 		return v.entry, v.exists
 	}
@@ -122,7 +122,7 @@ func (b Blocks) Peek(key string) (Entry, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	e, ok := b.committed(key, b.table.peek(key), c.now())
+	e, ok := b.committedEntry(key, b.table.peek(key), c.now())
 	if !ok || b.named.hidesMessage(key, e.Value) {
 		return Entry{}, false
 	}

@@ -263,9 +263,9 @@ func (n *Named) KeysWithPrefix(prefix string) (keys []string) {
 
 // FlightCursor is the position of one reader of [Named.FlightChanges]. The zero value has read nothing.
 type FlightCursor struct {
-	log    *inFlightChangeLog
-	read   int      // number of keys of the log that were reported
-	hidden []string // keys with uncommitted writes; the next call reports them again
+	log             *inFlightChangeLog
+	reportedKeys    int      // number of keys of the log that were reported
+	uncommittedKeys []string // keys with uncommitted writes; the next call reports them again
 }
 
 // FlightChanges says how the result of [Named.InFlightKeys] has changed. It may list a key more than once, and it may
@@ -292,7 +292,7 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 	if cur.log != t.inFlightChanges {
 		changes = FlightChanges{InFlight: n.inFlightKeys(), Complete: true}
 	} else {
-		for _, key := range slices.Concat(cur.hidden, cur.log.keys[cur.read:]) {
+		for _, key := range slices.Concat(cur.uncommittedKeys, cur.log.keys[cur.reportedKeys:]) {
 			if n.cache.hiddenWrites.mayBeInFlight(t, key) {
 				changes.InFlight = append(changes.InFlight, key)
 			} else {
@@ -301,10 +301,10 @@ func (n *Named) FlightChanges(cur *FlightCursor) (changes FlightChanges) {
 		}
 	}
 
-	*cur = FlightCursor{log: t.inFlightChanges, read: len(t.inFlightChanges.keys)}
+	*cur = FlightCursor{log: t.inFlightChanges, reportedKeys: len(t.inFlightChanges.keys)}
 	for v := n.cache.hiddenWrites.first; v != nil; v = v.next {
 		if v.table == t {
-			cur.hidden = append(cur.hidden, strings.Clone(v.key))
+			cur.uncommittedKeys = append(cur.uncommittedKeys, strings.Clone(v.key))
 		}
 	}
 	return changes

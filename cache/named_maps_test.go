@@ -20,7 +20,7 @@ func testMessage(id string, size int) []byte {
 // asMaps gives a cache maps with 6 MiB for entries.
 func asMaps(noEviction bool) func(*Config) {
 	return func(cfg *Config) {
-		cfg.MaxBytes = minBytes
+		cfg.MaxBytes = lowestMaxBytes
 		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}, {Name: "other", Eternal: true}}
 		cfg.Maps = &Maps{Reserve: true, NoEviction: noEviction, MessageID: func(value []byte) []byte {
 			if rest, ok := bytes.CutPrefix(value, []byte("message ")); ok {

@@ -92,9 +92,9 @@ type rejectLog struct {
 	log     zerolog.Logger
 	reasons []rejectReason
 
-	mu     *sync.Mutex            // the cache's mutex, which guards the fields below and the counters
-	since  time.Time              // start of the present minute
-	logged map[rejectKey]struct{} // causes and addresses that were logged in the present minute
+	mu          *sync.Mutex            // the cache's mutex, which guards the fields below and the counters
+	minuteStart time.Time              // start of the present minute
+	logged      map[rejectKey]struct{} // causes and addresses that were logged in the present minute
 }
 
 // rejectReason is one cause for refusing a connection, with its counter and its text for the log.
@@ -145,7 +145,7 @@ func (l *rejectLog) reject(from net.Addr, err error) {
 			continue
 		}
 		addr, _ := netip.ParseAddrPort(from.String()) // all addresses that cannot be parsed count as one
-		if l.allows(rejectKey{count: known.count, from: addr.Addr().Unmap()}) {
+		if l.allowsLogLine(rejectKey{count: known.count, from: addr.Addr().Unmap()}) {
 			l.log.Warn().Err(err).Stringer("from", from).Msg(known.text)
 		}
 		return
@@ -155,23 +155,23 @@ func (l *rejectLog) reject(from net.Addr, err error) {
 // warn returns a zerolog event for a warning, at most once a minute for each subject. Otherwise it returns
 // nil, which zerolog treats as a no-op.
 func (l *rejectLog) warn(what string) *zerolog.Event {
-	if !l.allows(rejectKey{subject: what}) {
+	if !l.allowsLogLine(rejectKey{subject: what}) {
 		return nil
 	}
 	return l.log.Warn()
 }
 
-// allows reports whether the rate limit permits a log line for k. If k is a refusal, it is always counted.
-func (l *rejectLog) allows(k rejectKey) bool {
+// allowsLogLine reports whether the rate limit permits a log line for k. If k is a refusal, it is always counted.
+func (l *rejectLog) allowsLogLine(k rejectKey) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if k.count != nil {
 		*k.count++
 	}
 
-	if now := time.Now(); now.Sub(l.since) >= warnInterval {
+	if now := time.Now(); now.Sub(l.minuteStart) >= warnInterval {
 		clear(l.logged)
-		l.since = now
+		l.minuteStart = now
 	}
 
 	if _, again := l.logged[k]; again || len(l.logged) >= maxWarnings {

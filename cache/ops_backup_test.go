@@ -51,7 +51,7 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 	if err := a.Backup(t.Context(), file, 0); err != nil {
 		t.Fatal(err)
 	}
-	cfg := Config{Cluster: "test", Dir: t.TempDir(), MaxBytes: minBytes}
+	cfg := Config{Cluster: "test", Dir: t.TempDir(), MaxBytes: lowestMaxBytes}
 	if err := restoreBackup(file.Bytes(), cfg); !strings.Contains(fmt.Sprint(err), "max.bytes") {
 		t.Errorf("with too little memory: %v", err)
 	}

@@ -12,7 +12,7 @@ import (
 func withMaps(noEviction bool, times int64, dir string) func(*Config) {
 	return func(cfg *Config) {
 		asMaps(noEviction)(cfg)
-		cfg.Maps.Internal, cfg.MaxBytes, cfg.Dir = "other", times*minBytes, dir
+		cfg.Maps.Internal, cfg.MaxBytes, cfg.Dir = "other", times*lowestMaxBytes, dir
 	}
 }
 

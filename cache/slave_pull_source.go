@@ -13,25 +13,30 @@ import (
 
 // sourceIdleTimeout is how long the peer from which a slave pulls may have no new records before the slave asks other
 // peers too. A peer that pulls as well gets its records only once in each pullInterval.
-const sourcePatience = 3 * pullInterval
+const sourceIdleTimeout = 3 * pullInterval
 
 // puller finds a peer that has more of the master's log, and pulls from it. It lasts while the slave has no stream, and
 // only runPullLoop uses it.
 type puller struct {
-	cache   *Cache
-	ruleOff pullrule.Rule
+	cache        *Cache
+	disabledRule pullrule.Rule
 
-	source   *gossip.Member // the peer that is asked first; nil if no useful peer is known
-	searchAt time.Duration  // from this time on, other peers are asked too
-	turn     int            // counts the requests to other peers, so that they are asked in turn
+	source      *gossip.Member // the peer that is asked first; nil if no useful peer is known
+	searchAt    time.Duration  // from this time on, other peers are asked too
+	peerCounter int            // counts the requests to other peers, so that they are asked in turn
 
 	// unusablePeers has the peers that could not continue this copy, and the copy's position at that time. They get no
 	// further request for that position, because they would begin a snapshot for each.
-	declined map[gossip.ID]Pos
+	unusablePeers map[gossip.ID]Pos
 }
 
-func newPuller(c *Cache, ruleOff pullrule.Rule) *puller {
-	return &puller{cache: c, ruleOff: ruleOff, turn: rand.N(maxFollowers), declined: map[gossip.ID]Pos{}}
+func newPuller(c *Cache, disabledRule pullrule.Rule) *puller {
+	return &puller{
+		cache:         c,
+		disabledRule:  disabledRule,
+		peerCounter:   rand.N(maxFollowers),
+		unusablePeers: map[gossip.ID]Pos{},
+	}
 }
 
 // pull requests new records from p.source, and from one other peer if p.source has had none for a while. It returns the
@@ -44,19 +49,19 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 	}
 
 	others := slices.DeleteFunc(p.cache.gossip.Members(), func(m gossip.Member) bool {
-		_, declined := p.declined[m.Instance]
+		_, declined := p.unusablePeers[m.Instance]
 		isSource := p.source != nil && m.Instance == p.source.Instance
 		return declined || isSource || m.Instance == term.Instance
 	})
 	if len(others) > 0 && (p.source == nil || p.cache.uptime() >= p.searchAt) {
-		p.turn++
-		p.pullFromPeer(ctx, others[p.turn%len(others)], term)
+		p.peerCounter++
+		p.pullFromPeer(ctx, others[p.peerCounter%len(others)], term)
 	}
 
 	pos := p.cache.Pos()
-	maps.DeleteFunc(p.declined, func(_ gossip.ID, at Pos) bool { return at != pos })
+	maps.DeleteFunc(p.unusablePeers, func(_ gossip.ID, at Pos) bool { return at != pos })
 	switch {
-	case len(p.declined) > 0:
+	case len(p.unusablePeers) > 0:
 		return "", stuckForSnapshot
 	case p.source != nil:
 		return p.source.Name, ""
@@ -70,7 +75,7 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 // The first request is only for the peer's position. A peer that is behind would answer a request for records by
 // beginning a snapshot.
 func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reign) {
-	s := p.request(ctx, peer, term, false)
+	s := p.dialPeer(ctx, peer, term, false)
 	if s == nil {
 		return
 	}
@@ -84,14 +89,14 @@ func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reig
 		return
 	}
 
-	s = p.request(ctx, peer, term, true)
+	s = p.dialPeer(ctx, peer, term, true)
 	if s == nil {
 		return
 	}
 	defer p.cache.guard.Drop(s.conn)
 	// A slave's entries can be incomplete while its log is right, so its snapshot is never accepted.
-	if s.welcome.snapshot && p.ruleOff != pullrule.NoSnapshot {
-		p.declined[peer.Instance] = own
+	if s.welcome.snapshot && p.disabledRule != pullrule.NoSnapshot {
+		p.unusablePeers[peer.Instance] = own
 		return
 	}
 
@@ -101,19 +106,19 @@ func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reig
 	}
 	if p.cache.Pos() != own {
 		p.source = &peer
-		p.searchAt = p.cache.uptime() + sourcePatience
+		p.searchAt = p.cache.uptime() + sourceIdleTimeout
 	}
 }
 
 // dialPeer opens a session with a peer, for its records or only for its position. It returns nil unless the peer
 // answers, and its log ends in the given term.
-func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
+func (p *puller) dialPeer(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
 	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id. Even
 	// epoch 0 of a real instance would be a newer term for a peer that has just started, which would then promise to
 	// follow it.
 	h := p.cache.newHello(modePull, Reign{})
 	h.noCopy = !records
-	if p.ruleOff == pullrule.NoTerm {
+	if p.disabledRule == pullrule.NoTerm {
 		h.term.Instance = h.instance
 	}
 	h.instance = h.term.Instance
@@ -124,7 +129,7 @@ func (p *puller) request(ctx context.Context, peer gossip.Member, term Reign, re
 		return nil
 	}
 
-	otherTerm := s.welcome.term != term && p.ruleOff != pullrule.SameTerm
+	otherTerm := s.welcome.term != term && p.disabledRule != pullrule.SameTerm
 	if otherTerm || s.welcome.instance != peer.Instance { // gossip lists a restarted peer twice for a while
 		p.cache.guard.Drop(s.conn)
 		return nil

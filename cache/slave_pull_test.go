@@ -33,13 +33,13 @@ func TestPullsBeginWhenTheMasterHasBeenLostForASecond(t *testing.T) {
 		err  error
 		want time.Duration
 	}{
-		{"a broken stream", io.EOF, pullAfter},
+		{"a broken stream", io.EOF, firstPullDelay},
 		{"a silent stream", os.ErrDeadlineExceeded, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := idleSlave()
 			c.onMasterLost(tt.err)
-			time.Sleep(pullAfter / 2)
+			time.Sleep(firstPullDelay / 2)
 			c.onMasterLost(io.EOF) // A further failed dial must not postpone the pulls.
 
 			if !c.pull.wanted || c.pull.dueAt != tt.want {
@@ -130,7 +130,7 @@ func TestTimeWithoutNewRecordsIsReportedOnlyBetweenPulls(t *testing.T) {
 		{"between pulls", "b", Reign{}, 3 * time.Second},
 	} {
 		c := idleSlave()
-		c.pull.through = tt.through
+		c.pull.sourceName = tt.through
 		c.pull.lastRecordsAt = 2 * time.Second
 		c.stream.pulledTerm = tt.pulledTerm
 		if got := c.unchangedDespitePulls(5 * time.Second); got != tt.want {
@@ -145,15 +145,15 @@ func TestCancelledPullLeavesTheStatusAlone(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 
 	c.pullOnce(ctx, newPuller(c, ""))
-	if c.pull.stuck != stuckForSnapshot {
-		t.Fatalf("reason of a damaged copy = %q, want %q", c.pull.stuck, stuckForSnapshot)
+	if c.pull.stuckReason != stuckForSnapshot {
+		t.Fatalf("reason of a damaged copy = %q, want %q", c.pull.stuckReason, stuckForSnapshot)
 	}
 
 	cancel()
 	c.stopPulls()
 	c.pullOnce(ctx, newPuller(c, ""))
-	if c.pull.stuck != "" {
-		t.Errorf("reason after the pulls were stopped = %q, want none", c.pull.stuck)
+	if c.pull.stuckReason != "" {
+		t.Errorf("reason after the pulls were stopped = %q, want none", c.pull.stuckReason)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 
 // While a new copy comes the old one gives way, but not what is in flight there.
 func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
-	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = minBytes })
+	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes })
 	a.promote(1)
 	value := string(make([]byte, 100<<10))
 	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {

@@ -15,7 +15,7 @@ type archiveState struct {
 	// ahead has the entries of the default cache that this master has archived before their removal, by slot.
 	ahead map[uint32]archivedEntry
 	// The entries in the slots below slotsToReschedule may expire earlier than the timing wheel expects.
-	unscheduled uint32
+	slotsToReschedule uint32
 }
 
 // archivedEntry says which segment has an entry's hash. It is valid while the entry and the segment still have these
@@ -68,13 +68,13 @@ func (t *table) isArchivedAhead(e *entry) bool {
 // rescheduleBatch schedules the expiry of some entries of the archive t anew, because a workflow's ids are now
 // remembered for a shorter time. It reports whether all entries are scheduled.
 func (t *table) rescheduleBatch() (done bool) {
-	for range min(evictionBatchSize, t.archived.unscheduled) {
-		t.archived.unscheduled--
-		if e := t.slots.at(t.archived.unscheduled).entry; e != nil {
+	for range min(evictionBatchSize, t.archived.slotsToReschedule) {
+		t.archived.slotsToReschedule--
+		if e := t.slots.at(t.archived.slotsToReschedule).entry; e != nil {
 			t.scheduleExpiry(e)
 		}
 	}
-	return t.archived.unscheduled == 0
+	return t.archived.slotsToReschedule == 0
 }
 
 // beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, it clears

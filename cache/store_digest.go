@@ -69,7 +69,7 @@ const (
 	saveDigestEvery = 4096
 	maxSavedDigests = 16
 
-	compareTries         = 100                   // how many times to check whether the copies have reached the same record
+	compareTries         = 100                   // how often to check whether the copies are at the same record
 	compareInterval      = 20 * time.Millisecond // the pause between two of those checks
 	maxListedDifferences = 1000                  // the most entries that a comparison lists as different
 )

@@ -9,7 +9,7 @@ import (
 
 func messagesApart(cfg *Config) {
 	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 2, Eternal: true}}
-	cfg.MaxMessages, cfg.MaxBytes = 20, minBytes
+	cfg.MaxMessages, cfg.MaxBytes = 20, lowestMaxBytes
 	cfg.WorkflowOf = func(value []byte) []byte {
 		if bytes.HasPrefix(value, []byte("message")) {
 			return []byte("orders")

@@ -22,8 +22,8 @@ const (
 
 // shard is one of the independent hash tables of an index.
 type shard struct {
-	buckets []bucket // the length is a power of two; at most three quarters are in use
-	used    int
+	buckets     []bucket // the length is a power of two; at most three quarters are in use
+	usedBuckets int
 }
 
 // bucket is one position in a shard.
@@ -48,7 +48,7 @@ func (x *index) get(key string) *entry { return x.find(hashOf(key), key) }
 // find returns the entry with a key, or nil if there is none. The caller also passes the hash of the key.
 func (x *index) find(hash uint64, key string) *entry {
 	p, at := x.locate(hash)
-	if p.used == 0 {
+	if p.usedBuckets == 0 {
 		return nil
 	}
 
@@ -68,7 +68,7 @@ func (x *index) find(hash uint64, key string) *entry {
 // collision, that can be the entry of another key.
 func (x *index) prefetch(hash uint64) *entry {
 	p, at := x.locate(hash)
-	if p.used == 0 {
+	if p.usedBuckets == 0 {
 		return nil
 	}
 	return p.buckets[at].entry
@@ -78,7 +78,7 @@ func (x *index) prefetch(hash uint64) *entry {
 func (x *index) add(e *entry) {
 	hash := hashOf(e.key())
 	p, _ := x.locate(hash)
-	if 4*(p.used+1) > 3*len(p.buckets) {
+	if 4*(p.usedBuckets+1) > 3*len(p.buckets) {
 		old := p.buckets
 		p.buckets = make([]bucket, max(8, 2*len(old)))
 		for _, s := range old {
@@ -89,7 +89,7 @@ func (x *index) add(e *entry) {
 	}
 
 	p.put(bucket{hash, e})
-	p.used++
+	p.usedBuckets++
 }
 
 // put stores s in the first free bucket at or after the position of its hash.
@@ -121,7 +121,7 @@ func (x *index) replace(old, e *entry) {
 func (x *index) remove(e *entry) {
 	p, at := x.bucketOf(e)
 	mask := len(p.buckets) - 1
-	p.used--
+	p.usedBuckets--
 
 	// Backward-shift deletion: move later entries into the gap, but never to before their home position,
 	// where a lookup starts probing.

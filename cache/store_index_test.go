@@ -34,7 +34,7 @@ func TestIndex(t *testing.T) {
 		}
 		used := 0
 		for i := range x.shards {
-			used += x.shards[i].used
+			used += x.shards[i].usedBuckets
 		}
 		if used != len(want) {
 			t.Fatalf("%d places used, want %d", used, len(want))
@@ -55,8 +55,8 @@ func TestIndexRunsOver(t *testing.T) {
 		}
 	}
 	p = x.shards[7]
-	if p.used != 300 {
-		t.Fatalf("%d in the part", p.used)
+	if p.usedBuckets != 300 {
+		t.Fatalf("%d in the part", p.usedBuckets)
 	}
 	for i, e := range all {
 		x.remove(e)

@@ -6,11 +6,11 @@ import "math/rand/v2"
 // list is linked by slot numbers, so the garbage collector has no links to trace. Slots are allocated in
 // pages, so growing copies none of them.
 type slots struct {
-	pages    []*[slotsPerPage]slot
-	versions []uint64 // for each page, the value of changeCount after its last change; see Blocks
+	pages        []*[slotsPerPage]slot
+	pageVersions []uint64 // for each page, the value of changeCount after its last change; see Blocks
 	// changeCount counts the changes. It begins at random, so that a table that replaces another one has other
 	// versions.
-	changes       uint64
+	changeCount   uint64
 	firstFree     uint32 // head of the list of free slots, which slot.older links
 	highWaterMark uint32 // the first slot that was never in use
 	usedCount     int
@@ -41,16 +41,16 @@ func newSlots() slots {
 	first := [slotsPerPage]slot{messageListHead: {newer: messageListHead, older: messageListHead}}
 	return slots{
 		pages:         []*[slotsPerPage]slot{&first},
-		versions:      []uint64{0},
-		changes:       rand.Uint64() >> 1,
+		pageVersions:  []uint64{0},
+		changeCount:   rand.Uint64() >> 1,
 		highWaterMark: messageListHead + 1,
 	}
 }
 
 // noteChange records that the entry in slot i has been written or removed.
 func (s *slots) noteChange(i uint32) {
-	s.changes++
-	s.versions[i/slotsPerPage] = s.changes
+	s.changeCount++
+	s.pageVersions[i/slotsPerPage] = s.changeCount
 }
 
 func (s *slots) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
@@ -64,7 +64,7 @@ func (s *slots) add(e *entry) {
 		e.slot = s.highWaterMark
 		if e.slot%slotsPerPage == 0 {
 			s.pages = append(s.pages, new([slotsPerPage]slot))
-			s.versions = append(s.versions, 0)
+			s.pageVersions = append(s.pageVersions, 0)
 		}
 		s.highWaterMark++
 	}

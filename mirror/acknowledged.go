@@ -16,7 +16,7 @@ import (
 // A note has the form of the records of package flow, which every release hides from lists and maps. It names its
 // workflow, so it is evicted after the older records of that workflow.
 
-var _ ledger.Acknowledger = (*records)(nil)
+var _ ledger.Acknowledger = (*ledgerStore)(nil)
 
 // acknowledgedPrefix, followed by the name of a workflow, is the id of the entry that acknowledges its ended
 // deliveries.
@@ -29,7 +29,7 @@ func isAcknowledgement(msg *Message) bool {
 
 // AcknowledgeEnded implements [ledger.Acknowledger]. It writes one entry that acknowledges all deliveries of the
 // workflow that have ended so far.
-func (s *records) AcknowledgeEnded(workflow string) error {
+func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
 	note := Message{
 		ID:       acknowledgedPrefix + workflow,
 		Workflow: workflow,
@@ -48,14 +48,14 @@ func (s *records) AcknowledgeEnded(workflow string) error {
 
 // IsAcknowledged implements [ledger.Acknowledger]. It reports whether the log record with the number written is older
 // than the workflow's last acknowledgement.
-func (s *records) IsAcknowledged(workflow string, written uint64) bool {
+func (s *ledgerStore) IsAcknowledged(workflow string, written uint64) bool {
 	note, exists := s.mirror.named.Message(acknowledgedPrefix + workflow)
 	return exists && written < note.N
 }
 
 // applyAcknowledgement sets r.Acknowledged if an operator has acknowledged the workflow's deliveries since the entry e
 // was written. The acknowledgement then outlasts the next write of r.
-func (s *records) applyAcknowledgement(r *ledger.Record, e *cache.Entry) {
+func (s *ledgerStore) applyAcknowledgement(r *ledger.Record, e *cache.Entry) {
 	if !e.InFlight && r.NeedsCheck() {
 		r.Acknowledged = s.IsAcknowledged(r.Workflow, e.N)
 	}

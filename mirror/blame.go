@@ -14,7 +14,7 @@ import (
 const maxFailures = 32
 
 // stepFailure is a step of the current attempt that did not complete.
-type failure struct {
+type stepFailure struct {
 	step, reason   string
 	succeededSince bool // whether a step of the same name has completed since
 }
@@ -26,9 +26,10 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 		return
 	}
 
-	name := short(e.Step.Name())
+	name := truncateName(e.Step.Name())
 	if e.Phase != profiler.Completed {
-		f.failures = append(f.failures[max(0, len(f.failures)+1-maxFailures):], failure{step: name, reason: reason(e)})
+		f.failures = append(f.failures[max(0, len(f.failures)+1-maxFailures):],
+			stepFailure{step: name, reason: errorText(e)})
 		return
 	}
 
@@ -41,9 +42,9 @@ func (f *flight) noteOutcome(e *profiler.Event) {
 // error text is part of the message's error, which is the innermost of nested steps. It prefers a step that has not
 // succeeded since. If the workflow has returned an error text of its own, it chooses the last failed step that has not
 // succeeded since.
-func (f *flight) blame() string {
-	isCause := func(s failure) bool { return strings.Contains(f.Error, s.reason) }
-	i := slices.IndexFunc(f.failures, func(s failure) bool { return isCause(s) && !s.succeededSince })
+func (f *flight) findFailedStep() string {
+	isCause := func(s stepFailure) bool { return strings.Contains(f.Error, s.reason) }
+	i := slices.IndexFunc(f.failures, func(s stepFailure) bool { return isCause(s) && !s.succeededSince })
 	if i < 0 {
 		i = slices.IndexFunc(f.failures, isCause)
 	}

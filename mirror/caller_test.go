@@ -71,12 +71,12 @@ func TestFencedStepIsAMessageIfItsCallerCannotHaveIt(t *testing.T) {
 	a, _ := pair(t)
 	ship := a.profiler.Producer("ship", profiler.Fence())
 	ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), "o-1")
-	for n := range maxOpen + 1 {
+	for n := range maxOpenSteps + 1 {
 		inner, span := ship.Begin(ctx, fmt.Sprint("p-", n))
 		must(t, context.Cause(inner))
 		defer span.End(nil)
 	}
-	if !a.Left(fmt.Sprint("p-", maxOpen)) {
+	if !a.Left(fmt.Sprint("p-", maxOpenSteps)) {
 		t.Error("the parcel for which the order has no room is not in flight")
 	}
 	order.End(nil)

@@ -20,12 +20,12 @@ var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMas
 // and about to be replaced. In the first case the service has to answer, and in the second it must not. To distinguish
 // them, Commit then waits until the lease is renewed or has ended. A master that goes on without slaves waits like that
 // only once.
-func (s store) Commit(ctx context.Context, term uint64) error {
+func (s deliveryStore) Commit(ctx context.Context, term uint64) error {
 	m := s.mirror
 	_, until := m.cfg.Guard()
 
 	m.mu.Lock()
-	at := m.written
+	at := m.lastWrite
 	m.mu.Unlock()
 
 	var err error
@@ -38,19 +38,19 @@ func (s store) Commit(ctx context.Context, term uint64) error {
 
 	// Note the end of the lease at the first failed commit. A later end shows that the lease was renewed since.
 	m.mu.Lock()
-	m.unheld = cmp.Or(m.unheld, until)
+	m.leaseEndAtFailure = cmp.Or(m.leaseEndAtFailure, until)
 	if err == nil {
-		m.unheld = 0
+		m.leaseEndAtFailure = 0
 	}
-	unheld := m.unheld
+	leaseEndAtFailure := m.leaseEndAtFailure
 	m.mu.Unlock()
 
 	for ; ; time.Sleep(renewalPoll) {
 		open, until := m.cfg.Guard()
 		switch {
-		case !open || m.terms.Load() != term:
+		case !open || m.termCount.Load() != term:
 			return errDeposed
-		case until > unheld, until == math.MaxInt64: // a lease without an end is never renewed
+		case until > leaseEndAtFailure, until == math.MaxInt64: // a lease without an end is never renewed
 			return nil
 		case errors.Is(ctx.Err(), context.Canceled): // nobody waits for the answer
 			return nil

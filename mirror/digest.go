@@ -21,7 +21,7 @@ func WithDigest(ctx context.Context, digest string) context.Context {
 
 // setDigest stores the digest from ctx with the step of the event. A step that is running already keeps its digest.
 func (f *flight) setDigest(ctx context.Context, e *profiler.Event) {
-	if i := f.find(e); i >= 0 && !f.steps[i].fenced {
+	if i := f.stepIndex(e); i >= 0 && !f.steps[i].fenced {
 		f.steps[i].digest, _ = ctx.Value(digestKey{}).(string)
 	}
 }

@@ -12,13 +12,13 @@ const maxDoneBy = 32
 // Completed reports whether the named workflow has completed the message with this id. A workflow made with
 // profiler.Once calls it. Like [Mirror.Seen], it returns false once the message has been evicted.
 func (m *Mirror) Completed(workflow, id string) bool {
-	msg := m.completion(workflow, id)
+	msg := m.completionRecord(workflow, id)
 	return msg.completedBy(workflow)
 }
 
 // completionRecord returns the stored message that says whether the workflow has completed the id. A delivery is stored
 // under a second cache key if another workflow had used the id first.
-func (m *Mirror) completion(workflow, id string) Message {
+func (m *Mirror) completionRecord(workflow, id string) Message {
 	msg, ok := m.Get(id)
 	if ok && !msg.completedBy(workflow) {
 		if second, _ := m.Get(ledger.SecondKey(workflow, id)); second.State == Done && second.Workflow == workflow {
@@ -32,28 +32,28 @@ func (m *Mirror) completion(workflow, id string) Message {
 // Mirror.Settle can leave it, counts for every workflow.
 func (m *Message) completedBy(workflow string) bool {
 	settled := m.State == Done && m.Workflow == ""
-	return settled || slices.Contains(m.doneBy(), short(workflow))
+	return settled || slices.Contains(m.doneBy(), truncateName(workflow))
 }
 
 // doneBy returns all workflows that have completed the message.
 func (m *Message) doneBy() []string {
 	if m.State == Done && m.Workflow != "" {
-		return with(m.DoneBy, m.Workflow)
+		return withName(m.DoneBy, m.Workflow)
 	}
 	return m.DoneBy
 }
 
 // withName returns a copy of names that ends with name, and has at most maxDoneBy elements.
-func with(names []string, name string) []string { return withLimit(names, name, maxDoneBy) }
+func withName(names []string, name string) []string { return withNameLimited(names, name, maxDoneBy) }
 
 // withNameLimited returns a copy of names that ends with name. It drops the first names beyond the limit.
-func withLimit(names []string, name string, limit int) []string {
-	names = without(names, name)
+func withNameLimited(names []string, name string, limit int) []string {
+	names = withoutName(names, name)
 	return slices.Concat(names[max(0, len(names)+1-limit):], []string{name})
 }
 
 // withoutName returns names without name, and leaves the argument unchanged.
-func without(names []string, name string) []string {
+func withoutName(names []string, name string) []string {
 	i := slices.Index(names, name)
 	if i < 0 {
 		return names

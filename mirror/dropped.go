@@ -13,15 +13,15 @@ import (
 // deliver it again. It is no longer in flight, so only the memory of the program can bring it back.
 
 const (
-	droppedTime = 24 * time.Hour // for how long a dropped message is reported
-	maxDropped  = 1000           // how many dropped messages are reported
+	droppedReportTime = 24 * time.Hour // for how long a dropped message is reported
+	maxDropped        = 1000           // how many dropped messages are reported
 )
 
 // droppedIDs contains the ids of the messages for which isDropped may be true.
 type droppedIDs struct {
-	mu   sync.Mutex // guards the fields below
-	ids  map[string]bool
-	term uint64 // the term in which the cache was last searched, plus 1 so that 0 means never
+	mu           sync.Mutex // guards the fields below
+	ids          map[string]bool
+	searchedTerm uint64 // the term in which the cache was last searched, plus 1 so that 0 means never
 }
 
 func (d *droppedIDs) add(id string) {
@@ -39,23 +39,23 @@ func (d *droppedIDs) add(id string) {
 // will not deliver it again.
 func (m *Message) isDropped() bool {
 	hasFailed := m.dropped && m.State == Failed && !m.Cancelled()
-	return hasFailed && time.Since(time.UnixMilli(m.Updated)) < droppedTime
+	return hasFailed && time.Since(time.UnixMilli(m.Updated)) < droppedReportTime
 }
 
 // Dropped returns the ids of the messages that have failed after an earlier master left them in flight, and that no
 // source delivers again. It searches the cache once in each term, and otherwise reads only the messages that it has
 // noted.
-func (s store) Dropped() []string {
+func (s deliveryStore) Dropped() []string {
 	d := &s.mirror.dropped
 	term := s.Term() + 1 // 0 stands for a cache that was never searched
 	d.mu.Lock()
-	searched := d.term == term
-	d.term = term
+	searched := d.searchedTerm == term
+	d.searchedTerm = term
 	d.mu.Unlock()
 
 	if !searched {
 		s.mirror.named.Walk("", func(e *cache.Entry) bool {
-			if ID(e.Value) != nil && State(e.Value[stateAt]) == Failed {
+			if ID(e.Value) != nil && State(e.Value[stateOffset]) == Failed {
 				if msg, _ := Unmarshal(e.Value); msg.isDropped() {
 					d.add(msg.ID)
 				}

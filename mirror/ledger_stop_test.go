@@ -62,7 +62,7 @@ func TestRefusalsOfAStopTakeSixTenthsOfTheMemory(t *testing.T) {
 	small := func(cfg *cache.Config) { cfg.Caches[0].MaxEntries, cfg.MaxBytes, cfg.RingBytes = 0, 16<<20, 4<<20 }
 	withTinyMaster(t, small, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		a.refuse(ledger.Call{Workflow: "orders"}, 17_000)
-		f := (&records{mirror: a.mirror}).Fill()
+		f := (&ledgerStore{mirror: a.mirror}).Fill()
 		if percent := 100 * f.Bytes / f.MaxBytes; percent < 58 || percent > 60 {
 			t.Errorf("they take %d%%: %+v", percent, f)
 		}

@@ -87,7 +87,7 @@ func (m *Message) missingCompletions(other *Message) []string {
 func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byte, inFlight bool) {
 	if missing := m.missingCompletions(other); len(missing) > 0 {
 		for _, name := range missing {
-			m.DoneBy = with(m.DoneBy, name)
+			m.DoneBy = withName(m.DoneBy, name)
 		}
 		if b, err := m.AppendBinary(nil); err == nil && len(b) <= cache.MaxValue {
 			encoded = b

@@ -234,7 +234,10 @@ func TestUnsettled(t *testing.T) {
 			t.Errorf("Unsettled with the steps %q = %v, want %v", tt.steps, got, tt.want)
 		}
 	}
-	many := Message{Steps: slices.Repeat([]Step{{Name: "line", Kind: profiler.Producer, Phase: profiler.Completed, Attempt: 2}}, maxEnded)}
+	many := Message{Steps: slices.Repeat(
+		[]Step{{Name: "line", Kind: profiler.Producer, Phase: profiler.Completed, Attempt: 2}},
+		maxEndedSteps,
+	)}
 	many.Steps = append(many.Steps, Step{Name: "line", Kind: profiler.Producer, Phase: profiler.Started, Attempt: 1})
 	if !many.Unsettled() {
 		t.Error("some publishes are not kept, and a doubt among them is called settled")

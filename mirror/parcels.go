@@ -21,8 +21,8 @@ const maxParcels = 256
 
 // These are the error texts in the record of a parcel that has failed without an error of its own.
 const (
-	parcelRefused = "its fence was refused"
-	parcelLeft    = "the message to which it belongs has ended before it"
+	parcelRefused   = "its fence was refused"
+	parcelAbandoned = "the message to which it belongs has ended before it"
 )
 
 // addParcel records that the step with the index i publishes something under an id of its own, a parcel. The step then
@@ -33,18 +33,18 @@ func (f *flight) addParcel(i int, id string) {
 	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
 		s.repeats = s.Publish() && (f.diverged || f.Redone)
 	}
-	s.repeats = s.repeats || (s.Publish() && slices.Contains(f.producers[id], s.Name))
+	s.repeats = s.repeats || (s.Publish() && slices.Contains(f.parcelProducers[id], s.Name))
 	s.parcels = append(s.parcels, id)
 
-	names := with(f.producers[id], s.Name)
+	names := withName(f.parcelProducers[id], s.Name)
 	if len(f.Parcels) >= maxParcels && !slices.Contains(f.Parcels, id) {
-		delete(f.producers, f.Parcels[0])
+		delete(f.parcelProducers, f.Parcels[0])
 	}
-	f.Parcels = withLimit(f.Parcels, id, maxParcels)
-	if f.producers == nil {
-		f.producers = map[string][]string{}
+	f.Parcels = withNameLimited(f.Parcels, id, maxParcels)
+	if f.parcelProducers == nil {
+		f.parcelProducers = map[string][]string{}
 	}
-	f.producers[id] = names
+	f.parcelProducers[id] = names
 }
 
 // saveOldestParcel returns a function that puts the oldest id back into Message.Parcels after it was dropped from the
@@ -56,11 +56,11 @@ func (f *flight) saveOldestParcel() (relist func()) {
 	}
 
 	id := f.Parcels[0]
-	producers := f.producers[id]
+	producers := f.parcelProducers[id]
 	return func() {
 		if f.State != Done && len(f.Parcels) < maxParcels && !slices.Contains(f.Parcels, id) {
 			f.Parcels = slices.Concat([]string{id}, f.Parcels)
-			f.producers[id] = producers
+			f.parcelProducers[id] = producers
 		}
 	}
 }
@@ -74,12 +74,12 @@ func (f *flight) inheritParcels() {
 
 	var names []string
 	for i := range f.steps {
-		names = with(names, f.steps[i].Name)
+		names = withName(names, f.steps[i].Name)
 	}
 
-	f.producers = make(map[string][]string, len(f.Parcels))
+	f.parcelProducers = make(map[string][]string, len(f.Parcels))
 	for _, id := range f.Parcels {
-		f.producers[id] = names
+		f.parcelProducers[id] = names
 	}
 }
 
@@ -98,7 +98,7 @@ func (m *Mirror) beginParcels(ctx context.Context, f *flight, e *profiler.Event)
 // a record for that id. It returns a function that undoes both, or nil if there is nothing to do. The caller of either
 // function holds m.mu, and writes f afterwards.
 func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func()) {
-	i := f.find(e)
+	i := f.stepIndex(e)
 	isValid := id != "" && len(id) <= MaxName
 	if !isValid || i < 0 || slices.Contains(f.steps[i].parcels, id) {
 		return nil
@@ -106,7 +106,7 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 
 	listed := slices.Contains(f.Parcels, id)
 	repeats := f.steps[i].repeats
-	producers := f.producers[id]
+	producers := f.parcelProducers[id]
 	relist := f.saveOldestParcel()
 	f.addParcel(i, id)
 
@@ -129,15 +129,15 @@ func (m *Mirror) beginParcel(f *flight, e *profiler.Event, id string) (undo func
 	}
 
 	return func() {
-		f.producers[id] = producers
+		f.parcelProducers[id] = producers
 		if !listed {
-			f.Parcels = without(f.Parcels, id)
-			delete(f.producers, id)
+			f.Parcels = withoutName(f.Parcels, id)
+			delete(f.parcelProducers, id)
 			relist()
 		}
 
-		if i := f.find(e); i >= 0 {
-			f.steps[i].parcels = without(f.steps[i].parcels, id)
+		if i := f.stepIndex(e); i >= 0 {
+			f.steps[i].parcels = withoutName(f.steps[i].parcels, id)
 			f.steps[i].repeats = repeats
 		}
 
@@ -163,7 +163,7 @@ func (m *Mirror) isOwnMessage(id string, stored *Message) bool {
 	if hadWorkflow || stored.State == Done || hasOtherOwner {
 		return true
 	}
-	return m.Left(id) || m.book.flights[id] != nil || m.ledger.Holds(id)
+	return m.Left(id) || m.tracker.flights[id] != nil || m.ledger.Holds(id)
 }
 
 // refuseParcels undoes beginParcels if the fence has failed with err, because the step will then publish nothing.
@@ -183,16 +183,16 @@ func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 // openParcel returns the record of an id, and whether that is an unfinished publish of the message with the id of.
 func (m *Mirror) openParcel(of, id string) (Message, bool) {
 	parcel, _ := m.Get(id)
-	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.book.flights[id] == nil
+	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.tracker.flights[id] == nil
 }
 
 // isEndOfUnknownParcel reports whether e may only end a publish that has its own id (a parcel), but no such publish has
 // the id of e. See [report.OnlyParcel].
-func (b *book) missesParcel(e *profiler.Event) bool {
+func (b *tracker) isEndOfUnknownParcel(e *profiler.Event) bool {
 	if e.Step.Instance() != report.OnlyParcel {
 		return false
 	}
-	stored, _ := b.load(e.ID)
+	stored, _ := b.loadMessage(e.ID)
 	return stored.PartOf == "" || b.flights[e.ID] != nil
 }
 
@@ -235,13 +235,13 @@ func (f *flight) endParcels(ids []string, failure string) {
 // outcome an earlier master has left unknown are done too. Those that are still running fail.
 func (f *flight) settleParcels(done bool) {
 	if !done {
-		f.endParcels(f.Parcels, parcelLeft)
+		f.endParcels(f.Parcels, parcelAbandoned)
 		return
 	}
 
 	for _, s := range f.steps {
 		if s.Phase == profiler.Started && s.flight == f.number {
-			f.endParcels(s.parcels, parcelLeft)
+			f.endParcels(s.parcels, parcelAbandoned)
 		}
 	}
 
@@ -262,7 +262,7 @@ func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
 		m.endParcels(r.ID(), msg.Parcels, "")
 		msg.Parcels = nil
 	case r.State != ledger.StateInFlight, msg.doubtOf != "":
-		m.endParcels(r.ID(), msg.Parcels, parcelLeft)
+		m.endParcels(r.ID(), msg.Parcels, parcelAbandoned)
 	}
 }
 
@@ -272,7 +272,7 @@ func (m *Mirror) writeParcel(parcel *Message) {
 	parcel.Updated = time.Now().UnixMilli()
 	if b, err := parcel.AppendBinary(nil); err == nil {
 		if at, err := m.named.Write(context.Background(), parcel.ID, b, false); err == nil {
-			m.written = at
+			m.lastWrite = at
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (f *flight) isRepeat(s Step) bool {
 // markRedone records the start of a workflow that has completed the message before. The record no longer says what it
 // published then. So each producer counts as repeated, even one whose fence has arrived before the start of the
 // workflow.
-func (f *flight) redo() {
+func (f *flight) markRedone() {
 	f.Redone = true
 	for i := range f.steps {
 		f.steps[i].repeats = f.steps[i].Publish()
@@ -35,7 +35,7 @@ func (f *flight) redo() {
 // markOverlapRepeats handles a second attempt that begins, at the given order, while the message is still in flight.
 // Fenced steps of that attempt may have been recorded before its start. They are marked as repeats if the first attempt
 // has called the same producer.
-func (f *flight) overlap(order uint32) {
+func (f *flight) markOverlapRepeats(order uint32) {
 	for i := range f.steps {
 		s := &f.steps[i]
 		isOfSecondAttempt := s.flight == f.number && s.Order > order
@@ -60,7 +60,7 @@ func (f *flight) markRetries(failed int) {
 }
 
 // keepRepeatMark adds the producer of s to f.Repeated if s was a repeat, because s is about to be removed.
-func (f *flight) keepRepeat(s *step) { f.Repeated = withRepeat(f.Repeated, s) }
+func (f *flight) keepRepeatMark(s *step) { f.Repeated = withRepeat(f.Repeated, s) }
 
 // repeated returns the names of the producers that were repeated, in any attempt.
 func (f *flight) repeated() []string {
@@ -76,5 +76,5 @@ func withRepeat(names []string, s *step) []string {
 	if !s.repeats || slices.Contains(names, s.Name) {
 		return names
 	}
-	return with(names, s.Name)
+	return withName(names, s.Name)
 }

@@ -16,7 +16,7 @@ func TestTidyingKeepsTheTimeOfTheLastChangeInNoMoreBytes(t *testing.T) {
 		done, _ := a.mirror.Get("o-17")
 		before, _ := done.MarshalBinary()
 
-		store := &records{mirror: a.mirror}
+		store := &ledgerStore{mirror: a.mirror}
 		for range 2 {
 			time.Sleep(3 * time.Second)
 			store.Lock()

@@ -21,7 +21,7 @@ func (m *Mirror) Resume(ctx context.Context, ev profiler.Event) {
 	}
 
 	m.mu.Lock()
-	f, _ := m.book.startFenced(&ev)
+	f, _ := m.tracker.startFenced(&ev)
 	at, err := m.write(f)
 	m.mu.Unlock()
 
@@ -34,10 +34,10 @@ func (m *Mirror) Resume(ctx context.Context, ev profiler.Event) {
 
 // noteInherited records, for Resume, the messages in flight that no workflow is processing here.
 func (m *Mirror) noteInherited(all []Message) {
-	for part := range slices.Chunk(all, chunk) {
+	for part := range slices.Chunk(all, itemsPerLock) {
 		m.mu.Lock()
 		for i := range part {
-			if m.book.flights[part[i].ID] == nil {
+			if m.tracker.flights[part[i].ID] == nil {
 				m.inherited.Store(part[i].ID, nil)
 			}
 		}

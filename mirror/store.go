@@ -11,8 +11,8 @@ import (
 // sources contains what adapters have declared about the messages that are being processed. A profiler.Event has no
 // field for that.
 type sources struct {
-	mu sync.Mutex // guards the fields below
-	of map[flightKey]delivery.Source
+	mu       sync.Mutex // guards the fields below
+	byFlight map[flightKey]delivery.Source
 	// parcels contains the ids of their own under which producers without a fence publish, by profiler.Event.Order.
 	parcels map[flightKey]map[uint32]string
 }
@@ -26,7 +26,7 @@ type flightKey struct {
 func (s *sources) get(id string, number uint32) delivery.Source {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.of[flightKey{id, number}]
+	return s.byFlight[flightKey{id, number}]
 }
 
 // set stores a source, or removes it if it is the zero value.
@@ -34,15 +34,15 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if source == (delivery.Source{}) {
-		delete(s.of, flightKey{id, number})
+		delete(s.byFlight, flightKey{id, number})
 		delete(s.parcels, flightKey{id, number})
 		return
 	}
 
-	if s.of == nil {
-		s.of = map[flightKey]delivery.Source{}
+	if s.byFlight == nil {
+		s.byFlight = map[flightKey]delivery.Source{}
 	}
-	s.of[flightKey{id, number}] = source
+	s.byFlight[flightKey{id, number}] = source
 }
 
 // takeParcel removes and returns the id of its own under which an event's step publishes, or returns "".
@@ -56,25 +56,25 @@ func (s *sources) takeParcel(e *profiler.Event) string {
 
 // Deliveries returns the store through which the adapters of package profiler and the instance reach the messages.
 // Programs have no use for it.
-func (m *Mirror) Deliveries() delivery.Store { return store{m} }
+func (m *Mirror) Deliveries() delivery.Store { return deliveryStore{m} }
 
-// store implements [delivery.Store] for the profiler.
-type store struct{ mirror *Mirror }
+// deliveryStore implements [delivery.Store] for the profiler.
+type deliveryStore struct{ mirror *Mirror }
 
 // Completed reports whether the workflow has completed the message with this id and stamp.
-func (s store) Completed(workflow, id, stamp string) bool {
-	msg := s.mirror.completion(workflow, id)
+func (s deliveryStore) Completed(workflow, id, stamp string) bool {
+	msg := s.mirror.completionRecord(workflow, id)
 	return !delivery.Differ(stamp, msg.Stamp) && msg.completedBy(workflow)
 }
 
 // Declare stores what an adapter knows about the source of a message, for one attempt.
-func (s store) Declare(id string, flight uint32, source delivery.Source) {
-	s.mirror.book.sources.set(id, flight, source)
+func (s deliveryStore) Declare(id string, flight uint32, source delivery.Source) {
+	s.mirror.tracker.sources.set(id, flight, source)
 }
 
 // DeclareParcel stores the id of its own under which the step with the given order publishes.
-func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
-	all := &s.mirror.book.sources
+func (s deliveryStore) DeclareParcel(id string, flight, order uint32, parcel string) {
+	all := &s.mirror.tracker.sources
 	key := flightKey{id, flight}
 
 	all.mu.Lock()
@@ -85,17 +85,17 @@ func (s store) DeclareParcel(id string, flight, order uint32, parcel string) {
 	if all.parcels[key] == nil {
 		all.parcels[key] = map[uint32]string{}
 	}
-	all.parcels[key][order] = short(parcel)
+	all.parcels[key][order] = truncateName(parcel)
 }
 
 // Complete marks a message as done at the named step. It does nothing if a workflow is processing the message, or if
 // the ledger or package flow owns it.
-func (s store) Complete(id, step string) {
+func (s deliveryStore) Complete(id, step string) {
 	m := s.mirror
 	now := time.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.book.flights[id] != nil || len(id) > MaxName {
+	if m.tracker.flights[id] != nil || len(id) > MaxName {
 		return
 	}
 
@@ -104,23 +104,23 @@ func (s store) Complete(id, step string) {
 		return
 	}
 
-	f := &flight{over: true, Message: Message{
+	f := &flight{hasEnded: true, Message: Message{
 		ID:       id,
 		Workflow: old.Workflow,
-		Step:     short(step),
+		Step:     truncateName(step),
 		State:    Done,
 		Attempts: old.endedAttempts() + 1,
 		Started:  now.UnixMilli(),
 		Updated:  now.UnixMilli(),
 		DoneBy:   old.doneBy(),
 	}}
-	f.keepNotes(&old)
-	m.book.flights[id] = f
+	f.copySourceAndRepeats(&old)
+	m.tracker.flights[id] = f
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
 // Drop marks a message in flight as failed, unless a workflow is processing it.
-func (s store) Drop(id string, why error) error { return s.mirror.drop(id, why) }
+func (s deliveryStore) Drop(id string, why error) error { return s.mirror.failIdleMessage(id, why) }
 
 // Term returns a number that changes each time this instance becomes master.
-func (s store) Term() uint64 { return s.mirror.terms.Load() }
+func (s deliveryStore) Term() uint64 { return s.mirror.termCount.Load() }

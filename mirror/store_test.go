@@ -34,7 +34,7 @@ func TestStampTellsMessagesWithOneIDApart(t *testing.T) {
 	if m, _ := a.Get("new"); m.Attempts != 1 || m.Redone {
 		t.Errorf("the new message has inherited from the old one: %+v", m)
 	}
-	if n := len(a.book.sources.of); n > 0 {
+	if n := len(a.tracker.sources.byFlight); n > 0 {
 		t.Errorf("%d sources are kept of messages that have ended", n)
 	}
 }

@@ -54,7 +54,7 @@ func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
 }
 
 // cacheFill returns how near the cache is to evicting messages.
-func (m *Mirror) fill() (f ledger.Fill) {
+func (m *Mirror) cacheFill() (f ledger.Fill) {
 	f.MaxRecords, _ = m.named.MessageLimits()
 	f.Records, f.Bytes, f.MaxBytes = m.named.MessageFill()
 	return f
@@ -63,7 +63,7 @@ func (m *Mirror) fill() (f ledger.Fill) {
 // hasRoomForStory reports whether a message may keep its story, the history of its attempts. size is the memory that it
 // takes with the story.
 func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
-	fill := m.fill()
+	fill := m.cacheFill()
 	if m.isLimitedByCount(fill, size) {
 		return m.named.CanGrow(storyHeadroom)
 	}

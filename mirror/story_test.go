@@ -104,7 +104,7 @@ func withSmallMemory(t *testing.T, maxEntries int, test func(*tinyNode)) {
 		cfg.Maps = &cache.Maps{MessageID: ID, NoEviction: true}
 	}
 	withTinyMaster(t, change, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
-		for n := 0; a.mirror.fill().MaxBytes > 768<<10; n++ {
+		for n := 0; a.mirror.cacheFill().MaxBytes > 768<<10; n++ {
 			time.Sleep(10 * time.Millisecond)
 			_, err := a.mirror.named.Write(t.Context(), fmt.Sprint("ballast-", n), make([]byte, 64<<10), false)
 			succeeds(t, err)
@@ -137,7 +137,7 @@ func (n *tinyNode) fillTwice(store func(id string)) (atFirst, inTheEnd int) {
 	for i := 0; atFirst == 0 || i < 2*atFirst; i++ {
 		store(fmt.Sprintf("order-%06d", i))
 
-		inTheEnd = n.mirror.fill().Records
+		inTheEnd = n.mirror.cacheFill().Records
 		if atFirst == 0 && inTheEnd <= i {
 			atFirst = inTheEnd
 		}
@@ -218,7 +218,7 @@ func TestStoriesInFlightKeepToTheirShare(t *testing.T) {
 			stored += int64(len(msg.story))
 		}
 
-		share := a.mirror.fill().MaxBytes / storyShare
+		share := a.mirror.cacheFill().MaxBytes / storyShare
 		if stored == 0 || stored > share {
 			t.Errorf("the stories take %d bytes, want 1 to %d", stored, share)
 		}

@@ -10,7 +10,7 @@ func TestFenceWaits(t *testing.T) {
 	at := func(seconds int) time.Time { return time.Unix(int64(1000+seconds), 0) }
 	expect := func(what string, now, want int) {
 		t.Helper()
-		if got := w.length(at(now)); got != time.Duration(want)*time.Second {
+		if got := w.waitTime(at(now)); got != time.Duration(want)*time.Second {
 			t.Errorf("%s: %v, want %d s", what, got, want)
 		}
 	}

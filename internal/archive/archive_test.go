@@ -154,7 +154,7 @@ func TestForecast(t *testing.T) {
 				if s > tt.advisedBy || !strings.HasSuffix(advice, "M on small") || all[1].Advice() != "" {
 					t.Fatalf("after %d s: %s\n%s", s, advice, all[1].Advice())
 				}
-				b.Limit = (all[0].Shortage.MaxBytes - usualLog) / 2
+				b.Limit = (all[0].Shortage.MaxBytes - defaultLogBytes) / 2
 				need := tt.rate * tt.busy * 72 * 3600 / tt.cycle * usualIDMemory
 				if b.Room() < need || b.Room() > need*3/2 {
 					t.Errorf("the ids need %d bytes, and the advice leaves them %d", need, b.Room())

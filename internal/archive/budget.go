@@ -32,7 +32,7 @@ type Budget struct {
 
 // defaultLogBytes is the default size of the log in memory, and defaultRecordBytes is about the memory of the default
 // number of records. A small machine has less of both, but they grow when its limit is raised.
-const usualLog, usualRecords = 64 << 20, 64 << 20
+const defaultLogBytes, defaultRecordBytes = 64 << 20, 64 << 20
 
 // Room returns how much memory the archive may take. That is the memory that other entries leave, but at least half of
 // what the archive and the records take together.
@@ -48,7 +48,7 @@ func (b *Budget) Room() int64 {
 
 // limitFor returns a value of Limit that leaves the given room for the archive.
 func (b *Budget) limitFor(room int64) int64 {
-	records := min(room, max(b.Records, usualRecords))
+	records := min(room, max(b.Records, defaultRecordBytes))
 	// Memory may be what limits the records, as with large responses. They then grow with the limit.
 	if b.Records > b.Limit/3 {
 		records = room
@@ -65,7 +65,7 @@ func (b *Budget) limitFor(room int64) int64 {
 // maxBytesFor returns the value of failover.cache.max.bytes that results in the given Limit. The log takes at most a
 // quarter of that setting, and half of the rest is set aside for a snapshot.
 func (b *Budget) maxBytesFor(limit int64) int64 {
-	return 2*limit + min(2*limit/3, max(b.Log, usualLog))
+	return 2*limit + min(2*limit/3, max(b.Log, defaultLogBytes))
 }
 
 // Smallest names the instance whose memory limits the archive, and those that have hardly more.

@@ -19,14 +19,14 @@ const (
 // promiseGraceTime is for how long, in ms, a workflow's declared time stays in the archive after its last delivery was
 // forgotten. Without that entry, the eviction of a record that is younger than this would cause the advice to declare a
 // time.
-const promiseLingers = int64(time.Hour / time.Millisecond)
+const promiseGraceTime = int64(time.Hour / time.Millisecond)
 
 // Catalog is the index and the summary that a copy of the cache derives from the entries of its archive.
 type Catalog struct {
 	Index
 	workflows map[string]*workflow
 	// hasUnloggedLoss is false only if no workflow has a loss that is still to be written to the log.
-	hasUnlogged bool
+	hasUnloggedLoss bool
 }
 
 // workflow is the part of a Catalog about one workflow. It exists while the workflow has entries.
@@ -36,13 +36,13 @@ type workflow struct {
 
 	// loss is the loss that the archive has an entry for. unloggedLoss is a later one, which this copy has not written
 	// to the log yet.
-	loss, unlogged Loss
+	loss, unloggedLoss Loss
 
 	// ids and memory are the sums over the segments, including their part of the index.
 	ids, memory int64
 
 	// throughput counts the deliveries that have ended while this copy was the master's.
-	throughput meter
+	throughput rateMeter
 }
 
 // NewCatalog returns the catalog of an empty archive.
@@ -52,19 +52,19 @@ func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} 
 // Add with the new entry, and then [Catalog.Remove] with the old one.
 func (c *Catalog) Add(e Entry) {
 	if name, p, ok := parsePromise(e); ok {
-		w := c.count(name, 1)
-		if p.kept == 0 { // An operator has written the promise.
-			p.kept = w.kept(p.declaredAt)
+		w := c.countEntries(name, 1)
+		if p.keptFor == 0 { // An operator has written the promise.
+			p.keptFor = w.keptFor(p.declaredAt)
 		}
 		w.promises = append(w.promises, p)
 	} else if name, loss, ok := parseLoss(e); ok {
-		w := c.count(name, 1)
+		w := c.countEntries(name, 1)
 		w.loss = loss
-		if loss.includes(w.unlogged) {
-			w.unlogged = Loss{}
+		if loss.includes(w.unloggedLoss) {
+			w.unloggedLoss = Loss{}
 		}
 	} else if s := Parse(e.Value); s.Workflow != nil {
-		w := c.count(string(s.Workflow), 1)
+		w := c.countEntries(string(s.Workflow), 1)
 		w.ids += int64(s.Len())
 		w.memory += e.Memory + indexMemory(s.Len())
 		c.add(e.Number, s)
@@ -75,7 +75,7 @@ func (c *Catalog) Add(e Entry) {
 // earlier.
 func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	if name, p, ok := parsePromise(e); ok {
-		w := c.count(name, -1)
+		w := c.countEntries(name, -1)
 		// If the promise was replaced, its replacement comes later in the list.
 		i := slices.IndexFunc(w.promises, func(o promise) bool { return o.key == p.key })
 		w.promises = slices.Delete(w.promises, i, i+1)
@@ -83,12 +83,12 @@ func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 	}
 
 	if name, _, ok := parseLoss(e); ok {
-		w := c.count(name, -1)
+		w := c.countEntries(name, -1)
 		if !replaced {
 			w.loss = Loss{}
 		}
 	} else if s := Parse(e.Value); s.Workflow != nil {
-		w := c.count(string(s.Workflow), -1)
+		w := c.countEntries(string(s.Workflow), -1)
 		w.ids -= int64(s.Len())
 		w.memory -= e.Memory + indexMemory(s.Len())
 		c.remove(e.Number, s)
@@ -99,7 +99,7 @@ func (c *Catalog) Remove(e Entry, replaced bool) (shortens bool) {
 
 // countEntries adds change to the number of a workflow's entries, and returns the workflow. The catalog lists a
 // workflow only while it has entries.
-func (c *Catalog) count(name string, change int) *workflow {
+func (c *Catalog) countEntries(name string, change int) *workflow {
 	w := c.workflows[name]
 	if w == nil {
 		w = new(workflow)
@@ -125,7 +125,7 @@ func (w *workflow) allPromises() []promise {
 func (w *workflow) promisedUntil(writtenAt int64) int64 {
 	until := int64(math.MinInt64)
 	for _, p := range w.allPromises() {
-		until = max(until, p.until(writtenAt))
+		until = max(until, p.keepsUntil(writtenAt))
 	}
 	return until
 }
@@ -138,7 +138,7 @@ func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
 
 // Declares reports whether the program has declared for how long it needs a record. That time may be over.
 func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
-	reaches := func(p promise) bool { return writtenAt <= p.reach() }
+	reaches := func(p promise) bool { return writtenAt <= p.lastCoveredEnd() }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
 }
 
@@ -159,11 +159,11 @@ func (c *Catalog) IsFirstPromise(key string) bool {
 // need it.
 func (c *Catalog) ExpiresAt(e Entry) int64 {
 	if _, p, ok := parsePromise(e); ok {
-		return p.reach() + p.time + promiseLingers
+		return p.lastCoveredEnd() + p.keepTime + promiseGraceTime
 	}
 	// The entry of a loss stays for promiseGraceTime too, because an import may bring it before its promise.
 	if name, _, ok := parseLoss(e); ok {
-		return max(e.WrittenAt+promiseLingers, c.workflows[name].promisedUntil(e.WrittenAt))
+		return max(e.WrittenAt+promiseGraceTime, c.workflows[name].promisedUntil(e.WrittenAt))
 	}
 
 	s := Parse(e.Value)
@@ -195,9 +195,9 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 	made := w.allPromises()
 	ms := d.Milliseconds()
 
-	byTime := func(a, b promise) int { return cmp.Compare(a.time, b.time) }
+	byTime := func(a, b promise) int { return cmp.Compare(a.keepTime, b.keepTime) }
 	var p promise
-	switch i := slices.IndexFunc(made, func(p promise) bool { return p.time == ms }); {
+	switch i := slices.IndexFunc(made, func(p promise) bool { return p.keepTime == ms }); {
 	case i >= 0:
 		p = made[i]
 	case d == 0 && len(made) == 0:
@@ -210,20 +210,20 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 	// longer still.
 	case len(made) >= maxPromises:
 		p = slices.MaxFunc(made, byTime)
-		if p.time < ms {
+		if p.keepTime < ms {
 			r.Remove = p.key
 			p = promise{}
 		}
 	}
 
 	if p.key == "" {
-		p = promise{key: promisePrefix + duration(ms).String() + "/" + name, time: ms}
-	} else if now <= p.declaredAt+p.period() {
+		p = promise{key: promisePrefix + msToDuration(ms).String() + "/" + name, keepTime: ms}
+	} else if now <= p.declaredAt+p.renewalPeriod() {
 		return r, nil
 	}
 
 	p.declaredAt = now
-	p.kept = max(recorded, w.kept(now))
+	p.keptFor = max(recorded, w.keptFor(now))
 	r.Put = p.entry()
 	return r, nil
 }
@@ -239,31 +239,31 @@ func (c *Catalog) CountEnded(name string, n int, now int64) {
 // this in the log.
 func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
-		w.unlogged = l
-		c.hasUnlogged = true
+		w.unloggedLoss = l
+		c.hasUnloggedLoss = true
 	}
 }
 
 // TakeLosses returns the entries that a master has to write for the losses that are not in the log yet. self is the
 // master's name, which is used for a loss that names no machine.
 func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
-	if !c.hasUnlogged {
+	if !c.hasUnloggedLoss {
 		return nil
 	}
 
 	for name, w := range c.workflows {
-		if l := w.unlogged; w.breaksPromise(l, now) {
+		if l := w.unloggedLoss; w.breaksPromise(l, now) {
 			l.Machines = cmp.Or(l.Machines, self)
 			notes = append(notes, l.entry(name))
 		}
-		w.unlogged = Loss{}
+		w.unloggedLoss = Loss{}
 	}
 
-	c.hasUnlogged = false
+	c.hasUnloggedLoss = false
 	return notes
 }
 
-func (w *workflow) newestLoss() Loss { return cmp.Or(w.unlogged, w.loss) }
+func (w *workflow) newestLoss() Loss { return cmp.Or(w.unloggedLoss, w.loss) }
 
 // breaksPromise reports whether l records dropped ids whose time under Remember has not passed yet.
 func (w *workflow) breaksPromise(l Loss, now int64) bool {
@@ -271,10 +271,10 @@ func (w *workflow) breaksPromise(l Loss, now int64) bool {
 }
 
 // keptFor returns the time, back from now, for which all deliveries of w are still remembered. w may be nil.
-func (w *workflow) kept(now int64) (kept int64) {
+func (w *workflow) keptFor(now int64) (kept int64) {
 	for _, p := range w.allPromises() {
-		if p.until(now) > now {
-			kept = max(kept, min(p.time, p.kept+now-p.declaredAt))
+		if p.keepsUntil(now) > now {
+			kept = max(kept, min(p.keepTime, p.keptFor+now-p.declaredAt))
 		}
 	}
 

@@ -12,7 +12,7 @@ const minute = 60 * second
 var orders = []byte("orders")
 
 func promiseAt(d string, at, kept int64) Entry {
-	return promise{key: "remember/" + d + "/orders", declaredAt: at, kept: kept}.entry()
+	return promise{key: "remember/" + d + "/orders", declaredAt: at, keptFor: kept}.entry()
 }
 
 func lossAt(at int64) Entry { return Loss{NoMemory, at, "a"}.entry("orders") }

@@ -10,7 +10,7 @@ import (
 // senders that work in batches, such as once a night.
 
 // periodsPerWindow is how many complete periods each window of the forecast has.
-const periods = 6
+const periodsPerWindow = 6
 
 // windows lists the length of each window's periods, and how far ahead it predicts.
 var windows = [...]struct{ period, horizon time.Duration }{
@@ -26,13 +26,13 @@ const usualIDMemory = 22
 
 // rateMeter counts events in the present period of each window, and in the complete ones before it. The periods of a
 // window are a ring buffer.
-type meter [len(windows)][periods + 1]struct{ period, count int64 }
+type rateMeter [len(windows)][periodsPerWindow + 1]struct{ period, count int64 }
 
 // add counts n events at the time now.
-func (m *meter) add(now, n int64) {
+func (m *rateMeter) add(now, n int64) {
 	for i, w := range windows {
 		period := max(0, now) / w.period.Milliseconds()
-		b := &m[i][period%(periods+1)]
+		b := &m[i][period%(periodsPerWindow+1)]
 		if b.period != period {
 			b.period = period
 			b.count = 0
@@ -43,17 +43,17 @@ func (m *meter) add(now, n int64) {
 
 // rate returns the events per second in windows[window]. It is the highest rate that most periods of that window have
 // reached.
-func (m *meter) rate(window int, now int64) float64 {
+func (m *rateMeter) rate(window int, now int64) float64 {
 	length := windows[window].period
-	var counts [periods]int64
+	var counts [periodsPerWindow]int64
 	for _, b := range m[window] {
-		if age := now/length.Milliseconds() - b.period; age >= 1 && age <= periods {
+		if age := now/length.Milliseconds() - b.period; age >= 1 && age <= periodsPerWindow {
 			counts[age-1] += b.count
 		}
 	}
 
 	slices.Sort(counts[:])
-	return float64(counts[(periods-1)/2]) / length.Seconds()
+	return float64(counts[(periodsPerWindow-1)/2]) / length.Seconds()
 }
 
 // Shortage predicts that the archive will run out of memory.
@@ -74,7 +74,7 @@ func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	// The average includes one usual segment, so that the first few ids do not decide it.
 	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
 	growth = w.throughput.rate(window, now) * idMemory
-	peak = growth * duration(max(now, w.promisedUntil(now))-now).Seconds()
+	peak = growth * msToDuration(max(now, w.promisedUntil(now))-now).Seconds()
 
 	if peak <= float64(w.memory) {
 		return 0, float64(w.memory)

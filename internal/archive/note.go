@@ -36,15 +36,15 @@ type Entry struct {
 // promise says for how long a workflow's deliveries are remembered.
 type promise struct {
 	key        string
-	time       int64 // for how long the deliveries are remembered, in ms
+	keepTime   int64 // for how long the deliveries are remembered, in ms
 	declaredAt int64 // when the promise was last declared or renewed
 	// keptFor is the time, back from declaredAt, for which the workflow had kept all its deliveries.
-	kept int64
+	keptFor int64
 }
 
 // entry returns the entry of the archive that stores the promise.
 func (p promise) entry() Entry {
-	return Entry{Key: p.key, Value: fmt.Appendf(nil, "%d %d", p.declaredAt, p.kept), WrittenAt: p.declaredAt}
+	return Entry{Key: p.key, Value: fmt.Appendf(nil, "%d %d", p.declaredAt, p.keptFor), WrittenAt: p.declaredAt}
 }
 
 // parsePromise decodes an entry with the key remember/TIME/WORKFLOW. ok is false for any other key, and for an invalid
@@ -57,11 +57,11 @@ func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
 
 	text, workflow, _ := strings.Cut(rest, "/")
 	d, err := time.ParseDuration(text)
-	p := promise{key: strings.Clone(e.Key), time: min(d, MaxTime).Milliseconds(), declaredAt: e.WrittenAt}
+	p := promise{key: strings.Clone(e.Key), keepTime: min(d, MaxTime).Milliseconds(), declaredAt: e.WrittenAt}
 
 	if fields := strings.Fields(string(e.Value)); len(fields) > 1 {
 		kept, _ := strconv.ParseInt(fields[1], 10, 64) // An operator may have written any value.
-		p.kept = max(0, min(kept, p.time))
+		p.keptFor = max(0, min(kept, p.keepTime))
 	}
 	return workflow, p, err == nil && d >= MinTime
 }
@@ -73,15 +73,17 @@ func IsMalformedPromise(key string) bool {
 }
 
 // renewalPeriod returns the time, in ms, after which a delivery renews the promise.
-func (p promise) period() int64 { return min(max(p.time/32, 1000), 60_000) }
+func (p promise) renewalPeriod() int64 { return min(max(p.keepTime/32, 1000), 60_000) }
 
 // lastCoveredEnd returns the latest time at which a delivery can end, and still be kept for the whole promised time.
-func (p promise) reach() int64 { return p.declaredAt + 2*p.period() }
+func (p promise) lastCoveredEnd() int64 { return p.declaredAt + 2*p.renewalPeriod() }
 
 // keepsUntil returns the time until which the promise keeps a record. A record that was written after
 // [promise.lastCoveredEnd] is kept too while the promise lasts, because a record can be rewritten long after its
 // delivery has ended.
-func (p promise) until(writtenAt int64) int64 { return min(writtenAt, p.reach()) + p.time }
+func (p promise) keepsUntil(writtenAt int64) int64 {
+	return min(writtenAt, p.lastCoveredEnd()) + p.keepTime
+}
 
 // Cause says why deliveries were dropped before their time. The words are stored.
 type Cause string

@@ -32,10 +32,10 @@ type Status struct {
 func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 	shortages := c.forecast(now, budget)
 	for name, w := range c.workflows {
-		s := Status{Workflow: name, Kept: duration(w.kept(now)), IDs: w.ids, Memory: w.memory}
+		s := Status{Workflow: name, Kept: msToDuration(w.keptFor(now)), IDs: w.ids, Memory: w.memory}
 		for _, p := range w.promises {
-			if p.until(now) > now && duration(p.time) > s.Promised {
-				s.Promised = duration(p.time)
+			if p.keepsUntil(now) > now && msToDuration(p.keepTime) > s.Promised {
+				s.Promised = msToDuration(p.keepTime)
 				s.Key = p.key
 			}
 		}

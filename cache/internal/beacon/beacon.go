@@ -52,7 +52,7 @@ const (
 	headerSize = 50
 	macSize    = 16
 	firstPause = 250 * time.Millisecond // the pause after the first beacon; it doubles up to maxPause
-	lastPause  = 5 * time.Second
+	maxPause   = 5 * time.Second
 	retryPause = 10 * time.Second // the pause before the next try after a socket error
 )
 
@@ -115,7 +115,7 @@ func (b *Beacon) runOnce(ctx context.Context) error {
 
 // send multicasts beacons until ctx ends. The pauses grow, and vary at random by a fifth.
 func (b *Beacon) send(ctx context.Context, conn Conn) {
-	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, lastPause) {
+	for pause := firstPause; ctx.Err() == nil; pause = min(2*pause, maxPause) {
 		if err := conn.Multicast(b.datagram()); err != nil && ctx.Err() == nil {
 			b.Log.Debug().Err(err).Msg("Cache beacon was not sent")
 		}
@@ -186,7 +186,7 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 
 	keys := b.Keys()
 	needsSignature := h.Key != 0 || !keys.AcceptsPlain
-	if needsSignature && !signed(d, h.Key, keys.Beacon) {
+	if needsSignature && !isSignedWith(d, h.Key, keys.Beacon) {
 		return id, addr, secure.ErrWrongKey
 	}
 
@@ -194,7 +194,7 @@ func (b *Beacon) parse(d []byte) (id [16]byte, addr netip.AddrPort, err error) {
 }
 
 // isSignedWith reports whether the beacon d is signed with one of the keys. id is the key's id from its header.
-func signed(d []byte, id byte, keys [][]byte) bool {
+func isSignedWith(d []byte, id byte, keys [][]byte) bool {
 	end := len(d) - macSize
 	return end >= headerSize && slices.ContainsFunc(keys, func(k []byte) bool {
 		return keyID(k) == id && hmac.Equal(secure.Sum(k, d[:end])[:macSize], d[end:])

@@ -18,9 +18,9 @@ type Reader struct {
 
 	// Alive is an optional callback that extends the connection's deadlines, so that a large frame does not
 	// time out while data is still arriving. Read calls it at most once per r.Interval.
-	Alive    func(now time.Time) error
-	Interval time.Duration
-	called   time.Time
+	Alive         func(now time.Time) error
+	Interval      time.Duration
+	aliveCalledAt time.Time
 }
 
 // NewReader returns a Reader that accepts bodies of up to limit bytes.
@@ -32,8 +32,8 @@ func NewReader(conn io.Reader, limit int) *Reader {
 
 // Read reads from the connection, and periodically calls r.Alive to extend the deadlines.
 func (r *Reader) Read(b []byte) (int, error) {
-	if now := time.Now(); r.Alive != nil && now.Sub(r.called) > r.Interval {
-		r.called = now
+	if now := time.Now(); r.Alive != nil && now.Sub(r.aliveCalledAt) > r.Interval {
+		r.aliveCalledAt = now
 		if err := r.Alive(now); err != nil {
 			return 0, err
 		}

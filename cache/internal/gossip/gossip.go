@@ -76,38 +76,38 @@ type Config struct {
 // concurrent use, whether or not memberlist is running.
 type Gossip struct {
 	cfg       Config
-	self      string // this instance's name in memberlist: its id in hex
+	nodeName  string // this instance's name in memberlist: its id in hex
 	keyring   *memberlist.Keyring
 	datagrams chan *memberlist.Packet // received packets that memberlist will read
 	conns     chan net.Conn           // connections that memberlist will read
 
-	changed chan struct{} // notified when this instance's description changes
-	moved   chan struct{} // notified when the cache's address changes, or when plaintext becomes allowed or forbidden
-	joinDue chan struct{} // notified when there may be an address to join
+	metaChanged chan struct{} // notified when this instance's description changes
+	restartDue  chan struct{} // notified when the cache's address changes, or plaintext is allowed or forbidden
+	joinDue     chan struct{} // notified when there may be an address to join
 
 	mu      sync.Mutex // guards the fields below
 	running *delegate  // the running instance of memberlist; callbacks of earlier ones are ignored
 	about   string     // the text that SetAbout has published
 	members map[ID]Member
-	targets map[string]*target // addresses to join, by host:port
+	targets map[string]*joinTarget // addresses to join, by host:port
 }
 
 // New returns a Gossip that does not run yet.
 func New(cfg Config) *Gossip {
 	g := &Gossip{
-		cfg:       cfg,
-		self:      hex.EncodeToString(cfg.Instance[:]),
-		datagrams: make(chan *memberlist.Packet, maxDatagrams),
-		conns:     make(chan net.Conn),
-		changed:   make(chan struct{}, 1),
-		moved:     make(chan struct{}, 1),
-		joinDue:   make(chan struct{}, 1),
-		members:   map[ID]Member{},
-		targets:   map[string]*target{},
+		cfg:         cfg,
+		nodeName:    hex.EncodeToString(cfg.Instance[:]),
+		datagrams:   make(chan *memberlist.Packet, maxDatagrams),
+		conns:       make(chan net.Conn),
+		metaChanged: make(chan struct{}, 1),
+		restartDue:  make(chan struct{}, 1),
+		joinDue:     make(chan struct{}, 1),
+		members:     map[ID]Member{},
+		targets:     map[string]*joinTarget{},
 	}
 
 	for _, p := range cfg.Peers {
-		g.targets[p] = &target{configured: true}
+		g.targets[p] = &joinTarget{configured: true}
 	}
 
 	g.keyring, _ = memberlist.NewKeyring(nil, nil) // cannot fail without keys
@@ -124,10 +124,10 @@ func notify(signal chan<- struct{}) {
 }
 
 // RoleChanged makes gossip announce what Config.Role returns now. It does not block.
-func (g *Gossip) RoleChanged() { notify(g.changed) }
+func (g *Gossip) RoleChanged() { notify(g.metaChanged) }
 
 // Restart makes this instance leave and rejoin, which is necessary when its address has changed. It does not block.
-func (g *Gossip) Restart() { notify(g.moved) }
+func (g *Gossip) Restart() { notify(g.restartDue) }
 
 // KeysChanged makes gossip use the keys that Config.Keys returns now, in place of the previous ones.
 func (g *Gossip) KeysChanged(previous *secure.Keys) {
@@ -139,9 +139,9 @@ func (g *Gossip) KeysChanged(previous *secure.Keys) {
 }
 
 // memberlistConfig returns the configuration for one instance of memberlist.
-func (g *Gossip) config(d *delegate, t *transport) *memberlist.Config {
+func (g *Gossip) memberlistConfig(d *delegate, t *transport) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
-	c.Name = g.self // The name is new at each start, so the peers do not confuse it with a dead one.
+	c.Name = g.nodeName // The name is new at each start, so the peers do not confuse it with a dead one.
 	c.Transport = t
 	c.Label = "ilha1." + hex.EncodeToString(g.cfg.Tag[:])
 
@@ -196,7 +196,7 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	g.running = d
 	g.mu.Unlock()
 
-	m, err := memberlist.Create(g.config(d, &transport{g, open}))
+	m, err := memberlist.Create(g.memberlistConfig(d, &transport{g, open}))
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var parts sync.WaitGroup
-	parts.Go(func() { g.rejoin(inner, m) })
+	parts.Go(func() { g.runJoinLoop(inner, m) })
 	if g.cfg.Beacon != nil {
 		parts.Go(func() { g.cfg.Beacon(inner) })
 	}
@@ -213,10 +213,10 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	for inner.Err() == nil {
 		select {
 		case <-ctx.Done():
-		case <-g.moved:
+		case <-g.restartDue:
 			timeout = moveTimeout
 			cancel()
-		case <-g.changed:
+		case <-g.metaChanged:
 			// Broadcast this instance's new metadata. The tiny timeout keeps UpdateNode from waiting until
 			// the broadcast is sent.
 			_ = m.UpdateNode(time.Nanosecond)
@@ -240,10 +240,10 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 	return nil
 }
 
-// byeSize is the size of the goodbye message, which an instance sends when it ends on purpose: 'B' and its
+// goodbyeSize is the size of the goodbye message, which an instance sends when it ends on purpose: 'B' and its
 // id. The message is needed because memberlist reports members that left and members that died in the same
 // way.
-const byeSize = 1 + len(ID{})
+const goodbyeSize = 1 + len(ID{})
 
 // announceLeave announces to the other instances that this one is leaving.
 func (g *Gossip) announceLeave(m *memberlist.Memberlist, timeout time.Duration) {
@@ -254,7 +254,7 @@ func (g *Gossip) announceLeave(m *memberlist.Memberlist, timeout time.Duration) 
 
 	bye := append([]byte{'B'}, g.cfg.Instance[:]...)
 	for _, p := range members { // If this message is lost, the peer only makes a few needless attempts to rejoin.
-		_ = m.SendToAddress(memberlist.Address{Addr: p.gossip.String()}, bye)
+		_ = m.SendToAddress(memberlist.Address{Addr: p.gossipAddr.String()}, bye)
 	}
 
 	if err := m.Leave(timeout); err != nil {

@@ -71,7 +71,7 @@ func TestDelegate(t *testing.T) {
 		ok     bool
 	}{
 		{"sound", func(*memberlist.Node) {}, true},
-		{"itself", func(n *memberlist.Node) { *n = memberlist.Node{Name: g.self} }, true},
+		{"itself", func(n *memberlist.Node) { *n = memberlist.Node{Name: g.nodeName} }, true},
 		{"no meta", func(n *memberlist.Node) { n.Meta = nil }, false},
 		{"other cluster", func(n *memberlist.Node) { n.Meta[1] ^= 1 }, false},
 		{"other version", func(n *memberlist.Node) { n.Meta[0]++ }, false},
@@ -101,7 +101,7 @@ func TestDelegate(t *testing.T) {
 		t.Error("the address is kept after the goodbye")
 	}
 	own := append([]byte{'B'}, g.cfg.Instance[:]...)
-	for _, b := range [][]byte{nil, {'B'}, own[:byeSize-1], own, append(own, 0)} {
+	for _, b := range [][]byte{nil, {'B'}, own[:goodbyeSize-1], own, append(own, 0)} {
 		d.NotifyMsg(b) // nobody known: nothing happens
 	}
 	for i := range 2 * maxMembers { // invented

@@ -33,18 +33,20 @@ const (
 )
 
 // joinTarget is an address that gossip tries to join.
-type target struct {
+type joinTarget struct {
 	configured bool          // the configuration names the address
-	lost       ID            // the member that had this address before it disappeared
-	next       time.Time     // when to try the address again
-	wait       time.Duration // the last pause between two tries
-	busy       bool          // a join is under way
+	lostMember ID            // the member that had this address before it disappeared
+	nextTryAt  time.Time     // when to try the address again
+	lastPause  time.Duration // the last pause between two tries
+	isJoining  bool          // a join is under way
 
-	expected ID // the instance that is known to have this address now; if zero, any instance is accepted
+	expectedMember ID // the instance that is known to have this address now; if zero, any instance is accepted
 }
 
 // isMetBy reports whether m, a member at the target's address, is the one that was wanted, so that no join is needed.
-func (t *target) isMetBy(m Member) bool { return t.expected == ID{} || t.expected == m.Instance }
+func (t *joinTarget) isMetBy(m Member) bool {
+	return t.expectedMember == ID{} || t.expectedMember == m.Instance
+}
 
 // dialable reports whether an instance can have this address.
 func dialable(a netip.AddrPort) bool {
@@ -67,13 +69,13 @@ func (g *Gossip) Expect(id ID, a netip.AddrPort) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	a = port.Unzoned(a)
-	if !dialable(a) || a == g.cfg.Port.Addr() || g.members[id].gossip == a {
+	if !dialable(a) || a == g.cfg.Port.Addr() || g.members[id].gossipAddr == a {
 		return
 	}
 
 	t := g.addTarget(a, ID{}, 0, timing.Jitter(minJoinPause))
-	t.expected = id
-	t.wait = 0
+	t.expectedMember = id
+	t.lastPause = 0
 }
 
 // Seeks reports whether gossip tries to join the address a.
@@ -94,12 +96,12 @@ func (g *Gossip) scheduleJoin(a netip.AddrPort, lost ID, after time.Duration) {
 
 // addTarget returns the target for address a, and creates it if necessary. A new one is due after the given delay, and
 // an existing one within atMost. If there are maxTargets already, one that is not configured makes room.
-func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duration) *target {
+func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duration) *joinTarget {
 	now := time.Now()
 	name := a.String()
 	if t := g.targets[name]; t != nil {
-		if soon := now.Add(atMost); t.next.After(soon) {
-			t.next = soon
+		if soon := now.Add(atMost); t.nextTryAt.After(soon) {
+			t.nextTryAt = soon
 		}
 	} else {
 		for old, t := range g.targets {
@@ -110,7 +112,7 @@ func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duratio
 				delete(g.targets, old)
 			}
 		}
-		g.targets[name] = &target{lost: lost, next: now.Add(after)}
+		g.targets[name] = &joinTarget{lostMember: lost, nextTryAt: now.Add(after)}
 	}
 
 	notify(g.joinDue)
@@ -120,7 +122,7 @@ func (g *Gossip) addTarget(a netip.AddrPort, lost ID, after, atMost time.Duratio
 // hasMemberAt reports whether a member has this address.
 func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 	for _, m := range g.members {
-		if m.gossip == a {
+		if m.gossipAddr == a {
 			return true
 		}
 	}
@@ -131,16 +133,16 @@ func (g *Gossip) hasMemberAt(a netip.AddrPort) bool {
 // and is tried again after recheckPause.
 func (g *Gossip) noteJoined(name string) {
 	if t := g.targets[name]; t != nil && t.configured {
-		t.expected = ID{}
-		t.wait = 0
-		t.next = time.Now().Add(timing.Jitter(recheckPause))
+		t.expectedMember = ID{}
+		t.lastPause = 0
+		t.nextTryAt = time.Now().Add(timing.Jitter(recheckPause))
 	} else {
 		delete(g.targets, name)
 	}
 }
 
 // runJoinLoop keeps trying to join each known peer, with a pause between the attempts, until ctx ends.
-func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
+func (g *Gossip) runJoinLoop(ctx context.Context, m *memberlist.Memberlist) {
 	var joins errgroup.Group
 	defer func() { _ = joins.Wait() }() // no join returns an error
 	joins.SetLimit(maxParallelJoins)
@@ -170,13 +172,13 @@ func (g *Gossip) nextTarget() (name string, pause time.Duration) {
 	defer g.mu.Unlock()
 	pause = maxJoinPause
 	for name, t := range g.targets {
-		if t.busy {
+		if t.isJoining {
 			continue
 		}
 
-		left := time.Until(t.next)
+		left := time.Until(t.nextTryAt)
 		if left <= 0 {
-			t.busy = true
+			t.isJoining = true
 			return name, 0
 		}
 		pause = min(pause, left)
@@ -207,9 +209,9 @@ func (g *Gossip) join(ctx context.Context, m *memberlist.Memberlist, name string
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if t := g.targets[name]; t != nil {
-		t.busy = false
-		t.wait = min(max(minJoinPause, 2*t.wait), maxJoinPause)
-		t.next = time.Now().Add(timing.Jitter(t.wait))
+		t.isJoining = false
+		t.lastPause = min(max(minJoinPause, 2*t.lastPause), maxJoinPause)
+		t.nextTryAt = time.Now().Add(timing.Jitter(t.lastPause))
 	}
 
 	if err == nil {
@@ -225,7 +227,7 @@ func (g *Gossip) needsJoin(name string, a netip.AddrPort) bool {
 	t := g.targets[name]
 
 	for _, m := range g.members {
-		if m.gossip == a && (t == nil || t.isMetBy(m)) {
+		if m.gossipAddr == a && (t == nil || t.isMetBy(m)) {
 			return false
 		}
 	}

@@ -53,7 +53,7 @@ func TestMetaBytes(t *testing.T) {
 			t.Errorf("%s: parsed %+v with the name %q, want %+v and bob", tt.name, got, name, m)
 		}
 	}
-	if got := appendMeta(nil, m, strings.Repeat("x", 300)); len(got) != metaMin+nameMax {
+	if got := appendMeta(nil, m, strings.Repeat("x", 300)); len(got) != metaHeadSize+maxNameSize {
 		t.Errorf("%d bytes with a long name", len(got))
 	}
 }

@@ -46,7 +46,7 @@ func (c watchedConn) Close() error {
 // transport connects one instance of memberlist to the cache's port.
 type transport struct {
 	*Gossip
-	open context.Context // when it ends, the connections that this instance of memberlist has opened are closed
+	connsCtx context.Context // when it ends, the connections that this instance of memberlist has opened are closed
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
@@ -71,14 +71,14 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 		return nil, err
 	}
 
-	ctx, cancel := context.WithTimeout(t.open, timeout)
+	ctx, cancel := context.WithTimeout(t.connsCtx, timeout)
 	defer cancel()
 	conn, err := t.cfg.Dial(ctx, t.cfg.Port.Zoned(to))
 	if err != nil {
 		return nil, err
 	}
 
-	connCtx, end := context.WithTimeout(t.open, 3*timeout) // after that, memberlist no longer needs the connection
+	connCtx, end := context.WithTimeout(t.connsCtx, 3*timeout) // after that, memberlist no longer needs the connection
 	context.AfterFunc(connCtx, func() {
 		end()
 		_ = conn.Close()

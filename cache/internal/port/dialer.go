@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// closedAfter is how long the dials to an address have to fail before its port counts as closed.
-	closedAfter = 10 * time.Second
-	// failureMemory is how long a failure counts if no further dial follows.
-	failureMemory = 5 * time.Minute
+	// minFailingTime is how long the dials to an address have to fail before its port counts as closed.
+	minFailingTime = 10 * time.Second
+	// failureLifetime is how long a failure counts if no further dial follows.
+	failureLifetime = 5 * time.Minute
 )
 
 // Dialer opens the connections to other caches, and remembers the addresses that it cannot connect to. It sends no
@@ -24,15 +24,15 @@ type Dialer struct {
 	dial func(context.Context, netip.AddrPort) (net.Conn, error)
 
 	mu       sync.Mutex // guards failures
-	failures map[netip.AddrPort]failures
+	failures map[netip.AddrPort]failureSeries
 }
 
 // failureSeries has the times of the first and the last of a series of failed dials.
-type failures struct{ first, last time.Time }
+type failureSeries struct{ first, last time.Time }
 
 // NewDialer returns a Dialer that connects with dial.
 func NewDialer(dial func(context.Context, netip.AddrPort) (net.Conn, error)) *Dialer {
-	return &Dialer{dial: dial, failures: map[netip.AddrPort]failures{}}
+	return &Dialer{dial: dial, failures: map[netip.AddrPort]failureSeries{}}
 }
 
 // Dial opens a connection.
@@ -50,7 +50,9 @@ func (d *Dialer) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) 
 func (d *Dialer) noteFailure(to netip.AddrPort) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.failures, func(_ netip.AddrPort, f failures) bool { return time.Since(f.last) > failureMemory })
+	maps.DeleteFunc(d.failures, func(_ netip.AddrPort, f failureSeries) bool {
+		return time.Since(f.last) > failureLifetime
+	})
 
 	f, known := d.failures[to]
 	f.last = time.Now()
@@ -67,10 +69,10 @@ func (d *Dialer) Forget(addr netip.AddrPort) {
 	delete(d.failures, Unzoned(addr))
 }
 
-// KeepsFailing reports whether all recent dials to an address have failed, over at least closedAfter.
+// KeepsFailing reports whether all recent dials to an address have failed, over at least minFailingTime.
 func (d *Dialer) KeepsFailing(addr netip.AddrPort) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f := d.failures[Unzoned(addr)]
-	return f.last.Sub(f.first) >= closedAfter && time.Since(f.last) <= failureMemory
+	return f.last.Sub(f.first) >= minFailingTime && time.Since(f.last) <= failureLifetime
 }

@@ -17,8 +17,8 @@ import (
 const (
 	// BusyWait is how long a new instance waits for a port that is in use. After an instance has crashed, its keeper
 	// process leaves the port open until it has stopped the instance's service.
-	BusyWait = 6 * time.Second
-	portPoll = 100 * time.Millisecond
+	BusyWait      = 6 * time.Second
+	busyPortPause = 100 * time.Millisecond
 	// portTries is how many port numbers are tried to find one that is free for both TCP and UDP.
 	portTries = 32
 	// datagramBuffer is the size of the receive buffer that is requested from the kernel, which may allow
@@ -56,7 +56,7 @@ func (h Host) Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error) 
 			h.Log.Info().Stringer("address", bind).Stringer("up_to", h.Wait).
 				Msg("Cache port is in use; waiting for it")
 		}
-		time.Sleep(portPoll)
+		time.Sleep(busyPortPause)
 	}
 }
 
@@ -95,7 +95,7 @@ func (h Host) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 
 // reachableAddr returns the address that peers should use to reach a socket. For a socket that is bound to all
 // interfaces, it picks this host's first private address, or else a public one, or else loopback.
-func advertised(bound netip.AddrPort) netip.AddrPort {
+func reachableAddr(bound netip.AddrPort) netip.AddrPort {
 	ip := bound.Addr().Unmap()
 	if ip.IsUnspecified() {
 		addrs, _ := net.InterfaceAddrs()

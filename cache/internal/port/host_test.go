@@ -74,11 +74,11 @@ func TestAdvertised(t *testing.T) {
 		{"[::ffff:10.1.2.3]:5", "10.1.2.3:5"},
 		{"[fd00::1]:5", "[fd00::1]:5"},
 	} {
-		if got := advertised(netip.MustParseAddrPort(tt.bound)); got.String() != tt.want {
+		if got := reachableAddr(netip.MustParseAddrPort(tt.bound)); got.String() != tt.want {
 			t.Errorf("advertised(%s) = %v, want %s", tt.bound, got, tt.want)
 		}
 	}
-	got := advertised(netip.MustParseAddrPort("0.0.0.0:5"))
+	got := reachableAddr(netip.MustParseAddrPort("0.0.0.0:5"))
 	if !got.Addr().Is4() || got.Addr().IsUnspecified() || got.Port() != 5 {
 		t.Errorf("all interfaces: %v", got)
 	}

@@ -24,9 +24,9 @@ const (
 	// maxDatagram is the size of the read buffer in bytes, larger than any datagram that gossip sends.
 	maxDatagram = 2048
 
-	failPause    = 5 * time.Millisecond // the first pause after a socket error; it doubles with each error
-	failPauseMax = time.Second
-	maxFails     = 20 // how many socket errors in a row end a loop; see backOff
+	minErrorPause   = 5 * time.Millisecond // the first pause after a socket error; it doubles with each error
+	maxErrorPause   = time.Second
+	maxSocketErrors = 20 // how many socket errors in a row end a loop; see backOff
 )
 
 // Port has the two sockets. They can be replaced while it is in use. It is safe for concurrent use.
@@ -53,7 +53,7 @@ type sockets struct {
 
 func newSockets(l net.Listener, p net.PacketConn) *sockets {
 	a, _ := netip.ParseAddrPort(l.Addr().String()) // after an error the address is invalid, which the cache reports
-	return &sockets{listener: l, packets: p, local: a, addr: Unzoned(advertised(a))}
+	return &sockets{listener: l, packets: p, local: a, addr: Unzoned(reachableAddr(a))}
 }
 
 func (b *sockets) close() error { return errors.Join(b.listener.Close(), b.packets.Close()) }
@@ -122,17 +122,17 @@ func Unzoned(a netip.AddrPort) netip.AddrPort {
 }
 
 // backOff sleeps after a socket error, and reports whether the caller should retry. It gives up after
-// maxFails consecutive errors, except when the system is out of file descriptors or memory.
+// maxSocketErrors consecutive errors, except when the system is out of file descriptors or memory.
 func (p *Port) backOff(ctx context.Context, what string, err error, fails int) bool {
 	noDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 	noMemory := errors.Is(err, syscall.ENOBUFS) || errors.Is(err, syscall.ENOMEM)
 	isTemporary := noDescriptors || noMemory
-	if errors.Is(err, net.ErrClosed) || (!isTemporary && fails >= maxFails) {
+	if errors.Is(err, net.ErrClosed) || (!isTemporary && fails >= maxSocketErrors) {
 		return false
 	}
 
 	p.warn(what).Err(err).Msgf("The cache cannot %s at the moment; trying again", what)
-	timing.Sleep(ctx, nil, min(failPause<<min(fails, 10), failPauseMax))
+	timing.Sleep(ctx, nil, min(minErrorPause<<min(fails, 10), maxErrorPause))
 	return true
 }
 

@@ -86,14 +86,14 @@ func (g *Guard) Track(c *Conn) error {
 	for o := range g.conns {
 		if !o.authenticated && !o.dialled {
 			unauthenticated++
-			if o.since.Before(oldest.since) {
+			if o.openedAt.Before(oldest.openedAt) {
 				oldest = o
 			}
 		}
 	}
 
 	if !c.dialled && unauthenticated >= MaxUnauthenticated {
-		if c.since.Sub(oldest.since) < minHandshakeTime {
+		if c.openedAt.Sub(oldest.openedAt) < minHandshakeTime {
 			return ErrCrowded
 		}
 		delete(g.conns, oldest)

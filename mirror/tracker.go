@@ -10,27 +10,27 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// maxEnded limits how many finished producer steps are stored per message. The oldest are discarded first,
+// maxEndedSteps limits how many finished producer steps are stored per message. The oldest are discarded first,
 // but each producer's last success and last failure are kept.
-const maxEnded = 32
+const maxEndedSteps = 32
 
-// maxOpen limits how many steps of one message can be in progress at once.
-const maxOpen = MaxSteps - maxEnded
+// maxOpenSteps limits how many steps of one message can be in progress at once.
+const maxOpenSteps = MaxSteps - maxEndedSteps
 
 // tracker tracks the messages that this instance is processing. It is a pure state machine: it applies profiler events
 // and returns the message that changed. Locking and cache writes are left to Mirror.
-type book struct {
+type tracker struct {
 	flights map[string]*flight // the messages that are being processed, by id
 	// loadMessage reads a message's state from the cache. This instance or an earlier master may have stored it.
-	load func(id string) (Message, bool)
+	loadMessage func(id string) (Message, bool)
 	// takeOverID returns what a workflow inherits from a stored message with the same id. The function may be nil.
-	yield func(id, workflow string, stored Message) Message
+	takeOverID func(id, workflow string, stored Message) Message
 	// wasStoppingAt reports whether this instance was stopping its workload at the given time. If a message fails
 	// during such a stop, it stays in flight, so that the next master repeats it.
-	interrupted func(at time.Time) bool
-	since       time.Time // start of this term; failures of steps that began earlier are ignored
-	fencedIn    string    // workflow of the step that Mirror.Fence is passing to startFenced, if it is known
-	sources     sources   // what the adapters have declared about the messages; it has its own lock
+	wasStoppingAt  func(at time.Time) bool
+	termStart      time.Time // start of this term; failures of steps that began earlier are ignored
+	fencedWorkflow string    // workflow of the step that Mirror.Fence is passing to startFenced, if it is known
+	sources        sources   // what the adapters have declared about the messages; it has its own lock
 }
 
 // flight is the in-memory state of a message that this instance is processing. It is removed once the
@@ -42,24 +42,24 @@ type book struct {
 // A message's events normally arrive in order. The exception is the start of a fenced step: Mirror.Fence
 // reports it directly, while older events may still be in the profiler's queue.
 type flight struct {
-	Message      // its field Steps is not used, see the field steps
-	steps        []step
-	failures     []failure // of the current attempt
-	number       uint32    // current flight number, see profiler.Event.Flight
-	previous     uint32    // previous flight number, if some events with that number arrive late
-	lastWorkflow uint32    // profiler.Event.Order of the last workflow that has begun to process this message
-	over         bool      // whether no more events of this message will arrive
-	dirty        bool      // whether the message has changed since it was last written to the cache
-	inherited    bool      // whether the message was in flight before its first attempt here began
-	diverged     bool      // whether a deposed master had it too, and may have published it
-	refused      bool      // whether Mirror.Fence has refused the last fenced step of the current attempt
-	startedAt    time.Time // when the last attempt began
+	Message        // its field Steps is not used, see the field steps
+	steps          []step
+	failures       []stepFailure // of the current attempt
+	number         uint32        // current flight number, see profiler.Event.Flight
+	previousNumber uint32        // previous flight number, if some events with that number arrive late
+	lastWorkflow   uint32        // profiler.Event.Order of the last workflow that has begun to process this message
+	hasEnded       bool          // whether no more events of this message will arrive
+	dirty          bool          // whether the message has changed since it was last written to the cache
+	inherited      bool          // whether the message was in flight before its first attempt here began
+	diverged       bool          // whether a deposed master had it too, and may have published it
+	fenceRefused   bool          // whether Mirror.Fence has refused the last fenced step of the current attempt
+	startedAt      time.Time     // when the last attempt began
 
 	// A parcel is something that a step publishes under an id of its own. parcelEnds has the parcels that have ended,
 	// and whose records are updated at the next write of this message.
 	parcelEnds []parcelEnd
 	// parcelProducers maps each id in Parcels to the names of the producers that may have published it.
-	producers map[string][]string
+	parcelProducers map[string][]string
 }
 
 // step is a Step plus the flight number that identifies the attempt in which it ran. Steps inherited from an
@@ -92,7 +92,7 @@ func (f *flight) message(steps []Step) Message {
 		m.doubtOf = ""
 	}
 	if m.State == Done {
-		m.DoneBy = without(m.DoneBy, m.Workflow)
+		m.DoneBy = withoutName(m.DoneBy, m.Workflow)
 	}
 	return m
 }
@@ -101,10 +101,10 @@ func (f *flight) message(steps []Step) Message {
 func (f *flight) isNew() bool { return f.Epoch == 0 }
 
 // isLaterFlight reports whether a is newer than b. Both are values of profiler.Event.Flight, which may wrap around.
-func later(a, b uint32) bool { return int32(a-b) > 0 }
+func isLaterFlight(a, b uint32) bool { return int32(a-b) > 0 }
 
 // apply updates the state of a message by a profiler event. It returns that state, or nil if the event is ignored.
-func (b *book) apply(e *profiler.Event) *flight {
+func (b *tracker) apply(e *profiler.Event) *flight {
 	isOfMessage := e.ID != "" && e.Step != nil && e.Order != 0
 	if !isOfMessage || e.Step.Stored() {
 		return nil
@@ -137,7 +137,7 @@ func (b *book) apply(e *profiler.Event) *flight {
 	// A producer without a fence may have declared an id of its own for what it publishes.
 	if e.Step.Kind() == profiler.Producer && !e.Step.Fenced() {
 		id := b.sources.takeParcel(e)
-		if i := f.find(e); id != "" && i >= 0 {
+		if i := f.stepIndex(e); id != "" && i >= 0 {
 			f.addParcel(i, id)
 		}
 	}
@@ -153,9 +153,9 @@ func isEnd(phase profiler.Phase) bool { return phase != 0 && phase != profiler.S
 
 // flightOf returns the state of the message to which an event belongs, and begins a new attempt if necessary. It
 // returns nil if the event is to be ignored. end is how the message ends with the event, if it does.
-func (b *book) flightOf(e *profiler.Event, end profiler.Phase) *flight {
+func (b *tracker) flightOf(e *profiler.Event, end profiler.Phase) *flight {
 	f := b.flights[e.ID]
-	isOpen := f != nil && !f.over
+	isOpen := f != nil && !f.hasEnded
 	if isOpen && e.Flight == f.number {
 		return f
 	}
@@ -163,12 +163,12 @@ func (b *book) flightOf(e *profiler.Event, end profiler.Phase) *flight {
 	// The end of a step that began in an earlier term is ignored, because another master may have processed the
 	// message since. Only the completion of the whole message still counts.
 	completesMessage := e.Phase == profiler.Completed && end == profiler.Completed
-	if e.Phase != profiler.Started && !completesMessage && e.Time().Add(-e.Took).Before(b.since) {
+	if e.Phase != profiler.Started && !completesMessage && e.Time().Add(-e.Took).Before(b.termStart) {
 		return nil
 	}
 
 	// The event is late, because the start of a fenced step arrived before it.
-	if isOpen && !later(e.Flight, f.number) {
+	if isOpen && !isLaterFlight(e.Flight, f.number) {
 		return f
 	}
 
@@ -177,23 +177,23 @@ func (b *book) flightOf(e *profiler.Event, end profiler.Phase) *flight {
 		return nil
 	}
 
-	if b.missesParcel(e) {
+	if b.isEndOfUnknownParcel(e) {
 		return nil
 	}
-	return b.next(f, e)
+	return b.beginAttempt(f, e)
 }
 
 // endAttempt applies an event that ends an attempt of the message with the outcome end.
-func (b *book) endAttempt(f *flight, e *profiler.Event, end profiler.Phase) {
+func (b *tracker) endAttempt(f *flight, e *profiler.Event, end profiler.Phase) {
 	hasFailure := end != profiler.Completed || (isWorkflow(e) && e.Phase != end)
 	switch {
 	case e.Flight != f.number:
-		f.forget(e.Flight, end)
-	case hasFailure && b.interrupted != nil && b.interrupted(e.Time()):
-		f.over = true // the message stays in flight, so that the next master finds it
+		f.dropAttemptSteps(e.Flight, end)
+	case hasFailure && b.wasStoppingAt != nil && b.wasStoppingAt(e.Time()):
+		f.hasEnded = true // the message stays in flight, so that the next master finds it
 	case end == profiler.Failed && f.wasStoppedByCluster(e):
-		f.forget(f.number, end)
-		f.over = true // the message stays in flight, because no sender may be left to deliver it again
+		f.dropAttemptSteps(f.number, end)
+		f.hasEnded = true // the message stays in flight, because no sender may be left to deliver it again
 	default:
 		f.finish(end)
 	}
@@ -202,10 +202,10 @@ func (b *book) endAttempt(f *flight, e *profiler.Event, end profiler.Phase) {
 // wasStoppedByCluster reports whether the cluster, and not the message, has caused the failure in e. Either a fenced
 // step of an earlier master's message was refused, or the workflow was interrupted.
 func (f *flight) wasStoppedByCluster(e *profiler.Event) bool {
-	if f.inherited && f.refused {
+	if f.inherited && f.fenceRefused {
 		return true
 	}
-	return isWorkflow(e) && report.Interrupted(reason(e))
+	return isWorkflow(e) && report.Interrupted(errorText(e))
 }
 
 // isWorkflow reports whether an event is about a top-level workflow, as opposed to a step or a nested
@@ -213,20 +213,20 @@ func (f *flight) wasStoppedByCluster(e *profiler.Event) bool {
 func isWorkflow(e *profiler.Event) bool { return e.Step.Kind() == profiler.Workflow && e.Parent == 0 }
 
 // workflowOf returns the name of the workflow in which an event begins a message, or "" if that is unknown.
-func (b *book) workflowOf(e *profiler.Event) string {
+func (b *tracker) workflowOf(e *profiler.Event) string {
 	if isWorkflow(e) {
-		return short(e.Step.Name())
+		return truncateName(e.Step.Name())
 	}
-	return b.fencedIn
+	return b.fencedWorkflow
 }
 
 // startFenced records the start of a step for Mirror.Fence, and returns the message's state. The message may
 // still be unknown, because Fence bypasses the profiler's event queue; startFenced then adds it. It returns
 // false if the message has too many steps.
-func (b *book) startFenced(e *profiler.Event) (*flight, bool) {
+func (b *tracker) startFenced(e *profiler.Event) (*flight, bool) {
 	f := b.flights[e.ID]
-	if f == nil || f.over || later(e.Flight, f.number) {
-		f = b.next(f, e)
+	if f == nil || f.hasEnded || isLaterFlight(e.Flight, f.number) {
+		f = b.beginAttempt(f, e)
 	}
 
 	f.Updated = e.Time().UnixMilli()
@@ -239,16 +239,16 @@ func (b *book) startFenced(e *profiler.Event) (*flight, bool) {
 
 // recordFenceResult records whether Mirror.Fence allowed a step to run, and returns the message if it has changed, or
 // nil. A refused step never ran, so it is removed from the message.
-func (b *book) fenced(e *profiler.Event, agreed bool) *flight {
+func (b *tracker) recordFenceResult(e *profiler.Event, agreed bool) *flight {
 	f := b.flights[e.ID]
 	if f == nil {
 		return nil
 	}
 	if e.Flight == f.number {
-		f.refused = !agreed
+		f.fenceRefused = !agreed
 	}
 
-	i := f.find(e)
+	i := f.stepIndex(e)
 	if i < 0 || f.steps[i].fenced { // a step that was allowed before is running, so it stays
 		return nil
 	}
@@ -256,22 +256,22 @@ func (b *book) fenced(e *profiler.Event, agreed bool) *flight {
 		f.steps[i].fenced = true
 		return nil
 	}
-	f.remove(i)
+	f.removeStep(i)
 	return f
 }
 
 // beginAttempt starts a new attempt to process a message, and returns its new state. f is the previous state, or nil if
 // there is none in memory.
-func (b *book) next(f *flight, e *profiler.Event) *flight {
+func (b *tracker) beginAttempt(f *flight, e *profiler.Event) *flight {
 	source := b.sources.get(e.ID, e.Flight)
-	if f == nil || f.over {
+	if f == nil || f.hasEnded {
 		var old Message
 		if f != nil { // use f, because the last state of the message may not be in the cache yet
 			old = f.message(nil)
 		} else {
-			old, _ = b.load(e.ID) // for a new message, load returns an empty one
-			if b.yield != nil {
-				old = b.yield(e.ID, b.workflowOf(e), old)
+			old, _ = b.loadMessage(e.ID) // for a new message, load returns an empty one
+			if b.takeOverID != nil {
+				old = b.takeOverID(e.ID, b.workflowOf(e), old)
 			}
 		}
 
@@ -283,7 +283,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		f.Attempts = old.endedAttempts()
 		f.Digests = old.Digests
 		f.DoneBy = old.doneBy()
-		f.keepNotes(&old)
+		f.copySourceAndRepeats(&old)
 		f.inherited = old.State == InFlight && old.PartOf == ""
 		f.diverged = old.Diverged
 
@@ -292,7 +292,7 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 			f.inheritDoubt(&old)
 			for _, s := range old.Steps {
 				if s.Publish() {
-					f.add(step{Step: s, flight: e.Flight - 1<<30, inherited: true})
+					f.addStep(step{Step: s, flight: e.Flight - 1<<30, inherited: true})
 				}
 			}
 		}
@@ -300,23 +300,23 @@ func (b *book) next(f *flight, e *profiler.Event) *flight {
 		f.inheritParcels()
 		b.flights[e.ID] = f
 	} else { // the previous flight has not ended, so some of its events will still arrive
-		f.previous = f.number
+		f.previousNumber = f.number
 	}
 
 	f.Stamp = cmp.Or(source.Stamp, f.Stamp)
 	f.Repeats = source.Repeats || (f.Repeats && f.inherited)
 	f.State = InFlight
 	f.Attempts++
-	f.refused = false
+	f.fenceRefused = false
 	f.failures = nil
 	f.number = e.Flight
 	f.lastWorkflow = 1
-	f.began(e)
+	f.setStartTime(e)
 	return f
 }
 
 // setStartTime sets the start time of the current attempt. It is the time of e, minus the duration that e reports.
-func (f *flight) began(e *profiler.Event) {
+func (f *flight) setStartTime(e *profiler.Event) {
 	at := e.At - e.Took
 	f.Begun = uint64(max(0, at))
 	f.startedAt = e.Time().Add(-e.Took)
@@ -326,14 +326,14 @@ func (f *flight) began(e *profiler.Event) {
 // applyWorkflow records that a workflow has started or finished processing the message. It updates the number of
 // attempts, the payload and the error.
 func (f *flight) applyWorkflow(e *profiler.Event) {
-	name := short(e.Step.Name())
+	name := truncateName(e.Step.Name())
 	isRenamed := f.Workflow != name && f.lastWorkflow == e.Order
 	beginsAttempt := e.Phase == profiler.Started || isRenamed || f.Workflow == ""
 
 	switch {
 	case e.Flight != f.number:
-		if e.Flight != f.previous { // this is the first late event of an earlier flight, which counts as an attempt
-			f.previous = e.Flight
+		if e.Flight != f.previousNumber { // the first late event of an earlier flight, which counts as an attempt
+			f.previousNumber = e.Flight
 			f.Attempts++
 			for i := range f.steps {
 				if f.steps[i].flight == f.number {
@@ -343,19 +343,19 @@ func (f *flight) applyWorkflow(e *profiler.Event) {
 		}
 		beginsAttempt = false
 	case e.Order > f.lastWorkflow: // a second workflow is processing the same id
-		f.overlap(e.Order)
+		f.markOverlapRepeats(e.Order)
 		f.lastWorkflow = e.Order
 		f.Attempts++
 		beginsAttempt = true
 	}
 
 	if beginsAttempt {
-		f.began(e)
+		f.setStartTime(e)
 		f.Workflow = name
 		if slices.Contains(f.DoneBy, name) {
-			f.redo()
+			f.markRedone()
 		}
-		f.DoneBy = without(f.DoneBy, name)
+		f.DoneBy = withoutName(f.DoneBy, name)
 		if !slices.ContainsFunc(f.steps, func(s step) bool { return s.Attempt == f.Attempts }) {
 			f.Step = f.Workflow // no step of this attempt is known yet
 		}
@@ -367,22 +367,22 @@ func (f *flight) applyWorkflow(e *profiler.Event) {
 
 	if e.Phase == profiler.Completed {
 		f.Error = ""
-		f.DoneBy = with(f.DoneBy, name)
+		f.DoneBy = withName(f.DoneBy, name)
 	} else if e.Phase != profiler.Started {
-		f.Error = reason(e)
+		f.Error = errorText(e)
 	}
 }
 
 // finish ends a message as done or as failed.
 func (f *flight) finish(how profiler.Phase) {
-	f.over = true
+	f.hasEnded = true
 	f.settleParcels(how == profiler.Completed && !slices.ContainsFunc(f.steps, f.keepsDoubt))
-	f.forget(f.number, how)
+	f.dropAttemptSteps(f.number, how)
 
 	mayBeDropped := f.dropped || f.inherited
 	f.dropped = mayBeDropped && !f.Repeats && how != profiler.Completed
 
-	f.FailedStep = f.blame()
+	f.FailedStep = f.findFailedStep()
 	f.State = Failed
 	if how == profiler.Completed {
 		f.State = Done
@@ -394,14 +394,14 @@ func (f *flight) finish(how profiler.Phase) {
 
 // dropAttemptSteps removes the steps of the attempt with the given flight number, and of earlier attempts. If the
 // attempt did not succeed, producer steps are kept, because their effects are visible outside.
-func (f *flight) forget(number uint32, how profiler.Phase) {
+func (f *flight) dropAttemptSteps(number uint32, how profiler.Phase) {
 	f.Repeated = f.repeated()
 	steps := f.steps
 	if f.doubtOf != "" {
 		steps = slices.Clone(steps) // keepsDoubt reads f.steps meanwhile
 	}
 	f.steps = slices.DeleteFunc(steps, func(s step) bool {
-		if later(s.flight, number) {
+		if isLaterFlight(s.flight, number) {
 			return false
 		}
 		isSettled := how == profiler.Completed && !f.keepsDoubt(s)
@@ -410,26 +410,26 @@ func (f *flight) forget(number uint32, how profiler.Phase) {
 }
 
 // stepIndex returns the index in f.steps of the step that the event is about, or -1.
-func (f *flight) find(e *profiler.Event) int {
+func (f *flight) stepIndex(e *profiler.Event) int {
 	return slices.IndexFunc(f.steps, func(s step) bool { return s.flight == e.Flight && s.Order == e.Order })
 }
 
 // beginStep records that the event's step has started. It returns false if the message already has
 // too many steps.
 func (f *flight) beginStep(e *profiler.Event) bool {
-	if f.find(e) >= 0 {
+	if f.stepIndex(e) >= 0 {
 		return true // startFenced has added the step already
 	}
-	f.reach(e)
-	return f.note(e)
+	f.advanceToStep(e)
+	return f.addEventStep(e)
 }
 
 // advanceToStep records in f.Step that the message has reached the step of event e. It never moves f.Step back to an
 // earlier step.
-func (f *flight) reach(e *profiler.Event) {
+func (f *flight) advanceToStep(e *profiler.Event) {
 	ahead := func(s step) bool { return s.flight == e.Flight && s.Order > e.Order }
 	if e.Flight == f.number && !slices.ContainsFunc(f.steps, ahead) {
-		f.Step = short(e.Step.Name())
+		f.Step = truncateName(e.Step.Name())
 	}
 }
 
@@ -437,25 +437,25 @@ func (f *flight) reach(e *profiler.Event) {
 // list of steps with its outcome, and any other step is removed.
 func (f *flight) endStep(e *profiler.Event) {
 	f.noteOutcome(e)
-	i := f.find(e)
+	i := f.stepIndex(e)
 	refused := e.Message != 0 && e.Parent > 0 // the step is fenced, and was refused before it ran
 	if e.Phase != profiler.Completed && (!refused || f.Error == "") {
-		f.Error = reason(e)
+		f.Error = errorText(e)
 	}
 
 	if i >= 0 && e.Phase != profiler.Completed && !refused {
-		f.endParcels(f.steps[i].parcels, reason(e))
+		f.endParcels(f.steps[i].parcels, errorText(e))
 	}
 
 	switch {
 	case refused || (e.Message != 0 && i < 0):
 		if i >= 0 {
-			f.remove(i)
+			f.removeStep(i)
 		}
 	case i < 0:
-		f.reach(e)
+		f.advanceToStep(e)
 		if e.Step.Kind() == profiler.Producer {
-			f.note(e)
+			f.addEventStep(e)
 		}
 	case f.steps[i].Publish():
 		f.steps[i].Phase = e.Phase
@@ -464,37 +464,37 @@ func (f *flight) endStep(e *profiler.Event) {
 		} else {
 			f.markRetries(i)
 		}
-		f.trim()
+		f.trimEndedSteps()
 	default:
-		f.remove(i)
+		f.removeStep(i)
 	}
 }
 
 // addEventStep adds the event's step to the message. It returns false if the message already has too many steps.
-func (f *flight) note(e *profiler.Event) bool {
+func (f *flight) addEventStep(e *profiler.Event) bool {
 	attempt := f.Attempts
 	if e.Flight != f.number {
 		attempt = max(1, attempt-1)
 	}
-	s := step{Step: Step{short(e.Step.Name()), e.Step.Kind(), e.Phase, e.Order, attempt}, flight: e.Flight}
+	s := step{Step: Step{truncateName(e.Step.Name()), e.Step.Kind(), e.Phase, e.Order, attempt}, flight: e.Flight}
 	s.repeats = f.isRepeat(s.Step)
-	return f.add(s)
+	return f.addStep(s)
 }
 
 // addStep appends a step to the message, and reports whether the message had room for it.
-func (f *flight) add(s step) bool {
+func (f *flight) addStep(s step) bool {
 	f.steps = append(f.steps, s)
-	f.trim()
-	if len(f.steps) <= maxOpen {
+	f.trimEndedSteps()
+	if len(f.steps) <= maxOpenSteps {
 		return true
 	}
-	f.remove(len(f.steps) - 1)
+	f.removeStep(len(f.steps) - 1)
 	return false
 }
 
 // trimEndedSteps discards the oldest finished steps until at most maxEndedSteps remain. It keeps each producer's last
 // success and last failure.
-func (f *flight) trim() {
+func (f *flight) trimEndedSteps() {
 	ended := 0
 	for i := range f.steps {
 		if f.steps[i].Phase != profiler.Started {
@@ -502,25 +502,25 @@ func (f *flight) trim() {
 		}
 	}
 
-	for i := 0; i < len(f.steps) && ended > maxEnded; i++ {
+	for i := 0; i < len(f.steps) && ended > maxEndedSteps; i++ {
 		s := &f.steps[i]
 		again := func(o step) bool {
 			sameOutcome := (o.Phase == profiler.Completed) == (s.Phase == profiler.Completed)
 			return o.Phase != profiler.Started && sameOutcome && o.Name == s.Name
 		}
 		if s.Phase != profiler.Started && slices.ContainsFunc(f.steps[i+1:], again) {
-			f.keepRepeat(s)
-			f.remove(i)
+			f.keepRepeatMark(s)
+			f.removeStep(i)
 			i--
 			ended--
 		}
 	}
 }
 
-func (f *flight) remove(i int) { f.steps = slices.Delete(f.steps, i, i+1) }
+func (f *flight) removeStep(i int) { f.steps = slices.Delete(f.steps, i, i+1) }
 
 // errorText returns the error text for a step that did not complete.
-func reason(e *profiler.Event) string {
+func errorText(e *profiler.Event) string {
 	text := e.Phase.String()
 	if e.Detail != nil && e.Detail.Err != "" {
 		text = e.Detail.Err
@@ -529,4 +529,4 @@ func reason(e *profiler.Event) string {
 }
 
 // truncateName cuts a name to MaxName bytes.
-func short(name string) string { return name[:min(len(name), MaxName)] }
+func truncateName(name string) string { return name[:min(len(name), MaxName)] }

@@ -71,22 +71,25 @@ func told(m Message) string {
 	return b.String()
 }
 
-// tape plays events to a book whose cache is a map.
+// tape plays events to a tracker whose cache is a map.
 type tape struct {
-	book  book
-	cache map[string]Message
-	dirty []*flight
+	tracker tracker
+	cache   map[string]Message
+	dirty   []*flight
 }
 
 func newTape() *tape {
 	t := &tape{cache: map[string]Message{}}
-	t.book = book{flights: map[string]*flight{}, load: func(id string) (Message, bool) { m, ok := t.cache[id]; return m, ok }}
+	t.tracker = tracker{
+		flights:     map[string]*flight{},
+		loadMessage: func(id string) (Message, bool) { m, ok := t.cache[id]; return m, ok },
+	}
 	return t
 }
 
 func (t *tape) observe(events ...profiler.Event) {
 	for i := range events {
-		if f := t.book.apply(&events[i]); f != nil {
+		if f := t.tracker.apply(&events[i]); f != nil {
 			t.dirty = append(t.dirty, f)
 		}
 	}
@@ -95,26 +98,26 @@ func (t *tape) observe(events ...profiler.Event) {
 
 func (t *tape) write() {
 	for _, f := range t.dirty {
-		if t.book.flights[f.ID] != f {
+		if t.tracker.flights[f.ID] != f {
 			continue
 		}
 		t.cache[f.ID] = f.message(nil)
-		if f.over {
-			delete(t.book.flights, f.ID)
+		if f.hasEnded {
+			delete(t.tracker.flights, f.ID)
 		}
 	}
 	t.dirty = nil
 }
 
 func (t *tape) fence(e profiler.Event) bool {
-	f, ok := t.book.startFenced(&e)
+	f, ok := t.tracker.startFenced(&e)
 	t.dirty = append(t.dirty, f)
 	t.write()
 	return ok
 }
 
 func (t *tape) answer(e profiler.Event, agreed bool) {
-	if f := t.book.fenced(&e, agreed); f != nil {
+	if f := t.tracker.recordFenceResult(&e, agreed); f != nil {
 		t.dirty = append(t.dirty, f)
 		t.write()
 	}
@@ -302,7 +305,7 @@ func TestBook(t *testing.T) {
 			p.observe(begin, goesOn(at(5, h.orders, 2, start, 0)), goesOn(at(6, h.orders, 2, done, 1)), at(4, h.orders, 1, done, 3))
 		}, "done orders/orders 2"},
 		{"twice at once, the first is interrupted", func(p *tape) {
-			p.book.interrupted = func(time.Time) bool { return true }
+			p.tracker.wasStoppingAt = func(time.Time) bool { return true }
 			end := at(6, h.orders, 1, failed, 4)
 			end.Message = done
 			p.observe(begin, goesOn(at(5, h.orders, 2, done, 1)), end)
@@ -315,17 +318,17 @@ func TestBook(t *testing.T) {
 		}, "done orders/orders 1"},
 
 		{"interrupted", func(p *tape) {
-			p.book.interrupted = func(time.Time) bool { return true }
+			p.tracker.wasStoppingAt = func(time.Time) bool { return true }
 			p.observe(begin, at(2, h.validate, 2, start, 0), at(5, h.orders, 1, failed, 4))
 		}, "in-flight orders/validate 1 validate:started#2@1 no stock"},
 		{"done all the same", func(p *tape) {
-			p.book.interrupted = func(time.Time) bool { return true }
+			p.tracker.wasStoppingAt = func(time.Time) bool { return true }
 			p.observe(begin, at(2, h.validate, 2, start, 0), at(5, h.orders, 1, done, 4))
 		}, "done orders/validate 1"},
 		{"interrupted, but it went on here", func(p *tape) {
-			p.book.interrupted = func(time.Time) bool { return true }
+			p.tracker.wasStoppingAt = func(time.Time) bool { return true }
 			p.observe(begin, at(2, h.validate, 2, start, 0), at(5, h.orders, 1, failed, 4))
-			p.book.interrupted = nil
+			p.tracker.wasStoppingAt = nil
 			p.observe(again(at(11, h.orders, 1, start, 0)))
 		}, "in-flight orders/orders 2 no stock"},
 	} {
@@ -339,7 +342,7 @@ func TestBook(t *testing.T) {
 			if got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
-			f := p.book.flights["m"]
+			f := p.tracker.flights["m"]
 			if f != nil && p.cache["m"].State != InFlight {
 				t.Error("it is in flight here, and not in the cache")
 			}
@@ -356,16 +359,19 @@ func TestBookBounds(t *testing.T) {
 		p.observe(at(10+i, h.audit, uint32(3+i), profiler.Completed, 1))
 	}
 	m := p.cache["m"]
-	if len(m.Steps) != 1+maxEnded || m.Steps[0].Order != 2 || m.Steps[maxEnded].Order != 1002 {
-		t.Errorf("%d steps, %+v … %+v; want the open one and the last %d", len(m.Steps), m.Steps[0], m.Steps[len(m.Steps)-1], maxEnded)
+	if len(m.Steps) != 1+maxEndedSteps || m.Steps[0].Order != 2 || m.Steps[maxEndedSteps].Order != 1002 {
+		t.Errorf("%d steps, %+v … %+v; want the open one and the last %d",
+			len(m.Steps), m.Steps[0], m.Steps[len(m.Steps)-1], maxEndedSteps)
 	}
-	if p.observe(at(1100, h.publish, 1100, profiler.Failed, 1), at(1101, h.publish, 1101, profiler.Completed, 1)); len(m.Steps) != 1+maxEnded {
+	p.observe(at(1100, h.publish, 1100, profiler.Failed, 1), at(1101, h.publish, 1101, profiler.Completed, 1))
+	if len(m.Steps) != 1+maxEndedSteps {
 		t.Error("others push it out")
 	}
 	for i := range 100 {
 		p.observe(at(1200+i, h.audit, uint32(1200+i), profiler.Completed, 1))
 	}
-	if m := p.cache["m"]; len(m.Steps) != 1+maxEnded || !m.Doubt("publish") || !m.Published("publish") || !m.Published("audit") {
+	if m := p.cache["m"]; len(m.Steps) != 1+maxEndedSteps || !m.Doubt("publish") ||
+		!m.Published("publish") || !m.Published("audit") {
 		t.Errorf("after many other publishes %d steps are known, without what became of the first: %+v", len(m.Steps), m.Steps)
 	}
 	open := 0
@@ -374,7 +380,7 @@ func TestBookBounds(t *testing.T) {
 			open++
 		}
 	}
-	if m := p.cache["m"]; len(m.Steps) > MaxSteps || open != maxOpen-1-maxEnded {
+	if m := p.cache["m"]; len(m.Steps) > MaxSteps || open != maxOpenSteps-1-maxEndedSteps {
 		t.Errorf("%d fences of 1000 found room, %d steps in all", open, len(m.Steps))
 	}
 	if _, err := p.cache["m"].MarshalBinary(); err != nil {
