@@ -15,12 +15,14 @@ import (
 // limit, an alias replaces the part that names the parent. Such a child has its parent's key in the first event of its
 // journal, because release 0.3.0 preserves events but drops unknown fields of the header.
 
-// maxOrigin is how many bytes of the first run's id an alias repeats, so that an operator recognises the chain.
+// maxOrigin is how many bytes of the id of a chain's first run are kept in a shortened id, so that an operator
+// recognises the chain.
 const maxOrigin = 100
 
 var aliasSuffix = regexp.MustCompile(`~[0-9a-f]{32}$`)
 
-// aliasOf returns the alias for a step's key without its last part.
+// aliasOf returns the short replacement for head, which is a step's idempotency key without its last part. The result
+// has the id of the chain's first run, a tilde, and a hash of head.
 func aliasOf(head string) string {
 	var origin string
 	for _, part := range slices.Backward(strings.Split(head, "/")) {
@@ -57,7 +59,8 @@ func aliasIn(child string) string {
 	return strings.Split(child, "/")[2]
 }
 
-// starterOf returns the key of the run that is starting a child. If no run does, the result is the key of no run.
+// starterOf returns the key of the run that is starting the given child. If there is no such run, the result is a key
+// that no run has.
 func (t *term) starterOf(child string) string {
 	if alias := aliasIn(child); alias != "" {
 		for _, a := range t.attempts {
@@ -70,8 +73,8 @@ func (t *term) starterOf(child string) string {
 	return parent
 }
 
-// parent returns the key of the run that has started a child. If that is no longer known, the result is the key of no
-// run.
+// parent returns the key of the run that has started a child. If that can no longer be determined, the result is a key
+// that no run has.
 func (s store) parent(child *Record) string {
 	if aliasIn(child.Message.ID) != "" {
 		if events, _ := s.journal(child); len(events) > 0 && events[0].Key != "" {
@@ -96,8 +99,8 @@ func (s store) parentByKey(child string) string {
 // ParentOf returns the key of the run that has started the child with this key.
 func (e *Engine) ParentOf(child string) string { return e.store.parentByKey(child) }
 
-// reportEndUnder030 sends the end of a child with an alias to its parent. A master of release 0.3.0 may have failed to
-// do so, because it cannot read an alias.
+// reportEndUnder030 sends the end of a child to its parent if the child's id was shortened with an alias. A master of
+// release 0.3.0 may have failed to do so, because it cannot find the parent from an alias.
 func (t *term) reportEndUnder030(parent, child string) {
 	if aliasIn(child) == "" {
 		return

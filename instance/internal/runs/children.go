@@ -127,7 +127,8 @@ func (t *term) reportRemoved(parent, child string) {
 	}
 }
 
-// inherited is a parent that may have missed the removal of a child, because the last master died at that moment.
+// inherited is a parent whose children have to be checked, because it may have missed the end or the removal of one,
+// for example if the last master died at that moment.
 type inherited struct {
 	key   string
 	since time.Time
@@ -159,7 +160,7 @@ func (t *term) checkInherited() {
 	}
 }
 
-// child is what the journal of a parent says of a child.
+// child is the state of a child run according to the journal of its parent.
 type child struct {
 	key, signal   string
 	ended, failed bool

@@ -62,6 +62,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 // ownSteps are the steps that the libraries record for their own use.
 var ownSteps = []string{"(sleep)", "(wait)", "(items)", "(input)", "(signal)"}
 
+// stateOf returns the summary of a stored run, without its input, steps and result.
 func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunState {
 	s := flowapi.RunState{
 		ID:        id,
@@ -124,7 +125,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 
 	l.Runs = []flowapi.RunState{}
 	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
-	oldest := int64(math.MinInt64) // a run that was started earlier does not make it into the list
+	oldest := int64(math.MinInt64) // runs that were started before this time cannot be in the list any more
 	trim := func() {
 		slices.SortFunc(l.Runs, newestFirst)
 		if len(l.Runs) > limit {

@@ -23,8 +23,8 @@ func HeaderOf(m *mirror.Message) (name flowapi.Run, h Header, ok bool) {
 	return name, h, err == nil
 }
 
-// PeekHeader returns the State and the Created of HeaderOf, and is many times faster. It relies on the order in which
-// all releases write the fields, and otherwise decodes the whole header.
+// PeekHeader returns only the state and the creation time of a stored run, many times faster than HeaderOf. It relies
+// on the order in which all releases write the fields. If the order differs, it decodes the whole header.
 func PeekHeader(m *mirror.Message) (state string, created int64, ok bool) {
 	if !strings.HasPrefix(m.ID, mirror.RunPrefix) || !m.Flow() {
 		return "", 0, false

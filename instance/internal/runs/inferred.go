@@ -8,7 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// This file serves programs for release 0.2.0, whose parallel steps are in no declared branches. It gets no new rule.
+// This file serves programs written for release 0.2.0, which run steps in parallel without declaring branches. It is
+// kept for compatibility only, so add no rules to it.
 //
 // When one of a group of parallel steps fails permanently, the group skips some of the others, and a refund may follow.
 // Which steps it skips is a matter of timing, so a later attempt could run one of them after the refund. A completed
@@ -36,7 +37,7 @@ func hasError(outcomes map[string]flowapi.Outcome) bool {
 	return false
 }
 
-// trace is the latest information in a journal about a step.
+// trace says when a step last ran, according to the journal.
 type trace struct {
 	attempt int
 	at      int64 // when the step began, or failed permanently
@@ -56,7 +57,7 @@ func traces(events []Event) map[string]trace {
 		switch {
 		case e.Type == EventAttempt:
 			attempt++
-		case e.Type == EventRetried: // the error that a sleep has followed may be gone
+		case e.Type == EventRetried: // a sleep may have followed from an error that the retry has cleared
 			maps.DeleteFunc(all, func(_ string, t trace) bool { return t.sleep })
 		case e.Type == EventError && e.Permanent:
 			all[e.Step] = trace{attempt: attempt, at: e.At}
@@ -70,7 +71,8 @@ func traces(events []Event) map[string]trace {
 	return all
 }
 
-// lastBegun returns the step that began last, or one that has failed permanently since.
+// lastBegun returns the step that began last, as NAME#n. A step that has failed permanently counts with the time of its
+// failure.
 func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string) {
 	var open, settled trace
 	var lastSettled string

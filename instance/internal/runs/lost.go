@@ -9,7 +9,7 @@ import (
 // markRepeats lets the program repeat the steps whose results could not be stored, if an operator has retried the run
 // after it was given up for such a result. The reason names only one step, but the retry is meant for all of them.
 func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
-	repeats := map[string]bool{} // the steps with lost results; each is false until that retry
+	repeats := map[string]bool{} // by step with a lost result: whether a retry has allowed it to run again
 	needed := false              // whether the run was last given up for a lost result
 	for _, e := range events {
 		switch {

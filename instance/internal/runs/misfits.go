@@ -13,7 +13,8 @@ import (
 // later ones that could replace it. A signal with a key is never skipped, because it stands for an event that its
 // sender will not repeat.
 
-// offerReplacements adds to a task the replacements for each signal that has not fitted before a retry.
+// offerReplacements adds to a task the later signals that may replace a signal whose value did not fit its type. It
+// does so only if the run was given up for that signal, and then retried.
 func (a *attempt) offerReplacements(task *flowapi.Task, events []Event) {
 	a.replacements = map[string][]flowapi.Outcome{}
 	for _, signal := range retriedMisfits(events) {
@@ -47,7 +48,8 @@ func retriedMisfits(events []Event) (signals []string) {
 	return signals
 }
 
-// replacementsFor returns the later signals of a name that a wait can reach by skipping only those without a key.
+// replacementsFor returns the later signals of the same name that may replace the given one. The list ends at the first
+// signal with an idempotency key, because that must not be skipped.
 func (in *inbox) replacementsFor(signal string) (later []flowapi.Outcome) {
 	name, number := flowapi.SplitSignal(signal)
 	for ; in.signals[signal].keyless && number < in.count[name]; number++ {
@@ -57,8 +59,9 @@ func (in *inbox) replacementsFor(signal string) (later []flowapi.Outcome) {
 	return later
 }
 
-// skipSignal ends a wait again, with the replacement that the program has chosen. If a step has followed the wait, then
-// earlier code has acted on the signal, and the run is given up instead.
+// skipSignal completes a wait again, with the signal that the program has chosen in place of one whose value does not
+// fit its type. If a step has followed the wait, then earlier code has acted on the first signal, and the run is given
+// up instead.
 func (t *term) skipSignal(a *attempt, r flowapi.Report) {
 	misfit := r.Signals[0]
 	replacement := r.Signals[1]
@@ -76,7 +79,7 @@ func (t *term) skipSignal(a *attempt, r flowapi.Report) {
 	t.complete(a, Event{Step: r.Step, Signal: replacement, Skipped: skipped})
 }
 
-// isKeyless reports whether the sender of a signal has left the choice of its key to the command line.
+// isKeyless reports whether a signal was sent without an idempotency key, so that the command line has generated one.
 func (e *Event) isKeyless() bool {
 	return strings.HasPrefix(e.Key, flowapi.KeylessPrefix) || (!e.Keyed && looksKeylessIn070(e.Key))
 }

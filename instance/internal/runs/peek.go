@@ -33,7 +33,8 @@ func PeekJournal(m *mirror.Message, blocks func() cache.Blocks) (all Lines) {
 	return append(all, tail...)
 }
 
-// MayHaveSetback is a quick test that is true if a step has failed or is in doubt, or an attempt was interrupted.
+// MayHaveSetback reports, without decoding the journal, whether a step has ever failed or been left without an outcome,
+// or an attempt was interrupted.
 func (l Lines) MayHaveSetback() bool {
 	for line := range bytes.Lines(l) {
 		if hasType(line, EventError) || hasType(line, EventInDoubt) || hasType(line, EventInterrupted) {
@@ -75,8 +76,8 @@ func (l Lines) HasError(matches func(text string) bool) bool {
 	return false
 }
 
-// Unsettled returns the last event of each step that has failed or is in doubt, and has not completed since. A step
-// whose first error is permanent is settled.
+// Unsettled returns the last event of each step that has failed or whose outcome is unknown, and that has not completed
+// since. It leaves out a step whose first error was permanent.
 func Unsettled(events []Event) (last []Event) {
 	at := map[string]int{}
 	for i, e := range events {

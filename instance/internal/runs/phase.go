@@ -28,8 +28,8 @@ func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
 	return flowapi.Sleeping
 }
 
-// awaitsTry reports whether the journal has an error whose next try is in the future. A list calls it for each waiting
-// run, so it decodes only the lines that may matter.
+// awaitsTry reports whether a failed step of a run is waiting for its next try. Listing the runs calls it for each
+// waiting run, so it decodes only the lines that may matter.
 func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	_, lines, _ := bytes.Cut(m.Payload, []byte("\n"))
 	var paged []byte
@@ -61,7 +61,8 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 // maxAwaited is how many signals of a wait the journal names.
 const maxAwaited = 4
 
-// firstFew shortens a list of signals. A loop that waits for any of n children would otherwise store n² names.
+// firstFew returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n children
+// would otherwise store n² names.
 func firstFew(signals []string) []string {
 	if len(signals) <= maxAwaited {
 		return signals

@@ -2,7 +2,8 @@ package runs
 
 import "github.com/interlok-ha/interlok-ha/internal/flowapi"
 
-// replay reads the journal, and returns the task for the attempt.
+// replay restores the attempt's signals, sleeps and counts of failures from the journal. It returns the task for the
+// program, with the outcomes of the steps that must not run again.
 func (a *attempt) replay(events []Event) flowapi.Task {
 	task := flowapi.Task{
 		Type:     flowapi.TaskRun,
@@ -20,7 +21,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 
 	for _, e := range events {
 		failed.note(&e)
-		// an earlier release has run the failed step again
+		// An earlier release may have run a step again after its permanent error, which then no longer counts.
 		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed {
 			delete(task.Steps, e.Step)
 		}
@@ -65,6 +66,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		case e.Type == flowapi.Failed: // the function has called all steps that follow the error
 			unsure = false
 		case e.Type == EventRetried:
+			// A retry repeats the steps whose errors the workflow has not handled, and resets the counts of failures.
 			if !unsure && len(failed) > 0 {
 				for slot := range failed {
 					delete(task.Steps, slot)

@@ -111,7 +111,7 @@ func (t *term) startDue(q *queue, now time.Time) {
 	}
 }
 
-// warnOnce logs a warning if the expression of a schedule probably has another meaning than was intended.
+// warnOnce logs one warning if the cron expression of a schedule probably does not mean what its author intended.
 func (t *term) warnOnce(q *queue, now time.Time) {
 	if q.schedule.warned {
 		return
@@ -152,6 +152,7 @@ func (t *term) skipMissed(q *queue, now time.Time) {
 	}
 }
 
+// writeCursor stores a workflow's schedule and its next due time in the cache.
 func (t *term) writeCursor(q *queue, now time.Time) {
 	s := &q.schedule
 	payload := appendLine(nil, cursor{format, q.settings.Cron, q.settings.Zone, s.next})

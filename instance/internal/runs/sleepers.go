@@ -42,7 +42,7 @@ func (s *sleepers) Pop() any {
 	return r
 }
 
-// remove reports whether the run was sleeping.
+// remove removes a run from the heap, and reports whether it was there.
 func (s *sleepers) remove(r *run) bool {
 	if r.heapPlace == 0 {
 		return false

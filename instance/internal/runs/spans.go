@@ -12,7 +12,8 @@ import (
 // maxNames limits how many names of workflows and steps the plugins see, because a step's name may contain an id.
 const maxNames = 4096
 
-// spans reports runs and steps to the plugins of the profiler. A run is one message for as long as a master has it.
+// spans reports runs and steps to the plugins of the profiler. The plugins see all attempts of a run in one term as one
+// message.
 type spans struct {
 	profiler *profiler.Profiler
 	steps    map[spanName]*profiler.Step
@@ -32,6 +33,7 @@ type span struct {
 	began time.Time
 }
 
+// begin reports the start of a run or a step to the plugins. key is the key of the run.
 func (s *spans) begin(ctx context.Context, kind profiler.Kind, name, key string) span {
 	n := spanName{kind, name}
 	if s.steps == nil {

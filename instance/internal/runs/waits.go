@@ -20,7 +20,8 @@ const timeoutToleranceMs = 1000
 // timeoutOf returns the timeout of a wait, or the length of a sleep, in milliseconds.
 func timeoutOf(r flowapi.Report) int64 { return min(max(0, r.Ms), maxWaitMs) }
 
-// noteSleep records that the sleep or wait of an event has begun, when the run had so many signals.
+// noteSleep records the beginning of the sleep or wait in an event. signals is how many signals the run had received by
+// then.
 func (s *step) noteSleep(e Event, signals int) {
 	s.due = e.Until
 	s.earlierSignals = signals
@@ -73,15 +74,17 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 	_ = t.save(a.run) // the next commit tries again
 }
 
-// heldTimeout is a stored timeout that no later step of its branch has followed. The task leaves it out, so that the
-// program reports the wait again, and the engine can see whether that is still the same wait.
+// heldTimeout is a wait that has timed out, and that no later step of its branch has followed. The engine withholds
+// this outcome from the program, so that the program reports the wait again, and the engine can see whether its code
+// still has the same wait there.
 type heldTimeout struct {
 	slot      string
 	wait      *step
 	confirmed bool // whether the program has received the timeout in this attempt
 }
 
-// holdTimeouts removes those timeouts from a task that no step has followed. timedOut has the waits by slot.
+// holdTimeouts removes from a task the outcome of each wait that has timed out and that no step has followed; see
+// heldTimeout. timedOut has the waits that have timed out, by slot.
 func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, events []Event) {
 	if len(timedOut) == 0 {
 		return
@@ -96,7 +99,8 @@ func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, ev
 	}
 }
 
-// confirmTimeout reports whether r is about a wait whose held timeout still counts.
+// confirmTimeout reports whether r repeats a wait that timed out in an earlier attempt, so that the stored timeout
+// still counts. If so, it marks that timeout as delivered.
 func (a *attempt) confirmTimeout(r flowapi.Report) bool {
 	held := a.heldTimeouts[flowapi.PathOf(r.Step)]
 	if held == nil || held.slot != r.Step || held.wait.isReplacedBy(r) {
@@ -107,8 +111,9 @@ func (a *attempt) confirmTimeout(r flowapi.Report) bool {
 	return true
 }
 
-// reopenWaits withdraws the held timeouts that the program has not received on its way to a step. The step comes before
-// those waits in the code, or replaces one. In the journal it would seem to follow from their timeouts.
+// reopenWaits withdraws the stored timeouts of the waits that the program has not passed on its way to the given step.
+// In the changed code, that step comes before those waits, or replaces one. In the journal it would otherwise seem to
+// follow from their timeouts.
 func (t *term) reopenWaits(a *attempt, slot string) {
 	reopen := func(branch string) {
 		if held := a.heldTimeouts[branch]; held != nil && !held.confirmed {
@@ -141,13 +146,15 @@ func lastCompleted(events []Event) map[string]bool {
 	return last
 }
 
-// laterSteps summarises the steps in the rest of a journal, so that a run with many branches needs no comparison of
-// each step with each other one. For each branch that has such steps, it has the one scope that contains them all, or
-// else severalPlaces.
+// laterSteps summarises the steps in the rest of a journal, so that a run with many branches need not compare each step
+// with every other. It maps the path of each branch that has such steps to the path of the one scope that contains them
+// all, or else to severalPlaces.
 type laterSteps map[string]string
 
+// severalPlaces is the value in laterSteps for a branch that has steps of its own, or steps in several scopes.
 const severalPlaces = "*"
 
+// add includes a step in the summary.
 func (l laterSteps) add(slot string) {
 	path := flowapi.PathOf(slot)
 	l[path] = severalPlaces
@@ -161,7 +168,7 @@ func (l laterSteps) add(slot string) {
 	}
 }
 
-// follow reports whether one of the steps is not parallel to the given one; see [flowapi.Parallel].
+// follow reports whether any step in l comes after the given step, and is not parallel to it; see [flowapi.Parallel].
 func (l laterSteps) follow(slot string) bool {
 	path := flowapi.PathOf(slot)
 	for branch, scope := range scopesAround(path) {
