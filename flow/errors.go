@@ -41,7 +41,7 @@ func isPermanent(err error) bool { return failure.IsPermanent(err) }
 // storedError is an error of which only the text was stored.
 type storedError = failure.Stored
 
-// apiError is an error of the engine, together with its advice.
+// apiError is an error of the engine. Its text includes the remedy, and it matches the errors of this package.
 type apiError struct{ cause *admin.Error }
 
 func (e apiError) Error() string { return strings.TrimSuffix(e.cause.Detail+"; "+e.cause.Mend, "; ") }
@@ -58,7 +58,8 @@ func (e apiError) Unwrap() []error {
 	return []error{e.cause}
 }
 
-// explain adds the advice and the sentinel to an error of the engine.
+// explain wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster, ErrFull or
+// ErrUnknown.
 func explain(err error) error {
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		return apiError{e}

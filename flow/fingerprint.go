@@ -36,7 +36,8 @@ func (a *attempt) codeFits() bool {
 	return a.task.Code == fingerprint() || a.task.Code == flowapi.AnyCode
 }
 
-// mismatch adds the cause and the remedy to a difference between the function's calls and the journal.
+// mismatch returns the reason for giving a run up whose function does not make the calls that the journal has. It adds
+// the likely cause and the remedy to the formatted description.
 func (a *attempt) mismatch(format string, args ...any) string {
 	what := fmt.Sprintf(format, args...)
 	if a.task.Code != "" && !a.codeFits() {

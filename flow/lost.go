@@ -12,8 +12,8 @@ import (
 // lostPrefix begins the mark that is stored for a completed step whose result cannot be stored.
 const lostPrefix = flowapi.LostInGo + `"value":`
 
-// encodeStep returns the result of a step as JSON, or else the mark for a lost result. It never fails, because a
-// failure would repeat the step's effect, which only an operator may decide.
+// encodeStep returns the result of a step as JSON. If the result cannot be stored, it returns a placeholder with the
+// reason. It never fails, because a failure would repeat the step's effect, which only an operator may decide.
 func encodeStep(slot string, v any) json.RawMessage {
 	b, err := encode("the result of the step "+slot, v)
 	if err != nil {
@@ -26,7 +26,8 @@ func encodeStep(slot string, v any) json.RawMessage {
 // needsResult reports whether the caller of a step with this type of result cannot go on without it.
 func needsResult[T any]() bool { return reflect.TypeFor[T]() != reflect.TypeFor[struct{}]() }
 
-// outcome returns the recorded outcome of a call, unless the call has to be repeated. The caller holds mu.
+// outcome returns the stored outcome of a call. It returns false if there is none, or if the step has to run again
+// because its result could not be stored. The caller holds mu.
 func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool) {
 	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needed) {
 		return o, true
@@ -34,7 +35,8 @@ func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool)
 	return flowapi.Outcome{}, false
 }
 
-// decodeStep returns the result of a step. A lost result fits only the type struct{}.
+// decodeStep returns the stored result of a step. For a result that could not be stored, it returns an error unless T
+// is struct{}.
 func decodeStep[T any](slot string, b json.RawMessage) (v T, err error) {
 	if !bytes.HasPrefix(b, []byte(lostPrefix)) {
 		if v, err = decode[T](b); err != nil {

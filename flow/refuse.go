@@ -14,10 +14,10 @@ const (
 	ignoredFor   = 2 * time.Second
 )
 
-// refusals are the calls of one goroutine that have returned ErrSuspended.
+// refusals counts the calls of one goroutine that have returned ErrSuspended.
 type refusals struct {
 	count int
-	since time.Time // the time of the call with the number ignoredAfter
+	since time.Time // when count reached ignoredAfter
 }
 
 // refuse returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as

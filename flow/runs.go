@@ -112,7 +112,7 @@ func (w *Workflow[In, Out]) Cancel(ctx context.Context, id string) error {
 	return nil
 }
 
-// console calls f with the engine of the workflow.
+// console calls f with the workflow's engine, as the interface that reads and cancels runs.
 func (d *definition) console(ctx context.Context, f func(context.Context, flowapi.Console) error) error {
 	return d.hosts.call(ctx, true, func(ctx context.Context, e flowapi.Engine) error {
 		c, ok := e.(flowapi.Console)

@@ -15,14 +15,15 @@ import (
 
 const (
 	pollEvery = 200 * time.Microsecond
-	glance    = 950 * time.Millisecond // a shorter wait only looks at a run, so no time is skipped for it
-	maxSkips  = 2000                   // how often one wait skips time at most, so that an endless loop fails its test
+	// a Wait with a shorter deadline only checks the state of a run, so no time is skipped for it
+	glance   = 950 * time.Millisecond
+	maxSkips = 2000 // how often one wait skips time at most, so that an endless loop fails its test
 )
 
 // engine is the real engine as a test sees it.
 type engine struct {
 	*enginetest.Engine
-	patience time.Duration // for how long another goroutine may still end a deadlock
+	patience time.Duration // how long Wait goes on when no run can, because another goroutine may still send a signal
 	replays  *replays      // nil without the option Replay
 }
 
@@ -57,7 +58,7 @@ func (e *engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, erro
 	return flowapi.Outcome{}, fmt.Errorf("it has not ended after %d sleeps; test an endless one with Advance", maxSkips)
 }
 
-// Work leaves the schedules out, because a test must not depend on the time of day.
+// Work passes the workflows to the engine without their schedules, because a test must not depend on the time of day.
 func (e *engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Task) error) error {
 	w.Workflows = slices.Clone(w.Workflows)
 	for i, f := range w.Workflows {
@@ -72,7 +73,8 @@ func (e *engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 	})
 }
 
-// Report holds a report back until a replay has repeated it, if that option is set. It gives a run up after t.Fatal.
+// Report passes a report to the engine. With the option Replay, it does so only once a second attempt has sent the same
+// report. It gives the run up if a step has called t.Fatal.
 func (e *engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, error) {
 	if r.Op == flowapi.OpFail && strings.HasSuffix(r.Error, "has called runtime.Goexit") {
 		why := cmp.Or(r.Step, "the workflow") + " has ended its goroutine, as t.Fatal does"

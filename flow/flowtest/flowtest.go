@@ -115,6 +115,7 @@ func (i *Instance) Advance(d time.Duration) {
 	}
 }
 
+// open creates an engine and a host for the workflows, but does not run them yet.
 func open(t testing.TB, options []Option) *Instance {
 	t.Helper()
 	i := &Instance{}
@@ -141,6 +142,7 @@ func open(t testing.TB, options []Option) *Instance {
 	return i
 }
 
+// serve starts to run the workflows, and returns once the engine passes runs to them, or Serve has failed.
 func (i *Instance) serve() {
 	i.served = make(chan error, 1)
 	go func() { i.served <- i.host.Serve(i.ctx, i.ctx) }()

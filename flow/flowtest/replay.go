@@ -7,29 +7,32 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// maxFutile is how many attempts in a row may call only new steps. Parallel branches can cause a few.
+// maxFutile is how many attempts in a row may call only steps that no earlier attempt has called, before the workflow
+// counts as not deterministic. Parallel branches can cause a few such attempts.
 const maxFutile = 200
 
-// replays lets a step begin, or a run end, only when a second attempt has sent the same report.
+// replays implements the option Replay. It lets a step begin, or a run end, only when a second attempt has sent the
+// same report.
 type replays struct {
 	mu        sync.Mutex // guards the maps, and all that they point to
 	byRun     map[[2]string]*rehearsal
 	byAttempt map[string]*rehearsal
 }
 
-// rehearsal has what the attempts of one run have requested.
+// rehearsal has the steps and the result that the attempts of one run have reported.
 type rehearsal struct {
 	repeated map[string]bool // whether a second attempt has requested each step
 	over     map[string]bool // the sleeps and waits that have ended
-	end      string
-	futile   int  // attempts since a step was last repeated
-	erred    bool // whether a step has failed, so that parallel ones may be skipped
+	end      string          // the result of the first attempt that reached the end, or "an error"
+	futile   int             // attempts since a step was last repeated
+	erred    bool            // whether a step has failed, so that parallel ones may be skipped
 }
 
 func newReplays() *replays {
 	return &replays{byRun: map[[2]string]*rehearsal{}, byAttempt: map[string]*rehearsal{}}
 }
 
+// begin records that an attempt of a run begins.
 func (p *replays) begin(t flowapi.Task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,6 +83,8 @@ func (p *replays) noteOver(r flowapi.Report) {
 	p.byAttempt[r.Attempt].over[r.Step] = true
 }
 
+// checkEnd returns the report to send in place of one that ends a run. The first such report suspends the run, so that
+// it is replayed. A later one passes if the replay had the same steps and result, and otherwise gives the run up.
 func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
 	end := "an error"
 	if r.Op == flowapi.OpComplete {
@@ -102,6 +107,7 @@ func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
 	return r
 }
 
+// differs returns a report that gives a run up, because its replay differs in the given way.
 func differs(r flowapi.Report, how string) flowapi.Report {
 	why := "the workflow is not deterministic: in a replay " + how +
 		"; read the time, random values and all else that can change inside a step"

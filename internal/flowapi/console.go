@@ -13,7 +13,7 @@ import (
 type Console interface {
 	// State returns a run with its input, its result and its completed steps, from this instance's copy.
 	State(ctx context.Context, r Run) (RunState, error)
-	// List returns the runs that match q without those values, the one that was started last first.
+	// List returns the runs that match q, the newest first, without their inputs, results and steps.
 	List(ctx context.Context, q RunQuery) (RunList, error)
 	// CancelOnce cancels a run, and returns once that is committed. Repeating it does not cut off compensations.
 	CancelOnce(ctx context.Context, r Run) (Cancellation, error)
@@ -65,6 +65,7 @@ func (q RunQuery) Check() error {
 // CheckPhase returns an error if a text is neither empty nor a phase.
 func CheckPhase(phase string) error { return checkWord("phase", phase, Phases()) }
 
+// checkWord returns an error, which names the word as what, unless the word is empty or one of the known ones.
 func checkWord(what, word string, known []string) error {
 	if word != "" && !slices.Contains(known, word) {
 		return fmt.Errorf("the %s %.64q is not known; write one of %s", what, word, strings.Join(known, ", "))

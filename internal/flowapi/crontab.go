@@ -9,7 +9,8 @@ import (
 	_ "time/tzdata" // for machines without zone files, which otherwise come first
 )
 
-// withSundayAsZero rewrites the weekdays of an expression for the parser, whose week ends with Saturday.
+// withSundayAsZero rewrites the weekdays of a cron expression for the parser, which accepts only 0 to 6. A crontab may
+// also have 7 for Sunday, and a range that ends with Sunday.
 func withSundayAsZero(expression string) string {
 	fields := strings.Fields(expression)
 	if len(fields) < 5 {
@@ -54,7 +55,8 @@ func weekday(text string) int {
 	return slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(text))
 }
 
-// splitStep splits an item such as 1-5/2. The step is 0 if it is no number.
+// splitStep splits an item of a cron field, such as 1-5/2, into its range and its step. The step is 1 if it is missing,
+// and 0 if it is not a number.
 func splitStep(item string) (span string, step int) {
 	span, text, found := strings.Cut(item, "/")
 	if !found {
@@ -66,7 +68,8 @@ func splitStep(item string) (span string, step int) {
 
 const noYear = "with six fields the first is the second, and there is no year; leave the year out"
 
-// endsWithYear reports whether an expression has the form of AWS, with a question mark for the day or the weekday.
+// endsWithYear reports whether a cron expression has the form that AWS uses: six fields that end with the year, and a
+// question mark for the day or the weekday.
 func endsWithYear(fields []string) bool {
 	return len(fields) == 6 && (fields[2] == "?" || fields[4] == "?")
 }
@@ -98,7 +101,7 @@ func explainCron(expression string, err error) error {
 	return fmt.Errorf("%.64q is neither a number nor a name that its field accepts", word)
 }
 
-// ScheduleWarning returns why a valid cron expression probably means something else than it was meant to, or "".
+// ScheduleWarning returns why a valid cron expression probably does not mean what its author intended, or "".
 func (w Workflow) ScheduleWarning() string {
 	fields := strings.Fields(w.Cron)
 	if len(fields) < 5 {
@@ -123,7 +126,8 @@ func (w Workflow) ScheduleWarning() string {
 	return stepWarning(fields)
 }
 
-// stepWarning looks for a step that gives no equal intervals, such as */25 or */90 in the minutes.
+// stepWarning returns a warning if a cron field has a step that gives unequal intervals, such as */25 or */90 in the
+// minutes. Otherwise it returns "".
 func stepWarning(fields []string) string {
 	periods := []struct {
 		name string

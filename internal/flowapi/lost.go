@@ -2,16 +2,18 @@ package flowapi
 
 import "bytes"
 
-// A step whose result cannot be stored completes with a mark that begins with one of these, and contains the reason.
+// A step whose result cannot be stored completes with a placeholder that begins with one of these texts, and contains
+// the reason.
 const (
 	LostInGo     = `{"$go":"lost",`
 	lostInPython = `{"$python":"lost",`
 )
 
-// LostReason is a part of the reason of an OpGiveUp if the code needs such a result. A retry then sets Outcome.Repeat.
+// LostReason is in the error of an OpGiveUp if the code needs a result that could not be stored. A retry then sets
+// Outcome.Repeat.
 const LostReason = "; the step has taken effect"
 
-// IsLost reports whether the result of a step is the mark for one that could not be stored.
+// IsLost reports whether the result of a step is the placeholder for a result that could not be stored.
 func IsLost(result []byte) bool {
 	return bytes.HasPrefix(result, []byte(LostInGo)) || bytes.HasPrefix(result, []byte(lostInPython))
 }

@@ -9,7 +9,8 @@ import (
 // KeylessPrefix begins the key that the command line makes up for a signal that was sent without one.
 const KeylessPrefix = "keyless-"
 
-// The reason of an OpGiveUp has the name of a signal between these two texts if its value does not fit.
+// If the value of a signal does not fit its type, the error of the OpGiveUp has the signal's name between these two
+// texts.
 const (
 	misfitPrefix = "the value of "
 	misfitSuffix = " does not fit its type: "
