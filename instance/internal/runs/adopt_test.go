@@ -18,7 +18,7 @@ func unreadTerm(t *testing.T, sleepers int) (*side, *term) {
 	save := func(id string, h Header) {
 		h.Format, h.State = formatScopes, flowapi.Running
 		rec := &Record{Header: h, Message: mirror.Message{ID: keyOf(named(id)), Workflow: "w"}}
-		rec.add(Event{Type: EventStarted, Value: []byte(text(pageFrom))})
+		rec.add(Event{Type: EventStarted, Value: []byte(text(pageThreshold))})
 		_, err := a.store.save(rec)
 		a.must(err)
 	}
@@ -41,19 +41,19 @@ func TestSleepersAreAdoptedLastAndThenLeftAlone(t *testing.T) {
 		}
 		return a.store.get(id)
 	}
-	term.inherit()
+	term.inheritRuns()
 	if open := term.tallies()["w"].open; knownAtFirst != 1 || open != sleepers+1 || term.queue("w").len() != 1 {
 		t.Errorf("the work began with %d of %d runs, and %d are due", knownAtFirst, open, term.queue("w").len())
 	}
-	if arrived := term.readChanges(); len(arrived)+len(term.flight.unsure) > 0 {
-		t.Errorf("nothing has changed, but %v and %v are to be read", arrived, term.flight.unsure)
+	if arrived := term.readChanges(); len(arrived)+len(term.inFlight.toRecheck) > 0 {
+		t.Errorf("nothing has changed, but %v and %v are to be read", arrived, term.inFlight.toRecheck)
 	}
 }
 
 func TestSignalWakesARunThatWasNotReadYet(t *testing.T) {
 	a, term := unreadTerm(t, 1)
 	a.must(term.send(flowapi.Signal{Workflow: "w", ID: "0", Name: "paid", Key: "k", Value: []byte("1")}))
-	term.inherit()
+	term.inheritRuns()
 	if due := term.queue("w").len(); due != 2 {
 		t.Errorf("%d runs are due, want the open one and the one with the signal", due)
 	}
@@ -64,7 +64,7 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 	for _, others := range []int{0, 2000} {
 		t.Run(fmt.Sprint(others, " other changes"), func(t *testing.T) {
 			a, term := unreadTerm(t, 2)
-			term.inherit()
+			term.inheritRuns()
 			a.must(a.store.named.Remove(t.Context(), "flow/w/0"))
 			for i := range others {
 				_, err := a.store.put(t.Context(), "other", nil, i%2 == 0)
@@ -75,8 +75,8 @@ func TestRemovedSleeperIsForgotten(t *testing.T) {
 			if open := term.tallies()["w"].open; open != 2 || page.State != mirror.Done {
 				t.Errorf("%d runs are open, and the page of the removed one is %v", open, page.State)
 			}
-			if term.reconcile(); len(term.flight.unsure) > 0 || len(term.flight.pages) != 2 {
-				t.Errorf("the term keeps %v and %v", term.flight.unsure, term.flight.pages)
+			if term.reconcile(); len(term.inFlight.toRecheck) > 0 || len(term.inFlight.pages) != 2 {
+				t.Errorf("the term keeps %v and %v", term.inFlight.toRecheck, term.inFlight.pages)
 			}
 		})
 	}

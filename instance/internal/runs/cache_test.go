@@ -70,7 +70,7 @@ func TestImportInAnyOrder(t *testing.T) {
 	from, _ := pair(t, nil)
 	to, _ := pair(t, nil)
 	for _, id := range []string{"early", "late"} {
-		from.must(from.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, Input: []byte(text(2 * pageFrom))}))
+		from.must(from.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, Input: []byte(text(2 * pageThreshold))}))
 	}
 	to.start("other") // waits for the term
 	term := to.current()
@@ -183,7 +183,7 @@ func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 	term := b.current()
 	problems := func() string {
 		term.mu.Lock()
-		term.queue("report").served = time.Time{}
+		term.queue("report").lastServed = time.Time{}
 		term.mu.Unlock()
 		return fmt.Sprint(b.Problems())
 	}

@@ -105,7 +105,7 @@ func (t *term) reportEndUnder030(parent, child string) {
 	if aliasIn(child) == "" {
 		return
 	}
-	if rec, _ := t.newest(child); rec != nil && !rec.pinned() && t.reportEnd(rec) != nil {
-		t.inherited = append(t.inherited, inherited{parent, time.Now()})
+	if rec, _ := t.newestRecord(child); rec != nil && !rec.pinned() && t.reportEnd(rec) != nil {
+		t.parentsToCheck = append(t.parentsToCheck, parentToCheck{parent, time.Now()})
 	}
 }

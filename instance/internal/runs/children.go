@@ -14,14 +14,14 @@ import (
 func (t *term) startChild(n flowapi.Run) error {
 	key := keyOf(n)
 	parent := t.starterOf(key)
-	rec, err := t.newest(parent)
+	rec, err := t.newestRecord(parent)
 	if rec == nil {
-		return cmp.Or(err, unknown(parent))
+		return cmp.Or(err, unknownRunError(parent))
 	} else if !rec.pinned() || rec.Cancelling {
 		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
 	}
 
-	if old, _ := t.newest(key); old != nil && t.obsolete(old, rec, n) {
+	if old, _ := t.newestRecord(key); old != nil && t.isObsoleteChild(old, rec, n) {
 		err = t.replaceChild(old, n, parent)
 	} else {
 		err = t.create(n, parent)
@@ -29,12 +29,12 @@ func (t *term) startChild(n flowapi.Run) error {
 	if err != nil {
 		return err
 	}
-	return t.expect(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
+	return t.expectChildEnd(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
 }
 
-// obsolete reports whether an existing child was left by a removed run with the id of this parent, and cannot serve as
+// isObsoleteChild reports whether an existing child was left by a removed run with the id of this parent, and cannot serve as
 // the child n.
-func (t *term) obsolete(old, parent *Record, n flowapi.Run) bool {
+func (t *term) isObsoleteChild(old, parent *Record, n flowapi.Run) bool {
 	if old.Created >= parent.Created {
 		return false
 	}
@@ -64,9 +64,9 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	}
 
 	signal := signalOf(key)
-	r, err := t.open(parent)
+	r, err := t.openRun(parent)
 	if r == nil {
-		return cmp.Or(err, unknown(parent))
+		return cmp.Or(err, unknownRunError(parent))
 	}
 
 	r.rec.Format = formatScopes
@@ -81,10 +81,10 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	return t.overwrite(n, parent)
 }
 
-// expect records that a parent awaits the end of the child e.Key. If the child has ended already, it sends that end
+// expectChildEnd records that a parent awaits the end of the child e.Key. If the child has ended already, it sends that end
 // again.
-func (t *term) expect(parent string, e Event) error {
-	r, err := t.open(parent)
+func (t *term) expectChildEnd(parent string, e Event) error {
+	r, err := t.openRun(parent)
 	if r == nil {
 		return err
 	}
@@ -96,7 +96,7 @@ func (t *term) expect(parent string, e Event) error {
 		return err
 	}
 
-	child, err := t.newest(e.Key)
+	child, err := t.newestRecord(e.Key)
 	if child == nil || child.pinned() {
 		return err
 	}
@@ -123,29 +123,29 @@ func (t *term) reportRemoved(parent, child string) {
 	t.wakeAncestors(parent)
 	end := Event{Type: EventSignal, Step: signalOf(child), Error: "it was removed from the cache"}
 	if t.signal(parent, end) != nil {
-		t.inherited = append(t.inherited, inherited{parent, time.Now()})
+		t.parentsToCheck = append(t.parentsToCheck, parentToCheck{parent, time.Now()})
 	}
 }
 
-// inherited is a parent whose children have to be checked, because it may have missed the end or the removal of one,
+// parentToCheck is a parent whose children have to be checked, because it may have missed the end or the removal of one,
 // for example if the last master died at that moment.
-type inherited struct {
+type parentToCheck struct {
 	key   string
 	since time.Time
 }
 
-// checkInherited checks for a few inherited parents whether their children still exist. It first waits for importWait,
+// checkParents checks for a few inherited parents whether their children still exist. It first waits for importWait,
 // because an import brings the runs in any order.
-func (t *term) checkInherited() {
+func (t *term) checkParents() {
 	const perTick = 20
 	for range perTick {
-		if len(t.inherited) == 0 || time.Since(t.inherited[0].since) < importWait {
+		if len(t.parentsToCheck) == 0 || time.Since(t.parentsToCheck[0].since) < importWait {
 			return
 		}
 
-		parent := t.inherited[0].key
-		rec, _ := t.newest(parent)
-		t.inherited = t.inherited[1:]
+		parent := t.parentsToCheck[0].key
+		rec, _ := t.newestRecord(parent)
+		t.parentsToCheck = t.parentsToCheck[1:]
 
 		for _, c := range t.store.children(rec) {
 			if c.ended {
@@ -180,7 +180,7 @@ func (s store) children(rec *Record) (all []*child) {
 	}
 
 	bySignal := map[string]*child{}
-	failures := unhandled{}
+	failures := unhandledErrors{}
 	var cancels []string // the steps and waits that have received a cancel
 	for _, e := range events {
 		switch c := bySignal[cmp.Or(nameOf(e.Signal), e.Step)]; {
@@ -217,8 +217,8 @@ func (s store) children(rec *Record) (all []*child) {
 	return all
 }
 
-// settled reports whether a retry of the parent leaves the child as it is.
-func (c *child) settled(parent *Record) bool {
+// needsNoRetry reports whether a retry of the parent leaves the child as it is.
+func (c *child) needsNoRetry(parent *Record) bool {
 	needsRetry := c.failed && !c.handled && parent.State != flowapi.Running
 	return c.ended && !needsRetry
 }
@@ -241,7 +241,7 @@ func (e *Engine) CancelledChild(parent *Record) string {
 // would leave as they are.
 func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	for _, c := range s.children(parent) {
-		if c.settled(parent) {
+		if c.needsNoRetry(parent) {
 			continue
 		}
 
@@ -259,13 +259,13 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 // retryChildren retries the children that a run still needs, and reports whether there was one.
 func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
 	for _, c := range t.store.children(parent) {
-		if c.settled(parent) || !t.store.has(c.key) {
+		if c.needsNoRetry(parent) || !t.store.has(c.key) {
 			continue
 		}
 
 		if c.failed {
 			e := Event{Type: EventRecalled, Step: c.signal, Key: c.key}
-			if err := t.expect(parent.Message.ID, e); err != nil {
+			if err := t.expectChildEnd(parent.Message.ID, e); err != nil {
 				return false, err
 			}
 		}

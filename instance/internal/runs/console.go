@@ -20,11 +20,11 @@ var _ flowapi.Console = (*Engine)(nil)
 // State returns a run with its completed steps. A slave waits a moment for a run that it has not received.
 func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, err error) {
 	if err := r.Check(); err != nil {
-		return s, invalid(err)
+		return s, usageError(err)
 	}
 
 	key := keyOf(r)
-	for began := time.Now(); !e.store.has(key) && !e.Leads() && time.Since(began) < copyLag; {
+	for began := time.Now(); !e.store.has(key) && !e.Leads() && time.Since(began) < replicationWait; {
 		if !pause(ctx, pollEvery) {
 			break
 		}
@@ -33,7 +33,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 	m, _ := e.store.get(key)
 	_, h, ok := HeaderOf(&m)
 	if !ok {
-		return s, unknown(key)
+		return s, unknownRunError(key)
 	}
 
 	s = e.stateOf(r.ID, &m, &h)
@@ -46,7 +46,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 		switch {
 		case event.Type == EventStarted:
 			s.Input = event.Value
-		case event.Type == EventCompleted && !slices.Contains(ownSteps, nameOf(event.Step)):
+		case event.Type == EventCompleted && !slices.Contains(builtinSteps, nameOf(event.Step)):
 			s.Steps = append(s.Steps, flowapi.CompletedStep{
 				Name:    nameOf(event.Step),
 				Branch:  strings.TrimSuffix(flowapi.PathOf(event.Step), "."),
@@ -59,8 +59,8 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 	return s, nil
 }
 
-// ownSteps are the steps that the libraries record for their own use.
-var ownSteps = []string{"(sleep)", "(wait)", "(items)", "(input)", "(signal)"}
+// builtinSteps are the steps that the libraries record for their own use.
+var builtinSteps = []string{"(sleep)", "(wait)", "(items)", "(input)", "(signal)"}
 
 // stateOf returns the summary of a stored run, without its input, steps and result.
 func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunState {
@@ -113,7 +113,7 @@ func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*m
 // List returns the runs that match q, the one that was started last first.
 func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunList, err error) {
 	if err := q.Check(); err != nil {
-		return l, invalid(err)
+		return l, usageError(err)
 	}
 
 	var after flowapi.RunState

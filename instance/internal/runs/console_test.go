@@ -27,7 +27,7 @@ func TestProgramReadsListsAndCancelsRuns(t *testing.T) {
 					err = step(ctx, "refund", time.Second, nil, flow.Compensation())
 				}
 			case flow.PhaseRetrying: // the error is so long that it moves to a page
-				err = step(ctx, "ship", 0, errors.New(strings.Repeat("x", pageFrom)), flow.Backoff(time.Hour))
+				err = step(ctx, "ship", 0, errors.New(strings.Repeat("x", pageThreshold)), flow.Backoff(time.Hour))
 			case flow.PhaseWaiting:
 				_, err = flow.Signal[int]("s").Receive(ctx, flow.Forever)
 			case flow.PhaseWorking:

@@ -56,7 +56,7 @@ func (e *Engine) WatchSteps() (unfinished func() bool) {
 			}
 		}
 	}
-	for _, a := range t.stray {
+	for _, a := range t.lateAttempts {
 		for _, s := range a.steps {
 			checks = append(checks, func() bool { return !s.began.IsZero() })
 		}
@@ -78,7 +78,7 @@ func (a *attempt) needsSignal() bool { return a.run.rec != nil && a.run.rec.Code
 func (t *term) hasSteps() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, attempts := range []map[string]*attempt{t.attempts, t.stray} {
+	for _, attempts := range []map[string]*attempt{t.attempts, t.lateAttempts} {
 		for _, a := range attempts {
 			for _, s := range a.steps {
 				if !s.began.IsZero() && !a.needsSignal() {

@@ -70,7 +70,7 @@ func TestHandOverOfAnEarlierProgram(t *testing.T) {
 			}
 			return err
 		}))
-		time.Sleep(2 * troubleAfter)
+		time.Sleep(2 * problemAfter)
 		l.expectProblem("no program", false)
 	})
 }

@@ -21,11 +21,11 @@ import (
 func (a *attempt) stamp() int64 {
 	now := time.Now().UnixMilli()
 	if !a.hasPermanentError {
-		a.latest = max(a.latest, now)
+		a.latestStamp = max(a.latestStamp, now)
 		return 0
 	}
-	a.latest = max(a.latest+1, now)
-	return a.latest
+	a.latestStamp = max(a.latestStamp+1, now)
+	return a.latestStamp
 }
 
 func hasError(outcomes map[string]flowapi.Outcome) bool {
@@ -37,35 +37,35 @@ func hasError(outcomes map[string]flowapi.Outcome) bool {
 	return false
 }
 
-// trace says when a step last ran, according to the journal.
-type trace struct {
+// stepTrace says when a step last ran, according to the journal.
+type stepTrace struct {
 	attempt int
 	at      int64 // when the step began, or failed permanently
 	open    bool  // whether it has begun, and has no outcome
 	sleep   bool
 }
 
-func (t trace) before(u trace) bool {
+func (t stepTrace) before(u stepTrace) bool {
 	return cmp.Or(cmp.Compare(t.attempt, u.attempt), cmp.Compare(t.at, u.at)) < 0
 }
 
-// traces returns the trace of each step in a journal.
-func traces(events []Event) map[string]trace {
-	all := map[string]trace{}
+// stepTraces returns the trace of each step in a journal.
+func stepTraces(events []Event) map[string]stepTrace {
+	all := map[string]stepTrace{}
 	attempt := 0
 	for _, e := range events {
 		switch {
 		case e.Type == EventAttempt:
 			attempt++
 		case e.Type == EventRetried: // a sleep may have followed from an error that the retry has cleared
-			maps.DeleteFunc(all, func(_ string, t trace) bool { return t.sleep })
+			maps.DeleteFunc(all, func(_ string, t stepTrace) bool { return t.sleep })
 		case e.Type == EventError && e.Permanent:
-			all[e.Step] = trace{attempt: attempt, at: e.At}
+			all[e.Step] = stepTrace{attempt: attempt, at: e.At}
 		case e.Type == EventCompleted && all[e.Step].sleep: // a sleep keeps the time of its EventSleep
 		case e.Type == EventCompleted:
-			all[e.Step] = trace{attempt: attempt, at: e.began()}
+			all[e.Step] = stepTrace{attempt: attempt, at: e.began()}
 		case e.Type == EventSleep, e.leavesOpen():
-			all[e.Step] = trace{attempt: attempt, at: e.began(), open: true, sleep: e.Type == EventSleep}
+			all[e.Step] = stepTrace{attempt: attempt, at: e.began(), open: true, sleep: e.Type == EventSleep}
 		}
 	}
 	return all
@@ -74,9 +74,9 @@ func traces(events []Event) map[string]trace {
 // lastBegun returns the step that began last, as NAME#n. A step that has failed permanently counts with the time of its
 // failure.
 func lastBegun(events []Event, outcomes map[string]flowapi.Outcome) (slot string) {
-	var open, settled trace
+	var open, settled stepTrace
 	var lastSettled string
-	for name, t := range traces(events) {
+	for name, t := range stepTraces(events) {
 		_, known := outcomes[name]
 		if known && settled.before(t) {
 			lastSettled = name

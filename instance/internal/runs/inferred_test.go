@@ -62,7 +62,7 @@ func TestSuccessorKnowsOfARefundThatHasBegun(t *testing.T) {
 
 func TestRefundFollowsItsErrorAlthoughTheClockWasSetBack(t *testing.T) {
 	failure := Event{Type: EventError, Step: "ship#1", Permanent: true, At: time.Now().Add(time.Hour).UnixMilli()}
-	a := &attempt{hasPermanentError: true, latest: failure.At}
+	a := &attempt{hasPermanentError: true, latestStamp: failure.At}
 	refund := Event{Type: EventCompleted, Step: "refund#1", At: time.Now().UnixMilli(), Began: a.stamp()}
 	if got := Handled([]Event{failure, refund}); got != failure.Step {
 		t.Errorf("the handled error is %q", got)

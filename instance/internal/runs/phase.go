@@ -61,9 +61,9 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 // maxAwaited is how many signals of a wait the journal names.
 const maxAwaited = 4
 
-// firstFew returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n children
+// truncateSignals returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n children
 // would otherwise store n² names.
-func firstFew(signals []string) []string {
+func truncateSignals(signals []string) []string {
 	if len(signals) <= maxAwaited {
 		return signals
 	}
@@ -85,7 +85,7 @@ func Awaited(events []Event) (names []string) {
 		}
 	}
 
-	for _, signal := range firstFew(open) {
+	for _, signal := range truncateSignals(open) {
 		names = append(names, nameOf(signal))
 	}
 	return slices.Compact(names)

@@ -14,7 +14,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		Steps:    map[string]flowapi.Outcome{},
 	}
 
-	failed := unhandled{}
+	failed := unhandledErrors{}
 	unsure := false     // whether a step may have followed an error without leaving a trace, because its master died
 	var sleeps []string // the sleeps that followed an error; after a retry, their numbers may belong to other sleeps
 	timedOut := map[string]*step{}

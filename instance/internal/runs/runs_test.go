@@ -230,7 +230,7 @@ func TestFullCacheRefusesOnlyNewRuns(t *testing.T) {
 		t.Errorf("a run beyond the limit: %v", err)
 	}
 	task := <-a.tasks
-	a.step(task, "large#1", `"`+strings.Repeat("x", 3*pageFrom)+`"`)
+	a.step(task, "large#1", `"`+strings.Repeat("x", 3*pageThreshold)+`"`)
 	a.finish(task)
 	if _, err := a.Wait(t.Context(), named("1")); err != nil { // its pages are in flight until its end is committed
 		t.Fatal(err)

@@ -54,7 +54,7 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 	s := a.step(r.Step)
 	if s.isReplacedBy(r) {
 		t.cfg.Log.Info().Str("run", a.run.key).Str("step", r.Step).
-			Strs("before", s.awaited).Strs("now", firstFew(r.Signals)).
+			Strs("before", s.awaited).Strs("now", truncateSignals(r.Signals)).
 			Msg("A run waits for other signals than before, so the wait begins anew with its own timeout")
 	} else if s.due != 0 {
 		return // the sleep or wait has begun before, and keeps its deadline
@@ -67,7 +67,7 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 		Step:   r.Step,
 		Until:  now + 1 + timeoutOf(r), // now is rounded down, and the sleep must not end early
 		Began:  a.stamp(),
-		Awaits: firstFew(r.Signals),
+		Awaits: truncateSignals(r.Signals),
 	}
 	s.noteSleep(sleep, a.inbox.total)
 	t.record(a.run, sleep)
