@@ -13,8 +13,8 @@ import (
 
 // A slave forwards a request as any proxy does, so that the master's access log and middleware find the client in
 // X-Forwarded-For. OnMaster restores the original request before it calls the handler. The original values travel in
-// clientHeader. The slave signs that header with a secret from the master's greeting, so that no client can choose its
-// own RemoteAddr.
+// clientHeader. The slave signs that header with a secret that the master sent it when it connected, so that no client
+// can choose its own RemoteAddr.
 const (
 	clientHeader = "Interlok-Ha-Client"
 
@@ -53,7 +53,8 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 	}
 }
 
-// asReceived returns a request as the first instance has received it. It returns r itself if r was not forwarded.
+// asReceived returns a forwarded request with the RemoteAddr and proxy headers that it had when the first instance
+// received it, provided that their signature matches secret. It returns r itself if r was not forwarded.
 func asReceived(r *http.Request, secret string) *http.Request {
 	if r.Header.Get(forwardedHeader) == "" {
 		return r

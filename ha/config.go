@@ -153,7 +153,7 @@ func (cfg *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// load returns the settings of the instance.
+// load returns the settings of the instance, from the fields of cfg, Config.Set and the environment.
 func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	set := slices.Clone(cfg.Set)
 	for _, f := range cfg.fields() {
@@ -196,7 +196,8 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	return s, nil
 }
 
-// commitsOnDisk reports whether failover.cache.commit is not given, and the other settings allow "disk".
+// commitsOnDisk reports whether failover.cache.commit should default to "disk": the user has not set it, and the other
+// settings allow that value.
 func commitsOnDisk(s *config.Settings) bool {
 	possible := s.Commits() && s.Cache.Persist && s.Cache.Caches[0].Synchronous
 	return possible && s.Shown("failover.cache.commit").Origin == "default"

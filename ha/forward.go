@@ -31,11 +31,12 @@ const (
 	maxRepeated     = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
-	// returnTimeout replaces reachTimeout for a forwarded request that its sender can repeat.
+	// returnTimeout replaces reachTimeout for a forwarded request that the forwarding instance can send to another
+	// master itself.
 	returnTimeout = 500 * time.Millisecond
 	// forwardAfterLeaving is how long an instance goes on forwarding after it has left the cluster.
 	forwardAfterLeaving = 3 * time.Second
-	// maxTransit is how long a forwarded request may be on its way. It allows for two retransmissions by TCP.
+	// maxTransit is how long a forwarded request may take to arrive. It allows for two retransmissions by TCP.
 	maxTransit = time.Second
 	// idleTimeout is how long an idle connection to the master stays open. It is shorter than the timeout of any usual
 	// server. If the master closed a connection just as a request was sent, that would look like a panic of its
@@ -72,8 +73,8 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 		if len(hops) > 0 && !c.isTarget.Load() {
 			c.isTarget.Store(true)
 		}
-		// If this instance is not master, it returns such a request to the instance that has forwarded it. Forwarding
-		// it once more would send it through a former master, and fail when that one stops.
+		// A request that the forwarding instance can repeat is returned to it if this instance is not master.
+		// Forwarding it once more would send it through a former master, and fail when that one stops.
 		returnable := r.Header.Get(clientHeader) != "" && repeatable(r)
 		r = asReceived(r.WithContext(r.Context()), c.self.secret) // a copy, because forward replaces the body
 		serve := func(ctx context.Context) { h.ServeHTTP(w, r.WithContext(ctx)) }
@@ -126,7 +127,8 @@ func (c *Cluster) unhandled() string {
 	}
 }
 
-// whyUnhandled says why OnMaster has given up. obstacle is why the last attempt to forward has failed, or nil.
+// whyUnhandled returns the reason for the answer 503 of OnMaster. obstacle is the error of the last attempt to forward
+// the request, or nil.
 func (c *Cluster) whyUnhandled(obstacle error) string {
 	c.mu.Lock()
 	left := c.left
@@ -272,8 +274,8 @@ func keepBody(r *http.Request) (rewind func(), err error) {
 	return rewind, err
 }
 
-// awaitDeposed returns when ctx ends, or when m has not been master for some seconds. If m's machine is dead, the
-// kernel would keep retransmitting a request for a quarter of an hour.
+// awaitDeposed returns when ctx ends, or when m has not been master for five to ten seconds. The caller then aborts its
+// request to m. If m's machine is dead, the kernel would keep retransmitting that request for a quarter of an hour.
 func (c *Cluster) awaitDeposed(ctx context.Context, m Master) {
 	for missed := 0; missed < 2 && ctx.Err() == nil; missed++ {
 		select {
@@ -281,7 +283,7 @@ func (c *Cluster) awaitDeposed(ctx context.Context, m Master) {
 		case <-ctx.Done():
 		}
 		if c.Who() == m {
-			missed = -1
+			missed = -1 // the loop's increment makes this 0
 		}
 	}
 }

@@ -16,8 +16,9 @@ func (c *Cluster) hostWorkflows() (err error) {
 	return err
 }
 
-// limitWait returns a context that ends once a call of a workflow's Wait holds up the end of a term. Otherwise there
-// would be a deadlock: the run waits for the next master, that master for the call, and the call for the run.
+// limitWait returns the context for a call of a workflow's Wait. The context ends once the job or request that waits
+// keeps the term from ending. Otherwise there would be a deadlock: the run waits for the next master, that master for
+// the job or request, and that for the run.
 func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := ctx.Value(termKey{c})
 	ctx, cancel := context.WithCancelCause(ctx)

@@ -35,6 +35,7 @@ func (c Cgroup) Check() error {
 	return errors.Join(f.Close(), c.twin().Check())
 }
 
+// twin returns the second cgroup that is managed together with this one. Its Dir is empty if there is none.
 func (c Cgroup) twin() Cgroup { return Cgroup{Dir: c.Twin} }
 
 // Empty reports whether there is no process in the cgroup and in the cgroups below it.
@@ -46,9 +47,8 @@ func (c Cgroup) Empty() bool {
 	return (errors.Is(err, fs.ErrNotExist) || bytes.Contains(events, []byte("populated 0"))) && c.twin().Empty()
 }
 
-// limit sets the maximum number of child cgroups. A limit of "0" keeps new containers from starting, because
-// each needs a child cgroup. It does nothing if c.Gate is set, because systemd then starts no process once
-// that socket is gone.
+// limit sets the maximum number of child cgroups. A limit of "0" keeps new containers from starting, because each needs
+// a child cgroup. It does nothing for a cgroup that systemd manages, where removing the socket c.Gate has that effect.
 func (c Cgroup) limit(most string) {
 	if c.Dir != "" && c.Gate == "" {
 		_ = os.WriteFile(filepath.Join(c.Dir, "cgroup.max.descendants"), []byte(most), 0)
@@ -56,8 +56,8 @@ func (c Cgroup) limit(most string) {
 	}
 }
 
-// slowDeath is how long killed processes may take to exit before the keeper removes the addresses without waiting for
-// them. It is compared with the growing pause between two checks.
+// slowDeath is how long killed processes may take to exit before the keeper removes the floating addresses without
+// waiting for them. It is compared with the growing pause between two checks.
 const slowDeath = 10 * time.Millisecond
 
 // End kills all processes in the cgroup, and keeps new ones from starting there. It returns when none is

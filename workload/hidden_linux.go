@@ -23,7 +23,8 @@ func (t *procTable) ownChildren(yield func(pid int) bool) {
 		}
 		list = rest
 
-		// Check that the id is a child's. If /proc belongs to another pid namespace, it may be a stranger's.
+		// Check that the id is a child's. If /proc belongs to another pid namespace, it may be that of an unrelated
+		// process.
 		const peek = unix.WEXITED | unix.WNOHANG | unix.WNOWAIT | unix.WALL
 		if pid := number(id); unix.Waitid(unix.P_PID, pid, nil, peek, nil) == nil && !yield(pid) {
 			return

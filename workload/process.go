@@ -30,12 +30,12 @@ type Process struct {
 	conn   *os.File // conn is the socket to the keeper process.
 
 	started  chan struct{}
-	bounded  chan struct{}
+	bounded  chan struct{} // bounded is closed once the keeper has received the first lease.
 	done     chan struct{}
 	pid      atomic.Int64
-	lastEcho atomic.Int64
-	waiting  atomic.Bool // waiting is true after Prepare, until Begin is called.
-	result   Result      // result says how the run ended. It is valid once done is closed.
+	lastEcho atomic.Int64 // lastEcho is when the keeper last acknowledged a Feed, on CLOCK_BOOTTIME.
+	waiting  atomic.Bool  // waiting is true after Prepare, until Begin is called.
+	result   Result       // result says how the run ended. It is valid once done is closed.
 
 	mu  sync.Mutex // mu guards the fields below.
 	seq uint64     // seq is the sequence number of the last frame to the keeper.

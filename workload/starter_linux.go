@@ -39,7 +39,7 @@ const (
 
 // starter describes the helper process that starts programs. The mutex in the variable children guards it.
 var starter struct {
-	wanted  bool
+	wanted  bool // wanted is true once ForkElsewhere has succeeded.
 	process *os.Process
 	conn    *os.File // conn is the socket to the starter. If it is nil, this process starts programs itself.
 }

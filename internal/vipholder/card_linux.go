@@ -24,7 +24,7 @@ type card struct {
 	lacksIPv6     bool // lacksIPv6 is true if IPv6 is turned off on the interface.
 }
 
-// cardsOf looks up the interfaces of floating addresses, each of them once.
+// cardsOf groups floating addresses by their network interface, and looks up each interface once.
 func cardsOf(list []vip.Address) (cards []card) {
 	for _, a := range list {
 		i := slices.IndexFunc(cards, func(c card) bool { return c.Name == a.Interface })
@@ -85,6 +85,8 @@ func (c card) isMissing() bool {
 	return notFound || errors.Is(c.err, unix.ENODEV)
 }
 
+// lookupError returns the error for an interface that could not be looked up. It names the first floating address that
+// needs the interface.
 func (c card) lookupError() error {
 	first := slices.Concat(c.v4, c.v6)[0]
 	if c.isMissing() {

@@ -1,17 +1,17 @@
 // Package vipholder keeps floating addresses on the machine of the master, and on no other machine. Start with
 // [New].
 //
-// When the master's lease ends, the [Holder] removes the addresses. If the instance is dead or frozen, its keeper calls
-// [Remove]. In case the keeper is dead or frozen too, each address has a lifetime, which the master keeps renewing. The
-// kernel then removes the address, at most [Config.Over] after the end of the lease, unless the lease is
-// [Config.Short].
+// When the master's lease ends, the [Holder] removes the addresses. If the instance is dead or frozen, its keeper, a
+// helper process, calls [Remove]. In case the keeper is dead or frozen too, each address has a lifetime, which the
+// master keeps renewing. The kernel then removes the address, at most [Config.Over] after the end of the lease, unless
+// the lease is [Config.Short].
 //
 // There are two exceptions. On a suspended machine the kernel's clock stops too, so the address is removed only
 // after the machine resumes. And a process that is frozen between its last look at the clock and the system call
 // adds addresses when it wakes. It then removes them at once, and does not announce them.
 //
-// [Holder.Watch] finds out who answers for the addresses on the network: a master looks for a [Rival], and a slave for
-// a [Silence].
+// [Holder.Watch] finds out who answers for the addresses on the network. A master looks for another machine that
+// answers, a [Rival]. A slave looks for addresses at which the master does not answer, a [Silence].
 package vipholder
 
 import (
@@ -68,8 +68,8 @@ var errLate = errors.New("too late to use the floating address")
 // lists, because a socket or a lookup for each address would take longer than the addresses live.
 type system interface {
 	// set adds floating addresses with a lifetime that begins now, or changes the lifetime of those that are there. It
-	// calls late as its last step before each system call, and returns errLate if the result is true. It returns the
-	// addresses that it has set, which lack those that their interface cannot take.
+	// calls late just before each system call, and returns errLate if the result is true. It returns the addresses that
+	// it has set, which leaves out those that their interface cannot have.
 	set(list []vip.Address, life time.Duration, late func() bool) ([]vip.Address, error)
 	remove(list []vip.Address) error
 	// announce advertises floating addresses on the local network. If late returns true just before a packet would be
@@ -98,10 +98,10 @@ type Holder struct {
 	// expires is when the kernel will have removed the addresses, unless they are renewed.
 	expires          time.Duration
 	nextAnnouncement time.Duration // nextAnnouncement is when the addresses are announced again.
-	failing          bool
+	failing          bool          // failing is true if Config.Failed was called, and no renewal has succeeded since.
 }
 
-// hold is the time from one call of Hold to that of Release.
+// hold is the state of one period from a call of Hold to the call of Release.
 type hold struct {
 	stop     context.CancelFunc // ends the goroutines that Hold has started
 	released <-chan struct{}
@@ -136,7 +136,8 @@ func (h *Holder) Hold() {
 	h.workers.Go(func() { h.keep(ctx, waiters) })
 }
 
-// keep renews the floating addresses until ctx ends.
+// keep renews the floating addresses until ctx ends. A function that arrives on waiters causes a renewal at once, and
+// is called when that has succeeded or failed.
 func (h *Holder) keep(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {

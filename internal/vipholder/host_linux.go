@@ -134,7 +134,8 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 	return held, err
 }
 
-// needsRoute reports whether only the floating address connects this machine to its network.
+// needsRoute reports whether this machine needs a route to the network of a floating address, because it has no regular
+// address there.
 func (h host) needsRoute(a vip.Address) bool { return !a.Prefix.IsSingleIP() && !h.own[a] }
 
 // hasNetwork reports whether one of the regular addresses connects an interface to the network of a floating address.

@@ -64,6 +64,7 @@ func openSockets(list []vip.Address) (sockets []*socket, err error) {
 	return sockets, err
 }
 
+// open4 opens the socket for ARP.
 func (s *socket) open4() error {
 	// arp.Dial would refuse an interface that has no IPv4 address.
 	conn, err := packet.Listen(&s.card.Interface, packet.Datagram, unix.ETH_P_ARP, nil)
@@ -75,6 +76,7 @@ func (s *socket) open4() error {
 	return nil
 }
 
+// open6 opens the socket for IPv6 neighbour discovery.
 func (s *socket) open6() error {
 	conn, err := net.ListenIP("ip6:ipv6-icmp", nil)
 	if err != nil {
@@ -148,7 +150,8 @@ func (s *socket) send(b []byte, to net.Addr) error {
 	return err
 }
 
-// received yields the messages that wait in the socket. It has no deadline, so a late process misses no answer.
+// received yields the messages that have arrived at the socket, without blocking. It uses no deadline, so a process
+// that was delayed still reads every answer.
 func (s *socket) received(yield func(message) bool) {
 	parse := parseDiscovery
 	if s.addresses[0].Prefix.Addr().Is4() {

@@ -60,10 +60,13 @@ const (
 	discoverySize = 32
 )
 
+// discovery returns a neighbour solicitation or advertisement for the target address.
 func discovery(kind, flags, option byte, target netip.Addr, mac net.HardwareAddr) []byte {
 	return slices.Concat([]byte{kind, 0, 0, 0, flags, 0, 0, 0}, target.AsSlice(), []byte{option, 1}, mac)
 }
 
+// parseDiscovery decodes a neighbour solicitation, or an advertisement that answers one. It returns false for other
+// packets.
 func parseDiscovery(b []byte) (m message, ok bool) {
 	if len(b) < discoverySize {
 		return m, false

@@ -62,8 +62,9 @@ func familyOf(ip netip.Addr) int {
 	return unix.AF_INET6
 }
 
-// execute sends requests in their order, and stores the kernel's answer in each. Before each batch it calls late, and
-// returns errLate if the result is true. Nothing that can block lies between that call and the batch.
+// execute sends requests to the kernel in their order, and stores the kernel's answer in each. Before each batch it
+// calls late, and returns errLate if the result is true. Nothing can block between that call and the sending of the
+// batch.
 func execute(requests []*request, late func() bool) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_ROUTE)
 	if err != nil {

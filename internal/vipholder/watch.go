@@ -17,10 +17,10 @@ const (
 	answerTime = time.Second
 	// roundTime is the time from one round of probes to the next. Answers count until the round ends.
 	roundTime = 2 * time.Second
-	// roundSize is how many addresses have their turn in one round. It limits the broadcasts that a long list causes.
+	// roundSize is how many addresses are probed in one round. It limits the broadcasts that a long list causes.
 	roundSize = 100
-	// rivalRounds is how many probes in a row have to agree before a rival is reported, or its report ends. A packet
-	// can be lost, and a former master that wakes has the address for a moment.
+	// rivalRounds is how many probes in a row have to agree before another machine is reported as answering for an
+	// address, or that report ends. A packet can be lost, and a former master that wakes has the address for a moment.
 	rivalRounds = 2
 	// silentRounds is how many probes in a row have to go unanswered before an address counts as silent.
 	silentRounds = 3
@@ -83,7 +83,7 @@ func (h *Holder) owner() (o owner, age time.Duration) {
 	return o, age
 }
 
-// findings is the result of a round.
+// findings is the result of a round of probes.
 type findings struct {
 	owner    owner
 	rivals   []Rival
@@ -101,9 +101,9 @@ func (h *Holder) Rivals() []Rival {
 	return nil
 }
 
-// Silences returns the addresses that do not answer. One that has stopped answering stays in the list when the master
-// changes, until it answers again. If this instance becomes master, it stays until a query arrives on that interface,
-// because the fault may be at this end.
+// Silences returns the addresses at which the master does not answer. An address that has stopped answering stays in
+// the list when the master changes, until it answers again. If this instance becomes master, the address stays until a
+// query arrives on its interface, because the cause may be on this machine.
 func (h *Holder) Silences() []Silence {
 	if h == nil {
 		return nil
@@ -183,7 +183,7 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 type watcher struct {
 	owner   owner
 	records []*record
-	turn    int // the index of the record that is next in turn
+	turn    int // the index of the record with which the next round begins
 }
 
 // record is what the probes have shown about one address.
@@ -193,11 +193,12 @@ type record struct {
 	rival          net.HardwareAddr // rival is the machine that answers although this instance is master.
 	// silentAt is the master that did not answer. It is empty if the address is not silent.
 	silentAt string
-	// answered has the masters that have answered since this instance started. Each is judged by itself, because only
-	// some machines may share a link with this one.
+	// answered has the names of the masters that have answered since this instance started. Each master is judged
+	// separately, because only some machines may share a link with this one.
 	answered map[string]bool
 }
 
+// hasStopped reports whether the master that does not answer has answered before.
 func (r *record) hasStopped() bool { return r.answered[r.silentAt] }
 
 // setOwner records the present owner, and reports whether it has changed. If so, it discards the results that applied
@@ -218,7 +219,8 @@ func (w *watcher) setOwner(now owner) (changed bool) {
 	return true
 }
 
-// due returns the addresses for the next round: those whose turn it is, and those whose result needs confirmation.
+// due returns the addresses for the next round of probes: the next roundSize ones, and those whose last result needs
+// confirmation.
 func (w *watcher) due() (list []vip.Address) {
 	n := len(w.records)
 	for i := range n {
@@ -230,7 +232,8 @@ func (w *watcher) due() (list []vip.Address) {
 	return list
 }
 
-// noteAsMaster records who else has answered, and reports whether that reveals a rival.
+// noteAsMaster records which other machine has answered for the address, or nil if none has. It reports whether that
+// confirms a rival for the first time.
 func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	isNew = mac != nil && r.rival == nil
 	r.contradictions++
@@ -243,7 +246,8 @@ func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	return isNew
 }
 
-// noteAsSlave records whether the address has answered while master had it.
+// noteAsSlave records whether the named master has answered for the address. After silentRounds probes in a row without
+// an answer, the address counts as silent.
 func (r *record) noteAsSlave(master string, hasAnswered bool) {
 	switch {
 	case hasAnswered:
@@ -259,7 +263,8 @@ func (r *record) noteAsSlave(master string, hasAnswered bool) {
 	}
 }
 
-// noteQueries ends the silence on each interface at which another machine was looking for a floating address.
+// noteQueries stops reporting addresses as silent on each interface at which a query for a floating address has
+// arrived. Such a query shows that the interface receives packets.
 func (w *watcher) noteQueries(queries map[place]bool) {
 	reached := map[string]bool{}
 	for _, r := range w.records {
@@ -275,6 +280,7 @@ func (w *watcher) noteQueries(queries map[place]bool) {
 	}
 }
 
+// findings returns the present rivals, and the silent addresses grouped by interface and master.
 func (w *watcher) findings() *findings {
 	f := &findings{owner: w.owner}
 	for _, r := range w.records {
