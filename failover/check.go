@@ -57,7 +57,8 @@ func (d Named) Check() error {
 	return err
 }
 
-// checkInherit returns the error that [Named.inherit] would, without inheriting dir. It never returns a lock.
+// checkInherit is a dry run of [Named.inherit]. It returns the same error, but changes nothing, and never returns a
+// lock.
 func checkInherit(dir string, _ time.Duration) (*os.File, error) {
 	lock := filepath.Join(dir, "lock")
 	if err := cmp.Or(errors.Join(checkDir(dir), checkFiles(dir)), checkWritable(lock)); err != nil {

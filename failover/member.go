@@ -22,7 +22,8 @@ import (
 // addresses of the machine's network cards. 0.2.0 and earlier releases ignore it.
 const homeFile = "home"
 
-// ownCards is a variable, so that tests need no hardware.
+// ownCards returns the hardware addresses of this machine's network cards. It is a variable, so that tests need no
+// hardware.
 var ownCards = networkCards
 
 // home is the content of homeFile. It is zero if the directory was never used with an id.
@@ -34,13 +35,15 @@ func readHome(dir string) (h home) {
 	return h
 }
 
-// isElsewhere reports whether all the given cards are new, as a hypervisor gives them to a clone. A container has none.
+// isElsewhere reports whether the directory is now on another machine, such as a clone, because none of the given
+// network cards is among the recorded ones. It is false in a container, which has no cards.
 func (h home) isElsewhere(cards []string) bool {
 	isKnown := func(card string) bool { return slices.Contains(strings.Fields(h.cards), card) }
 	return h.cards != "" && len(cards) > 0 && !slices.ContainsFunc(cards, isKnown)
 }
 
-// checkHome refuses a directory of another cluster, and an id that was changed by hand.
+// checkHome returns an error if the state directory belongs to another cluster, or if failover.cluster.id has changed
+// since the last start.
 func (d Named) checkHome() error {
 	if was := readHome(d.Dir).cluster; d.ClusterID != "" && was != "" && was != d.ClusterID {
 		return fmt.Errorf("%s has the state of another cluster, whose failover.cluster.id is %q; move the directory "+
@@ -79,12 +82,14 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 
 	renamed := was.name != "" && was.name != d.Name
 	elsewhere := before.isElsewhere(cards)
+
+	// With a cluster id, a new name on the same machine is only a new label for the same member.
 	if before.cluster != "" && renamed && !elsewhere {
 		was.name = d.Name
 	}
 	if renamed && elsewhere {
 		d.ByHost = false
-		was.place = "" // the instance is neither a container nor the original
+		was.place = "" // a clone is neither a recreated container nor the original instance
 	}
 
 	st, o.Node = d.identify(saved, was, o.From != "", s.earlier)

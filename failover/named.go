@@ -21,7 +21,7 @@ type Named struct {
 	ClusterID string
 }
 
-// These are variables, so that tests need no container.
+// These functions are variables, so that tests can replace them, and need no container.
 var (
 	isVolume = isContainerVolume
 	moveDir  = os.Rename
@@ -33,8 +33,9 @@ type Origin struct {
 	From   string // older name whose state the instance has taken over; empty: none
 	Unused error  // why the instance starts empty although another state directory is beside its own, or nil
 
-	// Later is a directory beside the instance's own that has seen a later term, or empty. LaterEpoch is that term's.
-	// Equal terms do not prove that the caches are equal; for that, compare the directories of [Named.Idle].
+	// Later is another state directory next to the instance's own that has seen a later term, or empty. LaterEpoch is
+	// the epoch of that term. Equal terms do not prove that the caches are equal; for that, compare the directories of
+	// [Named.Idle].
 	Later      string
 	LaterEpoch uint64
 }
@@ -56,19 +57,21 @@ func (d Named) KnowsTerm() bool {
 	return st.Reigned > 0
 }
 
-// Member returns the state directory Dir as the voters of a cluster name it. The instance may be running.
+// Member returns the id and the mark by which the voters of a cluster identify the state directory Dir. The instance
+// may be running.
 func (d Named) Member(cluster string) heartbeat.Machine {
 	st, _ := (&Store{dir: d.Dir}).load() // returns the zero state if the files cannot be read
 	id := heartbeat.NewNodeID(cluster, readOwner(d.Dir).node)
 	return heartbeat.Machine{Node: [4]byte(id[:4]), Mark: st.Mark}
 }
 
+// ownerWith returns the content of nodeFile for this instance, if the voters know it by the given id.
 func (d Named) ownerWith(node string) owner {
 	return owner{node: node, name: d.Name, place: fingerprint(d.Dir), movable: d.ByHost && !d.Chosen}
 }
 
-// adopt records a new owner together with the state st that goes with it. The argument saved is the state on the disk.
-// Errors are ignored, because the election saves the state again and reports them.
+// adopt records which instance owns the state directory, and saves that instance's state st if it differs from saved,
+// the state on the disk. Errors are ignored, because the election saves the state again and reports them.
 func (s *Store) adopt(w owner, st, saved election.State) {
 	s.owner = w
 	if st != saved {
@@ -78,8 +81,8 @@ func (s *Store) adopt(w owner, st, saved election.State) {
 	}
 }
 
-// isRenamed reports whether the directory's last owner, was, had another name, and the directory may be a copy. After a
-// boot, the disk of a cloned machine looks like the original.
+// isRenamed reports whether the directory was last used under another name, and may be a copy. was is its last owner. A
+// copy can be ruled out only until the next boot, after which the disk of a cloned machine looks like the original.
 func (d Named) isRenamed(was owner) bool {
 	return was != owner{} && was.name != d.Name && !was.isAt(d.Dir)
 }
@@ -89,7 +92,8 @@ func (d Named) isRenamed(was owner) bool {
 func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVolume(d.Dir) }
 
 // identify returns the state and the id with which this instance continues in a directory whose last owner is was. The
-// id is empty for a new instance. The argument earlier is [Store.Earlier].
+// id is empty if the instance has to take a new one. fresh says that the directory did not exist under this path
+// before, and earlier is [Store.Earlier].
 func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ election.State, id string) {
 	st.Served = was.served
 	st.Since = was.since

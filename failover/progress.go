@@ -19,8 +19,9 @@ func (s *Store) progressFile(n uint64) string {
 	return filepath.Join(s.dir, fmt.Sprintf("progress.%d", n%2))
 }
 
-// loadProgress reads the newer of the two files, and returns the zero value if neither can be read. If this instance
-// has sent a greater position before, its peers then treat it as an old copy, and a master admits it again.
+// loadProgress reads the newer of the files progress.0 and progress.1, and returns the zero value if neither can be
+// read. If this instance has sent a greater position before, its peers then treat its state directory as an outdated
+// copy, and a master admits it again.
 func (s *Store) loadProgress() election.Progress {
 	var best progressSlot
 	for n := range uint64(2) {

@@ -13,7 +13,8 @@ import (
 // restoredFile contains election.State.Restored and a checksum. 0.2.0 and earlier releases ignore it.
 const restoredFile = "restored"
 
-// SaveRestored stores the first state of a directory that has received a backup as the log of the given epoch.
+// SaveRestored writes the first election state of a directory into which a backup was restored. epoch is the epoch of
+// the restored log.
 func SaveRestored(dir string, epoch uint64) error {
 	first := newSlot(1, &election.State{MaxEpoch: epoch, Reigned: epoch, Solo: true})
 	return errors.Join(
@@ -24,7 +25,8 @@ func SaveRestored(dir string, epoch uint64) error {
 // RestoringDir is the folder in a state directory that has the files of an unfinished restore.
 const RestoringDir = "restoring"
 
-// checkRestored keeps an instance from founding an empty cluster in place of the restored one.
+// checkRestored returns an error if a restore into dir has not finished. The instance would otherwise found an empty
+// cluster in place of the restored one.
 func checkRestored(dir string) error {
 	if _, err := os.Lstat(filepath.Join(dir, RestoringDir)); err == nil {
 		return fmt.Errorf("a restore into %s has not finished; if it was interrupted, remove that directory, "+
@@ -33,6 +35,7 @@ func checkRestored(dir string) error {
 	return nil
 }
 
+// loadRestored returns the epoch of the backup that was restored into the directory, or 0 if there was none.
 func (s *Store) loadRestored() (epoch uint64) {
 	b, _, _ := smallfile.Read(filepath.Join(s.dir, restoredFile)) // most directories have no such file
 	unpack(b, &epoch)

@@ -22,6 +22,7 @@ const (
 	PingMaxHost = 40
 	PingMaxPort = 6
 
+	// These are the offsets of two fields.
 	pingPort = PingMaxHost
 	pingID   = pingPort + PingMaxPort
 )
@@ -54,6 +55,7 @@ func (p *Ping) validate() error {
 	return nil
 }
 
+// cleanHost reports whether s fits the host field of a ping, and consists of printable characters without spaces.
 func cleanHost(s string) bool {
 	isUnclean := func(r rune) bool { return r == utf8.RuneError || !unicode.IsGraphic(r) || unicode.IsSpace(r) }
 	fits := len(s) > 0 && len(s) <= PingMaxHost

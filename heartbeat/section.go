@@ -23,7 +23,8 @@ const membersSize = 4
 //	| flags 1 | sole: node 4, mark 2 |
 type Copy struct {
 	Flags CopyFlags
-	// Sole is the voter that may have committed records with the sender's votes, which the sender has lent to it.
+	// Sole is the voter to which the sender has lent its votes, so that this voter may have committed records without
+	// another copy.
 	Sole Machine
 }
 
@@ -45,7 +46,7 @@ type CopyFlags uint8
 // The following constants are the flags of a [Copy].
 const (
 	CopyCommits CopyFlags = 1 << iota // the sender commits by a quorum of voters; otherwise it sets only CopyRelied
-	CopyIntact                        // the sender has forgotten nothing that its votes were counted for
+	CopyIntact                        // the sender has lost no record that was committed with the help of its votes
 	CopyDurable                       // the sender's votes count only for records that are on its disk
 	CopyNone                          // the sender keeps no copy, so it can lend its votes to the master's copy
 	CopyBorrow                        // the sender is master, and requests the votes of the voters without a copy
@@ -67,16 +68,18 @@ func (c *Copy) fields(w *wire) {
 	number(w, &c.Sole.Mark)
 }
 
-// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of releases
-// that do not lend seats. Its section has these fields:
+// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of releases in
+// which no spare instance can stand in for a voter. Its section has these fields:
 //
 //	| served 1 | epoch 8 | n 4 |
 type Seniority struct {
-	// Sent is true if the packet has the section. Such a sender renews a master's lease also while it is a spare.
+	// Sent is true if the packet has the section. Such a sender renews a master's lease even while it is a spare, which
+	// is an instance that is not among the voters.
 	Sent bool
 	// Served is true if the sender has ever been a voter.
 	Served bool
-	// Since is the list of voters with which the sender got its seat. It is zero if the sender has no claim to one.
+	// Since is the version of the list of voters in which the sender became a voter. It is zero if the sender has no
+	// right to a place in that list.
 	Since Version
 }
 
@@ -114,9 +117,10 @@ const (
 	ServiceFunction                     // the sender is a Go program, so its work is a function
 	ServiceLacking                      // the sender lacks a part of the service that another candidate has
 	ServiceListed                       // the sender describes its addresses and units, even if it has none
-	ServiceWorkflow                     // the sender is master, and has the problem workflow
-	ServiceInFlight                     // the sender is master, and has the problem in-flight
-	ServiceRivaled                      // a master has the problem address-in-use, or a slave a silent address
+	ServiceWorkflow                     // the sender is master, and its status has the problem "workflow"
+	ServiceInFlight                     // the sender is master, and its status has the problem "in-flight"
+	// another machine answers for a floating address of this master, or the master does not answer this slave at one
+	ServiceRivaled
 )
 
 const serviceSize = 4
@@ -159,8 +163,9 @@ type Progress struct {
 	Sent bool
 	// Reached is the greatest position in the cache's log that the sender has noted in its state directory.
 	Reached LogPos
-	// Stale names the instances whose state directories have reached a smaller position than the sender remembers. An
-	// entry has the first bytes of an instance id, with the last bit set. An unused entry has zeros.
+	// Stale names the instances whose state directories have gone back in time, because they now send a smaller
+	// position than the sender has seen from them. An entry has the first bytes of an instance id, with the last bit
+	// set. An unused entry has zeros.
 	Stale [2][4]byte
 }
 

@@ -12,8 +12,8 @@ import (
 // so they cannot disagree on the order of the fields. Numbers are big endian.
 type wire struct {
 	buf   []byte // the bytes that were written so far, or that are still to be read
-	reads bool
-	err   error // error of the first field that could not be read; this field and all later ones are zero
+	reads bool   // true for decoding, false for encoding
+	err   error  // error of the first field that could not be read; this field and all later ones are zero
 }
 
 // next returns the next n bytes of the datagram that is being read.
@@ -29,6 +29,7 @@ func (w *wire) next(n int) []byte {
 	return b
 }
 
+// bytes encodes or decodes a field of fixed size.
 func (w *wire) bytes(field []byte) {
 	if w.reads {
 		copy(field, w.next(len(field)))
@@ -37,6 +38,7 @@ func (w *wire) bytes(field []byte) {
 	w.buf = append(w.buf, field...)
 }
 
+// number encodes or decodes unsigned numbers, each with the size of its type.
 func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](w *wire, fields ...*T) {
 	size := bits.Len64(uint64(^T(0))) / 8
 	for _, f := range fields {
@@ -49,6 +51,7 @@ func number[T ~uint8 | ~uint16 | ~uint32 | ~uint64](w *wire, fields ...*T) {
 	}
 }
 
+// milliseconds encodes or decodes a duration as a 32-bit number of milliseconds.
 func (w *wire) milliseconds(d *time.Duration) {
 	ms := uint32(d.Milliseconds())
 	number(w, &ms)
@@ -73,6 +76,7 @@ func (w *wire) address(a *netip.AddrPort) {
 	}
 }
 
+// text encodes or decodes a string that is preceded by one byte with its length.
 func (w *wire) text(s *string) {
 	length := uint8(len(*s))
 	number(w, &length)

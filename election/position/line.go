@@ -14,7 +14,7 @@ import (
 type place struct {
 	n         int           // this slave's position in the line, from 1; 0 = none
 	sentAt    time.Duration // when this instance first sent a ping with the position n; 0 = not yet
-	staysLast bool          // this instance has been master, and stays last until there is another master
+	staysLast bool          // this instance has been master, and stays last in the line until there is another master
 }
 
 func (m *Machine) setPlace(n int, why string) {
@@ -119,7 +119,7 @@ func (m *Machine) allot() int {
 	return n
 }
 
-// lastPlace returns the position in the line behind all other slaves.
+// lastPlace returns the position behind all other slaves in the order of takeover.
 func (m *Machine) lastPlace() int {
 	if !m.ruleOn(RuleLast) {
 		return m.allot()

@@ -35,7 +35,7 @@ type Machine struct {
 	lateUntil    time.Duration // this instance does not become master before this time, because its process ran late
 	promotions   uint64
 	// readyAt is when this instance became ready to be master, or 0 if it is not ready. Other slaves with the same
-	// position may still delay it, see patience.
+	// position may still delay it, see collisionDelay.
 	readyAt     time.Duration
 	javaAt      time.Duration // when the last ping of a Java instance arrived; 0 = never
 	pauseUntil  time.Duration // this instance does not become master before this time, see the method pause
@@ -43,8 +43,8 @@ type Machine struct {
 	healthPause time.Duration // see election.Health.NoClaimFor
 
 	unhealthy bool
-	leaving   bool
-	left      bool
+	leaving   bool   // this instance has received election.Stop
+	left      bool   // this instance has reported election.EventStopped, and sends nothing more
 	order     string // order in which the slaves become master, as last reported by EventOrder
 	disk      struct {
 		election.State // only the field Drained is used in this package
@@ -147,6 +147,7 @@ func (m *Machine) noteStall() {
 	}
 	m.lateUntil = max(m.lateUntil, m.now+hold)
 
+	// Move the peers' last pings forward, so that none of them times out before the wait is over.
 	fresh := min(m.now, m.now+hold-m.timers.timeout)
 	for _, p := range m.peers {
 		p.heardAt = max(p.heardAt, fresh)
@@ -206,11 +207,13 @@ func (m *Machine) ping() {
 	}
 }
 
+// pingAtOnce sends a ping now, and counts the interval to the next one from now.
 func (m *Machine) pingAtOnce() {
 	m.nextPing = m.now
 	m.ping()
 }
 
+// send adds a ping with the given state and position to the output. A master's ping also renews its lease.
 func (m *Machine) send(s heartbeat.State, place int) {
 	m.seq++
 	if s.Reigns() {

@@ -35,6 +35,7 @@ type peer struct {
 // automatically. Such a peer moves if another instance is configured with the same position.
 func (p *peer) allotted() bool { return p.ours && !p.configured }
 
+// find returns the index of a peer in m.peers, or the index at which it has to be inserted.
 func (m *Machine) find(id heartbeat.InstanceID) (i int, ok bool) {
 	return slices.BinarySearchFunc(m.peers, id, func(p *peer, id heartbeat.InstanceID) int {
 		return bytes.Compare(p.id[:], id[:])
@@ -96,7 +97,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	q.isMaster = p.State.Reigns()
 	q.place = int(p.Position)
 	if !q.ours {
-		m.javaAt = max(m.now, 1)
+		m.javaAt = max(m.now, 1) // 0 means never
 	}
 
 	if q.isMaster {
@@ -170,6 +171,7 @@ func (m *Machine) handleResigned(q *peer) {
 	m.follow(other)
 }
 
+// kindOf returns the detail for the event that a peer has joined.
 func kindOf(q *peer) string {
 	if q.ours {
 		return ""
@@ -177,6 +179,7 @@ func kindOf(q *peer) string {
 	return "a Java instance"
 }
 
+// javaInSight reports whether a ping of a Java instance has arrived within the timeout.
 func (m *Machine) javaInSight() bool {
 	return m.javaAt > 0 && m.now-m.javaAt <= m.timers.timeout
 }

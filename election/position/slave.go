@@ -33,7 +33,7 @@ func (m *Machine) tickSlave() {
 	}
 
 	if m.readyAt == 0 {
-		m.readyAt = max(m.now, 1)
+		m.readyAt = max(m.now, 1) // 0 means not ready
 	}
 	if m.now >= m.readyAt+m.patience() {
 		m.promote(election.CauseSilence, "position 1, and no master is heard")
