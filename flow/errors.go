@@ -58,9 +58,9 @@ func (e apiError) Unwrap() []error {
 	return []error{e.cause}
 }
 
-// explain wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster, ErrFull or
+// wrapEngineError wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster, ErrFull or
 // ErrUnknown.
-func explain(err error) error {
+func wrapEngineError(err error) error {
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		return apiError{e}
 	}

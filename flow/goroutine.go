@@ -28,8 +28,8 @@ func returnAddress(as func(func())) uintptr {
 	return pc[0]
 }
 
-// goroutine returns ofWorkflow, ofStep, or else the number of the calling goroutine.
-func goroutine() string {
+// currentGoroutine returns ofWorkflow, ofStep, or else the number of the calling goroutine.
+func currentGoroutine() string {
 	var pcs [64]uintptr
 	for skip, n := 0, len(pcs); n == len(pcs); skip += n {
 		n = runtime.Callers(skip, pcs[:])

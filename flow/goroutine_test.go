@@ -6,7 +6,7 @@ func TestGoroutineIsKnownAtAnyDepth(t *testing.T) {
 	var deep func(n int) string
 	deep = func(n int) string {
 		if n == 0 {
-			return goroutine()
+			return currentGoroutine()
 		}
 		return deep(n - 1)
 	}

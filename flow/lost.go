@@ -28,8 +28,8 @@ func needsResult[T any]() bool { return reflect.TypeFor[T]() != reflect.TypeFor[
 
 // outcome returns the stored outcome of a call. It returns false if there is none, or if the step has to run again
 // because its result could not be stored. The caller holds mu.
-func (a *attempt) outcome(slot string, e *entry) (_ flowapi.Outcome, known bool) {
-	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needed) {
+func (a *attempt) outcome(slot string, e *stepCall) (_ flowapi.Outcome, known bool) {
+	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needsResult) {
 		return o, true
 	}
 	return flowapi.Outcome{}, false

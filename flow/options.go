@@ -22,7 +22,7 @@ type StepOption func(*flowapi.Retry) error
 
 func (o StepOption) applyTo(w *flowapi.Workflow) error { return o(&w.Retry) }
 
-func positive[T int | time.Duration](option string, v T) error {
+func checkPositive[T int | time.Duration](option string, v T) error {
 	if v <= 0 {
 		return fmt.Errorf("the option %s must be greater than 0, and is %v", option, v)
 	}
@@ -33,7 +33,7 @@ func positive[T int | time.Duration](option string, v T) error {
 func Attempts(n int) StepOption {
 	return func(r *flowapi.Retry) error {
 		r.Attempts = n
-		return positive("Attempts", n)
+		return checkPositive("Attempts", n)
 	}
 }
 
@@ -42,7 +42,7 @@ func Attempts(n int) StepOption {
 func Backoff(first time.Duration) StepOption {
 	return func(r *flowapi.Retry) error {
 		r.BackoffMs = max(1, first.Milliseconds())
-		return positive("Backoff", first)
+		return checkPositive("Backoff", first)
 	}
 }
 
@@ -50,7 +50,7 @@ func Backoff(first time.Duration) StepOption {
 func Timeout(d time.Duration) StepOption {
 	return func(r *flowapi.Retry) error {
 		r.Policy.TimeoutMs = max(1, d.Milliseconds())
-		return positive("Timeout", d)
+		return checkPositive("Timeout", d)
 	}
 }
 
@@ -84,7 +84,7 @@ func Compensation() StepOption {
 func Concurrency(n int) Option {
 	return option(func(w *flowapi.Workflow) error {
 		w.Concurrency = n
-		return positive("Concurrency", n)
+		return checkPositive("Concurrency", n)
 	})
 }
 

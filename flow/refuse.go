@@ -20,9 +20,9 @@ type refusals struct {
 	since time.Time // when count reached ignoredAfter
 }
 
-// refuse returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as
+// refuseSuspended returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as
 // one that polls in a loop, because the run could never resume.
-func (a *attempt) refuse(ctx context.Context, e *entry) error {
+func (a *attempt) refuseSuspended(ctx context.Context, e *stepCall) error {
 	a.mu.Lock()
 	if e.open {
 		a.noteUnfinished(ctx, e.name)

@@ -73,8 +73,8 @@ var defaults = []string{
 // Config.Lease is divided into leaseBeats heartbeats, which have to be between 10 ms and an hour apart.
 const (
 	leaseBeats = 5
-	leastLease = leaseBeats * 10 * time.Millisecond
-	mostLease  = leaseBeats * time.Hour
+	minLease   = leaseBeats * 10 * time.Millisecond
+	maxLease   = leaseBeats * time.Hour
 )
 
 // These constants limit the number of Config.Maps, and the length of their names.
@@ -123,7 +123,7 @@ func (cfg *Config) validate() error {
 	}
 
 	for i, name := range cfg.Maps {
-		isReserved := name == addresses || name == cache.DefaultName
+		isReserved := name == addressCache || name == cache.DefaultName
 		refuse(name == "" || isReserved || slices.Contains(cfg.Maps[:i], name),
 			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
 		refuse(len(name) > maxMapName, "Config.Maps: the name %.20q... has more than %d bytes; choose a shorter one",
@@ -132,10 +132,10 @@ func (cfg *Config) validate() error {
 	refuse(len(cfg.Maps) > maxMaps, "Config.Maps: %d maps are more than %d; let some share a map, with a prefix in "+
 		"their keys", len(cfg.Maps), maxMaps)
 
-	refuse(cfg.Lease != 0 && cfg.Lease < leastLease,
-		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, leastLease)
-	refuse(cfg.Lease > mostLease, "Config.Lease: %v is more than %v; write a duration such as time.Second",
-		cfg.Lease, mostLease)
+	refuse(cfg.Lease != 0 && cfg.Lease < minLease,
+		"Config.Lease: %v is less than %v; write a duration such as time.Second", cfg.Lease, minLease)
+	refuse(cfg.Lease > maxLease, "Config.Lease: %v is more than %v; write a duration such as time.Second",
+		cfg.Lease, maxLease)
 
 	for _, peer := range cfg.Peers {
 		refuse(err == nil && strings.HasSuffix(peer, ":"+own.Port()),
@@ -189,7 +189,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	}
 
 	like := s.Cache.Caches[0] // the default cache; all maps get its settings
-	for _, name := range append([]string{addresses}, cfg.Maps...) {
+	for _, name := range append([]string{addressCache}, cfg.Maps...) {
 		like.Name = name
 		s.Cache.Caches = append(s.Cache.Caches, like)
 	}

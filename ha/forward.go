@@ -24,11 +24,11 @@ const (
 	forwardedHeader = "Interlok-Ha-Forwarded"
 	maxHops         = 3
 	// unhandledHeader marks the answer of an instance that has not called the handler. The instance that has forwarded
-	// the request then tries the next master, if the body has at most maxRepeated bytes. An instance that is
+	// the request then tries the next master, if the body has at most maxRepeatableBody bytes. An instance that is
 	// leaving the cluster sends leavingPrefix and its id, because a new instance may already have the same address.
-	unhandledHeader = "Interlok-Ha-Unhandled"
-	leavingPrefix   = "leaving "
-	maxRepeated     = 64 << 10
+	unhandledHeader   = "Interlok-Ha-Unhandled"
+	leavingPrefix     = "leaving "
+	maxRepeatableBody = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
 	// returnTimeout replaces reachTimeout for a forwarded request that the forwarding instance can send to another
@@ -70,8 +70,8 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 	c.hasJobs.Store(true)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		hops := r.Header.Values(forwardedHeader)
-		if len(hops) > 0 && !c.isTarget.Load() {
-			c.isTarget.Store(true)
+		if len(hops) > 0 && !c.receivesForwards.Load() {
+			c.receivesForwards.Store(true)
 		}
 		// A request that the forwarding instance can repeat is returned to it if this instance is not master.
 		// Forwarding it once more would send it through a former master, and fail when that one stops.
@@ -111,14 +111,14 @@ func (c *Cluster) OnMaster(h http.Handler) http.Handler {
 		}
 
 		if len(hops) > 0 {
-			w.Header().Set(unhandledHeader, c.unhandled())
+			w.Header().Set(unhandledHeader, c.unhandledValue())
 		}
 		http.Error(w, "ha: the request was not handled: "+c.whyUnhandled(obstacle), http.StatusServiceUnavailable)
 	})
 }
 
-// unhandled returns the value of unhandledHeader, which says whether this instance is leaving the cluster.
-func (c *Cluster) unhandled() string {
+// unhandledValue returns the value of unhandledHeader, which says whether this instance is leaving the cluster.
+func (c *Cluster) unhandledValue() string {
 	select {
 	case <-c.stopping:
 		return leavingPrefix + c.self.id
@@ -131,7 +131,7 @@ func (c *Cluster) unhandled() string {
 // the request, or nil.
 func (c *Cluster) whyUnhandled(obstacle error) string {
 	c.mu.Lock()
-	left := c.left
+	left := c.hasLeft
 	c.mu.Unlock()
 	if left {
 		return "this instance has left the cluster; send it to another one"
@@ -172,7 +172,7 @@ func (c *Cluster) forward(w http.ResponseWriter, r *http.Request, m masterInfo, 
 	var sent atomic.Bool // whether the master may have received the request
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent.Store(true) }}
 	proxy := httputil.ReverseProxy{
-		Transport: c.peers,
+		Transport: c.transport,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.Out.URL = originalURL(p.In)
 			p.Out.URL.Scheme = target.Scheme
@@ -254,7 +254,7 @@ func refuseRepeat(r *http.Request) (*url.URL, error) {
 
 // repeatable reports whether the body of a request can be kept for another attempt.
 func repeatable(r *http.Request) bool {
-	return r.ContentLength >= 0 && r.ContentLength <= maxRepeated && len(r.Trailer) == 0
+	return r.ContentLength >= 0 && r.ContentLength <= maxRepeatableBody && len(r.Trailer) == 0
 }
 
 // keepBody reads a small body into memory, and returns a function that makes r.Body begin again. The function is nil

@@ -21,9 +21,9 @@ func TestForwardToAMasterThatDiesInTheHandler(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	c := &Cluster{peers: newTransport()}
-	c.peers.MaxConnsPerHost = 1 // the second request reuses the connection of the first
-	defer c.peers.CloseIdleConnections()
+	c := &Cluster{transport: newTransport()}
+	c.transport.MaxConnsPerHost = 1 // the second request reuses the connection of the first
+	defer c.transport.CloseIdleConnections()
 	for _, tt := range []struct {
 		path string
 		sent bool
@@ -45,7 +45,7 @@ func TestForwardToAMasterThatDiesInTheHandler(t *testing.T) {
 func TestForwardToAnUnknownCertificate(t *testing.T) {
 	server := httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
-	c := &Cluster{peers: newTransport()}
+	c := &Cluster{transport: newTransport()}
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil)
 	if err := c.forward(w, r, masterInfo{Master: Master{Addr: server.URL}}, nil); err == nil {
 		t.Errorf("a request that was never sent has the answer %d %s", w.Code, w.Body)
@@ -60,8 +60,8 @@ func TestForwardedBody(t *testing.T) {
 		w.Header().Set("Sum", r.Trailer.Get("Sum"))
 	}))
 	defer master.Close()
-	c := &Cluster{peers: newTransport()}
-	defer c.peers.CloseIdleConnections()
+	c := &Cluster{transport: newTransport()}
+	defer c.transport.CloseIdleConnections()
 	slave := httptest.NewServer(http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
 	}), 5))
@@ -97,8 +97,8 @@ func TestTrailerOfHTTP2(t *testing.T) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Sum", r.Trailer.Get("Sum"))
 	})
-	c := &Cluster{peers: newTransport()}
-	defer c.peers.CloseIdleConnections()
+	c := &Cluster{transport: newTransport()}
+	defer c.transport.CloseIdleConnections()
 	slave := serveBy(t, "HTTP/2", func(w http.ResponseWriter, r *http.Request) {
 		_ = c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil) // the test sees that in the answer
 	})

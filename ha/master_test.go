@@ -16,7 +16,7 @@ import (
 func TestForwardToDeadMachine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dead := masterInfo{Master: Master{Name: "a", Addr: "192.0.2.1:80"}}
-		c := &Cluster{master: dead, changed: make(chan struct{}), peers: &http.Transport{
+		c := &Cluster{master: dead, changed: make(chan struct{}), transport: &http.Transport{
 			DialContext: func(context.Context, string, string) (net.Conn, error) {
 				here, there := net.Pipe()
 				go func() { _, _ = io.Copy(io.Discard, there) }()

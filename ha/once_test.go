@@ -29,13 +29,13 @@ func TestForwardToAHandlerThatPanics(t *testing.T) {
 					panic(http.ErrAbortHandler)
 				}
 			})
-			c := &Cluster{peers: newTransport()}
-			c.peers.MaxConnsPerHost = 1 // the second request reuses the connection of the first
+			c := &Cluster{transport: newTransport()}
+			c.transport.MaxConnsPerHost = 1 // the second request reuses the connection of the first
 			if trusts := master.Client().Transport.(*http.Transport).TLSClientConfig; trusts != nil {
-				c.peers.TLSClientConfig = trusts.Clone()
-				c.peers.TLSClientConfig.NextProtos = nil
+				c.transport.TLSClientConfig = trusts.Clone()
+				c.transport.TLSClientConfig.NextProtos = nil
 			}
-			defer c.peers.CloseIdleConnections()
+			defer c.transport.CloseIdleConnections()
 			slave := serveBy(t, protocol, func(w http.ResponseWriter, r *http.Request) {
 				if err := c.forward(w, r, masterInfo{Master: Master{Addr: master.URL}}, nil); err != nil {
 					t.Errorf("OnMaster would send the request again: %v", err)
@@ -92,7 +92,7 @@ func TestSlaveClosesIdleConnections(t *testing.T) {
 	}
 	master.Start()
 	defer master.Close()
-	c := &Cluster{peers: newTransport()}
+	c := &Cluster{transport: newTransport()}
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	if err := c.forward(httptest.NewRecorder(), r, masterInfo{Master: Master{Addr: master.URL}}, nil); err != nil {
 		t.Fatal(err)

@@ -25,12 +25,12 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 	go func() {
 		for ctx.Err() == nil {
 			c.mu.Lock()
-			t := c.drained
+			t := c.endingTerm
 			changed := c.changed
 
 			// A job need not pass its context on, and a job of Every has none. So any call may belong to an
 			// overdue job.
-			hasOverdueJob := t != nil && t.lasts.Err() != nil && t.calls[job] > 0
+			hasOverdueJob := t != nil && t.callsCtx.Err() != nil && t.calls[job] > 0
 			holdsUp := (t != nil && own == t) || hasOverdueJob
 			c.mu.Unlock()
 

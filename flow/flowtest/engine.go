@@ -16,20 +16,20 @@ import (
 const (
 	pollEvery = 200 * time.Microsecond
 	// a Wait with a shorter deadline only checks the state of a run, so no time is skipped for it
-	glance   = 950 * time.Millisecond
-	maxSkips = 2000 // how often one wait skips time at most, so that an endless loop fails its test
+	minSkippingWait = 950 * time.Millisecond
+	maxSkips        = 2000 // how often one wait skips time at most, so that an endless loop fails its test
 )
 
 // engine is the real engine as a test sees it.
 type engine struct {
 	*enginetest.Engine
-	patience time.Duration // how long Wait goes on when no run can, because another goroutine may still send a signal
-	replays  *replays      // nil without the option Replay
+	deadlockTimeout time.Duration // how long Wait goes on when no run can, because another goroutine may still send a signal
+	replays         *replays      // nil without the option Replay
 }
 
 // Wait skips time until the run has ended.
 func (e *engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, error) {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < glance {
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minSkippingWait {
 		return e.Engine.Wait(ctx, r)
 	}
 
@@ -42,7 +42,7 @@ func (e *engine) Wait(ctx context.Context, r flowapi.Run) (flowapi.Outcome, erro
 
 		if stuck == nil {
 			moved = time.Now()
-		} else if time.Since(moved) >= e.patience {
+		} else if time.Since(moved) >= e.deadlockTimeout {
 			return flowapi.Outcome{}, fmt.Errorf("no run can go on: %w", stuck)
 		}
 

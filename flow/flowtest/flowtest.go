@@ -95,7 +95,7 @@ func New(t testing.TB, options ...Option) *Instance {
 	if len(i.signals) > 0 {
 		t.Fatal("flowtest: the option Signal is for Run; after New, call the signal's method Send")
 	}
-	i.engine.patience = 10 * time.Second
+	i.engine.deadlockTimeout = 10 * time.Second
 	i.serve()
 	return i
 }

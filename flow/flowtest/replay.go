@@ -7,29 +7,29 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// maxFutile is how many attempts in a row may call only steps that no earlier attempt has called, before the workflow
+// maxUnrepeated is how many attempts in a row may call only steps that no earlier attempt has called, before the workflow
 // counts as not deterministic. Parallel branches can cause a few such attempts.
-const maxFutile = 200
+const maxUnrepeated = 200
 
 // replays implements the option Replay. It lets a step begin, or a run end, only when a second attempt has sent the
 // same report.
 type replays struct {
 	mu        sync.Mutex // guards the maps, and all that they point to
-	byRun     map[[2]string]*rehearsal
-	byAttempt map[string]*rehearsal
+	byRun     map[[2]string]*runReplay
+	byAttempt map[string]*runReplay
 }
 
-// rehearsal has the steps and the result that the attempts of one run have reported.
-type rehearsal struct {
-	repeated map[string]bool // whether a second attempt has requested each step
-	over     map[string]bool // the sleeps and waits that have ended
-	end      string          // the result of the first attempt that reached the end, or "an error"
-	futile   int             // attempts since a step was last repeated
-	erred    bool            // whether a step has failed, so that parallel ones may be skipped
+// runReplay has the steps and the result that the attempts of one run have reported.
+type runReplay struct {
+	repeated      map[string]bool // whether a second attempt has requested each step
+	endedWaits    map[string]bool // the sleeps and waits that have ended
+	end           string          // the result of the first attempt that reached the end, or "an error"
+	unrepeated    int             // attempts since a step was last repeated
+	hasFailedStep bool            // whether a step has failed, so that parallel ones may be skipped
 }
 
 func newReplays() *replays {
-	return &replays{byRun: map[[2]string]*rehearsal{}, byAttempt: map[string]*rehearsal{}}
+	return &replays{byRun: map[[2]string]*runReplay{}, byAttempt: map[string]*runReplay{}}
 }
 
 // begin records that an attempt of a run begins.
@@ -39,13 +39,13 @@ func (p *replays) begin(t flowapi.Task) {
 
 	run := [2]string{t.Workflow, t.ID}
 	if p.byRun[run] == nil {
-		p.byRun[run] = &rehearsal{repeated: map[string]bool{}, over: map[string]bool{}}
+		p.byRun[run] = &runReplay{repeated: map[string]bool{}, endedWaits: map[string]bool{}}
 	}
 
 	p.byAttempt[t.Attempt] = p.byRun[run]
-	p.byRun[run].futile++
+	p.byRun[run].unrepeated++
 	for _, o := range t.Steps {
-		p.byRun[run].erred = p.byRun[run].erred || o.Error != ""
+		p.byRun[run].hasFailedStep = p.byRun[run].hasFailedStep || o.Error != ""
 	}
 }
 
@@ -55,7 +55,7 @@ func (p *replays) admit(r *flowapi.Report) bool {
 	defer p.mu.Unlock()
 
 	h := p.byAttempt[r.Attempt]
-	if r.Op == flowapi.OpSleep && h.over[r.Step] { // a replay asks again for a timeout, which is no progress
+	if r.Op == flowapi.OpSleep && h.endedWaits[r.Step] { // a replay asks again for a timeout, which is no progress
 		return true
 	}
 
@@ -64,9 +64,9 @@ func (p *replays) admit(r *flowapi.Report) bool {
 		_, seen := h.repeated[r.Step]
 		h.repeated[r.Step] = seen
 		if seen {
-			h.futile = 0
-		} else if h.futile > maxFutile {
-			*r = differs(*r, "it calls another step each time, such as "+r.Step)
+			h.unrepeated = 0
+		} else if h.unrepeated > maxUnrepeated {
+			*r = nondeterminismReport(*r, "it calls another step each time, such as "+r.Step)
 			return true
 		}
 		return seen
@@ -80,12 +80,12 @@ func (p *replays) admit(r *flowapi.Report) bool {
 func (p *replays) noteOver(r flowapi.Report) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.byAttempt[r.Attempt].over[r.Step] = true
+	p.byAttempt[r.Attempt].endedWaits[r.Step] = true
 }
 
 // checkEnd returns the report to send in place of one that ends a run. The first such report suspends the run, so that
 // it is replayed. A later one passes if the replay had the same steps and result, and otherwise gives the run up.
-func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
+func (h *runReplay) checkEnd(r flowapi.Report) flowapi.Report {
 	end := "an error"
 	if r.Op == flowapi.OpComplete {
 		end = string(r.Result)
@@ -96,19 +96,19 @@ func (h *rehearsal) checkEnd(r flowapi.Report) flowapi.Report {
 		return flowapi.Report{Attempt: r.Attempt, Op: flowapi.OpSuspend}
 	}
 	if h.end != end {
-		return differs(r, fmt.Sprintf("it returns %.200s, and not %.200s", end, h.end))
+		return nondeterminismReport(r, fmt.Sprintf("it returns %.200s, and not %.200s", end, h.end))
 	}
 
 	for slot, repeated := range h.repeated {
-		if !repeated && !h.erred && r.Op == flowapi.OpComplete {
-			return differs(r, "it does not call "+slot)
+		if !repeated && !h.hasFailedStep && r.Op == flowapi.OpComplete {
+			return nondeterminismReport(r, "it does not call "+slot)
 		}
 	}
 	return r
 }
 
-// differs returns a report that gives a run up, because its replay differs in the given way.
-func differs(r flowapi.Report, how string) flowapi.Report {
+// nondeterminismReport returns a report that gives a run up, because its replay differs in the given way.
+func nondeterminismReport(r flowapi.Report, how string) flowapi.Report {
 	why := "the workflow is not deterministic: in a replay " + how +
 		"; read the time, random values and all else that can change inside a step"
 	return flowapi.Report{Attempt: r.Attempt, Op: flowapi.OpGiveUp, Error: why}

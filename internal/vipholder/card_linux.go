@@ -16,18 +16,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
-// card is the present state of a network interface, with the floating addresses that belong on it.
-type card struct {
+// netInterface is the present state of a network interface, with the floating addresses that belong on it.
+type netInterface struct {
 	net.Interface       // Only Name is set if err is not nil.
 	err           error // err is the reason why the interface was not found.
 	v4, v6        []vip.Address
 	lacksIPv6     bool // lacksIPv6 is true if IPv6 is turned off on the interface.
 }
 
-// cardsOf groups floating addresses by their network interface, and looks up each interface once.
-func cardsOf(list []vip.Address) (cards []card) {
+// interfacesOf groups floating addresses by their network interface, and looks up each interface once.
+func interfacesOf(list []vip.Address) (cards []netInterface) {
 	for _, a := range list {
-		i := slices.IndexFunc(cards, func(c card) bool { return c.Name == a.Interface })
+		i := slices.IndexFunc(cards, func(c netInterface) bool { return c.Name == a.Interface })
 		if i < 0 {
 			i = len(cards)
 			cards = append(cards, lookUp(a.Interface))
@@ -42,8 +42,8 @@ func cardsOf(list []vip.Address) (cards []card) {
 }
 
 // lookUp requests one interface from the kernel. Package net would list all interfaces for that.
-func lookUp(name string) card {
-	c := card{Interface: net.Interface{Name: name}}
+func lookUp(name string) netInterface {
+	c := netInterface{Interface: net.Interface{Name: name}}
 	link, err := netlink.LinkByName(name)
 	if err == nil && link.Attrs().Name != name { // this is an alternative name, under which /proc lists nothing
 		err = unix.ENODEV
@@ -72,22 +72,22 @@ func lookUp(name string) card {
 }
 
 // hasIPv6Setting reports whether one of the interface's switches in net.ipv6.conf is on.
-func (c card) hasIPv6Setting(name string) (bool, error) {
+func (c netInterface) hasIPv6Setting(name string) (bool, error) {
 	value, _, err := smallfile.Read("/proc/sys/net/ipv6/conf/" + c.Name + "/" + name)
 	return err == nil && string(value) != "0\n", err
 }
 
-func (c card) exists() bool { return c.err == nil }
+func (c netInterface) exists() bool { return c.err == nil }
 
 // isMissing reports whether the interface does not exist, as opposed to a lookup that has failed.
-func (c card) isMissing() bool {
+func (c netInterface) isMissing() bool {
 	_, notFound := errors.AsType[netlink.LinkNotFoundError](c.err)
 	return notFound || errors.Is(c.err, unix.ENODEV)
 }
 
 // lookupError returns the error for an interface that could not be looked up. It names the first floating address that
 // needs the interface.
-func (c card) lookupError() error {
+func (c netInterface) lookupError() error {
 	first := slices.Concat(c.v4, c.v6)[0]
 	if c.isMissing() {
 		return fmt.Errorf("%v: there is no interface %q on this machine", first, c.Name)
@@ -96,7 +96,7 @@ func (c card) lookupError() error {
 }
 
 // usableAddresses returns those of its floating addresses that the interface can have now.
-func (c card) usableAddresses() []vip.Address {
+func (c netInterface) usableAddresses() []vip.Address {
 	switch {
 	case !c.exists():
 		return nil
@@ -109,7 +109,7 @@ func (c card) usableAddresses() []vip.Address {
 // Unfit returns a sentence about the network interfaces that cannot serve their floating addresses, or "" if all can.
 func Unfit(list []vip.Address) string {
 	var sentences []string
-	for _, c := range cardsOf(list) {
+	for _, c := range interfacesOf(list) {
 		subject := "the network interface " + c.Name + ", which a floating address needs, "
 		switch {
 		case c.isMissing():

@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// kernelLate is how long the kernel may keep an address after its lifetime has ended. It checks lifetimes
+	// kernelExpiryDelay is how long the kernel may keep an address after its lifetime has ended. It checks lifetimes
 	// only once a second (check_lifetime in net/ipv4/devinet.c, addrconf_verify_rtnl in net/ipv6/addrconf.c).
-	kernelLate = time.Second
+	kernelExpiryDelay = time.Second
 	// minLife is the shortest lifetime that the kernel accepts.
 	minLife = time.Second
 	// ShortLease is the lease below which the kernel cannot remove an address before another machine takes over.
@@ -133,12 +133,12 @@ func (h *Holder) Hold() {
 	h.expires = 0
 	h.nextAnnouncement = 0
 	h.failing = false
-	h.workers.Go(func() { h.keep(ctx, waiters) })
+	h.workers.Go(func() { h.keepRenewing(ctx, waiters) })
 }
 
-// keep renews the floating addresses until ctx ends. A function that arrives on waiters causes a renewal at once, and
+// keepRenewing renews the floating addresses until ctx ends. A function that arrives on waiters causes a renewal at once, and
 // is called when that has succeeded or failed.
-func (h *Holder) keep(ctx context.Context, waiters <-chan func()) {
+func (h *Holder) keepRenewing(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {
 		pause := h.renew(ctx)
@@ -195,7 +195,7 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		return retryPause
 	}
 
-	life := (h.cfg.Until() + h.cfg.Over - kernelLate - now).Truncate(time.Second)
+	life := (h.cfg.Until() + h.cfg.Over - kernelExpiryDelay - now).Truncate(time.Second)
 	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
 	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
 	if h.cfg.Short {
@@ -220,7 +220,7 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 	}
 
 	h.failing = false
-	h.expires = now + life + kernelLate
+	h.expires = now + life + kernelExpiryDelay
 	if now >= h.nextAnnouncement {
 		h.announce(held, h.nextAnnouncement == 0, func() bool { return ctx.Err() != nil || late() })
 		h.nextAnnouncement = now + announceInterval

@@ -55,10 +55,10 @@ func (k *kernel) setOne(a vip.Address, life time.Duration, late func() bool) err
 	if life < time.Second || life%time.Second != 0 {
 		return errors.New("the kernel takes whole seconds")
 	}
-	if at, ok := k.until[a]; ok && k.now() >= at-kernelLate { // it may have been dropped
+	if at, ok := k.until[a]; ok && k.now() >= at-kernelExpiryDelay { // it may have been dropped
 		k.gaps++
 	}
-	k.until[a] = k.now() + life + kernelLate
+	k.until[a] = k.now() + life + kernelExpiryDelay
 	return nil
 }
 
@@ -320,7 +320,7 @@ func TestShortLease(t *testing.T) {
 			w.Hold()
 			defer w.Release()
 			w.work(30 * time.Second)
-			if left := w.k.latest() - w.now(); w.k.gaps > 0 || left <= 0 || left > minLife+kernelLate {
+			if left := w.k.latest() - w.now(); w.k.gaps > 0 || left <= 0 || left > minLife+kernelExpiryDelay {
 				t.Errorf("%v: %d gaps, and the kernel may keep the addresses for %v", down, w.k.gaps, left)
 			}
 			time.Sleep(down*4/5 + time.Millisecond)

@@ -23,9 +23,9 @@ import (
 // If the machine has no other address in that network, host also adds a route to the network. For IPv4 that
 // route has a low priority, and disappears with the address.
 type host struct {
-	// own is true for a floating address if this machine has a regular address in the same network. It stays
+	// hasRegular is true for a floating address if this machine has a regular address in the same network. It stays
 	// true, because the regular address can vanish briefly, for example during a DHCP renewal.
-	own map[vip.Address]bool
+	hasRegular map[vip.Address]bool
 }
 
 // routeMetric is the metric of the IPv4 route that is added for a floating address's network. It is high, so
@@ -53,7 +53,7 @@ func CheckPlace(list []vip.Address) error {
 		return fmt.Errorf("cannot list the addresses of this machine: %w", err)
 	}
 
-	for _, c := range cardsOf(list) {
+	for _, c := range interfacesOf(list) {
 		if c.err != nil {
 			return c.lookupError()
 		}
@@ -85,21 +85,21 @@ func isFloating(a netlink.Addr) bool {
 }
 
 func (h host) set(list []vip.Address, life time.Duration, late func() bool) (held []vip.Address, err error) {
-	cards := cardsOf(list)
+	cards := interfacesOf(list)
 	regular := sync.OnceValues(regularAddresses)
 	var requests []*request
 
 	for _, c := range cards {
 		// A missing interface does not keep the others from serving. If all are missing, the master is of no use.
-		if !c.exists() && (!c.isMissing() || !slices.ContainsFunc(cards, card.exists)) {
+		if !c.exists() && (!c.isMissing() || !slices.ContainsFunc(cards, netInterface.exists)) {
 			err = cmp.Or(err, c.lookupError())
 		}
 
 		for _, a := range c.usableAddresses() {
 			if h.needsRoute(a) {
 				others, _ := regular() // after an error the list is empty
-				h.own[a] = hasNetwork(c, a, others)
-				if h.own[a] && a.Prefix.Addr().Is6() {
+				h.hasRegular[a] = hasNetwork(c, a, others)
+				if h.hasRegular[a] && a.Prefix.Addr().Is6() {
 					// The address may have been added with its network, and a renewal would not change that.
 					requests = append(requests, &request{Address: a, index: c.Index, bits: a.Prefix.Bits()})
 				}
@@ -136,10 +136,10 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 
 // needsRoute reports whether this machine needs a route to the network of a floating address, because it has no regular
 // address there.
-func (h host) needsRoute(a vip.Address) bool { return !a.Prefix.IsSingleIP() && !h.own[a] }
+func (h host) needsRoute(a vip.Address) bool { return !a.Prefix.IsSingleIP() && !h.hasRegular[a] }
 
 // hasNetwork reports whether one of the regular addresses connects an interface to the network of a floating address.
-func hasNetwork(c card, a vip.Address, regular []netlink.Addr) bool {
+func hasNetwork(c netInterface, a vip.Address, regular []netlink.Addr) bool {
 	return slices.ContainsFunc(regular, func(o netlink.Addr) bool {
 		ones, bits := o.Mask.Size()
 		return o.LinkIndex == c.Index && ones < bits && o.Contains(a.Prefix.Addr().AsSlice())
@@ -147,7 +147,7 @@ func hasNetwork(c card, a vip.Address, regular []netlink.Addr) bool {
 }
 
 // renewal returns the request that adds or renews a floating address.
-func (h host) renewal(c card, a vip.Address, life time.Duration) *request {
+func (h host) renewal(c netInterface, a vip.Address, life time.Duration) *request {
 	ip := a.Prefix.Addr()
 	r := &request{Address: a, index: c.Index, bits: ip.BitLen(), flags: unix.IFA_F_NOPREFIXROUTE, life: life}
 	if ip.Is6() {
@@ -185,7 +185,7 @@ func (r route) add(from netip.Addr) error {
 // network's prefix, which earlier releases used.
 func (host) remove(list []vip.Address) (err error) {
 	var requests []*request
-	for _, c := range cardsOf(list) {
+	for _, c := range interfacesOf(list) {
 		if !c.exists() && !c.isMissing() {
 			err = cmp.Or(err, c.lookupError())
 		}

@@ -11,7 +11,7 @@ import (
 
 var errUnsupported = errors.New("floating addresses need Linux")
 
-type host struct{ own map[vip.Address]bool }
+type host struct{ hasRegular map[vip.Address]bool }
 
 func check([]vip.Address) error { return errUnsupported }
 func (host) set([]vip.Address, time.Duration, func() bool) ([]vip.Address, error) {

@@ -25,23 +25,23 @@ const (
 	bufferSize = 4 << 20
 	// maxPackets is how many packets a probe reads at most, so that it ends during a flood too.
 	maxPackets = 1 << 14
-	// sendTime is how long a full queue of the interface may block a packet.
-	sendTime = time.Second
+	// sendTimeout is how long a full queue of the interface may block a packet.
+	sendTimeout = time.Second
 )
 
 // socket sends and receives the packets of one address family on one interface.
 type socket struct {
 	net.PacketConn
 	raw       syscall.RawConn
-	card      card
+	iface     netInterface
 	addresses []vip.Address
 	isRouter  bool // whether the interface forwards IPv6
 }
 
 // openSockets opens the sockets for a list of addresses. After an error it returns those that it could open.
 func openSockets(list []vip.Address) (sockets []*socket, err error) {
-	add := func(c card, addresses []vip.Address, open func(*socket) error) {
-		s := &socket{card: c, addresses: addresses}
+	add := func(c netInterface, addresses []vip.Address, open func(*socket) error) {
+		s := &socket{iface: c, addresses: addresses}
 		if failed := open(s); failed != nil {
 			err = cmp.Or(err, fmt.Errorf("open a socket on %s: %w", c.Name, failed))
 			return
@@ -50,7 +50,7 @@ func openSockets(list []vip.Address) (sockets []*socket, err error) {
 		sockets = append(sockets, s)
 	}
 
-	for _, c := range cardsOf(list) {
+	for _, c := range interfacesOf(list) {
 		if len(c.HardwareAddr) != 6 { // loopback and tunnels have no neighbours
 			continue
 		}
@@ -67,7 +67,7 @@ func openSockets(list []vip.Address) (sockets []*socket, err error) {
 // open4 opens the socket for ARP.
 func (s *socket) open4() error {
 	// arp.Dial would refuse an interface that has no IPv4 address.
-	conn, err := packet.Listen(&s.card.Interface, packet.Datagram, unix.ETH_P_ARP, nil)
+	conn, err := packet.Listen(&s.iface.Interface, packet.Datagram, unix.ETH_P_ARP, nil)
 	if err != nil {
 		return err
 	}
@@ -84,15 +84,15 @@ func (s *socket) open6() error {
 	}
 
 	s.PacketConn = conn
-	s.raw, _ = conn.SyscallConn()                       // this never fails for an open socket
-	s.isRouter, _ = s.card.hasIPv6Setting("forwarding") // the kernel's own advertisements follow this setting too
+	s.raw, _ = conn.SyscallConn()                        // this never fails for an open socket
+	s.isRouter, _ = s.iface.hasIPv6Setting("forwarding") // the kernel's own advertisements follow this setting too
 
 	var filter ipv6.ICMPFilter
 	filter.SetAll(true)
 	filter.Accept(typeSolicitation)
 	filter.Accept(typeAdvertisement)
 
-	_ = s.raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), s.card.Name) })
+	_ = s.raw.Control(func(fd uintptr) { err = unix.BindToDevice(int(fd), s.iface.Name) })
 	p := ipv6.NewPacketConn(conn)
 	const hopLimit = 255 // Neighbours ignore packets with any other hop limit.
 	err = cmp.Or(err, p.SetICMPFilter(&filter), p.SetMulticastHopLimit(hopLimit), p.SetMulticastLoopback(false))
@@ -126,26 +126,26 @@ var broadcast = &packet.Addr{HardwareAddr: net.HardwareAddr{0xff, 0xff, 0xff, 0x
 // announcement returns a gratuitous ARP request or a neighbour advertisement, and its destination.
 func (s *socket) announcement(ip netip.Addr) ([]byte, net.Addr) {
 	if ip.Is4() {
-		return arpRequest(s.card.HardwareAddr, ip, ip), broadcast
+		return arpRequest(s.iface.HardwareAddr, ip, ip), broadcast
 	}
 	flags := byte(flagOverride)
 	if s.isRouter {
 		flags |= flagRouter
 	}
-	b := discovery(typeAdvertisement, flags, optionTarget, ip, s.card.HardwareAddr)
+	b := discoveryPacket(typeAdvertisement, flags, optionTarget, ip, s.iface.HardwareAddr)
 	return b, &net.IPAddr{IP: net.IPv6linklocalallnodes}
 }
 
 // query returns an ARP probe or a neighbour solicitation, and its destination.
 func (s *socket) query(ip netip.Addr) ([]byte, net.Addr) {
 	if ip.Is4() { // the probe has no source address (RFC 5227), because this machine may have none
-		return arpRequest(s.card.HardwareAddr, netip.IPv4Unspecified(), ip), broadcast
+		return arpRequest(s.iface.HardwareAddr, netip.IPv4Unspecified(), ip), broadcast
 	}
-	return discovery(typeSolicitation, 0, optionSender, ip, s.card.HardwareAddr), &net.IPAddr{IP: solicitedNodes(ip)}
+	return discoveryPacket(typeSolicitation, 0, optionSender, ip, s.iface.HardwareAddr), &net.IPAddr{IP: solicitedNodes(ip)}
 }
 
 func (s *socket) send(b []byte, to net.Addr) error {
-	_ = s.SetWriteDeadline(time.Now().Add(sendTime)) // this fails only if the socket is closed
+	_ = s.SetWriteDeadline(time.Now().Add(sendTimeout)) // this fails only if the socket is closed
 	_, err := s.WriteTo(b, to)
 	return err
 }
@@ -192,7 +192,7 @@ func (host) announce(list []vip.Address, late func() bool) error {
 }
 
 func (host) probe(list []vip.Address, wait func()) (traffic, error) {
-	t := traffic{answers: map[vip.Address]net.HardwareAddr{}, queries: map[place]bool{}}
+	t := traffic{answers: map[vip.Address]net.HardwareAddr{}, queries: map[interfaceIP]bool{}}
 	sockets, err := openSockets(list)
 	defer closeSockets(sockets)
 
@@ -213,8 +213,8 @@ func (host) probe(list []vip.Address, wait func()) (traffic, error) {
 		owners := map[netip.Addr]net.HardwareAddr{}
 		for m := range s.received {
 			switch {
-			case !m.isAnswer && !slices.Equal(m.from, s.card.HardwareAddr):
-				t.queries[place{m.about, s.card.Name}] = true
+			case !m.isAnswer && !slices.Equal(m.from, s.iface.HardwareAddr):
+				t.queries[interfaceIP{m.about, s.iface.Name}] = true
 			case m.isAnswer && !isOwn(m.from):
 				owners[m.about] = m.from
 			}

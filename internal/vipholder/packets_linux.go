@@ -60,8 +60,8 @@ const (
 	discoverySize = 32
 )
 
-// discovery returns a neighbour solicitation or advertisement for the target address.
-func discovery(kind, flags, option byte, target netip.Addr, mac net.HardwareAddr) []byte {
+// discoveryPacket returns a neighbour solicitation or advertisement for the target address.
+func discoveryPacket(kind, flags, option byte, target netip.Addr, mac net.HardwareAddr) []byte {
 	return slices.Concat([]byte{kind, 0, 0, 0, flags, 0, 0, 0}, target.AsSlice(), []byte{option, 1}, mac)
 }
 

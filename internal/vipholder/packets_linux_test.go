@@ -24,8 +24,8 @@ func advertisement(flags string) string {
 
 func TestBytesOfPackets(t *testing.T) {
 	v4, v6, mac := both[0].Prefix.Addr(), both[1].Prefix.Addr(), net.HardwareAddr(someMAC)
-	host := &socket{card: card{Interface: net.Interface{HardwareAddr: mac}}}
-	router := &socket{card: host.card, isRouter: true}
+	host := &socket{iface: netInterface{Interface: net.Interface{HardwareAddr: mac}}}
+	router := &socket{iface: host.iface, isRouter: true}
 	sends := func(build func(netip.Addr) ([]byte, net.Addr), ip netip.Addr, want, wantTo string) {
 		t.Helper()
 		if b, to := build(ip); string(b) != want || to.String() != wantTo {

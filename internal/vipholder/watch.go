@@ -13,8 +13,8 @@ import (
 // This file finds out who answers for the floating addresses on the network. It only observes.
 
 const (
-	// answerTime is how long [Probe] waits for answers.
-	answerTime = time.Second
+	// answerTimeout is how long [Probe] waits for answers.
+	answerTimeout = time.Second
 	// roundTime is the time from one round of probes to the next. Answers count until the round ends.
 	roundTime = 2 * time.Second
 	// roundSize is how many addresses are probed in one round. It limits the broadcasts that a long list causes.
@@ -47,19 +47,19 @@ type traffic struct {
 	// answers has the hardware address that answered for each address, or nil if none did. An address is missing if
 	// its query could not be sent.
 	answers map[vip.Address]net.HardwareAddr
-	queries map[place]bool // the addresses that other machines were looking for
+	queries map[interfaceIP]bool // the addresses that other machines were looking for
 }
 
-// place is an IP address on an interface.
-type place struct {
-	ip   netip.Addr
-	card string
+// interfaceIP is an IP address on an interface.
+type interfaceIP struct {
+	ip    netip.Addr
+	iface string
 }
 
 // Probe returns the other machines that answer for the addresses within a second. The error is that of the first query
 // that could not be sent.
 func Probe(list []vip.Address) (rivals []Rival, err error) {
-	t, err := host{}.probe(list, func() { time.Sleep(answerTime) })
+	t, err := host{}.probe(list, func() { time.Sleep(answerTimeout) })
 	for _, a := range list {
 		if mac := t.answers[a]; mac != nil {
 			rivals = append(rivals, Rival{Address: a, Hardware: mac})
@@ -122,7 +122,7 @@ func (h *Holder) Watch(ctx context.Context) error {
 
 	w := &watcher{}
 	for _, a := range h.cfg.Addresses {
-		w.records = append(w.records, &record{Address: a, answered: map[string]bool{}})
+		w.records = append(w.records, &addressRecord{Address: a, answered: map[string]bool{}})
 	}
 	for ctx.Err() == nil {
 		h.round(ctx, w)
@@ -148,7 +148,7 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 	}
 
 	// An address whose query cannot be sent gets no result, and a broken interface is reported by Unfit.
-	t, _ := h.sys.probe(w.due(), func() { wait(roundTime) })
+	t, _ := h.sys.probe(w.nextAddresses(), func() { wait(roundTime) })
 	after, age := h.owner()
 	if w.setOwner(after) || ctx.Err() != nil { // The addresses may have been moving during the probe.
 		return
@@ -181,25 +181,25 @@ func (h *Holder) round(ctx context.Context, w *watcher) {
 
 // watcher has the state of [Holder.Watch].
 type watcher struct {
-	owner   owner
-	records []*record
-	turn    int // the index of the record with which the next round begins
+	owner     owner
+	records   []*addressRecord
+	nextIndex int // the index of the record with which the next round begins
 }
 
-// record is what the probes have shown about one address.
-type record struct {
+// addressRecord is what the probes have shown about one address.
+type addressRecord struct {
 	vip.Address
 	contradictions int              // contradictions counts the latest results that contradict the fields below.
 	rival          net.HardwareAddr // rival is the machine that answers although this instance is master.
-	// silentAt is the master that did not answer. It is empty if the address is not silent.
-	silentAt string
+	// silentMaster is the master that did not answer. It is empty if the address is not silent.
+	silentMaster string
 	// answered has the names of the masters that have answered since this instance started. Each master is judged
 	// separately, because only some machines may share a link with this one.
 	answered map[string]bool
 }
 
 // hasStopped reports whether the master that does not answer has answered before.
-func (r *record) hasStopped() bool { return r.answered[r.silentAt] }
+func (r *addressRecord) hasStopped() bool { return r.answered[r.silentMaster] }
 
 // setOwner records the present owner, and reports whether it has changed. If so, it discards the results that applied
 // only to the previous owner.
@@ -213,28 +213,28 @@ func (w *watcher) setOwner(now owner) (changed bool) {
 		r.contradictions = 0
 		r.rival = nil
 		if !r.hasStopped() {
-			r.silentAt = ""
+			r.silentMaster = ""
 		}
 	}
 	return true
 }
 
-// due returns the addresses for the next round of probes: the next roundSize ones, and those whose last result needs
+// nextAddresses returns the addresses for the next round of probes: the next roundSize ones, and those whose last result needs
 // confirmation.
-func (w *watcher) due() (list []vip.Address) {
+func (w *watcher) nextAddresses() (list []vip.Address) {
 	n := len(w.records)
 	for i := range n {
-		if r := w.records[(w.turn+i)%n]; i < roundSize || r.contradictions > 0 {
+		if r := w.records[(w.nextIndex+i)%n]; i < roundSize || r.contradictions > 0 {
 			list = append(list, r.Address)
 		}
 	}
-	w.turn = (w.turn + roundSize) % max(n, 1)
+	w.nextIndex = (w.nextIndex + roundSize) % max(n, 1)
 	return list
 }
 
 // noteAsMaster records which other machine has answered for the address, or nil if none has. It reports whether that
 // confirms a rival for the first time.
-func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
+func (r *addressRecord) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	isNew = mac != nil && r.rival == nil
 	r.contradictions++
 	if (mac == nil) != (r.rival == nil) && r.contradictions < rivalRounds {
@@ -248,34 +248,34 @@ func (r *record) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 
 // noteAsSlave records whether the named master has answered for the address. After silentRounds probes in a row without
 // an answer, the address counts as silent.
-func (r *record) noteAsSlave(master string, hasAnswered bool) {
+func (r *addressRecord) noteAsSlave(master string, hasAnswered bool) {
 	switch {
 	case hasAnswered:
 		r.contradictions = 0
-		r.silentAt = ""
+		r.silentMaster = ""
 		r.answered[master] = true
-	case r.silentAt != "": // The silence is already recorded.
+	case r.silentMaster != "": // The silence is already recorded.
 	case r.contradictions+1 < silentRounds:
 		r.contradictions++
 	default:
 		r.contradictions = 0
-		r.silentAt = master
+		r.silentMaster = master
 	}
 }
 
 // noteQueries stops reporting addresses as silent on each interface at which a query for a floating address has
 // arrived. Such a query shows that the interface receives packets.
-func (w *watcher) noteQueries(queries map[place]bool) {
+func (w *watcher) noteQueries(queries map[interfaceIP]bool) {
 	reached := map[string]bool{}
 	for _, r := range w.records {
-		if queries[place{r.Prefix.Addr(), r.Interface}] {
+		if queries[interfaceIP{r.Prefix.Addr(), r.Interface}] {
 			reached[r.Interface] = true
 		}
 	}
 
 	for _, r := range w.records {
 		if reached[r.Interface] {
-			r.silentAt = ""
+			r.silentMaster = ""
 		}
 	}
 }
@@ -288,16 +288,16 @@ func (w *watcher) findings() *findings {
 			f.rivals = append(f.rivals, Rival{Address: r.Address, Hardware: r.rival})
 		}
 
-		if r.silentAt == "" {
+		if r.silentMaster == "" {
 			continue
 		}
 
 		i := slices.IndexFunc(f.silences, func(s Silence) bool {
-			return s.Interface == r.Interface && s.Master == r.silentAt && s.Stopped == r.hasStopped()
+			return s.Interface == r.Interface && s.Master == r.silentMaster && s.Stopped == r.hasStopped()
 		})
 		if i < 0 {
 			i = len(f.silences)
-			added := Silence{Interface: r.Interface, Master: r.silentAt, Stopped: r.hasStopped()}
+			added := Silence{Interface: r.Interface, Master: r.silentMaster, Stopped: r.hasStopped()}
 			f.silences = append(f.silences, added)
 		}
 		f.silences[i].Addresses = append(f.silences[i].Addresses, r.Prefix.Addr())

@@ -31,7 +31,7 @@ func (l *link) probe(list []vip.Address, wait func()) (traffic, error) {
 	l.sent += len(list)
 	t := traffic{
 		answers: map[vip.Address]net.HardwareAddr{},
-		queries: map[place]bool{{list[0].Prefix.Addr(), list[0].Interface}: l.queries},
+		queries: map[interfaceIP]bool{{list[0].Prefix.Addr(), list[0].Interface}: l.queries},
 	}
 	for _, a := range list {
 		if t.answers[a] = nil; l.answers {
