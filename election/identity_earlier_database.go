@@ -8,9 +8,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// One old machine and a witness database are a quorum, so a restored cluster would always give way to them. But a
-// register votes for one master at a time. If the old machine reads the register on which the restored cluster depends,
-// only one of the two can run the service, and the restored cluster may go on. See PROTOCOL.md §6.11.
+// One machine from before a restore (an old machine) and a witness database are a quorum, so a restored cluster would
+// always give way to them. But the database's record of its vote, the register, names one master at a time. If the old
+// machine reads the register on which the restored cluster depends, only one of the two can run the service, and the
+// restored cluster may go on. See PROTOCOL.md §6.11.
 
 // databaseNode identifies the witness database in lists of voters. It equals witness.Node.
 var databaseNode = heartbeat.NewNodeID("", "(witness)")
@@ -22,7 +23,8 @@ func databaseIDOf(instance heartbeat.InstanceID) [8]byte {
 	return [8]byte(sum[:8])
 }
 
-// databaseEvidence is what the packets of one run of an old machine have shown about the register that it reads.
+// databaseEvidence shows whether a machine from before a restore uses the same witness database as this instance. It is
+// collected from the packets of one process of that machine.
 type databaseEvidence struct {
 	// register is the mark of the register from which the old machine has learned that this instance is master, or 0.
 	register uint16
@@ -32,10 +34,11 @@ type databaseEvidence struct {
 	dueAt time.Duration
 }
 
-// databaseEvidenceOf adds what the packet p of an old machine shows to what was known of that machine before.
+// databaseEvidenceOf updates the evidence that the sender of p, a machine from before a restore, uses the same witness
+// database as this master. before is the entry for its previous packet.
 //
-// The old machine drops the heartbeats of the restored master. If it names that master all the same, and receives
-// packets from nobody but its database, it has seen the master renew the register. Comparing the seats would prove
+// That machine drops the heartbeats of the restored master. If it names this master all the same, and receives packets
+// from nobody but its database, it has seen this master renew the vote there. Comparing the lists of voters would prove
 // nothing: a new register has another mark, whether it has replaced the old one or lies in a second database.
 func (m *leadership) databaseEvidenceOf(p *heartbeat.Packet, before oldMachine) databaseEvidence {
 	e := databaseEvidence{dueAt: never}
@@ -68,8 +71,9 @@ func (m *membership) latestStepDownFor(p *heartbeat.Packet) time.Duration {
 	return m.now + p.Lease() - listened - timeToStopWork
 }
 
-// evidenceDueAt returns until when this master may work without the evidence for which it waits. That limits its guard,
-// because the work has to end in time also if this process is paused.
+// evidenceDueAt returns until when this master may work without evidence that the machines from before a restore share
+// its witness database. That time limits Output.Guard, because the work has to end in time even if this process is
+// paused.
 func (m *leadership) evidenceDueAt() time.Duration {
 	dueAt := never
 	if m.votersAgreed() || !m.needsVotes() {
@@ -85,14 +89,16 @@ func (m *leadership) evidenceDueAt() time.Duration {
 	return dueAt
 }
 
-// readsSameRegister reports whether the old machine o was seen to read the register that this instance uses now.
+// readsSameRegister reports whether o, a machine from before a restore, was seen to use the same record in the witness
+// database as this instance does now.
 func (m *membership) readsSameRegister(o oldMachine) bool {
 	database := m.database()
 	return database != nil && o.database.register == database.Mark
 }
 
-// discountsDatabase reports whether the vote of the witness database is left out of those of the old machines. Each of
-// them must read this instance's register, or have just started beside a master that has the register's vote.
+// discountsDatabase reports whether the vote of the witness database does not count for the machines from before a
+// restore, because the restored cluster depends on it. Each of those machines must be known to use this instance's
+// record in the database, or have just started while this master has the database's vote.
 func (m *leadership) discountsDatabase() bool {
 	for _, o := range m.oldMachines {
 		isAwaited := m.now < o.database.dueAt && m.hasDatabaseVote()

@@ -54,6 +54,8 @@ func (p *progressTracker) markStored(saved Progress) {
 // progressSaveInterval is the least time between two saves of the Progress, which changes with each record.
 const progressSaveInterval = 500 * time.Millisecond
 
+// tracksProgress reports whether this instance publishes and checks log positions, to notice outdated state
+// directories.
 func (m *membership) tracksProgress() bool { return m.commitsByQuorum() && m.ruleOn(RuleRestored) }
 
 // tickProgress saves the Progress if the next save is due. It runs with each heartbeat of this instance.
@@ -118,8 +120,8 @@ func (m *Machine) progressSection() heartbeat.Progress {
 	return out
 }
 
-// isNotifiedStaleClone reports whether the peer p is a stale clone (see isStaleClone), and has acknowledged a packet
-// that says so.
+// isNotifiedStaleClone reports whether the peer p runs on an old copy of a state directory whose original may still
+// run, and has acknowledged a packet that says so.
 func (m *membership) isNotifiedStaleClone(p *peer) bool {
 	return p.staleClone && !p.stateIsStale && m.isHeard(p)
 }
@@ -152,6 +154,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 		return
 	}
 
+	// Use the entry of a machine that is no longer a voter, or an unused one.
 	if i < 0 {
 		i = slices.IndexFunc(known, func(v VoterProgress) bool {
 			at, _ := m.voters.Find(heartbeat.Seat{Node: v.Voter.Node})
@@ -163,8 +166,9 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
-// trackStaleClone records whether the sender of p is a stale clone (see isStaleClone). A stale clone is remembered by
-// its id and mark, and not by its process, because it may be switched off and return much later.
+// trackStaleClone records whether the sender of p runs on an old copy of a state directory whose original may still
+// run. Such a clone is remembered by its id and mark, and not by its process, because it may be switched off and return
+// much later.
 func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
 	known := slices.Index(m.staleClones, seat.Machine())
 	if sender.Seq == 0 {
@@ -196,6 +200,7 @@ func (m *membership) isStaleClone(p *peer) bool {
 	return p.staleClone || slices.ContainsFunc(m.peers, func(q *peer) bool { return q.reportsStale(p.Instance) })
 }
 
+// reportsStale reports whether the peer's last packet says that the given instance runs on an outdated state directory.
 func (p *peer) reportsStale(id heartbeat.InstanceID) bool {
 	return slices.Contains(p.Progress.Stale[:], shortID(id))
 }

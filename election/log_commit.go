@@ -47,6 +47,7 @@ type Committed struct {
 // commitsByQuorum reports whether this instance's cache commits its records by a quorum of voters.
 func (m *membership) commitsByQuorum() bool { return m.cfg.Commits && m.cfg.Quorum > 0 }
 
+// recordCommitReport stores the cache's report about its commits, unless the report is about earlier Holders.
 func (m *eligibility) recordCommitReport(in Committed) {
 	if in.Seq == m.commitHolders.Seq {
 		m.term.lastCommitReport = in
@@ -73,6 +74,8 @@ func (m *Machine) publishHolders() {
 	m.out.Holders = &m.commitHolders
 }
 
+// currentHolders returns whose copies and votes count for this master's commits now. It appends the slaves to the given
+// buffer.
 func (m *eligibility) currentHolders(slaves []Holder) Holders {
 	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.isForced()}
 	for _, p := range m.allInstances() {
@@ -138,6 +141,8 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 		return true
 	}
 
+	// Wait for the new voters to copy the records. Unless the settings promise that nothing is lost, the wait is
+	// limited.
 	if m.term.newVoterCopyingSince == 0 {
 		m.term.newVoterCopyingSince = m.now
 	}
@@ -171,8 +176,8 @@ type commitState struct {
 	lastCommitReport Committed
 	// newVoterCopyingSince is since when a change of the voters has waited for a new voter to copy the cache, or 0.
 	newVoterCopyingSince time.Duration
-	// borrowRequestSeq is the sequence number of the first packet with which this master asked to borrow votes, or 0 if
-	// it does not ask. See log_loan.go.
+	// borrowRequestSeq is the sequence number of the first packet with which this master has asked to borrow the votes
+	// of the voters without a copy of the cache. It is 0 if the master does not need them. See log_loan.go.
 	borrowRequestSeq uint64
 	// announcedLoanFlag is the last result of loanFlag that this master has announced.
 	announcedLoanFlag heartbeat.CopyFlags

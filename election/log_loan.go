@@ -85,8 +85,8 @@ func (m *eligibility) mustBorrowVotes() bool {
 	})
 }
 
-// mustUpdateLoan reports whether the voter p has to update its stored Loan, now that this master borrows or returns
-// votes.
+// mustUpdateLoan reports whether the voter p has to change its stored record of to whom it has lent its votes, now that
+// this master borrows or returns them.
 func (m *Machine) mustUpdateLoan(p *peer) bool {
 	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
@@ -137,6 +137,7 @@ func (m *Machine) updateLoan(sender *peer) {
 	}
 }
 
+// setLoan stores to which master this voter has lent its votes, if that has changed.
 func (m *leadership) setLoan(l Loan) {
 	if l != m.disk.Loan {
 		m.disk.Loan = l
@@ -144,8 +145,8 @@ func (m *leadership) setLoan(l Loan) {
 	}
 }
 
-// announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk, because its writes wait for
-// that.
+// announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk, because the master's writes
+// wait for the lent votes.
 func (m *Machine) announceStoredLoan() {
 	if m.loanSaveSeq == 0 || !m.isStored(m.loanSaveSeq) {
 		return

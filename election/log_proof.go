@@ -53,7 +53,8 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 }
 
 // provesLogComplete reports whether the voter p counts toward the proof that a new master's log is complete. It does if
-// it has lost no records, and the new master has its log. If p has lent its votes, the same must hold for the borrower.
+// it has lost no records, and the new master has its log. If p has lent its votes to an earlier master, the same must
+// be true of that master.
 func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
 		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(RuleIntact))
@@ -106,11 +107,13 @@ func (m *eligibility) hearsMajorityOfVoters() bool {
 	return m.sumVotes(m.isHeardVoter) >= int(m.voters.Quorum)
 }
 
-// hasOpenLoan reports whether a voter has lent its votes, and has not got them back.
+// hasOpenLoan reports whether a voter without a copy of the cache has lent its votes to a master, which has not
+// returned them.
 func (m *eligibility) hasOpenLoan() bool {
 	return m.anyInstance(func(p *peer) bool { return m.isHeardVoter(p) && !p.Copy.Sole.IsZero() })
 }
 
+// isHeardVoter reports whether p is the latest process of a listed voter, and its packets arrive.
 func (m *eligibility) isHeardVoter(p *peer) bool {
 	return m.isListedVoter(p) && m.isCurrentProcess(p) && m.isHeard(p)
 }
@@ -167,7 +170,8 @@ func (m *eligibility) hasCopiedLogOf(p *peer) bool {
 	return fresh && !m.log.Less(p.Log) && !m.log.Less(p.longerLogEnd)
 }
 
-// expectedCompleteness returns the verdict that this slave can expect if it wins a claim now.
+// expectedCompleteness predicts whether this slave's log will have every committed record, if it wins a claim now and
+// copies what it can.
 func (m *eligibility) expectedCompleteness() logCompleteness {
 	switch {
 	case m.hasAllRecordsOfLastTerm():

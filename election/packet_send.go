@@ -24,6 +24,7 @@ func (m *membership) sentAt(seq uint64) (at time.Duration, ok bool) {
 	return s.at, s.seq == seq && seq > 0 && !s.failed
 }
 
+// handleSendFailed records that a packet has not left this machine, so that it renews no lease and counts for no claim.
 func (m *Machine) handleSendFailed(seq uint64) {
 	s := &m.sentPackets[seq%uint64(len(m.sentPackets))]
 	if s.seq != seq {

@@ -8,13 +8,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/pauses"
 )
 
-// This file measures the silences that end a term needlessly, for View.Gap. It decides nothing. Both the master and its
-// successor measure them, because a master notices no gap if a hypervisor has stopped its clock.
+// This file measures the silences that end a term needlessly, because the master was alive and is back soon after. The
+// result is only reported, in View.Gap. Both the master and its successor measure them, because a master notices no gap
+// if a hypervisor has stopped its clock.
 
 // needlessWithin is how soon after the end of its term a master has to be back for that end to count as needless.
 const needlessWithin = 10 * time.Second
 
-// gapMeter is the state of the measurement.
+// gapMeter is the state of the measurement of silences that end a term needlessly.
 type gapMeter struct {
 	silence silence
 	result  pauses.Gap // the last silence that has ended a term needlessly
@@ -22,7 +23,8 @@ type gapMeter struct {
 	stalledFrom, stalledUntil time.Duration
 }
 
-// silence is a gap that is being measured. Its Length is 0 until the instances are in contact again.
+// silence is a period without contact between a master and its peers that is being measured. Its Length is 0 until the
+// instances are in contact again.
 type silence struct {
 	pauses.Gap
 	master    heartbeat.InstanceID   // the master of the term; zero if nothing is being measured
@@ -31,7 +33,8 @@ type silence struct {
 	succeeded bool                   // whether this instance has replaced the master
 }
 
-// watchForSilence notes a stall of this process, and the silence of its master. It runs before a step changes anything.
+// watchForSilence records a stall of this process, and starts a measurement if the followed master has been silent for
+// its lease. It runs before a step changes anything.
 func (m *Machine) watchForSilence() {
 	g := &m.gaps
 	f := &m.followed
@@ -51,7 +54,8 @@ func (m *Machine) watchForSilence() {
 	}
 }
 
-// beginOwnSilence is called when this master loses its role. It starts a measurement if silence is the cause.
+// beginOwnSilence is called when this master loses its role. If the cause is that it has heard too little from its
+// peers, it starts to measure that silence.
 func (m *Machine) beginOwnSilence(cause Cause) {
 	s := silence{Gap: pauses.Gap{Master: m.cfg.Name}, master: m.cfg.Self}
 	switch {
@@ -81,7 +85,8 @@ func (m *Machine) noteSuccession() {
 	s.succeeded = m.claim.kind == claimAfterSilence && s.master == m.followed.Instance && !m.masterResigned()
 }
 
-// tickSilence completes the measurement once the same processes are in contact again, and the term is over.
+// tickSilence completes the measurement of a silence once the same processes are in contact again, and the silence has
+// ended the term.
 func (m *Machine) tickSilence() {
 	s := &m.gaps.silence
 	if s.master.IsZero() || m.now > s.leaseEnd+needlessWithin {

@@ -18,6 +18,7 @@ type peerHint struct {
 // stops forged gossip from making the cluster send packets to any number of hosts.
 const maxHints = 64
 
+// addHint remembers the address of a possible peer.
 func (m *Machine) addHint(addr netip.AddrPort) {
 	if !addr.IsValid() || slices.ContainsFunc(m.peerHints, func(h peerHint) bool { return h.addr == addr }) {
 		return

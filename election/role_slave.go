@@ -179,6 +179,7 @@ func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	return p != nil && p.heardAt > m.listeningSince
 }
 
+// masterProvedDead reports whether a death notice has ended the term of the followed master.
 func (m *leadership) masterProvedDead() bool {
 	return m.followed.termEnded && !m.followed.obituary.Instance.IsZero()
 }
@@ -287,6 +288,7 @@ type claimOrder struct {
 	instance  heartbeat.InstanceID
 }
 
+// compareClaimOrder returns a negative number if the candidate a should become master rather than b.
 func compareClaimOrder(a, b claimOrder) int {
 	return cmp.Or(
 		-compareBool(a.isNamedSuccessor, b.isNamedSuccessor),
@@ -303,6 +305,7 @@ func compareClaimOrder(a, b claimOrder) int {
 // configured" and sorts last, because the unsigned subtraction wraps around.
 func positionOrder(position uint16) uint16 { return position - 1 }
 
+// compareBool orders false before true.
 func compareBool(a, b bool) int {
 	switch {
 	case a == b:

@@ -65,7 +65,8 @@ func (m *Machine) updateVoters() {
 	m.setVoters(next)
 }
 
-// nextVoters returns the next list on the way to want, or the present one if the master has to wait.
+// nextVoters returns the next list of voters on the way to want, or the present list if the master has to wait. If the
+// last change has failed, it returns the list from before that.
 func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	t := &m.term
 	switch {

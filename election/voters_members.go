@@ -28,7 +28,7 @@ type Removal struct {
 
 const removedMessage = "this instance was removed from the cluster"
 
-// isRemoved reports whether the member with this seat was removed for good.
+// isRemoved reports whether an operator has removed the member with this id and mark for good.
 func (m *membership) isRemoved(s heartbeat.Seat) bool {
 	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
 		return r.Final && r.Member == s.Machine()
@@ -40,15 +40,16 @@ func (m *leadership) wasRemoved() bool {
 	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 }
 
-// lostSeniority reports whether an operator has declared p gone since it became a voter. It then has no priority over
-// the spares.
+// lostSeniority reports whether an operator has declared p gone since it became a voter. Its time as a voter then gives
+// it no priority over the instances that wait to become voters.
 func (m *membership) lostSeniority(p *peer) bool {
 	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
 		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
 	})
 }
 
-// setMembers applies the removals. A silent peer that is newly declared gone counts as one that has left.
+// setMembers applies a new list of the members that operators have removed. A silent peer that is newly declared gone
+// counts as one that has left.
 func (m *Machine) setMembers(in Members) {
 	for _, p := range slices.Concat(m.peers, m.missingPeers) {
 		isNews := func(r Removal) bool {

@@ -70,7 +70,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 // isAgreedVoter reports whether p is on a list of voters that the cluster has agreed on.
 func (m *leadership) isAgreedVoter(p *peer) bool { return m.votersAgreed() && m.isListedVoter(p) }
 
-// isVoterCandidate reports whether p may get a seat, or keep its seat against a spare.
+// isVoterCandidate reports whether p is considered when the voters are chosen.
 func (m *leadership) isVoterCandidate(p *peer) bool {
 	switch {
 	case p == &m.selfBuffer:
@@ -150,15 +150,15 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 	return p.Seniority.Since
 }
 
-// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier, and so will not give a returning
-// voter its seat back.
+// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier, and so will not put a returning
+// voter back on the list of voters.
 func (m *leadership) masterIgnoresSeniority() bool {
 	master := m.peer(m.followed.Instance)
 	return master != nil && !master.Seniority.Sent
 }
 
-// compareSpares prefers a spare that has never been a voter to one that has, because a new machine is usually meant
-// to replace the voter that goes.
+// compareSpares orders two instances that wait to become voters. It prefers one that has never been a voter, because a
+// new machine is usually meant to replace the voter that goes.
 func (m *leadership) compareSpares(p, q *peer) int {
 	if !m.votersAgreed() {
 		return 0
@@ -197,8 +197,9 @@ func (m *leadership) updateSeniority() {
 	}
 }
 
-// dropSeniorityIfReplaced clears this instance's seniority if the list of the peer p removes it from the voters
-// although it was running. That happens only to a spare, when the voter that it stood in for has returned.
+// dropSeniorityIfReplaced clears the record of since when this instance has been a voter, if the list of the peer p
+// removes it from the voters although it was running. That happens only to a stand-in, when the voter that it had
+// replaced has returned.
 func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
@@ -214,7 +215,8 @@ func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	}
 }
 
-// isJoining reports whether this instance's vote does not count yet: it has just started, or is about to get a seat.
+// isJoining reports whether this instance's vote does not count yet, because it has just started, or is about to become
+// a voter.
 func (m *leadership) isJoining() bool {
 	switch me := m.self(); {
 	case me.Wish == 0 || m.state.Reigns():
@@ -245,8 +247,8 @@ func (m *leadership) isBeingAdmitted() bool {
 // Docker kills a container 10 s after the signal to stop.
 const maxStopWait = 8 * time.Second
 
-// offerSeat announces that a spare may replace this stopping voter. The offer lasts longer than Timers.Down, because a
-// spare that has just started may not vote for that long.
+// offerSeat announces that this voter is shutting down, so that another instance may replace it among the voters. The
+// offer lasts longer than Timers.Down, because an instance that has just started may not vote for that long.
 func (m *Machine) offerSeat() {
 	if m.offersSeat || !m.ruleOn(RulePassOn) {
 		return
@@ -262,7 +264,7 @@ func (m *Machine) offerSeat() {
 }
 
 // mustStayForVoterChange reports whether this instance must delay its shutdown because the list of voters is changing,
-// or is about to. Without a spare nothing changes, and the instance keeps its seat.
+// or is about to. If no other instance can replace it, nothing changes, and it stays on the list.
 func (m *eligibility) mustStayForVoterChange() bool {
 	if m.now >= m.seatOfferUntil || (!m.masterLive() && !m.masterCanBeElected()) {
 		return false

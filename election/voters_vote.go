@@ -40,8 +40,8 @@ func (m *leadership) renewOwnPromise() {
 	}
 }
 
-// vote answers a request for this instance's vote. A candidate gets the vote only for an epoch greater than
-// any that this instance has voted in. A current master can renew its vote with the same epoch.
+// vote answers a request for this instance's vote. A candidate gets the vote only for an epoch greater than any that
+// this instance has voted in. A current master can have the vote renewed for the same epoch.
 func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 	if p.Asks == 0 || (!m.hasVote() && !m.votesAsSpare(p)) {
 		return

@@ -21,11 +21,13 @@ func (v *Voter) Forgetting() Forgetting { return v.memory.Forgetting }
 type memory struct {
 	Forgetting
 	last         register // the register at the last answer
-	formerHolder register // the last register whose holder differed from that of last
-	lacksLoan    bool     // the database has forgotten a loan to another master, and nothing has made up for it
+	formerHolder register // the latest register that named another holder of the vote than last does
+	// the database has forgotten that another master had borrowed its vote, and no master has written that again
+	lacksLoan bool
 }
 
-// note compares the register with the one before. The argument s is this instance's latest heartbeat.
+// note compares the register r with the previous one, and counts it if the database has forgotten writes. self is this
+// instance's id, and s its latest heartbeat.
 func (m *memory) note(r register, self string, s *sent) {
 	renewed := r.Holder == m.last.Holder && r.Packet > m.last.Packet
 	switch {
@@ -40,7 +42,7 @@ func (m *memory) note(r register, self string, s *sent) {
 		m.formerHolder = register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last
-	case renewed && r.Term > 0 && r.Holder != self: // a live master writes its loan again
+	case renewed && r.Term > 0 && r.Holder != self: // a live master writes again that it has borrowed the vote
 		m.lacksLoan = false
 	}
 

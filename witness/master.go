@@ -25,8 +25,8 @@ var ErrMasterElsewhere = errors.New("the master sends heartbeats, but does not w
 	"a copy, which could vote for a second master: make failover.witness lead to the same server on all instances, " +
 	"and shut down a server that has been replaced")
 
-// checkMasterWrites fails if a live master has not written the register for two leases. With any kind of database, that
-// reveals a copy which cannot be distinguished from the original in any other way.
+// checkMasterWrites returns ErrMasterElsewhere if a live master has not written to the database for two leases. That
+// reveals that the two instances use different copies of the database, even if nothing else distinguishes the copies.
 func (v *Voter) checkMasterWrites() error {
 	if v.readAt-max(v.sameSince, v.noMasterAt) > 2*v.takeoverWait() {
 		return ErrMasterElsewhere

@@ -25,8 +25,9 @@ func (v *Voter) testWrite(now time.Duration) Call {
 	return c
 }
 
-// lockMayEndTerm reports whether another instance may be renewing the witness's vote, and may need it before a write of
-// this instance has ended. A dead holder counts for two leases, so that no test write is in the way of the takeover.
+// lockMayEndTerm reports whether a test write could end another instance's term, by locking the register while that
+// instance has to renew the witness's vote. A dead holder of the vote counts for two leases, so that no test write is
+// in the way of the takeover.
 func (v *Voter) lockMayEndTerm(now time.Duration) bool {
 	hasOtherHolder := v.reg.Holder != "" && v.reg.Holder != v.self
 	mayBeRenewed := hasOtherHolder && now-v.sameSince < 2*v.takeoverWait()

@@ -179,6 +179,7 @@ func field[T string | []byte](m []byte, n protowire.Number, value T) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(m, n, protowire.BytesType), []byte(value))
 }
 
+// number appends an integer field to the protobuf message m.
 func number(m []byte, n protowire.Number, value uint64) []byte {
 	return protowire.AppendVarint(protowire.AppendTag(m, n, protowire.VarintType), value)
 }
