@@ -189,7 +189,7 @@ func (s store) children(rec *Record) (all []*child) {
 			all = append(all, bySignal[e.Step])
 		case e.Type == EventError && e.Error == flowapi.CancelledText:
 			cancels = append(cancels, e.Step)
-		case c == nil:
+		case c == nil: // the event concerns no child
 		case e.Type == EventRecalled:
 			c.ended = false
 			c.failed = false

@@ -39,7 +39,7 @@ func hasError(outcomes map[string]flowapi.Outcome) bool {
 
 // stepTrace says when a step last ran, according to the journal.
 type stepTrace struct {
-	attempt int
+	attempt int   // the number of the attempt, from 1
 	at      int64 // when the step began, or failed permanently
 	open    bool  // whether it has begun, and has no outcome
 	sleep   bool
