@@ -34,7 +34,7 @@ func (d Named) Check() error {
 		if !d.ByHost {
 			return nil
 		}
-		_, o, err := takeOver(d.siblings(), time.Now(), checkInherit)
+		_, o, err := takeOver(d.otherStateDirs(), time.Now(), checkInherit)
 		if o.From == "" {
 			return err
 		}

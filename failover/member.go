@@ -35,9 +35,9 @@ func readHome(dir string) (h home) {
 	return h
 }
 
-// isElsewhere reports whether the directory is now on another machine, such as a clone, because none of the given
+// isOnOtherMachine reports whether the directory is now on another machine, such as a clone, because none of the given
 // network cards is among the recorded ones. It is false in a container, which has no cards.
-func (h home) isElsewhere(cards []string) bool {
+func (h home) isOnOtherMachine(cards []string) bool {
 	isKnown := func(card string) bool { return slices.Contains(strings.Fields(h.cards), card) }
 	return h.cards != "" && len(cards) > 0 && !slices.ContainsFunc(cards, isKnown)
 }
@@ -81,7 +81,7 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	cards := ownCards()
 
 	renamed := was.name != "" && was.name != d.Name
-	elsewhere := before.isElsewhere(cards)
+	elsewhere := before.isOnOtherMachine(cards)
 
 	// With a cluster id, a new name on the same machine is only a new label for the same member.
 	if before.cluster != "" && renamed && !elsewhere {
@@ -96,7 +96,7 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	if o.Node == "" {
 		o.Node = d.Name
 	}
-	s.adopt(d.ownerWith(o.Node), st, saved)
+	s.recordOwner(d.ownerWith(o.Node), st, saved)
 
 	// A clone may start under its original's name first, so new cards count as known only together with a new name.
 	if now := (home{d.ClusterID, strings.Join(cards, " ")}); now != before && (renamed || !elsewhere) {
@@ -132,7 +132,7 @@ func (d Named) migrate(wait time.Duration) (lock *os.File, o Origin, err error) 
 		if !d.ByHost {
 			return nil, o, nil
 		}
-		return takeOver(slices.DeleteFunc(old.siblings(), hasID), time.Now().Add(wait), d.inherit)
+		return takeOver(slices.DeleteFunc(old.otherStateDirs(), hasID), time.Now().Add(wait), d.inherit)
 	}
 
 	if err := checkUsable(old.Dir); err != nil {

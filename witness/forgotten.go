@@ -15,10 +15,10 @@ type Forgetting struct {
 }
 
 // Forgetting returns what this instance has seen since it started.
-func (v *Voter) Forgetting() Forgetting { return v.memory.Forgetting }
+func (v *Voter) Forgetting() Forgetting { return v.history.Forgetting }
 
-// memory is what a Voter remembers of the register, to notice that the database forgets writes.
-type memory struct {
+// registerHistory is what a Voter remembers of the register, to notice that the database forgets writes.
+type registerHistory struct {
 	Forgetting
 	last         register // the register at the last answer
 	formerHolder register // the latest register that named another holder of the vote than last does
@@ -28,12 +28,12 @@ type memory struct {
 
 // note compares the register r with the previous one, and counts it if the database has forgotten writes. self is this
 // instance's id, and s its latest heartbeat.
-func (m *memory) note(r register, self string, s *sent) {
+func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 	renewed := r.Holder == m.last.Holder && r.Packet > m.last.Packet
 	switch {
 	case m.wentBack(r):
 		m.Times++
-		lentToAnother := m.last.Sole != nil && m.last.sole() != s.machine
+		lentToAnother := m.last.Sole != nil && m.last.borrower() != s.machine
 		forgotLoan := lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
 		// A register that is gone does no harm, because its replacement is a new voter.
 		if forgotLoan && r.ID != "" {
@@ -56,7 +56,7 @@ func (m *memory) note(r register, self string, s *sent) {
 }
 
 // wentBack reports whether r was written before the last register. Epochs and a holder's packet numbers only grow.
-func (m *memory) wentBack(r register) bool {
+func (m *registerHistory) wentBack(r register) bool {
 	switch {
 	case r.ID != m.last.ID:
 		return r.ID == ""

@@ -76,9 +76,9 @@ func TestRegisterThatWentBack(t *testing.T) {
 		"an earlier holder":       {held("a", 9, 2), 1},
 		"no register":             {register{}, 1},
 	} {
-		var m memory
+		var m registerHistory
 		for _, r := range []register{{}, held("a", 9, 2), held("b", 5, 2), tt.next, tt.next} {
-			m.note(r, "self", &sent{})
+			m.note(r, "self", &sentHeartbeat{})
 		}
 		if m.Times != tt.want {
 			t.Errorf("%s: noticed %d times, want %d", name, m.Times, tt.want)
@@ -89,9 +89,9 @@ func TestRegisterThatWentBack(t *testing.T) {
 // A master that continues alone has all that it committed, also if the database forgets its loan.
 func TestOwnForgottenLoanIsNoLoss(t *testing.T) {
 	lent := register{ID: "x", Holder: "self", Packet: 2, Sole: []byte{1, 2, 3, 4, 5, 6}}
-	var m memory
+	var m registerHistory
 	for _, r := range []register{lent, {ID: "x", Holder: "self", Packet: 1}} {
-		m.note(r, "self", &sent{term: 1, machine: lent.sole()})
+		m.note(r, "self", &sentHeartbeat{term: 1, machine: lent.borrower()})
 	}
 	if m.Forgetting != (Forgetting{Times: 1}) {
 		t.Errorf("the master has seen %+v", m.Forgetting)

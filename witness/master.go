@@ -12,7 +12,7 @@ import (
 func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	r := &v.reg
 	hasValidName := r.Name != "" && len(r.Name) <= heartbeat.MaxName
-	if !v.trusted() || r.Holder == v.self || !hasValidName {
+	if !v.voteCounts() || r.Holder == v.self || !hasValidName {
 		return id, "", 0
 	}
 	_, _ = hex.Decode(id[:], []byte(r.Holder)) // parse has checked it
@@ -28,7 +28,7 @@ var ErrMasterElsewhere = errors.New("the master sends heartbeats, but does not w
 // checkMasterWrites returns ErrMasterElsewhere if a live master has not written to the database for two leases. That
 // reveals that the two instances use different copies of the database, even if nothing else distinguishes the copies.
 func (v *Voter) checkMasterWrites() error {
-	if v.readAt-max(v.sameSince, v.noMasterAt) > 2*v.takeoverWait() {
+	if v.readAt-max(v.unchangedSince, v.noMasterAt) > 2*v.takeoverWait() {
 		return ErrMasterElsewhere
 	}
 	return nil

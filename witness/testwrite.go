@@ -17,7 +17,7 @@ const slowFor = time.Minute
 func (v *Voter) testWrite(now time.Duration) Call {
 	c := Call{isTest: true, began: now}
 
-	lastWriteFailed := v.writeErr != nil && !errors.Is(v.writeErr, errUnasked)
+	lastWriteFailed := v.writeErr != nil && !errors.Is(v.writeErr, errNoAnswerYet)
 	if lastWriteFailed || !v.lockMayEndTerm(now) {
 		c.Old = v.stored.Value
 		c.New = v.stored.Value
@@ -30,7 +30,7 @@ func (v *Voter) testWrite(now time.Duration) Call {
 // in the way of the takeover.
 func (v *Voter) lockMayEndTerm(now time.Duration) bool {
 	hasOtherHolder := v.reg.Holder != "" && v.reg.Holder != v.self
-	mayBeRenewed := hasOtherHolder && now-v.sameSince < 2*v.takeoverWait()
+	mayBeRenewed := hasOtherHolder && now-v.unchangedSince < 2*v.takeoverWait()
 
 	// Each peer is assumed to have one vote.
 	s := &v.sent

@@ -14,5 +14,5 @@ const noPlace = math.MaxUint16 - 1
 // sayGoodbye sends the last ping of an instance that stops, or that may not become master any more.
 func (m *Machine) sayGoodbye() { m.send(heartbeat.StateSlave, noPlace) }
 
-// left reports whether the peer has announced that it will not become master.
-func (p *peer) left() bool { return p.ours && p.place == noPlace }
+// hasLeftLine reports whether the peer has announced that it will not become master.
+func (p *peer) hasLeftLine() bool { return p.isInterlokHA && p.place == noPlace }

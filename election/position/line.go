@@ -32,8 +32,8 @@ func (m *Machine) setPlace(n int, why string) {
 func (m *Machine) line() []*peer {
 	short := m.sendsShortPings()
 	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool {
-		cannotReadUs := p.old && !short
-		return p.isMaster || p.left() || cannotReadUs
+		cannotReadUs := p.isOldJava && !short
+		return p.isMaster || p.hasLeftLine() || cannotReadUs
 	})
 }
 
@@ -56,7 +56,7 @@ func (m *Machine) findPlace() {
 		switch home := int(m.cfg.Position); {
 		case m.place.n == 0 || m.place.n > home:
 			m.setPlace(home, "configured")
-		case clash != nil && m.place.n != home && !clash.allotted():
+		case clash != nil && m.place.n != home && !clash.hasAutomaticPlace():
 			// Another slave has the same position, so return to the configured position. A slave whose
 			// position was assigned automatically is ignored: it moves away itself, and if both moved they
 			// might swap for ever.
@@ -66,7 +66,7 @@ func (m *Machine) findPlace() {
 			m.event(election.Event{Type: election.EventCollision, Peer: clash.id, Position: m.place.n})
 		}
 	case m.place.n == 0 || clash != nil || zero:
-		m.setPlace(m.allot(), "allotted")
+		m.setPlace(m.automaticPlace(), "allotted")
 	}
 }
 
@@ -88,7 +88,7 @@ func (m *Machine) findCollision() (clash *peer, zero bool) {
 func (m *Machine) mustMove() bool {
 	return slices.ContainsFunc(m.line(), func(p *peer) bool {
 		switch {
-		case p.place != m.place.n || !p.ours:
+		case p.place != m.place.n || !p.isInterlokHA:
 			return p.place == m.place.n
 		case p.configured != (m.cfg.Position > 0):
 			return p.configured
@@ -97,9 +97,9 @@ func (m *Machine) mustMove() bool {
 	})
 }
 
-// allot computes this slave's position if none is configured. Such slaves are numbered in ascending order of
+// automaticPlace computes this slave's position if none is configured. Such slaves are numbered in ascending order of
 // id. The numbering skips positions that are configured for other interlok-ha instances.
-func (m *Machine) allot() int {
+func (m *Machine) automaticPlace() int {
 	before := 0
 	taken := map[int]bool{}
 	for _, p := range m.line() {
@@ -122,7 +122,7 @@ func (m *Machine) allot() int {
 // lastPlace returns the position behind all other slaves in the order of takeover.
 func (m *Machine) lastPlace() int {
 	if !m.ruleOn(RuleLast) {
-		return m.allot()
+		return m.automaticPlace()
 	}
 	last := len(m.line())
 	for _, p := range m.line() {
@@ -147,7 +147,7 @@ func (m *Machine) moveUp() {
 		}
 
 		// A slave without a position is about to take one. Of two at one position, the lower id moves up first.
-		movesFirst := p.place == m.place.n && p.ours && !m.hasHigherID(p)
+		movesFirst := p.place == m.place.n && p.isInterlokHA && !m.hasHigherID(p)
 		stay = stay || p.place == 0 || movesFirst
 	}
 

@@ -30,21 +30,21 @@ type Machine struct {
 	// yieldAt is when this instance gave way to a Java master whose next ping it still waits for, or 0.
 	yieldAt time.Duration
 
-	holdOffUntil time.Duration // this instance takes no position in the line before this time
-	heardMaster  bool          // this instance has received a master's ping since its start
-	lateUntil    time.Duration // this instance does not become master before this time, because its process ran late
-	promotions   uint64
+	holdOffUntil   time.Duration // this instance takes no position in the line before this time
+	heardMaster    bool          // this instance has received a master's ping since its start
+	stallHoldUntil time.Duration // this instance does not become master before this time, because its process ran late
+	promotions     uint64
 	// readyAt is when this instance became ready to be master, or 0 if it is not ready. Other slaves with the same
 	// position may still delay it, see collisionDelay.
 	readyAt     time.Duration
-	javaAt      time.Duration // when the last ping of a Java instance arrived; 0 = never
+	javaHeardAt time.Duration // when the last ping of a Java instance arrived; 0 = never
 	pauseUntil  time.Duration // this instance does not become master before this time, see the method pause
 	pauseWhy    string        // reason why this instance does not become master before pauseUntil; shown in the status
 	healthPause time.Duration // see election.Health.NoClaimFor
 
 	unhealthy bool
 	leaving   bool   // this instance has received election.Stop
-	left      bool   // this instance has reported election.EventStopped, and sends nothing more
+	hasLeft   bool   // this instance has reported election.EventStopped, and sends nothing more
 	order     string // order in which the slaves become master, as last reported by EventOrder
 	disk      struct {
 		election.State // only the field Drained is used in this package
@@ -82,7 +82,7 @@ func (m *Machine) WakeAt() time.Duration { return m.wakeAt }
 func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 	m.now = max(now, m.now)
 	m.out = election.Output{Send: m.out.Send[:0], Events: m.out.Events[:0]}
-	if m.left {
+	if m.hasLeft {
 		m.flush()
 		return m.out
 	}
@@ -101,12 +101,12 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.disk.dirty = true
 		m.disk.retryAt = m.now + m.timers.interval
 	case election.BarrierDone:
-		m.open(in.Epoch)
+		m.startWork(in.Epoch)
 	case election.WorkStopped:
 		m.workStopped()
 	case election.Health:
 		m.healthPause = in.NoClaimFor
-		m.health(in.OK)
+		m.handleHealth(in.OK)
 	case election.Handover:
 		m.handOver(in)
 	case election.Drain:
@@ -141,11 +141,11 @@ func (m *Machine) noteStall() {
 	// Java implementation: it may have moved ahead of this instance in the takeover order during the stall,
 	// and it checks only every JavaMonitor whether to become master.
 	hold := m.timers.quiet
-	java := m.javaAt > 0 && m.wakeAt-m.javaAt <= m.timers.timeout // a Java instance was there when the stall began
+	java := m.javaHeardAt > 0 && m.wakeAt-m.javaHeardAt <= m.timers.timeout // a Java instance was there when the stall began
 	if java {
 		hold += JavaMonitor
 	}
-	m.lateUntil = max(m.lateUntil, m.now+hold)
+	m.stallHoldUntil = max(m.stallHoldUntil, m.now+hold)
 
 	// Move the peers' last pings forward, so that none of them times out before the wait is over.
 	fresh := min(m.now, m.now+hold-m.timers.timeout)
@@ -156,7 +156,7 @@ func (m *Machine) noteStall() {
 		m.master.heardAt = max(m.master.heardAt, fresh)
 	}
 	if java {
-		m.javaAt = max(m.javaAt, fresh)
+		m.javaHeardAt = max(m.javaHeardAt, fresh)
 	}
 }
 
@@ -165,7 +165,7 @@ func (m *Machine) noteStall() {
 func (m *Machine) tick() {
 	if m.leaving && m.idle() {
 		m.leaveLine()
-		m.left = true
+		m.hasLeft = true
 		m.event(election.Event{Type: election.EventStopped})
 		return
 	}
@@ -175,12 +175,12 @@ func (m *Machine) tick() {
 		m.pause(m.healthPause, election.PauseHealth)
 	}
 
-	m.purge()
+	m.removeSilentPeers()
 	m.tickYield()
 	m.tickSlave()
 	m.reportOrder()
 
-	if m.pings() && m.now >= m.nextPing {
+	if m.shouldPing() && m.now >= m.nextPing {
 		m.ping()
 	}
 }
@@ -188,9 +188,9 @@ func (m *Machine) tick() {
 // idle reports whether this instance is neither master nor still ending its work.
 func (m *Machine) idle() bool { return !m.state.Reigns() && m.state != heartbeat.StateStopping }
 
-// pings reports whether this instance should currently send pings. A master always does. A slave does once it
+// shouldPing reports whether this instance should currently send pings. A master always does. A slave does once it
 // has a position in the takeover order.
-func (m *Machine) pings() bool {
+func (m *Machine) shouldPing() bool {
 	return m.state.Reigns() || (m.state == heartbeat.StateSlave && m.place.n > 0)
 }
 
@@ -218,7 +218,7 @@ func (m *Machine) send(s heartbeat.State, place int) {
 	m.seq++
 	if s.Reigns() {
 		place = 0
-		m.renew()
+		m.renewLease()
 	}
 
 	name := m.cfg.Name
@@ -276,7 +276,7 @@ func (m *Machine) nextWake() time.Duration {
 	}
 
 	due(m.nextPing, m.started+m.timers.quiet, m.listenUntil(), m.disk.retryAt, m.holdOffUntil, m.pauseUntil)
-	due(m.yieldAt+m.timers.yield, m.lease.until, m.readyAt+m.patience())
+	due(m.yieldAt+m.timers.yield, m.lease.until, m.readyAt+m.collisionDelay())
 	due(m.place.sentAt+m.timers.interval, m.place.sentAt+m.timers.settle)
 	if m.master != nil {
 		due(m.master.heardAt + m.timers.timeout)

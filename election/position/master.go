@@ -32,9 +32,9 @@ func (m *Machine) promote(cause election.Cause, why string) {
 	m.event(election.Event{Type: election.EventBarrier, Epoch: m.promotions})
 }
 
-// open starts the work of a new master, once the cache has reported that it is ready. barrier is the number
+// startWork starts the work of a new master, once the cache has reported that it is ready. barrier is the number
 // of the promotion that the report is for. A report for an earlier promotion is ignored.
-func (m *Machine) open(barrier uint64) {
+func (m *Machine) startWork(barrier uint64) {
 	if m.state != heartbeat.StateOpening || barrier != m.promotions {
 		return
 	}
@@ -53,14 +53,14 @@ func (m *Machine) guard() election.Guard {
 	return election.Guard{Until: m.lease.until}
 }
 
-// renew extends this master's lease, just before it sends a ping. The lease is shorter if the cluster has
+// renewLease extends this master's lease, just before it sends a ping. The lease is shorter if the cluster has
 // Java instances, because a Java instance that has just started may take over sooner than other slaves.
-func (m *Machine) renew() {
+func (m *Machine) renewLease() {
 	d := m.timers.guard
 
 	// With a longer interval, a shorter lease would not help: a Java instance could become master before it receives
 	// any ping.
-	if m.javaAt > 0 && m.timers.interval <= JavaMonitor {
+	if m.javaHeardAt > 0 && m.timers.interval <= JavaMonitor {
 		d = min(d, javaStart*9/10)
 	}
 	m.lease = lease{until: m.now + d, prev: m.lease.until, seq: m.seq}
@@ -84,13 +84,13 @@ func (m *Machine) sendFailed(seq uint64) {
 // that a master without a lease sends no further ping.
 func (m *Machine) checkGuard() {
 	if m.state.Reigns() && m.now >= m.lease.until && m.ruleOn(RuleGuard) {
-		m.lose(election.CauseLease, "mastership was not renewed in time", heartbeat.InstanceID{})
+		m.loseMastership(election.CauseLease, "mastership was not renewed in time", heartbeat.InstanceID{})
 	}
 }
 
-// lose ends mastership without a handover, for example because there is another master. If the work is
+// loseMastership ends mastership without a handover, for example because there is another master. If the work is
 // running, this instance sends no pings until the work has stopped, and only then becomes a slave.
-func (m *Machine) lose(cause election.Cause, why string, to heartbeat.InstanceID) {
+func (m *Machine) loseMastership(cause election.Cause, why string, to heartbeat.InstanceID) {
 	working := m.state != heartbeat.StateOpening
 	m.lease = lease{}
 	m.master = nil
@@ -133,7 +133,7 @@ func (m *Machine) beginHandover(cause election.Cause, why string) {
 	case heartbeat.StateMaster:
 		if successor := m.successor(); successor != nil {
 			e := election.Event{Type: election.EventHandover, Peer: successor.id, Detail: why}
-			if !successor.ours {
+			if !successor.isInterlokHA {
 				e.Detail += "; " + JavaNext(m.timers.timeout)
 			}
 			m.event(e)

@@ -397,7 +397,7 @@ func TestSendAgain(t *testing.T) {
 	cfg.Interval, cfg.Timeout = 5*sec, 20*sec
 	w := newWorld(t, cfg)
 	w.to(20 * sec).do(election.BarrierDone{})
-	w.m.javaAt = 1 // since a Java instance was heard the guard is 9 s
+	w.m.javaHeardAt = 1 // since a Java instance was heard the guard is 9 s
 	w.pass(31 * sec)
 	if w.m.state != heartbeat.StateMaster {
 		t.Fatalf("%v at %v", w.m.state, w.now)

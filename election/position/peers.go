@@ -25,15 +25,15 @@ type peer struct {
 	place          int
 	heardAt        time.Duration
 	resignedAt     time.Duration // when this peer sent its first ping as a slave after it had been master; 0 = never
-	ours           bool          // this peer runs this program, not the Java one
+	isInterlokHA   bool          // this peer runs this program, not the Java one
 	configured     bool          // this peer runs this program, and its position is configured
-	old            bool          // this peer is a Java instance of Interlok before 3.8, whose pings name no host
+	isOldJava      bool          // this peer is a Java instance of Interlok before 3.8, whose pings name no host
 	collisionPlace int           // place in the order of slaves for which EventCollision was last reported
 }
 
-// allotted reports whether p is an interlok-ha instance whose position in the order of takeover was assigned
+// hasAutomaticPlace reports whether p is an interlok-ha instance whose position in the order of takeover was assigned
 // automatically. Such a peer moves if another instance is configured with the same position.
-func (p *peer) allotted() bool { return p.ours && !p.configured }
+func (p *peer) hasAutomaticPlace() bool { return p.isInterlokHA && !p.configured }
 
 // find returns the index of a peer in m.peers, or the index at which it has to be inserted.
 func (m *Machine) find(id heartbeat.InstanceID) (i int, ok bool) {
@@ -67,12 +67,12 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	switch {
 	case q == nil:
 		q = &peer{id: p.Instance, name: p.Name}
-		q.ours, q.configured = heartbeat.IsPingInstance(p.Instance)
+		q.isInterlokHA, q.configured = heartbeat.IsPingInstance(p.Instance)
 		if short {
 			q.name = from.Addr().String()
-			q.old = !q.ours
+			q.isOldJava = !q.isInterlokHA
 		}
-		if q.old && !m.sendsShortPings() {
+		if q.isOldJava && !m.sendsShortPings() {
 			// Send a short ping at once, because the new peer cannot read other pings, and may be about to become
 			// master.
 			m.nextPing = m.now
@@ -96,8 +96,8 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 	wasMaster := q.isMaster
 	q.isMaster = p.State.Reigns()
 	q.place = int(p.Position)
-	if !q.ours {
-		m.javaAt = max(m.now, 1) // 0 means never
+	if !q.isInterlokHA {
+		m.javaHeardAt = max(m.now, 1) // 0 means never
 	}
 
 	if q.isMaster {
@@ -105,7 +105,7 @@ func (m *Machine) receive(p *heartbeat.Packet, from netip.AddrPort) {
 		m.handleMaster(q)
 		return
 	}
-	if wasMaster && q.ours && m.ruleOn(RuleResigned) {
+	if wasMaster && q.isInterlokHA && m.ruleOn(RuleResigned) {
 		m.handleResigned(q)
 	}
 }
@@ -116,10 +116,10 @@ func (m *Machine) sendsShortPings() (short bool) {
 	for _, p := range m.peers {
 		// Interlok 3.8 and later read only the new format, so one such peer is enough to choose it. Older
 		// Java instances cannot read it, but that is safe: they then do not become master.
-		if !p.ours && !p.old {
+		if !p.isInterlokHA && !p.isOldJava {
 			return false
 		}
-		short = short || p.old
+		short = short || p.isOldJava
 	}
 	return short
 }
@@ -173,15 +173,15 @@ func (m *Machine) handleResigned(q *peer) {
 
 // kindOf returns the detail for the event that a peer has joined.
 func kindOf(q *peer) string {
-	if q.ours {
+	if q.isInterlokHA {
 		return ""
 	}
 	return "a Java instance"
 }
 
-// javaInSight reports whether a ping of a Java instance has arrived within the timeout.
-func (m *Machine) javaInSight() bool {
-	return m.javaAt > 0 && m.now-m.javaAt <= m.timers.timeout
+// hearsJava reports whether a ping of a Java instance has arrived within the timeout.
+func (m *Machine) hearsJava() bool {
+	return m.javaHeardAt > 0 && m.now-m.javaHeardAt <= m.timers.timeout
 }
 
 // handleMaster processes a ping from another instance that is master. A slave follows that instance. A master
@@ -190,7 +190,7 @@ func (m *Machine) handleMaster(q *peer) {
 	if !m.state.Reigns() {
 		// Ignore a Java master's ping soon after giving way to it. The ping may be an old one, and the Java master may
 		// have ended itself because of this instance.
-		if m.yieldAt == 0 || m.now >= m.yieldAt+m.timers.interval || q.ours {
+		if m.yieldAt == 0 || m.now >= m.yieldAt+m.timers.interval || q.isInterlokHA {
 			m.follow(q)
 		}
 		return
@@ -198,14 +198,14 @@ func (m *Machine) handleMaster(q *peer) {
 
 	m.event(election.Event{Type: election.EventConflict, Peer: q.id})
 	switch {
-	case !q.ours || !m.ruleOn(RuleIDs):
-		m.lose(election.CauseConflict, "a Java instance reigns", q.id)
+	case !q.isInterlokHA || !m.ruleOn(RuleIDs):
+		m.loseMastership(election.CauseConflict, "a Java instance reigns", q.id)
 		// The Java master may have ended itself after this instance's last ping, so wait for its next one.
 		if m.ruleOn(RuleReturn) {
 			m.yieldAt = m.now
 		}
 	case m.hasHigherID(q):
-		m.lose(election.CauseConflict, "another instance with a higher id reigns", q.id)
+		m.loseMastership(election.CauseConflict, "another instance with a higher id reigns", q.id)
 		// Send no pings for now. The slave at position 1 may still follow this instance, and would become master if
 		// this one called itself a slave.
 		if m.ruleOn(RuleHush) {
@@ -244,8 +244,8 @@ func (m *Machine) forgetMaster(cause election.Cause, why string) {
 	m.master = nil
 }
 
-// purge removes the peers whose last ping is older than the timeout.
-func (m *Machine) purge() {
+// removeSilentPeers removes the peers whose last ping is older than the timeout.
+func (m *Machine) removeSilentPeers() {
 	m.peers = slices.DeleteFunc(m.peers, func(p *peer) bool {
 		if m.now-p.heardAt < m.timers.timeout {
 			return false
@@ -266,7 +266,7 @@ func (m *Machine) reportOrder() {
 	slices.SortStableFunc(line, func(a, b *peer) int { return a.place - b.place })
 	var order []string
 	for _, p := range line {
-		if p.place > 0 && !p.left() { // a master has no position in the line
+		if p.place > 0 && !p.hasLeftLine() { // a master has no position in the line
 			order = append(order, strconv.Itoa(p.place)+" "+p.name)
 		}
 	}

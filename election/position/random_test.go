@@ -61,13 +61,13 @@ func TestRandomInputs(t *testing.T) {
 				t.Errorf("seed %d at %v: the guard lasts until %v on a ping of %v", seed, now, out.Guard.Until, masterPing)
 			case out.WakeAt <= now || out.WakeAt > now+every:
 				t.Errorf("seed %d at %v: wake-up at %v", seed, now, out.WakeAt)
-			case !a.left && a.state != heartbeat.StateSlave && a.place.n != 0:
+			case !a.hasLeft && a.state != heartbeat.StateSlave && a.place.n != 0:
 				t.Errorf("seed %d at %v: in state %v it stands at %d", seed, now, a.state, a.place.n)
 			}
 			if t.Failed() {
 				t.FailNow()
 			}
-			if a.left && r.IntN(20) == 0 {
+			if a.hasLeft && r.IntN(20) == 0 {
 				break
 			}
 		}

@@ -27,7 +27,7 @@ func (m *Machine) tickSlave() {
 
 	m.findPlace()
 	m.moveUp()
-	if !m.ready() {
+	if !m.isNextToTakeOver() {
 		m.readyAt = 0
 		return
 	}
@@ -35,14 +35,14 @@ func (m *Machine) tickSlave() {
 	if m.readyAt == 0 {
 		m.readyAt = max(m.now, 1) // 0 means not ready
 	}
-	if m.now >= m.readyAt+m.patience() {
+	if m.now >= m.readyAt+m.collisionDelay() {
 		m.promote(election.CauseSilence, "position 1, and no master is heard")
 	}
 }
 
-// ready reports whether there is no master and this slave is the next to take over. The caller must still
+// isNextToTakeOver reports whether there is no master and this slave is the next to take over. The caller must still
 // wait for the delay that m.patience returns.
-func (m *Machine) ready() bool {
+func (m *Machine) isNextToTakeOver() bool {
 	settled := m.place.sentAt > 0 && m.now >= m.place.sentAt+m.timers.settle
 	isFirst := m.place.n == 1 && (settled || !m.ruleOn(RuleSettle))
 	noMaster := m.master == nil && m.now >= m.listenUntil()
@@ -54,36 +54,36 @@ func (m *Machine) ready() bool {
 func (m *Machine) listenUntil() time.Duration {
 	switch {
 	case m.heardMaster || !m.ruleOn(RuleListen):
-		return m.lateUntil
-	case m.javaAt > 0:
+		return m.stallHoldUntil
+	case m.javaHeardAt > 0:
 		// Listen longer, because a Java instance may be about to take over. It checks for a missing master
 		// only every 5 s.
-		return max(m.lateUntil, m.started+m.timers.timeout+m.timers.java)
+		return max(m.stallHoldUntil, m.started+m.timers.timeout+m.timers.java)
 	}
-	return max(m.lateUntil, m.started+m.timers.timeout)
+	return max(m.stallHoldUntil, m.started+m.timers.timeout)
 }
 
-// patience returns an extra delay before this slave takes over. It applies if another slave has the same
+// collisionDelay returns an extra delay before this slave takes over. It applies if another slave has the same
 // position or none, and so might take over too. A Java instance or an instance with a higher id would win
 // that conflict, so the delay lets it go first.
-func (m *Machine) patience() time.Duration {
+func (m *Machine) collisionDelay() time.Duration {
 	clash, zero := m.findCollision()
 	if (clash == nil && !zero) || !m.ruleOn(RuleCollision) {
 		return 0
 	}
 
 	wait := 2 * m.timers.interval
-	if m.javaInSight() {
+	if m.hearsJava() {
 		wait = m.timers.java
 	}
-	if slices.ContainsFunc(m.line(), func(p *peer) bool { return p.ours && p.place == m.place.n && m.hasHigherID(p) }) {
+	if slices.ContainsFunc(m.line(), func(p *peer) bool { return p.isInterlokHA && p.place == m.place.n && m.hasHigherID(p) }) {
 		wait += 2 * m.timers.interval
 	}
 	return wait
 }
 
-// health handles the result of a health check of the workload. If the check fails, a master hands over.
-func (m *Machine) health(ok bool) {
+// handleHealth handles the result of a health check of the workload. If the check fails, a master hands over.
+func (m *Machine) handleHealth(ok bool) {
 	m.unhealthy = !ok
 	if m.unhealthy {
 		m.beginHandover(election.CauseHealth, "its health check fails")

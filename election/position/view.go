@@ -39,7 +39,7 @@ func (m *Machine) View(now time.Duration) election.View {
 	}
 
 	for _, p := range m.peers {
-		if m.now-p.heardAt >= m.timers.timeout || p.left() {
+		if m.now-p.heardAt >= m.timers.timeout || p.hasLeftLine() {
 			continue
 		}
 
