@@ -70,8 +70,8 @@ func (d Named) ownerWith(node string) owner {
 	return owner{node: node, name: d.Name, place: fingerprint(d.Dir), movable: d.ByHost && !d.Chosen}
 }
 
-// recordOwner records which instance owns the state directory, and saves that instance's state st if it differs from saved,
-// the state on the disk. Errors are ignored, because the election saves the state again and reports them.
+// recordOwner records which instance owns the state directory, and saves that instance's state st if it differs from
+// saved, the state on the disk. Errors are ignored, because the election saves the state again and reports them.
 func (s *Store) recordOwner(w owner, st, saved election.State) {
 	s.owner = w
 	if st != saved {

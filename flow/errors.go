@@ -58,8 +58,8 @@ func (e apiError) Unwrap() []error {
 	return []error{e.cause}
 }
 
-// wrapEngineError wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster, ErrFull or
-// ErrUnknown.
+// wrapEngineError wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster,
+// ErrFull or ErrUnknown.
 func wrapEngineError(err error) error {
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		return apiError{e}

@@ -36,8 +36,8 @@ func (a *attempt) codeFits() bool {
 	return a.task.Code == fingerprint() || a.task.Code == flowapi.AnyCode
 }
 
-// mismatchReason returns the reason for giving a run up whose function does not make the calls that the journal has. It adds
-// the likely cause and the remedy to the formatted description.
+// mismatchReason returns the reason for giving a run up whose function does not make the calls that the journal has. It
+// adds the likely cause and the remedy to the formatted description.
 func (a *attempt) mismatchReason(format string, args ...any) string {
 	what := fmt.Sprintf(format, args...)
 	if a.task.Code != "" && !a.codeFits() {

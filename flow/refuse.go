@@ -20,8 +20,8 @@ type refusals struct {
 	since time.Time // when count reached ignoredAfter
 }
 
-// refuseSuspended returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error, such as
-// one that polls in a loop, because the run could never resume.
+// refuseSuspended returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error,
+// such as one that polls in a loop, because the run could never resume.
 func (a *attempt) refuseSuspended(ctx context.Context, e *stepCall) error {
 	a.mu.Lock()
 	if e.open {

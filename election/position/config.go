@@ -66,7 +66,7 @@ func (c *Config) validate() error {
 type timers struct {
 	interval time.Duration
 	timeout  time.Duration
-	guard    time.Duration // 0.8·timeout: how long a master may work after it has sent a ping; see Machine.renew
+	guard    time.Duration // 0.8·timeout: how long a master may work after it has sent a ping; see renewLease
 	// quiet (2·interval) is how long an instance sends no pings after its start, or after it gave way to another master
 	// of this program.
 	quiet time.Duration

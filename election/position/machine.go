@@ -141,7 +141,7 @@ func (m *Machine) noteStall() {
 	// Java implementation: it may have moved ahead of this instance in the takeover order during the stall,
 	// and it checks only every JavaMonitor whether to become master.
 	hold := m.timers.quiet
-	java := m.javaHeardAt > 0 && m.wakeAt-m.javaHeardAt <= m.timers.timeout // a Java instance was there when the stall began
+	java := m.javaHeardAt > 0 && m.wakeAt-m.javaHeardAt <= m.timers.timeout // Java ran when the stall began
 	if java {
 		hold += JavaMonitor
 	}

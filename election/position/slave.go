@@ -41,7 +41,7 @@ func (m *Machine) tickSlave() {
 }
 
 // isNextToTakeOver reports whether there is no master and this slave is the next to take over. The caller must still
-// wait for the delay that m.patience returns.
+// wait for the delay that m.collisionDelay returns.
 func (m *Machine) isNextToTakeOver() bool {
 	settled := m.place.sentAt > 0 && m.now >= m.place.sentAt+m.timers.settle
 	isFirst := m.place.n == 1 && (settled || !m.ruleOn(RuleSettle))
@@ -76,7 +76,9 @@ func (m *Machine) collisionDelay() time.Duration {
 	if m.hearsJava() {
 		wait = m.timers.java
 	}
-	if slices.ContainsFunc(m.line(), func(p *peer) bool { return p.isInterlokHA && p.place == m.place.n && m.hasHigherID(p) }) {
+	if slices.ContainsFunc(m.line(), func(p *peer) bool {
+		return p.isInterlokHA && p.place == m.place.n && m.hasHigherID(p)
+	}) {
 		wait += 2 * m.timers.interval
 	}
 	return wait

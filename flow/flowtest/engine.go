@@ -23,7 +23,7 @@ const (
 // engine is the real engine as a test sees it.
 type engine struct {
 	*enginetest.Engine
-	deadlockTimeout time.Duration // how long Wait goes on when no run can, because another goroutine may still send a signal
+	deadlockTimeout time.Duration // how long Wait waits for a signal from another goroutine when no run can go on
 	replays         *replays      // nil without the option Replay
 }
 

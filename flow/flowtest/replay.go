@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// maxUnrepeated is how many attempts in a row may call only steps that no earlier attempt has called, before the workflow
-// counts as not deterministic. Parallel branches can cause a few such attempts.
+// maxUnrepeated is how many attempts in a row may call only steps that no earlier attempt has called, before the
+// workflow counts as not deterministic. Parallel branches can cause a few such attempts.
 const maxUnrepeated = 200
 
 // replays implements the option Replay. It lets a step begin, or a run end, only when a second attempt has sent the

@@ -136,8 +136,8 @@ func (h *Holder) Hold() {
 	h.workers.Go(func() { h.keepRenewing(ctx, waiters) })
 }
 
-// keepRenewing renews the floating addresses until ctx ends. A function that arrives on waiters causes a renewal at once, and
-// is called when that has succeeded or failed.
+// keepRenewing renews the floating addresses until ctx ends. A function that arrives on waiters causes a renewal at
+// once, and is called when that has succeeded or failed.
 func (h *Holder) keepRenewing(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {

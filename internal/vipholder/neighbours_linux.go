@@ -141,7 +141,8 @@ func (s *socket) query(ip netip.Addr) ([]byte, net.Addr) {
 	if ip.Is4() { // the probe has no source address (RFC 5227), because this machine may have none
 		return arpRequest(s.iface.HardwareAddr, netip.IPv4Unspecified(), ip), broadcast
 	}
-	return discoveryPacket(typeSolicitation, 0, optionSender, ip, s.iface.HardwareAddr), &net.IPAddr{IP: solicitedNodes(ip)}
+	return discoveryPacket(typeSolicitation, 0, optionSender, ip, s.iface.HardwareAddr),
+		&net.IPAddr{IP: solicitedNodes(ip)}
 }
 
 func (s *socket) send(b []byte, to net.Addr) error {

@@ -219,8 +219,8 @@ func (w *watcher) setOwner(now owner) (changed bool) {
 	return true
 }
 
-// nextAddresses returns the addresses for the next round of probes: the next roundSize ones, and those whose last result needs
-// confirmation.
+// nextAddresses returns the addresses for the next round of probes: the next roundSize ones, and those whose last
+// result needs confirmation.
 func (w *watcher) nextAddresses() (list []vip.Address) {
 	n := len(w.records)
 	for i := range n {

@@ -32,8 +32,8 @@ func (t *term) startChild(n flowapi.Run) error {
 	return t.expectChildEnd(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
 }
 
-// isObsoleteChild reports whether an existing child was left by a removed run with the id of this parent, and cannot serve as
-// the child n.
+// isObsoleteChild reports whether an existing child was left by a removed run with the id of this parent, and cannot
+// serve as the child n.
 func (t *term) isObsoleteChild(old, parent *Record, n flowapi.Run) bool {
 	if old.Created >= parent.Created {
 		return false
@@ -81,8 +81,8 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	return t.overwrite(n, parent)
 }
 
-// expectChildEnd records that a parent awaits the end of the child e.Key. If the child has ended already, it sends that end
-// again.
+// expectChildEnd records that a parent awaits the end of the child e.Key. If the child has ended already, it sends that
+// end again.
 func (t *term) expectChildEnd(parent string, e Event) error {
 	r, err := t.openRun(parent)
 	if r == nil {
@@ -127,8 +127,8 @@ func (t *term) reportRemoved(parent, child string) {
 	}
 }
 
-// parentToCheck is a parent whose children have to be checked, because it may have missed the end or the removal of one,
-// for example if the last master died at that moment.
+// parentToCheck is a parent whose children have to be checked, because it may have missed the end or the removal of
+// one, for example if the last master died at that moment.
 type parentToCheck struct {
 	key   string
 	since time.Time

@@ -61,8 +61,8 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 // maxAwaited is how many signals of a wait the journal names.
 const maxAwaited = 4
 
-// truncateSignals returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n children
-// would otherwise store n² names.
+// truncateSignals returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n
+// children would otherwise store n² names.
 func truncateSignals(signals []string) []string {
 	if len(signals) <= maxAwaited {
 		return signals
