@@ -23,6 +23,8 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		at = found[0]
 	}
 
+	// Without a configured address the cache listens at own. With a wildcard it listens at all addresses of own's
+	// family, and advertises own.
 	switch {
 	case !at.IsValid():
 		at = own
@@ -36,6 +38,7 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		n.cacheAddr.Store(&own)
 	}
 
+	// failover.cache.advertise overrides the advertised address.
 	if host := s.Advertise.Host; host != "" {
 		found, err := endpoint.Lookup(context.Background(), host, endpoint.Family(own))
 		if err == nil && found[0].IsLoopback() && !own.IsLoopback() {

@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// CheckState returns the error with which [New] would refuse, for the current user, the instance's state directory or
-// one beside it. It changes nothing on the disk.
+// CheckState returns the error that [New] would return for the current user because of the instance's state directory,
+// or of another state directory in the same parent. It changes nothing on the disk.
 func CheckState(s *config.Settings) error { return namedBy(s).Check() }
 
 // answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines.

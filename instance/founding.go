@@ -12,7 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// founding returns the condition under which this instance may found its cluster.
+// founding returns the condition under which this instance may found its cluster, that is, elect its first master. A
+// quorum suffices without failover.cluster.id, and on the machine where `interlok-ha init` has left its file.
 func (n *Node) founding() election.Founding {
 	switch _, err := os.Stat(statedir.Founder(n.settings.StateDir)); {
 	case !n.hasClusterID(), err == nil:
@@ -38,6 +39,8 @@ func (n *Node) watchFounding(ctx context.Context) error {
 	return nil
 }
 
+// founders returns the addresses of each host in failover.peers, except for this machine. A new instance may have to
+// wait for these hosts before it founds the cluster.
 func (n *Node) founders() (f election.Founders) {
 	isOwn := func(a netip.Addr) bool {
 		card, _ := mcast.CardOf(a)

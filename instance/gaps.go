@@ -14,7 +14,7 @@ import (
 )
 
 // The kernel reports only the total time for which the CPU was throttled, so that total is sampled. Enough samples are
-// kept to reach back to before the start of a gap.
+// kept to reach back to before the start of a gap in the heartbeats.
 const (
 	throttleInterval = 5 * time.Second
 	throttleSamples  = 16
@@ -66,6 +66,7 @@ func throttledTime(root string) (total time.Duration) {
 			continue
 		}
 
+		// Add up the cgroups from the root down to that of this process.
 		for name := range strings.SplitSeq(strings.TrimSuffix(path, "/"), "/") {
 			dir = filepath.Join(dir, name)
 			stat, _, _ := smallfile.Read(filepath.Join(dir, "cpu.stat"))

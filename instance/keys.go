@@ -6,7 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 )
 
-// newKeyring returns the part that owns the keys.
+// newKeyring returns the keyring, which stores the cluster keys in use, and reloads them and the API's token.
 func (n *Node) newKeyring() *keyring.Keyring {
 	return keyring.New(keyring.Config{
 		Settings:   n.settings,

@@ -18,16 +18,17 @@ import (
 
 // start describes how this instance has found its state directory.
 type start struct {
+	// named has the instance's name and state directory, and says whether the user has chosen them.
 	named     failover.Named
-	inherited bool // whether it has taken over the directory of another name
+	inherited bool // whether the instance has taken over the directory that it had under another name
 	hadPeers  bool // whether an earlier run may have known other instances
 }
 
 // lookForMaster is the interval at which checkLeftBehind tests whether this instance has a master's log.
 const lookForMaster = 250 * time.Millisecond
 
-// checkLeftBehind waits until this instance has a master's log. It then reports a loss if a state directory beside its
-// own has writes that this log lacks.
+// checkLeftBehind waits until this instance is master, or replicates from one. It then reports a loss if another state
+// directory in the same parent has writes that this instance's cache lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.settings.Cache.Copy && n.settings.Cache.Persist
 	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
@@ -40,8 +41,8 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 		case err != nil && n.start.inherited:
 			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
 		case gap == cache.GapOfTerms,
-			// If the name was configured, the end of a term belongs to another instance, and the election judges its
-			// loss.
+			// If the name was configured, the other directory belongs to another instance. The election then decides
+			// whether the last writes of a term are lost.
 			gap == cache.GapInTerm && n.start.named.ByHost:
 			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
 			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))

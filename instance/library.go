@@ -79,9 +79,9 @@ func (m *Master) Settle(id string, s mirror.State) error { return m.node.mirror.
 // there. Once mastership has ended, a write fails with cache.ErrNotMaster.
 func (m *Master) Cache(name string) (*cache.Named, error) { return m.node.Cache(name) }
 
-// Linger lifts the time limit of a planned handover for the rest of this call of the work function. When
+// Linger lets the present call of the work function take as long as it needs in a planned handover. When
 // failover.workload.stop.timeout is over, [Master.Context] still ends, but the handover goes on waiting for the
-// function. The limit after a loss of mastership stays.
+// function. The time limit after a loss of mastership still applies.
 func (m *Master) Linger() { m.term.Linger() }
 
 // Stopping declares that the work function accepts no more work, and is about to return. From then on the status

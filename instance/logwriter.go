@@ -24,7 +24,7 @@ type LogWriter struct {
 
 	mu    sync.Mutex // guards the fields below
 	lines []byte     // the lines that wait for the next call of write
-	gap   uint64     // how many lines were dropped after them
+	gap   uint64     // how many lines were dropped since the buffer became full
 }
 
 // NewLogWriter returns a LogWriter that writes to out. If lines were dropped, it calls missed with their
@@ -37,6 +37,8 @@ func NewLogWriter(out io.Writer, missed func(lines uint64)) *LogWriter {
 func (w *LogWriter) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	// If lines are waiting or were dropped, a call of write is queued already.
 	if len(w.lines) == 0 && w.gap == 0 {
 		w.writes.Post(w.write)
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
 
-// machine holds the results of watchMachine.
+// machine holds what the periodic tests of the disk and the memory have found; see watchMachine.
 type machine struct {
 	disk  atomic.Pointer[string] // why the state directory cannot be written; nil if it can
 	hangs atomic.Bool            // whether a write to the state directory has not returned in time
 	full  atomic.Bool            // whether this machine has hardly any memory left
 
-	hasNoVolume atomic.Bool // see volume.IsMissing
+	hasNoVolume atomic.Bool // whether the state directory would vanish with its container
 }
 
 const (
@@ -46,6 +46,7 @@ func (n *Node) watchMachine(ctx context.Context) error {
 			}
 		})
 
+		// Report a write that hangs at once, and then wait for its end before the next test.
 		if !async.Within(wrote, diskPatience) {
 			n.machine.disk.Store(new(fmt.Sprintf("a write takes longer than %v", diskPatience)))
 			n.machine.hangs.Store(true)

@@ -10,12 +10,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-// askPeers implements [peerinfo.Ask].
+// askPeers requests the history, members, settings and profile of all peers. It implements [peerinfo.Ask].
 func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
 	return peerinfo.Decode(n.cache.Ask(ctx))
 }
 
-// answerPeer returns the answer to a peer's askPeers.
+// answerPeer returns this instance's history, members and settings for a peer that requests them. A master adds its
+// profile.
 func (n *Node) answerPeer() []byte {
 	a := peerinfo.Answer{
 		History: n.history.View(),
@@ -42,7 +43,7 @@ func (n *Node) newPeerReports() *compare.Peers {
 	})
 }
 
-// ownReport returns what this instance reports to its peers.
+// ownReport returns what this instance reports to its peers about its settings, its keys, and the jobs of its timers.
 func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r := n.keyring.Snapshot().Report
 	r.Files = edits.Files

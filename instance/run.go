@@ -65,7 +65,8 @@ type Config struct {
 	Abort func(why string)
 	// Version is the version of this program. The status and the metrics show it.
 	Version string
-	// Maps and Greeting are for package ha. [cache.Config] explains them.
+	// Maps and Greeting are for package ha. Maps configures its replicated maps, and Greeting is a text that the caches
+	// of a master and its slaves exchange. See [cache.Config].
 	Maps     *cache.Maps
 	Greeting string
 	// CacheOnly is for package ha too. It reports whether the program has nothing for a master to do, so that a peer
@@ -188,6 +189,7 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		}
 	}
 
+	// Check the interfaces for heartbeats, the address of the API, and the command of the health check.
 	p := protocol.New(protocol.Config{Settings: s})
 	group, port := p.Group()
 
@@ -220,6 +222,8 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)
 	}
 
+	// A quorum of q allows 2q-1 votes in all. If this instance has more than half of them, a second one like it does
+	// not fit.
 	e := s.Election
 	key := "failover.votes"
 	votes := "votes"

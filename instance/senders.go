@@ -14,10 +14,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// maxSenders limits the senders that are remembered. It is far more than any cluster has.
+// maxSenders limits how many senders of heartbeats are remembered. It is far more than any cluster has.
 const maxSenders = 1024
 
-// probeSilentEvery is the least time between two probes of the silent hosts.
+// probeSilentEvery is the least time between two probes of the hosts in failover.peers that have sent no heartbeat.
 const probeSilentEvery = 15 * time.Second
 
 // sender is an instance and one of its addresses.
@@ -34,6 +34,7 @@ type senders struct {
 	probed time.Time // when the silent hosts were last probed; only Node.silentPeers uses it
 }
 
+// plainAddr returns an address without its zone and IPv4 mapping, so that it can be compared.
 func plainAddr(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 func (s *senders) add(id heartbeat.InstanceID, a netip.Addr) {
@@ -80,10 +81,10 @@ func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerVie
 	return silent, slices.Compact(unlisted)
 }
 
-// markSecondAddresses marks as seen the silent hosts that are second addresses of the unlisted peers. Such an address
-// answers a probe, or refuses it if the peer listens only at its first address. After a refusal the entry in
-// failover.peers is useless, which is harmless only if multicast works. No host is marked if more hosts react than
-// there are unlisted peers, because then one of them is no peer.
+// markSecondAddresses finds hosts in failover.peers that seem silent only because their instance sends from another,
+// unlisted address, and marks them as seen. Such a host answers a probe, or refuses it if the peer listens only at its
+// other address. After a refusal the entry in failover.peers is useless, which is harmless only if multicast works. No
+// host is marked if more hosts react than there are unlisted peers, because then one of them is no peer.
 func (s *senders) markSecondAddresses(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
 	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
 		return o == probe.Silent || (o == probe.Refused && !multicast)
@@ -113,7 +114,7 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 		return nil, nil
 	}
 
-	// The list may contain this instance, whose own packets are dropped.
+	// failover.peers may name this machine. Its own packets are dropped on arrival, so its addresses are added here.
 	n.senders.add(n.id, n.cache.Advertised().Addr())
 	own, _ := net.InterfaceAddrs() // after an error the next call tries again
 	for _, a := range own {
@@ -122,6 +123,7 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 		}
 	}
 
+	// A silent host may be a second address of a peer that sends from an unlisted one. A probe finds that out.
 	silent, unlisted = n.senders.silent(hosts, n.view().Peers)
 	if len(silent) > 0 && len(unlisted) > 0 && time.Since(n.senders.probed) >= probeSilentEvery {
 		n.senders.probed = time.Now()
@@ -133,7 +135,8 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 	return silent, unlisted
 }
 
-// probeSilent finds out which of the silent hosts belong to unlisted peers. It returns within a few seconds.
+// probeSilent probes hosts in failover.peers that have sent no heartbeat, to find those that are second addresses of
+// running peers. unlisted is the number of peers that send from no listed address. It returns within a few seconds.
 func (n *Node) probeSilent(targets []netip.AddrPort, unlisted int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

@@ -53,7 +53,7 @@ type witnessSender struct {
 
 	mu       sync.Mutex // guards the fields below
 	voter    *witness.Voter
-	reported witness.Forgetting // what reportForgetting saw at its last call
+	reported witness.Forgetting // counts of writes that the database had forgotten at the last check
 	forgotAt time.Time          // when the database was last seen to have forgotten writes
 }
 
@@ -79,7 +79,7 @@ func (n *Node) openWitness() error {
 		sent:         make(chan struct{}, 1),
 	}
 
-	// Without this file, other instances have to confirm the id of the row.
+	// If this file is missing, other instances have to confirm the id of the witness's row in the database.
 	register, _, _ := smallfile.Read(w.registerFile)
 	w.voter = witness.NewVoter(witness.Config{
 		Self:     n.id,
@@ -166,7 +166,8 @@ func (n *Node) runWitness(ctx context.Context) error {
 	return nil
 }
 
-// reportForgetting reports the writes that the database has forgotten since the last call.
+// reportForgetting logs a warning if the witness's database has forgotten writes since the last call, as after a
+// restore. If this instance has taken over because of that, it also records a loss of entries.
 func (n *Node) reportForgetting() {
 	w := n.witness
 	w.mu.Lock()
@@ -212,6 +213,7 @@ func (w *witnessSender) do(ctx context.Context, call witness.Call) *heartbeat.Pa
 	id := w.voter.Register()
 	w.mu.Unlock()
 
+	// Store a new id of the witness's row for the next start.
 	if id != register {
 		_ = workload.WriteTokenFile(w.registerFile, id)
 	}

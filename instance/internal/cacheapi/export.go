@@ -21,6 +21,8 @@ func (a API) ExportAll(visit func(name string, e *cache.Entry) bool) error {
 	return a.export("", visit)
 }
 
+// export visits the entries of the named cache, or of all caches if the name is empty. It refuses if this instance has
+// no copy.
 func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
 	if c := a.cfg.Cache; c.Pos() == (cache.Pos{}) || c.Integrity().None {
 		return apierror.New(admin.KindRefused, "this instance has no copy of the cache, so the export would be empty",

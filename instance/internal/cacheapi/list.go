@@ -36,7 +36,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	l := entryPage{limit: q.Limit}
 	ordered := false // whether walk visits the entries in the order of the page
 	if q.Orphans {
-		// diverged entries are always sorted by key
+		// Diverged entries are always sorted by key.
 		q.Order = ""
 		walk = func(_ string, visit func(*cache.Entry) bool) {
 			for _, o := range n.Orphans() {
@@ -48,7 +48,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		walk = func(after string, visit func(*cache.Entry) bool) {
 			a.listings.walk(name, n, after, q.Prefix, visit)
 		}
-	} else if q.LastMs == 0 { // a service that starts asks for the last changes, and needs an answer in any case
+		// A service that starts requests the last changes. It needs an answer even before they are committed.
+	} else if q.LastMs == 0 {
 		if err := a.awaitTerm(); err != nil {
 			return nil, err
 		}
@@ -59,6 +60,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		walk = func(_ string, visit func(*cache.Entry) bool) { l.walkRange(n, &q, visit) }
 	}
 
+	// Collect one page.
 	recent := lastChanges(n, q.LastMs)
 	walk(from, func(e *cache.Entry) bool {
 		if recent(e) {
@@ -70,6 +72,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		l.cut()
 	}
 
+	// Add the names of deposed masters, and on the master the advice about each message.
 	known := a.cfg.Status()
 	master := a.cfg.Cache.Status().Master
 	list := make([]admin.CacheEntry, len(l.entries))
@@ -87,8 +90,9 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	return list, nil
 }
 
-// lastChanges returns the filter for [admin.CacheQuery].LastMs. The filter compares only timestamps from the same
-// instance, because the clocks of the machines may differ.
+// lastChanges returns a filter for the messages that were changed within ms milliseconds before the newest one; see
+// [admin.CacheQuery].LastMs. With 0 it accepts all entries. The filter compares only timestamps from the same instance,
+// because the clocks of the machines may differ.
 func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	if ms == 0 {
 		return func(*cache.Entry) bool { return true }
@@ -120,6 +124,7 @@ type entryPage struct {
 	bound   string // entries with greater keys are dropped; it is empty until the page has overflowed
 }
 
+// pageEntry is an entry of an entryPage, with the key by which it is sorted.
 type pageEntry struct {
 	key string
 	id  string // id of the message; it differs from the key if an entry of a map has that key
@@ -150,6 +155,8 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 	if d := describe(e); q.Fits(&d) {
 		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
+
+	// Sort and drop entries in batches, and not after each one.
 	if len(l.entries) >= 2*l.limit+64 {
 		l.cut()
 	}

@@ -36,12 +36,14 @@ func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit
 		slices.Sort(list.keys)
 	}
 
+	// The least key that is greater than after is after with a zero byte appended.
 	from, _ := slices.BinarySearch(list.keys, max(after+"\x00", prefix))
 	for _, key := range list.keys[from:] {
 		if !strings.HasPrefix(key, prefix) {
 			return
 		}
 
+		// If visit returns false, the page is full. The sorted keys are then kept for the next page.
 		if e, ok := n.Get(key); ok && e.InFlight && !visit(&e) {
 			list.reached = max(list.reached, key)
 			l.mu.Lock()

@@ -28,6 +28,7 @@ func wouldReplaceRun(n *cache.Named, key string, value []byte) (bool, error) {
 		"choose a key that does not begin with flow/ or flow-part/")
 }
 
+// isFlow reports whether a value of the cache is the record of a workflow's run.
 func isFlow(value []byte) bool {
 	m, err := mirror.Unmarshal(value)
 	return err == nil && m.Flow()

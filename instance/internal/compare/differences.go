@@ -86,6 +86,8 @@ type group struct {
 	names []string
 }
 
+// valueOf returns the value of a setting in a report. key is the fingerprint of the cluster key whose checksums are
+// compared. isUsed is false if the instance does not use the setting.
 func valueOf(r peerinfo.Report, setting, key string) (v value, isUsed bool) {
 	if setting == KeySetting && len(r.Keys) > 0 {
 		accepted := slices.Compact(slices.Sorted(slices.Values(r.Keys)))
@@ -95,6 +97,7 @@ func valueOf(r peerinfo.Report, setting, key string) (v value, isUsed bool) {
 	return value{text, r.Sums[key][setting]}, isUsed
 }
 
+// describe says which instances have which value, as in "3 on a, b; 5 on c".
 func describe(groups []group) string {
 	var parts []string
 	for i, g := range groups {

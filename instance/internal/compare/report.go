@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// isSet stands for the value of a command or URL.
+	// isSet is reported in place of the value of a command or URL, which may be secret.
 	isSet = "set"
 	// noKey is the fingerprint for unsigned packets.
 	noKey = "none"
 )
 
-// NewReport returns the report of an instance that accepts the given keys.
+// NewReport returns what an instance with these settings and keys reports to its peers. Secret values appear only as
+// checksums, one for each key.
 func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 	plain, secret := s.Compared()
 	r := peerinfo.Report{Settings: plain, Sums: map[string]map[string]string{}}
@@ -29,6 +30,7 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 		}
 	}
 
+	// An all-zero key stands for unsigned packets.
 	if len(keys) == 0 {
 		keys = []config.Secret{{}}
 	}
@@ -50,6 +52,7 @@ func NewReport(s *config.Settings, keys []config.Secret) peerinfo.Report {
 	return r
 }
 
+// checksum returns a short HMAC of a setting. Only an instance with the key can compare it, or test guesses against it.
 func checksum(key config.Secret, name, value string) string {
 	derived := hmac.New(sha256.New, key[:])
 	derived.Write([]byte("interlok-ha settings"))

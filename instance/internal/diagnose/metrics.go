@@ -48,6 +48,7 @@ func (f *Facts) WriteMetrics(m *admin.Metrics, c Counters) {
 	writeProcess(m, st, c)
 }
 
+// writeInstance writes the metrics about this instance's identity, role and problems.
 func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 	i := st.Instance
 	m.Gauge("info", "What runs here.")
@@ -84,6 +85,7 @@ func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 	m.OneFlag("authenticated", "1 if heartbeats are signed and the cache is encrypted.", st.Settings.Authenticated)
 }
 
+// writeProcess writes the metrics about the command, the log and the Go runtime.
 func writeProcess(m *admin.Metrics, st admin.Status, c Counters) {
 	w := cmp.Or(st.Workload, &admin.Workload{}) // st.Workload is nil if nothing runs on the master
 	m.OneFlag("command_running", "1 while the command, or the work of a library, runs.", w.State == "running")
@@ -103,6 +105,7 @@ func writeProcess(m *admin.Metrics, st admin.Status, c Counters) {
 	m.OneGauge("process_goroutines", "Goroutines.", float64(c.Goroutines))
 }
 
+// writeElection writes the metrics about votes, changes of master and the lease.
 func (f *Facts) writeElection(m *admin.Metrics, st admin.Status, c Counters) {
 	votes := cmp.Or(st.Votes, &admin.Votes{})
 	m.OneGauge("votes_heard",
@@ -142,6 +145,7 @@ func writeHeartbeats(m *admin.Metrics, p Packets) {
 		"Packets that were dropped on arrival, by cause; \"own\" and \"duplicate\" are normal.", "cause", p.Dropped)
 }
 
+// writeCache writes the metrics about the size of each cache, and about their common log.
 func writeCache(m *admin.Metrics, st cache.Status) {
 	each := func(name, help string, value func(cache.NamedStatus) float64) {
 		m.Gauge(name, help)
@@ -167,6 +171,8 @@ func writeCache(m *admin.Metrics, st cache.Status) {
 		float64(st.RingBytes))
 }
 
+// writeStreams writes the metrics about replication: on a master for each slave, and on a slave for its stream from the
+// master.
 func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
 	streams := slices.Clone(st.Followers)
 	connected := false
@@ -213,6 +219,7 @@ func writeStreams(m *admin.Metrics, st cache.Status, s admin.Status) {
 		connected)
 }
 
+// writeCacheCounters writes the counters of the cache's traffic, operations and refused connections.
 func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
 	m.OneCounter("replication_sent_bytes_total", "Bytes sent on the streams of the cache.", c.BytesSent)
 	m.OneCounter("replication_received_bytes_total", "Bytes received on the streams of the cache.", c.BytesReceived)
@@ -246,6 +253,7 @@ func writeCacheCounters(m *admin.Metrics, c cache.Counters) {
 		})
 }
 
+// writeHooks writes the metrics about hook events and their plugins.
 func writeHooks(m *admin.Metrics, s profiler.Stats) {
 	m.OneGauge("hooks_open", "Messages whose workflow has begun here and not ended.", float64(s.Open))
 	m.OneCounter("hooks_events_total", "Hook events that were passed to plugins.", s.Events)

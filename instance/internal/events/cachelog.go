@@ -22,7 +22,9 @@ type CacheLogConfig struct {
 type CacheLog struct {
 	cfg    CacheLogConfig
 	missed map[string]bool // names of the slaves that are out of sync; "" stands for all
-	names  map[cache.InstanceID]string
+
+	// names has the name of each peer, as earlier events of the cache have given it.
+	names map[cache.InstanceID]string
 }
 
 // NewCacheLog returns a CacheLog that knows no peers yet.

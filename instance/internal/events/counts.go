@@ -29,8 +29,10 @@ type counter struct {
 // These values of the metrics label "cause" supplement election.ClaimCauses and election.EndCauses.
 const (
 	byAnother = "another" // another instance became master, for a reason that only that instance knows
-	byOther   = "other"
-	byStart   = "start" // this instance became master, and there had been none before
+
+	// byOther stands for an event without a cause.
+	byOther = "other"
+	byStart = "start" // this instance became master, and there had been none before
 )
 
 func newCounter() *counter {

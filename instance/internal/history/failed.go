@@ -45,7 +45,8 @@ func hadFailed(value []byte, previousEpoch uint64) bool {
 		return false
 	}
 
-	// A planned stop ends the attempts that it interrupts.
+	// An attempt that a planned stop has interrupted is stored as failed too. It counts as an earlier failure only if
+	// it is from before the previous term.
 	isUnrecorded := strings.HasSuffix(r.Error, delivery.ErrUnrecorded.Error())
 	wasInterrupted := isUnrecorded && !strings.Contains(r.Error, ledger.ErrUndoOwed.Error())
 	return !wasInterrupted || m.Epoch < previousEpoch

@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/pauses"
 )
 
-// gapAdviceLasts is how long the status reports a needless restart.
+// gapAdviceLasts is how long the status reports a gap in the heartbeats that has caused a needless restart.
 const gapAdviceLasts = 24 * time.Hour
 
 // storedGap is a gap in the heartbeats that has caused a needless restart, and that no operator has acknowledged.
@@ -22,6 +22,7 @@ type storedGap struct {
 // RecordGap records a gap in the heartbeats that has ended a term needlessly. throttled is how long a CPU limit
 // throttled this process at about that time.
 func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pauses.Lease) {
+	// With too few retries no delay helps, so the advice also proposes the default of failover.retries.
 	var retries string
 	if lease.Retries < pauses.MinRetries {
 		lease.Retries = 5
@@ -58,7 +59,7 @@ func (h *History) causeOf(gap pauses.Gap, throttled time.Duration) string {
 	return h.cfg.Name + " kept running, but was cut off from " + gap.Master
 }
 
-// isOpen reports whether a gap is recent, and the lease has not been raised since.
+// isOpen reports whether a gap in the heartbeats is recent, and the lease has not been raised since.
 func (h *History) isOpen(g storedGap) bool {
 	return time.Since(g.Time) < gapAdviceLasts && h.cfg.Lease <= g.Lease
 }

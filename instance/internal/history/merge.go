@@ -32,6 +32,7 @@ func merge(views []admin.History) []admin.Term {
 		}
 	}
 
+	// The most reliable record of a term is added first. The others only supply what it lacks.
 	terms := []admin.Term{}
 	for _, all := range slices.Backward(byWorth[:]) {
 		slices.SortStableFunc(all, func(a, b admin.Term) int { return endOf(b).Compare(endOf(a)) })
@@ -84,7 +85,8 @@ func gapAfter(t admin.Term, terms []admin.Term) time.Duration {
 	return max(gap, t.From.Sub(t.To.Time)) // two terms overlap for no longer than t lasted
 }
 
-// reliability rates the end of a term from 0 to 4. own is true for the master's own record.
+// reliability rates how reliable a record of the end of a term is, from 0 to 4, in the order that merge describes. own
+// is true for the master's own record.
 func reliability(t admin.Term, own bool) int {
 	switch {
 	case own && t.To == nil: // the others can receive a resignation before the master has recorded it

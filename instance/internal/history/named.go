@@ -12,10 +12,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// This file chooses which inherited messages are listed by id in a term's record.
+// This file chooses which of the messages that the previous master left in flight are listed by id in a term's record.
 
-// maxWithNames is the size beyond which the history's file keeps fewer ids. The rest of smallfile.Max is a reserve for
-// the answer to a peer, which has the same limit, and for an earlier release that continues the file.
+// maxWithNames is the size of the history's file beyond which it keeps fewer ids of messages. The rest of smallfile.Max
+// is a reserve for the answer to a peer, which has the same limit, and for an earlier release that continues the file.
 const maxWithNames = smallfile.Max * 3 / 4
 
 // cutOff is a message whose last attempt has not ended.
@@ -26,8 +26,9 @@ type cutOff struct {
 	inStep int
 }
 
-// findCutOff returns the ids of up to maxNamed messages that were cut off. Those of the last term come first, and among
-// them those that are in a step. A takeover waits for this function, so it copies no entry, and decodes no waiting run.
+// findCutOff returns the ids of up to maxNamed messages whose last attempt has not ended. Those of the last term come
+// first, and among them those that are in a step. A takeover waits for this function, so it copies no entry, and
+// decodes no waiting run.
 func findCutOff(messages *cache.Named) (ids []string) {
 	var best []cutOff
 	compare := func(a, b cutOff) int {
@@ -49,7 +50,7 @@ func findCutOff(messages *cache.Named) (ids []string) {
 	return ids
 }
 
-// cutOffIn returns the message in a value of the cache. ok is false unless it was cut off.
+// cutOffIn returns the message in a value of the cache. ok is false unless its last attempt has not ended.
 func cutOffIn(value []byte) (_ cutOff, ok bool) {
 	payload := mirror.FlowPayload(value)
 	if payload != nil && !runs.IsOpen(payload) {
@@ -73,7 +74,8 @@ func namesOf(lists ...[]string) (names []string) {
 	return names
 }
 
-// encode returns the content of the file. While that is too large, it drops the last id of the oldest term with ids.
+// encode returns the content of the history's file. If that is too large, it drops ids of messages, beginning with the
+// oldest term.
 func (f *historyFile) encode() []byte {
 	b, _ := json.Marshal(f) // numbers and text can always be encoded
 	surplus := len(b) - maxWithNames

@@ -15,6 +15,8 @@ func localize(v admin.History, asked time.Time) admin.History {
 	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
 	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
 
+	// The peer has read its clock between the request and now. So its clock is off by at least the distance of that
+	// time from this span.
 	ahead := max(0, time.Until(v.Now.Time)) + min(0, v.Now.Sub(asked))
 	for i := range v.Terms {
 		t := &v.Terms[i]

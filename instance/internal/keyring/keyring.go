@@ -118,6 +118,8 @@ func (k *Keyring) Run(ctx context.Context) error {
 func (k *Keyring) Reload() error {
 	s := k.cfg.Settings
 	hasToken := s.TokenFile() != ""
+
+	// If neither file is configured, ReadKeys is called all the same, and its error says what is missing.
 	hasKeys := s.KeyFile() != "" || !hasToken
 
 	var keys []config.Secret

@@ -46,7 +46,7 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 }
 
 // Forget takes the silent members with this name off the list until they return, and reports whether there were any. If
-// endsSeniority is set, they return as spares.
+// endsSeniority is set, they also lose their claim to a vote, and return as spare instances.
 func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found bool, _ error) {
 	silent, _ := r.named(v, name)
 	if len(silent) == 0 {
@@ -79,12 +79,14 @@ func (r *Roster) toRemove(v election.View, name string, confirmed bool) (gone, r
 	silent, running := r.named(v, name)
 	gone = silent
 
+	// Add the earlier identities of these members, unless they are in contact.
 	for _, m := range slices.Concat(silent, running) {
 		if !m.Replaces.IsZero() && !includes(r.present(v), m.Replaces) {
 			gone = append(gone, Member{ID: m.Replaces, Name: name})
 		}
 	}
 
+	// Add the members with this name that were removed before, so that repeating the command does no harm.
 	for _, old := range r.List().Removals {
 		if old.Name == name && !includes(r.List().Members, old.ID) {
 			gone = append(gone, old.Member)
@@ -113,6 +115,7 @@ func (r *Roster) named(v election.View, name string) (silent, running []Member) 
 	return silent, running
 }
 
+// declareGone stores the removal of the given members. Each removal gets the options of kind.
 func (r *Roster) declareGone(v election.View, gone []Member, kind Removal) error {
 	remove := func(l List) List { return l.Remove(gone, kind, time.Now()).Observe(r.present(v)) }
 	if err := r.update(remove); err != nil {
@@ -179,6 +182,8 @@ func remaining(v election.View, name string, gone []Member) (votes, candidates i
 	return votes, candidates
 }
 
+// awaitRemoval waits until all peers in contact have stored a removal, and the removed members have lost their votes.
+// After a timeout, the error says what is still missing.
 func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) error {
 	ctx, cancel := context.WithTimeout(ctx, spreadTime+3*r.cfg.Lease)
 	defer cancel()
@@ -214,7 +219,7 @@ func (r *Roster) pending(v election.View, gone []Member) string {
 	case includes(gone, master.Member):
 		return "it has not handed over yet"
 	case master.Digest == 0, v.Votes < v.Needed:
-		return "" // A master of 0.2.0, or a forced one, waits for a spare.
+		return "" // A master of 0.2.0, or a forced one, takes the vote only when a spare instance has joined.
 	case slices.ContainsFunc(v.Voters, isGone):
 		return "the master has not taken its vote yet"
 	}

@@ -37,7 +37,7 @@ type Config struct {
 	Port     uint16 // port for heartbeats
 	Interval time.Duration
 	Lease    time.Duration
-	// Contacts says whether heartbeats go to the stored addresses too.
+	// Contacts says whether heartbeats are also sent to the stored addresses of the members.
 	Contacts bool
 
 	View      func() (election.View, error)
@@ -98,6 +98,7 @@ func (r *Roster) Run(ctx context.Context) error {
 			return
 		}
 
+		// Request the peers' lists only if the digests differ for a second round, and then less and less often.
 		differed += r.cfg.Interval
 		if differed > r.cfg.Interval && time.Since(asked) >= min(differed/4, maxPause) {
 			r.fetch(ctx)
@@ -107,8 +108,8 @@ func (r *Roster) Run(ctx context.Context) error {
 	return nil
 }
 
-// maxPause is the longest time between two requests for a list that keeps differing, for example because a port is
-// closed.
+// maxPause is the longest time between two requests for a peer's list of members that keeps differing from this one,
+// for example because a port is closed.
 const maxPause = 10 * time.Second
 
 // present returns this instance and the peers that it is in contact with.
@@ -154,7 +155,7 @@ func (r *Roster) fetch(ctx context.Context) {
 			continue
 		}
 
-		// Run explains why the error is ignored.
+		// If the write fails, the problem "disk" reports that, and Run tries again.
 		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) })
 		if len(r.differing(v)) == 0 {
 			return
@@ -189,6 +190,7 @@ const (
 	saveAddrAfter = 2 * time.Second
 )
 
+// needsSave reports whether l differs enough from the stored list to be written to the disk.
 func (r *Roster) needsSave(l List) bool {
 	return l.Digest() != r.stored.Digest() || slices.ContainsFunc(l.Members, func(m Member) bool {
 		old, _ := r.stored.Find(m.ID)

@@ -38,6 +38,8 @@ func mayRepeat(m *mirror.Message) bool {
 	if !m.Flow() {
 		return len(m.Repeated) > 0
 	}
+
+	// If a part of the journal is stored in separate pages, the record alone cannot rule a repetition out.
 	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
 }
 
@@ -63,7 +65,7 @@ func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
 	return names
 }
 
-// stepName returns the NAME of NAME#n.
+// stepName removes the number of the call from a step in a run's journal, which has the form NAME#n.
 func stepName(slot string) string { return slot[:max(0, strings.LastIndexByte(slot, '#'))] }
 
 // tries follows the journal of a run, and finds the steps that begin again after an error, or after an attempt that has

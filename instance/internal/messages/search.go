@@ -12,7 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// deepSearch finds the messages that [admin.MessageQuery.Deep] adds.
+// deepSearch looks for a text in the idempotency keys and the earlier errors of messages; see
+// [admin.MessageQuery.Deep].
 type deepSearch struct {
 	// text is the search text in lower case.
 	text string
@@ -20,7 +21,8 @@ type deepSearch struct {
 	request string
 	// run is the key of the run that would own a step whose idempotency key is the search text. It may be empty.
 	run string
-	// isEffectKey says that text has the form of [ledger.Key].
+	// isEffectKey says that text looks like the idempotency key of an effect, which is a UUID of version 8; see
+	// [ledger.Key].
 	isEffectKey bool
 	blocks      func() cache.Blocks
 }
@@ -56,6 +58,8 @@ func (s *deepSearch) finds(m *mirror.Message) bool {
 	return s.findsEffect(&r) || (r.EncodedStory != nil && s.findsAttempt(&r))
 }
 
+// findsEffect reports whether the search text is the idempotency key of one of the effects, or a part of its permanent
+// error.
 func (s *deepSearch) findsEffect(r *ledger.Record) bool {
 	return slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
 		if e.State == ledger.EffectPermanent && s.isIn(string(e.Result)) {
@@ -65,6 +69,8 @@ func (s *deepSearch) findsEffect(r *ledger.Record) bool {
 	})
 }
 
+// findsAttempt reports whether the search text is in the error of an attempt, or in the name or error of a step that
+// has failed.
 func (s *deepSearch) findsAttempt(r *ledger.Record) bool {
 	hasFailed := func(act ledger.Act) bool { return act.Error != "" && (s.isIn(act.Error) || s.isIn(act.Name)) }
 	return slices.ContainsFunc(r.Story().Attempts, func(a ledger.Attempt) bool {

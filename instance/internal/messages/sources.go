@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// readSources reads the reports of the consumers. A new process cannot distinguish a deleted topic from one that has
-// yet to be created. So a missing source counts as a failure if its workflow has consumed messages before, and has no
-// other source now.
+// readSources reads what the consumers of brokers report about their topics. A new process cannot distinguish a deleted
+// topic from one that has yet to be created. So a missing source counts as a failure if its workflow has consumed
+// messages before, and has no other source now.
 func (s *Sweeper) readSources(a *API, now time.Time) {
 	s.sources = a.cfg.Ledger.Sources()
 	hasSource := map[string]bool{}

@@ -12,10 +12,11 @@ import (
 // eventMissing stands for attempts or steps that are not stored.
 const eventMissing = "missing"
 
-// droppedLabel explains why a story lacks attempts or errors.
+// droppedLabel explains why the list of a delivery's attempts is incomplete.
 const droppedLabel = "details were dropped to save memory; raise failover.cache.max.bytes to keep them"
 
-// actTypes has the type of event for each outcome of a [ledger.Act].
+// actTypes maps the outcome of a step or effect ([ledger.Act]) to the type of the event that shows it. The empty
+// outcome means that none was recorded.
 var actTypes = map[string]string{
 	"":               runs.EventInDoubt,
 	ledger.Completed: runs.EventCompleted,
@@ -31,6 +32,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
 	}
 
+	// m.Rested is the time for which later writes have only tidied the record, so this is the last real change.
 	changed := &admin.Time{Time: d.Updated.Add(-m.Rested)}
 
 	var before uint32
@@ -58,6 +60,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, end)
 	}
 
+	// An operator's retry resets m.Since to 0.
 	switch {
 	case m.State == ledger.StateCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
@@ -67,7 +70,8 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	return all
 }
 
-// appendAttempt appends the start of an attempt, and its acts. goesOn says whether it is in progress.
+// appendAttempt appends the start of a delivery's attempt, and its steps and effects. goesOn says whether the attempt
+// is in progress.
 func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []admin.MessageEvent {
 	begin := admin.MessageEvent{Type: runs.EventAttempt, Attempt: a.Number, Instance: a.Instance, Time: timeOf(a.Began)}
 	all = append(all, begin)
@@ -95,7 +99,7 @@ func appendAttempt(all []admin.MessageEvent, a *ledger.Attempt, goesOn bool) []a
 	return all
 }
 
-// appendMissing appends an event for n attempts that the story lacks, if there are any.
+// appendMissing appends an event for n attempts of a delivery that are not stored, if there are any.
 func appendMissing(all []admin.MessageEvent, n int) []admin.MessageEvent {
 	if n <= 0 {
 		return all

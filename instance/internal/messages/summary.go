@@ -12,16 +12,16 @@ import (
 )
 
 // A list contains the number of all matches, and the messages that were changed last. Both would require reading the
-// whole cache. To avoid that, each block of the cache has a summary. It is computed when a request needs it, and again
-// only after the block has changed, so it costs writers nothing.
+// whole cache. To avoid that, each block of the cache's entries has a summary. It is computed when a request needs it,
+// and again only after the block has changed, so it costs writers nothing.
 
-// summaries has the summary of each block.
+// summaries has a summary of the messages in each block of the cache's entries.
 type summaries struct {
 	mu     sync.Mutex // guards blocks, and lets one request update them at a time
 	blocks []summary
 }
 
-// summary describes the messages of one block. It is replaced, and never changed.
+// summary counts the messages in one block of the cache's entries. It is replaced, and never changed.
 type summary struct {
 	version uint64 // the version of the block
 	groups  []group
@@ -75,6 +75,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	return blocks, all
 }
 
+// add counts the message in an entry, if there is one.
 func (s *summary) add(e *cache.Entry) {
 	m, ok := decode(e)
 	if !ok {
@@ -102,7 +103,8 @@ type estimate struct {
 	newest int64 // no matching message was changed later than this
 }
 
-// estimate applies a filter that is not restricted to the messages in flight.
+// estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
+// must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
 	readsMessages := f.onlyRepeated || f.onlyUnfinished || f.onlyInDoubt
 	e := estimate{exact: f.Search == "" && !readsMessages, newest: math.MinInt64}

@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// classify returns what this instance knows about the message m of the entry e, and what is wrong with it. A run has
-// no verdict, because its state says whether it needs an operator.
+// classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
+// of a workflow both results are empty, because its state says whether it needs an operator.
 func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck.Verdict) {
 	if m.Flow() {
 		return nil, stuck.Verdict{}
@@ -46,7 +46,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 
 func (a *API) now() time.Time { return time.Now().Add(a.ahead) }
 
-// isInDoubt reports whether a message of the reporting hooks may have been published.
+// isInDoubt reports whether a message that the hooks only report may have been published.
 func (a *API) isInDoubt(e *cache.Entry) bool {
 	versions := []cache.Entry{*e}
 	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
@@ -55,14 +55,15 @@ func (a *API) isInDoubt(e *cache.Entry) bool {
 
 	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
 		entry := admin.DescribeEntry(v.Key, v.Value, v.InFlight)
-		entry.Parcels = nil // a parcel that has not begun is not in doubt
+		entry.Parcels = nil // a part with an id of its own that has not begun is not in doubt
 		entry.Advise(false)
 		entry.DoubtBefore(a.cfg.TrustedSince())
 		return entry.Todo == admin.TodoCheck
 	})
 }
 
-// LooseEnds returns the findings about the deliveries with a loose end. Their records may have been evicted.
+// LooseEnds returns the findings about the deliveries that have a loose end: they are no longer in flight, but may be
+// half done. Their records may have been evicted.
 func (a *API) LooseEnds() stuck.Findings {
 	report := stuck.Report{}
 	now := a.now()
@@ -82,7 +83,8 @@ func (a *API) LooseEnds() stuck.Findings {
 	return report.Findings()
 }
 
-// FindLooseEnds lets a new master find the loose ends and the doubts of earlier terms. No delivery waits for it.
+// FindLooseEnds lets a new master find the deliveries of earlier terms that have ended half done, or whose effects are
+// in doubt. No delivery waits for it.
 func (a *API) FindLooseEnds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -93,14 +95,15 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 	}
 }
 
-// looseKeys yields the keys of the messages that may have a loose end. It decodes no other entry.
+// looseKeys yields the keys of the messages that may have ended half done. It decodes no other entry.
 func (a *API) looseKeys(yield func(key string) bool) {
 	a.named.Walk("", func(e *cache.Entry) bool {
 		return !ledger.MayBeLoose(e.Value) || yield(string(mirror.ID(e.Value)))
 	})
 }
 
-// mayBeUnfinished is a quick test that is true for each message with troubles. Its result does not change with time.
+// mayBeUnfinished is a quick test that is true for each message for which [stuck.Classify] may find something wrong.
+// Its result does not change with time.
 func mayBeUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	if !m.Delivered() {
 		return e.InFlight && !m.Flow()

@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// reusePerEntry is for how long a count is reused, for each entry in the cache. It is about 100 times the time that
-// reading one run in flight takes.
+// reusePerEntry, times the number of entries in the cache, is for how long a count of all messages is reused. It is
+// about 100 times the time that reading one run in flight takes.
 const reusePerEntry = 600 * time.Microsecond
 
 // census has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.

@@ -19,7 +19,8 @@ type Report struct {
 	Files Files `json:"files,omitempty"`
 	// Jobs has, for each job of a timer, when its last complete run on that machine began. It is not compared.
 	Jobs map[string]time.Time `json:"jobs,omitempty"`
-	// ManualStop is a recent stop by hand that has ended a term. It is not compared either.
+	// ManualStop is a recent `systemctl stop` of a unit that has ended a term. It is not compared with that of the
+	// peers.
 	ManualStop units.ManualStop `json:"manualStop,omitzero"`
 	// OtherMasters has the names and addresses of the masters of another cluster whose heartbeats reach the instance.
 	OtherMasters []string `json:"otherMasters,omitempty"`

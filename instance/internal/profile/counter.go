@@ -35,10 +35,10 @@ type Counter struct {
 	// the map others.
 	current message
 	others  map[identity]message
-	spare   [][]span // lists of messages that have ended, for reuse
+	spare   [][]span // slices for message.open that ended messages have left, for reuse
 
-	endsMayBeLost bool // whether end events may have been lost since the last sweep
-	swept         int  // number of messages that remained after the last sweep
+	endsMayBeLost bool // whether end events may have been lost since the last call of sweep
+	swept         int  // number of open messages that the last call of sweep has left
 }
 
 // identity distinguishes the open messages. The id alone does not, because two workflows may deliver it at once.
@@ -60,7 +60,7 @@ type span struct {
 	order uint32 // see profiler.Event.Order
 }
 
-// maxSpare limits Counter.spare, and the capacity of each of its lists.
+// maxSpare limits how many slices of spans a Counter keeps for reuse, and the capacity of each.
 const maxSpare = 256
 
 // NewCounter returns a counter without rows.
@@ -114,7 +114,7 @@ func (c *Counter) switchTo(of identity) {
 	m.identity = of
 }
 
-// park moves the current message into the map.
+// park moves the current message into the map of the other open messages.
 func (c *Counter) park() {
 	c.others[c.current.identity] = c.current
 	c.current = message{}
@@ -157,6 +157,7 @@ func (c *Counter) apply(e *profiler.Event) {
 	}
 }
 
+// endsMessage reports whether an event ends its whole message, and not only one step.
 func endsMessage(e *profiler.Event) bool {
 	return e.Message != profiler.Started && (e.Parent == 0 || e.Message != 0)
 }

@@ -14,9 +14,10 @@ import (
 const (
 	// maxRows limits the rows, because a name may contain an id. Further names are counted under other.
 	maxRows = 1000
-	// other names the row that each workflow may have beyond maxRows.
+	// other is the name under which workflows and steps are counted once the table has maxRows rows.
 	other = "(other)"
-	// maxPlaces limits the cached places, because a program may create a new step for each message.
+	// maxPlaces limits the cache that maps steps to their rows, because a program may create a new step for each
+	// message.
 	maxPlaces = 8192
 	// window is the number of a row's most recent durations that the percentiles cover.
 	window = 1000
@@ -25,7 +26,7 @@ const (
 // place is a step in a workflow. The step is nil for the workflow itself.
 type place struct{ workflow, step *profiler.Step }
 
-// name identifies a row. Steps that differ only in their instance or options share one.
+// name identifies a row of the profile. Steps that differ only in their instance or options share one.
 type name struct {
 	workflow, step string
 	kind           profiler.Kind
@@ -38,13 +39,15 @@ type table struct {
 	last   *visit
 }
 
-// visit is a place with its row. Steps mostly end in the same order, so next usually saves a lookup in the map.
+// visit is an entry of the cache that maps steps to their rows. Steps mostly end in the same order, so next usually
+// saves a lookup in the map.
 type visit struct {
 	place
 	row  *row
 	next *visit // the visit that followed this one the last time
 }
 
+// row has the figures of one workflow or step.
 type row struct {
 	runs, failures uint64
 	open           int
@@ -57,7 +60,7 @@ type row struct {
 	ranked   bool // whether p50 and p99 are up to date with recent
 }
 
-// rowOf returns the row of a place, which it adds if necessary.
+// rowOf returns the row of a step or workflow, which it adds if necessary.
 func (t *table) rowOf(at place) *row {
 	if t.last == nil || len(t.places) >= maxPlaces {
 		t.places = map[place]*visit{}
@@ -78,6 +81,8 @@ func (t *table) rowOf(at place) *row {
 	return v.row
 }
 
+// rowByName returns the row of a step or workflow by its names. It adds the row if necessary, and for a step also that
+// of its workflow.
 func (t *table) rowByName(at place) *row {
 	n := name{workflow: cmp.Or(at.workflow.Name(), "unnamed"), kind: profiler.Workflow}
 	if t.hasNoRoomFor(n) {
@@ -103,6 +108,7 @@ func (t *table) rowByName(at place) *row {
 
 func (t *table) hasNoRoomFor(n name) bool { return len(t.rows) >= maxRows && t.rows[n] == nil }
 
+// named returns the row with this name, which it adds if necessary.
 func (t *table) named(n name) *row {
 	if t.rows == nil {
 		t.rows = map[name]*row{}
@@ -184,6 +190,7 @@ func (t *table) sorted() []admin.ProfileRow {
 	return list
 }
 
+// figures converts a row to the form that the API returns. It computes the percentiles if they are outdated.
 func (r *row) figures(n name) admin.ProfileRow {
 	f := admin.ProfileRow{
 		Workflow: n.workflow,

@@ -17,7 +17,8 @@ type listedConn struct {
 	listen.Conn
 	members func() statedir.List
 	peers   func() []netip.AddrPort // the present addresses of failover.peers
-	// idChecksum is the result of the function idChecksum. Unless it is 0, it identifies the members.
+	// idChecksum is the checksum of failover.cluster.id in a cluster without a quorum, and otherwise 0. Unless it is 0,
+	// it identifies the heartbeats of the members.
 	idChecksum uint32
 }
 
@@ -30,7 +31,8 @@ func idChecksum(s *config.Settings) uint32 {
 	return max(crc32.ChecksumIEEE([]byte(s.ClusterID)), 1)
 }
 
-// screened returns the connection from which this instance receives its packets.
+// screened returns the connection from which this instance receives its packets. If the cluster has an id and lists its
+// peers, the connection ignores other senders in the multicast group.
 func (p *elections) screened() listen.Conn {
 	if s := p.cfg.Settings; s.ClusterID == "" || len(s.Network.Peers) == 0 {
 		return p.conn
@@ -50,7 +52,8 @@ func (c listedConn) IsMember(p *heartbeat.Packet) bool {
 		// A sender without a checksum may be a member that has no id yet, or that runs 0.3.0 or earlier.
 		return p.Members == c.idChecksum || p.Members == 0
 	}
-	// The mark is compared too, because a neighbouring cluster that was made from the same manifest has the same names.
+	// The mark, which distinguishes state directories with the same name, is compared too. A neighbouring cluster that
+	// was made from the same manifest has the same names.
 	sender := heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	return slices.ContainsFunc(c.members().Members, func(m statedir.Member) bool { return m.ID == sender })
 }

@@ -61,7 +61,7 @@ type Protocol interface {
 	Observe(election.Event)
 	// Upkeep is called about once per heartbeat interval, and at most once a second.
 	Upkeep(election.View)
-	// Describe returns the protocol's part of the facts.
+	// Describe returns what the status and the checks for problems need to know about the protocol.
 	Describe(election.View) diagnose.Protocol
 
 	Transport

@@ -15,6 +15,7 @@ func deliveryOf(st *admin.Step) (context.Context, *delivery.Delivery) {
 	return delivery.New(context.Background(), source)
 }
 
+// commitIfRequested waits until all step reports so far are committed, if the report st asks for that.
 func (s *Tracker) commitIfRequested(ctx context.Context, st *admin.Step, from *delivery.Delivery) error {
 	if !st.Commit {
 		return nil

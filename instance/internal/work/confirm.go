@@ -81,6 +81,7 @@ func (f *Fence) Confirm(name string) error {
 		return nil
 	}
 
+	// Nothing waits for this name, so explain why.
 	switch master := roles.Followed(v).Name; {
 	case len(others) > 0:
 		return apierror.New(admin.KindRefused, "this master does not wait for the fence of "+name,

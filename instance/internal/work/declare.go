@@ -51,7 +51,7 @@ func (r *run) declaration() admin.Declaration {
 	return *cmp.Or(r.declared.Load(), &admin.Declaration{})
 }
 
-// refine returns the state for the API of a COMMAND that runs and may work.
+// refine returns the state for the API of a COMMAND that runs and may work, according to what COMMAND has declared.
 func (r *run) refine() string {
 	switch r.declaration().State {
 	case admin.DeclaredStarting:

@@ -50,6 +50,7 @@ type workCall struct {
 	expired bool  // whether the function was ended because the permission to work had expired
 }
 
+// lingers reports whether a planned handover waits for this call even after the stop timeout; see [Term.Linger].
 func (r *workCall) lingers() bool { return r.term != nil && r.term.lingers.Load() }
 
 func (w *function) Open(epoch uint64) {
@@ -108,6 +109,7 @@ func (w *function) startKeeper(epoch uint64) {
 	}
 }
 
+// endKeeper ends the helper process that reports crashes, whichever of the two kinds runs.
 func (w *function) endKeeper() {
 	w.keeper.end()
 	if w.endEarly != nil {
@@ -193,6 +195,7 @@ func (w *function) watch(r *workCall) {
 			leaseEnd = until
 		}
 
+		// A function that has called Term.Linger may run beyond the stop timeout, so only its contexts end.
 		if stopDeadline > 0 && at >= stopDeadline && r.lingers() {
 			stopDeadline = math.MaxInt64
 			r.cancel(errHandedOver)
@@ -224,6 +227,8 @@ func (w *function) watch(r *workCall) {
 		}
 	}
 
+	// The function has to return now. After a loss of mastership it gets a short time for that, and after the stop
+	// timeout none.
 	budget := time.Duration(0)
 	timedOut := stopDeadline > 0 && w.now() >= stopDeadline
 	if !timedOut {

@@ -10,7 +10,7 @@ import (
 const (
 	// maxPeerJobs limits the number of jobs whose runs on other machines are remembered.
 	maxPeerJobs = 1000
-	// maxClockLead is how far in the future a run may lie. A later one was recorded with a wrong clock.
+	// maxClockLead is how far in the future the start of a job may lie. A later one was recorded with a wrong clock.
 	maxClockLead = time.Minute
 )
 
@@ -49,6 +49,7 @@ func (j *Jobs) MergeRuns(runs map[string]time.Time) {
 	}
 }
 
+// laterRun returns the later of two times, but ignores a reported time that is too far in the future.
 func laterRun(known, reported time.Time) time.Time {
 	if reported.After(known) && time.Until(reported) < maxClockLead {
 		return reported

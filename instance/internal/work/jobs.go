@@ -22,7 +22,7 @@ type Jobs struct {
 
 	mu    sync.Mutex // guards lists and elsewhere, and the order of the writes
 	lists units.Jobs
-	// elsewhere is like lists.Ran for the runs that peers have reported.
+	// elsewhere has, for each job, when its last complete run on a peer began.
 	elsewhere map[string]time.Time
 }
 
@@ -52,6 +52,7 @@ func (j *Jobs) change(edit func()) (wait func(time.Duration) error) {
 	}
 }
 
+// read returns the names of the jobs that are running, and of those that were cut off.
 func (j *Jobs) read() (running, cut []string) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

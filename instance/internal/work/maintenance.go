@@ -8,10 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// next decides what follows the exit of the command or function. During maintenance no other instance takes over, so a
-// restart replaces both the handover and the shutdown of this instance. There are two exceptions to the latter: a
-// function that has finished, because its program waits for the shutdown, and a command whose settings forbid any
-// restart.
+// next decides what follows the exit of the command or function. During maintenance no other instance takes over, so
+// the work is restarted where this instance would otherwise hand over or shut down. It still shuts down in two cases: a
+// function has finished, because its program waits for the shutdown, or the settings forbid any restart of the command.
 func (r *runner) next(result workload.Result) workload.Decision {
 	d := r.sup.Next(r.now(), result)
 

@@ -11,7 +11,7 @@ import (
 // This file records that `systemctl stop` has ended a term. The instance exits when that term ends, so it stores the
 // stop on disk, and reports it to its peers after its restart.
 
-// manualStopLasts is how long the status reports a stop by hand.
+// manualStopLasts is how long the status reports that `systemctl stop` has ended a term.
 const manualStopLasts = 24 * time.Hour
 
 // stoppedByHand records the stop of a unit, unless the master starts its units again and so keeps its term.
@@ -25,7 +25,8 @@ func (u *unitWork) stoppedByHand(unit string) {
 	}
 }
 
-// ManualStop returns the last stop by hand on any machine. The result is zero if that is old or was acknowledged.
+// ManualStop returns the last `systemctl stop` that has ended a term on any machine. The result is zero if that is old
+// or was acknowledged.
 func (j *Jobs) ManualStop() units.ManualStop {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -46,6 +47,7 @@ func (j *Jobs) MergeManualStop(stop units.ManualStop) {
 	}
 }
 
+// adviseManualStop returns the advice about a recent `systemctl stop` that has ended a term, or nil.
 func (j *Jobs) adviseManualStop() []units.Advice {
 	stop := j.ManualStop()
 	if stop.Unit == "" {

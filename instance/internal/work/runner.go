@@ -53,6 +53,7 @@ func newRunner(cfg *Config, sup *workload.Supervisor, t task) *runner {
 	return &runner{cfg: cfg, sup: sup, now: boottime.Now, task: t}
 }
 
+// Open starts the command or function in the background, because this instance has become master.
 func (r *runner) Open(epoch uint64) {
 	r.Post(func() {
 		r.wanted = true
@@ -61,6 +62,7 @@ func (r *runner) Open(epoch uint64) {
 	})
 }
 
+// Guard stores the permission to work. If a start has waited for a renewal of that permission, Guard starts the work.
 func (r *runner) Guard(g election.Guard) {
 	if was := r.guard.Swap(&g); was != nil && g.Until > was.Until {
 		r.Post(func() {
@@ -71,6 +73,7 @@ func (r *runner) Guard(g election.Guard) {
 	}
 }
 
+// Stop ends the command or function in the background. Config.Stopped is called once it no longer runs.
 func (r *runner) Stop(planned bool) {
 	r.Post(func() {
 		// The instance has called Begin already, but since then a restart of the command or function may have called

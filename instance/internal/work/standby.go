@@ -18,6 +18,7 @@ import (
 // helper process ready to start COMMAND.
 func (w *Command) Maintain(why heartbeat.Reasons) {
 	w.Post(func() {
+		// While COMMAND is not meant to run here, end the processes and units that run all the same.
 		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.busy() {
 			if w.cfg.Cgroup.End() {
 				w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
@@ -263,6 +264,7 @@ func (w *Command) runOf(pid int) *run {
 	return w.recordedRunOf(pid)
 }
 
+// recordedRunOf is like runOf, but does not wait for a helper process that is just being launched.
 func (w *Command) recordedRunOf(pid int) *run {
 	for _, r := range []*run{w.ready.Load(), w.proc.Load()} {
 		if r != nil && (pid == admin.CommandPID || r.Runs(pid)) {

@@ -25,7 +25,8 @@ func liveInstances(v election.View, name string, lease time.Duration) []election
 	})
 }
 
-// findSuspect compares the master of the term old with the live instances.
+// findSuspect decides whether the master of the term old has to be fenced, and whether that is safe. It compares that
+// master with the live instances.
 //
 // It is unknown whether the fence command finds its target by name or by address. So the command is not run if a live
 // instance has taken over either of them, because it could switch the wrong machine off and report success.
@@ -64,8 +65,8 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 		return p.Name == t.Instance
 	}
 
-	// A container that was renamed after a boot has a new mark in its identity. Its address distinguishes it from a
-	// clone.
+	// A container that was renamed after a boot keeps the id in its identity, but gets a new mark, the other part of
+	// it. Its address distinguishes it from a clone.
 	renamed := was.SameID(p.Identity) && p.Name != t.Instance && hasAddress(p, t.Address)
 	return p.Identity == was || renamed
 }
