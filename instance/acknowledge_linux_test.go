@@ -39,7 +39,7 @@ func TestLossIsAProblem(t *testing.T) {
 		{election.EventLogLost, 0, true},
 	} {
 		n.settings.Election.Quorum = tt.quorum
-		n.observe(election.Event{Type: tt.event})
+		n.observeElection(election.Event{Type: tt.event})
 		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem || advised() == tt.problem {
 			t.Errorf("after %+v: %v, advice %v", tt, status().Problems, status().Advice)
 		}

@@ -31,7 +31,7 @@ func TestOnConflictExit(t *testing.T) {
 		n.feed, n.history = events.NewFeed("a", time.Now()), history.Open(history.Config{Dir: t.TempDir()})
 		n.notifier = work.NewNotifier(work.NotifierConfig{})
 		n.protocol = protocol.New(protocol.Config{Settings: n.settings})
-		n.observe(tt.e)
+		n.observeElection(tt.e)
 		if got := context.Cause(ctx) == ErrOutranked; got != tt.want {
 			t.Errorf("%s, %+v: ends the run: %v, want %v", tt.set, tt.e, got, tt.want)
 		}

@@ -10,7 +10,7 @@ import (
 
 // CheckState returns the error that [New] would return for the current user because of the instance's state directory,
 // or of another state directory in the same parent. It changes nothing on the disk.
-func CheckState(s *config.Settings) error { return namedBy(s).Check() }
+func CheckState(s *config.Settings) error { return nameAndDirOf(s).Check() }
 
 // answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines.
 func (n *Node) answerDoctor() {

@@ -12,9 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// founding returns the condition under which this instance may found its cluster, that is, elect its first master. A
-// quorum suffices without failover.cluster.id, and on the machine where `interlok-ha init` has left its file.
-func (n *Node) founding() election.Founding {
+// foundingRule returns the condition under which this instance may found its cluster, that is, elect its first master.
+// A quorum suffices without failover.cluster.id, and on the machine where `interlok-ha init` has left its file.
+func (n *Node) foundingRule() election.Founding {
 	switch _, err := os.Stat(statedir.Founder(n.settings.StateDir)); {
 	case !n.hasClusterID(), err == nil:
 		return election.FoundByVotes
@@ -27,7 +27,7 @@ func (n *Node) founding() election.Founding {
 // watchFounding passes the present addresses of failover.peers to the election until the cluster is founded.
 func (n *Node) watchFounding(ctx context.Context) error {
 	founded := n.hasClusterID() && async.Poll(ctx, n.settings.Every(), func() bool {
-		n.tell(n.founders())
+		n.tellElection(n.founders())
 		return n.view().Founded
 	})
 

@@ -16,34 +16,34 @@ import (
 // directory than the one that has its latest entries. That costs nothing if the cluster has them too. The check in this
 // file compares the logs, and so does not depend on how the directory was chosen.
 
-// start describes how this instance has found its state directory.
-type start struct {
+// dirOrigin describes how this instance has found its state directory.
+type dirOrigin struct {
 	// named has the instance's name and state directory, and says whether the user has chosen them.
 	named     failover.Named
 	inherited bool // whether the instance has taken over the directory that it had under another name
 	hadPeers  bool // whether an earlier run may have known other instances
 }
 
-// lookForMaster is the interval at which checkLeftBehind tests whether this instance has a master's log.
-const lookForMaster = 250 * time.Millisecond
+// masterPollInterval is the interval at which checkLeftBehind tests whether this instance has a master's log.
+const masterPollInterval = 250 * time.Millisecond
 
 // checkLeftBehind waits until this instance is master, or replicates from one. It then reports a loss if another state
 // directory in the same parent has writes that this instance's cache lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.settings.Cache.Copy && n.settings.Cache.Persist
-	if !keepsCopy || !async.Poll(ctx, lookForMaster, n.hasMastersLog) {
+	if !keepsCopy || !async.Poll(ctx, masterPollInterval, n.hasMastersLog) {
 		return
 	}
 
 	var findings []string
-	for _, dir := range n.start.named.Idle() {
+	for _, dir := range n.dirOrigin.named.Idle() {
 		switch gap, written, err := n.cache.CompareDir(dir); {
-		case err != nil && n.start.inherited:
+		case err != nil && n.dirOrigin.inherited:
 			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
 		case gap == cache.GapOfTerms,
 			// If the name was configured, the other directory belongs to another instance. The election then decides
 			// whether the last writes of a term are lost.
-			gap == cache.GapInTerm && n.start.named.ByHost:
+			gap == cache.GapInTerm && n.dirOrigin.named.ByHost:
 			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
 			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))
 		}

@@ -19,7 +19,7 @@ func during(t *testing.T, n *Node, do func()) (loss string) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- n.Run(ctx) }()
-	async.Poll(ctx, lookForMaster/10, n.hasMastersLog)
+	async.Poll(ctx, masterPollInterval/10, n.hasMastersLog)
 	n.checkLeftBehind(ctx) // Run calls it too, but at a time that the test cannot wait for
 	loss = n.facts(election.View{}).OpenLoss
 	do()
@@ -40,7 +40,7 @@ func writeEntry(t *testing.T, n *Node) {
 	t.Helper()
 	entries, _ := n.Cache("")
 	written := func() bool { return entries.Put(t.Context(), "k", nil) == nil }
-	if !async.Poll(t.Context(), lookForMaster/10, written) {
+	if !async.Poll(t.Context(), masterPollInterval/10, written) {
 		t.Error("the entry was not written")
 	}
 }

@@ -54,7 +54,7 @@ func (m *Master) InFlight() []mirror.Message {
 	for _, msg := range m.inFlight {
 		known[msg.ID] = true
 	}
-	came := slices.DeleteFunc(m.node.abandoned(), func(msg mirror.Message) bool { return known[msg.ID] })
+	came := slices.DeleteFunc(m.node.abandonedMessages(), func(msg mirror.Message) bool { return known[msg.ID] })
 	return slices.Concat(m.inFlight, came)
 }
 

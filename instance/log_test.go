@@ -28,7 +28,7 @@ func TestLogStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := &valve{open: make(chan struct{})}
 		w := NewLogWriter(out, func(n uint64) { fmt.Fprintf(out, "missed %d\n", n) })
-		line := strings.Repeat("x", logRoom/4-1)
+		line := strings.Repeat("x", logBufferSize/4-1)
 		write := func(s string) {
 			if n, err := w.Write([]byte(s + "\n")); n != len(s)+1 || err != nil {
 				t.Fatalf("Write = %d, %v; want %d and no error", n, err, len(s)+1)

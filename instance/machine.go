@@ -13,20 +13,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/volume"
 )
 
-// machine holds what the periodic tests of the disk and the memory have found; see watchMachine.
-type machine struct {
-	disk  atomic.Pointer[string] // why the state directory cannot be written; nil if it can
-	hangs atomic.Bool            // whether a write to the state directory has not returned in time
-	full  atomic.Bool            // whether this machine has hardly any memory left
+// machineHealth holds what the periodic tests of the disk and the memory have found; see watchMachine.
+type machineHealth struct {
+	diskFault  atomic.Pointer[string] // why the state directory cannot be written; nil if it can
+	diskHangs  atomic.Bool            // whether a write to the state directory has not returned in time
+	memoryFull atomic.Bool            // whether this machine has hardly any memory left
 
 	hasNoVolume atomic.Bool // whether the state directory would vanish with its container
 }
 
 const (
-	// lookAtMachine is the interval at which watchMachine tests the state directory and the free memory.
-	lookAtMachine = 10 * time.Second
-	// diskPatience is how long a test write may take before the disk counts as faulty, and not just as slow.
-	diskPatience = 7 * time.Second
+	// machineTestInterval is the interval at which watchMachine tests the state directory and the free memory.
+	machineTestInterval = 10 * time.Second
+	// diskTestTimeout is how long a test write may take before the disk counts as faulty, and not just as slow.
+	diskTestTimeout = 7 * time.Second
 )
 
 // watchMachine periodically tests whether the state directory can be written and whether this machine has
@@ -35,9 +35,9 @@ func (n *Node) watchMachine(ctx context.Context) error {
 	n.machine.hasNoVolume.Store(volume.IsMissing(n.settings))
 
 	var writes async.Queue
-	async.Poll(ctx, lookAtMachine, func() bool {
+	async.Poll(ctx, machineTestInterval, func() bool {
 		info, _, _ := smallfile.Read("/proc/meminfo") // empty on systems other than Linux
-		n.machine.full.Store(isFull(info))
+		n.machine.memoryFull.Store(isMemoryFull(info))
 
 		var fault *string
 		wrote := writes.Post(func() {
@@ -47,9 +47,9 @@ func (n *Node) watchMachine(ctx context.Context) error {
 		})
 
 		// Report a write that hangs at once, and then wait for its end before the next test.
-		if !async.Within(wrote, diskPatience) {
-			n.machine.disk.Store(new(fmt.Sprintf("a write takes longer than %v", diskPatience)))
-			n.machine.hangs.Store(true)
+		if !async.Within(wrote, diskTestTimeout) {
+			n.machine.diskFault.Store(new(fmt.Sprintf("a write takes longer than %v", diskTestTimeout)))
+			n.machine.diskHangs.Store(true)
 			select {
 			case <-wrote:
 			case <-ctx.Done():
@@ -57,15 +57,15 @@ func (n *Node) watchMachine(ctx context.Context) error {
 			}
 		}
 
-		n.machine.hangs.Store(false)
-		n.machine.disk.Store(fault)
+		n.machine.diskHangs.Store(false)
+		n.machine.diskFault.Store(fault)
 		return false
 	})
 	return nil
 }
 
-// isFull reports whether less than 2% of memory and swap is free. info is the content of /proc/meminfo.
-func isFull(info []byte) bool {
+// isMemoryFull reports whether less than 2% of memory and swap is free. info is the content of /proc/meminfo.
+func isMemoryFull(info []byte) bool {
 	kB := map[string]int{}
 	for line := range bytes.Lines(info) {
 		var name string

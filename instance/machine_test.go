@@ -8,8 +8,8 @@ func TestMemoryIsFull(t *testing.T) {
 		"MemTotal: 1000 kB\nMemAvailable: 15 kB\nSwapTotal: 0 kB\nSwapFree: 0 kB\n":      true,
 		"MemTotal: 1000 kB\nMemAvailable: 15 kB\nSwapTotal: 1000 kB\nSwapFree: 500 kB\n": false,
 	} {
-		if got := isFull([]byte(info)); got != want {
-			t.Errorf("isFull(%q) = %v, want %v", info, got, want)
+		if got := isMemoryFull([]byte(info)); got != want {
+			t.Errorf("isMemoryFull(%q) = %v, want %v", info, got, want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func TestDeath(t *testing.T) {
 	o := cache.Obituary{Instance: cache.InstanceID{1}, Secret: [32]byte{2}, Age: 3 * time.Second}
 	want := election.Died{Obituary: heartbeat.Obituary{Instance: heartbeat.InstanceID{1}, Secret: [32]byte{2}}, At: 7 * time.Second}
-	if got := death(o, 10*time.Second); got != want {
+	if got := deathInput(o, 10*time.Second); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
@@ -24,7 +24,7 @@ func TestDeath(t *testing.T) {
 // asked later, but for those that are heard again meanwhile.
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := probes{slots: make(chan struct{}, maxProbes)}
+		p := probeLimiter{slots: make(chan struct{}, maxProbes)}
 		entered, answer := make(chan heartbeat.InstanceID, 2*maxProbes), make(chan struct{})
 		for n := range 2 * maxProbes {
 			id := heartbeat.InstanceID{byte(n)}

@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/profile"
 )
 
-// profileFlush is how long a request for the profile waits for the latest events. A slow plugin can delay them.
-const profileFlush = 200 * time.Millisecond
+// profileFlushTimeout is how long a request for the profile waits for the latest events. A slow plugin can delay them.
+const profileFlushTimeout = 200 * time.Millisecond
 
 // Profile implements `interlok-ha profile`.
 func (a api) Profile(ctx context.Context) (admin.Profile, error) {
@@ -22,7 +22,7 @@ func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 		return profile.OfMaster(*st.Master, a.askPeers(ctx))
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, profileFlush)
+	ctx, cancel := context.WithTimeout(ctx, profileFlushTimeout)
 	defer cancel()
 	_ = a.profiler.Flush(ctx) // after an error the figures are only a little older
 	return a.counter.Profile(), nil

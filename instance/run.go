@@ -130,7 +130,7 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	if work == nil {
 		return nil, errors.New("node: no function to run is configured")
 	}
-	if err := cfg.complete(); err != nil {
+	if err := cfg.fillDefaults(); err != nil {
 		return nil, err
 	}
 
@@ -143,8 +143,8 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	return New(cfg)
 }
 
-// complete fills in defaults for Environ, Settings and SocketPath.
-func (c *Config) complete() (err error) {
+// fillDefaults fills in defaults for Environ, Settings and SocketPath.
+func (c *Config) fillDefaults() (err error) {
 	if home, err := os.UserHomeDir(); c.Environ == nil && err == nil {
 		c.Environ = []string{"HOME=" + home}
 	}

@@ -31,7 +31,7 @@ type senders struct {
 	mu   sync.Mutex // guards seen
 	seen map[sender]bool
 
-	probed time.Time // when the silent hosts were last probed; only Node.silentPeers uses it
+	probedAt time.Time // when the silent hosts were last probed; only Node.silentPeers uses it
 }
 
 // plainAddr returns an address without its zone and IPv4 mapping, so that it can be compared.
@@ -46,8 +46,8 @@ func (s *senders) add(id heartbeat.InstanceID, a netip.Addr) {
 	s.seen[sender{id, plainAddr(a)}] = true
 }
 
-// from returns the instances that have sent from one of the addresses.
-func (s *senders) from(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
+// instancesAt returns the instances that have sent from one of the addresses.
+func (s *senders) instancesAt(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for seen := range s.seen {
@@ -58,14 +58,14 @@ func (s *senders) from(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
 	return ids
 }
 
-// silent returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback addresses are
-// exempt, because many systems resolve their own host name to one. It also returns the addresses of the unlisted peers:
-// those that receive this instance's heartbeats, and send from no listed address.
-func (s *senders) silent(hosts map[string][]netip.Addr, peers []election.PeerView) (silent, unlisted []string) {
+// silentHosts returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback
+// addresses are exempt, because many systems resolve their own host name to one. It also returns the addresses of the
+// unlisted peers: those that receive this instance's heartbeats, and send from no listed address.
+func (s *senders) silentHosts(hosts map[string][]netip.Addr, peers []election.PeerView) (silent, unlisted []string) {
 	var listed []heartbeat.InstanceID
 	for _, host := range slices.Sorted(maps.Keys(hosts)) {
 		addrs := hosts[host]
-		ids := s.from(addrs)
+		ids := s.instancesAt(addrs)
 		listed = append(listed, ids...)
 		if len(addrs) > 0 && len(ids) == 0 && !slices.ContainsFunc(addrs, netip.Addr.IsLoopback) {
 			silent = append(silent, host)
@@ -109,7 +109,7 @@ func (n *Node) screenPacket(from netip.AddrPort, p *heartbeat.Packet) (drop bool
 // addresses of peers that may be these hosts. Only one goroutine may call it.
 func (n *Node) silentPeers() (silent, unlisted []string) {
 	hosts := n.broadcast.Configured()
-	silent, _ = n.senders.silent(hosts, nil)
+	silent, _ = n.senders.silentHosts(hosts, nil)
 	if len(silent) == 0 {
 		return nil, nil
 	}
@@ -124,9 +124,9 @@ func (n *Node) silentPeers() (silent, unlisted []string) {
 	}
 
 	// A silent host may be a second address of a peer that sends from an unlisted one. A probe finds that out.
-	silent, unlisted = n.senders.silent(hosts, n.view().Peers)
-	if len(silent) > 0 && len(unlisted) > 0 && time.Since(n.senders.probed) >= probeSilentEvery {
-		n.senders.probed = time.Now()
+	silent, unlisted = n.senders.silentHosts(hosts, n.view().Peers)
+	if len(silent) > 0 && len(unlisted) > 0 && time.Since(n.senders.probedAt) >= probeSilentEvery {
+		n.senders.probedAt = time.Now()
 		targets := slices.DeleteFunc(n.broadcast.Targets(), func(to netip.AddrPort) bool {
 			return !slices.ContainsFunc(silent, func(host string) bool { return hosts[host][0] == to.Addr() })
 		})

@@ -15,7 +15,7 @@ func TestSilentPeers(t *testing.T) {
 	n.screenPacket(netip.MustParseAddrPort("[::ffff:192.0.2.1]:40000"), &heartbeat.Packet{})
 	n.screenPacket(netip.MustParseAddrPort("[fe80::1%eth0]:40000"), &heartbeat.Packet{})
 	addr := netip.MustParseAddr
-	got, _ := n.senders.silent(map[string][]netip.Addr{
+	got, _ := n.senders.silentHosts(map[string][]netip.Addr{
 		"192.0.2.1":     {addr("192.0.2.1")},
 		"192.0.2.11":    {addr("192.0.2.11")},
 		"link-local":    {addr("fe80::1%2")},
@@ -41,7 +41,7 @@ func TestUnlistedPeers(t *testing.T) {
 	}
 	second := netip.MustParseAddr("198.51.100.1")
 	s.add(peers[0].ID, second)
-	_, got := s.silent(map[string][]netip.Addr{"a": {second}}, peers)
+	_, got := s.silentHosts(map[string][]netip.Addr{"a": {second}}, peers)
 	if want := []string{"192.0.2.2"}; !slices.Equal(got, want) {
 		t.Errorf("the unlisted peers are %q, want %q", got, want)
 	}
@@ -63,7 +63,8 @@ func TestSecondAddress(t *testing.T) {
 	} {
 		var s senders
 		s.markSecondAddresses(map[netip.Addr]probe.Outcome{addrB: tt.b, addrC: tt.c}, 1, tt.multicast)
-		if got, _ := s.silent(map[string][]netip.Addr{"b": {addrB}, "c": {addrC}}, nil); !slices.Equal(got, tt.want) {
+		got, _ := s.silentHosts(map[string][]netip.Addr{"b": {addrB}, "c": {addrC}}, nil)
+		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: the silent hosts are %q, want %q", name, got, tt.want)
 		}
 	}

@@ -151,7 +151,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 			continue
 		}
 
-		answer := w.do(ctx, call)
+		answer := w.query(ctx, call)
 		w.mu.Lock()
 		master, name, epoch := w.voter.Master()
 		w.mu.Unlock()
@@ -160,7 +160,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 
 		n.reportForgetting()
 		if answer != nil {
-			n.tell(election.Received{Packet: answer})
+			n.tellElection(election.Received{Packet: answer})
 		}
 	}
 	return nil
@@ -200,9 +200,9 @@ func (w *witnessSender) lastForgot() time.Time {
 	return w.forgotAt
 }
 
-// do sends one request to the witness's database. The election treats the witness like a peer, so the answer
+// query sends one request to the witness's database. The election treats the witness like a peer, so the answer
 // is returned as a heartbeat packet. The result is nil if the witness cannot vote now.
-func (w *witnessSender) do(ctx context.Context, call witness.Call) *heartbeat.Packet {
+func (w *witnessSender) query(ctx context.Context, call witness.Call) *heartbeat.Packet {
 	ctx, cancel := context.WithTimeout(ctx, w.voter.Patience())
 	defer cancel()
 	st, err := call.Do(ctx, w.store)

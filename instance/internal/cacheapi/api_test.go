@@ -140,7 +140,7 @@ func TestCacheAPIRemoveAgain(t *testing.T) {
 		c.WhenAlone = cache.AloneBlock
 	})
 	promote(t, a)
-	n, err := a.named(cache.DefaultName)
+	n, err := a.cacheNamed(cache.DefaultName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +290,7 @@ func TestLowest(t *testing.T) {
 		for _, k := range keys {
 			l.add(&cache.Entry{Key: k}, &admin.CacheQuery{})
 		}
-		l.cut()
+		l.sortAndTrim()
 		got := l.entries
 		want := min((limit+1)/2*2, 3000)
 		byKey := func(a, b pageEntry) int { return cmp.Compare(a.key, b.key) }

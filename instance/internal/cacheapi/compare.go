@@ -17,7 +17,7 @@ import (
 // Compare compares the copies that all instances have of a cache. The result also lists the instances that
 // have not answered, and names each peer as the status does.
 func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error) {
-	n, err := a.named(name)
+	n, err := a.cacheNamed(name)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 
 // Export calls visit for every entry that a cache has at one position, until visit returns false.
 func (a API) Export(name string, visit func(*cache.Entry) bool) error {
-	if _, err := a.named(name); err != nil {
+	if _, err := a.cacheNamed(name); err != nil {
 		return err
 	}
 	return a.export(name, func(_ string, e *cache.Entry) bool { return visit(e) })
@@ -47,5 +47,5 @@ func (a API) BeginPut(
 	}
 
 	wait, err := n.BeginPut(ctx, key, value, inFlight)
-	return func(ctx context.Context) error { return a.writeError(wait(ctx)) }, a.writeError(err)
+	return func(ctx context.Context) error { return a.toAPIError(wait(ctx)) }, a.toAPIError(err)
 }

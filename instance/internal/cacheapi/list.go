@@ -25,7 +25,7 @@ func describe(e *cache.Entry) admin.CacheEntry {
 // List returns the entries of a cache that match the query. They are sorted by key, or in the internal order
 // of the cache if the query asks for that.
 func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
-	n, err := a.named(name)
+	n, err := a.cacheNamed(name)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +33,7 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	// Choose how to visit the entries.
 	walk := n.Walk
 	from := q.After
-	l := entryPage{limit: q.Limit}
+	page := entryPage{limit: q.Limit}
 	ordered := false // whether walk visits the entries in the order of the page
 	if q.Orphans {
 		// Diverged entries are always sorted by key.
@@ -57,28 +57,28 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 
 	ordered = ordered || q.Order != ""
 	if !ordered && !q.Orphans {
-		walk = func(_ string, visit func(*cache.Entry) bool) { l.walkRange(n, &q, visit) }
+		walk = func(_ string, visit func(*cache.Entry) bool) { page.walkRange(n, &q, visit) }
 	}
 
 	// Collect one page.
-	recent := lastChanges(n, q.LastMs)
+	recent := lastChangesFilter(n, q.LastMs)
 	walk(from, func(e *cache.Entry) bool {
 		if recent(e) {
-			l.add(e, &q)
+			page.add(e, &q)
 		}
-		return !ordered || len(l.entries) < q.Limit
+		return !ordered || len(page.entries) < q.Limit
 	})
 	if q.Order == "" {
-		l.cut()
+		page.sortAndTrim()
 	}
 
 	// Add the names of deposed masters, and on the master the advice about each message.
-	known := a.cfg.Status()
+	status := a.cfg.Status()
 	master := a.cfg.Cache.Status().Master
-	list := make([]admin.CacheEntry, len(l.entries))
-	for i, e := range l.entries {
+	list := make([]admin.CacheEntry, len(page.entries))
+	for i, e := range page.entries {
 		if o := e.Orphan; o != nil {
-			o.Name = diagnose.NameOf(known, o.Master)
+			o.Name = diagnose.NameOf(status, o.Master)
 			e.Instance = cmp.Or(e.Instance, o.Name)
 		}
 		if master && !q.Orphans {
@@ -90,10 +90,10 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 	return list, nil
 }
 
-// lastChanges returns a filter for the messages that were changed within ms milliseconds before the newest one; see
-// [admin.CacheQuery].LastMs. With 0 it accepts all entries. The filter compares only timestamps from the same instance,
-// because the clocks of the machines may differ.
-func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
+// lastChangesFilter returns a filter for the messages that were changed within ms milliseconds before the newest one;
+// see [admin.CacheQuery].LastMs. With 0 it accepts all entries. The filter compares only timestamps from the same
+// instance, because the clocks of the machines may differ.
+func lastChangesFilter(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	if ms == 0 {
 		return func(*cache.Entry) bool { return true }
 	}
@@ -119,9 +119,9 @@ func lastChanges(n *cache.Named, ms int64) func(*cache.Entry) bool {
 // entryPage collects one page of a listing. Of the entries that are added, it keeps those with the smallest keys. A key
 // can have several diverged entries, which stay on one page even beyond its limit.
 type entryPage struct {
-	limit   int
-	entries []pageEntry
-	bound   string // entries with greater keys are dropped; it is empty until the page has overflowed
+	limit       int
+	entries     []pageEntry
+	greatestKey string // entries with greater keys are dropped; it is empty until the page has overflowed
 }
 
 // pageEntry is an entry of an entryPage, with the key by which it is sorted.
@@ -134,7 +134,7 @@ type pageEntry struct {
 // inRange reports whether an entry with this key can be on the page.
 func (l *entryPage) inRange(key string, q *admin.CacheQuery) bool {
 	before := q.Order == "" && key <= q.After
-	beyond := l.bound != "" && key > l.bound
+	beyond := l.greatestKey != "" && key > l.greatestKey
 	return !before && !beyond && strings.HasPrefix(key, q.Prefix)
 }
 
@@ -158,17 +158,17 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 
 	// Sort and drop entries in batches, and not after each one.
 	if len(l.entries) >= 2*l.limit+64 {
-		l.cut()
+		l.sortAndTrim()
 	}
 }
 
-// cut sorts the entries by key and drops those that do not fit on the page.
-func (l *entryPage) cut() {
+// sortAndTrim sorts the entries by key and drops those that do not fit on the page.
+func (l *entryPage) sortAndTrim() {
 	slices.SortStableFunc(l.entries, func(a, b pageEntry) int { return strings.Compare(a.key, b.key) })
 	if len(l.entries) <= l.limit {
 		return
 	}
 
-	l.bound = l.entries[l.limit-1].key
-	l.entries = slices.DeleteFunc(l.entries, func(k pageEntry) bool { return k.key > l.bound })
+	l.greatestKey = l.entries[l.limit-1].key
+	l.entries = slices.DeleteFunc(l.entries, func(k pageEntry) bool { return k.key > l.greatestKey })
 }

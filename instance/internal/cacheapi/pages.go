@@ -10,8 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// listingLife is how long the sorted keys of a listing are reused for its further pages.
-const listingLife = 10 * time.Second
+// listingLifetime is how long the sorted keys of a listing are reused for its further pages.
+const listingLifetime = 10 * time.Second
 
 // listings keeps the sorted keys of the entries in flight between the requests for pages, so that the cost of a page
 // depends only on its size. A listing contains every entry that stays in flight from its first page to its last.
@@ -22,9 +22,9 @@ type listings struct {
 
 // listing has the sorted keys of the entries that were in flight in one cache when its first page was requested.
 type listing struct {
-	keys     []string
-	sortedAt time.Time
-	reached  string // the greatest key that a page has reached
+	keys          []string
+	sortedAt      time.Time
+	lastKeyListed string // the greatest key that a page has reached
 }
 
 // walk visits the entries in flight whose keys are greater than after and begin with prefix. It visits them in the
@@ -45,7 +45,7 @@ func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit
 
 		// If visit returns false, the page is full. The sorted keys are then kept for the next page.
 		if e, ok := n.Get(key); ok && e.InFlight && !visit(&e) {
-			list.reached = max(list.reached, key)
+			list.lastKeyListed = max(list.lastKeyListed, key)
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			l.byName[name] = list
@@ -66,7 +66,7 @@ func (l *listings) take(name, after string) *listing {
 	if list == nil || after == "" {
 		return nil
 	}
-	if after > list.reached || time.Since(list.sortedAt) > listingLife {
+	if after > list.lastKeyListed || time.Since(list.sortedAt) > listingLifetime {
 		return nil
 	}
 	return list

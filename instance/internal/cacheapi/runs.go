@@ -17,19 +17,19 @@ func wouldReplaceRun(n *cache.Named, key string, value []byte) (bool, error) {
 	if !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) {
 		return false, nil
 	}
-	if old, ok := n.Message(key); !ok || !isFlow(old.Value) || !n.Replaces(key, value) {
+	if old, ok := n.Message(key); !ok || !isRunRecord(old.Value) || !n.Replaces(key, value) {
 		return false, nil
 	}
 
-	if isFlow(value) {
+	if isRunRecord(value) {
 		return true, nil
 	}
 	return true, apierror.New(admin.KindRefused, fmt.Sprintf("the key %q belongs to a run of a workflow", key),
 		"choose a key that does not begin with flow/ or flow-part/")
 }
 
-// isFlow reports whether a value of the cache is the record of a workflow's run.
-func isFlow(value []byte) bool {
+// isRunRecord reports whether a value of the cache is the record of a workflow's run.
+func isRunRecord(value []byte) bool {
 	m, err := mirror.Unmarshal(value)
 	return err == nil && m.Flow()
 }

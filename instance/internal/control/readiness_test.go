@@ -24,8 +24,8 @@ func besideProvider() *diagnose.Facts {
 // A master without a command gives way with a cause that neither blames a command nor counts as flapping.
 func TestMasterWithoutCommandResigns(t *testing.T) {
 	f := besideProvider()
-	aside := standingAside{tried: f.View.Peers}
-	handover, successors := aside.reasonToGiveWay(f)
+	aside := standingAside{triedPeers: f.View.Peers}
+	handover, successors := aside.dueHandover(f)
 	if handover.Cause != election.CauseResignation || len(successors) != 1 {
 		t.Errorf("the hand-over is %+v, to one of %v", handover, successors)
 	}
@@ -36,8 +36,8 @@ func TestPartialMasterGivesWayOnce(t *testing.T) {
 	f, aside := besideProvider(), standingAside{}
 	f.Work = &admin.Workload{Command: []string{"serve"}}
 	for _, want := range []string{diagnose.NoService, ""} {
-		handover, successors := aside.reasonToGiveWay(f)
-		if aside.tried = successors; handover.Reason != want {
+		handover, successors := aside.dueHandover(f)
+		if aside.triedPeers = successors; handover.Reason != want {
 			t.Errorf("the hand-over is %+v, want the reason %q", handover, want)
 		}
 	}
@@ -45,14 +45,14 @@ func TestPartialMasterGivesWayOnce(t *testing.T) {
 
 func TestStandingAsideEndsWithoutMaster(t *testing.T) {
 	f := besideProvider()
-	aside := standingAside{hadMaster: f.Now}
-	if !aside.pauses(f) {
+	aside := standingAside{masterSeenAt: f.Now}
+	if !aside.refrainsFromClaim(f) {
 		t.Error("it does not stand aside during an election")
 	}
-	if f.Now = f.Now.Add(asideLeases * f.Settings.Down()); aside.pauses(f) {
+	if f.Now = f.Now.Add(asideLeases * f.Settings.Down()); aside.refrainsFromClaim(f) {
 		t.Error("it stands aside although nobody else becomes master")
 	}
-	if f.View.Follow.Instance[0] = 1; !aside.pauses(f) {
+	if f.View.Follow.Instance[0] = 1; !aside.refrainsFromClaim(f) {
 		t.Error("it does not stand aside for the next master")
 	}
 }

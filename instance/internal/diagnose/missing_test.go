@@ -109,7 +109,7 @@ func TestFormerMasterOutranks(t *testing.T) {
 	equip(f, "serve 10.0.0.2")
 	f.View.Peers[0].Service = serviceOf("serve 10.0.0.1")
 	watch(f, 0)
-	if unready := f.instance().Unready.Items(); !slices.Equal(unready, []admin.Finding{lacking}) {
+	if unready := f.instance().Unready.Items(); !slices.Equal(unready, []admin.Finding{lackingFinding}) {
 		t.Errorf("the slave has the reasons %v", unready)
 	}
 	asMaster(f)

@@ -276,7 +276,7 @@ func TestWorkedBeforeIgnoresThePresentTerm(t *testing.T) {
 	f := well()
 	f.ID = heartbeat.InstanceID{9}
 	watch(f, time.Minute)
-	want := f.Uptime.worked
+	want := f.Uptime.lastWorked
 	alone(f)
 	watch(f, time.Minute)
 	began := f.Now
@@ -285,7 +285,7 @@ func TestWorkedBeforeIgnoresThePresentTerm(t *testing.T) {
 	}
 	asMaster(f)
 	watch(f, time.Minute)
-	if got := f.Uptime.WorkedBefore(began); !got.Equal(want) || !f.Uptime.worked.After(began) {
-		t.Errorf("after the takeover: got %v, want %v; it last worked at %v", got, want, f.Uptime.worked)
+	if got := f.Uptime.WorkedBefore(began); !got.Equal(want) || !f.Uptime.lastWorked.After(began) {
+		t.Errorf("after the takeover: got %v, want %v; it last worked at %v", got, want, f.Uptime.lastWorked)
 	}
 }

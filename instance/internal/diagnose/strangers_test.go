@@ -71,7 +71,7 @@ func TestTwoClustersAfterRestore(t *testing.T) {
 		tt.change(f)
 
 		var got string
-		for _, problem := range f.find([]check{strangers, masterCacheUnreachable}) {
+		for _, problem := range f.find([]check{secondCluster, masterCacheUnreachable}) {
 			got += problem.Text
 		}
 		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") || strings.Contains(got, "repair") {

@@ -20,8 +20,8 @@ type CacheLogConfig struct {
 
 // CacheLog logs and publishes the events of the cache. Only the goroutine that delivers them may use it.
 type CacheLog struct {
-	cfg    CacheLogConfig
-	missed map[string]bool // names of the slaves that are out of sync; "" stands for all
+	cfg       CacheLogConfig
+	outOfSync map[string]bool // names of the slaves that are out of sync; "" stands for all
 
 	// names has the name of each peer, as earlier events of the cache have given it.
 	names map[cache.InstanceID]string
@@ -29,7 +29,7 @@ type CacheLog struct {
 
 // NewCacheLog returns a CacheLog that knows no peers yet.
 func NewCacheLog(cfg CacheLogConfig) *CacheLog {
-	return &CacheLog{cfg: cfg, missed: map[string]bool{}, names: map[cache.InstanceID]string{}}
+	return &CacheLog{cfg: cfg, outOfSync: map[string]bool{}, names: map[cache.InstanceID]string{}}
 }
 
 // Report writes an event of the cache to the log, and publishes it in the API.
@@ -38,21 +38,21 @@ func (l *CacheLog) Report(e cache.Event) {
 		return // not logged here, because the log shows how the election reacts to these events
 	}
 
-	e.Name = l.cacheName(e)
+	e.Name = l.peerName(e)
 	line := cacheLines[e.Type] // an event that is not in the map gets level debug, the zero value
 	switch e.Type {
 	case cache.EventOutOfStep, cache.EventAlone:
 		// Only a master warns: a deposed one loses all its slaves, which is normal.
 		if state, _ := l.cfg.Feed.State(); state == heartbeat.StateMaster {
-			l.missed[e.Name] = true
+			l.outOfSync[e.Name] = true
 			line.level = zerolog.WarnLevel
 		}
 	case cache.EventInStep:
-		if l.missed[e.Name] || l.missed[""] { // a warning was logged, so its end is logged too
+		if l.outOfSync[e.Name] || l.outOfSync[""] { // a warning was logged, so its end is logged too
 			line.level = zerolog.InfoLevel
 		}
-		delete(l.missed, e.Name)
-		delete(l.missed, "")
+		delete(l.outOfSync, e.Name)
+		delete(l.outOfSync, "")
 	}
 
 	log := l.cfg.Log.WithLevel(line.level)
@@ -79,9 +79,9 @@ func (l *CacheLog) Report(e cache.Event) {
 	log.Msg(line.text)
 }
 
-// cacheName returns the name of the peer that an event of the cache is about. If the event has only the
+// peerName returns the name of the peer that an event of the cache is about. If the event has only the
 // peer's id, the name comes from an earlier event or from the election.
-func (l *CacheLog) cacheName(e cache.Event) string {
+func (l *CacheLog) peerName(e cache.Event) string {
 	name := cmp.Or(e.Name, l.names[e.Peer])
 	if e.Peer.IsZero() {
 		return name

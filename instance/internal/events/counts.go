@@ -20,10 +20,10 @@ type Counts struct {
 type counter struct {
 	Counts
 
-	claim    election.Cause     // why this instance last tried to become master
-	working  bool               // whether this instance has a term whose end is not counted yet
-	followed bool               // whether any instance was master since the start of this one
-	last     heartbeat.Sighting // id and epoch of the last master other than this instance
+	claimCause      election.Cause     // why this instance last tried to become master
+	working         bool               // whether this instance has a term whose end is not counted yet
+	sawMaster       bool               // whether any instance was master since the start of this one
+	lastOtherMaster heartbeat.Sighting // id and epoch of the last master other than this instance
 }
 
 // These values of the metrics label "cause" supplement election.ClaimCauses and election.EndCauses.
@@ -73,17 +73,17 @@ func (c *counter) add(e election.Event) {
 	switch e.Type {
 	case election.EventState, election.EventPromoting: // protocol 3.3 has EventPromoting in place of a claim
 		if e.Type == election.EventPromoting || e.State == heartbeat.StateClaiming {
-			c.claim = e.Cause
+			c.claimCause = e.Cause
 		}
-		if c.claim == election.CauseSilence && !c.followed {
-			c.claim = byStart
+		if c.claimCause == election.CauseSilence && !c.sawMaster {
+			c.claimCause = byStart
 		}
 	case election.EventOpened:
-		c.Promoted[cmp.Or(c.claim, byOther)]++
-		c.claim = ""
+		c.Promoted[cmp.Or(c.claimCause, byOther)]++
+		c.claimCause = ""
 		c.working = true
-		c.followed = true
-		c.last = heartbeat.Sighting{}
+		c.sawMaster = true
+		c.lastOtherMaster = heartbeat.Sighting{}
 	case election.EventStopWork, election.EventLost:
 		if c.working {
 			c.working = false
@@ -91,15 +91,15 @@ func (c *counter) add(e election.Event) {
 		}
 	case election.EventMaster:
 		master := heartbeat.Sighting{Instance: e.Peer, Epoch: e.Epoch}
-		if e.Peer.IsZero() || master == c.last {
+		if e.Peer.IsZero() || master == c.lastOtherMaster {
 			break
 		}
 		// Do not count the first master that this instance sees, because it was master before this instance
 		// started.
-		if c.followed {
+		if c.sawMaster {
 			c.Promoted[byAnother]++
 		}
-		c.followed = true
-		c.last = master
+		c.sawMaster = true
+		c.lastOtherMaster = master
 	}
 }

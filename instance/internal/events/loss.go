@@ -22,8 +22,8 @@ type LossRecord struct {
 	text atomic.Pointer[string]
 }
 
-// diskPatience is how long Clear waits for the disk.
-const diskPatience = 5 * time.Second
+// diskTimeout is how long Clear waits for the disk.
+const diskTimeout = 5 * time.Second
 
 // OpenLossRecord returns the record in the file at path.
 func OpenLossRecord(path string) *LossRecord {
@@ -77,7 +77,7 @@ func (r *LossRecord) Clear() error {
 		}
 	})
 
-	if !async.Within(removed, diskPatience) {
+	if !async.Within(removed, diskTimeout) {
 		return errors.New("cannot remove " + r.path + ": the disk does not answer")
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

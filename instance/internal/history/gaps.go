@@ -36,7 +36,9 @@ func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pause
 
 	h.mu.Lock()
 	// An earlier gap matters only while it calls for a longer delay, so the list stays short, with the worst gap first.
-	h.Gaps = slices.DeleteFunc(h.Gaps, func(old storedGap) bool { return !h.isOpen(old) || old.Remedy <= g.Remedy })
+	h.Gaps = slices.DeleteFunc(h.Gaps, func(old storedGap) bool {
+		return !h.needsAdvice(old) || old.Remedy <= g.Remedy
+	})
 	h.Gaps = append(h.Gaps, g)
 	h.mu.Unlock()
 
@@ -59,8 +61,8 @@ func (h *History) causeOf(gap pauses.Gap, throttled time.Duration) string {
 	return h.cfg.Name + " kept running, but was cut off from " + gap.Master
 }
 
-// isOpen reports whether a gap in the heartbeats is recent, and the lease has not been raised since.
-func (h *History) isOpen(g storedGap) bool {
+// needsAdvice reports whether a gap in the heartbeats is recent, and the lease has not been raised since.
+func (h *History) needsAdvice(g storedGap) bool {
 	return time.Since(g.Time) < gapAdviceLasts && h.cfg.Lease <= g.Lease
 }
 
@@ -69,7 +71,7 @@ func (h *History) isOpen(g storedGap) bool {
 func (h *History) WorstGap() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if i := slices.IndexFunc(h.Gaps, h.isOpen); i >= 0 {
+	if i := slices.IndexFunc(h.Gaps, h.needsAdvice); i >= 0 {
 		return "at " + h.Gaps[i].Time.Local().Format(time.DateTime) + " " + h.Gaps[i].Text
 	}
 	return ""

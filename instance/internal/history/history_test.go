@@ -134,7 +134,7 @@ func TestHistoryIsKept(t *testing.T) {
 	if n := len(h.Terms); n != maxTerms {
 		t.Errorf("%d terms are kept, want %d", n, maxTerms)
 	}
-	if last := h.last(); last.Cause != admin.CauseCrash || !last.To.Equal(died) {
+	if last := h.newestTerm(); last.Cause != admin.CauseCrash || !last.To.Equal(died) {
 		t.Errorf("the last term ended at %v by %q, want %v and a crash", last.To, last.Cause, died)
 	}
 
@@ -408,5 +408,5 @@ func TestOwnTermSurvivesARestart(t *testing.T) {
 // parseView decodes a peer's history, and converts it as views does.
 func parseView(answer []byte, asked time.Time) (v admin.History, err error) {
 	err = json.Unmarshal(answer, &v)
-	return localize(v, asked), err
+	return toLocalClock(v, asked), err
 }

@@ -24,17 +24,17 @@ func endOf(t admin.Term) time.Time {
 //   - a crash that the master's helper process reported
 //   - the latest end time in any other history
 func merge(views []admin.History) []admin.Term {
-	var byWorth [5][]admin.Term // terms by how reliable their end is: 4 is best
+	var byReliability [5][]admin.Term // terms by how reliable their end is: 4 is best
 	for _, v := range views {
 		for _, t := range v.Terms {
-			worth := reliability(t, t.Instance == v.Instance)
-			byWorth[worth] = append(byWorth[worth], t)
+			rank := reliability(t, t.Instance == v.Instance)
+			byReliability[rank] = append(byReliability[rank], t)
 		}
 	}
 
 	// The most reliable record of a term is added first. The others only supply what it lacks.
 	terms := []admin.Term{}
-	for _, all := range slices.Backward(byWorth[:]) {
+	for _, all := range slices.Backward(byReliability[:]) {
 		slices.SortStableFunc(all, func(a, b admin.Term) int { return endOf(b).Compare(endOf(a)) })
 		for _, a := range all {
 			i := slices.IndexFunc(terms, func(b admin.Term) bool { return sameTerm(a, b) })

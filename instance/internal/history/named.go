@@ -14,31 +14,32 @@ import (
 
 // This file chooses which of the messages that the previous master left in flight are listed by id in a term's record.
 
-// maxWithNames is the size of the history's file beyond which it keeps fewer ids of messages. The rest of smallfile.Max
-// is a reserve for the answer to a peer, which has the same limit, and for an earlier release that continues the file.
-const maxWithNames = smallfile.Max * 3 / 4
+// maxSizeWithIDs is the size of the history's file beyond which it keeps fewer ids of messages. The rest of
+// smallfile.Max is a reserve for the answer to a peer, which has the same limit, and for an earlier release that
+// continues the file.
+const maxSizeWithIDs = smallfile.Max * 3 / 4
 
-// cutOff is a message whose last attempt has not ended.
-type cutOff struct {
+// cutOffMessage is a message whose last attempt has not ended.
+type cutOffMessage struct {
 	id    string
 	epoch uint64
 	// inStep is 1 if a step is known to be open, and otherwise 0. A run stores the start of a step late.
 	inStep int
 }
 
-// findCutOff returns the ids of up to maxNamed messages whose last attempt has not ended. Those of the last term come
-// first, and among them those that are in a step. A takeover waits for this function, so it copies no entry, and
+// findCutOff returns the ids of up to maxIDsPerTerm messages whose last attempt has not ended. Those of the last term
+// come first, and among them those that are in a step. A takeover waits for this function, so it copies no entry, and
 // decodes no waiting run.
 func findCutOff(messages *cache.Named) (ids []string) {
-	var best []cutOff
-	compare := func(a, b cutOff) int {
+	var best []cutOffMessage
+	compare := func(a, b cutOffMessage) int {
 		return cmp.Or(cmp.Compare(b.epoch, a.epoch), b.inStep-a.inStep, strings.Compare(a.id, b.id))
 	}
 
 	messages.WalkInFlightExcept("", func(value []byte) bool {
 		if c, ok := cutOffIn(value); ok {
 			if at, isListed := slices.BinarySearchFunc(best, c, compare); !isListed {
-				best = slices.Insert(best, at, c)[:min(len(best)+1, maxNamed)]
+				best = slices.Insert(best, at, c)[:min(len(best)+1, maxIDsPerTerm)]
 			}
 		}
 		return true
@@ -51,22 +52,22 @@ func findCutOff(messages *cache.Named) (ids []string) {
 }
 
 // cutOffIn returns the message in a value of the cache. ok is false unless its last attempt has not ended.
-func cutOffIn(value []byte) (_ cutOff, ok bool) {
+func cutOffIn(value []byte) (_ cutOffMessage, ok bool) {
 	payload := mirror.FlowPayload(value)
 	if payload != nil && !runs.IsOpen(payload) {
-		return cutOff{}, false
+		return cutOffMessage{}, false
 	}
 
 	m, _ := mirror.Unmarshal(value) // any other value has no open step
-	c := cutOff{id: m.ID, epoch: m.Epoch, inStep: min(1, len(m.Open()))}
+	c := cutOffMessage{id: m.ID, epoch: m.Epoch, inStep: min(1, len(m.Open()))}
 	return c, c.inStep > 0 || payload != nil
 }
 
-// namesOf returns up to maxNamed different ids. It takes them from the lists in order.
-func namesOf(lists ...[]string) (names []string) {
+// firstDistinctIDs returns up to maxIDsPerTerm different ids. It takes them from the lists in order.
+func firstDistinctIDs(lists ...[]string) (names []string) {
 	for _, ids := range lists {
-		for _, id := range ids[:min(len(ids), maxNamed)] {
-			if len(names) < maxNamed && !slices.Contains(names, id) {
+		for _, id := range ids[:min(len(ids), maxIDsPerTerm)] {
+			if len(names) < maxIDsPerTerm && !slices.Contains(names, id) {
 				names = append(names, id)
 			}
 		}
@@ -78,7 +79,7 @@ func namesOf(lists ...[]string) (names []string) {
 // oldest term.
 func (f *historyFile) encode() []byte {
 	b, _ := json.Marshal(f) // numbers and text can always be encoded
-	surplus := len(b) - maxWithNames
+	surplus := len(b) - maxSizeWithIDs
 	if surplus <= 0 {
 		return b
 	}

@@ -56,23 +56,24 @@ func TestHistoryNamesFirstWhatWasCutOff(t *testing.T) {
 		mirror.Message{ID: long, Epoch: 2, Steps: step})
 	h.RecordLeftovers(c)
 	got := h.View().Terms[0].Messages
-	if len(got) != maxNamed || !slices.Equal(got[:4], []string{"flow/w/charging", long, "flow/w/between", "earlier"}) {
+	if len(got) != maxIDsPerTerm ||
+		!slices.Equal(got[:4], []string{"flow/w/charging", long, "flow/w/between", "earlier"}) {
 		t.Errorf("the history names %.20q", got)
 	}
-	if got := namesOf([]string{"b"}, []string{"a", "b"}); !slices.Equal(got, []string{"b", "a"}) {
+	if got := firstDistinctIDs([]string{"b"}, []string{"a", "b"}); !slices.Equal(got, []string{"b", "a"}) {
 		t.Errorf("the names are %q", got)
 	}
 }
 
 func TestHistoryWithLongIDsCanBeReadAgain(t *testing.T) {
-	dir, ids := t.TempDir(), slices.Repeat([]string{strings.Repeat("<", 700)}, maxNamed)
+	dir, ids := t.TempDir(), slices.Repeat([]string{strings.Repeat("<", 700)}, maxIDsPerTerm)
 	h := open(dir, "a", heartbeat.InstanceID{1})
-	h.Terms = slices.Repeat([]admin.Term{{Left: admin.Left{Messages: ids}}}, termsWithNames)
+	h.Terms = slices.Repeat([]admin.Term{{Left: admin.Left{Messages: ids}}}, termsWithIDs)
 	if err := h.save(); err != nil {
 		t.Fatal(err)
 	}
 	got := open(dir, "a", heartbeat.InstanceID{1}).Terms
-	if len(got) != termsWithNames || !slices.Equal(got[len(got)-1].Messages, ids) {
+	if len(got) != termsWithIDs || !slices.Equal(got[len(got)-1].Messages, ids) {
 		t.Errorf("%d terms were read, or the last one lacks ids", len(got))
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 )
 
-// localize limits the length of a peer's history, and converts its times to the clock of this machine. The parameter
-// asked is the time at which the request was sent.
-func localize(v admin.History, asked time.Time) admin.History {
+// toLocalClock limits the length of a peer's history, and converts its times to the clock of this machine. The
+// parameter asked is the time at which the request was sent.
+func toLocalClock(v admin.History, asked time.Time) admin.History {
 	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
 	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
 
@@ -41,7 +41,7 @@ func (h *History) views(ctx context.Context) (views []admin.History, complete bo
 	awaited := slices.DeleteFunc(v.Peers, func(p election.PeerView) bool { return p.Age >= h.cfg.Lease })
 
 	for answer := range h.cfg.Ask(ctx) {
-		view := localize(answer.History, asked)
+		view := toLocalClock(answer.History, asked)
 		views = append(views, view)
 		awaited = slices.DeleteFunc(awaited, func(p election.PeerView) bool { return p.ID.String() == view.ID })
 		if len(awaited) == 0 {

@@ -30,5 +30,5 @@ func (h *History) Acknowledge() {
 	defer h.mu.Unlock()
 	h.TimedOut = ""
 	h.Gaps = nil
-	h.write()
+	h.queueSave()
 }

@@ -65,10 +65,10 @@ func (h *History) NoteMaster(id heartbeat.InstanceID, name string, epoch uint64)
 		return
 	}
 
-	switch last := h.last(); {
+	switch last := h.newestTerm(); {
 	case last != nil && last.ID == id.String() && last.Instance == last.ID:
 		last.Instance = name
-		h.write()
+		h.queueSave()
 	case last == nil || (last.To != nil && last.Epoch < epoch):
 		now := time.Now()
 		h.begin(id, name, epoch, false, now)

@@ -163,7 +163,7 @@ func TestWhenTheServiceHasWorked(t *testing.T) {
 		}
 		h.recordService(tt.master, time.Second, lease)
 		<-h.disk.Post(func() {})
-		if got := h.last().Worked; got != tt.want {
+		if got := h.newestTerm().Worked; got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
 		}
 	}

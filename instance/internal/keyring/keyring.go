@@ -73,11 +73,11 @@ func (s Snapshot) Authenticates() bool {
 	return len(s.Keys) > 0 && !slices.Contains(s.Keys, config.Secret{})
 }
 
-// reloadRound is how long an operator may need to reload the keys on the other machines too.
-const reloadRound = 10 * time.Second
+// reloadGraceTime is how long an operator may need to reload the keys on the other machines too.
+const reloadGraceTime = 10 * time.Second
 
 // JustReloaded reports whether the keys are so new that the peers may still have the former ones.
-func (s Snapshot) JustReloaded() bool { return time.Since(s.reloadedAt) < reloadRound }
+func (s Snapshot) JustReloaded() bool { return time.Since(s.reloadedAt) < reloadGraceTime }
 
 // New returns a Keyring with the keys of the settings.
 func New(cfg Config) *Keyring {

@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 )
 
-// spreadTime is how long the peers may need to store a removal, in addition to three leases.
-const spreadTime = 10 * time.Second
+// removalSpreadTime is how long the peers may need to store a removal, in addition to three leases.
+const removalSpreadTime = 10 * time.Second
 
 // Remove implements `members rm`. It returns when all peers in contact have stored the removal, and the member has
 // lost its vote. Removing a member again does no harm.
@@ -48,7 +48,7 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 // Forget takes the silent members with this name off the list until they return, and reports whether there were any. If
 // endsSeniority is set, they also lose their claim to a vote, and return as spare instances.
 func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found bool, _ error) {
-	silent, _ := r.named(v, name)
+	silent, _ := r.membersNamed(v, name)
 	if len(silent) == 0 {
 		return false, nil
 	}
@@ -76,12 +76,12 @@ func (r *Roster) runningAt(v election.View, name string) (at []string) {
 // toRemove returns the members that `members rm` removes, and those of them that are running. A running machine that
 // has replaced another of the same name is included only if the operator has confirmed that.
 func (r *Roster) toRemove(v election.View, name string, confirmed bool) (gone, running []Member) {
-	silent, running := r.named(v, name)
+	silent, running := r.membersNamed(v, name)
 	gone = silent
 
 	// Add the earlier identities of these members, unless they are in contact.
 	for _, m := range slices.Concat(silent, running) {
-		if !m.Replaces.IsZero() && !includes(r.present(v), m.Replaces) {
+		if !m.Replaces.IsZero() && !includes(r.presentMembers(v), m.Replaces) {
 			gone = append(gone, Member{ID: m.Replaces, Name: name})
 		}
 	}
@@ -99,9 +99,9 @@ func (r *Roster) toRemove(v election.View, name string, confirmed bool) (gone, r
 	return gone, nil
 }
 
-// named returns the members with this name, divided into silent and running ones.
-func (r *Roster) named(v election.View, name string) (silent, running []Member) {
-	present := r.present(v)
+// membersNamed returns the members with this name, divided into silent and running ones.
+func (r *Roster) membersNamed(v election.View, name string) (silent, running []Member) {
+	present := r.presentMembers(v)
 	for _, m := range r.List().Observe(present).Members {
 		if m.Name != name {
 			continue
@@ -117,7 +117,7 @@ func (r *Roster) named(v election.View, name string) (silent, running []Member) 
 
 // declareGone stores the removal of the given members. Each removal gets the options of kind.
 func (r *Roster) declareGone(v election.View, gone []Member, kind Removal) error {
-	remove := func(l List) List { return l.Remove(gone, kind, time.Now()).Observe(r.present(v)) }
+	remove := func(l List) List { return l.Remove(gone, kind, time.Now()).Observe(r.presentMembers(v)) }
 	if err := r.update(remove); err != nil {
 		return apierror.New(admin.KindRefused, "cannot store the members: "+err.Error(),
 			"repair the state directory, or run this on another instance", err)
@@ -141,7 +141,7 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 		return nil
 	}
 
-	votes, candidates := remaining(v, name, running)
+	votes, candidates := countRemaining(v, name, running)
 	switch {
 	case votes < v.Needed:
 		return apierror.New(admin.KindRefused,
@@ -157,9 +157,9 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 	return nil
 }
 
-// remaining counts the votes and the candidates that would be present without the members in gone. A spare counts as
-// one vote.
-func remaining(v election.View, name string, gone []Member) (votes, candidates int) {
+// countRemaining counts the votes and the candidates that would be present without the members in gone. A spare counts
+// as one vote.
+func countRemaining(v election.View, name string, gone []Member) (votes, candidates int) {
 	for _, s := range v.Voters {
 		if s.Heard && !includes(gone, s.Member) {
 			votes += s.Votes
@@ -185,13 +185,13 @@ func remaining(v election.View, name string, gone []Member) (votes, candidates i
 // awaitRemoval waits until all peers in contact have stored a removal, and the removed members have lost their votes.
 // After a timeout, the error says what is still missing.
 func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) error {
-	ctx, cancel := context.WithTimeout(ctx, spreadTime+3*r.cfg.Lease)
+	ctx, cancel := context.WithTimeout(ctx, removalSpreadTime+3*r.cfg.Lease)
 	defer cancel()
 
 	var pending string
 	done := async.Poll(ctx, r.cfg.Interval/4, func() bool {
 		v, err := r.cfg.View()
-		pending = r.pending(v, gone)
+		pending = r.removalWaitsFor(v, gone)
 		return err == nil && pending == ""
 	})
 	if done {
@@ -201,9 +201,9 @@ func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) e
 		"look at: interlok-ha status", ctx.Err())
 }
 
-// pending describes what a removal still waits for, or returns "".
-func (r *Roster) pending(v election.View, gone []Member) string {
-	if names := r.differing(v); len(names) > 0 {
+// removalWaitsFor describes what a removal still waits for, or returns "".
+func (r *Roster) removalWaitsFor(v election.View, gone []Member) string {
+	if names := r.differingPeers(v); len(names) > 0 {
 		return "these instances have not stored it yet: " + strings.Join(names, ", ")
 	}
 

@@ -77,7 +77,7 @@ func (r *Roster) Unheard() []Member {
 
 // Run records the peers and merges their lists, until ctx ends.
 func (r *Roster) Run(ctx context.Context) error {
-	r.contact(r.List())
+	r.announceAddresses(r.List())
 
 	var asked time.Time
 	var differed time.Duration // how long the digests have differed despite requests
@@ -92,8 +92,8 @@ func (r *Roster) Run(ctx context.Context) error {
 		}
 
 		// If the write fails, the problem "disk" reports that, and the next round tries again.
-		_ = r.update(func(l List) List { return l.Observe(r.present(v)) })
-		if len(r.differing(v)) == 0 {
+		_ = r.update(func(l List) List { return l.Observe(r.presentMembers(v)) })
+		if len(r.differingPeers(v)) == 0 {
 			differed = 0
 			return
 		}
@@ -101,7 +101,7 @@ func (r *Roster) Run(ctx context.Context) error {
 		// Request the peers' lists only if the digests differ for a second round, and then less and less often.
 		differed += r.cfg.Interval
 		if differed > r.cfg.Interval && time.Since(asked) >= min(differed/4, maxPause) {
-			r.fetch(ctx)
+			r.mergePeerLists(ctx)
 			asked = time.Now()
 		}
 	})
@@ -112,8 +112,8 @@ func (r *Roster) Run(ctx context.Context) error {
 // for example because a port is closed.
 const maxPause = 10 * time.Second
 
-// present returns this instance and the peers that it is in contact with.
-func (r *Roster) present(v election.View) []Member {
+// presentMembers returns this instance and the peers that it is in contact with.
+func (r *Roster) presentMembers(v election.View) []Member {
 	now := time.Now().Round(0)
 	own := netip.AddrPortFrom(v.Cache.Addr(), r.cfg.Port)
 	list := []Member{{ID: v.Member, Name: r.cfg.Name, Addr: own, Version: r.cfg.Version, Seen: now}}
@@ -132,8 +132,8 @@ func (r *Roster) present(v election.View) []Member {
 	return list
 }
 
-// differing returns the names of the peers that have stored another list.
-func (r *Roster) differing(v election.View) (names []string) {
+// differingPeers returns the names of the peers that have stored another list.
+func (r *Roster) differingPeers(v election.View) (names []string) {
 	digest := r.List().Digest()
 	for _, p := range v.Peers {
 		if p.Confirmed && p.Digest != 0 && p.Digest != digest {
@@ -143,9 +143,9 @@ func (r *Roster) differing(v election.View) (names []string) {
 	return names
 }
 
-// fetch merges the lists of the peers. It skips the instances of a separately founded cluster, which gossip may know
-// too.
-func (r *Roster) fetch(ctx context.Context) {
+// mergePeerLists merges the lists of the peers. It skips the instances of a separately founded cluster, which gossip
+// may know too.
+func (r *Roster) mergePeerLists(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, max(r.cfg.Lease, time.Second))
 	defer cancel()
 	for a := range r.cfg.Ask(ctx) {
@@ -156,8 +156,8 @@ func (r *Roster) fetch(ctx context.Context) {
 		}
 
 		// If the write fails, the problem "disk" reports that, and Run tries again.
-		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.present(v)) })
-		if len(r.differing(v)) == 0 {
+		_ = r.update(func(l List) List { return l.Merge(a.Members).Observe(r.presentMembers(v)) })
+		if len(r.differingPeers(v)) == 0 {
 			return
 		}
 	}
@@ -175,7 +175,7 @@ func (r *Roster) update(change func(List) List) error {
 		}
 		r.stored = l
 		r.cfg.Tell(l.ForElection())
-		r.contact(l)
+		r.announceAddresses(l)
 	}
 
 	r.current.Store(&l)
@@ -203,8 +203,8 @@ func (r *Roster) needsSave(l List) bool {
 	})
 }
 
-// contact makes the election send heartbeats to the addresses of the other members.
-func (r *Roster) contact(l List) {
+// announceAddresses makes the election send heartbeats to the addresses of the other members.
+func (r *Roster) announceAddresses(l List) {
 	for _, m := range l.Members {
 		if r.cfg.Contacts && m.Name != r.cfg.Name {
 			r.cfg.Tell(election.Hint{Addr: m.Addr})
@@ -215,7 +215,7 @@ func (r *Roster) contact(l List) {
 // Show returns the members for `members ls`.
 func (r *Roster) Show(v election.View) admin.Members {
 	shown := admin.Members{Members: []admin.Member{}}
-	present := r.present(v)
+	present := r.presentMembers(v)
 	list := present
 	if v.Needed > 0 {
 		list = r.List().Observe(present).Members

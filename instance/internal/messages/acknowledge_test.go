@@ -69,7 +69,7 @@ func TestAcknowledgementOutlastsACancelButNoDelivery(t *testing.T) {
 	m := newMaster(t)
 	m.charge("cancelled", io.EOF)
 	m.charge("repeated", io.EOF)
-	m.ahead = stuck.LeftoverTime + time.Hour
+	m.clockOffset = stuck.LeftoverTime + time.Hour
 	m.advice()
 	m.expectListed(admin.MessageFailed, "cancelled", "repeated")
 
@@ -83,7 +83,7 @@ func TestAcknowledgementOutlastsACancelButNoDelivery(t *testing.T) {
 func TestAdviceAboutADoubtCancelsBeforeItUndoes(t *testing.T) {
 	m := newMaster(t)
 	m.charge("o-1", io.EOF)
-	m.ahead = 2 * stuck.StallTime
+	m.clockOffset = 2 * stuck.StallTime
 
 	wantOrder(t, m.advice(), "ask its receiver", "interlok-ha messages cancel ID", "undo", "interlok-ha acknowledge")
 }

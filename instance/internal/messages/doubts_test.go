@@ -75,12 +75,12 @@ func TestLateAnswerIsReportedAfterAMinuteUntilTheOrderSucceeds(t *testing.T) {
 	m.expectNoAdvice("at once")
 	m.expectListed(delivery.StateInDoubt)
 
-	m.ahead = 2 * stuck.StallTime
+	m.clockOffset = 2 * stuck.StallTime
 	wantOrder(t, m.advice(), "in-doubt: ", `"o-1"`, keyOf("o-1", "charge"), "ask its receiver", "undo")
 	m.expectListed(delivery.StateInDoubt, "o-1")
 	m.expectListed(delivery.StateUnfinished)
 
-	m.ahead = stuck.LeftoverTime + time.Hour
+	m.clockOffset = stuck.LeftoverTime + time.Hour
 	m.advice()
 	m.expectListed(admin.MessageFailed, "o-1")
 	wantOrder(t, m.advice(), "in-doubt: ", `"o-1"`)
@@ -103,7 +103,7 @@ func TestDoubtsAreOneLineUntilTheyAreAcknowledged(t *testing.T) {
 		})
 	}
 
-	m.ahead = 2 * stuck.StallTime
+	m.clockOffset = 2 * stuck.StallTime
 	for _, epoch := range []uint64{2, 3} {
 		advice := m.advice()
 		wantOrder(t, advice, "in-doubt: ", "2 more are in doubt")
@@ -148,7 +148,7 @@ func TestEachTextNamesTheKeyBeforeItAdvisesToUndo(t *testing.T) {
 	m.order("o-1", io.EOF)
 	key := keyOf("o-1", "ship")
 
-	m.ahead = 2 * stuck.StallTime
+	m.clockOffset = 2 * stuck.StallTime
 	advice := m.advice()
 	wantOrder(t, advice, "unfinished: ", key, "may have happened", "ask its receiver", "undo")
 	if strings.Contains(advice, "in-doubt: ") {
@@ -211,7 +211,7 @@ func TestSlaveSaysOnlyWhatItsCopyShows(t *testing.T) {
 	program.Close()
 
 	slave := m.both()[1]
-	slave.ahead = 2 * stuck.StallTime
+	slave.clockOffset = 2 * stuck.StallTime
 	d, err := slave.Show(t.Context(), admin.MessageRef{ID: "o-1"}, true)
 	m.must(err)
 	wantOrder(t, d.Now, keyOf("o-1", "ship"), "Only the master knows")
@@ -239,14 +239,14 @@ func TestRefundedRequestWithAConflictNeedsNoOperator(t *testing.T) {
 			return errors.New(tt.status)
 		})
 
-		m.ahead = 2 * stuck.StallTime
+		m.clockOffset = 2 * stuck.StallTime
 		inFlight := m.advice() + fmt.Sprint(m.sweep().Problems)
 		if isReported := strings.Contains(inFlight, "o-1"); isReported != tt.isReported {
 			t.Errorf("%s: the status says %s, want a report: %v", name, inFlight, tt.isReported)
 		}
 
 		if !tt.isReported {
-			m.ahead = 0
+			m.clockOffset = 0
 			new(Sweeper).Sweep(t.Context(), m.API) // without room, it gives the request up
 			m.expectListed(admin.MessageFailed, "o-1")
 			m.expectNoAdvice("after it was given up")

@@ -61,7 +61,7 @@ func TestNoDescriptionOfADeliveryHasItsResultsOrItsResponse(t *testing.T) {
 		_, err := program.Call(c)
 		m.must(err)
 	}
-	e, _ := m.named.Message("o-1")
+	e, _ := m.entries.Message("o-1")
 	if n := strings.Count(string(e.Value), secret); n != 2 {
 		t.Fatalf("the entry has %d of the two texts", n)
 	}

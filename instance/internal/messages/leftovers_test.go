@@ -46,7 +46,7 @@ func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
 	m.leave("undeclared", false, 0)
 	m.cfg.Mirror.Ended()
 	problems := func() []string {
-		ids, _ := m.idle(new(hookKeys))
+		ids, _ := m.idleMessages(new(hookKeys))
 		return slices.Sorted(maps.Keys(ids))
 	}
 	if got := problems(); !slices.Equal(got, []string{"doubt", "undeclared"}) {
@@ -109,7 +109,7 @@ func TestHalfDoneDeliveryIsGivenUpLastAndNamedUntilItIsDone(t *testing.T) {
 	}
 	s := new(Sweeper)
 	sweep := func(room int) []admin.Finding {
-		s.Room, s.next = room, time.Time{}
+		s.Room, s.nextSearch = room, time.Time{}
 		s.Sweep(t.Context(), m.API)
 		return s.Findings().Advice
 	}
@@ -144,7 +144,7 @@ func TestOldLeftoversFail(t *testing.T) {
 	if got := m.listed(admin.MessageFailed); len(got) > 0 {
 		t.Errorf("%q have failed before their time", got)
 	}
-	m.ahead = stuck.LeftoverTime + time.Second
+	m.clockOffset = stuck.LeftoverTime + time.Second
 	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
 	if got := m.listed(admin.MessageFailed); !slices.Equal(got, []string{"old"}) {
 		t.Errorf("%q have failed", got)
@@ -161,12 +161,12 @@ func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
 		m.must(m.profiler.Flush(ctx))
 	}
 	m.cfg.Mirror.Ended()
-	if m.named.CanDouble() {
+	if m.entries.CanDouble() {
 		t.Fatal("memory is not short")
 	}
 	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
 	left := m.listed(admin.MessageInFlight)
-	if !m.named.CanDouble() || len(left) < large/3 || !slices.Contains(left, "without a payload") {
-		t.Errorf("memory is short: %v; in flight are %q", !m.named.CanDouble(), left)
+	if !m.entries.CanDouble() || len(left) < large/3 || !slices.Contains(left, "without a payload") {
+		t.Errorf("memory is short: %v; in flight are %q", !m.entries.CanDouble(), left)
 	}
 }

@@ -29,7 +29,7 @@ func (m *master) store(n int, state string, updated time.Time) {
 	}
 	value, err := msg.MarshalBinary()
 	m.must(err)
-	_, err = m.named.Write(m.t.Context(), msg.ID, value, msg.State == mirror.InFlight)
+	_, err = m.entries.Write(m.t.Context(), msg.ID, value, msg.State == mirror.InFlight)
 	m.must(err)
 }
 
@@ -73,7 +73,7 @@ func TestListsAndCountsEqualAFullScanWhileTheCacheChanges(t *testing.T) {
 		}
 		for range 3 {
 			m.store(random.IntN(size), states[random.IntN(5)], now)
-			m.must(m.named.Remove(t.Context(), fmt.Sprint("o-", 2*random.IntN(size/2)+1)))
+			m.must(m.entries.Remove(t.Context(), fmt.Sprint("o-", 2*random.IntN(size/2)+1)))
 		}
 	}
 }

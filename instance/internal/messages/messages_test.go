@@ -279,7 +279,7 @@ func TestEachMessageCanBeNamed(t *testing.T) {
 	m.start("refunds", "1")
 	m.start("refunds", "x/2")
 	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
-	m.must(m.named.PutInFlight(t.Context(), "entry", []byte("no message")))
+	m.must(m.entries.PutInFlight(t.Context(), "entry", []byte("no message")))
 	for of, want := range map[admin.MessageRef]string{
 		{ID: "1"}:                        "3 messages have the id",
 		{ID: "1", Workflow: "refunds"}:   "<flow/refunds/1>",
@@ -307,7 +307,7 @@ func TestListHasTheNewestMatches(t *testing.T) {
 		}
 		b, err := msg.MarshalBinary()
 		m.must(err)
-		m.must(m.named.Put(t.Context(), msg.ID, b))
+		m.must(m.entries.Put(t.Context(), msg.ID, b))
 	}
 	m.start("orders", "run")
 	const hour = 3_600_000
@@ -341,20 +341,20 @@ func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
 	m.report("1", admin.StepProducer, "charge", admin.StepStarted)
 	m.start("w", "a run")
-	m.must(m.named.PutInFlight(t.Context(), "entry", []byte("no message")))
+	m.must(m.entries.PutInFlight(t.Context(), "entry", []byte("no message")))
 	m.expect("1", "in-flight wait| 1 attempt| 1 in-progress charge")
 	_, err := m.Cancel(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "is processing")
 	_, err = m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "no run of a workflow")
 	keys := new(hookKeys)
-	if idle, _ := m.idle(keys); len(idle) > 0 {
+	if idle, _ := m.idleMessages(keys); len(idle) > 0 {
 		t.Errorf("nobody works on %v", idle)
 	}
 
 	m.cfg.Mirror.Ended() // the command has exited
 	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
-	if idle, _ := m.idle(keys); !maps.Equal(idle, map[string]bool{"1": true}) {
+	if idle, _ := m.idleMessages(keys); !maps.Equal(idle, map[string]bool{"1": true}) {
 		t.Errorf("nobody works on %v", idle)
 	}
 	_, err = m.Cancel(t.Context(), of)
@@ -375,7 +375,7 @@ func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 	m.cfg.Mirror.Ended() // the command has exited
 	for _, id := range []string{"new", "1"} {
 		m.report(id, admin.StepWorkflow, "orders", admin.StepStarted)
-		if idle, busy := m.idle(new(hookKeys)); !idle["2"] || busy != (id == "1") {
+		if idle, busy := m.idleMessages(new(hookKeys)); !idle["2"] || busy != (id == "1") {
 			t.Errorf("after the start of %s, nobody works on %v, and busy is %v", id, idle, busy)
 		}
 	}

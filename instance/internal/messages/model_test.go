@@ -32,7 +32,7 @@ func TestStatusListAndShowAgree(t *testing.T) {
 	for i, ahead := range []time.Duration{0, 90 * time.Second, time.Hour, time.Hour} {
 		reported := m.reportedAfter(ahead, []int{1e6, 1e6, 1e6, 0}[i])
 		for _, a := range m.both() {
-			a.ahead = ahead
+			a.clockOffset = ahead
 			listed := map[string]string{}
 			q := admin.MessageQuery{State: delivery.StateUnfinished, Limit: 1e6}
 			for _, d := range a.List(t.Context(), q).Messages {
@@ -72,9 +72,9 @@ func agrees(d *admin.MessageDetail, status string) bool {
 // reportedAfter returns what the status says about each workflow after some time.
 func (m *master) reportedAfter(ahead time.Duration, room int) map[string]string {
 	var unclaimed Unclaimed
-	m.ahead = 0
+	m.clockOffset = 0
 	unclaimed.Problems(m.API, true)
-	m.ahead = ahead
+	m.clockOffset = ahead
 	texts, s := map[string]string{}, Sweeper{Room: room}
 	if unclaimed.Problems(m.API, true) != nil {
 		for id := range unclaimed.watched {
@@ -82,7 +82,7 @@ func (m *master) reportedAfter(ahead time.Duration, room int) map[string]string 
 		}
 	}
 	for range 2 { // the second sweep sees what the first has dropped
-		s.next = time.Time{}
+		s.nextSearch = time.Time{}
 		s.Sweep(m.t.Context(), m.API)
 	}
 	swept, loose := s.Findings(), m.LooseEnds()

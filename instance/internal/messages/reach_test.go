@@ -44,7 +44,7 @@ func TestListSaysHowFarBackItReaches(t *testing.T) {
 	m.order("o-3", nil)
 	expect("in a full copy that has seen no eviction", "failed", "done")
 	m.order("o-4", nil)
-	m.must(m.named.Remove(t.Context(), "o-4"))
+	m.must(m.entries.Remove(t.Context(), "o-4"))
 	expect("after an eviction", "failed", "done")
 }
 
@@ -63,7 +63,7 @@ func TestReach(t *testing.T) {
 		{evicts, admin.MessageQuery{State: delivery.StateUnfinished}, 0},
 		{expires, admin.MessageQuery{State: delivery.StateUnfinished}, time.Hour},
 	} {
-		if got := new(API).newFilter(c.query).reach(&c.cache); got != c.want {
+		if got := new(API).newFilter(c.query).missingFromAge(&c.cache); got != c.want {
 			t.Errorf("%+v: got %v, want %v", c.query, got, c.want)
 		}
 	}

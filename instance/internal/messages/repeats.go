@@ -13,24 +13,24 @@ import (
 // maxRepeated limits how many repeated steps of a run are named.
 const maxRepeated = 32
 
-// setbacks returns the journal of a run in which something has failed or was interrupted, and otherwise nil.
-func (a *API) setbacks(m *mirror.Message) []runs.Event {
+// journalWithSetbacks returns the journal of a run in which something has failed or was interrupted, and otherwise nil.
+func (a *API) journalWithSetbacks(m *mirror.Message) []runs.Event {
 	if !m.Flow() {
 		return nil
 	}
-	if lines := runs.PeekJournal(m, a.named.Blocks); lines.MayHaveSetback() {
+	if lines := runs.PeekJournal(m, a.entries.Blocks); lines.MayHaveSetback() {
 		return lines.Events()
 	}
 	return nil
 }
 
-// repeated returns the names of the steps that may have had their effect twice. The hooks store these names with the
-// message. For a run they are derived from its journal.
-func repeated(m *mirror.Message, journal []runs.Event) []string {
+// repeatedStepsOf returns the names of the steps that may have had their effect twice. The hooks store these names with
+// the message. For a run they are derived from its journal.
+func repeatedStepsOf(m *mirror.Message, journal []runs.Event) []string {
 	if journal == nil {
 		return m.Repeated
 	}
-	return repeatedSteps(journal, m.Open())
+	return repeatsInJournal(journal, m.Open())
 }
 
 // mayRepeat is a quick test that is true for each message with repeated steps.
@@ -43,22 +43,22 @@ func mayRepeat(m *mirror.Message) bool {
 	return bytes.Contains(m.Payload, []byte(`"pages":`)) || runs.Lines(m.Payload).MayHaveSetback()
 }
 
-// repeatedSteps returns the names of the steps of a run that have begun again.
-func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
+// repeatsInJournal returns the names of the steps of a run that have begun again.
+func repeatsInJournal(events []runs.Event, open []mirror.Step) (names []string) {
 	add := func(slot string) {
 		if name := stepName(slot); len(names) < maxRepeated && !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 
-	seen := tries{tried: map[string]bool{}}
+	seen := repeatFinder{tried: map[string]bool{}}
 	for _, e := range events {
-		if seen.repeats(&e) {
+		if seen.noteEvent(&e) {
 			add(e.Step)
 		}
 	}
 	for _, s := range open {
-		if seen.begins(s.Name) {
+		if seen.noteTry(s.Name) {
 			add(s.Name)
 		}
 	}
@@ -68,16 +68,16 @@ func repeatedSteps(events []runs.Event, open []mirror.Step) (names []string) {
 // stepName removes the number of the call from a step in a run's journal, which has the form NAME#n.
 func stepName(slot string) string { return slot[:max(0, strings.LastIndexByte(slot, '#'))] }
 
-// tries follows the journal of a run, and finds the steps that begin again after an error, or after an attempt that has
-// ended without their outcome. The start of a step is stored late, so the first step after an interruption counts as
-// repeated too.
-type tries struct {
+// repeatFinder follows the journal of a run, and finds the steps that begin again after an error, or after an attempt
+// that has ended without their outcome. The start of a step is stored late, so the first step after an interruption
+// counts as repeated too.
+type repeatFinder struct {
 	tried       map[string]bool
 	interrupted bool
 }
 
-// repeats processes the next event, and reports whether it ends a repetition of its step.
-func (t *tries) repeats(e *runs.Event) bool {
+// noteEvent processes the next event, and reports whether it ends a repetition of its step.
+func (t *repeatFinder) noteEvent(e *runs.Event) bool {
 	switch {
 	case e.Type == runs.EventInterrupted:
 		t.interrupted = true
@@ -86,13 +86,13 @@ func (t *tries) repeats(e *runs.Event) bool {
 	case e.Step == "", e.Error == flowapi.CancelledText:
 		return false // a cancel is raised in place of the step
 	case e.Type == runs.EventCompleted, e.Type == runs.EventError, e.Type == runs.EventInDoubt:
-		return t.begins(e.Step)
+		return t.noteTry(e.Step)
 	}
 	return false
 }
 
-// begins notes a try of a step, and reports whether it is a repetition.
-func (t *tries) begins(slot string) bool {
+// noteTry notes a try of a step, and reports whether it is a repetition.
+func (t *repeatFinder) noteTry(slot string) bool {
 	if isLibraryStep(slot) {
 		t.interrupted = t.interrupted && flowapi.PathOf(slot) != ""
 		return false

@@ -35,7 +35,7 @@ func TestRepeatedSteps(t *testing.T) {
 				events = append(events, runs.Event{Type: kind, Step: slot})
 			}
 		}
-		if got := strings.Join(repeatedSteps(events, open), " "); got != want {
+		if got := strings.Join(repeatsInJournal(events, open), " "); got != want {
 			t.Errorf("%s: got %q, want %q", journal, got, want)
 		}
 	}

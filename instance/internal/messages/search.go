@@ -32,7 +32,7 @@ func (a *API) newDeepSearch(text string) *deepSearch {
 		text:        strings.ToLower(text),
 		request:     strings.ToLower(delivery.EscapeKey(text)) + "@",
 		isEffectKey: len(text) == 36 && text[13:15] == "-8",
-		blocks:      sync.OnceValue(a.named.Blocks),
+		blocks:      sync.OnceValue(a.entries.Blocks),
 	}
 	if run, step := runs.SplitStepKey(text); strings.Contains(step, "#") {
 		s.run = run

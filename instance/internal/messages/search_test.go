@@ -68,7 +68,7 @@ func BenchmarkKeySearch(b *testing.B) {
 	for n := range 100_000 {
 		f.ID = fmt.Sprint("o-", n)
 		value, _ := f.MarshalBinary()
-		m.must(m.named.Put(b.Context(), f.ID, value))
+		m.must(m.entries.Put(b.Context(), f.ID, value))
 	}
 	m.both()
 	var stop atomic.Bool

@@ -42,7 +42,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 
 // hasConsumed reports whether the cache has a delivery of the workflow that is not an HTTP request.
 func (a *API) hasConsumed(workflow string) (found bool) {
-	a.named.Walk("", func(e *cache.Entry) bool {
+	a.entries.Walk("", func(e *cache.Entry) bool {
 		if m, err := mirror.Unmarshal(e.Value); err == nil && m.Workflow == workflow {
 			found = m.Delivered() && m.Record().Fingerprint == ""
 		}

@@ -140,7 +140,7 @@ func (m *master) backdate(key string, by time.Duration) {
 	stored := j.Append(nil)
 	j.Since -= by.Milliseconds()
 	value := bytes.Replace(f.entry.Value, stored, j.Append(nil), 1)
-	_, err := m.named.Write(m.t.Context(), key, value, f.entry.InFlight)
+	_, err := m.entries.Write(m.t.Context(), key, value, f.entry.InFlight)
 	m.must(err)
 }
 
@@ -174,7 +174,7 @@ func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 	} {
 		sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Redelivery: c.redelivery}
 		program.Post(sent)
-		m.ahead = c.age
+		m.clockOffset = c.age
 		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
 			t.Errorf("%+v: findings = %v, want no problem and %d pieces of advice", c, f, c.advice)
 		}

@@ -61,7 +61,7 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	blocks := a.named.Blocks()
+	blocks := a.entries.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
 	for i, version := range blocks.Versions {

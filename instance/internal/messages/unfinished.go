@@ -20,7 +20,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	}
 
 	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
-	known.Age = e.Age + a.ahead
+	known.Age = e.Age + a.clockOffset
 	known.Diverged = e.Orphan != nil
 	if e.InFlight {
 		known.Age = known.Rest()
@@ -44,13 +44,13 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	return known, stuck.Classify(known, a.now())
 }
 
-func (a *API) now() time.Time { return time.Now().Add(a.ahead) }
+func (a *API) now() time.Time { return time.Now().Add(a.clockOffset) }
 
 // isInDoubt reports whether a message that the hooks only report may have been published.
 func (a *API) isInDoubt(e *cache.Entry) bool {
 	versions := []cache.Entry{*e}
 	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry
-		versions = append(versions, a.named.OrphansOf(e.Key)...)
+		versions = append(versions, a.entries.OrphansOf(e.Key)...)
 	}
 
 	return slices.ContainsFunc(versions, func(v cache.Entry) bool {
@@ -97,7 +97,7 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 
 // looseKeys yields the keys of the messages that may have ended half done. It decodes no other entry.
 func (a *API) looseKeys(yield func(key string) bool) {
-	a.named.Walk("", func(e *cache.Entry) bool {
+	a.entries.Walk("", func(e *cache.Entry) bool {
 		return !ledger.MayBeLoose(e.Value) || yield(string(mirror.ID(e.Value)))
 	})
 }

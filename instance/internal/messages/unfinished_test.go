@@ -41,7 +41,7 @@ func TestOwedUndoIsShownAndNeverGivenUp(t *testing.T) {
 		t.Errorf("a mark is shown in %s", text)
 	}
 
-	m.ahead = 2 * stuck.StallTime
+	m.clockOffset = 2 * stuck.StallTime
 	wantPart(t, m.sweep().Problems, `owes the undo "refund"`)
 }
 

@@ -17,12 +17,12 @@ import (
 // about 100 times the time that reading one run in flight takes.
 const reusePerEntry = 600 * time.Microsecond
 
-// census has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.
-type census struct {
-	mu     sync.Mutex // guards the fields below, and lets one request count at a time
-	counts tally      // never changed once it is stored
-	at     time.Time
-	rest   time.Duration // for how long counts is reused
+// countCache has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.
+type countCache struct {
+	mu        sync.Mutex // guards the fields below, and lets one request count at a time
+	counts    tally      // never changed once it is stored
+	countedAt time.Time
+	reuseFor  time.Duration // for how long counts is reused
 }
 
 // tally has the numbers of messages by workflow, and then by state and phase.
@@ -61,7 +61,7 @@ func (a *API) countAll(ctx context.Context) tally {
 		}
 	}
 
-	a.named.WalkInFlight("", func(e *cache.Entry) bool {
+	a.entries.WalkInFlight("", func(e *cache.Entry) bool {
 		if m, ok := decode(e); ok {
 			of := traitsOf(e, &m)
 			t.add(of, of.state, 1)
@@ -79,19 +79,19 @@ func (a *API) count(ctx context.Context, reuse bool) (tally, time.Duration) {
 	c := &a.census
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if age := time.Since(c.at); reuse && age < c.rest {
+	if age := time.Since(c.countedAt); reuse && age < c.reuseFor {
 		return c.counts, age
 	}
 
 	// The count is completed even if the request is cancelled, so that the next request can reuse it. Otherwise a slow
 	// machine would never stop counting.
 	c.counts = a.countAll(context.WithoutCancel(ctx))
-	c.at = time.Now()
+	c.countedAt = time.Now()
 
-	c.rest = 0
+	c.reuseFor = 0
 	for _, named := range a.cfg.Cache.Status().Caches {
 		if named.Spec.Name == cache.DefaultName {
-			c.rest = time.Duration(named.Entries) * reusePerEntry
+			c.reuseFor = time.Duration(named.Entries) * reusePerEntry
 		}
 	}
 	return c.counts, 0

@@ -13,7 +13,7 @@ func TestOnlyThoseWhoPollReuseACount(t *testing.T) {
 	}
 	m.start("w", "1")
 	first := queued(true)
-	m.census.rest *= 100_000 // as with so many runs
+	m.census.reuseFor *= 100_000 // as with so many runs
 	m.start("w", "2")
 	if got := [...]int{first, queued(true), queued(false)}; got != [...]int{1, 1, 2} {
 		t.Errorf("the counts are %v", got)

@@ -33,12 +33,12 @@ type Counter struct {
 
 	// Most messages begin and end with no event of another message in between. Those stay in current, and never enter
 	// the map others.
-	current message
-	others  map[identity]message
-	spare   [][]span // slices for message.open that ended messages have left, for reuse
+	current     message
+	others      map[identity]message
+	spareSlices [][]span // slices for message.open that ended messages have left, for reuse
 
-	endsMayBeLost bool // whether end events may have been lost since the last call of sweep
-	swept         int  // number of open messages that the last call of sweep has left
+	endsMayBeLost  bool // whether end events may have been lost since the last call of sweep
+	openAfterSweep int  // number of open messages that the last call of sweep has left
 }
 
 // identity distinguishes the open messages. The id alone does not, because two workflows may deliver it at once.
@@ -95,27 +95,27 @@ func (c *Counter) Observe(batch []profiler.Event) {
 func (c *Counter) switchTo(of identity) {
 	m := &c.current
 	if m.id != "" {
-		c.park()
+		c.storeCurrent()
 	}
 
 	if known, ok := c.others[of]; ok {
 		delete(c.others, of)
-		if len(c.spare) < maxSpare && m.open != nil && cap(m.open) <= maxSpare {
-			c.spare = append(c.spare, m.open)
+		if len(c.spareSlices) < maxSpare && m.open != nil && cap(m.open) <= maxSpare {
+			c.spareSlices = append(c.spareSlices, m.open)
 		}
 		*m = known
 		return
 	}
 
-	if last := len(c.spare) - 1; m.open == nil && last >= 0 {
-		m.open = c.spare[last]
-		c.spare = c.spare[:last]
+	if last := len(c.spareSlices) - 1; m.open == nil && last >= 0 {
+		m.open = c.spareSlices[last]
+		c.spareSlices = c.spareSlices[:last]
 	}
 	m.identity = of
 }
 
-// park moves the current message into the map of the other open messages.
-func (c *Counter) park() {
+// storeCurrent moves the current message into the map of the other open messages.
+func (c *Counter) storeCurrent() {
 	c.others[c.current.identity] = c.current
 	c.current = message{}
 }
@@ -183,7 +183,7 @@ func (c *Counter) Lost(uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.endsMayBeLost = true
-	if len(c.others) > 2*c.swept+maxSpare { // This threshold keeps the cost of sweeps low for each message.
+	if len(c.others) > 2*c.openAfterSweep+maxSpare { // This threshold keeps the cost of sweeps low for each message.
 		c.sweep()
 	}
 }
@@ -191,7 +191,7 @@ func (c *Counter) Lost(uint64) {
 // sweep removes the messages whose end events were lost.
 func (c *Counter) sweep() {
 	if c.current.id != "" {
-		c.park()
+		c.storeCurrent()
 	}
 
 	maps.DeleteFunc(c.others, func(_ identity, m message) bool { return !c.inProgress(&m) })
@@ -202,7 +202,7 @@ func (c *Counter) sweep() {
 
 	// If two messages share an id, only one of them may be running, so the doubt remains.
 	c.endsMayBeLost = len(ids) < len(c.others)
-	c.swept = len(c.others)
+	c.openAfterSweep = len(c.others)
 }
 
 // inProgress reports whether somebody still works on a message with the id of m.

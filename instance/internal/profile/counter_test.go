@@ -136,7 +136,7 @@ func TestPercentilesCoverOnlyTheLastTimes(t *testing.T) {
 	r := newRig(t)
 	orders := r.Workflow("orders")
 	for _, add := range []time.Duration{5000, 0} {
-		for us := range time.Duration(window) {
+		for us := range time.Duration(percentileWindow) {
 			timed(t.Context(), orders, add+us+1, nil)
 		}
 		if s := r.profile().Steps[0]; *s.P50Us != int64(add+500) || *s.P99Us != int64(add+990) || *s.MaxUs != 6000 {

@@ -14,37 +14,37 @@ import (
 const (
 	// maxRows limits the rows, because a name may contain an id. Further names are counted under other.
 	maxRows = 1000
-	// other is the name under which workflows and steps are counted once the table has maxRows rows.
-	other = "(other)"
+	// otherName is the name under which workflows and steps are counted once the table has maxRows rows.
+	otherName = "(other)"
 	// maxPlaces limits the cache that maps steps to their rows, because a program may create a new step for each
 	// message.
 	maxPlaces = 8192
-	// window is the number of a row's most recent durations that the percentiles cover.
-	window = 1000
+	// percentileWindow is the number of a row's most recent durations that the percentiles cover.
+	percentileWindow = 1000
 )
 
 // place is a step in a workflow. The step is nil for the workflow itself.
 type place struct{ workflow, step *profiler.Step }
 
-// name identifies a row of the profile. Steps that differ only in their instance or options share one.
-type name struct {
+// rowName identifies a row of the profile. Steps that differ only in their instance or options share one.
+type rowName struct {
 	workflow, step string
 	kind           profiler.Kind
 }
 
 // table has the rows of one term. The zero value is empty.
 type table struct {
-	rows   map[name]*row
-	places map[place]*visit // cache of the rows, which saves hashing the names
-	last   *visit
+	rows   map[rowName]*row
+	places map[place]*cachedRow // cache of the rows, which saves hashing the names
+	last   *cachedRow
 }
 
-// visit is an entry of the cache that maps steps to their rows. Steps mostly end in the same order, so next usually
+// cachedRow is an entry of the cache that maps steps to their rows. Steps mostly end in the same order, so next usually
 // saves a lookup in the map.
-type visit struct {
+type cachedRow struct {
 	place
 	row  *row
-	next *visit // the visit that followed this one the last time
+	next *cachedRow // the visit that followed this one the last time
 }
 
 // row has the figures of one workflow or step.
@@ -56,22 +56,22 @@ type row struct {
 	recent         []time.Duration // the most recent durations, as a ring buffer
 	next           int             // index of the oldest duration, once the ring buffer is full
 
-	p50, p99 time.Duration
-	ranked   bool // whether p50 and p99 are up to date with recent
+	p50, p99       time.Duration
+	hasPercentiles bool // whether p50 and p99 are up to date with recent
 }
 
 // rowOf returns the row of a step or workflow, which it adds if necessary.
 func (t *table) rowOf(at place) *row {
 	if t.last == nil || len(t.places) >= maxPlaces {
-		t.places = map[place]*visit{}
-		t.last = new(visit)
+		t.places = map[place]*cachedRow{}
+		t.last = new(cachedRow)
 	}
 
 	v := t.last.next
 	if v == nil || v.place != at {
 		v = t.places[at]
 		if v == nil {
-			v = &visit{place: at, row: t.rowByName(at)}
+			v = &cachedRow{place: at, row: t.rowByName(at)}
 			t.places[at] = v
 		}
 		t.last.next = v
@@ -84,12 +84,12 @@ func (t *table) rowOf(at place) *row {
 // rowByName returns the row of a step or workflow by its names. It adds the row if necessary, and for a step also that
 // of its workflow.
 func (t *table) rowByName(at place) *row {
-	n := name{workflow: cmp.Or(at.workflow.Name(), "unnamed"), kind: profiler.Workflow}
+	n := rowName{workflow: cmp.Or(at.workflow.Name(), "unnamed"), kind: profiler.Workflow}
 	if t.hasNoRoomFor(n) {
-		n.workflow = other
+		n.workflow = otherName
 	}
 
-	r := t.named(n)
+	r := t.rowNamed(n)
 	if at.step != nil {
 		n.step = cmp.Or(at.step.Name(), "unnamed")
 		n.kind = at.step.Kind()
@@ -97,21 +97,21 @@ func (t *table) rowByName(at place) *row {
 			n.kind = profiler.Service
 		}
 
-		if t.hasNoRoomFor(n) || n.step == other {
-			n.step = other
+		if t.hasNoRoomFor(n) || n.step == otherName {
+			n.step = otherName
 			n.kind = profiler.Service
 		}
-		r = t.named(n)
+		r = t.rowNamed(n)
 	}
 	return r
 }
 
-func (t *table) hasNoRoomFor(n name) bool { return len(t.rows) >= maxRows && t.rows[n] == nil }
+func (t *table) hasNoRoomFor(n rowName) bool { return len(t.rows) >= maxRows && t.rows[n] == nil }
 
-// named returns the row with this name, which it adds if necessary.
-func (t *table) named(n name) *row {
+// rowNamed returns the row with this name, which it adds if necessary.
+func (t *table) rowNamed(n rowName) *row {
 	if t.rows == nil {
-		t.rows = map[name]*row{}
+		t.rows = map[rowName]*row{}
 	}
 	if t.rows[n] == nil {
 		t.rows[n] = new(row)
@@ -132,16 +132,16 @@ func (r *row) count(took time.Duration, failed bool) {
 
 	r.total += float64(took)
 	r.max = max(r.max, took)
-	r.ranked = false
+	r.hasPercentiles = false
 
-	if len(r.recent) < window {
+	if len(r.recent) < percentileWindow {
 		r.recent = append(r.recent, took)
 		return
 	}
 
 	r.recent[r.next] = took
 	r.next++
-	if r.next == window {
+	if r.next == percentileWindow {
 		r.next = 0
 	}
 }
@@ -191,7 +191,7 @@ func (t *table) sorted() []admin.ProfileRow {
 }
 
 // figures converts a row to the form that the API returns. It computes the percentiles if they are outdated.
-func (r *row) figures(n name) admin.ProfileRow {
+func (r *row) figures(n rowName) admin.ProfileRow {
 	f := admin.ProfileRow{
 		Workflow: n.workflow,
 		Step:     n.step,
@@ -206,12 +206,12 @@ func (r *row) figures(n name) admin.ProfileRow {
 		return f
 	}
 
-	if !r.ranked {
+	if !r.hasPercentiles {
 		times := slices.Clone(r.recent)
 		slices.Sort(times)
 		r.p50 = percentile(times, 50)
 		r.p99 = percentile(times, 99)
-		r.ranked = true
+		r.hasPercentiles = true
 	}
 	f.P50Us = micros(r.p50)
 	f.P99Us = micros(r.p99)

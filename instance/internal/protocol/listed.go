@@ -31,9 +31,9 @@ func idChecksum(s *config.Settings) uint32 {
 	return max(crc32.ChecksumIEEE([]byte(s.ClusterID)), 1)
 }
 
-// screened returns the connection from which this instance receives its packets. If the cluster has an id and lists its
-// peers, the connection ignores other senders in the multicast group.
-func (p *elections) screened() listen.Conn {
+// receivingConn returns the connection from which this instance receives its packets. If the cluster has an id and
+// lists its peers, the connection ignores other senders in the multicast group.
+func (p *elections) receivingConn() listen.Conn {
 	if s := p.cfg.Settings; s.ClusterID == "" || len(s.Network.Peers) == 0 {
 		return p.conn
 	}

@@ -103,7 +103,7 @@ func TestOnlyPeersAndIDTogetherScreenMulticast(t *testing.T) {
 			if hasID {
 				p.cfg.Settings.ClusterID = "production"
 			}
-			if _, screens := p.screened().(listedConn); screens != (hasID && peers > 0) {
+			if _, screens := p.receivingConn().(listedConn); screens != (hasID && peers > 0) {
 				t.Errorf("id %v, %d peers: screens %v", hasID, peers, screens)
 			}
 		}
@@ -120,7 +120,7 @@ func TestIDTellsNeighboursApartWithoutQuorum(t *testing.T) {
 		}
 		return &elections{cfg: Config{Settings: s, Election: func() election.Config { return base }}}
 	}
-	conn := withID("production").screened().(listedConn)
+	conn := withID("production").receivingConn().(listedConn)
 	codec, err := heartbeat.NewCodec("orders", 0)
 	if err != nil {
 		t.Fatal(err)

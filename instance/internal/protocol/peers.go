@@ -25,7 +25,7 @@ func (p *elections) Upkeep(election.View) {
 func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPort) netip.AddrPort {
 	var once sync.Once
 	return func(from netip.Addr, announced netip.AddrPort) netip.AddrPort {
-		if at := announced.Addr(); !at.IsValid() || at == from || !misleads(at, from, p.conn.Addrs()) {
+		if at := announced.Addr(); !at.IsValid() || at == from || !cannotReachSender(at, from, p.conn.Addrs()) {
 			return announced
 		}
 
@@ -38,7 +38,8 @@ func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPor
 	}
 }
 
-// misleads reports whether an address cannot lead to the sender of a heartbeat. own are the receiver's addresses.
-func misleads(announced, from netip.Addr, own []netip.Addr) bool {
+// cannotReachSender reports whether an address cannot lead to the sender of a heartbeat. own are the receiver's
+// addresses.
+func cannotReachSender(announced, from netip.Addr, own []netip.Addr) bool {
 	return announced.IsUnspecified() || (slices.Contains(own, announced) && !slices.Contains(own, from))
 }

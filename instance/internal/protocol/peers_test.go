@@ -17,7 +17,7 @@ func TestMisleads(t *testing.T) {
 		{"a network for replication", "10.0.0.1", "192.0.2.1", false},
 		{"an instance on this machine", "10.0.0.2", "172.17.0.2", false},
 	} {
-		if got := misleads(ip(tt.announced), ip(tt.from), own); got != tt.want {
+		if got := cannotReachSender(ip(tt.announced), ip(tt.from), own); got != tt.want {
 			t.Errorf("%s: misleads = %v, want %v", tt.name, got, tt.want)
 		}
 	}

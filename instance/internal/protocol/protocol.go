@@ -135,8 +135,8 @@ type Orders interface {
 	CheckForget() error
 }
 
-// wire is the connection that sends and receives heartbeats (called pings in the Java protocol 3.3).
-type wire interface {
+// packetConn is the connection that sends and receives heartbeats (called pings in the Java protocol 3.3).
+type packetConn interface {
 	listen.Conn
 	broadcast.Conn
 	LocalAddr() netip.AddrPort

@@ -7,13 +7,13 @@ func (s *Tracker) Abandon(id string, why error) {
 
 	s.mu.Lock()
 	m := s.open[id]
-	left := m != nil && m.began.Before(exited)
-	if left {
+	abandoned := m != nil && m.began.Before(exited)
+	if abandoned {
 		delete(s.open, id)
 	}
 	s.mu.Unlock()
 
-	if left {
+	if abandoned {
 		m.span.End(&why)
 	}
 }

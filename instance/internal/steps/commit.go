@@ -37,7 +37,7 @@ func (s *Tracker) commitAll(ctx context.Context) error {
 func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
 	from.Guard()
 	if err := from.Wait(ctx); err != nil {
-		return s.notMaster(err)
+		return s.notMasterError(err)
 	}
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return err

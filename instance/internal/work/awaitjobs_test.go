@@ -36,7 +36,7 @@ func TestOnlyAPlannedStopWaitsForJobs(t *testing.T) {
 		}
 		r.untilHurry, r.hurry = context.WithCancel(t.Context())
 		r.begun.Store(true)
-		w.proc.Store(&run{process: r})
+		w.activeRun.Store(&run{process: r})
 		if w.end(tt.planned); keeper.grace != tt.want {
 			t.Errorf("%+v: the units get %v", tt, keeper.grace)
 		}

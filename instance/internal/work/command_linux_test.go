@@ -142,7 +142,7 @@ func TestNewTokenStopsTheCommand(t *testing.T) {
 	if !w.cfg.Ending.Contains(time.Now()) {
 		t.Error("a workflow that fails because of the new token counts as failed, not as interrupted")
 	}
-	w.proc.Load().Kill()
+	w.activeRun.Load().Kill()
 	until("the next command", func() bool { st := w.Status(); return st.State == "running" && st.PID != old })
 	if w.cfg.Ending.Contains(time.Now()) {
 		t.Error("a workflow that fails under the new token counts as interrupted")
@@ -156,7 +156,7 @@ func TestDeafKeeperIsEnded(t *testing.T) {
 	w.Guard(g)
 	w.Open(1)
 	<-w.Post(func() {})
-	p := w.proc.Load()
+	p := w.activeRun.Load()
 	defer w.Abandon()
 	<-p.Started()
 	w.Guard(g)
@@ -199,7 +199,7 @@ func TestLostIsQuick(t *testing.T) {
 	opened := make(chan struct{})
 	w.Post(func() { close(opened) })
 	<-opened
-	p := w.proc.Load()
+	p := w.activeRun.Load()
 	w.Stop(false)
 	select {
 	case <-p.Done():

@@ -68,11 +68,11 @@ func TestCommandThatHasNotStarted(t *testing.T) {
 	s.Election.Delay, s.Election.Retries = time.Second, 5
 	w, k := newCommand(alone(s), nil, nil), &fakeKeeper{started: make(chan struct{})}
 	p := &run{process: k}
-	p.works.Store(true)
-	w.proc.Store(p)
+	p.mayWork.Store(true)
+	w.activeRun.Store(p)
 	w.setState("running")
 	stateIfBegun := func(at time.Duration) string {
-		p.begun.Store(int64(at))
+		p.begunAt.Store(int64(at))
 		return w.Status().State
 	}
 	if got := stateIfBegun(now() + time.Hour); got != "running" {

@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 )
 
-// awaited is an earlier master for whose fence this master waits.
-type awaited struct {
+// fenceTarget is an earlier master for whose fence this master waits.
+type fenceTarget struct {
 	admin.Term
 	ctx context.Context // ends when that master is fenced or is back as a slave, or when the wait is abandoned
 	end func()
@@ -20,9 +20,9 @@ type awaited struct {
 
 // fenceAll fences the masters of the given terms, one after the other. It skips those that the operator confirms.
 func (f *Fence) fenceAll(ctx context.Context, terms []admin.Term) {
-	var all []awaited
+	var all []fenceTarget
 	for _, t := range terms {
-		a := awaited{Term: t}
+		a := fenceTarget{Term: t}
 		a.ctx, a.end = context.WithCancel(ctx)
 		all = append(all, a)
 	}
@@ -50,7 +50,7 @@ func (f *Fence) Confirm(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	var named []awaited
+	var named []fenceTarget
 	var others []string
 	for _, a := range f.awaited {
 		if a.ctx.Err() != nil {
@@ -63,7 +63,7 @@ func (f *Fence) Confirm(name string) error {
 		}
 	}
 
-	isAlive := func(a awaited) bool {
+	isAlive := func(a fenceTarget) bool {
 		return slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 			return p.ID.String() == a.ID && p.Age < f.cfg.Settings.Down()
 		})

@@ -51,8 +51,9 @@ func (r *run) declaration() admin.Declaration {
 	return *cmp.Or(r.declared.Load(), &admin.Declaration{})
 }
 
-// refine returns the state for the API of a COMMAND that runs and may work, according to what COMMAND has declared.
-func (r *run) refine() string {
+// declaredState returns the state for the API of a COMMAND that runs and may work, according to what COMMAND has
+// declared.
+func (r *run) declaredState() string {
 	switch r.declaration().State {
 	case admin.DeclaredStarting:
 		return "starting"

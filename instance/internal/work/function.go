@@ -24,9 +24,9 @@ var errHandedOver = errors.New("node: mastership is handed over")
 // function runs the function Config.Function while this instance is master.
 type function struct {
 	*runner
-	keeper   *noWork // starts the helper process that reports the death of this process
-	endEarly func()  // ends the keeper of package earlykeeper; nil if none runs; used only in the keeper's queue
-	present  atomic.Pointer[workCall]
+	keeper         *noWork // starts the helper process that reports the death of this process
+	endEarlyKeeper func()  // ends the keeper of package earlykeeper; nil if none runs; used only in the keeper's queue
+	currentCall    atomic.Pointer[workCall]
 }
 
 func newFunction(cfg *Config, sup *workload.Supervisor, keeper *noWork) *function {
@@ -68,13 +68,13 @@ func (w *function) Guard(g election.Guard) {
 func (w *function) Epoch(epoch uint64) {
 	w.Post(func() {
 		w.epoch = epoch
-		if r := w.present.Load(); r != nil {
+		if r := w.currentCall.Load(); r != nil {
 			r.term.epoch.Store(epoch)
 		}
 	})
 }
 
-func (w *function) end(planned bool) { w.present.Load().ends <- planned }
+func (w *function) end(planned bool) { w.currentCall.Load().ends <- planned }
 
 // stopped cleans up after Config.Function has returned. It also stops the helper process that reports crashes.
 func (w *function) stopped() {
@@ -97,12 +97,12 @@ func (w *function) startKeeper(epoch uint64) {
 		return
 	}
 
-	if !w.cfg.Keeper || w.cfg.Listener == nil || w.endEarly != nil {
+	if !w.cfg.Keeper || w.cfg.Listener == nil || w.endEarlyKeeper != nil {
 		return
 	}
 
 	var err error
-	if w.endEarly, err = startEarlyKeeper(w.cfg); err != nil {
+	if w.endEarlyKeeper, err = startEarlyKeeper(w.cfg); err != nil {
 		w.cfg.Log.Warn().Err(err).
 			Msg("Cannot start the helper process that reports crashes; " +
 				"peers will detect a crash of this instance only by missing heartbeats")
@@ -112,24 +112,24 @@ func (w *function) startKeeper(epoch uint64) {
 // endKeeper ends the helper process that reports crashes, whichever of the two kinds runs.
 func (w *function) endKeeper() {
 	w.keeper.end()
-	if w.endEarly != nil {
-		w.endEarly()
-		w.endEarly = nil
+	if w.endEarlyKeeper != nil {
+		w.endEarlyKeeper()
+		w.endEarlyKeeper = nil
 	}
 }
 
 func (w *function) Abandon() bool {
-	if !w.leave() {
+	if !w.forbidStarts() {
 		return false
 	}
 
-	r := w.present.Load()
+	r := w.currentCall.Load()
 	if r == nil {
 		return true
 	}
 
 	r.cancel(errHandedOver)
-	return async.Within(r.done, abandonPatience)
+	return async.Within(r.done, abandonTimeout)
 }
 
 // begin calls Config.Function on a new goroutine.
@@ -145,7 +145,7 @@ func (w *function) begin() {
 	}
 	r.term.epoch.Store(w.epoch)
 
-	w.present.Store(r)
+	w.currentCall.Store(r)
 	w.cfg.Publish(admin.EventWorkloadStarted, "", "")
 
 	go func() {
@@ -157,7 +157,7 @@ func (w *function) begin() {
 		w.watch(r)
 		cancel(nil)
 		w.Post(func() {
-			w.present.Store(nil)
+			w.currentCall.Store(nil)
 
 			result := workload.Result{Cause: workload.CauseExited}
 			detail := "returned"
@@ -256,7 +256,7 @@ func (w *function) watch(r *workCall) {
 
 // Status reports whether Config.Function is running, and the result of its last call.
 func (w *function) Status() *admin.Workload {
-	r := w.present.Load()
+	r := w.currentCall.Load()
 	if r == nil {
 		return w.status([]string{}, 0)
 	}
@@ -270,7 +270,7 @@ func (w *function) Status() *admin.Workload {
 
 // AwaitsSteps implements [StepWaiter]. The context of the term ends at the stop timeout.
 func (w *function) AwaitsSteps() bool {
-	r := w.present.Load()
+	r := w.currentCall.Load()
 	if r == nil || !r.lingers() {
 		return false
 	}

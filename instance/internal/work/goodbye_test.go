@@ -33,7 +33,7 @@ func TestCauseOfGoodbye(t *testing.T) {
 		cfg.Tell = func(in election.Input) { told = in }
 		cfg.Quit = func(int, error) {}
 		r := newRunner(cfg, sup, &Command{})
-		r.wanted, r.now = true, func() time.Duration { return tt.ran }
+		r.shouldRun, r.now = true, func() time.Duration { return tt.ran }
 		r.ended(workload.Result{Cause: workload.CauseExited, Code: tt.code}, "", nil)
 		if told != tt.want {
 			t.Errorf("%s: the election was told %+v, want %+v", name, told, tt.want)

@@ -28,7 +28,7 @@ func (j *Jobs) RecordRun(job string, began time.Time) {
 func (j *Jobs) LastRun(job string) time.Time {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return laterRun(j.elsewhere[job], j.lists.Ran[job])
+	return laterRun(j.peerRuns[job], j.lists.Ran[job])
 }
 
 // OwnRuns returns, for each job, when its last complete run on this machine began.
@@ -43,8 +43,8 @@ func (j *Jobs) MergeRuns(runs map[string]time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for job, began := range runs {
-		if known, ok := j.elsewhere[job]; ok || len(j.elsewhere) < maxPeerJobs {
-			j.elsewhere[job] = laterRun(known, began)
+		if known, ok := j.peerRuns[job]; ok || len(j.peerRuns) < maxPeerJobs {
+			j.peerRuns[job] = laterRun(known, began)
 		}
 	}
 }

@@ -22,14 +22,14 @@ type Jobs struct {
 
 	mu    sync.Mutex // guards lists and elsewhere, and the order of the writes
 	lists units.Jobs
-	// elsewhere has, for each job, when its last complete run on a peer began.
-	elsewhere map[string]time.Time
+	// peerRuns has, for each job, when its last complete run on a peer began.
+	peerRuns map[string]time.Time
 }
 
 // OpenJobs reads the file named "jobs" in a state directory. The function record adds an event to the history.
 func OpenJobs(dir string, record func(what string)) *Jobs {
 	j := &Jobs{path: filepath.Join(dir, units.JobsFile), record: record, lists: units.ReadJobs(dir)}
-	j.elsewhere = map[string]time.Time{}
+	j.peerRuns = map[string]time.Time{}
 	j.endRun()
 	return j
 }

@@ -8,11 +8,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// next decides what follows the exit of the command or function. During maintenance no other instance takes over, so
-// the work is restarted where this instance would otherwise hand over or shut down. It still shuts down in two cases: a
-// function has finished, because its program waits for the shutdown, or the settings forbid any restart of the command.
-func (r *runner) next(result workload.Result) workload.Decision {
-	d := r.sup.Next(r.now(), result)
+// decideAfterExit decides what follows the exit of the command or function. During maintenance no other instance takes
+// over, so the work is restarted where this instance would otherwise hand over or shut down. It still shuts down in two
+// cases: a function has finished, because its program waits for the shutdown, or the settings forbid any restart of the
+// command.
+func (r *runner) decideAfterExit(result workload.Result) workload.Decision {
+	d := r.supervisor.Next(r.now(), result)
 
 	// A start that has failed would probably fail here again, and each attempt can take minutes.
 	if d.Action == workload.ActionRestart && errors.Is(result.Err, errStartFailed) && r.cfg.HasSuccessor() {

@@ -32,7 +32,7 @@ func TestExitDuringMaintenance(t *testing.T) {
 			}
 			cfg := &Config{Settings: &config.Settings{}, Command: tt.command}
 			cfg.InMaintenance = func() bool { return maintenance }
-			got := newRunner(cfg, sup, nil).next(tt.result)
+			got := newRunner(cfg, sup, nil).decideAfterExit(tt.result)
 			if got.Action != want || want == restart && got.After == 0 {
 				t.Errorf("%s, maintenance %v: %+v, want %v", name, maintenance, got, want)
 			}
@@ -48,7 +48,7 @@ func TestNoRestartDuringMaintenance(t *testing.T) {
 	}
 	cfg := &Config{Settings: &config.Settings{}, Command: []string{"serve"}, InMaintenance: func() bool { return true }}
 	cfg.Settings.Workload.Restart = config.RestartNo
-	got := newRunner(cfg, sup, nil).next(workload.Result{Cause: workload.CauseExited, Code: 3})
+	got := newRunner(cfg, sup, nil).decideAfterExit(workload.Result{Cause: workload.CauseExited, Code: 3})
 	if got.Action != workload.ActionGoodbye || got.Code != 3 {
 		t.Errorf("got %+v, want a goodbye with the code 3", got)
 	}

@@ -50,28 +50,28 @@ type Notifier struct {
 // Observe queues a notification when this instance's role or token changes. It runs on the election's
 // goroutine.
 func (t *Notifier) Observe(e election.Event) {
-	var now notice
+	var change notice
 	switch {
 	case e.Type == election.EventEpoch, e.Type == election.EventState && e.State == heartbeat.StateMaster:
-		now = notice{"master", t.cfg.Token(e.Epoch)}
+		change = notice{"master", t.cfg.Token(e.Epoch)}
 		t.epoch.Store(e.Epoch)
 	case e.Type == election.EventState && (e.State == heartbeat.StateSlave || e.State == heartbeat.StateFault):
-		now.role = e.State.String()
+		change.role = e.State.String()
 	default:
 		return
 	}
 
-	if now == t.last { // The role may be unchanged, for example because a slave has tried in vain to become master.
+	if change == t.last { // The role may be unchanged, for example because a slave has tried in vain to become master.
 		return
 	}
-	t.last = now
+	t.last = change
 
 	// Replace a notice that has not been reported yet.
 	select {
 	case <-t.next:
 	default:
 	}
-	t.next <- now
+	t.next <- change
 }
 
 // Run runs failover.notify.command for each notice until ctx ends, and then once more with the role
@@ -79,8 +79,8 @@ func (t *Notifier) Observe(e election.Event) {
 func (t *Notifier) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		select {
-		case now := <-t.next:
-			t.run(now, t.cfg.Now)
+		case change := <-t.next:
+			t.run(change, t.cfg.Now)
 		case <-ctx.Done():
 		}
 	}
@@ -89,8 +89,8 @@ func (t *Notifier) Run(ctx context.Context) error {
 }
 
 // run executes failover.notify.command once. It kills the command if the abort channel is closed.
-func (t *Notifier) run(now notice, abort <-chan struct{}) {
-	command := notification(t.cfg.Settings, now)
+func (t *Notifier) run(change notice, abort <-chan struct{}) {
+	command := notifyCommand(t.cfg.Settings, change)
 	if len(command) == 0 {
 		return
 	}
@@ -117,8 +117,8 @@ func (t *Notifier) run(now notice, abort <-chan struct{}) {
 	}
 	err = fmt.Errorf("%w%s", err, restrictionsOf(os.DirFS("/proc/self")))
 	t.failure.Store(new(fmt.Sprintf("failover.notify.command failed for the role %s at %s: %v",
-		now.role, time.Now().Format(time.DateTime), err)))
-	t.cfg.Log.Warn().Err(err).Str("role", now.role).
+		change.role, time.Now().Format(time.DateTime), err)))
+	t.cfg.Log.Warn().Err(err).Str("role", change.role).
 		Msg("The notification failed: failover.notify.command did not succeed")
 }
 
@@ -129,11 +129,11 @@ func (t *Notifier) Failure() string { return *cmp.Or(t.failure.Load(), new("")) 
 // Acknowledge clears the result of Failure.
 func (t *Notifier) Acknowledge() { t.failure.Store(nil) }
 
-// notification returns the command line that reports a change of role: failover.notify.command and its
+// notifyCommand returns the command line that reports a change of role: failover.notify.command and its
 // arguments. It returns nil if no such command is configured.
-func notification(s *config.Settings, now notice) []string {
+func notifyCommand(s *config.Settings, change notice) []string {
 	if len(s.Notify) == 0 {
 		return nil
 	}
-	return append(slices.Clone(s.Notify), now.role, s.Cluster, s.Name, now.token)
+	return append(slices.Clone(s.Notify), change.role, s.Cluster, s.Name, change.token)
 }

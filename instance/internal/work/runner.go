@@ -17,10 +17,10 @@ import (
 // is valid. All its actions go through one queue, so they never overlap.
 type runner struct {
 	async.Queue
-	cfg  *Config
-	sup  *workload.Supervisor
-	now  func() time.Duration
-	task task
+	cfg        *Config
+	supervisor *workload.Supervisor
+	now        func() time.Duration
+	task       task
 
 	guard    atomic.Pointer[election.Guard]
 	state    atomic.Value // holds a string, the value for admin.Workload.State
@@ -29,7 +29,7 @@ type runner struct {
 	leaving  atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
 
 	// The fields below need no lock, because only the queue's functions use them, one at a time.
-	wanted      bool // whether the command or function should run: true after Open, false after Stop
+	shouldRun   bool // whether the command or function should run: true after Open, false after Stop
 	awaitsLease bool // whether a start waits for the next renewal of the permission to work
 	running     bool
 	began       time.Duration // when the command or function was last started
@@ -50,13 +50,13 @@ type task interface {
 }
 
 func newRunner(cfg *Config, sup *workload.Supervisor, t task) *runner {
-	return &runner{cfg: cfg, sup: sup, now: boottime.Now, task: t}
+	return &runner{cfg: cfg, supervisor: sup, now: boottime.Now, task: t}
 }
 
 // Open starts the command or function in the background, because this instance has become master.
 func (r *runner) Open(epoch uint64) {
 	r.Post(func() {
-		r.wanted = true
+		r.shouldRun = true
 		r.epoch = epoch
 		r.start()
 	})
@@ -79,7 +79,7 @@ func (r *runner) Stop(planned bool) {
 		// The instance has called Begin already, but since then a restart of the command or function may have called
 		// Finish.
 		r.cfg.Ending.Begin()
-		r.wanted = false
+		r.shouldRun = false
 		if r.timer != nil {
 			r.timer.Stop()
 		}
@@ -95,11 +95,11 @@ func (r *runner) Stop(planned bool) {
 	})
 }
 
-// leave prevents all future starts of the command or function, and waits for a start that is in progress. It
+// forbidStarts prevents all future starts of the command or function, and waits for a start that is in progress. It
 // returns false if that wait times out.
-func (r *runner) leave() bool {
+func (r *runner) forbidStarts() bool {
 	r.leaving.Store(true)
-	return async.Within(r.Post(func() {}), abandonPatience)
+	return async.Within(r.Post(func() {}), abandonTimeout)
 }
 
 func (r *runner) setState(state string) { r.state.Store(state) }
@@ -107,7 +107,7 @@ func (r *runner) setState(state string) { r.state.Store(state) }
 // start starts the user's command or function, unless it is running or no longer wanted. If the lease has
 // expired, the start waits for the next renewal.
 func (r *runner) start() {
-	if !r.wanted || r.running || r.leaving.Load() {
+	if !r.shouldRun || r.running || r.leaving.Load() {
 		return
 	}
 
@@ -135,12 +135,12 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.cfg.Exited()
 	r.cfg.Publish(admin.EventWorkloadExited, "", detail)
 
-	if !r.wanted {
+	if !r.shouldRun {
 		r.task.stopped()
 		return
 	}
 
-	switch d := r.next(result); d.Action {
+	switch d := r.decideAfterExit(result); d.Action {
 	case workload.ActionRestart:
 		r.cfg.Log.Warn().Str("result", detail).Stringer("after", d.After).
 			Msgf("The %v ended; starting it again", r.task)
@@ -196,7 +196,7 @@ func (r *runner) restartStopped(result workload.Result) {
 	go func() {
 		r.cfg.Flush()
 		r.Post(func() {
-			if r.wanted && !r.running {
+			if r.shouldRun && !r.running {
 				r.cfg.Ending.Finish()
 				r.start()
 			}

@@ -228,7 +228,7 @@ func TestNothingStartsAfterTheEnd(t *testing.T) {
 		r.Guard(election.Guard{Epoch: 1, Until: now() + time.Hour})
 		r.Post(func() { time.Sleep(time.Second) }) // a floating address is being added, say
 		r.Open(1)
-		if !r.leave() || len(task.begun) > 0 {
+		if !r.forbidStarts() || len(task.begun) > 0 {
 			t.Errorf("begun at %v", task.begun)
 		}
 	})
@@ -448,9 +448,9 @@ func TestLeavesWhatHangs(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newCommand(alone(&config.Settings{Workload: config.Workload{StopTimeout: time.Second}}), nil, nil)
 			r := &run{process: stuckProcess{}}
-			if w.proc.Store(r); standby {
-				w.proc.Store(nil)
-				w.ready.Store(r)
+			if w.activeRun.Store(r); standby {
+				w.activeRun.Store(nil)
+				w.standbyRun.Store(r)
 			}
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
@@ -459,7 +459,7 @@ func TestLeavesWhatHangs(t *testing.T) {
 			if w.Abandon() {
 				t.Error("it says that the command has ended")
 			}
-			if took := time.Since(start); took > w.cfg.Settings.Workload.StopTimeout+abandonPatience {
+			if took := time.Since(start); took > w.cfg.Settings.Workload.StopTimeout+abandonTimeout {
 				t.Errorf("standby %v: waited for %v", standby, took)
 			}
 			cancel()

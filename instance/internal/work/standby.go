@@ -28,17 +28,17 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 			w.units.maintain()
 		}
 
-		w.barred = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
-		if w.barred {
-			w.retire()
+		w.cannotBeMaster = why.Has(heartbeat.ReasonWitness | heartbeat.ReasonMirror | heartbeat.ReasonDrained)
+		if w.cannotBeMaster {
+			w.stopStandbyKeeper()
 		} else {
-			w.prepare()
+			w.startStandbyKeeper()
 		}
 
 		w.lookForProgram()
 
 		// A slave retries the write too, because it is not ready until the file can be written.
-		if w.tokenLate.Load() && (w.writes == nil || async.Within(w.writes, 0)) {
+		if w.tokenLate.Load() && (w.tokenWritten == nil || async.Within(w.tokenWritten, 0)) {
 			w.writeToken()
 		}
 	})
@@ -60,7 +60,7 @@ type programSearch struct {
 // Warm standby needs no check, because the program runs already.
 func (w *Command) lookForProgram() {
 	s := &w.program
-	cold := w.ready.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
+	cold := w.standbyRun.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
 	switch {
 	case !cold || w.units != nil:
 		s.missing.Store(false)
@@ -75,8 +75,8 @@ func (w *Command) lookForProgram() {
 // Idle reports whether the master's COMMAND has not called interlok-ha wait yet. If COMMAND works and has no
 // process in its cgroup, Idle returns the path of that cgroup.
 func (w *Command) Idle() (waitNotCalled bool, emptyCgroup string) {
-	r := w.proc.Load()
-	if r == nil || !r.works.Load() {
+	r := w.activeRun.Load()
+	if r == nil || !r.mayWork.Load() {
 		return r != nil, ""
 	}
 
@@ -86,43 +86,43 @@ func (w *Command) Idle() (waitNotCalled bool, emptyCgroup string) {
 	return false, ""
 }
 
-// prepare starts a helper process in advance, so that COMMAND starts at once when this instance becomes
+// startStandbyKeeper starts a helper process in advance, so that COMMAND starts at once when this instance becomes
 // master. With failover.workload.standby=warm that process starts COMMAND now, and COMMAND waits for
 // mastership.
-func (w *Command) prepare() {
-	hasKeeper := w.ready.Load() != nil || w.wanted || w.running
-	needsNone := w.barred || w.leaving.Load()
+func (w *Command) startStandbyKeeper() {
+	hasKeeper := w.standbyRun.Load() != nil || w.shouldRun || w.running
+	needsNone := w.cannotBeMaster || w.leaving.Load()
 	if hasKeeper || needsNone || w.now() < w.noKeeperUntil {
 		return
 	}
 
-	r, err := w.keeper()
+	r, err := w.launchKeeper()
 	// The error is not logged, because there is another attempt when this instance becomes master, and a failure of
 	// that one is logged.
 	if err != nil {
-		w.noKeeperUntil = w.now() + w.spare.Next(w.now(), workload.FailedStart(err)).After
-		w.failing.Store(true)
+		w.noKeeperUntil = w.now() + w.standbySupervisor.Next(w.now(), workload.FailedStart(err)).After
+		w.standbyFailed.Store(true)
 		return
 	}
 
-	w.ready.Store(r)
-	if r.works.Load() { // with warm standby, COMMAND may still fail until it has called interlok-ha wait
-		w.failing.Store(false)
+	w.standbyRun.Store(r)
+	if r.mayWork.Load() { // with warm standby, COMMAND may still fail until it has called interlok-ha wait
+		w.standbyFailed.Store(false)
 	}
 }
 
-// retire stops the helper process that is waiting to start COMMAND. The periodic check (Command.Maintain) starts
-// a new one if needed.
-func (w *Command) retire() {
-	if r := w.ready.Load(); r != nil {
+// stopStandbyKeeper stops the helper process that is waiting to start COMMAND. The periodic check (Command.Maintain)
+// starts a new one if needed.
+func (w *Command) stopStandbyKeeper() {
+	if r := w.standbyRun.Load(); r != nil {
 		r.replaced = true
 		r.Stop(w.cfg.Settings.Workload.StopTimeout)
 	}
 }
 
-// keeper starts and returns a keeper: the helper process that runs COMMAND. The keeper starts COMMAND when
+// launchKeeper starts and returns a keeper: the helper process that runs COMMAND. The keeper starts COMMAND when
 // its Begin method is called, or at once with failover.workload.standby=warm.
-func (w *Command) keeper() (*run, error) {
+func (w *Command) launchKeeper() (*run, error) {
 	cfg, started := w.cfg.keeperConfig()
 	defer started()
 
@@ -148,7 +148,7 @@ func (w *Command) keeper() (*run, error) {
 	}
 
 	r := &run{process: p}
-	r.works.Store(!warm)
+	r.mayWork.Store(!warm)
 	go func() {
 		<-p.Done()
 		w.Post(func() { w.keeperExited(r) })
@@ -169,13 +169,13 @@ func (w *Command) termOf(epoch uint64) workload.Reign {
 func (w *Command) keeperExited(r *run) {
 	result := w.resultOf(r)
 	switch r {
-	case w.proc.Load():
-		w.proc.Store(nil)
+	case w.activeRun.Load():
+		w.activeRun.Store(nil)
 		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
 		w.cfg.Port.Renew()
 		w.reportKill(r)
 
-		hasStarted := r.works.Load() && r.declaration().State != admin.DeclaredStarting
+		hasStarted := r.mayWork.Load() && r.declaration().State != admin.DeclaredStarting
 		switch {
 		case r.replaced:
 			result.Cause = workload.CauseStopped
@@ -185,12 +185,12 @@ func (w *Command) keeperExited(r *run) {
 		}
 
 		w.ended(result, result.String(), nil)
-	case w.ready.Load():
-		w.ready.Store(nil)
-		d := w.spare.Next(w.now(), result)
+	case w.standbyRun.Load():
+		w.standbyRun.Store(nil)
+		d := w.standbySupervisor.Next(w.now(), result)
 		w.noKeeperUntil = w.now() + d.After
 		if d.Action == workload.ActionRestart {
-			w.failing.Store(true)
+			w.standbyFailed.Store(true)
 			w.cfg.Log.Warn().Stringer("result", result).Stringer("after", d.After).
 				Msg("The standby process for the command has exited; restarting it")
 		}
@@ -211,8 +211,8 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 			"call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
 	}
 
-	r.waits.Store(true)
-	w.failing.Store(false)
+	r.calledWait.Store(true)
+	w.standbyFailed.Store(false)
 
 	ended := apierror.New(admin.KindRefused, "the command is being ended", "")
 	select {
@@ -225,12 +225,12 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 	// Check again that this instance is master, because it may have lost mastership during the wait above.
 	var env map[string]string
 	decided := w.Post(func() {
-		current := r == w.proc.Load() && w.wanted && !r.replaced
+		current := r == w.activeRun.Load() && w.shouldRun && !r.replaced
 		if !current || !w.guard.Load().Open(w.now()) {
 			return
 		}
 
-		if !r.works.Swap(true) {
+		if !r.mayWork.Swap(true) {
 			w.cfg.Health.Work(true)
 			w.cfg.Log.Info().Msg("The command works")
 		}
@@ -258,7 +258,7 @@ func (w *Command) runOf(pid int) *run {
 	if r := w.recordedRunOf(pid); r != nil {
 		return r
 	}
-	// COMMAND may call before its keeper is stored in w.ready or w.proc. Keepers are launched and stored by
+	// COMMAND may call before its keeper is stored in w.standbyRun or w.activeRun. Keepers are launched and stored by
 	// functions in the queue, so wait for those and look again.
 	<-w.Post(func() {})
 	return w.recordedRunOf(pid)
@@ -266,7 +266,7 @@ func (w *Command) runOf(pid int) *run {
 
 // recordedRunOf is like runOf, but does not wait for a helper process that is just being launched.
 func (w *Command) recordedRunOf(pid int) *run {
-	for _, r := range []*run{w.ready.Load(), w.proc.Load()} {
+	for _, r := range []*run{w.standbyRun.Load(), w.activeRun.Load()} {
 		if r != nil && (pid == admin.CommandPID || r.Runs(pid)) {
 			return r
 		}
@@ -276,8 +276,8 @@ func (w *Command) recordedRunOf(pid int) *run {
 
 // ReplaceKeeper replaces the keeper that waits to start COMMAND, because the listener that it has inherited is
 // outdated.
-func (w *Command) ReplaceKeeper() { w.Post(w.retire) }
+func (w *Command) ReplaceKeeper() { w.Post(w.stopStandbyKeeper) }
 
 // StandbyFails reports whether the keeper that should wait to start COMMAND has ended or could not be started,
 // or whether the program is missing.
-func (w *Command) StandbyFails() bool { return w.failing.Load() || w.program.missing.Load() }
+func (w *Command) StandbyFails() bool { return w.standbyFailed.Load() || w.program.missing.Load() }

@@ -29,14 +29,14 @@ func running(t *testing.T, standby config.Standby, argv ...string) (w *Command, 
 		done := make(chan struct{})
 		w.Post(func() { close(done) })
 		<-done
-		return w.ready.Load()
+		return w.standbyRun.Load()
 	}, stop
 }
 
 // forgotten waits until a run has ended, and the runner knows.
 func (w *Command) forgotten(t *testing.T, r *run) {
 	t.Helper()
-	for from := time.Now(); w.ready.Load() == r || w.proc.Load() == r; time.Sleep(time.Millisecond) {
+	for from := time.Now(); w.standbyRun.Load() == r || w.activeRun.Load() == r; time.Sleep(time.Millisecond) {
 		if time.Since(from) > 20*time.Second {
 			t.Fatal("the keeper stays")
 		}
@@ -66,7 +66,7 @@ func TestReady(t *testing.T) {
 	w.Maintain(0)
 	r := seen()
 	w.Open(5)
-	if seen() != nil || w.proc.Load() != r {
+	if seen() != nil || w.activeRun.Load() != r {
 		t.Error("COMMAND runs under another keeper")
 	}
 	w.Maintain(0)
@@ -94,12 +94,12 @@ func TestReady(t *testing.T) {
 	r.Kill()
 	w.forgotten(t, r)
 	w.Open(6)
-	if seen(); w.proc.Load() == nil || w.proc.Load() == r {
+	if seen(); w.activeRun.Load() == nil || w.activeRun.Load() == r {
 		t.Fatal("COMMAND waits for a dead keeper")
 	}
-	<-w.proc.Load().Started()
+	<-w.activeRun.Load().Started()
 	w.Stop(true)
-	w.forgotten(t, w.proc.Load())
+	w.forgotten(t, w.activeRun.Load())
 	w.Maintain(0)
 	r = seen()
 	w.Abandon()
@@ -159,7 +159,7 @@ func TestWarmStandby(t *testing.T) {
 	}
 	w.Guard(election.Guard{Until: now() + time.Minute, Epoch: 5})
 	w.Stop(true)
-	if _, err := wait(r.Pid()); admin.KindOf(err) != admin.KindRefused || w.proc.Load() != r {
+	if _, err := wait(r.Pid()); admin.KindOf(err) != admin.KindRefused || w.activeRun.Load() != r {
 		t.Errorf("while it is being ended: %v", err)
 	}
 	r.Kill()
@@ -187,8 +187,8 @@ func TestWarmStandbyThatDoesNotWait(t *testing.T) {
 	w.Open(5)
 	w.Epoch(6)
 	seen()
-	if notCalled, _ := w.Idle(); w.proc.Load() != r || r.replaced || !notCalled {
-		t.Errorf("wait is not called: %v, started anew: %v", notCalled, w.proc.Load() != r || r.replaced)
+	if notCalled, _ := w.Idle(); w.activeRun.Load() != r || r.replaced || !notCalled {
+		t.Errorf("wait is not called: %v, started anew: %v", notCalled, w.activeRun.Load() != r || r.replaced)
 	}
 	if err := os.WriteFile(gate, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -234,7 +234,7 @@ func TestSearchForProgramThatHangs(t *testing.T) {
 		t.Fatalf("the keeper is %v, and fails %v", waiting, w.StandbyFails())
 	}
 	w.Open(5)
-	if seen(); w.proc.Load() != waiting || hangs.Err() != nil {
+	if seen(); w.activeRun.Load() != waiting || hangs.Err() != nil {
 		t.Error("the term waits for the disk")
 	}
 }

@@ -45,7 +45,7 @@ func stubbornCommand(t *testing.T, sets ...string) (*Command, *run) {
 	w, began := newCommand(alone(s), sup, nil), time.Now()
 	w.now = func() time.Duration { return time.Hour + time.Since(began) }
 	r := &run{process: &stubborn{done: make(chan struct{})}}
-	w.proc.Store(r)
+	w.activeRun.Store(r)
 	return w, r
 }
 
@@ -128,7 +128,7 @@ func TestStepsEndBeforeTheSignal(t *testing.T) {
 				}
 				<-r.Done()
 				synctest.Wait()
-				w.reportKill(&run{process: obedient{}, cutOff: r.cutOff})
+				w.reportKill(&run{process: obedient{}, stepCutOff: r.stepCutOff})
 				if killed := time.Since(began); killed != tt.killed || reported != tt.reported {
 					t.Errorf("killed after %v, reported %v; want %v and %v", killed, reported, tt.killed, tt.reported)
 				}
@@ -149,7 +149,7 @@ func TestFailedStart(t *testing.T) {
 			declare(t, w, admin.DeclaredStopping)
 			<-r.Done()
 			result := w.resultOf(r)
-			if got := w.next(result).Action; got != want || !errors.Is(result.Err, errStartFailed) {
+			if got := w.decideAfterExit(result).Action; got != want || !errors.Is(result.Err, errStartFailed) {
 				t.Errorf("%v after %v, want %v", got, result, want)
 			}
 		})

@@ -9,10 +9,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// suspect says what to do about an earlier master that may still work. The zero value means that the fence command
-// is run.
-type suspect struct {
-	back    bool   // whether it is alive again and does not work, so that it need not be fenced
+// fenceDecision says what to do about an earlier master that may still work. The zero value means that the fence
+// command is run.
+type fenceDecision struct {
+	isBack  bool   // whether it is alive again and does not work, so that it need not be fenced
 	refusal string // why the fence command must not be run, or ""
 }
 
@@ -25,17 +25,17 @@ func liveInstances(v election.View, name string, lease time.Duration) []election
 	})
 }
 
-// findSuspect decides whether the master of the term old has to be fenced, and whether that is safe. It compares that
+// decideFence decides whether the master of the term old has to be fenced, and whether that is safe. It compares that
 // master with the live instances.
 //
 // It is unknown whether the fence command finds its target by name or by address. So the command is not run if a live
 // instance has taken over either of them, because it could switch the wrong machine off and report success.
-func findSuspect(old admin.Term, live []election.PeerView, lease time.Duration) (s suspect) {
+func decideFence(old admin.Term, live []election.PeerView, lease time.Duration) (s fenceDecision) {
 	var atAddress []election.PeerView
 	for _, p := range live {
 		switch {
 		case wasMasterOf(old, p):
-			s.back = s.back || !mayWork(p.State)
+			s.isBack = s.isBack || !mayWork(p.State)
 		case p.Name == old.Instance:
 			s.refusal = "another instance has its name now"
 		case hasAddress(p, old.Address):

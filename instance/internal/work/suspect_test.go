@@ -25,12 +25,12 @@ func TestSuspect(t *testing.T) {
 	stopping.State, silent.Age = heartbeat.StateStopping, time.Minute
 	neighbour := peer("n", other, here)
 	neighbour.Known = 2 * time.Hour
-	back, fenced := suspect{back: true}, suspect{}
-	byName := suspect{refusal: "another instance has its name now"}
-	byAddress := suspect{refusal: "n has its address now"}
+	back, fenced := fenceDecision{isBack: true}, fenceDecision{}
+	byName := fenceDecision{refusal: "another instance has its name now"}
+	byAddress := fenceDecision{refusal: "n has its address now"}
 	for name, tt := range map[string]struct {
 		peer election.PeerView
-		want suspect
+		want fenceDecision
 	}{
 		"it is back":                       {peer("a", a, there), back},
 		"it is back under another name":    {peer("x", a, there), back},
@@ -45,12 +45,12 @@ func TestSuspect(t *testing.T) {
 		"another one shares its machine":   {neighbour, fenced},
 	} {
 		v := election.View{Peers: []election.PeerView{tt.peer}, Identity: "cccccccc-0001"}
-		if got := findSuspect(old, liveInstances(v, "c", lease), lease); got != tt.want {
+		if got := decideFence(old, liveInstances(v, "c", lease), lease); got != tt.want {
 			t.Errorf("%s: %+v, want %+v", name, got, tt.want)
 		}
 	}
 	v := election.View{Identity: other, Cache: peer("", "", here).Cache}
-	if got := findSuspect(old, liveInstances(v, "n", lease), lease); got != byAddress {
+	if got := decideFence(old, liveInstances(v, "n", lease), lease); got != byAddress {
 		t.Errorf("the new master has the address itself: %+v", got)
 	}
 }

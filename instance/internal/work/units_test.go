@@ -49,7 +49,7 @@ func TestStopTimeoutStandsStillWhileSystemdStalls(t *testing.T) {
 				Settings: &config.Settings{Workload: config.Workload{StopTimeout: tt.timeout}},
 				Units:    stalledDriver{from: began.Add(tt.after), stall: tt.stall},
 			}
-			(&unitRun{process: keeper, unitWork: &unitWork{cfg: cfg}, untilExit: t.Context()}).limitStop()
+			(&unitRun{process: keeper, unitWork: &unitWork{cfg: cfg}, untilExit: t.Context()}).startStopTimeout()
 			time.Sleep(time.Minute)
 			if got := keeper.kill.Load().Sub(began); got != tt.want {
 				t.Errorf("%v: the kill comes after %v", tt, got)
