@@ -105,3 +105,27 @@ func TestUnreachableCacheNamesTheMTUAndSwitchover(t *testing.T) {
 		}
 	}
 }
+
+// After the first term, the machine of init may lack entries, or the service may run on a machine that is cut off.
+func TestUnresolvedNamesAdviseForceOnlyBeforeTheFirstTerm(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Facts)
+		want   bool
+	}{
+		"init has just run":                    {func(*Facts) {}, true},
+		"the instance knows of a term":         {func(f *Facts) { f.View.Founded = true }, false},
+		"the machine joined a running cluster": {func(f *Facts) { f.Settings.Founded = true }, false},
+		"init has not made the cluster":        {func(f *Facts) { f.Settings.ClusterID = "" }, false},
+	} {
+		f := well()
+		f.Settings.ClusterID = "id"
+		f.View.Agreed = false
+		f.Unresolved = []string{"x"}
+		tt.change(f)
+
+		got := textOfCode(f.find([]check{unresolved}), admin.ProblemUnresolved)
+		if !strings.Contains(got, "/etc/hosts") || strings.Contains(got, "promote --force") != tt.want {
+			t.Errorf("%s: the problem is %q; want /etc/hosts in it, and promote --force: %v", name, got, tt.want)
+		}
+	}
+}
