@@ -79,7 +79,7 @@ groups:
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
             A slave has no stream from the master: a port is closed, or the network is cut or loses packets.
-            Repair the network and its MTU, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one. If no slave reaches the master, run `interlok-ha switchover`.
+            Repair the network and its MTU, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one. If no slave reaches the master, run `interlok-ha switchover`, which can lose the writes that only the master has.
             {{- else if eq $labels.code "commit" -}}
             Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
             Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
