@@ -108,3 +108,23 @@ func TestPeersWithoutAddressesGetAdviceAboutTheNameServer(t *testing.T) {
 	first := &Machine{loaded: s}
 	expect(t, "init", first.checkNetwork(t.Context(), Options{First: true}), "names there have no address")
 }
+
+// After the first term, the machine of init may lack entries, or the service may run on a machine that is cut off.
+func TestPeersWithoutAddressesGetAdviceToForceOnlyInANewCluster(t *testing.T) {
+	s := settingsWith(t, keyPeers, "192.0.2.1")
+	s.Network.Peers[0].Host = "no..name" // the resolver rejects it without a query
+
+	for name, tt := range map[string]struct {
+		machine *Machine
+		want    bool
+	}{
+		"a new cluster":            {&Machine{loaded: s}, true},
+		"a running cluster":        {&Machine{loaded: s, plan: Plan{Founded: true}}, false},
+		"a machine that is set up": {&Machine{loaded: s, wasSetUp: true}, false},
+	} {
+		expect(t, name, tt.machine.checkNetwork(t.Context(), Options{}), "")
+		if got := strings.Join(tt.machine.Notes, "\n"); strings.Contains(got, "promote --force") != tt.want {
+			t.Errorf("%s: the notes are %q; want promote --force in them: %v", name, got, tt.want)
+		}
+	}
+}
