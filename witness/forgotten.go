@@ -23,7 +23,7 @@ type registerHistory struct {
 	last         register // the register at the last answer
 	formerHolder register // the latest register that named another holder of the vote than last does
 	// the database has forgotten that another master had borrowed its vote, and no master has written that again
-	lacksLoan bool
+	hasForgottenLoan bool
 }
 
 // note compares the register r with the previous one, and counts it if the database has forgotten writes. self is this
@@ -37,17 +37,17 @@ func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 		forgotLoan := lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
 		// A register that is gone does no harm, because its replacement is a new voter.
 		if forgotLoan && r.ID != "" {
-			m.lacksLoan = true
+			m.hasForgottenLoan = true
 		}
 		m.formerHolder = register{}
 	case r.Holder != m.last.Holder:
 		m.formerHolder = m.last
 	case renewed && r.Term > 0 && r.Holder != self: // a live master writes again that it has borrowed the vote
-		m.lacksLoan = false
+		m.hasForgottenLoan = false
 	}
 
-	if m.lacksLoan && s.term > 0 {
-		m.lacksLoan = false
+	if m.hasForgottenLoan && s.term > 0 {
+		m.hasForgottenLoan = false
 		if len(s.heard) == 0 { // otherwise it has fetched the other copy's records
 			m.Takeovers++
 		}
