@@ -207,7 +207,7 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 		}
 	}
 
-	// Entries in flight are collected first, because the limit applies only to the finished ones.
+	// Collect all entries in flight first. Finished ones are added only while the total is below maxDiverged.
 	for _, inFlight := range []bool{true, false} {
 		for _, t := range r.tables {
 			same := newer.tableNamed(t.spec.Name)

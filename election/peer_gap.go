@@ -19,7 +19,8 @@ const needlessWithin = 10 * time.Second
 type gapMeter struct {
 	silence silence
 	result  pauses.Gap // the last silence that has ended a term needlessly
-	// This process was last held up from stalledFrom to stalledUntil, apart from short moments.
+	// stalledFrom and stalledUntil are the start and the end of this process's last stall. Stalls that are at most one
+	// heartbeat interval apart count as one.
 	stalledFrom, stalledUntil time.Duration
 }
 

@@ -35,7 +35,7 @@ func checkRestored(dir string) error {
 	return nil
 }
 
-// loadRestored returns the epoch of the backup that was restored into the directory, or 0 if there was none.
+// loadRestored returns the epoch that a restore has given to the log in this directory, or 0 if there was no restore.
 func (s *Store) loadRestored() (epoch uint64) {
 	b, _, _ := smallfile.Read(filepath.Join(s.dir, restoredFile)) // most directories have no such file
 	unpack(b, &epoch)

@@ -31,7 +31,7 @@ type Copy struct {
 // Machine identifies a voter by the first bytes of its NodeID and by its mark, as a [Seat] does.
 type Machine struct {
 	Node [4]byte
-	Mark uint16
+	Mark uint16 // the random number of the voter's state directory
 }
 
 // Machine returns the voter that has the seat.

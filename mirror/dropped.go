@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// A message counts as dropped if an earlier master left it in flight, it has then failed here, and its source does not
-// deliver it again. It is no longer in flight, so only the memory of the program can bring it back.
+// A message counts as dropped if an earlier attempt has left it in flight, it has then failed here, and its source does
+// not deliver it again. It is no longer in flight, so only the memory of the program can bring it back.
 
 const (
 	droppedReportTime = 24 * time.Hour // for how long a dropped message is reported
@@ -35,14 +35,14 @@ func (d *droppedIDs) add(id string) {
 	}
 }
 
-// isDropped reports whether the message has recently failed after an earlier master left it in flight, and its source
+// isDropped reports whether the message has recently failed after an earlier attempt left it in flight, and its source
 // will not deliver it again.
 func (m *Message) isDropped() bool {
 	hasFailed := m.dropped && m.State == Failed && !m.Cancelled()
 	return hasFailed && time.Since(time.UnixMilli(m.Updated)) < droppedReportTime
 }
 
-// Dropped returns the ids of the messages that have failed after an earlier master left them in flight, and that no
+// Dropped returns the ids of the messages that have failed after an earlier attempt left them in flight, and that no
 // source delivers again. It searches the cache once in each term, and otherwise reads only the messages that it has
 // noted.
 func (s deliveryStore) Dropped() []string {

@@ -199,8 +199,8 @@ func (b *tracker) endAttempt(f *flight, e *profiler.Event, end profiler.Phase) {
 	}
 }
 
-// wasStoppedByCluster reports whether the cluster, and not the message, has caused the failure in e. Either a fenced
-// step of an earlier master's message was refused, or the workflow was interrupted.
+// wasStoppedByCluster reports whether the cluster, and not the message, has caused the failure in e. Either the
+// workflow was interrupted, or a fenced step was refused for a message that an earlier attempt had left in flight.
 func (f *flight) wasStoppedByCluster(e *profiler.Event) bool {
 	if f.inherited && f.fenceRefused {
 		return true
@@ -269,7 +269,7 @@ func (b *tracker) beginAttempt(f *flight, e *profiler.Event) *flight {
 		if f != nil { // use f, because the last state of the message may not be in the cache yet
 			old = f.message(nil)
 		} else {
-			old, _ = b.loadMessage(e.ID) // for a new message, load returns an empty one
+			old, _ = b.loadMessage(e.ID) // for a new message, loadMessage returns an empty one
 			if b.takeOverID != nil {
 				old = b.takeOverID(e.ID, b.workflowOf(e), old)
 			}

@@ -71,9 +71,11 @@ func (r *refusals) awaitSignal(instance ledger.Caller) {
 }
 
 // delayRefusal pauses before a refusal is returned. Otherwise the source would use up its limit of deliveries for the
-// message before the program learns of the planned stop.
+// message before the program learns of the planned stop. With Graceful, the pause lasts until the signal to stop
+// arrives. Without it, the first promptRefusals refusals have no pause, and each further one doubles it.
 func (a *attempt) delayRefusal(ctx context.Context) {
-	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil { // the stop waits for the outer work
+	// The stop waits for a surrounding delivery or request, so a pause inside one would only delay the stop.
+	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil {
 		return
 	}
 

@@ -3,7 +3,8 @@ package delivery
 // StateRepeated is the filter of a list that selects the messages with repeated steps. It is no state of its own.
 const StateRepeated = "repeated"
 
-// StateUnfinished is the filter that selects the deliveries which owe an undo, or which the status reports.
+// StateUnfinished is the filter that selects the deliveries with an undo that still has to run, and those that the
+// status reports as stuck, half done or refused.
 const StateUnfinished = "unfinished"
 
 // StateInDoubt is the filter that selects the deliveries which have not succeeded, and have an effect that may have

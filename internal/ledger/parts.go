@@ -96,8 +96,9 @@ func (l *Ledger) SettleParts() {
 	}
 }
 
-// settleParts clears Loose.Incomplete of one message if its refused inner deliveries are all done. Otherwise it
-// shortens their list up to the first one that is not.
+// settleParts clears Loose.Incomplete of one message if its refused inner deliveries are all done. An effect with an
+// unknown outcome then takes the place of that flag. If some are not done, settleParts removes those before the first
+// of them from the list.
 func (l *Ledger) settleParts(end LooseEnd) {
 	l.store.Lock()
 	defer l.store.Unlock()
