@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import os
 import socket
 import tempfile
@@ -25,16 +26,36 @@ class Plain(unittest.TestCase):
         environ.start()
         self.addCleanup(environ.stop)
 
-        def answer(number):
-            with contextlib.suppress(OSError), listener.accept()[0] as conn, conn.makefile("rb") as reader:
-                threading.Thread(target=answer, args=(number + 1,), daemon=True).start()
+        def answer(conn, number):
+            with contextlib.suppress(OSError), conn, conn.makefile("rb") as reader:
                 self.conn = conn
                 for line in reader:
                     if line.startswith(b"Content-Length"):
                         body = b'{"by":"%s%d","echo":%s}' % (name, number, reader.read(2 + int(line[16:])))
                         conn.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
 
-        threading.Thread(target=answer, args=(1,), daemon=True).start()
+        stopping = threading.Event()
+
+        def accept():
+            for number in itertools.count(1):
+                conn, _ = listener.accept()
+                if stopping.is_set():
+                    conn.close()
+                    return
+                threading.Thread(target=answer, args=(conn, number), daemon=True).start()
+
+        acceptor = threading.Thread(target=accept, daemon=True)
+        acceptor.start()
+
+        # The thread has to end before the listener is closed. Otherwise it could accept a connection of the next
+        # test, whose listener gets the same descriptor.
+        def stop():
+            stopping.set()
+            with socket.socket(socket.AF_UNIX) as waker:
+                waker.connect(listener.getsockname())
+                acceptor.join()
+
+        self.addCleanup(stop)
 
     def setUp(self):
         self.serve(b"a")
