@@ -47,8 +47,8 @@ type tcpListener struct {
 	cert     *certificate // certificate for TLS, or nil without TLS
 }
 
-// listenTCP loads the certificate, and opens the listener of the HTTP API. It refuses settings with which the token
-// would cross the network in clear text.
+// listenTCP loads the certificate, and opens the listener of the HTTP API. Unless cfg.Insecure is set, it refuses
+// settings with which the token would cross the network in clear text.
 func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 	var cert *certificate
 	scheme := "http://"
