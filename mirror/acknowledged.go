@@ -46,8 +46,8 @@ func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
 	return err
 }
 
-// IsAcknowledged implements [ledger.Acknowledger]. It reports whether the log record with the number written is older
-// than the workflow's last acknowledgement.
+// IsAcknowledged implements [ledger.Acknowledger]. It reports whether an operator has acknowledged the workflow's ended
+// deliveries after a message was last written. written is the number of that write in the cache's log.
 func (s *ledgerStore) IsAcknowledged(workflow string, written uint64) bool {
 	note, exists := s.mirror.named.Message(acknowledgedPrefix + workflow)
 	return exists && written < note.N

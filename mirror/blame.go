@@ -55,6 +55,7 @@ func (f *flight) findFailedStep() string {
 		}
 	}
 
+	// FailedStep stays empty if Step names the failed step already.
 	if i < 0 || f.failures[i].step == f.Step {
 		return ""
 	}

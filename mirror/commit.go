@@ -16,10 +16,10 @@ const renewalPoll = 5 * time.Millisecond
 
 var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
 
-// Commit waits until the last write is committed. If that fails, either the slaves are gone, or this master is cut off
-// and about to be replaced. In the first case the service has to answer, and in the second it must not. To distinguish
-// them, Commit then waits until the lease is renewed or has ended. A master that goes on without slaves waits like that
-// only once.
+// Commit waits until the last write is committed, before the service answers a message's source. A commit can fail for
+// two reasons. If the slaves are gone, the service has to answer anyway. If this master is cut off and about to be
+// replaced, it must not. To distinguish the two, Commit then waits until the lease is renewed, and returns nil, or has
+// ended, and returns an error. A master that goes on without slaves waits like that only once.
 func (s deliveryStore) Commit(ctx context.Context, term uint64) error {
 	m := s.mirror
 	_, until := m.cfg.Guard()

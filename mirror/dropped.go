@@ -17,7 +17,8 @@ const (
 	maxDropped        = 1000           // how many dropped messages are reported
 )
 
-// droppedIDs contains the ids of the messages for which isDropped may be true.
+// droppedIDs contains the ids of the messages that may have been dropped: an earlier attempt left them in flight, they
+// then failed, and no source delivers them again.
 type droppedIDs struct {
 	mu           sync.Mutex // guards the fields below
 	ids          map[string]bool

@@ -50,7 +50,8 @@ func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
 	return ours.withCompletionsOf(&theirs, current)
 }
 
-// supersedes reports whether m has completed the workflow whose attempt is in flight or has failed in other.
+// supersedes compares two versions of a message from the sides of a split. It reports whether the workflow that is
+// still in flight or has failed in other has completed the message in m.
 func (m *Message) supersedes(other *Message) bool {
 	switch {
 	case other.State == Done || other.wasBegunAgain():
@@ -63,8 +64,9 @@ func (m *Message) supersedes(other *Message) bool {
 	return slices.Contains(m.doneBy(), other.Workflow)
 }
 
-// mayHaveRecovered reports whether m's workflow may have inherited the attempt that is in flight in other, and finished
-// the message in its place. m has then counted that attempt too.
+// mayHaveRecovered compares two versions of a message from the sides of a split: m has ended, and other is in flight.
+// It reports whether m's workflow may have taken over the attempt of other, and completed the message in its place. m
+// would then have counted that attempt too, so it needs at least as many attempts without a completion as other.
 func (m *Message) mayHaveRecovered(other *Message) bool {
 	incomplete := func(m *Message) int { return int(m.Attempts) - len(m.doneBy()) }
 	return m.State == Done && incomplete(m) >= max(1, incomplete(other))
@@ -75,15 +77,17 @@ func (m *Message) wasBegunAgain() bool {
 	return m.Redone || slices.Contains(m.DoneBy, m.Workflow)
 }
 
-// missingCompletions returns the workflows other than m's own that have completed the message only in other.
+// missingCompletions returns the workflows that have completed the message according to other, but not according to m.
+// It leaves out m's own workflow.
 func (m *Message) missingCompletions(other *Message) []string {
 	return slices.DeleteFunc(slices.Clone(other.doneBy()), func(name string) bool {
 		return name == m.Workflow || slices.Contains(m.DoneBy, name)
 	})
 }
 
-// withCompletionsOf returns encoded, the encoding of m, with the completions that only other has. If there are none,
-// the bytes stay as they are, including the fields of later releases.
+// withCompletionsOf adds to m the workflows that have completed the message only according to other, and returns the
+// new encoding of m. encoded is its present encoding. If there is nothing to add, those bytes are returned unchanged,
+// so that they keep the fields of later releases.
 func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byte, inFlight bool) {
 	if missing := m.missingCompletions(other); len(missing) > 0 {
 		for _, name := range missing {

@@ -25,9 +25,9 @@ const (
 	parcelAbandoned = "the message to which it belongs has ended before it"
 )
 
-// addParcel records that the step with the index i publishes something under an id of its own, a parcel. The step then
-// counts as repeated only if its producer has begun that parcel before. If the message lists no parcel yet, earlier
-// calls may have published any.
+// addParcel records that the step with the index i publishes something under an id of its own, a parcel. A producer may
+// send many different parcels, so the step counts as repeated only if its producer has begun this one before. The
+// exception is a message that lists no parcel yet, because it is then unknown what earlier calls have published.
 func (f *flight) addParcel(i int, id string) {
 	s := &f.steps[i]
 	if len(f.Parcels) > 0 && len(s.parcels) == 0 {
@@ -47,9 +47,9 @@ func (f *flight) addParcel(i int, id string) {
 	f.parcelProducers[id] = names
 }
 
-// saveOldestParcel returns a function that puts the oldest id back into Message.Parcels after it was dropped from the
-// full list, if there is room. Otherwise the ids of a refused step could displace all ids that were sent, and a
-// successor would not know that more may follow.
+// saveOldestParcel is called before an id is added to Message.Parcels, which drops its oldest id when it is full. The
+// returned function puts that id back if there is room, and is for a step whose fence is refused. Otherwise the ids of
+// a refused step could displace all ids that were really sent, and a successor would not know that more may follow.
 func (f *flight) saveOldestParcel() (relist func()) {
 	if len(f.Parcels) < maxParcels {
 		return func() {}
@@ -65,8 +65,9 @@ func (f *flight) saveOldestParcel() (relist func()) {
 	}
 }
 
-// inheritParcels attributes each id in Message.Parcels to all producers of earlier attempts, because a record does not
-// say which producer has published which id.
+// inheritParcels fills f.parcelProducers for a message that was read from the cache. The stored message lists the ids
+// under which its steps have published, but not which producer has published which. So each id is attributed to all
+// producers of earlier attempts.
 func (f *flight) inheritParcels() {
 	if len(f.Parcels) == 0 {
 		return
@@ -180,14 +181,16 @@ func (m *Mirror) refuseParcels(f *flight, err error, undos []func()) {
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
-// openParcel returns the record of an id, and whether that is an unfinished publish of the message with the id of.
+// openParcel returns the record stored under id. It also reports whether that is a publish which the message with the
+// id "of" has begun under an id of its own (a parcel), and which has not ended.
 func (m *Mirror) openParcel(of, id string) (Message, bool) {
 	parcel, _ := m.Get(id)
 	return parcel, parcel.PartOf == of && parcel.State == InFlight && m.tracker.flights[id] == nil
 }
 
-// isEndOfUnknownParcel reports whether e may only end a publish that has its own id (a parcel), but no such publish has
-// the id of e. See [report.OnlyParcel].
+// isEndOfUnknownParcel reports whether e has to be ignored. An event marked with [report.OnlyParcel] counts only as the
+// end of a parcel, which is a publish under an id of its own. It is ignored if its id is not stored as a parcel, or if
+// a workflow is processing that id.
 func (b *tracker) isEndOfUnknownParcel(e *profiler.Event) bool {
 	if e.Step.Instance() != report.OnlyParcel {
 		return false
@@ -196,8 +199,9 @@ func (b *tracker) isEndOfUnknownParcel(e *profiler.Event) bool {
 	return stored.PartOf == "" || b.flights[e.ID] != nil
 }
 
-// endParcels ends the records of the given ids, if they are unfinished publishes of the message with the id of. They
-// are done if failure is empty, and otherwise fail with that text. The caller holds m.mu.
+// endParcels marks as done or failed the records of parcels, which are publishes under ids of their own. It changes
+// only those that are unfinished, and belong to the message with the id "of". They are done if failure is empty, and
+// otherwise fail with that text. The caller holds m.mu.
 func (m *Mirror) endParcels(of string, ids []string, failure string) {
 	for _, id := range ids {
 		parcel, open := m.openParcel(of, id)
@@ -210,7 +214,8 @@ func (m *Mirror) endParcels(of string, ids []string, failure string) {
 		if failure == "" {
 			parcel.State = Done
 			parcel.Steps = nil
-			// without a workflow, Once would refuse the id in the workflow that receives it
+			// A done record without a workflow counts as done for all workflows. Then profiler.Once would refuse this
+			// id in the workflow that receives the parcel.
 			parcel.Workflow = parcel.Step
 		}
 		m.writeParcel(&parcel)
@@ -231,8 +236,9 @@ func (f *flight) endParcels(ids []string, failure string) {
 	}
 }
 
-// settleParcels ends the publishes in Message.Parcels when their message ends. If the message is done, those whose
-// outcome an earlier master has left unknown are done too. Those that are still running fail.
+// settleParcels is called when a message ends, and ends its parcels, which are its publishes under ids of their own. If
+// the message is not done, all unfinished ones fail. If it is done, only those that are still running fail. The rest
+// are done, even if an earlier master has left their outcome unknown.
 func (f *flight) settleParcels(done bool) {
 	if !done {
 		f.endParcels(f.Parcels, parcelAbandoned)
@@ -249,9 +255,10 @@ func (f *flight) settleParcels(done bool) {
 	f.Parcels = nil
 }
 
-// settleDelivered ends the publishes in msg.Parcels, which a hook outside the ledger has begun, if the delivery r has
-// ended msg. Those whose outcome another workflow has left unknown fail at once, because r cannot know it. The caller
-// holds m.mu.
+// settleDelivered handles a message that an attempt without the ledger has begun, and that the delivery r now
+// continues. The earlier attempt may have left unfinished publishes under ids of their own (msg.Parcels). They end when
+// r ends the message, and with the same outcome. If another workflow has left a publish in doubt, they fail at once,
+// because r cannot know its outcome. The caller holds m.mu.
 func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
 	if len(msg.Parcels) == 0 {
 		return
@@ -277,8 +284,9 @@ func (m *Mirror) writeParcel(parcel *Message) {
 	}
 }
 
-// endedAttempts returns how many attempts to count for m before a new attempt with its id is added. In a record with
-// PartOf, the start of the fenced step has counted that new attempt already.
+// endedAttempts returns how many attempts a message has had before a workflow begins a new one with its id. If the
+// record is that of a publish by another message (PartOf is set), the start of that publish was counted as an attempt
+// already, and is left out here.
 func (m *Message) endedAttempts() uint32 {
 	if m.PartOf != "" {
 		return max(m.Attempts, 1) - 1

@@ -22,9 +22,9 @@ func (f *flight) isRepeat(s Step) bool {
 	})
 }
 
-// markRedone records the start of a workflow that has completed the message before. The record no longer says what it
-// published then. So each producer counts as repeated, even one whose fence has arrived before the start of the
-// workflow.
+// markRedone records that a workflow begins a message that it has completed before. A done message no longer lists what
+// it has published, so each producer now counts as repeated. That includes the producers that are listed already,
+// because a fence can arrive before the event of the workflow's start.
 func (f *flight) markRedone() {
 	f.Redone = true
 	for i := range f.steps {
@@ -59,7 +59,8 @@ func (f *flight) markRetries(failed int) {
 	}
 }
 
-// keepRepeatMark adds the producer of s to f.Repeated if s was a repeat, because s is about to be removed.
+// keepRepeatMark is called before the step s is removed from the message. If s may have published the message a second
+// time, its producer is added to f.Repeated, so that this fact is not lost.
 func (f *flight) keepRepeatMark(s *step) { f.Repeated = withRepeat(f.Repeated, s) }
 
 // repeated returns the names of the producers that were repeated, in any attempt.

@@ -13,7 +13,8 @@ import (
 type sources struct {
 	mu       sync.Mutex // guards the fields below
 	byFlight map[flightKey]delivery.Source
-	// parcels contains the ids of their own under which producers without a fence publish, by profiler.Event.Order.
+	// parcels contains, for each attempt, the ids that producers without a fence have declared for what they publish.
+	// The inner key is the step's profiler.Event.Order.
 	parcels map[flightKey]map[uint32]string
 }
 
@@ -45,7 +46,8 @@ func (s *sources) set(id string, number uint32, source delivery.Source) {
 	s.byFlight[flightKey{id, number}] = source
 }
 
-// takeParcel removes and returns the id of its own under which an event's step publishes, or returns "".
+// takeParcel returns the id that an event's step has declared for what it publishes, and forgets it. It returns "" if
+// the step has declared none.
 func (s *sources) takeParcel(e *profiler.Event) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +74,8 @@ func (s deliveryStore) Declare(id string, flight uint32, source delivery.Source)
 	s.mirror.tracker.sources.set(id, flight, source)
 }
 
-// DeclareParcel stores the id of its own under which the step with the given order publishes.
+// DeclareParcel records that a step publishes under the id parcel, and not under the id of its message. flight and
+// order identify the step, as in a profiler.Event.
 func (s deliveryStore) DeclareParcel(id string, flight, order uint32, parcel string) {
 	all := &s.mirror.tracker.sources
 	key := flightKey{id, flight}

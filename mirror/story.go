@@ -14,12 +14,12 @@ import (
 // the cache is full.
 
 const (
-	// storyShare limits the histories of attempts to 1/storyShare of the memory, if memory may come to limit the number
-	// of ids.
+	// storyShare limits the histories of attempts to 1/storyShare of the cache's memory. It applies if the cache may
+	// run out of memory before it reaches its limit of finished messages.
 	storyShare = 100
-	// storyHeadroom applies if the number of ids reaches its limit before the memory does. It is the factor by which
-	// the entries in flight must still be able to grow. Without it, the histories would take so much memory in a long
-	// outage that the master gives up messages.
+	// storyHeadroom applies if the cache reaches its limit of finished messages before it runs out of memory. The
+	// history of a message's attempts is then stored only while the entries in flight could still grow by this factor.
+	// Otherwise the histories would take so much memory in a long outage that the master gives up messages.
 	storyHeadroom = 8
 	// entryOverhead is about how much memory the cache needs for an entry, besides its key and its value.
 	entryOverhead = 128
@@ -28,7 +28,8 @@ const (
 // storyBudget limits the stories (histories of attempts) of finished messages to a share of the memory that done
 // messages take.
 type storyBudget struct {
-	// credit is in bytes of done messages. A byte of a story costs storyShare of them.
+	// credit grows by the size of each message that is done, in bytes. Storing a history costs storyShare times its
+	// size.
 	credit int64
 }
 
@@ -68,11 +69,14 @@ func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
 		return m.named.CanGrow(storyHeadroom)
 	}
 
-	// Memory may come to limit the ids, so the stories have to keep to their share.
+	// The cache may run out of memory first, and each history then displaces ids of done messages. So the histories
+	// have to keep to their share of the memory.
 	if msg.State == InFlight {
 		return m.named.CanGrow(storyShare)
 	}
 
+	// A finished message keeps its history for free while the cache is nearly empty, never when it is nearly full, and
+	// otherwise if the budget allows.
 	isNearlyEmpty := fill.Bytes <= fill.MaxBytes/storyShare
 	isNearlyFull := fill.Bytes > fill.MaxBytes/4*3
 	return isNearlyEmpty || (!isNearlyFull && m.stories.spend(msg.story, fill))

@@ -72,7 +72,8 @@ type step struct {
 	digest  string // identifies what the step publishes, see WithDigest
 
 	inherited bool // whether it is from an attempt that had ended before the current one began
-	// the ids under which the step publishes; several, because an instance records overlapping runs as one step
+	// parcels has the ids of its own under which the step publishes. There can be several, because an instance records
+	// overlapping runs as one step.
 	parcels []string
 }
 
@@ -87,7 +88,8 @@ func (f *flight) message(steps []Step) Message {
 	m.Steps = steps
 	m.Repeated = f.repeated()
 
-	// doubtOf is kept only while another workflow's publish has an unknown outcome.
+	// doubtOf names another workflow that has left a publish with an unknown outcome. It is dropped once no such
+	// publish is left, or if it names the message's own workflow.
 	if m.doubtOf == m.Workflow || (m.doubtOf != "" && !m.Unsettled()) {
 		m.doubtOf = ""
 	}
@@ -379,6 +381,7 @@ func (f *flight) finish(how profiler.Phase) {
 	f.settleParcels(how == profiler.Completed && !slices.ContainsFunc(f.steps, f.keepsDoubt))
 	f.dropAttemptSteps(f.number, how)
 
+	// An inherited message that fails here counts as dropped unless its source delivers it again; see dropped.go.
 	mayBeDropped := f.dropped || f.inherited
 	f.dropped = mayBeDropped && !f.Repeats && how != profiler.Completed
 
@@ -472,6 +475,7 @@ func (f *flight) endStep(e *profiler.Event) {
 
 // addEventStep adds the event's step to the message. It returns false if the message already has too many steps.
 func (f *flight) addEventStep(e *profiler.Event) bool {
+	// A late event belongs to the previous attempt.
 	attempt := f.Attempts
 	if e.Flight != f.number {
 		attempt = max(1, attempt-1)

@@ -26,7 +26,8 @@ type Budget struct {
 	// Log is the memory that the replication log may take on the master.
 	Log int64
 
-	// Machines has the limit of each copy, by the name of its instance. Room does not need it.
+	// Machines has the memory limit of each copy of the cache, by the name of its instance. It only serves to name
+	// machines in advice, so [Budget.Room] works without it.
 	Machines map[string]int64
 }
 
@@ -39,14 +40,16 @@ const defaultLogBytes, defaultRecordBytes = 64 << 20, 64 << 20
 func (b *Budget) Room() int64 {
 	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
 	if b.MapLimit > 0 {
-		// Release 0.5.0 counts the archive as a map, so it refuses writes or evicts entries when both fill the room.
-		// Full maps still leave the reserve for messages.
+		// Release 0.5.0 counts the archive as one of the replicated maps. It refuses writes or evicts entries when the
+		// archive and the maps together reach the maps' limit. So the archive takes only half of what the maps leave
+		// free, or half of the reserve for messages, which even full maps leave.
 		room = min(room, max(b.MapLimit-b.Maps, b.Reserve)/2)
 	}
 	return room
 }
 
-// limitFor returns a value of Limit that leaves the given room for the archive.
+// limitFor returns a value of Limit that leaves room bytes for the archive, beside the finished messages and all other
+// entries.
 func (b *Budget) limitFor(room int64) int64 {
 	records := min(room, max(b.Records, defaultRecordBytes))
 	// Memory may be what limits the records, as with large responses. They then grow with the limit.
@@ -55,6 +58,8 @@ func (b *Budget) limitFor(room int64) int64 {
 	}
 
 	limit := room + records + b.Others
+
+	// With replicated maps, Room allows the archive only half of what the maps leave free.
 	if b.MapLimit > 0 {
 		withReserve := 1 + float64(b.Reserve)/float64(b.MapLimit)
 		limit = max(limit, int64(float64(2*room+b.Maps)*withReserve))

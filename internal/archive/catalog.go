@@ -9,16 +9,18 @@ import (
 	"time"
 )
 
-// These constants limit the entries that record declared times and losses, because those are never evicted.
+// A workflow declares for how long its deliveries are remembered, and the archive stores that in an entry, called a
+// promise. These constants limit the number of promises, and of the entries that record losses, because neither kind is
+// ever evicted.
 const (
 	maxWorkflows = 1024
 	// maxPromises is how many different times for remembering its deliveries a workflow can have at once.
 	maxPromises = 8
 )
 
-// promiseGraceTime is for how long, in ms, a workflow's declared time stays in the archive after its last delivery was
-// forgotten. Without that entry, the eviction of a record that is younger than this would cause the advice to declare a
-// time.
+// promiseGraceTime is for how long, in ms, the entry with a workflow's retention time (profiler.Remember) stays after
+// the last delivery that it covers was forgotten. Without that entry, the eviction of a record that is younger than
+// this would cause the advice to declare a retention time, which the workflow has done.
 const promiseGraceTime = int64(time.Hour / time.Millisecond)
 
 // Catalog is the index and the summary that a copy of the cache derives from the entries of its archive.
@@ -34,8 +36,8 @@ type workflow struct {
 	entries  int
 	promises []promise
 
-	// loss is the loss that the archive has an entry for. unloggedLoss is a later one, which this copy has not written
-	// to the log yet.
+	// loss is the last loss of deliveries before their time that the archive has an entry for. unloggedLoss is a later
+	// one, which this copy has not written to the log yet.
 	loss, unloggedLoss Loss
 
 	// ids and memory are the sums over the segments, including their part of the index.
@@ -48,8 +50,9 @@ type workflow struct {
 // NewCatalog returns the catalog of an empty archive.
 func NewCatalog() *Catalog { return &Catalog{workflows: map[string]*workflow{}} }
 
-// Add adds an entry of the archive to the catalog: a declared time, a loss, or a segment of ids. To replace one, call
-// Add with the new entry, and then [Catalog.Remove] with the old one.
+// Add adds an entry of the archive to the catalog. The entry is a workflow's retention time (a promise), a note about
+// deliveries that were dropped too early (a loss), or a segment of ids. To replace an entry, call Add with the new one,
+// and then [Catalog.Remove] with the old one.
 func (c *Catalog) Add(e Entry) {
 	if name, p, ok := parsePromise(e); ok {
 		w := c.countEntries(name, 1)
@@ -130,26 +133,28 @@ func (w *workflow) promisedUntil(writtenAt int64) int64 {
 	return until
 }
 
-// PromisedUntil returns the time until which a record of the workflow has to be remembered. It returns math.MinInt64 if
-// the workflow has declared no time.
+// PromisedUntil returns the time until which a record of the workflow that was written at writtenAt has to be
+// remembered. It returns math.MinInt64 if the workflow has declared no retention time.
 func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
 	return c.workflows[string(workflow)].promisedUntil(writtenAt)
 }
 
-// Declares reports whether the program has declared for how long it needs a record. That time may be over.
+// Declares reports whether a retention time (profiler.Remember) of the workflow covers a record that was written at
+// writtenAt. That time may be over by now.
 func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
 	reaches := func(p promise) bool { return writtenAt <= p.lastCoveredEnd() }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
 }
 
-// PromisedBefore reports whether the workflow has a time for remembering its deliveries that was last declared before
-// at.
+// PromisedBefore reports whether the workflow has a retention time (profiler.Remember) that was last declared or
+// renewed before the time at.
 func (c *Catalog) PromisedBefore(workflow []byte, at int64) bool {
 	earlier := func(p promise) bool { return p.declaredAt < at }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), earlier)
 }
 
-// IsFirstPromise reports whether an entry with this key would declare a time for a workflow that has none yet.
+// IsFirstPromise reports whether an entry with this key would declare a retention time (profiler.Remember) for a
+// workflow that has none yet.
 func (c *Catalog) IsFirstPromise(key string) bool {
 	name, _, ok := parsePromise(Entry{Key: key})
 	return ok && len(c.workflows[name].allPromises()) == 0
@@ -161,7 +166,8 @@ func (c *Catalog) ExpiresAt(e Entry) int64 {
 	if _, p, ok := parsePromise(e); ok {
 		return p.lastCoveredEnd() + p.keepTime + promiseGraceTime
 	}
-	// The entry of a loss stays for promiseGraceTime too, because an import may bring it before its promise.
+	// The entry about deliveries that were dropped too early stays for at least promiseGraceTime, because an import may
+	// bring it before the entry with the workflow's retention time.
 	if name, _, ok := parseLoss(e); ok {
 		return max(e.WrittenAt+promiseGraceTime, c.workflows[name].promisedUntil(e.WrittenAt))
 	}
@@ -185,11 +191,11 @@ type Renewal struct {
 	Remove string
 }
 
-// Renew returns what the master has to write for a call of [Store].Promise. recorded is the time, back from now, for
-// which the cache still has all records.
+// Renew returns what the master has to write when the workflow with this name declares the retention time d; see
+// [Store].Promise. recorded is the time, back from now, for which the cache still has all records.
 //
-// A promise with a shorter time is written beside one with a longer time, so that it applies when an operator removes
-// the longer one.
+// Each retention time has its own entry, a promise. A shorter time is written beside a longer one, so that it applies
+// when an operator removes the longer one.
 func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Renewal, _ error) {
 	w := c.workflows[name]
 	made := w.allPromises()
@@ -216,6 +222,7 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 		}
 	}
 
+	// Create the promise if it is new. An existing one is written again only once in its renewal period.
 	if p.key == "" {
 		p = promise{key: promisePrefix + msToDuration(ms).String() + "/" + name, keepTime: ms}
 	} else if now <= p.declaredAt+p.renewalPeriod() {
@@ -235,8 +242,8 @@ func (c *Catalog) CountEnded(name string, n int, now int64) {
 	}
 }
 
-// NoteLoss records that this copy drops deliveries of a workflow. [Catalog.TakeLosses] returns the entry that reports
-// this in the log.
+// NoteLoss records that this copy of the cache has dropped deliveries of a workflow before their time.
+// [Catalog.TakeLosses] later returns the entry that reports this in the log.
 func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	if w := c.workflows[string(workflow)]; w != nil && !w.newestLoss().includes(l) {
 		w.unloggedLoss = l
@@ -244,8 +251,9 @@ func (c *Catalog) NoteLoss(workflow []byte, l Loss) {
 	}
 }
 
-// TakeLosses returns the entries that a master has to write for the losses that are not in the log yet. self is the
-// master's name, which is used for a loss that names no machine.
+// TakeLosses returns the entries with which a master reports the deliveries that were dropped before their time, as far
+// as the log does not have that yet. Each loss is returned once. self is the master's name, which is used for a loss
+// that names no machine.
 func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 	if !c.hasUnloggedLoss {
 		return nil
@@ -265,7 +273,8 @@ func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 
 func (w *workflow) newestLoss() Loss { return cmp.Or(w.unloggedLoss, w.loss) }
 
-// breaksPromise reports whether l records dropped ids whose time under Remember has not passed yet.
+// breaksPromise reports whether the loss l has dropped deliveries that the workflow still needs, because their
+// retention time (profiler.Remember) is not over.
 func (w *workflow) breaksPromise(l Loss, now int64) bool {
 	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
 }

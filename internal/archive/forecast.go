@@ -76,6 +76,7 @@ func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	growth = w.throughput.rate(window, now) * idMemory
 	peak = growth * msToDuration(max(now, w.promisedUntil(now))-now).Seconds()
 
+	// If the workflow has that much memory already, its old ids expire at least as fast as new ones arrive.
 	if peak <= float64(w.memory) {
 		return 0, float64(w.memory)
 	}
@@ -103,6 +104,7 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 			continue
 		}
 
+		// The advised limit has a fifth to spare. The cap keeps the conversion from overflowing.
 		limit := b.limitFor(int64(min(peak*1.2, 1<<56)))
 		all := Shortage{
 			In:       time.Duration(free / growth * float64(time.Second)),

@@ -19,8 +19,8 @@ const (
 	lossPrefix    = "forgot/"
 )
 
-// IsNote reports whether a key of the archive is that of a note, such as a declared time or a loss, and not that of a
-// segment of ids.
+// IsNote reports whether a key of the archive belongs to a note, and not to a segment of ids. A note is a text entry
+// that states a workflow's retention time, or that deliveries were dropped too early.
 func IsNote(key string) bool { return strings.Contains(key, "/") }
 
 // Entry is an entry of the archive's cache.
@@ -66,16 +66,19 @@ func parsePromise(e Entry) (workflow string, _ promise, ok bool) {
 	return workflow, p, err == nil && d >= MinTime
 }
 
-// IsMalformedPromise reports whether a key begins like that of a promise, but would promise nothing.
+// IsMalformedPromise reports whether a key begins with "remember/", but lacks the valid duration or the workflow of the
+// form remember/TIME/WORKFLOW.
 func IsMalformedPromise(key string) bool {
 	workflow, _, ok := parsePromise(Entry{Key: key})
 	return strings.HasPrefix(key, promisePrefix) && (!ok || workflow == "")
 }
 
-// renewalPeriod returns the time, in ms, after which a delivery renews the promise.
+// renewalPeriod returns the time, in ms, after which the next delivery writes the promise again. It is a 32nd of the
+// retention time, but between a second and a minute.
 func (p promise) renewalPeriod() int64 { return min(max(p.keepTime/32, 1000), 60_000) }
 
-// lastCoveredEnd returns the latest time at which a delivery can end, and still be kept for the whole promised time.
+// lastCoveredEnd returns the latest time at which a delivery can end, and still be kept for the whole retention time.
+// That is two renewal periods after the promise was last written.
 func (p promise) lastCoveredEnd() int64 { return p.declaredAt + 2*p.renewalPeriod() }
 
 // keepsUntil returns the time until which the promise keeps a record. A record that was written after

@@ -11,8 +11,8 @@ import (
 // Status says whether a workflow's deliveries are remembered for as long as it has asked.
 type Status struct {
 	Workflow string
-	// Promised is the longest time that is in force, and Key is the key of that promise. Both are empty if the workflow
-	// has no promise.
+	// Promised is the longest retention time (profiler.Remember) that is in force, and Key is the key of the archive's
+	// entry that declares it. Both are empty if the workflow has none.
 	Promised time.Duration
 	Key      string
 
@@ -54,7 +54,8 @@ func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 	return all
 }
 
-// Advice returns what an operator has to know and do, or "" if the promise is kept and will be.
+// Advice returns a text for the operator if the workflow's deliveries were forgotten before their retention time was
+// over, or will be at the present rate. Otherwise it returns "".
 func (s Status) Advice() string {
 	if s.Loss.Cause == "" && s.Shortage == nil {
 		return ""

@@ -2,11 +2,13 @@ package ledger
 
 import "iter"
 
-// Acknowledger is implemented by a [Store] that can acknowledge ended messages without a write to their records. Its
-// Load then sets Journal.Acknowledged. The methods may be called with or without the lock.
+// Acknowledger is an optional interface of a [Store]. The status advises an operator to check ended messages whose
+// effects may have happened, until the operator acknowledges them. An Acknowledger stores that for a whole workflow,
+// without a write to each record. Its Load then sets Journal.Acknowledged. The methods may be called with or without
+// the store's lock.
 type Acknowledger interface {
-	// AcknowledgeEnded ends the advice to check effects in doubt, for all messages of a workflow that have ended by
-	// now.
+	// AcknowledgeEnded records that an operator has checked all messages of a workflow that have ended by now. The
+	// status then no longer advises to check their effects.
 	AcknowledgeEnded(workflow string) error
 	// IsAcknowledged reports whether a call of AcknowledgeEnded covers an ended message. written is the number of the
 	// message's last write.

@@ -14,9 +14,9 @@ import (
 // maxDoubts limits the list of ended messages that an operator should check. A full list takes about 25 MB.
 const maxDoubts = 100_000
 
-// EffectsInDoubt returns the effects that may have happened, and that no undo with the same id has reversed. Of a
-// message that is done it returns only those of [Record.Unknown], because its handler has ignored the others on
-// purpose.
+// EffectsInDoubt returns the effects that may or may not have happened, because they were interrupted or have failed
+// with an ordinary error. It omits those that an undo with the same id has reversed. If the message is done, it returns
+// only those of [Record.Unknown], because the handler has ignored the other failures on purpose.
 func (r *Record) EffectsInDoubt() (all []Effect) {
 	if r.State == StateDone {
 		return r.Unknown()
@@ -32,7 +32,9 @@ func (r *Record) EffectsInDoubt() (all []Effect) {
 	return all
 }
 
-// NeedsCheck reports whether an operator has yet to check the message at its receivers, unless it still succeeds.
+// NeedsCheck reports whether an operator should find out from the receiving systems what has happened for this message.
+// That is so if the message has not succeeded, and either has an effect with an unknown outcome or has lost its id to
+// another message. An operator's acknowledgement ends that need.
 func (r *Record) NeedsCheck() bool {
 	if r.State == StateDone || r.Acknowledged {
 		return false
@@ -40,7 +42,8 @@ func (r *Record) NeedsCheck() bool {
 	return r.IsReplaced() || len(r.EffectsInDoubt()) > 0
 }
 
-// HasOverruledCancel reports whether the message is done despite a cancel, and no operator has acknowledged that.
+// HasOverruledCancel reports whether an operator has cancelled the message, but the attempt in progress has completed
+// it anyway. It returns false once an operator has acknowledged that.
 func (r *Record) HasOverruledCancel() bool { return r.OverruledCancel != 0 && !r.Acknowledged }
 
 // KeyOf returns the idempotency key of one of the message's effects.
@@ -50,8 +53,9 @@ func (r *Record) KeyOf(e Effect) string { return Key(r.Workflow, r.ID(), r.Stamp
 // that status in no other way.
 const ConflictError = "status 409 Conflict"
 
-// IsSettledConflict reports whether the last attempt of a request has run to its end and answered 409, its undos have
-// succeeded, and all outcomes are known. That status is not final, but a further delivery would change nothing.
+// IsSettledConflict reports whether an HTTP request was answered with 409 and has left nothing behind: its last attempt
+// has run to its end, its undos have succeeded, and the outcomes of all effects are known. The status 409 does not end
+// a message permanently, but a further delivery of this one would change nothing.
 func (r *Record) IsSettledConflict() bool {
 	isConflict := r.Conflict || (r.Fingerprint != "" && r.Error == ConflictError)
 	if !isConflict || r.Open {
@@ -67,14 +71,15 @@ func (r *Record) IsSettledConflict() bool {
 type Doubt struct {
 	Key, Workflow string
 	At            time.Time
-	// Effect and EffectKey are the name and the key of the effect that advice names. They may be empty.
+	// Effect and EffectKey are the name and the idempotency key of an effect that may have happened, for the advice to
+	// the operator. They may be empty.
 	Effect, EffectKey string
 	// Replaced is the result of [Record.IsReplaced], and Overruled that of [Record.HasOverruledCancel].
 	Replaced, Overruled bool
 }
 
-// Doubt describes the record of a message that last changed at the given time. An effect that was interrupted comes
-// before one that has failed.
+// Doubt returns what the advice to the operator says about this record. at is when the message last changed. If several
+// effects may have happened, it prefers one that was interrupted to one that has failed.
 func (r *Record) Doubt(at time.Time) Doubt {
 	d := Doubt{Key: r.Key, Workflow: r.Workflow, At: at, Replaced: r.IsReplaced(), Overruled: r.HasOverruledCancel()}
 
@@ -136,8 +141,9 @@ func (list *doubtList) beginSearch() (needed bool) {
 	return needed
 }
 
-// VisitDoubts calls visit for each listed doubt, and reports whether there are more than the list has room for. Those
-// of earlier terms need [Ledger.FindDoubts]. Deliveries wait meanwhile, so visit must be quick.
+// VisitDoubts calls visit for each ended message that an operator should check, and reports whether there are more than
+// the list has room for. Messages of earlier terms are listed only after [Ledger.FindDoubts]. Deliveries wait during
+// the call, so visit must be quick.
 func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
 	l.doubts.mu.Lock()
 	defer l.doubts.mu.Unlock()
@@ -147,9 +153,9 @@ func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
 	return l.doubts.overflowed
 }
 
-// FindDoubts adds to the list those records with these keys that an operator should check. It reads the keys once in a
-// term. It uses Store.Peek, because after a Load the store would evict the records of younger done messages before
-// these.
+// FindDoubts reads the records with these keys, and lists the messages that an operator should check. Only the first
+// call in each term does so. It reads with Store.Peek, because a Load counts as a use, and the store would then evict
+// younger done messages before these.
 func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 	if !l.doubts.beginSearch() {
 		return
@@ -165,8 +171,8 @@ func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 	}
 }
 
-// NoteGivenUp is called after the master has ended a message without the ledger. It lists that message if an operator
-// should check it.
+// NoteGivenUp is called after the master has marked a message as failed directly in the store, because its source did
+// not deliver it again. It lists that message if an operator should check it.
 func (l *Ledger) NoteGivenUp(key string) {
 	l.store.Lock()
 	defer l.store.Unlock()

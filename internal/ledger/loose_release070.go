@@ -2,8 +2,9 @@ package ledger
 
 import "slices"
 
-// isDeclinedBy070 reports whether the record has Loose only because release 0.7.0 has stored it. That release sets the
-// field if one effect has failed permanently after another had an ordinary error, even without an undo.
+// isDeclinedBy070 reports whether release 0.7.0 has marked the message as half done (Loose) in a case in which this
+// release does not. In that case one effect has failed permanently after another had an ordinary error, and the message
+// has no undo.
 func (r *Record) isDeclinedBy070() bool {
 	isDeclined := r.isFinal() && r.Has(EffectPermanent)
 	if !isDeclined || r.failedLastEffect() != "" || slices.ContainsFunc(r.Effects, Effect.IsMark) {

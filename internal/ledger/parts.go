@@ -6,11 +6,12 @@ import "slices"
 // then gets Loose.Incomplete. This file keeps the names of the refused parts, and clears that flag when all of them are
 // done.
 
-// maxPartBytes limits the names of the refused inner deliveries of one message. A message with more of them lists none.
+// maxPartBytes limits the size of Journal.Parts, which names the calls of Deliver that the cluster has refused inside
+// one message's handler. If the names are longer, none of them is stored.
 const maxPartBytes = 4 << 10
 
-// maxAllPartBytes limits those names for all listed messages together, because they take memory in which the store
-// would otherwise remember done messages.
+// maxAllPartBytes limits the size of Journal.Parts for all half-done messages together, because that takes memory in
+// which the store would otherwise remember done messages.
 const maxAllPartBytes = 64 << 10
 
 // Part names a message that the handler of another one delivers.
@@ -34,7 +35,7 @@ func sizeOfParts(parts []Part) (size int) {
 	return size
 }
 
-// hasRoomForParts reports whether the record can be listed with the names of its refused inner deliveries.
+// hasRoomForParts reports whether the list has room for the record, and for the names in its field Parts.
 func (list *looseList) hasRoomForParts(r *Record) bool {
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -55,9 +56,10 @@ func (r *Record) hasIncompleteEffect() bool {
 	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
 }
 
-// inheritParts decides which refused inner deliveries the record keeps for the next attempt, and is called before the
-// record changes. That attempt repeats the inner deliveries, except for those inside completed effects. An attempt that
-// was interrupted has not reported which ones were refused.
+// inheritParts prepares Journal.Parts, the refused calls of Deliver inside the handler, for a new attempt. It is called
+// before the record changes. The new attempt repeats those calls, unless they were inside a completed effect, which it
+// skips. So the list is kept only if there is such an effect. It is dropped if the last attempt was interrupted,
+// because that attempt has not reported its refused calls.
 func (r *reservation) inheritParts() {
 	skipsParts := r.hasIncompleteEffect()
 	r.lacksParts = skipsParts && (r.Open || len(r.Parts) == 0)
@@ -66,8 +68,9 @@ func (r *reservation) inheritParts() {
 	}
 }
 
-// partsAtEnd returns the refused inner deliveries that the record keeps at the end of a delivery. It returns nil unless
-// they are all known and needed.
+// partsAtEnd returns the value of Journal.Parts at the end of a delivery: the calls of Deliver inside the handler that
+// the cluster has refused, in this attempt or an earlier one. It returns nil if some of them are unknown, or if neither
+// the operator nor a further attempt needs them.
 func (r *reservation) partsAtEnd(end *Call) []Part {
 	reported := storableParts(end.Parts)
 	isUnreported := end.Incomplete && len(reported) == 0
@@ -86,8 +89,9 @@ func (r *reservation) partsAtEnd(end *Call) []Part {
 	return storableParts(parts)
 }
 
-// SettleParts ends the advice about each listed message whose refused inner deliveries are all done by now. It does not
-// wait for the commit.
+// SettleParts checks the messages that may be half done because the cluster refused calls of Deliver inside their
+// handlers. If all the refused messages are done by now, it ends the advice about the outer message. It does not wait
+// for the commit.
 func (l *Ledger) SettleParts() {
 	for _, end := range l.LooseEnds() {
 		if len(end.Parts) > 0 {
@@ -96,9 +100,9 @@ func (l *Ledger) SettleParts() {
 	}
 }
 
-// settleParts clears Loose.Incomplete of one message if its refused inner deliveries are all done. An effect with an
-// unknown outcome then takes the place of that flag. If some are not done, settleParts removes those before the first
-// of them from the list.
+// settleParts clears Loose.Incomplete of one message if all the messages that were refused inside its handler are done
+// by now. If the message has an effect with an unknown outcome, Loose then names that effect instead. If some of the
+// refused messages are not done, settleParts only shortens their list, up to the first of those.
 func (l *Ledger) settleParts(end LooseEnd) {
 	l.store.Lock()
 	defer l.store.Unlock()

@@ -17,10 +17,10 @@ const OpSource = "source"
 const (
 	// Reading says that the consumer can read.
 	Reading = "reading"
-	// Waiting says that one of its topics does not exist, and that it has never read that one.
+	// Waiting says that one of the consumer's topics does not exist, and that the consumer has never read that topic.
 	Waiting = "waiting"
-	// Absent is like Waiting for the consumer's stream, or for all the topics that it names. An earlier master may have
-	// read them.
+	// Absent says that the consumer has nothing to read: its stream does not exist, or none of its topics does. It has
+	// never read them, but an earlier master may have.
 	Absent = "absent"
 )
 

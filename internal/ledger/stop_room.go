@@ -21,21 +21,24 @@ func (f Fill) reachesOneIn(n int) bool {
 	return (f.MaxRecords > 0 && n*f.Records >= f.MaxRecords) || int64(n)*f.Bytes >= f.MaxBytes
 }
 
-// refusalOverhead is about how many bytes the record of a refusal takes besides its id and the name of its workflow.
+// refusalOverhead is about how many bytes the record of a message takes that a planned stop has refused, besides its id
+// and the name of its workflow.
 const refusalOverhead = 230
 
-// stopRoom accounts for the refusals of one planned stop.
+// stopRoom tracks how much of the store is taken by the messages that one planned stop has refused.
 type stopRoom struct {
 	// extra counts the records that were stored while the store was at least half full.
 	extra     Fill
 	workflows map[string]*refusedMessages
 }
 
-// refusedMessages describes the refusals of one workflow.
+// refusedMessages describes the messages of one workflow that a planned stop has refused.
 type refusedMessages struct {
-	// lastKept is the key of the record in which SaveUnkept will store the count.
+	// lastKept is the key of the last refused message that got a record. SaveUnkept stores in that record how many got
+	// none.
 	lastKept string
-	// unkept has the hashes of the keys without a record, because a source may deliver one message many times.
+	// unkept has the hashed keys of the refused messages that got no record. It is a set and not a counter, because a
+	// source may deliver one message many times.
 	unkept map[uint64]struct{}
 }
 
@@ -54,6 +57,8 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 		room.workflows = map[string]*refusedMessages{}
 	}
 
+	// Once the store is half full, these records may take only a further tenth of its limits, because they can evict
+	// done messages.
 	refused := room.workflows[r.Workflow]
 	if fill := meter.Fill(); fill.reachesOneIn(2) {
 		room.extra.MaxRecords = fill.MaxRecords
@@ -74,8 +79,8 @@ func (l *Ledger) admitRefusal(r *Record) bool {
 	return true
 }
 
-// SaveUnkept stores and returns, for each workflow, how many refused messages have no record. Call it at the end of a
-// planned stop, whose handover commits the numbers.
+// SaveUnkept counts, for each workflow, the messages that a planned stop has refused without storing a record. It
+// stores the numbers, and returns them. Call it at the end of the stop; the handover then commits them.
 func (l *Ledger) SaveUnkept() map[string]int {
 	l.store.Lock()
 	defer l.store.Unlock()

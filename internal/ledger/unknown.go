@@ -5,7 +5,7 @@ import "slices"
 // This file decides which effects have no known outcome when a delivery ends. Only their receivers can say whether they
 // have happened.
 
-// Unknown returns the effects without a known outcome with which the last delivery has ended.
+// Unknown returns the effects whose outcome was still unknown when the last delivery ended.
 func (r *Record) Unknown() (all []Effect) {
 	for _, e := range r.Effects {
 		if e.Unknown {
@@ -15,8 +15,9 @@ func (r *Record) Unknown() (all []Effect) {
 	return all
 }
 
-// flagUnknown sets Effect.Unknown for the end of a delivery. An ordinary error counts only if the handler has given the
-// effect up, because it may also have ignored the failure of an optional one.
+// flagUnknown decides at the end of a delivery which effects have an unknown outcome, and sets Effect.Unknown for them.
+// An effect that has failed with an ordinary error counts only if the handler has abandoned it, by calling an undo or
+// by not trying it again in a later delivery. Otherwise the handler may have ignored the failure of an optional effect.
 func (r *reservation) flagUnknown(end *Call) {
 	if !r.Has(EffectBegun) && !r.Has(EffectFailed) {
 		return
@@ -31,7 +32,8 @@ func (r *reservation) flagUnknown(end *Call) {
 		switch {
 		case e.isSettled(), e.IsMark(), covered[e.ID]:
 			e.Unknown = false
-		// Its outer effect stands for it, unless that has failed for good and the message is undone.
+		// A nested effect is normally covered by the outcome of its outer effect. The exception is an outer effect that
+		// has failed permanently, in a message that has an undo.
 		case e.Nested:
 			e.Unknown = followsRefusal && (unreached || e.State == EffectFailed)
 		case e.State == EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
@@ -50,9 +52,10 @@ func (r *reservation) flagUnknown(end *Call) {
 	}
 }
 
-// isLateStatus reports whether a delivery ends like those in which httphook only stores a status that a framework has
-// written after the delivery before. These run no handler, so they reach no effect. Released programs declare that in
-// no other way.
+// isLateStatus reports whether a delivery seems to have only stored an HTTP status. A web framework may write the
+// status after a delivery has ended, and package httphook then stores it with a second delivery. That one runs no
+// handler, so it calls no effect. Released programs do not label such a delivery, so it is recognised by its mode and
+// its cut reply.
 func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
 
 // coveredIDs returns the ids of the effects that an undo has reversed. That needs an undo that has succeeded with the
@@ -83,8 +86,8 @@ func (r *Record) coveredIDs() map[string]bool {
 	return covered
 }
 
-// firstUnknown returns the effect without a known outcome that the advice names. An effect that was interrupted comes
-// before one that has failed. The result has no name if there is none.
+// firstUnknown chooses the effect that the advice to the operator names, among those with an unknown outcome. It
+// prefers an effect that was interrupted to one that has failed. The result has no name if there is none.
 func (r *Record) firstUnknown() Effect {
 	all := r.Unknown()
 	if len(all) == 0 {

@@ -13,7 +13,8 @@ import (
 // maxRepeated limits how many repeated steps of a run are named.
 const maxRepeated = 32
 
-// journalWithSetbacks returns the journal of a run in which something has failed or was interrupted, and otherwise nil.
+// journalWithSetbacks returns the events of a durable workflow's run, if a step of it may have failed or been
+// interrupted. It returns nil for any other run or message.
 func (a *API) journalWithSetbacks(m *mirror.Message) []runs.Event {
 	if !m.Flow() {
 		return nil
@@ -93,6 +94,7 @@ func (t *repeatFinder) noteEvent(e *runs.Event) bool {
 
 // noteTry notes a try of a step, and reports whether it is a repetition.
 func (t *repeatFinder) noteTry(slot string) bool {
+	// A step of the library has no effect, so it is never a repetition.
 	if isLibraryStep(slot) {
 		t.interrupted = t.interrupted && flowapi.PathOf(slot) != ""
 		return false

@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// readSources reads what the consumers of brokers report about their topics. A new process cannot distinguish a deleted
-// topic from one that has yet to be created. So a missing source counts as a failure if its workflow has consumed
-// messages before, and has no other source now.
+// readSources copies into s what the consumers of brokers report about their topics. A new process cannot distinguish a
+// deleted topic from one that has yet to be created. So a missing topic counts as a failure if its workflow has
+// consumed messages before, and has no other topic to read now.
 func (s *Sweeper) readSources(a *API, now time.Time) {
 	s.sources = a.cfg.Ledger.Sources()
 	hasSource := map[string]bool{}
@@ -26,6 +26,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 			continue
 		}
 
+		// The search may read the whole cache, so its result is reused from the previous sweep.
 		has, isKnown := s.consumed[name]
 		if !isKnown {
 			has = a.hasConsumed(name)

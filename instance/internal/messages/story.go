@@ -32,7 +32,8 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, admin.MessageEvent{Type: eventMissing, Label: droppedLabel})
 	}
 
-	// m.Rested is the time for which later writes have only tidied the record, so this is the last real change.
+	// The record may have been rewritten for housekeeping. m.Rested is the time from the last real change to that
+	// write.
 	changed := &admin.Time{Time: d.Updated.Add(-m.Rested)}
 
 	var before uint32

@@ -22,6 +22,8 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
 	known.Age = e.Age + a.clockOffset
 	known.Diverged = e.Orphan != nil
+
+	// For a message in flight, the age counts from its last real change, and not from a write for housekeeping.
 	if e.InFlight {
 		known.Age = known.Rest()
 	} else if known.NeedsCheck() {
@@ -46,7 +48,8 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 
 func (a *API) now() time.Time { return time.Now().Add(a.clockOffset) }
 
-// isInDoubt reports whether a message that the hooks only report may have been published.
+// isInDoubt reports whether a message may have been published. It is for the messages whose steps the service only
+// reports through hooks, without Deliver.
 func (a *API) isInDoubt(e *cache.Entry) bool {
 	versions := []cache.Entry{*e}
 	if e.Orphan != nil { // what a deposed master has begun to publish is in its own version of the entry

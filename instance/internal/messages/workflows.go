@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// reusePerEntry, times the number of entries in the cache, is for how long a count of all messages is reused. It is
-// about 100 times the time that reading one run in flight takes.
+// A count of all messages is reused for a time that grows with the cache: reusePerEntry for each of its entries. That
+// is about 100 times as long as it takes to read one run in flight.
 const reusePerEntry = 600 * time.Microsecond
 
 // countCache has the last count of all runs. Counting reads all runs in flight, so clients that poll share one count.

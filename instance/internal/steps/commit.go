@@ -8,8 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// deliveryOf returns the context with which to begin the workflow that st reports. Only a later report says whether
-// the program waits for a commit, so the delivery is always prepared for that.
+// deliveryOf returns the context with which to begin the workflow that st reports, and the Delivery through which a
+// commit can be awaited. Only a later report says whether the program waits for a commit, so the Delivery is always
+// prepared for that.
 func deliveryOf(st *admin.Step) (context.Context, *delivery.Delivery) {
 	source := delivery.Source{Repeats: st.Repeats, Stamp: st.Stamp, Awaits: true, Reported: true}
 	return delivery.New(context.Background(), source)
@@ -31,9 +32,9 @@ func (s *Tracker) commitAll(ctx context.Context) error {
 	return s.commit(ctx, from)
 }
 
-// commit waits until all reports so far are committed. If the time is over or too few slaves are in sync, it behaves
-// like [delivery.Delivery.Wait]: once the lease is renewed, it returns nil, because the work is done. It fails if the
-// term ends, or the instance stops.
+// commit waits until all reports so far are committed. If that takes too long or too few slaves are in sync, it waits
+// for the renewal of the lease instead, like [delivery.Delivery.Wait]. It then returns nil, because the program has
+// done the work already. It fails if the term ends, or the instance stops.
 func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
 	from.Guard()
 	if err := from.Wait(ctx); err != nil {
