@@ -9,8 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// A slave sends its diverged entries to its master, each as a cache name and a log record. The master appends them to
-// its log, so that all slaves receive them. This is called adopting them.
+// A diverged entry is one that a former master wrote and its successor never received. A slave sends its diverged
+// entries to its master, each as a cache name and a log record. The master appends them to its log, so that all slaves
+// receive them. This is called adopting them.
 
 // divergedAdopter is the part of a Cache that brings diverged entries into the present master's log.
 type divergedAdopter struct {
@@ -118,7 +119,8 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			continue
 		}
 
-		// Unfinished work is not resumed if its write was never acknowledged, or if it may have been completed since.
+		// An entry in flight is not resumed if its write was never acknowledged, or if its work may have been completed
+		// since. It is then logged as finished. The second case may lose work, so it causes one warning for each call.
 		isUnfinished := o.inFlight && !c.wasCompleted(t, o)
 		if isUnfinished && (c.wasNeverAcknowledged(t, o) || c.mayHaveCompleted(t, o)) {
 			if !c.wasNeverAcknowledged(t, o) && !reported {
@@ -127,14 +129,14 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
 			}
 			listed := *o
-			// As a finished entry it can be evicted, and no master of any release revives it.
+			// As a finished entry it can be evicted, and no master of any release resumes its work.
 			listed.inFlight = false
 			o = &listed
 		}
 
 		if !o.inFlight {
-			// The merge is logged first, because a successor that has the diverged entry's record does not merge it
-			// again.
+			// Log the merge before the diverged entry, because this master may die between the two records. A successor
+			// that has the diverged entry does not merge it again.
 			c.mergeDiverged(t, o)
 		}
 
@@ -182,6 +184,8 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 
 	c.adoptArchiveNotes()
 	for c.writable && len(c.pendingDiverged) > 0 {
+		// Each diverged entry is checked against the log's later completions. Index those first, one segment at a time,
+		// so that writers are not blocked for long.
 		if !c.indexCompletions() {
 			c.yieldLock(0)
 			continue

@@ -2,11 +2,13 @@ package cache
 
 import "github.com/interlok-ha/interlok-ha/internal/archive"
 
-// After a split without a quorum, the master merges the archives of both sides. A note is an entry of the archive that
-// says for how long a workflow's ids are remembered, or that some were dropped too early (PROTOCOL.md §10.11).
+// Without a quorum, a network partition can leave two masters, each of which writes its own archive of evicted message
+// ids. Afterwards the remaining master merges the two. A note is an entry of the archive that says for how long a
+// workflow's ids are remembered, or that some were dropped too early (PROTOCOL.md §10.11).
 
-// isArchiveNote reports whether a diverged entry is a note of the archive. Notes are adopted first, because they decide
-// which other entries are archived.
+// isArchiveNote reports whether a diverged entry is an entry of the archive that says for how long a workflow's ids are
+// remembered, or that some were lost. The master logs these notes before other diverged entries, because they decide
+// which of the others are archived.
 func (o *divergedEntry) isArchiveNote() bool { return o.table == archive.Name && archive.IsNote(o.key) }
 
 // archiveNotesFirst returns the diverged entries in the order in which a master has to adopt them.
@@ -39,7 +41,8 @@ func (c *divergedAdopter) adoptArchiveNotes() {
 // stays unchanged. The later write wins.
 func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 	if c.cfg.Quorum && !o.committed {
-		// The evictions that follow this entry are not committed either, so adopting it could only undo a removal.
+		// An entry of the archive is logged before the evictions that it stands for. If it is not committed, those
+		// evictions are not either, so adopting it could only undo a removal.
 		return nil
 	}
 	if e := a.peek(o.key); e != nil && e.writtenAt >= o.writtenAt {

@@ -2,10 +2,10 @@ package cache
 
 import "bytes"
 
-// Work that one side of a split has completed stays completed, whichever side remains master. The times of two writes
-// do not show whether an entry in flight repeats completed work by mistake or on purpose, but its value may. So
-// Config.Merge decides about the values that it can decode, before the rules of diverged_revive.go apply. See
-// PROTOCOL.md §10.4.
+// After a network partition, both masters may have written the same key. Work that either of them has completed has to
+// stay completed, whichever remains master. The times of two writes do not show whether an entry in flight repeats
+// completed work by mistake or on purpose, but its value may. So Config.Merge decides about the values that it can
+// decode, before the rules of diverged_revive.go apply. See PROTOCOL.md §10.4.
 
 // mergedEntry merges a diverged entry with the current entry of its key in t, by Config.Merge. The value is nil if the
 // ordinary rules apply. It may share the memory of either entry.
@@ -37,7 +37,9 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 	return value, inFlight
 }
 
-// mayMerge reports whether Config.Merge applies to a diverged entry of t.
+// mayMerge reports whether Config.Merge applies to a diverged entry of t. It applies only in the default cache, and
+// only if all writes of that cache are replicated. It applies neither to the entries of a program's map, nor to a write
+// that needed a quorum and is not known to be committed.
 func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
 	if c.cfg.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {
@@ -70,8 +72,8 @@ func (c *divergedAdopter) mergeDiverged(t *table, o *divergedEntry) bool {
 	return true
 }
 
-// isRestoredByMerge reports whether a master with the copy r will merge o in such a way that o becomes the current
-// entry of its key.
+// isRestoredByMerge reports whether the diverged entry o will become the current entry of its key, when a master with
+// the copy r merges it. Such an entry is not lost.
 func (c *core) isRestoredByMerge(r *replica, o *divergedEntry) bool {
 	t := r.tableNamed(o.table)
 	if t == nil {

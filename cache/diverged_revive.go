@@ -8,13 +8,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 )
 
-// A master revives a diverged entry in flight: it writes the diverged entry as a current entry, so that its work is
-// resumed. It does not do so if the write needed a quorum and was never acknowledged, or if the work may have been
-// completed since. Such a diverged entry is only listed for the user, or dropped if the work is known to be complete.
-// See PROTOCOL.md §10.4.
+// A former master may have begun work that its successor never learned of, which leaves a diverged entry in flight. The
+// present master revives that entry: it writes it as a current entry, so that the work is resumed. It does not do so if
+// the write needed a quorum and was never acknowledged, or if the work may have been completed since. Such a diverged
+// entry is only listed for the user, or dropped if the work is known to be complete. See PROTOCOL.md §10.4.
 
 // wasNeverAcknowledged reports whether the write of a diverged entry needed a quorum, and is not known to have been
-// committed.
+// committed. Writers wait for the quorum in a synchronous cache, and in any cache for the runs of workflows and their
+// parts.
 func (c *core) wasNeverAcknowledged(t *table, o *divergedEntry) bool {
 	isRun := c.cfg.RunPrefix != "" && strings.HasPrefix(o.key, c.cfg.RunPrefix)
 	waited := t.spec.Synchronous || isRun || c.cfg.hasPartPrefix(o.key)
@@ -31,12 +32,14 @@ func (c *divergedAdopter) wasCompleted(t *table, o *divergedEntry) bool {
 		last = completionRecord{e.recordNumber, e.writtenAt}
 	}
 
-	// If the times are equal, the diverged entry may be the later write.
+	// The completion is later if it has a later time, or was written in a newer term. Equal times are not enough,
+	// because the diverged entry may then be the later write.
 	return last != completionRecord{} && (last.writtenAt > o.writtenAt || c.local.termAt(last.number).Outranks(o.term))
 }
 
-// mayHaveCompleted reports whether the work of o may have been completed without a trace: its entry would have been
-// evicted since, and the records that show it are no longer in memory.
+// mayHaveCompleted reports whether the cluster may have completed the work of the diverged entry o, although nothing
+// shows that any more. This is possible if the key has no entry, the log in memory lacks some records since the term of
+// o, and eviction may have removed a finished entry that is as new as o.
 func (c *divergedAdopter) mayHaveCompleted(t *table, o *divergedEntry) bool {
 	next := slices.IndexFunc(c.local.terms, func(s termSpan) bool { return s.term.Outranks(o.term) })
 	if t.peek(t.keyOfDiverged(o)) != nil {
@@ -98,8 +101,8 @@ func (c *divergedAdopter) writeForDiverged(t *table, key string, value []byte, w
 }
 
 // reviveAllDiverged calls reviveDiverged for the newest diverged entry of each key, so that unfinished work is resumed.
-// This is needed if the previous master ran a release before 0.1.0, which did not do that. It releases the lock
-// periodically.
+// A master normally does that when it logs a diverged entry, but the previous master may have run a release before
+// 0.1.0, which did not. It releases the lock periodically.
 func (c *divergedAdopter) reviveAllDiverged() {
 	term := c.local.lastTerm()
 	visited := uint32(0)
@@ -187,16 +190,17 @@ func (c *divergedAdopter) lastCompletion(t *table, key string) completionRecord 
 	return c.completionIndex.lastByKey[completionKey(t.cacheIndex, key)]
 }
 
-// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. Only this
-// instance can notice that loss, because the later masters never had those entries. An entry does not count as lost
-// if the master will revive or restore it.
+// reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. missing
+// lists the entries that only this copy has. Only this instance can notice that loss, because the later masters never
+// had those entries. An entry does not count as lost if the master will make it a current entry again.
 func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry) {
 	if tooOldToCompare(snapshot.terms, c.local.terms) {
 		return
 	}
 
 	detail := "the cluster was founded without the entries of this instance"
-	// The last write of an entry in flight may be uncommitted, although earlier ones were committed.
+	// The master does not resume an entry in flight whose last write is uncommitted. Earlier writes of that entry may
+	// have been committed, though, so it counts as lost if this copy may have commits that the snapshot lacks.
 	lostCommits := c.stream.lastCommonRecord == 0 || c.local.knownCommitPoint > c.stream.lastCommonRecord
 	onlyListed := func(o *divergedEntry) bool {
 		if !o.inFlight {
@@ -205,6 +209,8 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry) {
 		return lostCommits && c.wasNeverAcknowledged(c.local.tableNamed(o.table), o)
 	}
 
+	// If the two logs have no record in common, a missing entry can be lost whenever it was written. Otherwise only
+	// those count that were written after the logs diverged, and may have been committed.
 	lost := onlyListed
 	if fork := c.stream.lastCommonRecord; fork > 0 {
 		if !c.synchronous && !c.reliedFile.isSet.Load() {
@@ -225,8 +231,8 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry) {
 }
 
 // committedTermsAfter returns the terms of this copy in which a record after n may have been committed. Without a
-// quorum that is true of every term. With a quorum, the term that contains n counts only if the commit point is known
-// to have passed n.
+// quorum that is true of every term, and so it is if the commit point is known to have passed n. Otherwise it is true
+// only of the terms that began after n, except for one that this instance has led without committing anything in it.
 func (c *Cache) committedTermsAfter(n uint64) map[Reign]bool {
 	terms := map[Reign]bool{}
 	for _, s := range c.local.terms {

@@ -9,8 +9,9 @@ import (
 // until it is committed. Meanwhile readers see the version that the write has replaced. A write that no caller waits
 // for, [Named.Write], is visible at once.
 
-// hiddenWrites has the entries that uncommitted writes have replaced. Most of these versions are dropped before a
-// reader needs them, so they are indexed by key only at a read.
+// hiddenWrites keeps uncommitted writes from readers. It has the earlier version of each entry that such a write has
+// replaced, and readers see that version until the commit. Most of these versions are dropped before a reader needs
+// them, so they are indexed by key only at a read.
 type hiddenWrites struct {
 	first, last    *priorVersion              // the list of all versions, in the order of the log
 	firstUnindexed *priorVersion              // first version not yet in committedByKey, or nil
@@ -203,9 +204,10 @@ func (h *hiddenWrites) uncommittedLenChange(t *table) (n int) {
 	return n
 }
 
-// awaitMemoryForHiddenWrite waits until there is memory to keep one more replaced entry for readers until its write is
-// committed. It returns the table to write to. Such entries may take Config.RingBytes. They use the memory that is set
-// aside for an incoming snapshot, which a master does not need.
+// awaitMemoryForHiddenWrite waits until there is memory for one more uncommitted write, and returns the table to write
+// to. Until a write is committed, the master keeps the entry that it has replaced, for readers. Such entries may take
+// Config.RingBytes in total. They use the memory that is set aside for an incoming snapshot, which a master does not
+// need.
 func (n *Named) awaitMemoryForHiddenWrite(ctx context.Context) (*table, error) {
 	c := n.cache
 	for {

@@ -77,7 +77,8 @@ func (b Blocks) copyEntries(to *entryBatch, block, next int, wanted func(key str
 	defer c.mu.Unlock()
 	now := c.now()
 
-	// An entry whose removal is not committed has no slot any more, so it counts as part of the first block.
+	// Readers still see an entry whose removal is not committed. It has left the table, and with that its block, so it
+	// is reported as part of the first block.
 	if block == 0 && next == 0 {
 		for at, v := range c.hiddenWrites.index() {
 			isRemovalHidden := at.table == b.table && v.exists && b.table.peek(at.key) == nil

@@ -73,8 +73,8 @@ func (n *Named) HasMessage(id string) bool {
 	return ok
 }
 
-// Replaces reports whether a write of this value would replace another value. With Config.Maps, an entry and a message
-// with the same key do not replace each other.
+// Replaces reports whether a write of this value under this key would overwrite an existing value. With Config.Maps, a
+// map's entry and a message may have the same key. Both are then kept, so neither replaces the other.
 func (n *Named) Replaces(key string, value []byte) bool {
 	n.cache.mu.Lock()
 	defer n.cache.mu.Unlock()

@@ -25,8 +25,9 @@ type puller struct {
 	searchAt    time.Duration  // from this time on, other peers are asked too
 	peerCounter int            // counts the requests to other peers, so that they are asked in turn
 
-	// unusablePeers has the peers that could not continue this copy, and the copy's position at that time. They get no
-	// further request for that position, because they would begin a snapshot for each.
+	// unusablePeers has the peers that could offer only a snapshot instead of the next log records, and this copy's
+	// position at that time. They get no further request for that position, because they would begin a snapshot for
+	// each.
 	unusablePeers map[gossip.ID]Pos
 }
 
@@ -113,9 +114,10 @@ func (p *puller) pullFromPeer(ctx context.Context, peer gossip.Member, term Reig
 // dialPeer opens a session with a peer, for its records or only for its position. It returns nil unless the peer
 // answers, and its log ends in the given term.
 func (p *puller) dialPeer(ctx context.Context, peer gossip.Member, term Reign, records bool) *session {
-	// A peer serves a pull only if the hello and its term name the same instance. Here both have the zero id. Even
-	// epoch 0 of a real instance would be a newer term for a peer that has just started, which would then promise to
-	// follow it.
+	// A peer that serves a pull promises to refuse masters older than the term in the hello. This pull must cause no
+	// such promise, so it sends the zero term. Even epoch 0 with a real id would be a newer term for a peer that has
+	// just started. The hello has the zero id too, because a peer serves a pull only if the hello and its term name the
+	// same instance.
 	h := p.cache.newHello(modePull, Reign{})
 	h.noCopy = !records
 	if p.disabledRule == pullrule.NoTerm {

@@ -7,14 +7,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// archiveState is the state that a copy derives from the entries of the archive. The archive's table keeps its notes,
-// which say for how long ids are remembered or that some were lost, in its list of messages. So its list of entries,
-// from which it evicts, has only segments of hashed ids.
+// archiveState is the state that a copy derives from the entries of the archive, which remembers the ids of evicted
+// messages. Most of those entries are segments, which are lists of hashed ids. The others are notes, which say for how
+// long ids are remembered or that some were lost. The table keeps the notes in its LRU list for messages, so that
+// eviction from its other list takes only segments.
 type archiveState struct {
 	*archive.Catalog
-	// ahead has the entries of the default cache that this master has archived before their removal, by slot.
+	// The master archives entries of the default cache in batches, before most of them are evicted. ahead has those
+	// entries, by slot, so that they are not archived again.
 	ahead map[uint32]archivedEntry
-	// The entries in the slots below slotsToReschedule may expire earlier than the timing wheel expects.
+	// When a declared time is shortened, entries of the archive may expire earlier than the timing wheel expects. Those
+	// in the slots below slotsToReschedule have yet to be scheduled anew.
 	slotsToReschedule uint32
 }
 
@@ -77,9 +80,9 @@ func (t *table) rescheduleBatch() (done bool) {
 	return t.archived.slotsToReschedule == 0
 }
 
-// beforeArchivePut is called before a key is added to the archive. When a workflow first declares Remember, it clears
-// hasEvictedUndeclared, which ends the status's advice to declare it. The next eviction that no declaration covers sets
-// the flag again.
+// beforeArchivePut is called before a key is added to the archive. The status advises a program to declare Remember if
+// messages were evicted without such a declaration (hasEvictedUndeclared). If the key is a workflow's first
+// declaration, beforeArchivePut clears that flag. The next eviction that no declaration covers sets it again.
 func (r *replica) beforeArchivePut(key string) {
 	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
 		t.hasEvictedUndeclared = false
@@ -109,8 +112,8 @@ func (r *replica) trimArchive(limit int64) int64 {
 	if r.archive == nil || r.archive.len() == 0 {
 		return limit
 	}
-	// The copy may also use half of the memory that is set aside for snapshots. A master archives the surplus entries,
-	// which would be lost if they were dropped here.
+	// With an archive, the copy may also use half of the memory that is set aside for snapshots. Entries that were
+	// dropped here would be lost, whereas a master archives their ids before it evicts them.
 	limit += limit / 2
 	for _, ref := range r.entries() {
 		isSegment := ref.table == r.archive && !ref.entry.isMessage && !ref.entry.inFlight

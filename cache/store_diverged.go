@@ -109,9 +109,9 @@ func (r *replica) knowsDiverged(o *divergedEntry) bool {
 // addDiverged adds the diverged entry in rec to this copy; n is the record's number in the log. If the diverged entry
 // was already dropped, the copy only remembers that it was.
 //
-// A diverged entry that was not in the log yet when a file was written goes back to r.pendingDiverged, so that the
-// later records of that file have the same effect as before the restart. A copy without that map stores such a diverged
-// entry like the others.
+// A cache file also has diverged entries that no master had logged yet; n is then unloggedDivergedRecord. Such an entry
+// goes back to r.pendingDiverged, so that the later records of that file have the same effect as before the restart. A
+// copy without that map stores it like the others.
 func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	o, err := parseDiverged(t.spec.Name, rec)
 	if err != nil {
@@ -145,6 +145,8 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 		t.diverged[o.key] = append(t.diverged[o.key], o)
 	}
 
+	// Finished diverged entries queue up for eviction. Dropped ones stay in that queue, so it is cleaned when it has
+	// grown to more than twice the number of diverged entries.
 	if !o.dropped && !o.inFlight {
 		if len(r.divergedEvictionOrder) > 2*r.totals().diverged+evictionBatchSize {
 			r.divergedEvictionOrder = slices.DeleteFunc(r.divergedEvictionOrder, r.isObsolete)
@@ -252,9 +254,9 @@ func (o *divergedEntry) append(b []byte) []byte {
 	return o.record(0).Append(append(append(b, uint8(len(o.table))), o.table...))
 }
 
-// markCompletedDiverged marks a diverged entry as no longer in flight if the cluster has completed its work. That is so
-// if the diverged entry was in flight before the logs diverged, and is missing from the newer copy, because entries in
-// flight are never evicted. The logs diverged at the record with the number fork.
+// markCompletedDiverged finds the diverged entries in flight whose work the cluster has completed, and marks them as
+// finished. The two logs diverged at the record with the number fork. If work was in flight before that, the newer copy
+// had its entry too. Entries in flight are never evicted, so if the newer copy now lacks the key, the work has ended.
 //
 // The diverged entries stay listed, because this copy may have restarted the work in a record that is no longer in
 // memory. For pause and the result, see findDiverged.
@@ -308,8 +310,9 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 	return true
 }
 
-// keyOfDiverged returns the key under which this table stores the current version of a diverged entry. For a message
-// that may be its id with a suffix; see messageKey.
+// keyOfDiverged returns the key under which this table stores the current version of a diverged entry. That is the same
+// key, except for a message, which is stored under its id with a suffix if a map's entry has taken the id; see
+// messageKey.
 func (t *table) keyOfDiverged(o *divergedEntry) string {
 	if t.isMessage(o.key, o.value) {
 		return t.messageKey(t.maps.identify(t.spec.Name, o.key, o.value).id)

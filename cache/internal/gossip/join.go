@@ -43,7 +43,8 @@ type joinTarget struct {
 	expectedMember ID // the instance that is known to have this address now; if zero, any instance is accepted
 }
 
-// isMetBy reports whether m, a member at the target's address, is the one that was wanted, so that no join is needed.
+// isMetBy reports whether m, a member at the target's address, is the instance that gossip is looking for there, so
+// that no join is needed. Any member will do unless a certain one is expected.
 func (t *joinTarget) isMetBy(m Member) bool {
 	return t.expectedMember == ID{} || t.expectedMember == m.Instance
 }
