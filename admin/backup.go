@@ -14,7 +14,7 @@ type backupTaker interface {
 	Backup(ctx context.Context, w io.Writer) error
 }
 
-// allCachesExporter is a [Caches] that can export all caches at one position.
+// allCachesExporter is a [Caches] that can export all caches as they were at one position in the log.
 type allCachesExporter interface {
 	ExportAll(visit func(name string, e *cache.Entry) bool) error
 }

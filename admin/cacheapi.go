@@ -442,8 +442,8 @@ func (s CacheStats) withoutNils() CacheStats {
 	return s
 }
 
-// replaceChecker is a [Caches] in which a plain entry and a message can have the same key, so that an existing key does
-// not show whether a put replaces something.
+// replaceChecker is a [Caches] that can tell whether a put would replace a value. Looking up the key is not enough in a
+// cache where a plain entry and a message can have the same key.
 type replaceChecker interface {
 	// Replaces reports whether a put of this value would replace an existing value.
 	Replaces(name, key string, value []byte) bool

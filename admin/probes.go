@@ -57,6 +57,8 @@ func alive(Status) (probeAnswer, bool) { return probeAnswer{Status: "ok"}, true 
 // isRole returns a probe that passes if the instance has the role, and is neither starting nor stopping its service.
 func isRole(role string) func(Status) (probeAnswer, bool) {
 	return func(s Status) (probeAnswer, bool) {
+		// A draining master keeps its service working while the job of a timer runs, so it does not count as stopping
+		// yet.
 		isJob := func(f Finding) bool { return f.Code == UnreadyJob }
 		stops := s.Instance.State == StateDraining && !slices.ContainsFunc(s.Instance.Unready.Items(), isJob)
 

@@ -9,19 +9,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// The jar for Interlok appends one of these marks to the name of each step that the next adapter will repeat.
+// The jar that connects a Java adapter of Interlok to this program appends one of these marks to a step's name, if the
+// adapter on the next master will repeat that step.
 const (
 	markRepeated = "*" // a publish that the jar cannot leave out
 	markUnknown  = "?" // a service that may have had an effect; the jar cannot find out
 )
 
-// adapterID matches the ids that the jar makes. The marks mean nothing in the messages of other programs.
+// adapterID matches the message ids that the jar for Interlok generates. Only in those messages does a * or ? at the
+// end of a step's name have a meaning.
 var adapterID = regexp.MustCompile(`~[0-9a-f]{8}\.[0-9a-z]{8}(/|$)`)
 
 // addPublishes lists the steps of m that have published it in e.Published, and those that may have, or will be
 // repeated, in e.Doubt.
 func (e *CacheEntry) addPublishes(m *mirror.Message) {
-	// Any service or error handler of an adapter may have had an effect, and only producers are fenced.
+	// Only producers are fenced, but in an Interlok adapter any service or error handler may have had an effect too. So
+	// the message of an adapter always counts as possibly published.
 	ofAdapter := adapterID.MatchString(m.ID)
 	e.unsettled = ofAdapter || m.Unsettled()
 

@@ -1,6 +1,7 @@
 package admin
 
-// A parcel is something that a producer publishes under an id of its own; see [Step].Parcel. The steps of a message are
+// A parcel is something that a producer publishes under an id of its own; see [Step].Parcel. Before each publish, the
+// program sends a fence, which is a report that is answered only once it is committed. The steps of a message are
 // recorded in order, so each parcel would wait for a separate commit. To avoid that, the first fence also stores the
 // parcels whose fences are queued behind it. Those fences then only renew the step's permit to publish.
 
@@ -18,13 +19,14 @@ func (st *streamItem) beginsParcel() bool {
 	return isFencedProducer && st.Stamp != "" && st.Stamp != st.ID
 }
 
-// canEnd reports whether st can end the given step of its message.
+// canEnd reports whether the report st may end the given step of the same message. That is so for an end of a step with
+// that name, and for any report about the whole workflow.
 func (st *streamItem) canEnd(step *Step) bool {
 	return st.Kind == StepWorkflow || (st.Step.Step == step.Step && st.Phase != StepStarted)
 }
 
-// parcelGroup has the ids of a producer's queued publishes, which are stored by the commit of an earlier one, and share
-// its outcome.
+// parcelGroup lets several publishes of one producer share a commit. The fence of the first publish also stores the ids
+// of those that are queued behind it. If that fence is refused, so are the others.
 type parcelGroup struct {
 	ids []string
 	// refusal is the error of the earlier publish's fence. Only the worker of the message uses it.

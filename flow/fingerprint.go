@@ -12,8 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// fingerprint identifies the code of this program. The linker puts the build id, which is a hash of all code, near the
-// beginning of the executable. A program that cannot read itself uses its build information.
+// fingerprint identifies the code of this program, so that a resumed run can tell whether its code has changed. It
+// hashes the build information and the first 64 KiB of the executable, where the linker puts the build id, which is a
+// hash of all code. A program that cannot read its executable uses the build information alone.
 var fingerprint = sync.OnceValue(func() string {
 	sum := sha256.New()
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// lostPrefix begins the mark that is stored for a completed step whose result cannot be stored.
+// lostPrefix begins the placeholder that is stored for a completed step whose result cannot be stored.
 const lostPrefix = flowapi.LostInGo + `"value":`
 
 // encodeStep returns the result of a step as JSON. If the result cannot be stored, it returns a placeholder with the
@@ -23,7 +23,8 @@ func encodeStep(slot string, v any) json.RawMessage {
 	return b
 }
 
-// needsResult reports whether the caller of a step with this type of result cannot go on without it.
+// needsResult reports whether a workflow needs the stored result of a step of the type T. Only struct{} carries no
+// data, so a run can go on if such a result was lost.
 func needsResult[T any]() bool { return reflect.TypeFor[T]() != reflect.TypeFor[struct{}]() }
 
 // outcome returns the stored outcome of a call. It returns false if there is none, or if the step has to run again

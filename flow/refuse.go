@@ -20,16 +20,19 @@ type refusals struct {
 	since time.Time // when count reached ignoredAfter
 }
 
-// refuseSuspended returns ErrSuspended for a call in a suspended attempt. It ends a goroutine that ignores this error,
-// such as one that polls in a loop, because the run could never resume.
+// refuseSuspended returns ErrSuspended for a step or sleep that is called in a suspended attempt. A goroutine that
+// ignores this error, for example by polling in a loop, would keep the attempt from ending, and the run could never
+// resume. So it ends such a goroutine with runtime.Goexit; see ignoredAfter.
 func (a *attempt) refuseSuspended(ctx context.Context, e *stepCall) error {
 	a.mu.Lock()
 	if e.open {
 		a.noteUnfinished(ctx, e.name)
 	}
 
+	// Count the calls of other goroutines by step name. A worker of a pool calls a step with another name for each
+	// item, and ends by itself, so it must not look like an endless loop.
 	loop := e.goroutine
-	if loop != ofWorkflow { // a worker of a pool uses another step name for each item, and ends by itself
+	if loop != ofWorkflow {
 		loop += " " + e.name
 	}
 

@@ -70,7 +70,8 @@ var defaults = []string{
 	"INTERLOK_HA_FAILOVER_CACHE_MAX_ENTRIES=0",
 }
 
-// Config.Lease is divided into leaseBeats heartbeats, which have to be between 10 ms and an hour apart.
+// Config.Lease is divided into leaseBeats heartbeat intervals. An interval has to be between 10 ms and an hour, which
+// gives the shortest and the longest lease.
 const (
 	leaseBeats = 5
 	minLease   = leaseBeats * 10 * time.Millisecond
@@ -142,8 +143,10 @@ func (cfg *Config) validate() error {
 			"Config.Peers: %q has the port of the HTTP server; write the host alone", peer)
 	}
 
+	// A setting must not be given both as a field and in Config.Set. Cluster and Name are exempt, because earlier
+	// releases let these two fields override Config.Set.
 	for _, f := range cfg.fields() {
-		overrides := f.name == "Config.Cluster" || f.name == "Config.Name" // as in earlier releases
+		overrides := f.name == "Config.Cluster" || f.name == "Config.Name"
 		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool {
 			key, _, _ := strings.Cut(s, "=")
 			return strings.TrimSpace(key) == f.key
@@ -172,6 +175,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 		return nil, err
 	}
 
+	// The warnings name the flag --set, which a program does not have. Name the field of Config instead.
 	for i := range s.Warnings {
 		for _, f := range cfg.fields() {
 			s.Warnings[i] = strings.Replace(s.Warnings[i], "--set: "+f.key+":", f.name+":", 1)

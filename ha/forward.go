@@ -24,15 +24,18 @@ const (
 	forwardedHeader = "Interlok-Ha-Forwarded"
 	maxHops         = 3
 	// unhandledHeader marks the answer of an instance that has not called the handler. The instance that has forwarded
-	// the request then tries the next master, if the body has at most maxRepeatableBody bytes. An instance that is
-	// leaving the cluster sends leavingPrefix and its id, because a new instance may already have the same address.
+	// the request then tries the next master, if the body has at most maxRepeatableBody bytes.
+	//
+	// The header's value is normally "true". An instance that is leaving the cluster sends leavingPrefix and its id
+	// instead, so that it gets no further requests. It sends its id because a new instance may already have the same
+	// address.
 	unhandledHeader   = "Interlok-Ha-Unhandled"
 	leavingPrefix     = "leaving "
 	maxRepeatableBody = 64 << 10
 	// reachTimeout is how long OnMaster tries to reach a master before it fails the request.
 	reachTimeout = 10 * time.Second
-	// returnTimeout replaces reachTimeout for a forwarded request that the forwarding instance can send to another
-	// master itself.
+	// returnTimeout is how long an instance that is not master keeps a forwarded request before it returns the request
+	// as unhandled. It replaces reachTimeout if the forwarding instance can send the request to another master itself.
 	returnTimeout = 500 * time.Millisecond
 	// forwardAfterLeaving is how long an instance goes on forwarding after it has left the cluster.
 	forwardAfterLeaving = 3 * time.Second
@@ -243,8 +246,9 @@ var (
 // sentKey is the key under which the context of a forwarded request says whether it was sent.
 type sentKey struct{}
 
-// refuseRepeat keeps the transport from sending a request again. It would do so with a GET, for example, on each of its
-// idle connections in turn, if the handler panics. Transport.Proxy is the only hook that can refuse an attempt.
+// refuseRepeat keeps http.Transport from sending a request to the master a second time. If a connection breaks, as it
+// does when the handler panics, the transport would repeat a GET on each of its idle connections in turn. refuseRepeat
+// is installed as Transport.Proxy, because that is the only hook that can refuse an attempt.
 func refuseRepeat(r *http.Request) (*url.URL, error) {
 	if sent, ok := r.Context().Value(sentKey{}).(*atomic.Bool); ok && sent.Load() {
 		return nil, errBroken

@@ -16,9 +16,9 @@ func (c *Cluster) hostWorkflows() (err error) {
 	return err
 }
 
-// limitWait returns the context for a call of a workflow's Wait. The context ends once the job or request that waits
-// keeps the term from ending. Otherwise there would be a deadlock: the run waits for the next master, that master for
-// the job or request, and that for the run.
+// limitWait returns the context for a call of a workflow's Wait. If a job or request waits for a run during a handover,
+// there would be a deadlock: the run waits for the next master, the next master waits for the job or request to return,
+// and that waits for the run. So in a job or request, the context ends once the workflows of its term have stopped.
 func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.CancelFunc) {
 	own := ctx.Value(termKey{c})
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -28,8 +28,8 @@ func (c *Cluster) limitWait(ctx context.Context) (context.Context, context.Cance
 			t := c.endingTerm
 			changed := c.changed
 
-			// A job need not pass its context on, and a job of Every has none. So any call may belong to an
-			// overdue job.
+			// The context normally shows that Wait was called by a job of this term. But a job need not pass its
+			// context on, and a job of Every has none. So once any job is overdue, end all calls of Wait.
 			hasOverdueJob := t != nil && t.callsCtx.Err() != nil && t.calls[job] > 0
 			holdsUp := (t != nil && own == t) || hasOverdueJob
 			c.mu.Unlock()

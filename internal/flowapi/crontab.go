@@ -25,12 +25,14 @@ func withSundayAsZero(expression string) string {
 			to = from
 		}
 
+		// In a range such as 7-3, Sunday is the first day, so write it as 0.
 		first := weekday(from)
 		last := weekday(to)
 		if first == 7 && last > 0 && last < 7 {
 			items[i] = "0" + item[len(from):]
 		}
 
+		// Expand an item that ends with Sunday into a list: 5-7 becomes 5,6,0. Leave invalid items to the parser.
 		endsWeek := last == 7 || (last == 0 && first > 0)
 		if !endsWeek || first < 0 || step < 1 {
 			continue

@@ -62,7 +62,8 @@ func lookUp(name string) netInterface {
 	}
 
 	isOff, err := c.hasIPv6Setting("disable_ipv6")
-	// The setting is missing if the kernel has no IPv6, if the MTU is too small for IPv6, or if /proc is hidden.
+	// The setting is missing if the kernel has no IPv6, if the MTU is too small for IPv6, or if /proc is hidden. If the
+	// IPv4 settings are visible, /proc is not hidden, so IPv6 is off.
 	if errors.Is(err, fs.ErrNotExist) {
 		_, hidden := os.Stat("/proc/sys/net/ipv4/conf/" + name)
 		isOff = hidden == nil

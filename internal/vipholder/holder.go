@@ -142,7 +142,8 @@ func (h *Holder) keepRenewing(ctx context.Context, waiters <-chan func()) {
 	var waiting []func()
 	for ctx.Err() == nil {
 		pause := h.renew(ctx)
-		// If none of these conditions holds, too little time was left to add the addresses, and renew will try again.
+		// Wake the waiters if the addresses are set, adding them has failed, or the lease has expired. Otherwise too
+		// little time was left to add them, and renew will try again.
 		if h.expires > 0 || h.failing || h.hasExpired() {
 			for _, wake := range waiting {
 				wake()
@@ -195,6 +196,8 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		return retryPause
 	}
 
+	// Choose the lifetime so that the kernel removes the addresses at most Config.Over after the lease, even if this
+	// process dies. The kernel counts in whole seconds.
 	life := (h.cfg.Until() + h.cfg.Over - kernelExpiryDelay - now).Truncate(time.Second)
 	// The kernel counts a lifetime from the moment when it is set, and this process can be frozen before that.
 	late := func() bool { return h.now()+life > h.cfg.Until()+h.cfg.Over }
@@ -211,6 +214,8 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		_ = h.remove()
 		return retryPause
 	}
+
+	// Report a failure only once, and only when the addresses from the last renewal have expired.
 	if err != nil {
 		if !h.failing && now >= h.expires {
 			h.failing = true
@@ -226,7 +231,8 @@ func (h *Holder) renew(ctx context.Context) time.Duration {
 		h.nextAnnouncement = now + announceInterval
 	}
 
-	// The pause counts from the start of this renewal, because the lifetime of the first address does.
+	// Renew again after a third of the lifetime, or for the next announcement. The pause counts from the start of this
+	// renewal, because the lifetime of the first address does.
 	return h.untilExpiry(max(min(now+life/3, h.nextAnnouncement)-h.now(), retryPause))
 }
 

@@ -84,13 +84,15 @@ func isFloating(a netlink.Addr) bool {
 	return a.Flags&(unix.IFA_F_PERMANENT|unix.IFA_F_DEPRECATED) == unix.IFA_F_DEPRECATED
 }
 
+// set implements system.set. It also adds the route to the network of an address if the machine has none.
 func (h host) set(list []vip.Address, life time.Duration, late func() bool) (held []vip.Address, err error) {
 	cards := interfacesOf(list)
 	regular := sync.OnceValues(regularAddresses)
 	var requests []*request
 
 	for _, c := range cards {
-		// A missing interface does not keep the others from serving. If all are missing, the master is of no use.
+		// A missing interface is no error, so that the addresses on the other interfaces are still served. It is an
+		// error if all are missing, or if a lookup has failed for another reason.
 		if !c.exists() && (!c.isMissing() || !slices.ContainsFunc(cards, netInterface.exists)) {
 			err = cmp.Or(err, c.lookupError())
 		}
@@ -100,7 +102,8 @@ func (h host) set(list []vip.Address, life time.Duration, late func() bool) (hel
 				others, _ := regular() // after an error the list is empty
 				h.hasRegular[a] = hasNetwork(c, a, others)
 				if h.hasRegular[a] && a.Prefix.Addr().Is6() {
-					// The address may have been added with its network, and a renewal would not change that.
+					// While the machine had no regular address there, the floating one may have been added with its
+					// network's prefix. A renewal would not change that prefix, so remove the address first.
 					requests = append(requests, &request{Address: a, index: c.Index, bits: a.Prefix.Bits()})
 				}
 			}
@@ -190,7 +193,8 @@ func (host) remove(list []vip.Address) (err error) {
 			err = cmp.Or(err, c.lookupError())
 		}
 
-		// The other addresses have gone together with their interface, or with its IPv6.
+		// Addresses that are not usable need no removal. They vanished with their interface, or when its IPv6 was
+		// turned off.
 		for _, a := range c.usableAddresses() {
 			for _, bits := range []int{a.Prefix.Addr().BitLen(), a.Prefix.Bits()} {
 				requests = append(requests, &request{Address: a, index: c.Index, bits: bits})

@@ -104,7 +104,8 @@ func (s *socket) open6() error {
 
 func (s *socket) enlargeBuffers() {
 	_ = s.raw.Control(func(fd uintptr) {
-		// The last two options may exceed the machine's limit, but fail in a user namespace.
+		// The options that end in FORCE may exceed the machine's limit for buffers, but fail in a user namespace. So
+		// set the ordinary options first.
 		for _, option := range []int{unix.SO_RCVBUF, unix.SO_SNDBUF, unix.SO_RCVBUFFORCE, unix.SO_SNDBUFFORCE} {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, option, bufferSize)
 		}

@@ -20,7 +20,8 @@ const (
 	// roundSize is how many addresses are probed in one round. It limits the broadcasts that a long list causes.
 	roundSize = 100
 	// rivalRounds is how many probes in a row have to agree before another machine is reported as answering for an
-	// address, or that report ends. A packet can be lost, and a former master that wakes has the address for a moment.
+	// address, and also before that report is withdrawn. One probe is not enough, because a packet can be lost, and a
+	// former master that wakes from a freeze has the address for a moment.
 	rivalRounds = 2
 	// silentRounds is how many probes in a row have to go unanswered before an address counts as silent.
 	silentRounds = 3
@@ -232,8 +233,9 @@ func (w *watcher) nextAddresses() (list []vip.Address) {
 	return list
 }
 
-// noteAsMaster records which other machine has answered for the address, or nil if none has. It reports whether that
-// confirms a rival for the first time.
+// noteAsMaster records the result of a probe while this instance is master. mac is the other machine that has answered
+// for the address, or nil. A rival appears or disappears only after rivalRounds such results in a row. noteAsMaster
+// reports whether a rival has just appeared.
 func (r *addressRecord) noteAsMaster(mac net.HardwareAddr) (isNew bool) {
 	isNew = mac != nil && r.rival == nil
 	r.contradictions++
@@ -263,8 +265,9 @@ func (r *addressRecord) noteAsSlave(master string, hasAnswered bool) {
 	}
 }
 
-// noteQueries stops reporting addresses as silent on each interface at which a query for a floating address has
-// arrived. Such a query shows that the interface receives packets.
+// noteQueries lets a master withdraw the reports of silent addresses that it made as a slave. Such a silence may have
+// meant that this machine's own interface receives nothing. A query for a floating address that arrives on the
+// interface disproves that, so the reports for that interface end.
 func (w *watcher) noteQueries(queries map[interfaceIP]bool) {
 	reached := map[string]bool{}
 	for _, r := range w.records {

@@ -21,8 +21,9 @@ const maxOrigin = 100
 
 var aliasSuffix = regexp.MustCompile(`~[0-9a-f]{32}$`)
 
-// aliasOf returns the short replacement for head, which is a step's idempotency key without its last part. The result
-// has the id of the chain's first run, a tilde, and a hash of head.
+// aliasOf returns a short replacement for the first part of a child's id, for use when the id would be too long. head
+// is that part: the idempotency key of the step that starts the child, up to its last slash. The result has the id of
+// the chain's first run, a tilde, and a hash of head.
 func aliasOf(head string) string {
 	var origin string
 	for _, part := range slices.Backward(strings.Split(head, "/")) {
@@ -51,7 +52,8 @@ func (a *attempt) key(slot string) string {
 	return alias + key[cut:]
 }
 
-// aliasIn returns the alias in the key of a child, flow/WORKFLOW/ALIAS/STEP, or "" if the key names the parent itself.
+// aliasIn returns the alias in the key of a child, or "" if the key has none. The key of a child normally contains the
+// workflow and the id of its parent. If that would be too long, a short alias replaces both: flow/WORKFLOW/ALIAS/STEP.
 func aliasIn(child string) string {
 	if strings.Count(child, "/") != 3 { // the key of a parent adds a workflow and an id
 		return ""

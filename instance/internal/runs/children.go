@@ -32,8 +32,9 @@ func (t *term) startChild(n flowapi.Run) error {
 	return t.expectChildEnd(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
 }
 
-// isObsoleteChild reports whether an existing child was left by a removed run with the id of this parent, and cannot
-// serve as the child n.
+// isObsoleteChild reports whether the existing run old has to be replaced by the new child n. If a run is removed and
+// then started again with the same id, its children get the same ids as before, so it can find a child of the removed
+// run. That child is reused if it has the same input, and is done or still running without a cancel.
 func (t *term) isObsoleteChild(old, parent *Record, n flowapi.Run) bool {
 	if old.Created >= parent.Created {
 		return false
@@ -46,7 +47,8 @@ func (t *term) isObsoleteChild(old, parent *Record, n flowapi.Run) bool {
 		return false
 	}
 
-	// The clocks of two masters may differ, so the journal has the last word.
+	// The two creation times may come from masters whose clocks differ. If the parent's journal lists the child, the
+	// child is its own, although it looks older.
 	return !slices.ContainsFunc(t.store.children(parent), func(c *child) bool { return c.key == old.Message.ID })
 }
 
@@ -209,7 +211,8 @@ func (s store) children(rec *Record) (all []*child) {
 		return !open
 	}
 
-	// A run that has failed or compensated no longer needs a child whose error it has not received.
+	// The parent may never have waited for a child that failed. A retry leaves such a child alone if the parent has
+	// failed, or has already reacted to a cancel by compensating.
 	needless := rec.State == flowapi.Failed || slices.ContainsFunc(cancels, handled)
 	for _, c := range all {
 		c.handled = slices.ContainsFunc(c.waits, handled) || (needless && len(c.waits) == 0)
@@ -217,7 +220,8 @@ func (s store) children(rec *Record) (all []*child) {
 	return all
 }
 
-// needsNoRetry reports whether a retry of the parent leaves the child as it is.
+// needsNoRetry reports whether a retry of the parent leaves the child as it is. That is so for a child that has ended,
+// unless it has failed, and the parent has stopped without handling that failure.
 func (c *child) needsNoRetry(parent *Record) bool {
 	needsRetry := c.failed && !c.handled && parent.State != flowapi.Running
 	return c.ended && !needsRetry

@@ -17,7 +17,8 @@ import (
 
 var _ flowapi.Console = (*Engine)(nil)
 
-// State returns a run with its completed steps. A slave waits a moment for a run that it has not received.
+// State returns a run with its completed steps. If a slave's copy lacks the run, it waits up to replicationWait for the
+// run to be replicated.
 func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, err error) {
 	if err := r.Check(); err != nil {
 		return s, usageError(err)
@@ -79,8 +80,8 @@ func (e *Engine) stateOf(id string, m *mirror.Message, h *Header) flowapi.RunSta
 	return s
 }
 
-// walkRuns calls visit for the runs of q's workflow, or of all workflows if that is empty. It leaves out the finished
-// ones if q cannot select them.
+// walkRuns calls visit for the runs of the workflow q.Workflow, or of all workflows if that is empty. If q asks for a
+// phase, or for runs that are running or given up, it reads only the unfinished runs.
 func (e *Engine) walkRuns(ctx context.Context, q flowapi.RunQuery, visit func(*mirror.Message)) {
 	prefix := mirror.RunPrefix
 	if q.Workflow != "" {
@@ -123,6 +124,7 @@ func (e *Engine) List(ctx context.Context, q flowapi.RunQuery) (l flowapi.RunLis
 		}
 	}
 
+	// Keep only the newest runs, and trim the list whenever it has twice the limit, so that memory stays bounded.
 	l.Runs = []flowapi.RunState{}
 	limit := cmp.Or(q.Limit, flowapi.DefaultListed)
 	oldest := int64(math.MinInt64) // runs that were started before this time cannot be in the list any more

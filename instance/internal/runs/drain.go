@@ -7,7 +7,9 @@ import (
 )
 
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.
-// The programs receive flowapi.TaskDrain, because a step or a request that waits for a run would wait in vain.
+//
+// It also sends flowapi.TaskDrain to the programs. No step begins during a handover, so a step or a request that waits
+// for the end of a run would otherwise wait in vain.
 func (e *Engine) AwaitSteps() <-chan struct{} {
 	done := make(chan struct{})
 	t := e.current()

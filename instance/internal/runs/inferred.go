@@ -16,8 +16,8 @@ import (
 // refund prevents that, because no step begins until the function has reached all completed steps. This file finds a
 // refund that has only begun, so that the program can treat it like a completed one.
 
-// stamp returns the time that the journal records for a step that begins now, or 0 if its order does not matter. The
-// stamps of an attempt grow, even if the clock is set back.
+// stamp returns the start time that the journal records for a step that begins now. The order of steps matters only
+// after a permanent error, so until then it returns 0. The stamps of an attempt grow, even if the clock is set back.
 func (a *attempt) stamp() int64 {
 	now := time.Now().UnixMilli()
 	if !a.hasPermanentError {

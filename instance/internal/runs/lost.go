@@ -6,8 +6,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// markRepeats lets the program repeat the steps whose results could not be stored, if an operator has retried the run
-// after it was given up for such a result. The reason names only one step, but the retry is meant for all of them.
+// markRepeats marks the completed steps that the program may run again. If the result of a step could not be stored,
+// the journal has a placeholder, and a run that later needs the result is given up. When an operator then retries the
+// run, all steps with such a placeholder may run again, although the reason names only one.
 func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
 	repeats := map[string]bool{} // by step with a lost result: whether a retry has allowed it to run again
 	needed := false              // whether the run was last given up for a lost result

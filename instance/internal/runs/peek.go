@@ -10,7 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// Lines is the journal of a run before it is decoded. A list reads many journals, and needs few of their events.
+// Lines is the journal of a run as undecoded lines of JSON. Listing runs reads many journals but needs few of their
+// events, so it decodes only those.
 type Lines []byte
 
 // PeekJournal returns the journal of the run that a message stores, or nil if a part of it was evicted. Unlike
@@ -97,5 +98,7 @@ func Unsettled(events []Event) (last []Event) {
 // IsOpen returns Header.Open for the payload of a run that is in flight, and is much faster than HeaderOf.
 func IsOpen(payload []byte) bool {
 	header, _, _ := bytes.Cut(payload, []byte("\n"))
-	return bytes.Contains(header, []byte(`pen":true`)) // a search is fastest if its first byte is rare
+
+	// The search is for "open":true without its first two bytes, because it is fastest if it begins with a rare byte.
+	return bytes.Contains(header, []byte(`pen":true`))
 }

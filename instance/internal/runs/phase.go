@@ -58,7 +58,7 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	return awaits
 }
 
-// maxAwaited is how many signals of a wait the journal names.
+// maxAwaited is how many signal names the journal records for one wait, however many signals that waits for.
 const maxAwaited = 4
 
 // truncateSignals returns at most maxAwaited signals, and a marker if there are more. A loop that waits for any of n

@@ -17,9 +17,10 @@ const (
 	maxMissed = 1000
 	// maxLate is how late a run still starts if missed times are skipped. A takeover is no reason to skip a run.
 	maxLate = time.Minute
-	// Even without a due time, a cursor is written again after this time, or after this many other records. That keeps
-	// it among the newest entries, which are the last to be evicted. A cursor is not in flight, because it would stay
-	// so for ever.
+	// The cursor of a schedule, which stores its next due time, is written again after cursorEvery, or after
+	// cursorRecords other writes, even if it has not changed. That keeps it among the newest entries of the cache,
+	// which are the last to be evicted. It is not protected as an entry in flight, because it would stay in flight for
+	// ever.
 	cursorEvery   = 10 * time.Second
 	cursorRecords = 1000
 )
@@ -68,8 +69,9 @@ func (t *term) adoptSchedules() {
 // overdue reports whether a due time of the schedule has passed without a run.
 func (s *schedule) overdue() bool { return !s.next.IsZero() && s.next.Before(time.Now()) }
 
-// startDue starts the runs of a schedule that are due. A run precedes its cursor in the log, and its id is the due
-// time, so a takeover neither omits nor repeats a run.
+// startDue starts the runs of a schedule that are due, and then stores the next due time in the schedule's cursor. A
+// takeover omits no run, because the runs are replicated before the cursor. It repeats none, because the id of a run is
+// its due time.
 func (t *term) startDue(q *queue, now time.Time) {
 	s := &q.schedule
 	if s.times == nil || t.ctx.Err() != nil {
@@ -104,6 +106,8 @@ func (t *term) startDue(q *queue, now time.Time) {
 		s.next = s.times.Next(s.next)
 	}
 
+	// Write the cursor if it has changed, or often enough that it is not evicted. In a small cache, that is whenever a
+	// quarter of its entries may have been replaced.
 	records := min(cursorRecords, cmp.Or(t.store.named.Spec().MaxEntries/4, cursorRecords))
 	aged := now.Sub(s.stored).Abs() > cursorEvery || t.cfg.Cache.Pos().N > s.record+uint64(records)
 	if aged || !s.next.Equal(before) {
@@ -180,8 +184,9 @@ func (t *term) readCursor(q *queue, now time.Time) time.Time {
 	return c.Next
 }
 
-// firstDue returns the next due time to start. That is the cursor's time, unless the clock has been set back by more
-// than an hour, or more than maxMissed times were missed.
+// firstDue returns the first due time for which a run has to be started. That is normally schedule.next. If the clock
+// has been set back by more than an hour, it is the first due time after now. If more than maxMissed due times were
+// missed, the oldest are left out. These two checks are made at most once a minute.
 func (t *term) firstDue(q *queue, now time.Time) time.Time {
 	s := &q.schedule
 	times := s.times

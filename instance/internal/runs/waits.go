@@ -13,8 +13,8 @@ import (
 // therefore put it at the position of one that has begun. This file keeps the added wait from inheriting the deadline
 // of the other one, or its timeout.
 
-// timeoutToleranceMs is by how much two timeouts may differ and still count as equal. The journal does not have the
-// timeout itself, but the deadline and the time at which that was recorded.
+// timeoutToleranceMs is by how much the timeout of a wait may differ from the stored one, and still count as equal. The
+// stored timeout is inexact, because it is computed from the deadline and the time at which that was recorded.
 const timeoutToleranceMs = 1000
 
 // timeoutOf returns the timeout of a wait, or the length of a sleep, in milliseconds.
@@ -33,8 +33,8 @@ func (s *step) noteSleep(e Event, signals int) {
 	}
 }
 
-// isReplacedBy reports whether r is about another wait than the one that has begun at its position. That is so if the
-// two share no signal, and r has the longer timeout.
+// isReplacedBy reports whether changed code has put a different wait at the position of the wait s, which has begun.
+// The wait in the report r counts as different if it shares no signal with s, and has a longer timeout.
 func (s *step) isReplacedBy(r flowapi.Report) bool {
 	if len(s.awaited) == 0 || timeoutOf(r) <= s.timeoutMs+timeoutToleranceMs {
 		return false
@@ -111,9 +111,10 @@ func (a *attempt) confirmTimeout(r flowapi.Report) bool {
 	return true
 }
 
-// reopenWaits withdraws the stored timeouts of the waits that the program has not passed on its way to the given step.
-// In the changed code, that step comes before those waits, or replaces one. In the journal it would otherwise seem to
-// follow from their timeouts.
+// reopenWaits is called when the program reaches a step. A wait may have timed out in an earlier attempt, and yet the
+// program has not passed that wait on its way here. Then the code has changed: the step now comes before the wait, or
+// replaces it. reopenWaits withdraws the stored timeouts of such waits, because in the journal the step would otherwise
+// seem to follow from them.
 func (t *term) reopenWaits(a *attempt, slot string) {
 	reopen := func(branch string) {
 		if held := a.heldTimeouts[branch]; held != nil && !held.confirmed {
