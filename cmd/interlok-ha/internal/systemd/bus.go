@@ -33,8 +33,8 @@ const (
 
 // Bus is a connection to systemd; see org.freedesktop.systemd1(5).
 //
-// Calls and signals share one connection. So when a call returns, all signals that systemd sent before its
-// answer are in the channel.
+// Calls and signals share one connection, on which systemd's messages arrive in order. So when a call returns, all
+// signals that systemd sent before its answer are already in the channel of signals.
 type Bus struct {
 	conn *dbus.Conn
 	// direct is true if the connection goes to systemd itself, which then sends all signals without a subscription.
@@ -46,7 +46,8 @@ type Bus struct {
 	requests *requestTimer
 }
 
-// Connect connects to the system bus.
+// Connect connects to systemd over the system bus. If that bus cannot be reached, root uses systemd's private socket,
+// unless the environment names a bus.
 func Connect() (*Bus, error) {
 	b := &Bus{signals: make(chan *dbus.Signal, 4096), watched: map[dbus.ObjectPath]string{}}
 	var err error
@@ -74,8 +75,8 @@ func (b *Bus) authenticate() error {
 		err = b.conn.Hello()
 	}
 
-	// If systemd reads the first call together with the end of the authentication, it does not process that call
-	// until more data arrives.
+	// On the private socket, systemd may read the first call together with the end of the authentication. It then does
+	// not process that call until more data arrives. So pings are sent until one is answered.
 	for answered := !b.direct; err == nil && !answered; {
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		err = b.call(ctx, managerPath, "org.freedesktop.DBus.Peer.Ping").Err
@@ -134,9 +135,11 @@ var denials = []string{
 	busName + ".UnitMasked",
 }
 
-// checkPermission returns an error if this process certainly may not send requests for a unit. A slow answer is no
-// denial. It changes nothing: systemd asks polkit first, and then rejects the request, because only a start can
-// isolate.
+// checkPermission returns an error if this process is certainly not allowed to start and stop a unit. A slow answer
+// does not count as a denial.
+//
+// The check is a request that changes nothing: a stop in the mode "isolate", which is valid only for a start. systemd
+// consults polkit first, and only then rejects the mode.
 func (b *Bus) checkPermission(ctx context.Context, unit string) error {
 	err := b.callManager(ctx, "StopUnit", unit, "isolate").Err
 	if e, ok := errors.AsType[dbus.Error](err); ok && slices.Contains(denials, e.Name) {
@@ -153,7 +156,7 @@ func (b *Bus) Reload(ctx context.Context) error {
 	return nil
 }
 
-// pathOf returns the object of a unit, escaped as by sd_bus_path_encode(3).
+// pathOf returns the D-Bus object path of a unit, escaped as by sd_bus_path_encode(3).
 func pathOf(unit string) dbus.ObjectPath {
 	var label strings.Builder
 	for i, c := range []byte(unit) {
@@ -181,7 +184,7 @@ func get[T any](p properties, name string) (value T) {
 	return value
 }
 
-// words joins properties that are lists of names.
+// words returns the elements of the named properties, each of which is a list of strings, as one list.
 func (p properties) words(names ...string) (all []string) {
 	for _, name := range names {
 		all = append(all, get[[]string](p, name)...)
@@ -230,7 +233,8 @@ func (b *Bus) states(ctx context.Context, members []Member) (map[string]state, e
 	return states, nil
 }
 
-// watch subscribes to the changes of the members.
+// watch subscribes to systemd's signals about state changes of the given units. A direct connection to systemd receives
+// all signals, so it needs no match rule for each unit.
 func (b *Bus) watch(ctx context.Context, members []Member) (err error) {
 	if len(b.watched) == 0 {
 		err = b.callManager(ctx, "Subscribe").Err

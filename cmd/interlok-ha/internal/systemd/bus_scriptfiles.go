@@ -11,8 +11,9 @@ import (
 // scriptFiles reads the files that the commands of units name.
 var scriptFiles = timedReader{timeout: 2 * time.Second, open: readRegular}
 
-// timedReader reads files with a time limit. A script may merely mention a path on a file server that is down. All
-// machines would hang on that path, and none would start the service.
+// timedReader reads files with a time limit. Each path that a unit's script mentions is read, in case it is another
+// script, and such a path may lie on a file server that is down. Without the limit, all machines would hang on that
+// path, and none would start the service.
 type timedReader struct {
 	timeout time.Duration
 	open    func(file string) []byte
@@ -40,7 +41,8 @@ func (r *timedReader) read(file string) []byte {
 	}
 }
 
-// readRegular does not even open anything but a regular file, because that could wake the writer of a pipe.
+// readRegular returns the content of a regular file, or nil. It does not even open another kind of file, because
+// opening a named pipe could wake a process that waits to write to it.
 func readRegular(file string) (content []byte) {
 	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
 		content, _, _ = smallfile.Read(file)

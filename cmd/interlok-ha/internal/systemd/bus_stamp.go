@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// A timer with Persistent= stores when it last fired in a file, its stamp, and catches up from there when it starts.
-// That is right within a term, but an older stamp would repeat the jobs of other masters. So a new master deletes it,
-// and systemd makes a new one when the timer starts. Setting the stamp to the present would not do, because a timer
-// that finds one ignores an overdue OnBootSec=.
+// A timer with Persistent= stores when it last fired in a file, its stamp. When the timer starts, it runs its job if a
+// due time has passed since then. That is right while a machine stays master, but a stamp from an earlier term would
+// repeat jobs that other masters have run. So a new master deletes the stamp, and systemd makes a new one when the
+// timer starts. Setting the stamp to the present would not do, because a timer that finds one ignores an overdue
+// OnBootSec=.
 //
 // Only root may delete a stamp, and the system bus forwards CleanUnit only for root. So `unit setup` writes a service
 // that deletes the stamp, and the instance may start that service.
@@ -28,7 +29,8 @@ func stampUnitOf(timer string) string {
 	return slicePrefix + "-stamp-" + strings.TrimSuffix(timer, ".timer") + ".service"
 }
 
-// stampUnit returns the text of the service that deletes the stamp of a timer.
+// stampUnit returns the unit file of the service that deletes a timer's stamp, the file with the time when it last
+// fired.
 func stampUnit(timer Member) string {
 	return "#" + setupMark + timer.Root + `
 [Unit]
@@ -40,7 +42,8 @@ Type=oneshot
 ExecStart=/bin/rm -f ` + strings.ReplaceAll(stampOf(timer.Name), `\`, `\\`) + "\n"
 }
 
-// deleteStamp deletes the stamp of a stopped timer, and reports whether it is gone.
+// deleteStamp deletes the file in which systemd stores when a stopped timer last fired, and reports whether the file is
+// gone. Only root may delete it, so deleteStamp starts the service that `unit setup` has written for that.
 func (b *Bus) deleteStamp(ctx context.Context, timer string) bool {
 	isGone := func() bool {
 		_, err := os.Stat(stampOf(timer))

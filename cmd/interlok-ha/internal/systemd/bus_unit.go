@@ -123,6 +123,7 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		}
 	}
 
+	// `unit setup` adds one condition itself, so only a second one shows that the unit has a condition of its own.
 	u.Optional = len(get[[]condition](p, "Conditions")) > 1 || len(get[[]execProperty](p, "ExecCondition")) > 0
 
 	switch {
@@ -229,13 +230,15 @@ func (u *Unit) isGroup() bool {
 	return u.is(".target") || isEmptyService
 }
 
-// outlastsKill reports whether the unit has an effect after its processes are killed.
+// outlastsKill reports whether the unit still has an effect after its processes are killed, as a mount or an active
+// timer does. Such a unit has to be stopped through systemd as well.
 func (u *Unit) outlastsKill() bool { return u.hasState() || u.isTrigger() }
 
 // hasState reports whether the unit sets something up that lasts until it is stopped.
 func (u *Unit) hasState() bool { return u.is(".mount") || (u.RemainAfterExit && !u.isGroup()) }
 
-// isPreparedFor reports whether the drop-in of `unit setup` for the given slice is in effect.
+// isPreparedFor reports whether the drop-in of `unit setup` for the given slice is in effect. The unit then starts only
+// while the instance's gate socket exists, which is on the master, and a service or mount runs in that slice.
 func (u *Unit) isPreparedFor(slice string) bool {
 	inSlice := u.Slice == slice || !u.is(".service", ".mount")
 	return inSlice && slices.Contains(u.Conditions, CgroupOf(slice).Gate)
@@ -246,8 +249,8 @@ var sharedTypes = []string{
 	"nfs", "nfs4", "cifs", "smb3", "ceph", "glusterfs", "lustre", "9p", "virtiofs", "davfs", "sshfs", "fuse", "tmpfs",
 }
 
-// Exclusive reports whether a second mount could destroy the file system. That is assumed of every file system that is
-// not known to be safe.
+// Exclusive reports whether mounting the file system on a second machine could destroy it. That is assumed of every
+// file system that is not known to be safe, as bind mounts and network file systems are.
 func (m Mount) Exclusive() bool {
 	kind, _, _ := strings.Cut(m.Type, ".")
 	switch {

@@ -14,10 +14,10 @@ import (
 
 // This file keeps a timer from catching up on a due time that fell into the term of another master.
 //
-// A restarted timer computes its next OnCalendar= time from its stamp, or else from its previous start, even without
-// Persistent= (timer_enter_waiting in systemd's src/core/timer.c). The stamp is deleted, but nothing makes systemd
-// forget the previous start. So the timer may fire, but its job is skipped until the timer waits for a due time of this
-// term.
+// A restarted timer computes its next OnCalendar= time from its stamp, the file with the time when it last fired.
+// Without a stamp it uses its previous start, even without Persistent= (timer_enter_waiting in systemd's
+// src/core/timer.c). A new master deletes the stamp, but nothing makes systemd forget the previous start. So the timer
+// may fire, but its job is skipped until the timer waits for a due time of this term.
 //
 // Leaving the timers active on slaves would not do: AccuracySec= and RandomizedDelaySec= delay one due time
 // differently on each machine, so it could fire on both sides of a takeover.
@@ -28,7 +28,8 @@ const skipPrefix = "skip-"
 // skipFile returns the path of the file that makes systemd skip a job. It lies in the folder of the socket gate.
 func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate), skipPrefix+job) }
 
-// catchUp is a job that is skipped, because one of its timers may fire for an earlier due time.
+// catchUp is a timer's job that systemd has to skip for now. A timer that has just started may fire for a due time in
+// the past, for which another master may already have run the job.
 type catchUp struct {
 	task
 	earlyTimers []string  // earlyTimers has the names of the timers that may fire for an earlier due time.
@@ -45,7 +46,8 @@ func (d *Driver) skipJob(job string) error {
 	return nil
 }
 
-// skipTask makes systemd skip all units that a task starts, as far as the drop-ins allow that.
+// skipTask makes systemd skip the starts of a timer's job and of the units that only this job pulls in. It leaves out
+// those of the latter that lack the drop-in for being skipped.
 func (d *Driver) skipTask(t task) error {
 	t.keepSkippable(d.plan.Slice)
 	for _, m := range t.units() {
@@ -56,7 +58,9 @@ func (d *Driver) skipTask(t task) error {
 	return nil
 }
 
-// skipCatchUps skips the jobs of the timers that could catch up. Call it before the members start.
+// skipCatchUps keeps the timers among the members from repeating jobs of other masters. A timer that starts may fire
+// for a due time in the past, so its job is skipped until [Driver.endCatchUps] finds that this can no longer happen.
+// Call it before the members start.
 func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 	for _, t := range d.plan.tasks {
 		timers := t.timersIn(members)
@@ -71,6 +75,7 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 			}
 		}
 
+		// A job that was paused for a restart of the units is recorded too, because endCatchUps also ends that pause.
 		if (len(c.earlyTimers) == 0 && c.pause == nil) || !c.keepSkippable(d.plan.Slice) {
 			continue
 		}
@@ -82,8 +87,9 @@ func (d *Driver) skipCatchUps(ctx context.Context, members []Member) error {
 	return nil
 }
 
-// prepareTimer deletes the stamp of a timer that is about to start, and records in c whether the timer may still catch
-// up.
+// prepareTimer deletes the file in which systemd stores when a timer last fired, so that the timer does not catch up on
+// past due times when it starts. If the timer may do so nevertheless, it is added to c.earlyTimers. An active timer is
+// left alone.
 func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) error {
 	s, err := d.bus.schedule(ctx, timer.Name)
 	if err != nil || s.active {
@@ -101,7 +107,8 @@ func (d *Driver) prepareTimer(ctx context.Context, c *catchUp, timer Member) err
 	return nil
 }
 
-// mayCatchUp reports whether a timer that is about to start may fire for an earlier due time.
+// mayCatchUp reports whether a timer that is about to start may fire for a due time in the past. hasStamp is true if
+// the file with the time of its last firing still exists. A timer that fires at each start anyway does not count.
 func (s schedule) mayCatchUp(hasStamp bool) bool {
 	remembers := hasStamp || !s.isNew
 	return len(s.due) > 0 && remembers && !s.firesAtStart
@@ -125,8 +132,9 @@ func (d *Driver) endCatchUps(ctx context.Context) {
 	})
 }
 
-// isCatchUpOver reports whether no start of a skipped job is pending or still to come for an earlier due time. It stops
-// the job if that is necessary to get there.
+// isCatchUpOver reports whether systemd may stop skipping a job. The job was skipped because its timers could fire for
+// a due time of an earlier term, so no such start may be pending or still to come. If necessary, isCatchUpOver requests
+// a stop of the job to get there, and returns false for now.
 func (d *Driver) isCatchUpOver(ctx context.Context, c *catchUp) bool {
 	schedules, err := d.bus.schedules(ctx, c.earlyTimers)
 	if err != nil {
@@ -159,9 +167,10 @@ func (c *catchUp) willFireForEarlierDue(schedules map[string]schedule) bool {
 	})
 }
 
-// mustStopJob reports whether the job needs a request to stop. That request cancels a pending start or restart. When it
-// completes, the timers also compute their times anew. Up to systemd 257 they then count from their present start, so a
-// random delay need not be waited for.
+// mustStopJob reports whether a job that is being skipped needs a request to stop. There are two reasons for one. The
+// request cancels a pending start or restart of the job. And when it completes, the job's timers compute their next
+// times anew. Up to systemd 257 they then count from their present start, and so drop a due time in the past without
+// waiting for its random delay.
 func (c *catchUp) mustStopJob(schedules map[string]schedule, states map[string]state) bool {
 	job := states[c.job.Name]
 	isAboutToStart := job.job == "start" || job.awaitsRestart()
@@ -180,13 +189,15 @@ func (d *Driver) isSkipped(job string) bool {
 	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return c.job.Name == job })
 }
 
-// hasFreshCatchUp reports whether a job has only just been skipped. That usually ends within milliseconds.
+// hasFreshCatchUp reports whether systemd has only just been made to skip a job, so that its timer does not repeat it.
+// Such skipping usually ends within milliseconds.
 func (d *Driver) hasFreshCatchUp() bool {
 	return slices.ContainsFunc(d.catchUps, func(c *catchUp) bool { return time.Since(c.since) < pollInterval })
 }
 
-// resetSkips removes the files that skip jobs, also those of an instance that has died. Only the jobs of paused timers
-// stay skipped. All other timers must be stopped.
+// resetSkips removes the files that make systemd skip jobs, also those that a crashed instance has left. Timers that
+// stay active while the other units restart are an exception: their jobs stay skipped. All other timers must be stopped
+// before the call.
 func (d *Driver) resetSkips() {
 	var kept []string
 	for _, t := range d.pausedTasks() {

@@ -8,14 +8,17 @@ import (
 )
 
 // The drop-ins of 0.3.0 and earlier lack the condition by which systemd skips a job. Until `unit setup` has run again,
-// the gate makes such a start fail instead, before its first command.
+// such a start is made to fail instead, before its first command. The instance does that by its answer on the gate
+// socket, from which each starting service reads a credential.
 
 // maxCredential is CREDENTIAL_SIZE_MAX in systemd. A starting service reads a credential from the instance's gate
 // socket, and a longer answer is the only way to fail that one start.
 const maxCredential = 1 << 20
 
-// Refusal returns what the gate has to answer to a job that is to be skipped, or nil for any other client. The address
-// of a client is RANDOM/unit/UNIT/CREDENTIAL; see LoadCredential= in systemd.exec(5).
+// Refusal returns an answer that makes the start of a service fail, if the service is a job that is to be skipped, and
+// otherwise nil. Each starting service connects to the socket gate to read a credential, and systemd rejects one that
+// is too long. client is the address of that connection, RANDOM/unit/UNIT/CREDENTIAL; see LoadCredential= in
+// systemd.exec(5).
 func Refusal(gate, client string) []byte {
 	parts := strings.Split(client, "/")
 	if len(parts) != 4 {
@@ -32,21 +35,25 @@ func (u *Unit) isSkippable(slice string) bool {
 	return slices.Contains(u.NegatedConditions, skipFile(CgroupOf(slice).Gate, u.Name))
 }
 
-// keepSkippable drops the helper units that cannot be skipped, because their failure would end the term. It reports
-// whether the start of the job itself can be skipped, or made to fail by [Refusal].
+// keepSkippable removes from t.helpers the units that lack the condition by which systemd skips them. Their starts
+// could only be made to fail, and that would end the term. It reports whether the job itself can be kept from running:
+// by that condition or, for a service, by the failure that [Refusal] causes.
 func (t *task) keepSkippable(slice string) bool {
 	t.helpers = slices.DeleteFunc(slices.Clone(t.helpers), func(m Member) bool { return !m.isSkippable(slice) })
 	return t.job.is(".service") || t.job.isSkippable(slice)
 }
 
-// forgetRefusal clears the failure that a Refusal may have left.
+// forgetRefusal resets the failed state of a job whose drop-in is too old to let systemd skip it. [Refusal] has made
+// the starts of such a job fail instead.
 func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 	if !job.isSkippable(d.plan.Slice) {
 		_ = d.bus.callManager(ctx, "ResetFailedUnit", job.Name) // fails for a unit that systemd has unloaded
 	}
 }
 
-// Outdated returns the jobs of timers that an earlier release has prepared, or that have a new helper.
+// Outdated returns the prepared jobs of timers for which `unit setup` has to run again, because the job or a unit that
+// it pulls in lacks the condition by which systemd skips it. Either an earlier release has prepared the job, or that
+// unit is new.
 func (p *Plan) Outdated() (jobs []Member) {
 	for _, t := range p.tasks {
 		lacks := slices.ContainsFunc(t.units(), func(m Member) bool { return !m.isSkippable(p.Slice) })

@@ -43,8 +43,11 @@ func (t task) stalledTimer(states map[string]state) string {
 	return ""
 }
 
-// startFirstRuns starts the jobs whose timers wait for the run that was skipped at the boot. It tries each job once,
-// because a condition of its own may skip it again. tried has the jobs of earlier calls, and the result adds to them.
+// startFirstRuns starts the jobs whose timers count from the job's last run on this machine, and still wait for a first
+// one. That run would have come with the boot, but systemd skipped it because the machine was not master.
+//
+// Each job is tried once, because a condition of its own may skip it again. tried has the jobs of earlier calls, and
+// the result adds to them.
 func (d *Driver) startFirstRuns(ctx context.Context, states map[string]state, tried []string) []string {
 	for _, t := range d.plan.tasks {
 		job := t.job.Name

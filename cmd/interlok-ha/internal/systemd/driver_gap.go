@@ -15,7 +15,8 @@ import (
 
 // This file finds the due times that a change of master has skipped.
 
-// gap is the time for which the timers of a job were active on no machine. It begins at term.lastWorked.
+// gap is the time during a change of master for which the timers of a job were active on no machine. It begins when the
+// service last worked on the former master (term.lastWorked), and ends when the timers start here.
 type gap struct {
 	end      time.Time
 	searched bool // searched is true once due is known.
@@ -33,7 +34,9 @@ func (d *Driver) noteGaps() {
 	}
 }
 
-// noteRun records the run of a timer's job when it has ended by itself. s is the state that follows c.last.
+// noteRun follows the runs of a timer's job, so that a later master can tell whether a due time was skipped. It records
+// when a run began once that run has ended by itself. A run that ends after the gate socket was removed has been cut
+// off, and is not recorded. s is the job's new state, and c.last its previous one.
 func (d *Driver) noteRun(unit string, c *unitHistory, s state) {
 	if d.runs == nil || d.term.gaps[unit] == nil || d.isSkipped(unit) {
 		return
@@ -43,6 +46,7 @@ func (d *Driver) noteRun(unit string, c *unitHistory, s state) {
 		c.began = time.Now()
 	}
 
+	// A target stays active after its work, so it is recorded as soon as it starts.
 	isOver := !s.runsJob() || hasType(unit, ".target")
 	if isOver && !c.began.IsZero() && gateIsOpen(d.plan.Slice) {
 		d.runs.RecordRun(unit, c.began)
@@ -68,6 +72,7 @@ func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 		last = d.runs.LastRun(t.job.Name)
 	}
 
+	// The search runs systemd-analyze, so it is repeated only if the job has run since the due time that was found.
 	if !g.searched || last.After(g.due) {
 		g.searched = true
 		g.due = d.firstDue(ctx, t, last, g.end)
@@ -75,8 +80,9 @@ func (d *Driver) dueInGap(ctx context.Context, t task) time.Time {
 	return g.due
 }
 
-// firstDue returns the first due time of a job after its last run, for which the former master may not have started it.
-// It returns zero if there is none up to end.
+// firstDue returns the first due time of a job that a change of master may have skipped, or zero if there is none up to
+// end. It looks only after the job's last run. A timer may fire late, so a due time counts even if it lies up to that
+// delay before the service last worked on the former master.
 func (d *Driver) firstDue(ctx context.Context, t task, lastRun, end time.Time) (first time.Time) {
 	for _, timer := range t.timers {
 		after := d.term.lastWorked.Add(-timer.Timer.MaxDelay)

@@ -55,7 +55,8 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 	return names
 }
 
-// hangingVerdict returns the verdict for a unit that has crashed, and has not stopped within the timeout.
+// hangingVerdict returns the state of the service after one of its units has crashed, and has not stopped within the
+// timeout: the service has failed.
 func hangingVerdict(unit string, timeout time.Duration) verdict {
 	err := fmt.Errorf("%s has failed, and has not stopped within %v (failover.workload.stop.timeout): see "+
 		"journalctl -u %s", unit, timeout, Quote([]string{unit}))

@@ -22,7 +22,8 @@ type unitHistory struct {
 	// began is when the unit last became busy after being inactive. It is zero once [Driver.noteRun] has reported that
 	// run.
 	began time.Time
-	// suspects are the runs of jobs that were under way when the unit ended, and so may have ended it.
+	// suspects are the runs of jobs that were under way when the unit ended. One of them may have stopped the unit on
+	// purpose, as a backup does.
 	suspects suspects
 }
 
@@ -43,6 +44,7 @@ func (c *unitHistory) sawProcesses(now time.Time) {
 
 // observe records the next state of the unit. It reports whether the unit has failed and will be started again.
 func (c *unitHistory) observe(s state) (crashed bool) {
+	// A unit that has crashed passes through "failed" on its way to the restart, and one that has ended well does not.
 	crashed = s.awaitsRestart() && c.last.active == "failed"
 
 	switch {
@@ -92,8 +94,8 @@ const (
 
 func (p phase) hasEnded() bool { return p == stopped || p == exited }
 
-// phaseOf returns the phase of a member that is not triggered by another. For a unit that does not work, why
-// completes a sentence that begins with its name.
+// phaseOf classifies a unit by its present state and its history, without regard to the units that may trigger it. For
+// a unit that does not work, why completes a sentence that begins with the unit's name.
 func phaseOf(m Member, s state, c unitHistory) (p phase, why string) {
 	switch {
 	case s.awaitsRestart():
@@ -106,7 +108,7 @@ func phaseOf(m Member, s state, c unitHistory) (p phase, why string) {
 		return starting, ""
 	case s.active == "failed":
 		return failed, "has failed"
-	// This happens with a unit that is generated from an init script.
+	// A unit that is generated from an init script stays active after its daemon has died.
 	case s.sub == "exited" && m.Type == "forking" && c.ran:
 		return failed, "has lost its processes"
 	case !s.isInactive() && (s.sub == "exited" || m.is(".mount", ".target")):

@@ -30,7 +30,9 @@ func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
 	return nil
 }
 
-// noteJobs passes the unfinished jobs to the observer, and reports whether one still runs.
+// noteJobs passes the names of the timers' unfinished jobs to the observer, and reports whether one still runs. A job
+// that has ended while the units are being ended by force stays in the list, because it was cut off and has not
+// finished.
 func (d *Driver) noteJobs(ctx context.Context, states map[string]state) (running bool) {
 	var jobs []string
 	members := d.stoppableMembers()
@@ -64,8 +66,9 @@ func (d *Driver) isCuttingOffJobs(ctx context.Context) bool {
 func (d *Driver) FinishJobs(ctx context.Context) {
 	d.pauseTimers(ctx)
 
+	// Some timers cannot be stopped yet, so systemd is made to skip new starts of the jobs that are not running now.
 	members := d.stoppableMembers()
-	for _, m := range members { // some timers cannot be stopped yet
+	for _, m := range members {
 		if isTimerJob(m, members) && !slices.Contains(d.jobs, m.Name) {
 			_ = d.skipJob(m.Name) // after an error, a job that starts now is reported as cut off
 		}

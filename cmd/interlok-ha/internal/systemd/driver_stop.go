@@ -51,8 +51,9 @@ func (d *Driver) checkMachine(ctx context.Context) error {
 	return d.checkPolkit(ctx)
 }
 
-// checkDisks returns an error if a disk is mounted although its unit has stopped. It reads the mounts of all processes
-// only until they have released the disks, because a slave calls it every second.
+// checkDisks returns an error if a disk is mounted although its unit has stopped. A bind mount or a container can keep
+// it mounted for other processes, so the mount tables of all processes are searched. A slave calls checkDisks every
+// second, so once the disks are found released, it reads only its own table.
 func (d *Driver) checkDisks(ctx context.Context, scope units.Scope) error {
 	if scope != units.Leftovers {
 		return nil
@@ -77,7 +78,8 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	if scope == units.Leftovers {
 		d.hanging = nil
 	}
-	// Only the kill ends the hanging units, and until then they may need their mounts.
+	// A unit that has crashed and hangs in its stop ends only when its processes are killed. Until then it may need its
+	// mounts, so only the units with processes are stopped.
 	if len(d.hanging) > 0 {
 		scope = units.Processes
 	}
@@ -92,9 +94,9 @@ func (d *Driver) stop(ctx context.Context, scope units.Scope) (map[string]state,
 	return states, err
 }
 
-// stopMembers stops the members, which are in the order of their start. It returns their last known states, or nil, and
-// the first error. After an error it continues, and skips only the units that a file system needs that is still
-// mounted.
+// stopMembers stops the members, which are given in the order of their start. It returns their last known states, or
+// nil, and the first error. After an error it goes on with the other units. But if a file system could not be
+// unmounted, the units that it depends on stay active.
 func (d *Driver) stopMembers(ctx context.Context, members []Member, scope units.Scope) (map[string]state, error) {
 	states, failure := d.readStates(ctx)
 	if failure != nil {

@@ -20,7 +20,8 @@ type stopSequence struct {
 }
 
 // next returns the members to stop now, or nil at the end. The states must have been read after the stop of the last
-// batch.
+// batch. If a file system of that batch is still mounted, the units that it is ordered after, directly or not, are left
+// active.
 func (q *stopSequence) next(states map[string]state) []Member {
 	for _, m := range q.last {
 		if m.is(".mount") && !states[m.Name].isInactive() {
@@ -40,6 +41,7 @@ func (q *stopSequence) next(states map[string]state) []Member {
 			continue
 		}
 
+		// A unit such as a mount ends the batch, and stops by itself after the units that were collected before it.
 		if m.hasState() && states[m.Name].sub != "running" {
 			q.alone = []Member{m}
 		} else {
@@ -97,7 +99,8 @@ func stopOrder(members []Member) []Member {
 	return append(triggers, slices.DeleteFunc(members, Member.isTrigger)...)
 }
 
-// needsStop reports whether a member in the state s has to be stopped.
+// needsStop reports whether a member in the state s has to be stopped. If the scope is only the processes, the units
+// without any stay active: mounts, targets and services whose command has exited.
 func needsStop(m Member, s state, scope units.Scope) bool {
 	switch {
 	case scope == units.Leftovers:

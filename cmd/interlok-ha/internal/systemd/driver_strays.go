@@ -56,7 +56,9 @@ type strays struct {
 	found    map[string]process // one for each unit
 }
 
-// search finds the main processes of the units that are outside the slice, and the children of those inside.
+// search records the processes of the units that would survive a kill of the slice: main processes outside the slice,
+// and processes outside it whose parent is inside. It also records calls of programs such as docker, whose containers
+// run outside the slice.
 func (s *strays) search(ctx context.Context, bus *Bus, plan *Plan) {
 	if time.Since(s.searched) < searchInterval {
 		return
@@ -122,6 +124,8 @@ func writerOf(file string) process {
 	p := readProcess(pid)
 	ticks, _ := strconv.ParseInt(p.startTime, 10, 64)
 	const tick = 10 * time.Millisecond // USER_HZ is 100
+
+	// A process that is younger than the file cannot have written it. One second of tolerance is allowed.
 	if age := boottime.Now() - time.Duration(ticks)*tick; age+time.Second < time.Since(info.ModTime()) {
 		return process{}
 	}

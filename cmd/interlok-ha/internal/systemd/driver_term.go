@@ -16,7 +16,8 @@ import (
 // pauseTimeout limits the time for reading the timers before a restart of the units, because that delays their stop.
 const pauseTimeout = 5 * time.Second
 
-// term is what a Driver remembers from one run of the units to the next. The zero value stands for a slave.
+// term is what a Driver remembers while its instance is master, across restarts of the units. It is the zero value on a
+// slave.
 type term struct {
 	begun      bool
 	lastWorked time.Time         // when the service last worked before this term; zero if that is unknown
@@ -41,17 +42,19 @@ func (d *Driver) EndTerm() {
 	d.publishAdvice()
 }
 
-// pause is the time for which a job is skipped because the units restart.
+// pause describes the time in which the master restarts its units, while the timers of a job stay active. systemd skips
+// the job meanwhile, and the job is started afterwards if it has fallen due.
 type pause struct {
 	began time.Time
 	// schedules has the schedules, at the beginning of the pause, of the job's timers that have stayed active.
 	schedules map[string]schedule
-	// missed is true if a timer was stopped before a due time in the pause.
+	// missed is true if one of the timers was stopped during the pause, and so could not fire for a due time in it.
 	missed bool
 }
 
-// noteStopped records that a timer has not stayed active, as when it is PartOf= a unit that has stopped. It starts anew
-// at the given time, and may then fire for a due time that it has had already.
+// noteStopped records that a timer was stopped during the restart of the units, as happens if it is PartOf= one of
+// them. until is when it starts again. If it was due by then, the job has missed a run. Its later firing proves
+// nothing, because it may repeat an old due time, so its schedule is dropped.
 func (p *pause) noteStopped(timer string, until time.Time) {
 	p.missed = p.missed || p.schedules[timer].willFireForDueBy(until)
 	delete(p.schedules, timer)
@@ -85,7 +88,8 @@ func (d *Driver) pauseTimers(ctx context.Context) {
 	began := time.Now()
 	for _, t := range d.plan.tasks {
 		job := t.job.Name
-		// The timers of a job that is still skipped may fire for another term.
+		// A job may still be skipped because its timers could fire for a due time of an earlier term. It is not paused,
+		// because such a firing would count as a run that has to be made up for.
 		if !d.term.mayPause(job) || d.isSkipped(job) || !t.keepSkippable(d.plan.Slice) {
 			continue
 		}

@@ -15,8 +15,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// This file deals with the time in which a unit is being added or removed. The prepared units then differ from those
-// in the running settings, and another machine may list them already, or still.
+// This file deals with the time in which an operator adds a unit to the cluster or removes one, a machine at a time.
+// The units that `unit setup` has prepared then differ from those in the settings of the running instance. Another
+// machine may already list the new unit, or still list the old one.
 
 // preparedFor returns the drop-ins of the units that are prepared for a slice, by the unit's name.
 func preparedFor(slice string) map[string][]byte {
@@ -71,9 +72,9 @@ func gateIsOpen(slice string) bool {
 	return err == nil
 }
 
-// Adopt restarts the running services among the members, if the instance with the given slice runs its units now. Only
-// a restart moves a newly prepared service into the slice, where a crash of the instance ends it. Adopt returns their
-// names.
+// Adopt restarts the daemons among the members that run outside the given slice, if the instance with that slice is
+// running its units now. A service that was running before `unit setup` prepared it moves into the slice only by a
+// restart, and only there is it killed when the instance crashes. Adopt returns the names of the restarted services.
 func (b *Bus) Adopt(ctx context.Context, slice string, members []Member) (names []string, _ error) {
 	for _, m := range members {
 		isDaemon := m.is(".service") && !m.isJob() && !isTimerJob(m, members)
@@ -98,9 +99,10 @@ func (b *Bus) foreignCgroup(ctx context.Context, service string) string {
 	return ""
 }
 
-// Release stops the units that were prepared under the given names, if their instance runs them now. Without the
-// files of `unit setup` that instance may no longer stop them, and could only kill them. Release returns their names.
-// It stops nothing while the job of a timer among them runs.
+// Release stops the units that `unit setup` has prepared under the given names, if their instance is running them now,
+// and returns their names. Call it before the files of `unit setup` are removed: without them the instance is no longer
+// allowed to stop the units, and could only kill them. If the job of a timer among them runs, Release stops nothing and
+// returns an error.
 func Release(ctx context.Context, roots []string) (names []string, err error) {
 	if err := forEachRunning(ctx, roots, func(d *Driver, own []Member) error {
 		return d.checkIdle(ctx, own)
@@ -132,8 +134,9 @@ func forEachRunning(ctx context.Context, roots []string, do func(*Driver, []Memb
 	return failures
 }
 
-// planWithoutRemoved plans the listed units without those that `unit remove` has removed since the instance started,
-// and returns the names of these too. It leaves none out if no service would remain.
+// planWithoutRemoved makes a plan for the listed units. A unit that `unit remove` has released since the instance
+// started is still in the running settings, so it is left out of the plan, and returned in removed. If no service would
+// remain, no unit is left out.
 func (d *Driver) planWithoutRemoved(
 	ctx context.Context, from Definitions, files Files,
 ) (_ *Plan, removed []string, _ error) {
@@ -157,8 +160,10 @@ func (d *Driver) planWithoutRemoved(
 	return plan, nil, err
 }
 
-// mayLeaveOut reports whether all files of a listed unit are gone, and the other units may run without it. Without a
-// mount they would write to the folder below it, and a unit that they pull in would run outside the slice.
+// mayLeaveOut reports whether the plan may omit the listed unit root. All files that `unit setup` wrote for it must be
+// gone, and the other units must be able to run without it. They cannot if it includes a mount, because they would
+// write to the folder below the mount point. Nor can they if they pull it in, because it would then run outside the
+// slice.
 func (d *Driver) mayLeaveOut(root string, files Files) bool {
 	for _, text := range files {
 		if rootOf([]byte(text)) == root {
@@ -174,8 +179,9 @@ func (d *Driver) mayLeaveOut(root string, files Files) bool {
 	})
 }
 
-// KeepNeeds returns the instance's drop-ins for its other units, with the lines of [Instance.Needs] that would
-// otherwise be lost with the given files. `unit setup` writes such a line only for the first unit.
+// KeepNeeds preserves the lines of [Instance.Needs], such as TimeoutStopSec=, when the given files are removed. The
+// instance's unit has one drop-in for each listed unit, and `unit setup` writes such a line only into the first that
+// needs it. KeepNeeds returns the remaining drop-ins that lack a line, with the line added.
 func KeepNeeds(removed Files) Files {
 	files := Files{}
 	for path, old := range removed {

@@ -25,7 +25,7 @@ func failedVerdict(why string) verdict {
 	return verdict{state: units.Down, why: why, over: true, err: errors.New(why)}
 }
 
-// unitVerdict is what one unit contributes to the verdict. Each text may be empty.
+// unitVerdict is what one unit contributes to the state of the service as a whole. Each text may be empty.
 type unitVerdict struct {
 	phase   phase
 	started bool   // started is true if the unit has started, and does more than group others.
@@ -73,7 +73,7 @@ func judgeService(
 	return combineVerdicts(sum, seen)
 }
 
-// add includes the verdict of the next unit, except for its phase.
+// add merges the findings about one more unit into u, which sums up the units so far. The phase is not merged.
 func (u *unitVerdict) add(next unitVerdict) {
 	u.why = cmp.Or(u.why, next.why)
 	u.job = cmp.Or(u.job, next.job)
@@ -84,7 +84,8 @@ func (u *unitVerdict) add(next unitVerdict) {
 	u.paused = u.paused || next.paused
 }
 
-// judgeUnit returns the verdict for one member.
+// judgeUnit returns what one unit contributes to the state of the service. A timer or path unit that was stopped beside
+// a daemon is only reported.
 func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	p, why := phaseOf(m, s.states[m.Name], c)
 	if s.roles[m.Name] == roleTrigger && p.hasEnded() {
@@ -103,6 +104,8 @@ func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 		u.why = m.Name + " " + why
 	}
 
+	// A job may have ended the unit on purpose, as a backup does. If no job was under way, a stop came from an
+	// operator.
 	if u.phase.hasEnded() {
 		u.job = c.suspects.runningJob(s.members, s.states)
 		u.paused = p == stopped && c.suspects.stoppedOnPurpose()
@@ -113,7 +116,9 @@ func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	return u
 }
 
-// phaseInService corrects the phase p of a member for its relation to the other members.
+// phaseInService adjusts p, the phase of the unit m by itself, to what the unit means for the service. Beside a daemon,
+// a job does not count, nor does a timer or path unit that is active or stopping. A unit that runs only when it is
+// triggered has not failed when it is inactive. A service without a main process still works if it has other processes.
 func (s snapshot) phaseInService(m Member, p phase) phase {
 	onDemand := isOnDemand(m, s.members)
 	switch role := s.roles[m.Name]; {
@@ -155,8 +160,8 @@ func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle st
 	return gone, idle
 }
 
-// combineVerdicts returns the verdict for units of which none has failed. seen has their phases, and sum has the rest
-// of their verdicts.
+// combineVerdicts returns the state of the service when none of its units has failed. seen has the phases that occur
+// among the units, and sum has their other findings.
 func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
 	v := verdict{state: units.Running, why: cmp.Or(sum.why, sum.missingText)}
 	if sum.why != "" {
@@ -166,8 +171,12 @@ func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
 	switch {
 	case seen[starting] && sum.why == "":
 		v.state = units.Starting
+
+	// The service goes on while any unit still works or is in transition.
 	case seen[starting], seen[working], seen[interrupted]:
 		return v
+
+	// A job has stopped the daemon, and this job or another one may start it again.
 	case seen[stopped] && (sum.job != "" || sum.paused):
 		return v
 	case seen[exited] && sum.job != "":
@@ -176,6 +185,9 @@ func combineVerdicts(sum unitVerdict, seen map[phase]bool) verdict {
 			"it again, the term ends with the job"
 	case !sum.started && seen[skipped]:
 		return failedVerdict("none of the units has started, because their conditions or dependencies are not met")
+
+	// Nothing works any more. Units that are active without a process keep the service up only if no other unit has
+	// exited or was stopped.
 	case seen[exited], seen[stopped], !seen[activeWithoutProcess]:
 		return verdict{
 			state:         units.Down,

@@ -54,8 +54,9 @@ func (b *Bus) checkUnmounted(ctx context.Context, p *Plan, tables string) error 
 	return nil
 }
 
-// CheckWitness returns an error if this instance has left one of the listed disks mounted when it was a candidate.
-// The other instances assume that a witness has no disk mounted, and would not fence it.
+// CheckWitness is for an instance that starts as a witness, and may have been able to become master before. It returns
+// an error if one of the listed disks is still mounted from that time. The other instances assume that a witness has no
+// disk mounted, so they would mount the disk without fencing this machine.
 func CheckWitness(ctx context.Context, listed []string) error {
 	mounts := slices.DeleteFunc(slices.Clone(listed), func(name string) bool { return !hasType(name, ".mount") })
 	if len(mounts) == 0 {
@@ -114,6 +115,8 @@ func findMount(tables string, names []string) string {
 		table, _ := os.ReadFile(file) // fails for a process that has ended
 		for line := range strings.Lines(string(table)) {
 			fields := strings.Fields(line)
+
+			// Field 3 of a line is the device's number, field 5 the mount point, and the last but one the source.
 			if len(fields) < 10 {
 				continue
 			}

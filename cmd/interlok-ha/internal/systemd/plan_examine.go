@@ -8,7 +8,8 @@ import (
 	"sync"
 )
 
-// This file has the rules by which `unit setup` refuses a unit, or names a limit.
+// This file has the rules by which `unit setup` refuses a unit, or warns of a limit to what it can guarantee for the
+// unit.
 
 // refuse records a reason why the units must not be prepared.
 func (p *planner) refuse(remedy, format string, args ...any) {
@@ -89,7 +90,9 @@ func (p *planner) examine(m Member) {
 	}
 }
 
-// examineNeighbour examines a unit u that the member m pulls in, and that is no member. Nothing would stop u.
+// examineNeighbour examines a unit u that the member m pulls in, but that is not in the plan, so that nothing would
+// stop u when the master changes. That is refused. It gets only a warning if the machine starts u anyway, or if u is a
+// oneshot unit without an ExecStop=.
 func (p *planner) examineNeighbour(m, u *Unit) {
 	startedAnyway := slices.ContainsFunc(u.PulledBy, func(name string) bool {
 		return !p.has(name) && hasType(name, ".target", ".socket", ".automount")
@@ -134,7 +137,8 @@ func (p *planner) examineService(u *Unit) {
 
 	p.examineRemain(u)
 
-	// With systemd 257 only the first ExecStart= has to pass the gate.
+	// A service passes the check that this machine is master by reading a credential from the gate socket. With systemd
+	// 257 only its first ExecStart= does so, and the next one could start after the kill.
 	if len(u.Start) > 1 && slices.ContainsFunc(u.Start[:len(u.Start)-1], func(c Command) bool { return c.MayFail }) {
 		p.refuse("make that command an ExecStartPre=, or put all commands into one script",
 			"%s goes on with its next ExecStart= when one with \"-\" is killed, and can run on two machines", u.Name)
@@ -153,8 +157,8 @@ func (p *planner) examineService(u *Unit) {
 // inBackground matches a line of a shell script that leaves a process behind.
 var inBackground = regexp.MustCompile(`(?m)(?:^|[^&>])&[ \t]*$|\b(?:nohup|daemonize|start-stop-daemon)\b`)
 
-// examineRemain examines a service that stays active when its daemon has ended. Its end cannot count as a failure,
-// because it looks the same as the end of a job.
+// examineRemain examines a service with RemainAfterExit=, which stays active when its daemon has died. No other machine
+// takes over then, because that end looks the same as the end of a job.
 func (p *planner) examineRemain(u *Unit) {
 	if !u.RemainAfterExit || u.Type == "forking" {
 		return
@@ -173,13 +177,17 @@ func (p *planner) examineRemain(u *Unit) {
 	}
 }
 
-// examineCommand looks in a command of the service u for a call of the program e, which leaves the cgroup. It refuses
-// only what is in ExecStart=, for which main is true, because the other commands usually end by themselves.
+// examineCommand looks in a command of the service u for a call of the program e, which starts processes outside the
+// service's cgroup. main is true for a command of ExecStart=. Only such a command is refused, because the others
+// usually end by themselves, and they get a warning. A mount lasts, so it is refused in any command.
 func (p *planner) examineCommand(u *Unit, c Command, e escape, main bool) {
+	// A program such as an init script does the work itself when systemd calls it directly, without a shell.
 	if e.mayCallSystemctl && e.find(strings.Join(c.Args, " ")) != "" && !isShell(c.Args[0]) {
 		return
 	}
 
+	// The call is looked for in the command, then in its scripts, and then in the scripts that those name. The deeper
+	// it lies, the less certain it is to run, and an uncertain call gets only a warning.
 	found := e.find(commandLines(c.Args))
 	certain := e.certain != nowhere
 	if found == "" {
@@ -314,7 +322,9 @@ var staysInUnit = regexp.MustCompile(`--foreground|--skip-systemctl-redirect|SYS
 
 var shellComment = regexp.MustCompile(`(?m)(^|[ \t])#.*$`)
 
-// find returns the first call of the program in the text of a shell script, or "".
+// find returns the first call of the program in the text of a shell script, or "". It skips calls whose arguments keep
+// the processes in the cgroup. The result is shortened to the first and the last word of the match, such as "docker
+// run".
 func (e escape) find(text string) string {
 	text = shellComment.ReplaceAllString(strings.ReplaceAll(text, "\\\n", " "), "")
 	for _, m := range e.pattern.FindAllStringSubmatch(text, -1) {

@@ -11,13 +11,15 @@ import (
 // A group such as Debian's postgresql.service starts well without its parts, and a part that is masked or no longer
 // pulled in is no member of the plan. Only its drop-in shows that it is missing.
 
-// lacksWork reports whether none of the members does any work. A mount alone is not the service.
+// lacksWork reports whether the plan has only mounts, and units such as targets that merely group others. Such a plan
+// runs no service.
 func (p *Plan) lacksWork() bool {
 	return !slices.ContainsFunc(p.Members, func(m Member) bool { return !m.isGroup() && !m.is(".mount") })
 }
 
-// lostParts returns a sentence for each missing unit that `unit setup` has prepared as a part of a listed one.
-// files are those that it has written.
+// lostParts returns a problem for each unit that `unit setup` has prepared as a part of a listed group, but that the
+// group would no longer start, because the part is masked, missing or disabled. files are those that `unit setup` has
+// written.
 func (p *Plan) lostParts(files Files) (list []string) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		part := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
@@ -30,8 +32,9 @@ func (p *Plan) lostParts(files Files) (list []string) {
 	return list
 }
 
-// Unnamed returns a warning that names the members that are not listed, because nothing says whether they have to run.
-// It leaves out jobs and the units that a trigger starts: listing these would start them once more in each term.
+// Unnamed returns a warning about the units of the plan that failover.workload.unit does not name, such as the parts of
+// a target. Nothing says whether they have to run, so they can be missing without a failover. It leaves out jobs and
+// the units that a trigger starts: listing these would start them once more in each term.
 func (p *Plan) Unnamed() []Finding {
 	var names []string
 	for _, m := range p.Members {

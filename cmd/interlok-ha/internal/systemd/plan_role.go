@@ -8,11 +8,14 @@ import "slices"
 type role int
 
 const (
-	// roleService is for a unit that keeps the term alive while it works, and whose failure counts against the master.
+	// roleService is for a unit that is the service or a part of it. The master stays master while such a unit works,
+	// and its failure counts as a failure of the service.
 	roleService role = iota
-	// roleTrigger is for a timer or path unit beside a daemon. Only its start and its failure count.
+	// roleTrigger is for a timer or path unit in a cluster that also runs a daemon. It has to start and must not fail,
+	// but being active does not make the service count as running.
 	roleTrigger
-	// roleJob is for a unit that only such triggers start. The service works without it.
+	// roleJob is for a unit that only timers or path units start, in a cluster that also runs a daemon. The service
+	// works without it.
 	roleJob
 )
 
@@ -24,6 +27,7 @@ func rolesOf(members []Member) map[string]role {
 		return roles
 	}
 
+	// A unit is a job if a trigger starts it, directly or not, and nothing else in the service needs it.
 	isTrigger := func(m Member) bool { return m.is(".timer", ".path") }
 	triggered := startedFrom(members, isTrigger, Member.starts)
 	needed := startedFrom(members, func(m Member) bool { return m.Listed || !triggered[m.Name] }, Member.needs)
@@ -66,8 +70,9 @@ func (m Member) starts(other Member) bool {
 	return slices.Contains(m.Triggers, other.Name) || slices.Contains(m.Pulls, other.Name)
 }
 
-// needs reports whether m starts the other member as more than a job. A path unit may start a daemon, for example once
-// its configuration exists.
+// needs reports whether m starts the other member as a lasting part of the service. What a timer starts is only a job,
+// and so is a oneshot unit that a path unit starts. But a path unit may also start a daemon, for example once its
+// configuration exists.
 func (m Member) needs(other Member) bool {
 	startsJob := m.is(".timer") || (m.is(".path") && other.isJob())
 	return m.starts(other) && !startsJob
@@ -107,8 +112,8 @@ func isTriggered(m Member, members []Member) bool {
 	return slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Triggers, m.Name) })
 }
 
-// isOnDemand reports whether m runs only when another member triggers it. Its failure is then left to that
-// trigger: a timer runs it again, and a socket fails in the end.
+// isOnDemand reports whether m runs only when a timer, socket or path unit among the members triggers it. If such a
+// unit fails, its trigger deals with that: a timer runs it again, and a socket fails too after repeated failures.
 func isOnDemand(m Member, members []Member) bool {
 	pulled := slices.ContainsFunc(members, func(t Member) bool { return slices.Contains(t.Pulls, m.Name) })
 	return isTriggered(m, members) && !pulled && !m.Listed

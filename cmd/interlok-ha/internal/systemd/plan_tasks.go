@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// This file finds all that a timer starts. systemd starts what a unit pulls in even if it skips that unit, so to keep a
-// timer from catching up, each of them has to be skipped.
+// This file finds all units that run when a timer fires. A new master skips a job for which the timer fires late, so
+// that the job is not repeated. But systemd starts what a unit pulls in even if it skips that unit, so each of these
+// units has to be skipped too.
 
 // task is what runs when a timer fires.
 type task struct {
@@ -21,8 +22,9 @@ func (t task) units() []Member { return append(slices.Clone(t.helpers), t.job) }
 
 func (t task) has(name string) bool { return slices.Contains(Names(t.units()), name) }
 
-// skipDropInOf returns the path of the drop-in by which a unit can be skipped, unless the unit is the service of a
-// timer. It is separate from the drop-in of a member, because the unit need not be a member.
+// skipDropInOf returns the path of the drop-in that lets the instance make systemd skip a unit, such as one that a
+// timer's job pulls in. It is a separate file, because such a unit need not have the usual drop-in of `unit setup`. The
+// service that a timer triggers has the condition in its usual drop-in instead.
 func skipDropInOf(unit string) string {
 	return filepath.Join(unitFolder, unit+".d", "interlok-ha-skip.conf")
 }
@@ -55,8 +57,9 @@ func (p *planner) findTasks(ctx context.Context) error {
 	return nil
 }
 
-// taskOf returns the timers of a job, and the units that only this job pulls in. It warns of another job that this one
-// shares with other units, because a new master can repeat that.
+// taskOf returns the timers of a job, and the units that only this job pulls in, directly or not. A oneshot unit that
+// other units start too cannot be skipped together with the job. taskOf warns of it, because a new master can repeat
+// it.
 func (p *planner) taskOf(ctx context.Context, job Member) (task, error) {
 	t := task{job: job}
 	for _, timer := range timersAmong(p.Members) {

@@ -24,9 +24,10 @@ const persistentOff = "[Timer]\nPersistent=false\n"
 // StampsFlag is a flag of `unit stop` that 0.2.0 to 0.4.0 reject with the exit code 2. It has no other effect.
 const StampsFlag = "deletes-stamps"
 
-// downgradeLine returns a line for the instance's unit that prepares a downgrade. If the program is one of 0.2.0 to
-// 0.4.0, the line gives the timer the drop-in of those releases, and removes the service for its stamp, which they do
-// not know. The absence of that service marks this as done.
+// downgradeLine returns an ExecStartPre= line for the instance's unit, which handles a downgrade to a release from
+// 0.2.0 to 0.4.0. Those releases need Persistent=false in the timer's drop-in, and do not know the service that deletes
+// the timer's stamp. The line recognises them by their rejection of [StampsFlag]. It then appends the setting and
+// removes that service, whose absence marks the work as done.
 func (s Setup) downgradeLine(timer string) string {
 	script := `if test -e "$$1"; then "$$0" unit stop --` + StampsFlag + ` --help >/dev/null 2>&1; ` +
 		`test $$? != 2 || { printf "` + strings.ReplaceAll(persistentOff, "\n", `\n`) + `" >>"$$2" && rm "$$1" && ` +
@@ -35,7 +36,8 @@ func (s Setup) downgradeLine(timer string) string {
 	return fmt.Sprintf("ExecStartPre=-+/bin/sh -c '%s' %s %s\n", script, s.Program, paths)
 }
 
-// keepsPersistentOff reports whether a timer's drop-in turns Persistent= off, and the instance was not restarted after
+// keepsPersistentOff reports whether a timer's new drop-in must keep Persistent=false. Releases 0.2.0 to 0.4.0 wrote
+// that line and depend on it. So it stays if the present drop-in has it, and the instance has not been restarted since
 // the upgrade.
 func (s Setup) keepsPersistentOff(m Member) bool {
 	return s.Instance.runsOldProgram && strings.Contains(s.Existing[dropInOf(m.Name)], persistentOff)
