@@ -107,6 +107,7 @@ func (p Machine) checkSettings(cs *Checks) {
 		cs.add(Warning, "settings", "", "%s", warning)
 	}
 
+	// The protocol of 3.3 has neither a quorum nor a key, and a cluster on the loopback interface has only one machine.
 	if s.Design == config.Design33 || s.Network.Interface == "lo" {
 		return
 	}
@@ -124,7 +125,8 @@ func (p Machine) checkSettings(cs *Checks) {
 // keyOfWarning finds the setting that a warning of `config check` is about.
 var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
 
-// addConfigWarnings turns the findings of `config check` on this machine into checks.
+// addConfigWarnings turns the warnings of `config check` about this machine into checks, each named after its setting.
+// Units and floating addresses that have caused no warning get a check too.
 func (p Machine) addConfigWarnings(cs *Checks) {
 	s := p.Settings
 	warned := map[string]bool{}

@@ -18,7 +18,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
 
-// maxSkew is how far clocks may differ. Leases do not depend on them, but the expiry of entries and the history do.
+// maxSkew is the largest difference between the clocks of two machines that doctor accepts. Leases do not depend on the
+// clocks, but the expiry of cache entries and the times in the history do.
 const maxSkew = 2 * time.Second
 
 // peerProbe has the results of probing one peer.
@@ -34,8 +35,9 @@ type peerProbe struct {
 	skew   time.Duration // by how much the peer's clock is at least ahead, or behind if negative
 }
 
-// peers returns the peers to probe. With a cluster id, they are the stored members once the voters are agreed on,
-// because failover.peers may then be outdated.
+// peers returns the machines to probe. These are normally the ones in failover.peers. But in a cluster with an id,
+// machines can join and leave without a change of that setting. So once such a cluster has agreed on its voters, the
+// members that the instance has stored are probed instead.
 func (p Machine) peers() (list []config.Peer) {
 	agreed := p.Status != nil && p.Status.Votes != nil && p.Status.Votes.Agreed
 	if p.Settings.ClusterID == "" || !agreed || len(p.Members) == 0 {
@@ -68,6 +70,8 @@ func (p Machine) checkPeers(ctx context.Context) (cs Checks) {
 				"if the cluster's service is the name server, write addresses", "%v", err)
 		}
 		for _, a := range found {
+			// This machine is not probed, whether it is listed by its own address or by the one that it advertises. If
+			// no instance runs here, its ports are checked to be free.
 			own := setup.IsOwn(a) && peer.Port == s.Network.Port
 			if own && p.Status == nil && p.StatusError == nil {
 				p.checkPortsAreFree(&cs, a)
@@ -99,6 +103,7 @@ func (p Machine) checkPeers(ctx context.Context) (cs Checks) {
 		names[v.report.Name] = v.host
 	}
 
+	// If a peer has sent no report, its name is unknown, and it could be mistaken for an instance that is not listed.
 	if !slices.ContainsFunc(visits, func(v *peerProbe) bool { return v.report == nil }) {
 		p.checkUnlisted(&cs, names)
 	}
@@ -135,8 +140,9 @@ func (p Machine) version() string {
 	return cmp.Or(p.Status.Instance.Version, p.Version)
 }
 
-// ignoresPings reports whether an instance does not answer because its release is older than doctor. Its TCP port then
-// still shows that the network path is open.
+// ignoresPings reports whether an instance with the given version fails to answer the probes only because its release
+// is older than the subcommand doctor. Such an instance is silent on its UDP ports, while its TCP port still shows that
+// the network path is open.
 func (p Machine) ignoresPings(version string, ports probe.Ports) bool {
 	if p.Status == nil || p.Status.Instance.Version == "" { // the instances of a Go program state no version
 		return false
@@ -172,9 +178,9 @@ func (p Machine) ownCachePort() uint16 {
 	return cmp.Or(p.Settings.Cache.Advertise.Port, p.Settings.Cache.Bind.Port())
 }
 
-// examinePeer probes a peer. We may know a peer with several addresses only by the source address of its multicast
-// packets, although its cache listens at another address. So if the peer reports another address as its own, and
-// answers there, the result at that address counts.
+// examinePeer probes a peer, and stores the results in v. A peer with several addresses may be known here only by the
+// source address of its multicast packets, while its cache listens at another one. So if the peer reports another
+// address as its own, it is probed there too. If the same instance answers, those results count.
 func (p Machine) examinePeer(ctx context.Context, v *peerProbe) {
 	p.probeAt(ctx, v)
 	r := v.report
@@ -201,6 +207,8 @@ func (p Machine) examinePeer(ctx context.Context, v *peerProbe) {
 // probeAt probes the ports at the address v.at, requests a report from the peer, and stores the results in v.
 func (p Machine) probeAt(ctx context.Context, v *peerProbe) {
 	s := p.Settings
+
+	// The query asks the peer to probe this machine's ports in return.
 	q := probe.Query{Port: s.Network.Port}
 	if bound := s.Cache.Bind.Addr(); !bound.IsValid() || bound.IsUnspecified() || p.isListed(bound) {
 		q.CachePort = p.ownCachePort() // otherwise the cache has a network of its own
@@ -228,6 +236,8 @@ func (p Machine) probeAt(ctx context.Context, v *peerProbe) {
 		return
 	}
 	v.report = &r
+
+	// The peer has read its clock between the request and now. Only the distance from that interval is certainly skew.
 	v.skew = max(time.Until(r.Time), 0) + min(r.Time.Sub(asked), 0)
 
 	cache := netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())
@@ -358,8 +368,9 @@ func (p Machine) compareWithPeer(cs *Checks, v *peerProbe) {
 	}
 }
 
-// describeEqualSettings says what a peer is known to have in common with this machine. A probe has room for only
-// a few settings, and the running instances compare the others.
+// describeEqualSettings returns the text for a peer in which doctor has found no difference from this machine. The text
+// claims only what was compared. A probe has room for only a few settings, and the others are known to be equal only if
+// the running instances have compared them.
 func (p Machine) describeEqualSettings(peer string) string {
 	const probed = "accepts this machine's packets, and has the same lease, quorum, version and time"
 	if p.Status == nil || p.Status.Comparison == nil || !slices.Contains(p.Status.Comparison.Compared, peer) {

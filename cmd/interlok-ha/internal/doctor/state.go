@@ -20,8 +20,9 @@ import (
 // serviceStateHome is where the services of the package keep their state. It is a variable for the tests.
 var serviceStateHome = "/var/lib"
 
-// checkState reports whether a start would be refused because of a state directory, either the instance's own or one
-// beside it. The answer depends on the user, so it checks as the user of the service, if there is one.
+// checkState adds a check if the instance would refuse to start because of a state directory, either its own or another
+// one in the same folder. The answer depends on the user, so it checks as the user of the systemd service, if there is
+// one.
 func (p Machine) checkState(cs *Checks) {
 	nearest := nearestExisting(p.Settings.StateDir)
 	runs := p.Status != nil || p.StatusError != nil
@@ -29,6 +30,8 @@ func (p Machine) checkState(cs *Checks) {
 		p.Service = nil
 	}
 
+	// If the settings name a directory that no running instance uses yet, the service must be able to create and write
+	// it at its next start.
 	isChosen := p.Settings.Shown("failover.state.dir").Origin != "default" // the default differs between users
 	_, lockErr := os.Stat(filepath.Join(p.Settings.StateDir, "lock"))
 	mayBeInUse := runs && !errors.Is(lockErr, fs.ErrNotExist) // otherwise it is the directory of the next start

@@ -17,7 +17,8 @@ import (
 // servicePath has the folders in which a service of systemd looks for programs.
 var servicePath = []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}
 
-// checkCommand refuses a command that works in this shell, but not in the service of the package.
+// checkCommand refuses a command that works in the user's shell, but would not work in interlok-ha.service, which has
+// another user, PATH and working directory. If that service is not to be started, a missing program only causes a note.
 func (m *Machine) checkCommand(ctx context.Context) error {
 	command := m.plan.Command
 	if len(command) == 0 {
@@ -57,9 +58,9 @@ const (
 	witnessHint = "; a machine that only votes and stores a copy needs join --witness"
 )
 
-// CheckInstalled returns an error if the program of a command or its script is missing, or out of reach for the service
-// with the given properties, which may be nil. It checks only absolute paths, so the current folder and PATH do not
-// matter.
+// CheckInstalled returns an error if the program of a command, or the script that it is given, is missing or out of
+// reach for a systemd service. service has the properties of that service, and may be nil. Only absolute paths are
+// checked, so the current folder and PATH do not matter.
 func CheckInstalled(ctx context.Context, service map[string]string, command []string) error {
 	if err := findScript(command); err != nil {
 		return refuse("copy it to each machine that can be master", "the script of COMMAND is missing: %v", err)
@@ -103,12 +104,17 @@ func findScript(command []string) error {
 	return nil
 }
 
-// checkArguments refuses arguments that name a file which the service would not see.
+// checkArguments refuses an argument of the command that names a file which exists here, but which the systemd service
+// would not find. The path may be relative, or lie in a folder that is hidden from the service. In an argument such as
+// --config=FILE, the part after the "=" counts.
 func (m *Machine) checkArguments(args []string) error {
 	for i, arg := range args {
 		name := arg[strings.LastIndex(arg, "=")+1:]
 		info, err := os.Stat(name)
-		isWord := i > 0 && !strings.ContainsAny(name, "./") // a queue, for example, may have the name of the program
+
+		// A bare word after the first argument is not taken for a file. It may be the name of a queue, for example,
+		// that happens to equal the name of a file here.
+		isWord := i > 0 && !strings.ContainsAny(name, "./")
 		if err != nil || !info.Mode().IsRegular() || isWord {
 			continue
 		}
@@ -126,10 +132,10 @@ func (m *Machine) checkArguments(args []string) error {
 	return nil
 }
 
-// hiddenPath returns the path of a file, or of the target of its links, if the service cannot see it. Otherwise it
-// returns "".
+// hiddenPath checks whether ProtectHome= or PrivateTmp= hides a file from a systemd service with the given properties.
+// It returns the hidden path, which may be the target of a symbolic link, or "" if the service can see the file.
 func hiddenPath(service map[string]string, path string) string {
-	// The administrator has chosen which files the service sees.
+	// With bind mounts, the administrator has chosen which files the service sees, so none is assumed to be hidden.
 	if service["BindPaths"]+service["BindReadOnlyPaths"] != "" {
 		return ""
 	}
@@ -178,6 +184,8 @@ func passesTest(ctx context.Context, service map[string]string, flag, path strin
 
 	line := append(asUser(account, service), "test", flag, path)
 	out, err := exec.CommandContext(ctx, line[0], line[1:]...).CombinedOutput()
+
+	// test(1) fails silently, so any output is an error message of setpriv, which could not run the test.
 	_, denied := errors.AsType[*exec.ExitError](err)
 	return !denied || len(out) > 0
 }

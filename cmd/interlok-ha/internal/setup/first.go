@@ -11,7 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-// leftFile in SystemDir records that the machine has left its first cluster while it had another.
+// leftFile is a file in SystemDir. A machine can belong to several clusters, and a subcommand without --cluster means
+// the first. The file records that the machine has left that first cluster while it still belonged to another.
 const leftFile = "first-cluster-left"
 
 const leftText = `# Written by interlok-ha leave. While this file exists, subcommands need --cluster for the other
@@ -29,8 +30,9 @@ func clusterIn(file string) string {
 	return ""
 }
 
-// FirstCluster reports whether the service of the package is or was set up, and returns the name of its cluster. The
-// name is "" if the caller cannot read it. root is "/", except in tests.
+// FirstCluster reports whether this machine is or was set up for a first cluster, the one that interlok-ha.service runs
+// with the settings in SystemDir. It also returns that cluster's name, or "" if the caller cannot read it. Settings
+// that exist but cannot be read count as set up. root is "/", except in tests.
 func FirstCluster(root string) (name string, isSetUp bool) {
 	dir := filepath.Join(root, SystemDir)
 	file := filepath.Join(dir, SettingsFile)
@@ -41,9 +43,13 @@ func FirstCluster(root string) (name string, isSetUp bool) {
 	return clusterIn(file), closed != nil || isEnabled || wasSetUp
 }
 
-// OfFirstCluster returns those of the running instances that a subcommand may mean if it names no cluster. If the
-// service of the package is set up, that is never the instance of a later cluster, even if the first is stopped or was
-// left. The caller need not be allowed to read the settings. root is "/", except in tests.
+// OfFirstCluster returns those of the running instances that a subcommand may mean if it names no cluster. A machine
+// can belong to several clusters, and such a subcommand means the first, which interlok-ha.service runs. It never means
+// a later cluster, even if the first is stopped or was left. If no first cluster was set up, all instances are
+// returned.
+//
+// The caller need not be allowed to read the settings, because a later cluster is also recognised by its folder in
+// SystemDir. root is "/", except in tests.
 func OfFirstCluster(root string, running []admin.Found) []admin.Found {
 	first, isSetUp := FirstCluster(root)
 	if !isSetUp {
@@ -59,7 +65,8 @@ func OfFirstCluster(root string, running []admin.Found) []admin.Found {
 	})
 }
 
-// NotRunning returns the error for a subcommand that means the first cluster, while only another one runs.
+// NotRunning returns the error for a subcommand without --cluster, which means the first cluster of this machine, when
+// only the instance of the cluster other is running.
 func NotRunning(other string) error {
 	e := &admin.Error{Kind: admin.KindNotReached, Mend: "address the other cluster with --cluster " + other}
 	if exists(filepath.Join(SystemDir, leftFile)) && !exists(filepath.Join(SystemDir, SettingsFile)) {
@@ -76,8 +83,9 @@ func hasLaterCluster() bool {
 	return len(found) > 0
 }
 
-// markLeft records in a file that the machine has left its first cluster. Otherwise a later cluster would answer the
-// scripts of the first, such as cron jobs that call is-master.
+// markLeft records in a file that the machine has left its first cluster, if it still belongs to another. Subcommands
+// without --cluster would otherwise address that other cluster. A cron job of the first cluster that calls is-master
+// would then get the answer for the wrong one.
 func (l *Leave) markLeft(context.Context) error {
 	path := filepath.Join(SystemDir, leftFile)
 	isFirst := l.Settings != nil && ServiceOf(l.File) == Service

@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 )
 
-// jobsAreOutdated finds the jobs of timers that 0.3.0 or an earlier release has prepared. The check of the units
-// reports why they cannot be read.
+// jobsAreOutdated warns of the jobs of timers that need a new `unit setup`, for example because 0.3.0 or an earlier
+// release has prepared them. If the units cannot be read it returns nothing, because another check reports that.
 func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	if len(s.Settings.Units) == 0 || s.Service == nil {
 		return nil

@@ -11,8 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 )
 
-// giveBack returns the units to the user's control: it removes their drop-ins and those of the instance. It disables
-// the units first, so that an interruption never leaves a unit that starts at boot while the master runs it too.
+// giveBack returns the service's units to the user's control when the machine leaves its cluster. It removes the
+// drop-ins that let them start only on the master, and those of the instance's unit. It stops and disables the units
+// first. Otherwise an interruption could leave a unit that starts here at boot, while the master runs it too.
 func (l *Leave) giveBack(ctx context.Context) error {
 	if l.Service == nil {
 		return nil
@@ -58,7 +59,8 @@ func (l *Leave) giveBack(ctx context.Context) error {
 	return nil
 }
 
-// isGivenBack reports whether the instance is disabled, and cannot start because its drop-ins were removed.
+// isGivenBack reports whether an earlier `leave` seems to have run on this machine. The instance is then disabled and
+// does not answer, and the drop-ins that it needs for its units or floating addresses are gone.
 func (l *Leave) isGivenBack() bool {
 	isOff := l.Service["UnitFileState"] == "disabled" && l.standing.status == nil
 	if !isOff || l.Settings == nil || len(l.units) > 0 {
@@ -78,8 +80,8 @@ func (l *Leave) stopUnit(ctx context.Context, unit string) error {
 		return err
 	}
 
-	// If this machine has lost its majority as master, the unit was killed and has failed. The reset fails if systemd
-	// has unloaded the unit.
+	// If this machine was master and has lost its majority, the unit was killed, and systemd shows it as failed.
+	// Resetting that state fails if systemd has unloaded the unit, which does no harm.
 	_ = systemctl(ctx, "reset-failed", "--", unit)
 	if l.standing.isLastMember() || outputOf(ctx, "systemctl", "is-enabled", "--", unit) != "enabled" {
 		addSentence(&l.result.Done, "stopped %s", unit)
@@ -99,7 +101,8 @@ func (l *Leave) stopUnit(ctx context.Context, unit string) error {
 	return nil
 }
 
-// startersOf returns the units outside the service that start one of its units.
+// startersOf returns the units that pull in or trigger the given unit, apart from the instance and the service's own
+// units.
 func (l *Leave) startersOf(ctx context.Context, unit string) []string {
 	const starters = "WantedBy,RequiredBy,BoundBy,UpheldBy,TriggeredBy"
 	by := strings.Fields(outputOf(ctx, "systemctl", "show", "--value", "-p", starters, "--", unit))

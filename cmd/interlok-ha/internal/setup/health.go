@@ -13,7 +13,8 @@ import (
 
 // This file has the checks about the health check.
 
-// healthOnSlaves warns of a health check that runs on slaves too, only because that is the default.
+// healthOnSlaves warns if the health check runs on slaves too, and the user has not chosen that. The service is stopped
+// on a slave, so a check that needs the service fails there, and no slave can take over.
 func (s Site) healthOnSlaves(context.Context) []Finding {
 	if len(s.Settings.Health.Command) == 0 || s.Settings.Shown(keyHealthOn).Origin != "default" {
 		return nil
@@ -26,8 +27,9 @@ func (s Site) healthOnSlaves(context.Context) []Finding {
 // sendsSignalZero matches the usual track_script of keepalived, such as killall -0 haproxy.
 var sendsSignalZero = regexp.MustCompile(`\b(p?kill|killall)\s+(-\w+\s+)*-(s\s*)?0\b`)
 
-// healthNeedsRoot warns of a health check that passes only for root. It runs the check, and so only for a new cluster,
-// where root has just typed it. A command from a token or from a file never runs as root.
+// healthNeedsRoot warns of a health check that passes for root, but not for the user of the instance. To find out, it
+// runs the check as both. It does so only for a new cluster, where root has just typed the command. A command that
+// comes from a join token or from a file is never run as root.
 func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 	command := s.Settings.Health.Command
 	if !s.Founding || len(command) == 0 || os.Geteuid() != 0 {
@@ -47,6 +49,8 @@ func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 	const remedy = "choose a check that needs no privileges, such as curl -fsS http://localhost/ or " +
 		"systemctl is-active UNIT, and write it to " + keyHealth + " on each machine"
 
+	// There is nothing to report if the check passes for the instance's user, or if no command at all can be run as
+	// that user.
 	unprivileged := s.asInstance(account)
 	if !passes(unprivileged, []string{"true"}) || passes(unprivileged, command) {
 		return nil
@@ -60,7 +64,8 @@ func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 			"the service would keep moving", account.Username)
 	}
 
-	// The service does not run now, so the trial shows nothing.
+	// The check fails for root too, as it does while the service is not running, so the trials show nothing. Only one
+	// well-known mistake can still be recognised from the text of the command.
 	if len(s.Settings.Units) > 0 && sendsSignalZero.MatchString(strings.Join(command, " ")) {
 		return finding(Risk, remedy, "the health check sends a signal, which root may do, but the user %s, who runs "+
 			"it, may not signal the processes of other users", account.Username)

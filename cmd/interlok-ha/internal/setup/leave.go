@@ -87,8 +87,9 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	return effects, nil
 }
 
-// findStanding determines the role of this machine in its cluster. It refuses files and instances that init or join may
-// not have set up.
+// findStanding determines the role of this machine in its cluster. It refuses to purge settings that init or join has
+// not written. Without Force, it also refuses if the running instance does not use the state directory of these
+// settings, and so may belong to other ones.
 func (l *Leave) findStanding(ctx context.Context) error {
 	s := l.Settings
 	if text, _ := readText(l.File); l.Purge && !strings.Contains(text, writtenBy) {
@@ -123,8 +124,9 @@ func (l *Leave) Run(ctx context.Context) (LeaveResult, error) {
 	return l.result, nil
 }
 
-// endMembership removes this machine from the cluster's members. With Force, a step that fails is left to the user,
-// with a note.
+// endMembership removes this machine from the cluster's members. With Force, the machine leaves even if the removal
+// fails or would harm the cluster. The others then still count it as a member, and a note tells the user how to remove
+// it there.
 func (l *Leave) endMembership(ctx context.Context) error {
 	s := l.standing
 	if !s.member {
@@ -155,7 +157,8 @@ func (l *Leave) endMembership(ctx context.Context) error {
 // handOverAndRemove hands the service over if this machine is master, and then removes the machine from the members.
 func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	s := l.standing
-	// A removal would hand over too, but it cannot be undone if the handover fails.
+	// Removing the master from the members would make it hand over too. But a removal cannot be undone if the handover
+	// then fails, so the handover comes first.
 	if s.isMaster() {
 		master, err := l.handOver(ctx)
 		if err != nil {
@@ -197,6 +200,8 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 		return master, err
 	}
 
+	// A service that fails at its start works for a moment, so it has to work on the new master for a whole lease. The
+	// wait is limited to the time that the service may take to start, plus three leases.
 	lease := l.Settings.Down()
 	since := time.Now()
 	end := time.Now().Add(l.Settings.Health.Start + 3*lease)
@@ -206,12 +211,12 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 			return "", err
 		}
 
-		if now.Instance.Role == admin.RoleMaster { // the successor has given up
+		if now.Instance.Role == admin.RoleMaster { // The new master has given up, and this machine is master again.
 			break
 		}
 		if !serviceIs(admin.ServiceWorks, now) {
 			since = time.Now()
-		} else if time.Since(since) > lease { // a service that fails at its start works for a moment
+		} else if time.Since(since) > lease {
 			return now.Service.Instance, nil
 		}
 	}
@@ -250,7 +255,8 @@ func (l *Leave) stop(ctx context.Context) error {
 	return nil
 }
 
-// noteCutJobs reports the jobs that were interrupted, because the status of this machine will no longer show them.
+// noteCutJobs adds a note about the jobs of timers that were interrupted on this machine. Its status normally reports
+// them, but no instance runs here after the machine has left.
 func (l *Leave) noteCutJobs(context.Context) error {
 	if l.Settings == nil || isInUse(l.Settings.StateDir) {
 		return nil

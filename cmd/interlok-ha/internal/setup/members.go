@@ -28,12 +28,14 @@ func keysOf(text string) []config.Secret {
 	return s.Keys
 }
 
-// addMembership adds the id and the members of the plan to the settings. A machine that is set up keeps its own.
+// addMembership copies the cluster's id and its present members from the plan into the settings of a new machine. A
+// machine that is already set up keeps its id, and its list of peers too once the cluster has had a master.
 func (m *Machine) addMembership(dir string) {
 	if shared, _, err := storedSettings(dir); err == nil {
 		m.wasSetUp = true
 
-		// In a running cluster the peers are only where the search begins, so the machine keeps its own list.
+		// Once a cluster has had a master, failover.peers only names the first machines to contact. So it need not be
+		// the same on all machines, and this one keeps its own list.
 		s, err := m.loadAsUser()
 		hasID := err == nil && s.ClusterID != ""
 		isRunning := m.plan.Founded || (hasID && hasHadTerm(s.StateDir))
@@ -64,6 +66,7 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	delete(p.Settings, keyID)
 	delete(p.Settings, keyFounded)
 
+	// The suffix that gives this instance a state directory of its own is not part of the cluster's id.
 	list := statedir.ReadList(s.StateDir)
 	p.ID = strings.TrimSuffix(s.ClusterID, nameSuffix(s.Name))
 	p.Founded = s.Founded || hasHadTerm(s.StateDir) || m.peersHaveHadTerm(ctx)
@@ -73,15 +76,18 @@ func (m *Machine) Invite(ctx context.Context, p Plan) Plan {
 	return p
 }
 
-// peersHaveHadTerm reports whether a peer has seen a term. The peers are queried because the state of this member may
-// be in a container, or belong to another user.
+// peersHaveHadTerm reports whether another machine says that the cluster has had a master. This machine's own state
+// directory may not show that to the caller, because it can be in a container, or belong to another user.
 func (m *Machine) peersHaveHadTerm(ctx context.Context) bool {
 	return m.wasSetUp && m.isMember() &&
 		slices.ContainsFunc(m.askPeers(ctx), func(a peerAnswer) bool { return a.founded })
 }
 
-// presentPeers returns failover.peers without the outdated entries, and with the members that have joined later. It
-// does not replace host names by addresses.
+// presentPeers returns the peers for a new join token: failover.peers, brought up to date from the stored list of
+// members. Members that have joined later are added by their addresses, and host names are kept as they are.
+//
+// An entry at which no member is found is dropped if its machine was removed. An IP address without a member is also
+// dropped once the cluster has members for all its votes. Until then it may be that of a machine that has yet to join.
 func presentPeers(ctx context.Context, s *config.Settings, list statedir.List) (peers []string) {
 	var covered []netip.Addr
 	allHaveCome := len(list.Members) >= 2*s.Election.Quorum-1
@@ -142,9 +148,13 @@ func shortName(host string) string {
 	return strings.ToLower(name)
 }
 
-// noteIfSpare adds a note if the cluster has more members than can vote, so that this machine is a spare.
+// noteIfSpare adds a note if the cluster has all its votes without this machine. The machine is then a spare, which
+// votes only in place of one that has failed. A quorum of q has 2q-1 votes.
 func (m *Machine) noteIfSpare() {
 	s := m.loaded
+
+	// Each listed peer has a vote, and so has a witness database. This machine is added only if it is surely not among
+	// the peers.
 	votes := len(s.Network.Peers)
 	quorum := s.Election.Quorum
 	isBeyondPeers := !m.isAmongPeers && !m.hasUnresolved && s.Cache.Advertise.Host == ""
@@ -162,8 +172,9 @@ func (m *Machine) noteIfSpare() {
 	}
 }
 
-// separateState gives a named instance its own id, and so its own state directory, if an instance with another name
-// uses the directory of the token's id. That happens when several instances of one cluster share a machine or a volume.
+// separateState keeps two instances of one cluster from using the same state directory, when they share a machine or a
+// volume. The default directory is named after the cluster's id. If an instance with another name already uses it, a
+// suffix made from this instance's name is appended to the id.
 func (m *Machine) separateState() {
 	name := m.settings[keyName]
 	if m.wasSetUp || name == "" || m.settings[keyStateDir] != "" {

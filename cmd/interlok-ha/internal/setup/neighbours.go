@@ -21,8 +21,9 @@ func secondClusterHint(name string) string {
 	return "a second cluster on the same machines needs init --port 2720, and --dir " + SystemDir + "/" + name
 }
 
-// checkNeighbours compares a machine that is new in the cluster with the instances that already run, here and on
-// its peers. It needs none of them to answer.
+// checkNeighbours looks for conflicts between a machine that is new in the cluster and the instances that already run:
+// the cache's port may be taken here, or a peer may have the same name or another key. A peer that does not answer is
+// no error. first is true for init.
 func (m *Machine) checkNeighbours(ctx context.Context, first bool) error {
 	s := m.loaded
 	socket, err := net.Listen("tcp", fmt.Sprint(":", s.Cache.Bind.Port()))
@@ -75,8 +76,9 @@ type peerAnswer struct {
 	err     error
 }
 
-// checkAnswers refuses a name that a peer already has, and reports the peers that have another key. first is true for
-// init.
+// checkAnswers examines the answers of the peers to a new machine. It refuses a name that a peer already has. If a peer
+// has another key, init is refused, for which first is true. join is refused only if a quorum of peers has another key,
+// and otherwise gets a note.
 func (m *Machine) checkAnswers(answers []peerAnswer, first bool) error {
 	var strangers []netip.Addr
 	for _, a := range answers {

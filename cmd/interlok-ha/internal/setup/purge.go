@@ -18,8 +18,9 @@ var stateFile = regexp.MustCompile(`^((state|later|progress)\.[01]|cache\.(copy|
 	`committed|founder|history|home|intact|jobs|left|left\.last|loan|lock|lost|members|node|relied|restored|` +
 	`restoring|token|try|witness)(\.new)?$`)
 
-// purge removes what init or join has made for this cluster. The settings go last, because a second run needs them to
-// find the rest.
+// purge deletes the state, the command line, the key and the settings that init or join has made for this cluster. The
+// settings go last, because a second run after an error needs them to find the rest. Without --purge it only tells the
+// user how to do this later.
 func (l *Leave) purge(context.Context) error {
 	if l.Settings == nil {
 		return nil
@@ -28,7 +29,8 @@ func (l *Leave) purge(context.Context) error {
 	if !l.Purge {
 		if text, _ := readText(l.File); strings.Contains(text, writtenBy) {
 			command := purgeCommand(l.File)
-			// The stopped instance cannot show that this machine may leave.
+			// A later `leave --purge` finds the instance stopped. If the machine is still a member, that run cannot
+			// check that leaving is harmless, so it needs --force.
 			if l.standing.member && !wasRemoved(l.Settings) {
 				command += " --force"
 			}

@@ -15,9 +15,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// restoredEpoch returns an epoch above all that were used after a backup, by its own cluster or by one that was
-// restored earlier. Those epochs are unknown, but no cluster uses epochs as fast as the clock counts microseconds. If
-// the clock is wrong, there is still room for nine forced promotions.
+// restoredEpoch returns the epoch, the number of a term, with which a cluster goes on from a backup. It must be above
+// all epochs that were used after the backup, by the original cluster or by one that was restored earlier. Those are
+// unknown, so the present time in microseconds is used, which grows faster than the epochs of any cluster. In case the
+// clock is wrong, the result is at least ten million above the backup's epoch, which leaves room for nine forced
+// promotions.
 func restoredEpoch(backup uint64, now time.Time) uint64 {
 	return max(backup+10_000_000, uint64(max(0, now.UnixMicro())))
 }
@@ -25,8 +27,8 @@ func restoredEpoch(backup uint64, now time.Time) uint64 {
 // Settings returns the settings that [Machine.Write] has written.
 func (m *Machine) Settings() (*config.Settings, error) { return m.loadAsUser() }
 
-// Restore fills the unused state directory of the settings from a backup, or leaves it unused. file is the path of the
-// settings, and service has the properties of the package's service.
+// Restore fills the state directory of the settings s from a backup. The directory must be unused, and stays so if the
+// backup cannot be read. file is the path of the settings, and service has the properties of interlok-ha.service.
 func Restore(b *cache.BackupReader, s *config.Settings, file string, service map[string]string) error {
 	if err := checkRestore(b, s); err != nil {
 		return err
@@ -42,7 +44,8 @@ func Restore(b *cache.BackupReader, s *config.Settings, file string, service map
 		return fmt.Errorf("cannot create %s: %w; create it for the user of the instance", s.StateDir, err)
 	}
 
-	// Creating this folder is exclusive, and no instance starts while it exists.
+	// The files are first written to a folder of their own. Only one restore can create it, and no instance starts
+	// while it exists.
 	stage := filepath.Join(s.StateDir, failover.RestoringDir)
 	if err := os.Mkdir(stage, 0o700); err != nil {
 		return err
@@ -68,14 +71,16 @@ func (m *Machine) UndoRestore() {
 	removeIfEmpty(s)
 }
 
-// removeIfEmpty removes an empty state directory with the default path, because the next init draws another id.
+// removeIfEmpty removes the state directory if it is empty and has the default path. That path contains the cluster's
+// id, and the next init makes a new id, so nothing would use the directory again.
 func removeIfEmpty(s *config.Settings) {
 	if s.Shown(keyStateDir).Origin == "default" {
 		_ = os.Remove(s.StateDir)
 	}
 }
 
-// stateFiles returns the names in dir that an unused state directory does not have.
+// stateFiles returns the names of the files in a state directory, apart from those that an unused one may have too: the
+// file that init leaves, and lost+found.
 func stateFiles(dir string) (names []string, _ error) {
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

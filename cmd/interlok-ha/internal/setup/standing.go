@@ -14,7 +14,8 @@ import (
 // statusTimeout limits the wait for an instance that is frozen.
 const statusTimeout = 5 * time.Second
 
-// standing is the role of this machine in its cluster. It decides whether the machine may leave.
+// standing has the facts about this machine's place in its cluster from which `leave` decides whether the machine may
+// leave.
 type standing struct {
 	name           string
 	member         bool          // member is true if the machine has seen a master, and was not removed since.
@@ -30,6 +31,8 @@ type standing struct {
 // standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
 	s := standing{name: settings.Name, machinesNeeded: max(1, settings.Election.Quorum)}
+
+	// A witness database supplies one of the votes.
 	if settings.Election.Witness != "" {
 		s.machinesNeeded = max(1, s.machinesNeeded-1)
 	}
@@ -108,7 +111,8 @@ func (s standing) harmOfLeaving() (what, remedy string) {
 	return "", ""
 }
 
-// isOnlyFallback reports whether the service is down on the master, and this is the only other candidate.
+// isOnlyFallback reports whether the service is down on the master, and this machine is the only other one that could
+// take it over.
 func (s standing) isOnlyFallback() bool {
 	isCandidate := s.status.Instance.Candidate == nil || *s.status.Instance.Candidate
 	hasNoOtherFallback := !s.isMaster() && s.candidates() < 2
@@ -119,8 +123,9 @@ func serviceIs(state string, s admin.Status) bool {
 	return s.Service != nil && s.Service.State == state
 }
 
-// surplusVotes returns how many more votes than a master needs are present without this machine. A spare, which is a
-// member that can get a vote, counts as one.
+// surplusVotes returns how many votes the cluster would have to spare without this machine. It is negative if too few
+// would remain to elect a master. A member that has no vote now, but can get one, counts as one vote. In a cluster
+// without a quorum it returns the number of live peers.
 func (s standing) surplusVotes() int {
 	votes := s.status.Votes
 	if votes == nil {
@@ -158,8 +163,9 @@ func (s standing) isLastReserve() bool {
 	return s.surplusVotes() < 1 || s.candidates() < 2
 }
 
-// isLastMember reports whether the cluster surely does not go on without this machine. Silent peers do not prove that,
-// so the stored members must also be too few to elect a master.
+// isLastMember reports whether the cluster surely does not go on without this machine. That no peer is heard does not
+// prove it, because the peers may only be cut off. So the other stored members must also be too few to elect a master.
+// In a cluster that has never had a master, the machine on which init ran counts as the last.
 func (s standing) isLastMember() bool {
 	if !s.member || s.status == nil {
 		return s.founder

@@ -15,7 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// userSource describes an instance that the present user starts. The default state directory depends on the user.
+// userSource returns the source from which to load settings as an instance would that the present user starts. The user
+// matters, because the default state directory depends on it.
 func (m *Machine) userSource() config.Source {
 	host, _ := os.Hostname() // an error leaves host empty, and config.Load reports that it needs a name
 	src := config.Source{Hostname: host, Root: os.Geteuid() == 0, Check: true}
@@ -34,7 +35,8 @@ func (m *Machine) loadAsUser() (*config.Settings, error) {
 
 func hasHadTerm(stateDir string) bool { return failover.Named{Dir: stateDir}.KnowsTerm() }
 
-// checkNotRemoved refuses to set up a machine whose state directory was removed from the cluster.
+// checkNotRemoved refuses to set up a machine whose state directory records that the machine was removed from the
+// cluster.
 func (m *Machine) checkNotRemoved() error {
 	s, err := m.loadAsUser()
 	if err != nil || !wasRemoved(s) {
@@ -51,9 +53,12 @@ func wasRemoved(s *config.Settings) bool {
 	return slices.ContainsFunc(statedir.ReadList(s.StateDir).Removals, isOwn)
 }
 
-// CreateState creates the state directory of a new member, so that the instance does not take over another directory.
-// On the machine of init it also permits the instance to found the cluster. It does nothing for a token of 0.2.0, which
-// has no id, because the machine may have the state of that cluster.
+// CreateState creates the state directory of a new member. Without one, the instance might adopt the directory of an
+// earlier cluster of the same name. On the machine of init, for which first is true, it also leaves the file that lets
+// the instance become the first master before all peers run.
+//
+// It does nothing for a join token of 0.2.0, which has no cluster id, because the machine may already have the state of
+// that cluster.
 func (m *Machine) CreateState(first bool) {
 	if !m.isNew || (!first && m.plan.ID == "") {
 		return
@@ -64,6 +69,8 @@ func (m *Machine) CreateState(first bool) {
 		return
 	}
 
+	// Nothing is created if init may have made the files for another machine, or if join was given a state directory of
+	// its own. If join may have made them for another machine, the folder above the state directory must exist already.
 	isDefault := s.Shown(keyStateDir).Origin == "default"
 	_, parentErr := os.Stat(filepath.Dir(s.StateDir))
 	switch {
@@ -82,8 +89,9 @@ func (m *Machine) isMember() bool {
 	return m.isAmongPeers || m.Starts || m.loaded.Cache.Advertise.Host != ""
 }
 
-// prepareState creates the state directory for the instance's user, or only reserves it if that user is unknown. If
-// founds is true, it also permits the instance to found the cluster.
+// prepareState creates the state directory, and gives it to the user of the instance. If root runs this without the
+// package, that user may be unknown, and the directory is then only reserved. If founds is true, it also records that
+// this instance may become the first master of the cluster before all peers run.
 func (m *Machine) prepareState(s *config.Settings, founds bool) error {
 	dir := s.StateDir
 	isDefault := s.Shown(keyStateDir).Origin == "default"
@@ -129,6 +137,7 @@ func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
 		return 0, 0, err
 	}
 
+	// A directory of root that others may write to, such as /tmp, does not show who will run the instance.
 	uid, gid, _ = smallfile.Owner(info)
 	if uid == 0 && os.Geteuid() == 0 && info.Mode().Perm()&0o022 != 0 {
 		return 0, 0, errors.New("several users share " + dir + ", and it is not known which one runs the instance")
@@ -136,8 +145,9 @@ func (m *Machine) stateOwner(dir string) (uid, gid int, _ error) {
 	return uid, gid, nil
 }
 
-// makeOwnDir creates dir and its missing parents for a user. The folder of all clusters still belongs to root, and is
-// open to the users of other services.
+// makeOwnDir creates dir and its missing parents, and gives them to a user. The exception is /var/lib/interlok-ha,
+// which has the directories of all clusters. It stays with root, and everyone may enter it, because their instances may
+// run as different users.
 func makeOwnDir(dir string, uid, gid int) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 		return err

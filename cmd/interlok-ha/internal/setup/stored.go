@@ -41,6 +41,9 @@ func storedSettings(dir string) (shared, own map[string]string, _ error) {
 			shared[row.Key] = s.Election.Witness // Show hides it
 		case slices.Contains(ownKeys, row.Key), row.Key == "failover.votes":
 			own[row.Key] = row.Value
+
+		// An address in the cache's bind setting belongs to this machine, and only the port is shared. The same holds
+		// for the interfaces of the floating addresses, if each machine can find its own.
 		case row.Key == keyBind && s.Cache.Bind.Addr().IsValid() && !s.Cache.Bind.Addr().IsUnspecified():
 			own[row.Key] = row.Value
 			shared[row.Key] = row.Value[strings.LastIndex(row.Value, ":"):]
@@ -54,7 +57,9 @@ func storedSettings(dir string) (shared, own map[string]string, _ error) {
 	return shared, own, nil
 }
 
-// withoutInterfaces removes from floating addresses the interfaces that [Machine.placeAddresses] finds by itself.
+// withoutInterfaces prepares floating addresses for a join token, by removing the "@eth0" from each address that lies
+// in a network of that interface. The interface may have another name on another machine, and [Machine.placeAddresses]
+// finds it there.
 func withoutInterfaces(addresses string) string {
 	list := splitList(addresses)
 	here := withoutFloating(subnets(), addresses)
@@ -95,8 +100,9 @@ func StoredPlan(dir string, command []string) (p Plan, own map[string]string, er
 	return p, own, err
 }
 
-// Complete adds to a plan what the files of this machine have beyond it, so that the token of a second init never
-// lacks what the first one was given, or what was added by hand. [Prepare] reports files that cannot be read.
+// Complete adds to a plan the settings and the command that this machine's files have, and the plan lacks. init can be
+// run again with fewer flags, or after the file was edited by hand, and the token that it prints must still carry
+// everything. If the files cannot be read, Complete does nothing, and [Prepare] reports that.
 func (p *Plan) Complete(dir string) {
 	shared, _, err := storedSettings(cmp.Or(dir, SystemDir))
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// sections has the order of the settings that init writes, and their comments. Others follow with their help text.
+// sections has the groups of settings in the file that init or join writes, in their order, each with its comment. Any
+// other setting follows them, with the first sentence of its help text.
 var sections = []struct {
 	comment string
 	keys    []string

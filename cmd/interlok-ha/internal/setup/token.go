@@ -31,8 +31,9 @@ func (p Plan) Token() string {
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(append(b, body...))
 }
 
-// ReadToken reads up to the end of the first token, which may be wrapped, so the whole output of init will do. If a
-// person types, prompt is called before each line, and an empty line ends the input. The errors do not quote the input.
+// ReadToken reads the first join token in r, and returns its plan. Other text may surround the token, and the token may
+// be wrapped over several lines, so the whole output of init will do. prompt is nil unless a person types. It is then
+// called before each line, and an empty line ends the input. The errors do not quote the input, which is secret.
 func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
 	const hint = "copy the whole token; interlok-ha init, without flags, prints it again where init ran"
 	lines := bufio.NewScanner(io.LimitReader(r, maxInput))

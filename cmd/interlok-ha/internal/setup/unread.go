@@ -7,9 +7,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// UnreadSettings returns the files of settings that a user may have meant, who has started an instance without a FILE.
-// They are the files of this machine's clusters, and those that Interlok finds from the current folder. A file is left
-// out if s, the settings in effect, name another cluster. root is "/", except in tests.
+// UnreadSettings is for an instance that was started without a file of settings. It returns the existing files that the
+// user may have expected it to read: those of this machine's clusters, and those that Interlok would find from the
+// current folder. If s, the settings in effect, name a cluster, the files of other clusters are left out. root is "/",
+// except in tests.
 func UnreadSettings(root string, s *config.Settings) (unread []string) {
 	dir := filepath.Join(root, SystemDir)
 	ofLaterClusters, _ := filepath.Glob(filepath.Join(dir, "*", SettingsFile)) // fails only for a wrong pattern

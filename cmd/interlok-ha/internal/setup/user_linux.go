@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// AsUserOf calls f with the access to files that a service has, or with that of this process if service is nil. It
-// does not call f if this process cannot act as the service's user. f must not start goroutines.
+// AsUserOf calls f with the file permissions of a systemd service's user and groups. service has the properties of that
+// service. If it is nil, f runs with the permissions of this process. If this process cannot act as that user, f is not
+// called. f must not start goroutines, because the user is changed for one thread only.
 func AsUserOf(service map[string]string, f func()) {
 	account, err := user.Lookup(cmp.Or(service["User"], "root"))
 	if service == nil || (err == nil && account.Uid == strconv.Itoa(os.Geteuid())) {

@@ -33,7 +33,8 @@ func splitWitness(text string) (hosts []string, options url.Values) {
 	return hosts, options
 }
 
-// votesShareMachine finds a database that has no server outside the cluster's own machines.
+// votesShareMachine warns if all servers of the witness database are on the cluster's own machines. The failure of such
+// a machine loses two votes at once, its own and the database's.
 func (s Site) votesShareMachine(ctx context.Context) []Finding {
 	hosts, _ := splitWitness(s.Settings.Election.Witness)
 	if len(hosts) == 0 {
@@ -80,7 +81,8 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	return nil
 }
 
-// witnessFiles finds the passwords and certificates that the URL names, and the instance could not read.
+// witnessFiles warns of each file of passwords or certificates that the URL of the witness database names, and that is
+// missing here or that the instance could not read.
 func (s Site) witnessFiles(ctx context.Context) (list []Finding) {
 	_, options := splitWitness(s.Settings.Election.Witness)
 	for _, name := range []string{"passfile", "ca", "cert", "key", "sslrootcert", "sslcert", "sslkey"} {
