@@ -120,8 +120,8 @@ func replaceFile(name string, fill func(io.Writer) error) error {
 	return err
 }
 
-// syncingFile syncs its file after every few megabytes, because the cache's commits to the same disk would have to wait
-// for one large sync.
+// syncingFile syncs its file after every few megabytes that are written. A backup may go to the disk on which the
+// instance commits its cache, and one large sync at the end would hold those commits up.
 type syncingFile struct {
 	file     *os.File
 	unsynced int

@@ -58,7 +58,9 @@ func (a *app) find(cluster, name string) (admin.Found, error) {
 		return found, err
 	}
 
-	// While the service of the package is stopped, a trial instance must not answer the scripts of its cluster.
+	// No instance was found in the usual folder, so the folders of the user's other sessions are searched. If this
+	// machine is set up for a cluster, only an instance of that cluster counts there. Otherwise, while the real
+	// instance is stopped, one that somebody has started as a trial would answer the cluster's scripts.
 	if first, isSetUp := setup.FirstCluster("/"); isSetUp && cluster == "" {
 		if first == "" {
 			return found, err
@@ -73,7 +75,8 @@ func (a *app) find(cluster, name string) (admin.Found, error) {
 	return admin.Find(root, cluster, name)
 }
 
-// findUnder is like admin.Find. Among the system services it prefers the first cluster of this machine.
+// findUnder is like admin.Find. A machine can run several clusters as system services. If no cluster is named,
+// findUnder picks the one that was set up first, and returns an error if only later ones are running.
 func findUnder(root, cluster, name string) (admin.Found, error) {
 	if cluster == "" && root == systemSockets {
 		running, _ := admin.FindAll(root, "", name) // Find reports the error
@@ -103,8 +106,9 @@ func instancesWith(root string, s *config.Settings) ([]admin.Found, error) {
 	return found, err
 }
 
-// findWith returns the instances below root that may have been started with the given settings. If there are none, it
-// looks where the user's other kind of session, a login or a cron job, keeps its sockets.
+// findWith returns the instances below root that may have been started with the given settings. A login and a cron job
+// of the same user keep their sockets in different folders, so if root has no such instance, the other folder is
+// searched too.
 func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
 	found, err := instancesWith(root, s)
 	if len(found) > 0 || err != nil {
@@ -118,9 +122,10 @@ func (a *app) findWith(root string, s *config.Settings) ([]admin.Found, error) {
 	return instancesWith(other, s)
 }
 
-// otherRootWith returns the first socket folder of the user's other sessions in which a matching instance runs, or "".
-// It skips a folder that another user could have tampered with, by the rules with which an instance checks the folder
-// of its socket.
+// otherRootWith looks for an instance that the user has started in another kind of session, such as a cron job instead
+// of a login, which keeps its sockets in another folder. It returns the first such folder with a matching instance, or
+// "". It skips a folder that another user could have tampered with, by the same rules that an instance applies to the
+// folder of its socket.
 func (a *app) otherRootWith(cluster, name string) string {
 	isExposed := func(f admin.Found) bool { return !isOwnFolder(filepath.Dir(f.Path), 0o077) }
 
@@ -137,8 +142,9 @@ func (a *app) otherRootWith(cluster, name string) string {
 	return ""
 }
 
-// otherRoots returns where the sockets of a user are if the instances were started in another kind of session. A login
-// has XDG_RUNTIME_DIR, and a cron job has not. A user who has chosen another XDG_RUNTIME_DIR sees only that folder.
+// otherRoots returns the folders that have a user's sockets if the instances were started in another kind of session
+// than the present one. The folder depends on XDG_RUNTIME_DIR, which a login has and a cron job lacks. If the user has
+// set that variable to a folder of their own, there are no others.
 func otherRoots(runtimeDir string, uid int, tempDir string) []string {
 	rootOf := func(runtimeDir, tempDir string) string {
 		environ := []string{"XDG_RUNTIME_DIR=" + runtimeDir}

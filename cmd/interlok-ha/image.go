@@ -11,8 +11,8 @@ import (
 )
 
 // prepareImageCmd returns the subcommand that creates the folders of the container image, which has no other program to
-// do that. A new named volume inherits the mode of /state. The state of root is below /var/lib, so that becomes a link
-// to /state.
+// do that. Users mount a volume at /state. A new named volume inherits the mode of that folder, so every user may write
+// to it. An instance that runs as root stores its state below /var/lib, so that path becomes a link to /state.
 func prepareImageCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "image-dirs",

@@ -25,8 +25,9 @@ type masterWork struct {
 	units   units.Driver // nil unless failover.workload.unit is set
 }
 
-// workOf returns what this instance runs as master. It returns an error if the instance would be unable to end the
-// command, its containers, or the units.
+// workOf returns what this instance runs as master: a command, perhaps with the cgroup of its containers, or systemd
+// units. It returns an error if the instance would be unable to kill them, because they could then go on running beside
+// the next master's.
 func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) (w masterWork, err error) {
 	w = masterWork{command: command, environ: a.environ}
 	switch {
@@ -45,7 +46,8 @@ func (a *app) workOf(ctx context.Context, s *config.Settings, command []string) 
 	return w, err
 }
 
-// useUnits sets the command to `unit run`. The units can start only while that process is running.
+// useUnits prepares w for running systemd units. The master's command is then this program's own `unit run`, which
+// holds open the socket that systemd needs to start the units. So they can start only while that process is running.
 func (w *masterWork) useUnits(ctx context.Context, s *config.Settings) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -90,9 +92,11 @@ func containerCgroup(name string) (cgroup workload.Cgroup, _ error) {
 			"name a cgroup for the containers alone, such as orders.slice")
 	}
 
+	// Docker may put the containers into a second cgroup below system.slice, which is then killed too. That one is left
+	// out if this instance may not kill it.
 	if twin := dockerCgroupfsPath(name); twin != "" && !runsIn(twin) {
 		_, err := os.Stat(systemd.CgroupFolder("system.slice"))
-		// An instance that is not root may have been given the named cgroup alone.
+		// An instance that is not root may have permission for the named cgroup alone.
 		if err == nil && (workload.Cgroup{Dir: systemd.CgroupFolder(twin)}).Check() == nil {
 			cgroup.Twin = systemd.CgroupFolder(twin)
 		}

@@ -7,9 +7,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. Such a phase follows each
-// start and soon ends, so it is not among the problems of the status. But a script that waits for `status --exit-code`
-// must not stop the next machine during it.
+// whyNotReliable returns why the cluster cannot rely on this instance yet, or "" if it can. After each start, an
+// instance needs a moment to find the master, get its vote and catch up with the cache. That is normal, so the status
+// does not list it as a problem. But a script that restarts one machine after another waits for `status --exit-code`,
+// and must not stop the next machine during that time.
 func whyNotReliable(s admin.Status) string {
 	unready := func(code string) bool {
 		return slices.ContainsFunc(s.Instance.Unready.Items(), func(f admin.Finding) bool { return f.Code == code })

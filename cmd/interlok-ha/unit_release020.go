@@ -12,8 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// A master of release 0.2.0 or earlier hands over to a slave with more units, and does not stop a unit that it does not
-// list. So no unit may be added while such a candidate runs.
+// A master of release 0.2.0 or earlier does not stop a unit that its own settings lack, and still hands over to a slave
+// that lists the unit. A new unit could then run twice. So no unit may be added while an instance of such a release can
+// become master.
 
 // checkUpgraded returns an error if units are added to a running cluster in which a candidate runs 0.2.0 or earlier.
 func checkUpgraded(ctx context.Context, s *config.Settings, added []systemd.Member) error {

@@ -144,6 +144,7 @@ func (in *Inspector) printItem(cmd *cobra.Command, item admin.CacheItem, payload
 		return err
 	}
 
+	// A file or a pipe receives only the bytes of the value, unless the user has chosen a format.
 	if in.Format == "table" && !cmd.Flag("output").Changed && !screen.IsTerminal(in.Out) {
 		if item.Copy != nil && !item.Copy.Connected { // the value may be out of date
 			in.Note(source)

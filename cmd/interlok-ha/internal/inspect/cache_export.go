@@ -32,8 +32,9 @@ All entries are of one moment. To guard against losing the cluster, use backup.`
 	})
 }
 
-// export prints the given caches, which are either a single one or all. An instance of release 0.2.0 exports only one
-// cache at a time.
+// export prints the given caches, which are either a single one or all. All caches are requested at once, so that they
+// show the same moment. An instance of release 0.2.0 does not know that request, and is then asked for one cache at a
+// time.
 func (in *Inspector) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
 	if len(caches) > 1 {
 		if err := c.CacheExportAll(ctx, in.Out); admin.KindOf(err) != admin.KindUnknown {

@@ -196,8 +196,9 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	return i.flush(ctx)
 }
 
-// keyIfUnchanged returns the key under which the cluster stores its version of s. It returns "" if the cluster has
-// changed or removed the entry since the file was written.
+// keyIfUnchanged is for an entry s that was changed in a salvaged cache file, and whose change the cluster has lost. It
+// returns the key under which the cluster still stores its older version. It returns "" if the cluster has itself
+// changed or removed the entry since the file was written, so that the lost change must not be applied.
 func (i *importer) keyIfUnchanged(ctx context.Context, s *cache.Salvaged) (string, error) {
 	for _, key := range s.Keys() {
 		now, err := i.client.CacheGet(ctx, s.Cache, key, false)
@@ -224,7 +225,9 @@ func (i *importer) keyIfUnchanged(ctx context.Context, s *cache.Salvaged) (strin
 	return "", nil
 }
 
-// restore applies one lost change, unless the cluster has changed that entry or message since.
+// restore applies to the cluster one change from a salvaged cache file. It must not overwrite newer data. So a new
+// entry is written only if its key is absent, and an entry that existed before is replaced or removed only if the
+// cluster has not changed it since.
 func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	place := "key " + shellWord(s.Key)
 	name := s.Cache
@@ -257,5 +260,6 @@ func (i *importer) restore(ctx context.Context, s cache.Salvaged) error {
 	if err := i.add(ctx, place, line); err != nil || l.IfAbsent {
 		return err
 	}
-	return i.flush(ctx) // at once, so that the service has little time to write the key in between
+	// The entry is sent at once, so that the service has little time to write the key after the check above.
+	return i.flush(ctx)
 }

@@ -49,7 +49,8 @@ func fetchPages(q admin.CacheQuery, limit int, request pageRequest) (whole admin
 		}
 
 		p.Entries = append(whole.Entries, p.Entries...)
-		p.Position = cmp.Or(whole.Position, p.Position) // a watch has to begin before the first page
+		// A watch that continues from this list has to begin at the first page's position.
+		p.Position = cmp.Or(whole.Position, p.Position)
 		whole = p
 		if len(p.Entries) >= limit {
 			break

@@ -18,7 +18,8 @@ type Inspector struct {
 	// AddInstanceFlags adds the flags that select an instance, and Connect returns a client for that instance.
 	AddInstanceFlags func(*cobra.Command)
 	Connect          func(*cobra.Command) (*admin.Client, error)
-	// ReserveExitCode1 is the PreRun hook of a subcommand whose exit code 1 is an answer, so that errors exit with 3.
+	// ReserveExitCode1 is the PreRun hook of a subcommand whose exit code 1 has a meaning of its own, such as "the
+	// copies differ". It makes errors exit with 3 instead.
 	ReserveExitCode1 func(*cobra.Command, []string)
 }
 
@@ -35,8 +36,8 @@ func (in *Inspector) instanceCommand(cmd *cobra.Command, run func(*cobra.Command
 	return cmd
 }
 
-// noteTruncated prints a remark that a list is incomplete. If --limit was given, the remark is only for people, and is
-// left out of output for programs.
+// noteTruncated prints a remark that a list is incomplete. A script that has passed --limit expects that, so with that
+// flag the remark is not printed beside JSON or YAML.
 func (in *Inspector) noteTruncated(cmd *cobra.Command, text string) {
 	if cmd.Flags().Changed("limit") {
 		in.Note(text)

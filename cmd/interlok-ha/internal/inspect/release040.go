@@ -13,7 +13,8 @@ func lacksPrefix(err error) bool {
 	return admin.KindOf(err) == admin.KindUsage && strings.Contains(err.Error(), `"prefix"`)
 }
 
-// fetchAndFilter is fetchEntries for an instance that cannot apply q.Prefix.
+// fetchAndFilter is like fetchEntries, for an instance of 0.4.0 or earlier, which cannot filter by q.Prefix. It fetches
+// the entries without the prefix, and filters them here.
 func fetchAndFilter(q admin.CacheQuery, limit int, request pageRequest) (admin.CachePage, error) {
 	all := q
 	first := firstEntries{limit: limit}

@@ -44,6 +44,8 @@ func PrintList[T any](p *Printer, v any, field string, items iter.Seq[T], show f
 		return fmt.Errorf("the result has no empty list %q", field)
 	}
 
+	// pending is the text that precedes the next item, and end is the text that follows the last one. Without any item,
+	// end alone gives the original text up to the end of its empty list.
 	out := bufio.NewWriterSize(p.Out, flushBytes) // it keeps its first error, and Flush returns that
 	pending := (before + form.open + form.first)[1:]
 	end := (before + form.empty)[1:]
@@ -76,8 +78,9 @@ type listForm struct {
 	write       func(io.Writer, any) error
 }
 
-// NoteAlways prints a remark that also matters to programs, such as that a list is truncated. The remark is omitted
-// only if standard error would mix it into their JSON or YAML.
+// NoteAlways prints a remark to standard error even if the output is JSON or YAML, because programs need it too, for
+// example that a list is truncated. It omits the remark only if both streams go to the same file or pipe, where it
+// would corrupt that output.
 func (p *Printer) NoteAlways(text string) {
 	if p.Format == "table" || IsTerminal(p.Err) || !isSameFile(p.Out, p.Err) {
 		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))

@@ -107,8 +107,9 @@ func (out *Page) Field(label, text string) {
 // Style is true if the output is coloured. Its methods return their text unchanged otherwise.
 type Style bool
 
-// paint wraps text in colour marks: placeholder bytes that never occur in UTF-8. Real ANSI codes would be
-// escaped like any other control characters, so they replace the marks only when the output is written.
+// paint colours a text by wrapping it in marks, which are placeholder bytes that never occur in UTF-8. Each line of
+// output has its control characters escaped, which would also break real ANSI codes. So the marks are replaced by those
+// codes only when the output is written.
 func (s Style) paint(mark, text string) string {
 	if !s || text == "" || mark == "" {
 		return text

@@ -59,9 +59,12 @@ func (c *column) pad(text string, to int) string {
 // Table writes a table whose header is rows[0]; see [Page.LongTable].
 func (out *Page) Table(rows [][]string) { out.LongTable(rows[0], slices.Values(rows[1:])) }
 
-// LongTable writes a table. It reads the rows several times, and keeps none. A column is right-aligned if its header
-// begins with ">". Empty columns are left out. A file or a pipe receives one line for each row, and a terminal a table
-// that fits its width. Only a last column whose header begins with "~" is cut to achieve that.
+// LongTable writes a table that may have many rows. It iterates over the rows several times, and keeps none in memory.
+// Empty columns are left out. A file or a pipe receives one line for each row. On a terminal, a table that is too wide
+// is folded onto further lines.
+//
+// A heading that begins with ">" aligns its column to the right. If the last heading begins with "~", the cells of that
+// column may be cut to fit the terminal. No other cell is ever cut.
 func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	columns := measureColumns(head, rows)
 	if len(columns) == 0 {
@@ -142,6 +145,8 @@ func shorten(text string, room int) string {
 // foldedTable writes a table that is too wide, and whose first row has the headings. The columns that do not fit follow
 // below each row, with their names. A long first cell gets a line of its own.
 func (out *Page) foldedTable(columns []*column, rows iter.Seq[[]string]) {
+	// The columns are taken from the left for as long as they fit. The last one may be narrowed, and its cells are then
+	// wrapped or cut.
 	widths := []int{columns[0].widthUpTo(out.Columns / 2)}
 	used := widths[0] + len(columnGap)
 	for i, c := range columns[1:] {
@@ -259,8 +264,8 @@ func textWidth(text string) (n int) {
 	return n
 }
 
-// firstRuneWidth returns the width of the first character of a text. Marks for colours are not valid UTF-8, and have
-// none.
+// firstRuneWidth returns how many cells of a terminal the first character of a text takes. A combining character takes
+// none. Nor does a byte that is not valid UTF-8, which this package uses to mark a colour.
 func firstRuneWidth(text string) int {
 	r, size := utf8.DecodeRuneInString(text)
 	switch {
