@@ -23,8 +23,9 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 		at = found[0]
 	}
 
-	// Without a configured address the cache listens at own. With a wildcard it listens at all addresses of own's
-	// family, and advertises own.
+	// If failover.cache.bind names no address, the cache listens at the source address of the heartbeats. If it is a
+	// wildcard such as 0.0.0.0, the cache listens at all addresses of the heartbeats' IP version, and advertises their
+	// source address to the peers.
 	switch {
 	case !at.IsValid():
 		at = own

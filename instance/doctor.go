@@ -12,7 +12,8 @@ import (
 // or of another state directory in the same parent. It changes nothing on the disk.
 func CheckState(s *config.Settings) error { return nameAndDirOf(s).Check() }
 
-// answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines.
+// answerDoctor makes the heartbeat sockets answer the probes of `interlok-ha doctor` on the peers' machines. It does
+// nothing with protocol 3.3, which has no keys and may use TCP.
 func (n *Node) answerDoctor() {
 	if n.links == nil || !n.protocol.Features().Keys {
 		return

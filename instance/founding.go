@@ -13,7 +13,9 @@ import (
 )
 
 // foundingRule returns the condition under which this instance may found its cluster, that is, elect its first master.
-// A quorum suffices without failover.cluster.id, and on the machine where `interlok-ha init` has left its file.
+// A quorum of votes suffices without failover.cluster.id, and on the machine where `interlok-ha init` has left its
+// file. Any other machine has to wait for all of failover.peers. If its settings say that the cluster is founded
+// already, it never founds one. See PROTOCOL.md §6.11.
 func (n *Node) foundingRule() election.Founding {
 	switch _, err := os.Stat(statedir.Founder(n.settings.StateDir)); {
 	case !n.hasClusterID(), err == nil:
@@ -24,7 +26,8 @@ func (n *Node) foundingRule() election.Founding {
 	return election.FoundWithAll
 }
 
-// watchFounding passes the present addresses of failover.peers to the election until the cluster is founded.
+// watchFounding passes the present addresses of failover.peers to the election until the cluster is founded, that is,
+// has had its first master. It then removes the file that permits this instance to found a cluster.
 func (n *Node) watchFounding(ctx context.Context) error {
 	founded := n.hasClusterID() && async.Poll(ctx, n.settings.Every(), func() bool {
 		n.tellElection(n.founders())

@@ -20,7 +20,8 @@ const (
 	throttleSamples  = 16
 )
 
-// watchGaps records in the history each gap in the heartbeats that has ended a term needlessly, until ctx ends.
+// watchGaps records in the history each gap in the heartbeats that has ended a term although the master was alive,
+// until ctx ends. To help find the cause, it adds for how long a CPU limit has throttled this process meanwhile.
 func (n *Node) watchGaps(ctx context.Context) error {
 	type sample struct{ at, throttled time.Duration }
 	var samples []sample // the newest first
@@ -37,6 +38,7 @@ func (n *Node) watchGaps(ctx context.Context) error {
 			return
 		}
 
+		// Count the throttling since the last sample from before the gap.
 		var throttled time.Duration
 		if i := slices.IndexFunc(samples, func(s sample) bool { return s.at <= v.Gap.Since }); i >= 0 {
 			throttled = throttledTime("/") - samples[i].throttled
@@ -55,6 +57,7 @@ func throttledTime(root string) (total time.Duration) {
 		_, line, _ = strings.Cut(strings.TrimSpace(line), ":")
 		controllers, path, _ := strings.Cut(line, ":")
 
+		// Versions 1 and 2 of cgroups differ in the directory, and in the name and unit of the counter.
 		dir := filepath.Join(root, "sys/fs/cgroup")
 		key := "\nthrottled_usec "
 		unit := time.Microsecond

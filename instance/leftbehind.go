@@ -27,8 +27,9 @@ type dirOrigin struct {
 // masterPollInterval is the interval at which checkLeftBehind tests whether this instance has a master's log.
 const masterPollInterval = 250 * time.Millisecond
 
-// checkLeftBehind waits until this instance is master, or replicates from one. It then reports a loss if another state
-// directory in the same parent has writes that this instance's cache lacks.
+// checkLeftBehind looks for cache entries that were left in an unused state directory, for example after the instance
+// was renamed. It waits until this instance is master, or replicates from one. It then reports a loss if a directory
+// next to the instance's own has writes that the cache lacks.
 func (n *Node) checkLeftBehind(ctx context.Context) {
 	keepsCopy := n.settings.Cache.Copy && n.settings.Cache.Persist
 	if !keepsCopy || !async.Poll(ctx, masterPollInterval, n.hasMastersLog) {
@@ -41,15 +42,17 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 		case err != nil && n.dirOrigin.inherited:
 			findings = append(findings, fmt.Sprintf("%q (unreadable)", dir))
 		case gap == cache.GapOfTerms,
-			// If the name was configured, the other directory belongs to another instance. The election then decides
-			// whether the last writes of a term are lost.
+			// The cache lacks only the last writes of a term. That counts only if the instance is named after its host.
+			// With a configured name the other directory belongs to another instance, and the election decides whether
+			// these writes are lost.
 			gap == cache.GapInTerm && n.dirOrigin.named.ByHost:
 			last := fmt.Sprintf("last write: epoch %d, record %d", written.Epoch, written.N)
 			findings = append(findings, fmt.Sprintf("%q (%s)", dir, last))
 		}
 	}
 
-	// Only the operator can choose among the directories: those of other machines may be later, and epochs can repeat.
+	// The text leaves the import to the operator, because this instance cannot tell which directory is the latest:
+	// another machine may have a later one, and epochs can repeat.
 	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
 		"master restores missing ones, but may not repeat updates and removals; import only the latest directory of "+
 		"all machines, and only once, or finished messages return; then move what no instance uses out of %s",

@@ -12,7 +12,7 @@ import (
 // profileFlushTimeout is how long a request for the profile waits for the latest events. A slow plugin can delay them.
 const profileFlushTimeout = 200 * time.Millisecond
 
-// Profile implements `interlok-ha profile`.
+// Profile implements `interlok-ha profile`. Only the master counts the steps, so a slave requests the profile from it.
 func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 	switch st := a.Status(); {
 	case st.Master == nil:

@@ -122,7 +122,7 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	defer func() {
 		faults, _ := errors.AsType[config.Faults](err)
 		for i, f := range faults {
-			// A program that calls Run has no such flag.
+			// Errors about Config.Set name the flag --set as their place, but a Go program has no such flag.
 			faults[i].Place = strings.Replace(f.Place, "--set", "Config.Set", 1)
 		}
 	}()
@@ -222,8 +222,8 @@ func CheckHere(s *config.Settings) (warnings []string) {
 		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)
 	}
 
-	// A quorum of q allows 2q-1 votes in all. If this instance has more than half of them, a second one like it does
-	// not fit.
+	// With failover.quorum = q, the cluster has 2q-1 votes in all. If this instance has more than half of them, too few
+	// are left for a second instance with the same settings.
 	e := s.Election
 	key := "failover.votes"
 	votes := "votes"

@@ -58,9 +58,13 @@ func (s *senders) instancesAt(addrs []netip.Addr) (ids []heartbeat.InstanceID) {
 	return ids
 }
 
-// silentHosts returns those of the hosts that have addresses, but have sent nothing from any of them. Loopback
-// addresses are exempt, because many systems resolve their own host name to one. It also returns the addresses of the
-// unlisted peers: those that receive this instance's heartbeats, and send from no listed address.
+// silentHosts compares failover.peers with the senders of the received packets. hosts has the addresses of each host in
+// that setting.
+//
+// silent lists the hosts that have sent nothing from any of their addresses. Hosts without an address are left out. So
+// are those with a loopback address, because many systems resolve their own host name to one.
+//
+// unlisted has the addresses of the peers that receive this instance's heartbeats, but send from no listed address.
 func (s *senders) silentHosts(hosts map[string][]netip.Addr, peers []election.PeerView) (silent, unlisted []string) {
 	var listed []heartbeat.InstanceID
 	for _, host := range slices.Sorted(maps.Keys(hosts)) {
@@ -81,10 +85,13 @@ func (s *senders) silentHosts(hosts map[string][]netip.Addr, peers []election.Pe
 	return silent, slices.Compact(unlisted)
 }
 
-// markSecondAddresses finds hosts in failover.peers that seem silent only because their instance sends from another,
-// unlisted address, and marks them as seen. Such a host answers a probe, or refuses it if the peer listens only at its
-// other address. After a refusal the entry in failover.peers is useless, which is harmless only if multicast works. No
-// host is marked if more hosts react than there are unlisted peers, because then one of them is no peer.
+// markSecondAddresses handles peers with two addresses. If failover.peers names one of them and the peer sends from the
+// other, the listed host seems silent. This function marks such hosts as seen. outcomes has the result of a probe for
+// each silent host, and unlisted is the number of peers that send from no listed address.
+//
+// Such a host answers the probe, or refuses it if the peer listens only at its other address. After a refusal the entry
+// in failover.peers is useless, which is harmless only if multicast works. No host is marked if more hosts react than
+// there are unlisted peers, because then one of them is no peer.
 func (s *senders) markSecondAddresses(outcomes map[netip.Addr]probe.Outcome, unlisted int, multicast bool) {
 	maps.DeleteFunc(outcomes, func(_ netip.Addr, o probe.Outcome) bool {
 		return o == probe.Silent || (o == probe.Refused && !multicast)

@@ -15,8 +15,8 @@ func (n *Node) watchUptime(ctx context.Context) error {
 	})
 }
 
-// lastWorked returns when the service last worked before this master's term, or zero if that is unknown. An instance
-// that has not seen it work has only the end of the previous term in its history.
+// lastWorked returns when the service last worked before this master's term, or zero if that is unknown. If this
+// instance has never seen the service work, it returns the end of the previous term from its history.
 func (n *Node) lastWorked() time.Time {
 	ended, began := n.history.LastGap()
 	if uptime := n.uptime.Load(); uptime != nil {

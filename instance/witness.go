@@ -79,7 +79,8 @@ func (n *Node) openWitness() error {
 		sent:         make(chan struct{}, 1),
 	}
 
-	// If this file is missing, other instances have to confirm the id of the witness's row in the database.
+	// The file remembers the id of the witness's row in the database from the last run. If it is missing, other
+	// instances have to confirm that id.
 	register, _, _ := smallfile.Read(w.registerFile)
 	w.voter = witness.NewVoter(witness.Config{
 		Self:     n.id,
@@ -155,7 +156,8 @@ func (n *Node) runWitness(ctx context.Context) error {
 		w.mu.Lock()
 		master, name, epoch := w.voter.Master()
 		w.mu.Unlock()
-		// This comes before the vote is passed on, so that a new master fences the master that the witness names.
+		// The database names the last master. Record that master before the election gets the vote, so that this
+		// instance fences it if the vote makes this instance master.
 		n.history.NoteMaster(master, name, epoch)
 
 		n.reportForgetting()

@@ -48,7 +48,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 		walk = func(after string, visit func(*cache.Entry) bool) {
 			a.listings.walk(name, n, after, q.Prefix, visit)
 		}
-		// A service that starts requests the last changes. It needs an answer even before they are committed.
+		// A service that starts requests the last changes, by setting LastMs. It needs an answer even before they are
+		// committed, so only queries without LastMs wait.
 	} else if q.LastMs == 0 {
 		if err := a.awaitTerm(); err != nil {
 			return nil, err
@@ -91,8 +92,8 @@ func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
 }
 
 // lastChangesFilter returns a filter for the messages that were changed within ms milliseconds before the newest one;
-// see [admin.CacheQuery].LastMs. With 0 it accepts all entries. The filter compares only timestamps from the same
-// instance, because the clocks of the machines may differ.
+// see [admin.CacheQuery].LastMs. With 0 it accepts all entries. It accepts only messages of the instance that wrote the
+// newest one, because the clocks of the machines may differ.
 func lastChangesFilter(n *cache.Named, ms int64) func(*cache.Entry) bool {
 	if ms == 0 {
 		return func(*cache.Entry) bool { return true }

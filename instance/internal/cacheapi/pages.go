@@ -54,8 +54,8 @@ func (l *listings) walk(name string, n *cache.Named, after, prefix string, visit
 	}
 }
 
-// take removes the stored listing of a cache. It returns that listing if the page after the given key continues it, and
-// nil otherwise.
+// take removes the stored listing of a cache, and returns it if it can serve the page that follows the key after. It
+// returns nil for a first page, for a page beyond those that the listing has served, and if the listing is too old.
 func (l *listings) take(name, after string) *listing {
 	l.mu.Lock()
 	defer l.mu.Unlock()

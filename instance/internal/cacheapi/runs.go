@@ -11,8 +11,8 @@ import (
 )
 
 // wouldReplaceRun reports whether a put must be skipped, because it would replace the record of a workflow's run. If
-// the new value is such a record too, it comes from an import, and would make completed steps run again; it is skipped
-// without an error. Any other value is an error.
+// the new value is such a record too, it comes from an import. Storing it would make completed steps run again, so the
+// put is skipped without an error. For any other value, wouldReplaceRun also returns an error.
 func wouldReplaceRun(n *cache.Named, key string, value []byte) (bool, error) {
 	if !strings.HasPrefix(key, mirror.RunPrefix) && !mirror.IsPart(key) {
 		return false, nil

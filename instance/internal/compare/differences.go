@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
-// KeySetting is the setting under which a difference of the keys is reported, wherever they come from.
+// KeySetting is the setting under which different cluster keys are reported, even if they come from a key file.
 const KeySetting = "failover.key"
 
 // maxShown is the number of characters of a value that are shown.
@@ -34,8 +34,9 @@ var settingNames = sync.OnceValue(func() (names []string) {
 	return names
 })
 
-// Differences compares the reports, which are keyed by the names of their instances. Each setting is compared among the
-// instances that use it, so a witness also finds a difference between two candidates.
+// Differences returns the settings that have different values in the reports, which are keyed by instance name. A
+// setting is compared only among the instances that use it. So even a witness, which uses few settings, finds a
+// difference between two other instances.
 func Differences(reports map[string]peerinfo.Report) (list []Difference) {
 	names := slices.Sorted(maps.Keys(reports))
 	key := CommonKey(reports)
@@ -62,8 +63,9 @@ func Differences(reports map[string]peerinfo.Report) (list []Difference) {
 	return list
 }
 
-// CommonKey returns the fingerprint of a key that all instances accept. If it returns "", commands and URLs are
-// compared only in whether they are set.
+// CommonKey returns the fingerprint of a cluster key that all instances accept, or "" if there is none. Commands and
+// URLs may be secret, so they are compared by checksums that are made with such a key. Without one, only whether they
+// are set can be compared.
 func CommonKey(reports map[string]peerinfo.Report) string {
 	accepted := map[string]int{}
 	for _, r := range reports {
@@ -102,6 +104,8 @@ func describe(groups []group) string {
 	var parts []string
 	for i, g := range groups {
 		text := cmp.Or(g.text, "not set")
+
+		// Different secret values all have the same text, "set", and differ only in their checksums.
 		if slices.ContainsFunc(groups[:i], func(earlier group) bool { return earlier.text == g.text }) {
 			text = "set to another value"
 		}

@@ -42,7 +42,8 @@ func (l *CacheLog) Report(e cache.Event) {
 	line := cacheLines[e.Type] // an event that is not in the map gets level debug, the zero value
 	switch e.Type {
 	case cache.EventOutOfStep, cache.EventAlone:
-		// Only a master warns: a deposed one loses all its slaves, which is normal.
+		// Slaves that are out of sync are worth a warning only on a master. A former master loses all its slaves, which
+		// is normal.
 		if state, _ := l.cfg.Feed.State(); state == heartbeat.StateMaster {
 			l.outOfSync[e.Name] = true
 			line.level = zerolog.WarnLevel

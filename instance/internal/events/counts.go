@@ -75,6 +75,9 @@ func (c *counter) add(e election.Event) {
 		if e.Type == election.EventPromoting || e.State == heartbeat.StateClaiming {
 			c.claimCause = e.Cause
 		}
+
+		// The first master of a cluster is elected because no heartbeat of a master arrives. That is a start, and no
+		// failover.
 		if c.claimCause == election.CauseSilence && !c.sawMaster {
 			c.claimCause = byStart
 		}

@@ -45,10 +45,12 @@ func (r *LossRecord) Set(text string) {
 	r.disk.Post(func() { _ = os.WriteFile(r.path, []byte(text+"\n"), 0o600) })
 }
 
-// SetOnce is like Set, for a loss that is found again at each start. Each of findings is one line that identifies a
-// part of the loss, such as a directory. If the last loss that SetOnce recorded had all these findings, even in an
-// earlier process, it does nothing and returns false. So an acknowledgement stays valid while the operator removes one
-// part after the other. SetOnce reads from the disk.
+// SetOnce is like Set, for a loss that is found again at each start, but should be reported only once. Each of findings
+// is one line that identifies a part of the loss, such as a directory.
+//
+// If the last loss that SetOnce recorded had all these findings, even in an earlier process, it does nothing and
+// returns false. So an acknowledgement stays valid while the operator removes one part after the other. SetOnce reads
+// from the disk.
 func (r *LossRecord) SetOnce(text string, findings []string) bool {
 	last := r.path + ".last"
 	b, _, _ := smallfile.Read(last) // without the file, every finding is new

@@ -10,12 +10,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// A request that fails after an effect stays in flight for a day, so that its caller can repeat it. This file keeps
-// such requests out of the messages that a takeover has interrupted.
+// If a request fails after it has had a side effect, it stays in flight for a day, so that its caller can repeat it.
+// The history lists the messages that a takeover has interrupted, and this file keeps such requests out of that list.
 
 // withoutEarlierFailures removes from ids the requests that had failed before the end of the previous term.
-// previousEpoch is the epoch of that term, or 0 if it is not known. A takeover waits for this function, so it copies no
-// entry.
+// previousEpoch is the epoch of that term, or 0 if it is not known. This function delays a takeover, so it reads the
+// cache's entries without copying them.
 func withoutEarlierFailures(ids []string, messages *cache.Named, previousEpoch uint64) []string {
 	failed := map[string]bool{}
 	messages.WalkInFlightExcept("", func(value []byte) bool {
@@ -39,14 +39,15 @@ func hadFailed(value []byte, previousEpoch uint64) bool {
 		return false
 	}
 
-	// The new master goes on with the messages of a broker, and with those of Resume.
+	// A delivery still counts as interrupted if its attempt has not ended, or if the new master continues it. That
+	// holds for the messages of a broker, and for those of Resume.
 	r := m.Record()
 	if r.Open || r.IsConsumed() || r.Resumed {
 		return false
 	}
 
-	// An attempt that a planned stop has interrupted is stored as failed too. It counts as an earlier failure only if
-	// it is from before the previous term.
+	// An attempt that a planned stop has interrupted is stored as failed too. If it belongs to the previous term, this
+	// very takeover has interrupted it. So it counts as an earlier failure only if it is older.
 	isUnrecorded := strings.HasSuffix(r.Error, delivery.ErrUnrecorded.Error())
 	wasInterrupted := isUnrecorded && !strings.Contains(r.Error, ledger.ErrUndoOwed.Error())
 	return !wasInterrupted || m.Epoch < previousEpoch

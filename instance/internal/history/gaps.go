@@ -35,7 +35,8 @@ func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pause
 		gap.Length.Round(10*time.Millisecond), gap.Master, h.causeOf(gap, throttled), g.Remedy.Milliseconds(), retries)
 
 	h.mu.Lock()
-	// An earlier gap matters only while it calls for a longer delay, so the list stays short, with the worst gap first.
+	// Drop the earlier gaps that need no advice any more, or that the delay for this gap would cover too. So the list
+	// stays short, with the worst gap first.
 	h.Gaps = slices.DeleteFunc(h.Gaps, func(old storedGap) bool {
 		return !h.needsAdvice(old) || old.Remedy <= g.Remedy
 	})

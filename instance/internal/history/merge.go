@@ -85,8 +85,9 @@ func gapAfter(t admin.Term, terms []admin.Term) time.Duration {
 	return max(gap, t.From.Sub(t.To.Time)) // two terms overlap for no longer than t lasted
 }
 
-// reliability rates how reliable a record of the end of a term is, from 0 to 4, in the order that merge describes. own
-// is true for the master's own record.
+// reliability rates how reliable a record of the end of a term is, from 0 (least) to 4. own is true for the master's
+// own record, which is best unless it is unfinished or only notes a crash. Among the records of other instances, an end
+// that the master announced comes first, then a reported crash, then a presumed end, and last an end without a cause.
 func reliability(t admin.Term, own bool) int {
 	switch {
 	case own && t.To == nil: // the others can receive a resignation before the master has recorded it
@@ -103,7 +104,8 @@ func reliability(t admin.Term, own bool) int {
 	return 3
 }
 
-// onlyPresumed reports whether a term that ended by this cause is only presumed to have ended.
+// onlyPresumed reports whether a term that ended by this cause is only presumed to have ended. After silence or a
+// forced promotion, the old master may still be working.
 func onlyPresumed(cause string) bool {
 	return cause == admin.CauseSilence || cause == admin.CauseForced
 }

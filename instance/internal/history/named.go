@@ -14,22 +14,23 @@ import (
 
 // This file chooses which of the messages that the previous master left in flight are listed by id in a term's record.
 
-// maxSizeWithIDs is the size of the history's file beyond which it keeps fewer ids of messages. The rest of
-// smallfile.Max is a reserve for the answer to a peer, which has the same limit, and for an earlier release that
-// continues the file.
+// maxSizeWithIDs is the size above which ids of messages are dropped from the history's file. It leaves a quarter of
+// the size limit free. That reserve is for the answer to a peer, which contains the history and has the same limit, and
+// for an earlier release that adds to the file after a downgrade.
 const maxSizeWithIDs = smallfile.Max * 3 / 4
 
 // cutOffMessage is a message whose last attempt has not ended.
 type cutOffMessage struct {
 	id    string
 	epoch uint64
-	// inStep is 1 if a step is known to be open, and otherwise 0. A run stores the start of a step late.
+	// inStep is 1 if the message is known to be in the middle of a step, and otherwise 0. It may be 0 during a step
+	// too, because a run stores the start of a step late.
 	inStep int
 }
 
 // findCutOff returns the ids of up to maxIDsPerTerm messages whose last attempt has not ended. Those of the last term
-// come first, and among them those that are in a step. A takeover waits for this function, so it copies no entry, and
-// decodes no waiting run.
+// come first, and among them those that are in a step. This function delays a takeover, so it copies no entry, and does
+// not decode the runs that are only waiting.
 func findCutOff(messages *cache.Named) (ids []string) {
 	var best []cutOffMessage
 	compare := func(a, b cutOffMessage) int {
@@ -51,7 +52,8 @@ func findCutOff(messages *cache.Named) (ids []string) {
 	return ids
 }
 
-// cutOffIn returns the message in a value of the cache. ok is false unless its last attempt has not ended.
+// cutOffIn decodes a value of the cache. ok is true if the value is a message whose last attempt has not ended: a run
+// of a workflow with an open attempt, or another message with an open step.
 func cutOffIn(value []byte) (_ cutOffMessage, ok bool) {
 	payload := mirror.FlowPayload(value)
 	if payload != nil && !runs.IsOpen(payload) {

@@ -15,8 +15,8 @@ func toLocalClock(v admin.History, asked time.Time) admin.History {
 	v.Terms = v.Terms[max(0, len(v.Terms)-maxTerms):]
 	v.Changes = v.Changes[max(0, len(v.Changes)-maxTerms):]
 
-	// The peer has read its clock between the request and now. So its clock is off by at least the distance of that
-	// time from this span.
+	// The peer has read its clock, v.Now, between the request and the present. If v.Now lies outside this span, the
+	// peer's clock is off by at least its distance from the span. Only that much is corrected.
 	ahead := max(0, time.Until(v.Now.Time)) + min(0, v.Now.Sub(asked))
 	for i := range v.Terms {
 		t := &v.Terms[i]

@@ -51,7 +51,8 @@ func (h *History) Unfenced(ctx context.Context) []admin.Term {
 	return slices.DeleteFunc(unfenced(merge(all), h.cfg.Name), own)
 }
 
-// RecordFenced records that this master has fenced all earlier ones, so that the next master does not repeat it.
+// RecordFenced records that this master has fenced all earlier ones, so that the next master does not repeat it. It
+// does so by marking the present term as one that has worked.
 func (h *History) RecordFenced() {
 	h.recordService(election.PeerView{ID: h.cfg.ID, State: heartbeat.StateMaster}, 0, 0)
 }

@@ -46,7 +46,8 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 }
 
 // Forget takes the silent members with this name off the list until they return, and reports whether there were any. If
-// endsSeniority is set, they also lose their claim to a vote, and return as spare instances.
+// a cluster has more instances than votes, the votes go to those that have had one longest. With endsSeniority the
+// members lose that precedence, and return as spare instances without a vote.
 func (r *Roster) Forget(v election.View, name string, endsSeniority bool) (found bool, _ error) {
 	silent, _ := r.membersNamed(v, name)
 	if len(silent) == 0 {
@@ -73,13 +74,14 @@ func (r *Roster) runningAt(v election.View, name string) (at []string) {
 	return at
 }
 
-// toRemove returns the members that `members rm` removes, and those of them that are running. A running machine that
-// has replaced another of the same name is included only if the operator has confirmed that.
+// toRemove returns the members that `members rm` removes, and those of them that are running. If a running machine has
+// replaced another of the same name, the command means the old one. The running one is then included only if the
+// operator has confirmed that, and no member of that name is silent.
 func (r *Roster) toRemove(v election.View, name string, confirmed bool) (gone, running []Member) {
 	silent, running := r.membersNamed(v, name)
 	gone = silent
 
-	// Add the earlier identities of these members, unless they are in contact.
+	// Add the state directories that these members had before they were installed anew, unless those are still in use.
 	for _, m := range slices.Concat(silent, running) {
 		if !m.Replaces.IsZero() && !includes(r.presentMembers(v), m.Replaces) {
 			gone = append(gone, Member{ID: m.Replaces, Name: name})
@@ -115,7 +117,7 @@ func (r *Roster) membersNamed(v election.View, name string) (silent, running []M
 	return silent, running
 }
 
-// declareGone stores the removal of the given members. Each removal gets the options of kind.
+// declareGone stores the removal of the given members. Each removal gets the fields Final and List of kind.
 func (r *Roster) declareGone(v election.View, gone []Member, kind Removal) error {
 	remove := func(l List) List { return l.Remove(gone, kind, time.Now()).Observe(r.presentMembers(v)) }
 	if err := r.update(remove); err != nil {
@@ -157,8 +159,8 @@ func checkRemoval(v election.View, name string, running []Member, confirmed bool
 	return nil
 }
 
-// countRemaining counts the votes and the candidates that would be present without the members in gone. A spare counts
-// as one vote.
+// countRemaining counts the votes, and the instances able to be master, that would be present without the members in
+// gone. A spare instance has no vote yet, but would get one, so it counts as one vote.
 func countRemaining(v election.View, name string, gone []Member) (votes, candidates int) {
 	for _, s := range v.Voters {
 		if s.Heard && !includes(gone, s.Member) {

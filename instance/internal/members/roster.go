@@ -98,7 +98,8 @@ func (r *Roster) Run(ctx context.Context) error {
 			return
 		}
 
-		// Request the peers' lists only if the digests differ for a second round, and then less and less often.
+		// Heartbeats carry a digest of the sender's list, and some peer's digest differs. Request the peers' lists if
+		// that lasts for a second round, and then less and less often.
 		differed += r.cfg.Interval
 		if differed > r.cfg.Interval && time.Since(asked) >= min(differed/4, maxPause) {
 			r.mergePeerLists(ctx)
@@ -143,8 +144,8 @@ func (r *Roster) differingPeers(v election.View) (names []string) {
 	return names
 }
 
-// mergePeerLists merges the lists of the peers. It skips the instances of a separately founded cluster, which gossip
-// may know too.
+// mergePeerLists requests the peers' lists of members, and merges them into this one until no peer's list differs. The
+// request can also reach instances of a separately founded cluster, whose answers are skipped.
 func (r *Roster) mergePeerLists(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, max(r.cfg.Lease, time.Second))
 	defer cancel()

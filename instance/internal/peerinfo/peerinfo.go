@@ -23,7 +23,8 @@ type Answer struct {
 	Profile *admin.Profile `json:"profile,omitempty"`
 }
 
-// maxAnswer is the limit of cache.Config.Answer in bytes, less a reserve for the profile's other fields.
+// maxAnswer is the size limit of an answer in bytes. cache.Config.Answer allows 1 MiB, of which 4 KiB are reserved for
+// the fields of the profile other than its rows.
 const maxAnswer = 1<<20 - 4<<10
 
 // Encode returns the answer as JSON. It leaves out the last rows of the profile if they do not fit.
@@ -53,8 +54,8 @@ func encode(v any) []byte {
 	return b
 }
 
-// Ask sends a request to all peers, and returns their answers in the order of arrival. Gossip may know instances of a
-// separately founded cluster, and those answer too.
+// Ask sends a request to all peers, and returns their answers in the order of arrival. The request goes to every
+// instance that the caches' gossip knows, so instances of a separately founded cluster may answer too.
 type Ask func(context.Context) iter.Seq[Answer]
 
 // Decode returns the answers that arrive in a channel, without those that are malformed.

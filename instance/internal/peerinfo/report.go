@@ -12,8 +12,8 @@ type Report struct {
 	Settings map[string]string `json:"settings"`
 	// Keys has the fingerprints of the accepted keys, beginning with the one that signs.
 	Keys []string `json:"keys"`
-	// Sums has the checksums of the commands and URLs, by fingerprint and setting. They are there for each key, so that
-	// they can be compared while the key is changed.
+	// Sums has the checksums of the settings that are commands or URLs, by the fingerprint of a cluster key and then by
+	// setting. There is a set for each accepted key, so that two instances can compare them during a change of keys.
 	Sums map[string]map[string]string `json:"sums,omitempty"`
 	// Files says whether the instance runs with what its files contain.
 	Files Files `json:"files,omitempty"`

@@ -21,8 +21,8 @@ type Config struct {
 	Dropped    func() uint64         // returns how many events the profiler has dropped
 }
 
-// Counter is a plugin of the instance's profiler. An event does not name its workflow, so the counter follows the
-// messages that are open.
+// Counter is the plugin of the instance's profiler that counts the runs and times of each step. A step's event does not
+// name its workflow, so the counter tracks the workflows of each message in progress.
 type Counter struct {
 	cfg Config
 
@@ -31,8 +31,8 @@ type Counter struct {
 	dropped uint64 // number of events that were dropped before the counting began
 	table   table
 
-	// Most messages begin and end with no event of another message in between. Those stay in current, and never enter
-	// the map others.
+	// current is the message of the last event, and others has all other messages in progress. Most messages begin and
+	// end with no event of another message in between, and so never enter the map.
 	current     message
 	others      map[identity]message
 	spareSlices [][]span // slices for message.open that ended messages have left, for reuse
@@ -91,7 +91,8 @@ func (c *Counter) Observe(batch []profiler.Event) {
 	}
 }
 
-// switchTo makes another message the current one.
+// switchTo makes the given message the current one, and moves the previous one into c.others if that has not ended. It
+// reuses the slices of ended messages, to save allocations.
 func (c *Counter) switchTo(of identity) {
 	m := &c.current
 	if m.id != "" {
@@ -120,7 +121,8 @@ func (c *Counter) storeCurrent() {
 	c.current = message{}
 }
 
-// apply counts an event of the current message.
+// apply processes an event of the current message. A start event opens a span. An end event closes it, and counts a run
+// in the row of that step or workflow.
 func (c *Counter) apply(e *profiler.Event) {
 	m := &c.current
 	at := place{workflow: e.Step}
@@ -157,7 +159,9 @@ func (c *Counter) apply(e *profiler.Event) {
 	}
 }
 
-// endsMessage reports whether an event ends its whole message, and not only one step.
+// endsMessage reports whether an end event ends its whole message, and not only one step. Usually e.Message is 0, and a
+// message ends with its workflow, which has no parent. Otherwise e.Message says whether the message stays in flight;
+// see [profiler.Event].
 func endsMessage(e *profiler.Event) bool {
 	return e.Message != profiler.Started && (e.Parent == 0 || e.Message != 0)
 }
@@ -183,7 +187,8 @@ func (c *Counter) Lost(uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.endsMayBeLost = true
-	if len(c.others) > 2*c.openAfterSweep+maxSpare { // This threshold keeps the cost of sweeps low for each message.
+	// A sweep visits every open message, so it runs only once their number has more than doubled.
+	if len(c.others) > 2*c.openAfterSweep+maxSpare {
 		c.sweep()
 	}
 }
@@ -200,12 +205,13 @@ func (c *Counter) sweep() {
 		ids[of.id] = true
 	}
 
-	// If two messages share an id, only one of them may be running, so the doubt remains.
+	// The sweep can test only ids. If two messages share an id, one of them may have ended, so another sweep is needed.
 	c.endsMayBeLost = len(ids) < len(c.others)
 	c.openAfterSweep = len(c.others)
 }
 
-// inProgress reports whether somebody still works on a message with the id of m.
+// inProgress reports whether a message with the id of m is still being processed, by the profiler or as a delivery. A
+// delivery is stored under its id, or under a second key if another workflow has used that id first.
 func (c *Counter) inProgress(m *message) bool {
 	if c.cfg.Running(m.id) {
 		return true

@@ -8,8 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
-// OfMaster returns the profile from the master's answer to a peerinfo request. The profile is sent in that answer
-// because the request needs no key.
+// OfMaster returns the master's profile from the answers that the peers have sent to a request of package peerinfo.
+// That request is used for the profile because it also works without a cluster key.
 func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer]) (admin.Profile, error) {
 	for a := range answers {
 		// With protocol 3.3 the master's id or name may differ from that in its history, so either one counts.

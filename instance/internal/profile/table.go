@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// maxRows limits the rows, because a name may contain an id. Further names are counted under other.
+	// maxRows limits the number of rows, because a program may put an id into the name of each step. Further names are
+	// counted under otherName.
 	maxRows = 1000
 	// otherName is the name under which workflows and steps are counted once the table has maxRows rows.
 	otherName = "(other)"
@@ -44,7 +45,7 @@ type table struct {
 type cachedRow struct {
 	place
 	row  *row
-	next *cachedRow // the visit that followed this one the last time
+	next *cachedRow // the entry that was looked up after this one the last time
 }
 
 // row has the figures of one workflow or step.

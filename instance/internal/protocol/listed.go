@@ -11,8 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-// listedConn is the connection of a cluster that lists its peers and has an id. Its methods make package listen ignore
-// all other senders in the multicast group. A new machine is not affected, because it sends by unicast.
+// listedConn is the heartbeat connection of an instance that has both failover.peers and failover.cluster.id. Its
+// methods make package listen ignore multicast from senders that are not members of this cluster. A new machine can
+// still join, because it also sends by unicast.
 type listedConn struct {
 	listen.Conn
 	members func() statedir.List
@@ -22,8 +23,9 @@ type listedConn struct {
 	idChecksum uint32
 }
 
-// idChecksum returns what an instance without a quorum sends in place of the digest of its members, because it stores
-// none. The result is 0 with a quorum, or without failover.cluster.id.
+// idChecksum returns a checksum of failover.cluster.id, by which instances without a quorum recognise each other's
+// heartbeats. They send it in place of the digest of the list of members, which they do not store. The result is 0 only
+// with a quorum, or without an id.
 func idChecksum(s *config.Settings) uint32 {
 	if s.ClusterID == "" || s.Election.Quorum > 0 {
 		return 0
@@ -52,8 +54,8 @@ func (c listedConn) IsMember(p *heartbeat.Packet) bool {
 		// A sender without a checksum may be a member that has no id yet, or that runs 0.3.0 or earlier.
 		return p.Members == c.idChecksum || p.Members == 0
 	}
-	// The mark, which distinguishes state directories with the same name, is compared too. A neighbouring cluster that
-	// was made from the same manifest has the same names.
+	// The name alone does not identify a member, because a neighbouring cluster that was made from the same manifest
+	// has the same names. So the mark, a random number of each state directory, is compared too.
 	sender := heartbeat.Machine{Node: [4]byte(p.Node[:4]), Mark: p.Mark}
 	return slices.ContainsFunc(c.members().Members, func(m statedir.Member) bool { return m.ID == sender })
 }

@@ -38,8 +38,8 @@ func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPor
 	}
 }
 
-// cannotReachSender reports whether an address cannot lead to the sender of a heartbeat. own are the receiver's
-// addresses.
+// cannotReachSender reports whether the cache address that a heartbeat announces cannot lead to its sender. That is so
+// for a wildcard, and for one of the receiver's own addresses if the heartbeat has come from another machine.
 func cannotReachSender(announced, from netip.Addr, own []netip.Addr) bool {
 	return announced.IsUnspecified() || (slices.Contains(own, announced) && !slices.Contains(own, from))
 }

@@ -14,7 +14,9 @@ import (
 // errStartFailed is wrapped by the result's error if COMMAND has declared a failed start.
 var errStartFailed = errors.New("the service has failed to start")
 
-// Declare records the state that COMMAND declares. pid is the calling process. If w is nil, Declare refuses.
+// Declare records the state that COMMAND declares through the API, such as starting or stopping. pid is the calling
+// process. If w is nil, Declare refuses. Each declaration of a stop postpones the kill of COMMAND by stopRenewal, and a
+// declared failure makes this instance stop COMMAND.
 func (w *Command) Declare(pid int, d admin.Declaration) error {
 	var r *run
 	if w != nil {

@@ -59,7 +59,8 @@ func (w *function) Open(epoch uint64) {
 }
 
 func (w *function) Guard(g election.Guard) {
-	if w.cfg.Floating != nil { // only then does the keeper need the lease
+	// The keeper needs the lease only to remove the floating addresses when it expires.
+	if w.cfg.Floating != nil {
 		w.keeper.Guard(g)
 	}
 	w.runner.Guard(g)
@@ -89,8 +90,9 @@ func (w *function) Run(ctx context.Context) error {
 	return nil
 }
 
-// startKeeper starts the helper process that reports crashes. It prefers the one of package earlykeeper, which does not
-// initialise the user's packages, but can neither remove floating addresses nor run a command.
+// startKeeper starts the helper process that reports a crash of this process to the peers. There are two kinds. The one
+// of package earlykeeper is preferred, because it does not initialise the user's packages. But it can neither remove
+// floating addresses nor run failover.notify.command, so the full keeper is used if either is configured.
 func (w *function) startKeeper(epoch uint64) {
 	if s := w.cfg.Settings; len(s.Network.Addresses) > 0 || len(s.Notify) > 0 {
 		w.keeper.start(epoch)
@@ -268,7 +270,8 @@ func (w *function) Status() *admin.Workload {
 	return s
 }
 
-// AwaitsSteps implements [StepWaiter]. The context of the term ends at the stop timeout.
+// AwaitsSteps implements [StepWaiter]. It returns true for a call that has used [Term.Linger], until the call declares
+// that it is stopping, or the stop timeout ends the context of its term.
 func (w *function) AwaitsSteps() bool {
 	r := w.currentCall.Load()
 	if r == nil || !r.lingers() {

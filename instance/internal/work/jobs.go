@@ -13,14 +13,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
-// Jobs remembers which jobs of timers were cut off, until an operator acknowledges that. It stores the running jobs
-// too, so that the next start finds those that a crash or a power cut has ended.
+// Jobs remembers which jobs of systemd timers were ended before they had finished, until an operator acknowledges that.
+// It also stores which jobs are running, so that the next start finds those that a crash or a power cut has ended.
 type Jobs struct {
 	path   string
 	record func(what string)
 	disk   async.Queue // writes the file in the background, because the disk may hang
 
-	mu    sync.Mutex // guards lists and elsewhere, and the order of the writes
+	mu    sync.Mutex // guards lists and peerRuns, and the order of the writes
 	lists units.Jobs
 	// peerRuns has, for each job, when its last complete run on a peer began.
 	peerRuns map[string]time.Time

@@ -8,14 +8,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
-// decideAfterExit decides what follows the exit of the command or function. During maintenance no other instance takes
-// over, so the work is restarted where this instance would otherwise hand over or shut down. It still shuts down in two
-// cases: a function has finished, because its program waits for the shutdown, or the settings forbid any restart of the
-// command.
+// decideAfterExit decides what follows the exit of the command or function: a restart, a handover, or the shutdown of
+// this instance. Normally the restart policy decides.
+//
+// During maintenance no other instance takes over, so the work is restarted in place of a handover or a shutdown. The
+// instance still shuts down in two cases: if a function has finished, because its program waits for the shutdown, and
+// if the settings forbid any restart of the command.
 func (r *runner) decideAfterExit(result workload.Result) workload.Decision {
 	d := r.supervisor.Next(r.now(), result)
 
-	// A start that has failed would probably fail here again, and each attempt can take minutes.
+	// If the command has declared a failed start, hand over instead of restarting it. It would probably fail here
+	// again, and each attempt can take minutes.
 	if d.Action == workload.ActionRestart && errors.Is(result.Err, errStartFailed) && r.cfg.HasSuccessor() {
 		d = workload.Decision{Action: workload.ActionResign, NoClaimFor: r.cfg.Settings.Workload.Window}
 	}

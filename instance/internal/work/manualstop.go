@@ -14,7 +14,8 @@ import (
 // manualStopLasts is how long the status reports that `systemctl stop` has ended a term.
 const manualStopLasts = 24 * time.Hour
 
-// stoppedByHand records the stop of a unit, unless the master starts its units again and so keeps its term.
+// stoppedByHand records that somebody has stopped a unit with `systemctl stop`, which ends this master's term. With the
+// restart policy "always" it records nothing, because the master then starts its units again and keeps its term.
 func (u *unitWork) stoppedByHand(unit string) {
 	s := u.cfg.Settings
 	j := u.cfg.Jobs

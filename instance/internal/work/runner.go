@@ -76,8 +76,8 @@ func (r *runner) Guard(g election.Guard) {
 // Stop ends the command or function in the background. Config.Stopped is called once it no longer runs.
 func (r *runner) Stop(planned bool) {
 	r.Post(func() {
-		// The instance has called Begin already, but since then a restart of the command or function may have called
-		// Finish.
+		// Ending.Begin marks the start of the shutdown. The instance has called it already, but a restart of the
+		// command or function may have called Ending.Finish since.
 		r.cfg.Ending.Begin()
 		r.shouldRun = false
 		if r.timer != nil {
@@ -165,7 +165,8 @@ func (r *runner) ended(result workload.Result, detail string, workErr error) {
 		})
 	case workload.ActionGoodbye:
 		r.cfg.Log.Info().Str("result", detail).Msgf("The %v has ended; leaving the cluster", r.task)
-		// If this passed for a planned stop, neither the failback nor the problem "flapping" would count it.
+		// Report a failure as the cause of this term's end. Otherwise it would pass for a planned stop, and neither the
+		// failback nor the problem "flapping" would count it.
 		if r.hasFailed(result) {
 			r.cfg.Tell(election.Stop{Cause: election.CauseWorkload})
 		}

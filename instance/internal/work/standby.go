@@ -18,7 +18,8 @@ import (
 // helper process ready to start COMMAND.
 func (w *Command) Maintain(why heartbeat.Reasons) {
 	w.Post(func() {
-		// While COMMAND is not meant to run here, end the processes and units that run all the same.
+		// While COMMAND is not meant to run here, end any processes in its cgroup and any of its units that run all the
+		// same.
 		if !w.running && w.cfg.Settings.Workload.Standby != config.StandbyWarm && !w.units.busy() {
 			if w.cfg.Cgroup.End() {
 				w.cfg.Log.Warn().Str("cgroup", w.cfg.Cgroup.Dir).
@@ -37,7 +38,8 @@ func (w *Command) Maintain(why heartbeat.Reasons) {
 
 		w.lookForProgram()
 
-		// A slave retries the write too, because it is not ready until the file can be written.
+		// Retry a failed write of the token file. A slave does so too, because it is not ready until the write
+		// succeeds.
 		if w.tokenLate.Load() && (w.tokenWritten == nil || async.Within(w.tokenWritten, 0)) {
 			w.writeToken()
 		}
@@ -57,7 +59,8 @@ type programSearch struct {
 }
 
 // lookForProgram checks whether the program that a keeper waits to start has been removed, or is no longer executable.
-// Warm standby needs no check, because the program runs already.
+// A search that takes longer than startTimeout counts as failed. No check is made for systemd units, or with warm
+// standby, where the program runs already.
 func (w *Command) lookForProgram() {
 	s := &w.program
 	cold := w.standbyRun.Load() != nil && w.cfg.Settings.Workload.Standby != config.StandbyWarm
@@ -171,7 +174,8 @@ func (w *Command) keeperExited(r *run) {
 	switch r {
 	case w.activeRun.Load():
 		w.activeRun.Store(nil)
-		// The old token is no longer valid, so remaining processes of COMMAND cannot use the API.
+		// Replace the token of the API's port for COMMAND, so that any remaining processes of this run cannot use the
+		// API.
 		w.cfg.Port.Renew()
 		w.reportKill(r)
 

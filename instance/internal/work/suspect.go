@@ -43,8 +43,8 @@ func decideFence(old admin.Term, live []election.PeerView, lease time.Duration) 
 		}
 	}
 
-	// An instance that already had the address during the term shares the old master's machine. It has not taken the
-	// address over.
+	// A live instance at the old master's address has not necessarily taken it over. If it was already running before
+	// that master's term ended, the two merely share a machine.
 	shares := func(p election.PeerView) bool { return old.To != nil && p.Known > time.Since(old.To.Time)+lease/2 }
 	switch {
 	case old.Instance == old.ID:
@@ -65,8 +65,8 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 		return p.Name == t.Instance
 	}
 
-	// A container that was renamed after a boot keeps the id in its identity, but gets a new mark, the other part of
-	// it. Its address distinguishes it from a clone.
+	// An identity consists of an id and a random mark. A container that was renamed after a boot keeps its id, but gets
+	// a new mark. So a peer with the same id and another name counts too, if its address shows that it is no clone.
 	renamed := was.SameID(p.Identity) && p.Name != t.Instance && hasAddress(p, t.Address)
 	return p.Identity == was || renamed
 }
