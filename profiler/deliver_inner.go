@@ -18,9 +18,11 @@ import (
 var errNoEffect = errors.New("profiler: a step made with Fence would run again with each delivery of its message; " +
 	"call it inside profiler.Effect")
 
-// openApart begins the workflow of a delivery as a message that is not listed in shard.open. It stays apart from
-// another workflow with the same id, which has a record of its own. The attempt is nil if the delivery runs in a
-// command, and the instance only passes its events to its own plugins.
+// openApart reports the start of a delivery to the plugins, and returns its context and its span. The new message is
+// not added to shard.open, so it is never merged with another workflow that has the same id and a record of its own.
+//
+// An instance also calls openApart for a delivery that runs in its command, only to pass the events to its own plugins.
+// The attempt is then nil.
 func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
 	p := s.profiler
 	sh := p.shard(id)
@@ -44,8 +46,9 @@ func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Co
 	return &m.scope, sp
 }
 
-// attemptAround returns the delivery to which this run of s belongs, or nil. A step belongs to the delivery in ctx
-// whatever its id is, but a workflow with another id begins a message of its own.
+// attemptAround returns the delivery to which this run of s belongs, or nil. Normally that is the delivery in ctx,
+// whatever the given id is. But if the id differs from the delivery's, the step does not belong to it in two cases: if
+// the step is a workflow, which begins a message of its own, and if the delivery has ended.
 func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	c := s.enclosingScope(ctx, "")
 	if c == nil || c.message.delivered == nil || s.stored {
@@ -84,6 +87,8 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 	}
 
 	r.reportedTo = a
+
+	// The ledger accepts only the known kinds, so a step of any other kind is reported as a service.
 	kind := s.kind
 	if kind < Channel || kind > Producer {
 		kind = Service
@@ -107,8 +112,9 @@ func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
 // runOf returns the value of ledger.Call.Run for the step with this Event.Order.
 func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
 
-// coveredByEffect reports whether a fenced step can run without the permission of f. It can if f stores the message,
-// because f has then permitted the effect that contains the step.
+// coveredByEffect reports whether a fenced step can run without requesting the permission of f. Inside a delivery, a
+// fenced step runs only within an Effect. If f is the plugin that stores the delivery, it has already permitted that
+// effect, and a second permission is not needed.
 func coveredByEffect(ctx context.Context, f Fencer) bool {
 	if c := scopeOf(ctx); c == nil || c.message.delivered == nil {
 		return false

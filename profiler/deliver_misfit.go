@@ -50,7 +50,8 @@ func withoutValue(err error) string {
 	return fmt.Sprintf("decoding has failed with an error of the type %T", err)
 }
 
-// unreadMisfit returns a result that the handler could not read, and has not read with another type since, or nil.
+// unreadMisfit returns the error of a stored result that Effect could not decode in this attempt, or nil. It ignores an
+// effect that the handler has since called successfully, with another result type.
 func (a *attempt) unreadMisfit() *misfit {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -72,7 +73,9 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	slog.Warn("profiler: a delivery cannot read a stored result; let the type of the result accept its former JSON too",
 		"workflow", a.workflow.name, "id", a.id, "error", m.text)
 
-	// A further Deliver returns the text of a permanent error, whereas a repeated request gets its stored response.
+	// The text of a permanent error stays as it is, because later calls of Deliver return it to the program. That does
+	// not apply to an HTTP request, whose repetition gets the stored response. Any other error gets the description of
+	// the misfit, which quotes no part of the result.
 	isRequest := a.exchange != nil && a.exchange.Fingerprint != ""
 	isReplayed := end.Mode == ledger.Permanent && !isRequest
 	if end.Mode != ledger.Completed && !isReplayed {

@@ -12,8 +12,10 @@ import (
 
 // This file keeps the permanent error of one message or effect from ending another.
 
-// ownError removes the mark of [Permanent] from err if a permanent error has ended ctx. An errgroup ends its context
-// with the error of another message or effect, and packages such as net/http return that cause as their own error.
+// ownError returns err, but without the mark of [Permanent] if the error may belong to other work. When one message or
+// effect in an errgroup fails permanently, the group cancels the context of the others with that error as the cause.
+// Packages such as net/http then return the cause as their own error, and would make the others fail for good too. So
+// ownError removes the mark whenever the cause of ctx is permanent.
 func ownError(ctx context.Context, err error) error {
 	if IsPermanent(err) && IsPermanent(context.Cause(ctx)) {
 		return fmt.Errorf("%w by the failure of other work: %s", context.Canceled, textOf(err))
@@ -27,9 +29,9 @@ type part struct {
 	isMessage bool
 }
 
-// notePart records whether an effect or an inner delivery, which was called with ctx and has returned err, needs a
-// retry. One that the handler has cancelled needs none, because a handler that cancels after a permanent error does so
-// in each delivery.
+// notePart records whether an effect or an inner call of Deliver needs a retry. The call was made with ctx, and has
+// returned err. It needs a retry if err is an ordinary error, unless the handler itself has cancelled ctx. A handler
+// that cancels its other work after a permanent error does so in each delivery, so a retry would not help.
 func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	needsTry := err != nil && !IsPermanent(err) && !a.cancelledByHandler(ctx)
 

@@ -15,9 +15,12 @@ import (
 
 // This file makes sure that JSON never changes the result of an effect without a warning or an error.
 
-// encodeResult returns the JSON of a result, and replaces the result by what a later delivery will read. The result
-// stays unchanged after an error. It also stays unchanged if its MarshalJSON adds a field, because programs written for
-// 0.5.0 get the original in that case.
+// encodeResult returns the JSON of an effect's result. It also replaces the result by the value decoded from that JSON,
+// so that the first delivery sees the same value as later ones.
+//
+// The result stays unchanged after an error. It also stays unchanged if its MarshalJSON adds a field that the type
+// lacks, because programs written for 0.5.0 get the original in that case. The JSON is then returned without that
+// field.
 func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {
@@ -47,7 +50,8 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 		"give the type an UnmarshalJSON, or return only what later steps need")
 }
 
-// lossyResult identifies the results that share a warning.
+// lossyResult is the key under which a warning about a result that JSON changes is remembered. The warning is logged
+// once for each effect name and result type.
 type lossyResult struct {
 	effect     string
 	resultType reflect.Type
@@ -69,8 +73,8 @@ func (s *Step) warnOfLoss(effect string, result reflect.Value) {
 	}
 }
 
-// decodeResult decodes a stored result. A field that T neither has nor computes is an error, because it was renamed or
-// removed.
+// decodeResult decodes a stored result. It fails if the JSON has a field that T lacks, because the program has then
+// renamed or removed that field. A field that a MarshalJSON method of T still writes is accepted.
 func decodeResult[T any](b []byte) (T, error) {
 	result, skipped, err := storedjson.Decode[T](b)
 	if skipped {

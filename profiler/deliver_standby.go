@@ -8,8 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// standby keeps a command that was started in warm standby from working before its instance is master. It is nil if
-// no wait is needed. One request is enough, because such a command is stopped at the end of the term.
+// standby makes a command that was started in warm standby wait until its instance is master. A nil *standby never
+// waits. The answer of the instance is requested only once and then kept, because such a command is stopped when its
+// instance ceases to be master.
 type standby struct {
 	request  sync.Once
 	answered chan struct{} // closed when the instance has answered

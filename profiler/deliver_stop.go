@@ -20,11 +20,13 @@ import (
 func Graceful() StepOption { return func(s *Step) { s.grace = wholeStop } }
 
 const (
-	// wholeStop is longer than any planned stop. The instance shortens it.
+	// wholeStop is the time for which a workflow with Graceful requests to go on during a planned stop. It is longer
+	// than any such stop, and the instance shortens it to half of the stop timeout.
 	wholeStop = 24 * time.Hour
-	// promptRefusals is how many refusals of a message Deliver returns without a pause, unless the workflow has
-	// Graceful. A planned stop may be waiting for an effect that tries the message a few times, and a broker drops a
-	// message only after about twenty deliveries.
+	// promptRefusals is how often Deliver returns at once when a planned stop refuses the same message. Later refusals
+	// are delayed, and with Graceful all are. The first ones are prompt because the stop may be waiting for an effect
+	// that tries the message a few times. The number is low enough for a broker, which drops a message only after about
+	// twenty deliveries.
 	promptRefusals = 10
 	// maxRefused limits the messages whose refusals are counted.
 	maxRefused = 100_000
@@ -70,9 +72,12 @@ func (r *refusals) awaitSignal(instance ledger.Caller) {
 	r.signalled = nil
 }
 
-// delayRefusal pauses before a refusal is returned. Otherwise the source would use up its limit of deliveries for the
-// message before the program learns of the planned stop. With Graceful, the pause lasts until the signal to stop
-// arrives. Without it, the first promptRefusals refusals have no pause, and each further one doubles it.
+// delayRefusal pauses before Deliver returns the error for a message that a planned stop has refused. The program gets
+// its signal to stop only later, and keeps receiving the message until then. Without a pause, the source would use up
+// its limit of deliveries for that message.
+//
+// With Graceful, the pause lasts until the signal arrives. Without it, the first promptRefusals refusals have no pause,
+// and the following ones have pauses of 1, 2, 4 … seconds.
 func (a *attempt) delayRefusal(ctx context.Context) {
 	// The stop waits for a surrounding delivery or request, so a pause inside one would only delay the stop.
 	if ctx.Value(attemptKey{}) != nil || keylessOf(ctx) != nil {

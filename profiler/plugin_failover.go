@@ -15,8 +15,9 @@ const needsInstance = "failover needs an instance; start this program with: inte
 	"or while you develop it: interlok-ha dev -- PROGRAM " +
 	"(in a program with package node or ha, use the methods of Master instead)"
 
-// maxConnections limits the connections to an instance that offers no stream. A fence occupies its connection until
-// it is committed, so up to this many messages are processed without waiting for each other.
+// maxConnections limits the HTTP connections that a program opens to an instance which offers no stream, such as one of
+// release 0.3.0. The request of a fenced step occupies its connection until the step's start is committed. So up to
+// this many messages are processed without waiting for each other.
 const maxConnections = 64
 
 // failover is the plugin of that name in a command of `interlok-ha run`. It reports steps to the instance, whose own

@@ -31,8 +31,8 @@ type pluginQueue struct {
 	stuck      bool          // whether that batch has taken longer than Config.Patience
 	behind     bool          // whether Profiler.fencersBehind counts this queue, which is still full
 
-	// processed is the number of the last call of Profiler.drain whose events the plugin has processed. taken is what
-	// that number will be after the plugin's current batch.
+	// The calls of Profiler.drain, which fill this queue, are numbered. processed is the number of the last call whose
+	// events the plugin has processed. taken is what that number will be after the plugin's current batch.
 	processed, taken uint64
 
 	// These are the queue's shares of Stats.Dropped, Stats.Panics and Stats.Stuck.
@@ -256,6 +256,7 @@ func (q *pluginQueue) finishBatch(failure string) {
 	q.stuck = false
 	q.processed = q.taken
 
+	// The buffer is reused for later events, unless a burst has made it very large.
 	clear(q.spare)
 	if cap(q.spare) > 2*q.limit {
 		q.spare = nil

@@ -15,8 +15,10 @@ func storeOf(pl Plugin) delivery.Store {
 	return nil
 }
 
-// claimDelivery returns what an adapter has declared in ctx about the message that s is about to begin, or nil. If the
-// adapter waits for the commit of the message's end, claimDelivery also sets up that wait.
+// claimDelivery returns what an adapter, such as httphook.Handler, has declared in ctx about the message that s is
+// about to begin, or nil. Such an adapter may hold back its response until the end of the message is committed. If a
+// plugin stores messages in this process, claimDelivery also gives the adapter the function with which it waits for
+// that commit.
 func (s *Step) claimDelivery(ctx context.Context) *delivery.Delivery {
 	p := s.profiler
 	if s.stored {
@@ -24,6 +26,8 @@ func (s *Step) claimDelivery(ctx context.Context) *delivery.Delivery {
 	}
 
 	d := delivery.Claim(ctx)
+
+	// The adapter waits for the commit only if the message has a fence or Once, and some adapters only for a fence.
 	if (s.once && !d.Source().OnlyFenced) || s.fenced {
 		d.Guard()
 	}
@@ -49,7 +53,8 @@ func (s *Step) commit(ctx context.Context, term uint64) error {
 		defer time.AfterFunc(s.timeout, cancel).Stop()
 	}
 
-	// The error is ignored, because only the end of the term withholds an answer, and Commit reports that.
+	// An error of flush is ignored. The adapter withholds its response only if this instance is no longer master, and
+	// Commit reports that.
 	_ = s.profiler.flush(ctx, true)
 	return s.profiler.store.Commit(ctx, term)
 }

@@ -8,11 +8,13 @@ import (
 // The duplicate check of Once queries the plugins, which receive the end of a message with a small delay. This file
 // decides whether the check has to wait for them. It rarely has to, and a wait would wake two other goroutines.
 
-// recentEnds has an entry for each hash of an id. It is the number of the call of Profiler.drain that passes the latest
-// end of a message with that hash to the plugins. If two ids have the same hash, that costs only a needless wait.
+// recentEnds records when the plugins receive the latest end of each message. It is indexed by eight bits of the hash
+// of a message's id. Each entry is the number of the call of Profiler.drain that passes that end to the plugins. If two
+// ids share an entry, that only makes the duplicate check of Once wait needlessly.
 type recentEnds [256]uint64
 
-// endSlot returns the entry of sh.ends for an id. The low bits of the hash have chosen the shard.
+// endSlot returns the entry of sh.ends for an id. It uses the top eight bits of the id's hash, because the low bits
+// have selected the shard, and are equal for all its ids.
 func (sh *shard) endSlot(id string) *uint64 {
 	return &sh.ends[maphash.String(sh.profiler.seed, id)>>56]
 }
@@ -44,6 +46,8 @@ func (sh *shard) awaitEnd(ctx context.Context, id string) error {
 func (q *pluginQueue) hasProcessed(drain uint64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+
+	// An idle plugin has processed all that was drained, even if q.processed is older because no events came since.
 	if !q.busy && len(q.queue) == 0 {
 		return drain <= q.profiler.drainsDone.Load()
 	}

@@ -55,6 +55,7 @@ func (sp Span) Fence(ctx context.Context) (context.Context, error) {
 		return ctx, nil
 	}
 
+	// The step has outlived its calling workflow, and has become a message of its own. It is fenced as that message.
 	if own := sp.guest().ownSpan(); own.run != nil {
 		return own.Fence(ctx)
 	}

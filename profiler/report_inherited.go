@@ -28,9 +28,9 @@ type Unfinished struct {
 	// Unsure is true if the receiver must be asked before the message is repeated, which the API calls "check".
 	// Doubt can be empty then, for example because this instance was away when the last master died.
 	Unsure bool
-	// Parcels lists the last 256 ids that producers and fenced steps of the message have had of their own. The workflow
-	// may have been about to send more, so such a message is Unsure even if it is published. [Dedupe] skips the fenced
-	// parcels that are done.
+	// Parcels lists the ids under which producers and fenced steps of the message have published, where those differ
+	// from ID, such as the parcels of an order. It has the last 256. The workflow may have been about to send more, so
+	// a message with parcels is Unsure even if it is published. [Dedupe] skips the fenced parcels that are done.
 	Parcels []string
 }
 
@@ -131,7 +131,8 @@ func (e inFlightEntry) messageWithPayload(ctx context.Context) (Unfinished, erro
 	return m, err
 }
 
-// entryPath returns the route of a message's entry in the cache.
+// entryPath returns the path in the HTTP API of a message's entry in the cache. Dots are escaped too, so that an id
+// such as ".." is not resolved as a part of the path.
 func entryPath(id string) string {
 	return "/v1/cache/FAILOVER_CACHE/" + strings.ReplaceAll(url.PathEscape(id), ".", "%2E")
 }

@@ -1,11 +1,14 @@
 package profiler
 
-// This file keeps Once from accepting a message while a fenced step of its failed attempt is still running, as it is
-// behind http.TimeoutHandler. The effect would otherwise run twice at the same time. In a command of `interlok-ha run`
-// the tracker of package report does that, because it also sees the steps that package weave has inserted.
+// A fenced step can outlive its failed workflow, for example if http.TimeoutHandler has given up on the handler. If
+// Once accepted the message again at that time, the step would run twice at once. So this file counts the running
+// fenced steps of each message. In a command of `interlok-ha run` the tracker of package report does that instead,
+// because it also sees the steps that package weave has inserted.
 
-// countFenced counts the start or the end of a fenced step. An instance does not count the steps that a command
-// reports, because it never receives the end of one that has outlived its workflow. The caller holds sh.mu.
+// countFenced adds n, which is 1 or -1, to the number of fenced steps that are running for a message. It counts only
+// for an adapter in this process that waits for commits. In a command, package report counts instead. An instance does
+// not count the steps that its command reports, because it never receives the end of one that has outlived its
+// workflow. The caller holds sh.mu.
 func (sh *shard) countFenced(m *message, n int) {
 	if source := m.delivery.Source(); sh.profiler.failover != nil || !source.Awaits || source.Reported {
 		return

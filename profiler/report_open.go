@@ -73,6 +73,8 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 		r.event.Parent = around.order
 	} else {
 		r.event.Attempt = saturatingInc(sh.failed[id])
+
+		// Each workflow that is still processing the message counts as an earlier attempt.
 		for range m.runs {
 			r.event.Attempt = saturatingInc(r.event.Attempt)
 		}
@@ -94,6 +96,9 @@ func (s *Step) open(ctx context.Context, id string, payload []byte, at time.Dura
 
 	sh.mu.Unlock()
 	p.wakeRun(n, sh.limit)
+
+	// The start was dropped, but the message is stored as in flight by a previous master. It would stay so if its end
+	// were dropped too.
 	if unreported && p.leftInFlight(id) {
 		sh.mu.Lock()
 		m.mustReportEnd = true
@@ -223,6 +228,8 @@ func (sh *shard) reserve(
 	sh.reserved[id] = false
 	sh.mu.Unlock()
 
+	// The plugins receive events with a delay, and can recognise a done message only once they have its end. Without
+	// Run there is nothing to wait for.
 	err := sh.awaitEnd(ctx, id)
 	if errors.Is(err, ErrNotRunning) {
 		err = nil

@@ -24,6 +24,7 @@ func (sh *shard) appendBegunBefore(ids []string, before time.Duration) []string 
 		return ids
 	}
 
+	// The loop sets the flag again if it finds a message whose workflow was not made with Stored.
 	sh.mayHaveUnstored = false
 	for id, m := range sh.open {
 		if m.workflow.Stored() {

@@ -11,5 +11,6 @@ const StateUnfinished = "unfinished"
 // happened.
 const StateInDoubt = "in-doubt"
 
-// StateReplaced is the state of a half-done delivery whose id its source has given to another message. It is no filter.
+// StateReplaced is the state of a half-done delivery whose source has since used its id for another message, as Kafka
+// does with the offsets of a topic that was created anew. Lists show this state, but cannot be filtered by it.
 const StateReplaced = "replaced"

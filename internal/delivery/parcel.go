@@ -4,8 +4,8 @@ import "context"
 
 type parcelKey struct{}
 
-// WithParcel returns the context with which to begin a parcel. That is a step which has the given id of its own, but
-// belongs to its caller's message.
+// WithParcel returns the context with which to begin a step that belongs to its caller's message, although its argument
+// has the given id of its own. Such an id is called a parcel, after the example of an order that ships several parcels.
 func WithParcel(ctx context.Context, id string) context.Context {
 	return context.WithValue(ctx, parcelKey{}, id)
 }
@@ -18,8 +18,8 @@ func Parcel(ctx context.Context) string {
 
 type moreParcelsKey struct{}
 
-// WithMoreParcels returns the context for a fence that also begins the steps with these own ids, so that they share its
-// commit.
+// WithMoreParcels returns the context for a fence that also begins further runs of its producer, one for each of the
+// ids under which they publish. All these runs then share one commit.
 func WithMoreParcels(ctx context.Context, ids []string) context.Context {
 	return context.WithValue(ctx, moreParcelsKey{}, ids)
 }

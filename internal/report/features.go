@@ -17,10 +17,12 @@ const FeatureTook = "tookUs"
 // an id of its own.
 const FeatureParcel = "parcel"
 
-// FeatureParcelGroups says that the fences of producers with their own ids share a commit if they wait on one stream.
+// FeatureParcelGroups says that the instance commits the starts of several parcels together, if they wait on one
+// stream. A parcel is a message that a producer publishes under an id of its own. Without this feature, each fenced
+// parcel needs a commit of its own.
 const FeatureParcelGroups = "parcelGroups"
 
-// MaxTook is the longest time that a report can have.
+// MaxTook is the longest duration of a step that a report can state. A longer one is reported as MaxTook.
 const MaxTook = 365 * 24 * time.Hour
 
 // features lists the features of an instance. The list is empty for 0.4.0 and earlier releases.
@@ -51,10 +53,11 @@ func (e *Event) needsFeature() bool { return e.Took > 0 || e.hasParcel() }
 // hasParcel reports whether the event is that of a producer with an id of its own. Stamp then contains that id.
 func (e *Event) hasParcel() bool { return e.Kind == "producer" && e.Stamp != "" }
 
-// tookUs returns the event's time as it is sent.
+// tookUs returns the duration of the event's step in microseconds, limited to MaxTook.
 func (e *Event) tookUs() int64 { return min(e.Took, MaxTook).Round(time.Microsecond).Microseconds() }
 
-// storesParcels reports whether the instance stores the own ids of producers, as it does if it lists FeatureParcel.
+// storesParcels reports whether the instance has listed FeatureParcel, on the stream or in its last HTTP response. It
+// then stores the id under which a producer publishes, if that differs from the id of the producer's message.
 func (r *Reporter) storesParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -62,8 +65,9 @@ func (r *Reporter) storesParcels() bool {
 	return r.acceptsParcels.Load() || (s != nil && s.features.has(FeatureParcel))
 }
 
-// groupsParcels reports whether there is a stream on which the fences of producers with their own ids need not wait for
-// one commit each.
+// groupsParcels reports whether a message may request the fences of several parcels at once. A parcel is what a
+// producer publishes under an id of its own. That needs a stream, and an instance that either commits such fences
+// together, or does not store parcels at all.
 func (r *Reporter) groupsParcels() bool {
 	mu.Lock()
 	defer mu.Unlock()

@@ -24,7 +24,8 @@ type Message struct {
 	woven   bool       // woven is true if package weave has inserted the first workflow.
 	began   time.Time
 
-	// published points to the field Watch.published of the message's handler, or is nil.
+	// published points to the flag by which the [Watch] of the message's handler learns that a producer has completed.
+	// It is nil if the handler has no Watch.
 	published atomic.Pointer[atomic.Bool]
 
 	// trackMu guards the fields below.
@@ -39,15 +40,16 @@ type Message struct {
 
 	steps   []openStep // steps has the steps that are running.
 	expired []Event    // expired has the fenced steps that have failed after their permit had expired.
-	// parcelTurn has a value while a producer with an id of its own waits for its fence.
+	// parcelTurn is a semaphore with one place. If the instance needs a commit for each producer with an id of its own,
+	// it makes such producers of the message request their fences one at a time.
 	parcelTurn chan struct{}
 	fenced     bool                 // fenced is true once a step has requested a fence.
 	onFence    []func()             // onFence has the functions of OnFence that wait for the first fence.
 	atEnd      map[*func()]struct{} // atEnd has the functions of BeforeEnd.
 }
 
-// BeforeEnd makes a workflow that package weave has inserted call fn before it ends the message, unless forget is
-// called first. It returns false if the message is not open.
+// BeforeEnd registers fn to be called just before a workflow that package weave has inserted ends the message. Calling
+// forget cancels that. ok is false, and nothing is registered, if the message is not open.
 func (m *Message) BeforeEnd(fn func()) (forget func(), ok bool) {
 	trackMu.Lock()
 	defer trackMu.Unlock()
@@ -126,6 +128,8 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		return nil
 	}
 
+	// Several workflows may have run for the message, but the instance considers only m.workflow open. Its end comes
+	// first, and is a success if any of its runs has completed. The other completed workflows follow.
 	if slices.Contains(m.completed, m.workflow) {
 		m.failure = ""
 	}
@@ -137,8 +141,9 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 		}
 	}
 
-	// The functions that package weave has changed need not pass their context on, so the workflows that have completed
-	// may be parts of this one.
+	// A function that package weave has changed need not pass its context on. So a workflow that it has called can look
+	// like an independent one, and may have completed although this outer one has failed. The failure is therefore
+	// reported last.
 	othersHaveCompleted := len(m.completed) > 0 && !slices.Contains(m.completed, sp.workflow)
 	if sp.woven && failure != "" && othersHaveCompleted {
 		ends = append(ends, m.endOf(sp.workflow, failure))
@@ -147,8 +152,9 @@ func (m *Message) endWorkflow(sp *Span, failure string) (ends []Event) {
 	return ends
 }
 
-// endOf returns the report for the end of a workflow. After a permit has expired, its error begins with the text of
-// ErrNoTime, and the instance leaves the message in flight.
+// endOf returns the report for the end of a workflow. A workflow may have failed only because the permission of a
+// fenced step has expired. If one has expired, the error therefore begins with the text of ErrNoTime, which makes the
+// instance leave the message in flight.
 func (m *Message) endOf(workflow Event, failure string) Event {
 	if failure != "" && len(m.expired) > 0 && !Interrupted(failure) {
 		failure = ErrNoTime.Error() + ": " + failure
@@ -159,7 +165,8 @@ func (m *Message) endOf(workflow Event, failure string) Event {
 // Interrupted reports whether the error of a workflow says that it has failed because a permit had expired.
 func Interrupted(failure string) bool { return strings.HasPrefix(failure, ErrNoTime.Error()) }
 
-// endOf returns the report for the end of a step, which has completed if failure is empty.
+// endOf returns the report for the end of a step, which has completed if failure is empty. With owed, the report is
+// queued even if the queue is full.
 func endOf(start Event, failure string, owed bool) Event {
 	start.Phase = Completed
 	start.Error = failure

@@ -31,5 +31,6 @@ func withoutExtras(batch []Event) []Event {
 	return kept
 }
 
-// Commits reports whether the instance is believed to honour [Extras].Commit.
+// Commits reports whether the instance can delay an answer until a commit, as [Extras].Commit requests. That is assumed
+// until the instance rejects the field, as release 0.3.0 does.
 func (r *Reporter) Commits() bool { return !r.noExtras.Load() }

@@ -10,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Span is one run of a workflow, of a step, or of a fenced workflow, which is both.
+// Span is one run of a workflow or of a step. A fenced workflow is reported as a workflow and also as a producer inside
+// it, so its Span is both.
 type Span struct {
 	Message *Message
 	Err     error // Err says why the instance has not recorded the workflow.
@@ -31,7 +32,8 @@ type Span struct {
 	permit         atomic.Pointer[Permit]
 }
 
-// openStep stands for the overlapping runs of one step with one message. It has completed only if all of them have.
+// openStep combines the runs of one step that overlap within one message, because the instance has only one open step
+// of each name. The step ends with the last of these runs, and has completed only if all of them have.
 type openStep struct {
 	start       Event
 	began       time.Time // began is when the first run began.
@@ -50,7 +52,7 @@ func (sp *Span) IsProducer() bool { return sp.start.Kind == "producer" }
 // Permit returns the permission of the step, or nil if it has none.
 func (sp *Span) Permit() *Permit { return sp.permit.Load() }
 
-// ErrEnded is Span.Err of a step of package profiler whose message is not open.
+// ErrEnded is stored in Span.Err if package profiler begins a step while no workflow has the step's message open.
 var ErrEnded = errors.New("its message has ended")
 
 // BeginStep reports the start of a step. If it is fenced, that is left to [Span.Fence]. The argument parcel is the id
@@ -71,7 +73,10 @@ func (sp *Span) BeginStep(e Event, fenced bool, parcel string) {
 		sp.parcel = parcel
 		e.Stamp = parcel
 	}
-	if sp.woven && !sp.IsProducer() { // each run is counted and timed; only a publish must stay open for the others
+
+	// A step that package weave has inserted is reported for each run, so that each is counted and timed. Only the
+	// overlapping runs of a producer are combined, because it must stay open until all have published.
+	if sp.woven && !sp.IsProducer() {
 		sp.own = &openStep{began: time.Now()}
 	}
 
@@ -115,8 +120,8 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	turn := m.parcelTurn
 	trackMu.Unlock()
 
-	// If the instance needs one commit for each producer with an id of its own, the fences of such producers take
-	// turns. A renewal would otherwise wait for all of them.
+	// Some instances need one commit for each producer with an id of its own. Such producers then request their fences
+	// one at a time. Otherwise the renewal of a running step's permission would wait behind all those commits.
 	if e.Stamp != "" && !m.Reporter.groupsParcels() {
 		select {
 		case turn <- struct{}{}:
@@ -144,16 +149,20 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	return err
 }
 
-// TakePermit replaces the step's permit with that of own, which is the same step in another message.
+// TakePermit makes the step use the permit of own, and stops its former permit. own is the same running step, which has
+// been reported again as a message of its own.
 func (sp *Span) TakePermit(own *Span) { sp.permit.Swap(own.permit.Load()).Stop() }
 
-// OnlyParcel is the Instance of a workflow whose end counts only if the instance has stored its id as a producer's own.
-// The argument of a producer that package weave has found can be any message, such as an order that has failed and
-// about which it sends a mail.
+// OnlyParcel is a special value of Event.Instance. It marks the end of a workflow that counts only if the instance has
+// stored the id as a parcel, which is an id that a producer has published inside another message.
+//
+// Package weave needs that condition, because the argument of a producer that it has found can be any message. A
+// producer may send a mail about a failed order, for example, and that must not mark the order as done.
 const OnlyParcel = "(parcel)"
 
-// CompleteParcel reports the own id of a fenced step, if it has one, as a message that is done. A step that package
-// weave has inserted does so only if the instance has stored that id at the start, which 0.4.0 does not.
+// CompleteParcel is for a fenced step whose argument has an id of its own, called a parcel. It reports that id as a
+// message that is done. For a step that package weave has inserted, this counts only if the instance has stored the
+// parcel at the step's start. Release 0.4.0 stores no parcels, so it gets no report for such a step.
 func (sp *Span) CompleteParcel() {
 	e := sp.start
 	r := sp.Message.Reporter
@@ -264,6 +273,7 @@ func (sp *Span) endPermit(failed bool) {
 		return
 	}
 
+	// Only the latest run of a step counts, so a successful retry clears an earlier expiry.
 	run := sp.start
 	run.Stamp = sp.parcel
 	m.expired = slices.DeleteFunc(m.expired, func(e Event) bool { return e == run })

@@ -18,8 +18,9 @@ var tracked = map[trackedKey]*trackedID{}
 
 type trackedKey struct{ socket, id string }
 
-// trackedID is an id that has reports under way. It outlives its message, so that the next one uses the same reporter,
-// and cannot overtake it.
+// trackedID is the state of a message id for which reports are under way. It can outlive its message, while the answer
+// to the end is awaited or a fenced step still runs. A new message with the same id then uses the same reporter, so
+// that its reports cannot overtake the earlier ones.
 type trackedID struct {
 	key       trackedKey
 	reporter  *Reporter
@@ -34,8 +35,9 @@ type trackedID struct {
 type Tracker struct {
 	// Reporters all have the same socket. A new id gets the reporter that has the fewest ids.
 	Reporters []*Reporter
-	// Woven is for the steps that package weave has inserted. The program's author has not placed them, so they must
-	// not slow it down. Their workflows wait for no answer, and their steps are reported also outside of any workflow.
+	// Woven says that the tracker reports steps that package weave has inserted. The program's author has not asked for
+	// them, so they must not slow the program down: their workflows do not wait for the instance's answer. Such steps
+	// are also reported outside of any workflow.
 	Woven bool
 }
 
@@ -79,6 +81,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	trackMu.Lock()
 	defer trackMu.Unlock()
 
+	// The last attempt with this id may have failed while a fenced step of it still runs. Once refuses the id then.
 	known := t.acquire(e.ID)
 	lingers := known.message == nil && known.failed && known.permits > 0
 	if known.message == nil {
@@ -110,6 +113,7 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 		m.startQueued = m.startQueued || sp.Err == nil
 	}
 
+	// Several starts can wait for their answers at once. The instance considers the latest accepted one open.
 	if sp.Err != nil {
 		m.err = sp.Err
 	} else if number > m.accepted {
@@ -120,8 +124,9 @@ func (t Tracker) BeginWorkflow(e Event) *Span {
 	return sp
 }
 
-// BeginNested reports a workflow that package weave has inserted as a service of the open message m. If such a workflow
-// has begun m too, the message stays open until this one has ended, because it may run in a goroutine of its own.
+// BeginNested begins a workflow that package weave has inserted, and that is called while the message m is open. It is
+// reported as a service of m. If m was begun by an inserted workflow too, m stays open until the nested one has ended,
+// because that may run in a goroutine of its own.
 func (t Tracker) BeginNested(m *Message, e Event) *Span {
 	sp := t.In(m)
 	service := e
@@ -146,7 +151,8 @@ func (t Tracker) Settle(id string) {
 		return
 	}
 
-	// Without a stream, the end of a producer's own id uses the connection of its message.
+	// Without a stream, a report about this id may wait in any reporter. If a producer has published the id inside
+	// another message, the report uses the reporter of that message.
 	for _, r := range t.Reporters {
 		if r.isSending() {
 			r.Flush(answerTimeout)

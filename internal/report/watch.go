@@ -6,19 +6,23 @@ import (
 	"sync/atomic"
 )
 
-// Watch is a context that counts the calls through which its holder can notice that it has ended, such as those of
-// Done. They are called uses. An adapter gives a Watch to a handler, to find out whether the handler may have given up.
-// Each step gets a Watch of its own, whose uses count for the handler unless the step completes. The methods that
-// context.Context lacks do nothing if the Watch is nil.
+// Watch is a context that records whether its holder can have noticed a cancellation. An HTTP handler that returns
+// without a response may have succeeded, or may have given up because its context has ended. To distinguish the two, an
+// adapter gives the handler a Watch, which counts its uses: calls of Done, and calls of Err that return an error.
+//
+// Each step inside the handler gets a Watch of its own, whose uses count for the handler unless the step completes. The
+// methods that context.Context lacks do nothing if the Watch is nil.
 type Watch struct {
 	context.Context                 // Context provides the values and the deadline.
 	source          context.Context // source ends at the same time, but its uses are not counted.
 	outer           *Watch          // outer also counts the uses of this Watch. It may be nil.
 	uses            atomic.Int64
 
-	// own counts only what the step itself does with a context that its fence has derived from this one. It may be nil.
+	// own is the Watch that a fenced step has received from [Watch.Fenced], or nil. It counts only the uses by the
+	// step's code, whereas this Watch also counts those by the fence.
 	own *Watch
-	// unchecked counts the steps without an error result that may have given up.
+	// unchecked counts the steps that cannot return an error, and that have returned after they could notice the end of
+	// the context. Such a step may have given up without a sign.
 	unchecked atomic.Int64
 	// producer says that this is the Watch of a producer.
 	producer bool
@@ -28,8 +32,9 @@ type Watch struct {
 
 type watchKey struct{}
 
-// PublishedKey is the key of an *atomic.Bool in the context of a profiler's message. A producer that has found the
-// message by its id, and so has no Watch, sets it when it completes.
+// PublishedKey is the context key of an *atomic.Bool, which says that a producer of the message has completed. The
+// [Watch] of the message's handler shares that flag. So even a producer that has no Watch, because it has found the
+// message by its id and not in its context, can set it.
 type PublishedKey struct{}
 
 // NewWatch returns the context for a handler.
@@ -52,8 +57,9 @@ func (m *Message) NotePublished() {
 	}
 }
 
-// WatchStep returns the context for a step that is called with ctx. The Watch is nil unless [Unwatch] finds one, or the
-// step is a producer in a watched request.
+// WatchStep returns the context for a step that is called with ctx, and a new Watch that counts the step's uses of it.
+// There is such a Watch if ctx ends together with the Watch of a handler. A producer inside a watched handler gets one
+// in any case, so that its completion is recorded. Otherwise the results are ctx and nil.
 func WatchStep(ctx context.Context, producer bool) (context.Context, *Watch) {
 	ctx, outer := Unwatch(ctx)
 	if outer != nil {
@@ -116,8 +122,9 @@ func (w *Watch) Value(key any) any {
 // connection that ends with it.
 func (w *Watch) Note() { w.add(1) }
 
-// Used reports whether the holder of the context can have noticed its end. Steps without an error result do not count
-// in a request that has published, because programs of 0.5.0 rely on such a request not running again.
+// Used reports whether the holder of the context can have noticed its end, and so may have given up. That includes a
+// step without an error result that has noticed it, unless a producer of the request has completed. Programs of 0.5.0
+// rely on a request not running again once it has published.
 func (w *Watch) Used() bool {
 	if w == nil {
 		return false
@@ -139,8 +146,9 @@ func (w *Watch) Complete() {
 	}
 }
 
-// CompleteUnchecked is Complete for a step that cannot report an error. Such a step may have given up if its context
-// has ended, and it can have noticed that.
+// CompleteUnchecked is called in place of Complete when a step has returned that cannot report an error. If the context
+// has ended and the step can have noticed that, it may have given up, and the outer Watches record that. Otherwise the
+// step counts as completed.
 func (w *Watch) CompleteUnchecked() {
 	if w == nil || w.source.Err() == nil || !cmp.Or(w.own, w).Used() {
 		w.Complete()
@@ -151,7 +159,8 @@ func (w *Watch) CompleteUnchecked() {
 	w.outer.add(-w.uses.Swap(0))
 }
 
-// Fenced wraps the context that a fence has derived from w, so that the fence's use does not count as the step's.
+// Fenced returns the context for the code of a fenced step. ctx is the context that the fence has derived from w, and
+// deriving it has counted as a use of w. The result is a new Watch, which counts only the step's own uses.
 func (w *Watch) Fenced(ctx context.Context) context.Context {
 	if w == nil {
 		return ctx

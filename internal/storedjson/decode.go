@@ -12,7 +12,7 @@ import (
 // only renamed. That does not apply to the fields which a MarshalJSON method may have added. skipped reports whether
 // there were such fields.
 func Decode[T any](b []byte) (v T, skipped bool, err error) {
-	// The value has no fields, and a Decoder would allocate 2 KiB for it.
+	// JSON without an object has no field that could be unknown. It needs no Decoder, which would allocate 2 KiB.
 	if bytes.IndexByte(b, '{') < 0 {
 		err = json.Unmarshal(b, &v)
 		return v, false, err
@@ -34,14 +34,16 @@ func Decode[T any](b []byte) (v T, skipped bool, err error) {
 	return v, err == nil, err
 }
 
-// CheckSkipped decodes b into a T, and returns an error if b has a field that this T does not encode again.
+// CheckSkipped checks the fields of b that [Decode] has skipped because a MarshalJSON method may have added them. It
+// decodes b into a T and encodes that again, and returns an error if a field of b is then missing.
 func CheckSkipped[T any](b []byte) error {
 	stored := treeOf(b)
 	now := reencodedTree(json.RawMessage(b), reflect.TypeFor[T]())
 	return compareFields(stored, now, fieldOnlyIn)
 }
 
-// addsFields reports whether a part of t has the method MarshalJSON, and is read without UnmarshalJSON.
+// addsFields reports whether the JSON of t may have fields that decoding does not read. That is so if t, or a type
+// inside it, has the method MarshalJSON but no UnmarshalJSON. seen has the types that were already visited.
 func addsFields(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] || reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()) {
 		return false

@@ -21,8 +21,9 @@ func treeOf(b []byte) (tree any) {
 
 func unknownField(name string) error { return fmt.Errorf("json: unknown field %q", name) }
 
-// checkFields returns an error if the decoded JSON stored has a field that t lacks, and that no MarshalJSON method has
-// added.
+// checkFields returns an error if stored, which is JSON decoded into maps and slices, has a field that the type t
+// lacks. A type with an UnmarshalJSON method is trusted. One with only MarshalJSON may add fields, so it fails only if
+// a field seems to be renamed.
 func checkFields(stored any, t reflect.Type) (err error) {
 	object, _ := stored.(map[string]any)
 	list, _ := stored.([]any)
@@ -91,8 +92,9 @@ func reencodedTree(stored any, t reflect.Type) any {
 	return treeOf(b)
 }
 
-// renamedField returns the name of a stored field in whose place a type now writes another field, or "". A field that
-// is merely absent does not count, because MarshalJSON may add it only at times.
+// renamedField compares a stored JSON object with the object that its type writes now. If each has a field that the
+// other lacks, a field seems to be renamed, and the result is its stored name. Otherwise the result is "". A field that
+// is merely absent now does not count, because MarshalJSON may add it only at times.
 func renamedField(stored, now map[string]any) string {
 	if fieldOnlyIn(now, stored) == "" {
 		return ""

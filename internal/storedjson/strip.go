@@ -6,9 +6,11 @@ import (
 	"reflect"
 )
 
-// Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added. So the stored value
-// stays readable when those methods come to add other fields. ok reports whether the stripped JSON decodes to a value
-// that equals v, and that encodes to b again. The added fields may differ then, because some depend on the clock.
+// Strip returns b, which is the JSON of v, without the fields that MarshalJSON methods have added, and that T does not
+// read. The stored value then stays readable if a later version of those methods adds other fields.
+//
+// ok reports whether nothing is lost: the stripped JSON has to decode to a value that equals v, and that encodes to b
+// again. That last comparison ignores the added fields, because some depend on the clock.
 func Strip[T any](v *T, b []byte) (stripped json.RawMessage, ok bool) {
 	t := reflect.TypeFor[T]()
 	stripped = strip(b, t)

@@ -51,7 +51,9 @@ func newFailures() *failures {
 	return &failures{polls: map[partitionName]failure{}, brokers: map[int32]failure{}}
 }
 
-// noteFetch records what a poll has returned for a partition.
+// noteFetch records whether a poll has returned an error for a partition, so that the next check can report it. It
+// ignores the errors that are normal while a partition moves to another broker. The error of a missing topic is only
+// logged, because checkTopics reports that topic.
 func (r *reader) noteFetch(name partitionName, err error) {
 	if slices.ContainsFunc(leaderErrors, func(usual error) bool { return errors.Is(err, usual) }) {
 		return

@@ -16,8 +16,9 @@ type hold struct {
 	isLogged bool
 }
 
-// observe records the last stable offset and the end of a partition. It returns true once for each transaction that
-// lasts for holdTime.
+// observe updates h from two offsets of a partition. stable is Kafka's last stable offset, at which the oldest open
+// transaction begins, and end is the end of the log. They are equal if no transaction is open. observe returns true
+// once for each transaction that stays open for holdTime.
 func (h *hold) observe(stable, end int64, now time.Time) bool {
 	switch {
 	case stable >= end:

@@ -12,8 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 )
 
-// This file moves the position of an idle partition past the markers that end transactions, and past aborted records.
-// They take offsets, so a position before them would be out of range once they have expired.
+// Kafka ends each transaction with a marker, which takes an offset but is not returned to the consumer. Neither are the
+// records of an aborted transaction. If the committed offset of an idle partition stayed before them, it would be out
+// of range once they have expired. So this file moves the position past them.
 //
 // The reader's client cannot return markers without showing them to the program's hooks. So a second client, which has
 // no hooks, fetches the tail of the partition.
@@ -23,8 +24,8 @@ const (
 	// batch even if that is larger.
 	tailBytes     = 1 << 20
 	allTailsBytes = 8 << 20
-	// lastTailTimeout is how long a stop or a rebalance waits for the fetch of the last transaction markers. The
-	// successor fetches them too.
+	// lastTailTimeout is how long a stop or a rebalance waits for the fetch that moves its last commit past the markers
+	// which end transactions. It can be short, because the next consumer of the partition fetches those markers too.
 	lastTailTimeout = time.Second
 )
 
@@ -35,8 +36,8 @@ type tail struct {
 	start   kgo.EpochOffset
 }
 
-// hasTail reports whether all records that have arrived have ended, although the log goes on. The caller holds
-// reader.mu.
+// hasTail reports whether the partition is idle although its log has further offsets, which may be the markers that end
+// transactions. Idle means that every fetched record has been processed. The caller holds reader.mu.
 func (p *partition) hasTail() bool {
 	isIdle := p.fetched != unknown && p.fetched == p.position.Offset
 	return isIdle && p.fetched < p.knownEnd
@@ -180,7 +181,8 @@ func (r *reader) endOfMarkers(t tail, answer *kmsg.FetchResponseTopicPartition) 
 	return t.start
 }
 
-// moveIdle moves the position of a partition to which nothing has happened since its tail was requested. It reports
+// moveIdle moves the position of an idle partition to the given offset, past the transaction markers that were fetched
+// for t. It does nothing if the partition was released or has received records since that fetch began. It reports
 // whether the position has changed.
 func (r *reader) moveIdle(t tail, to kgo.EpochOffset) bool {
 	r.mu.Lock()

@@ -18,8 +18,9 @@ import (
 // members maps the brokers, group and InstanceID of each running Consume to its topics.
 var members sync.Map
 
-// claimMembership refuses the InstanceID of a running Consume that reads other topics. Kafka keeps only one member with
-// that id, so the topics of the other would never be read. The caller calls leave when it stops consuming.
+// claimMembership registers this call of Consume as the group's member with its InstanceID. It returns an error if
+// another call in this program uses the same id for other topics. Kafka keeps only one member with that id, so the
+// topics of one call would never be read. The caller calls leave when it stops consuming.
 func (r *reader) claimMembership() (leave func(), _ error) {
 	if r.fixed != nil {
 		return func() {}, nil
@@ -54,9 +55,12 @@ type groupErrorHook func(error)
 
 func (h groupErrorHook) OnGroupManageError(err error) { h(err) }
 
-// replaceFormerMember removes a dead master from a group with kgo.ServerSideBalancer, which would refuse its InstanceID
-// until its session expires. A call that has been the member before removes nobody, because two deployments with the
-// same id would evict each other in turns.
+// replaceFormerMember handles an error with which the group has refused the client. With kgo.ServerSideBalancer, Kafka
+// refuses the InstanceID of a dead master until that member's session expires. replaceFormerMember then removes the
+// member, so that the new master can join sooner.
+//
+// It does nothing if this call of Consume has been a member before. Otherwise two running deployments with the same id
+// would evict each other in turns.
 func (r *reader) replaceFormerMember(refusal error) {
 	if !errors.Is(refusal, kerr.UnreleasedInstanceID) || r.hasJoined.Load() {
 		return

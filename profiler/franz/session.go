@@ -16,8 +16,9 @@ import (
 var errOnceInSession = errors.New("franz: profiler.Once would skip this record after its transaction is aborted: " +
 	"remove profiler.Once from the workflow, because a GroupTransactSession already commits each record's output once")
 
-// inSession reports whether a client belongs to a kgo.GroupTransactSession. A program can give an ordinary client the
-// same settings, and commit within its handler. So the only sign of a session is the option that its constructor adds.
+// inSession reports whether a client belongs to a kgo.GroupTransactSession. The settings do not show that, because a
+// program can give an ordinary client the same ones, and commit within its handler. The only sign is an option that
+// kgo.NewGroupTransactSession adds, so inSession looks for an option whose function was defined in that constructor.
 func inSession(cl *kgo.Client) bool {
 	return cl.OptValue(kgo.TransactionalID) != "" && slices.ContainsFunc(cl.Opts(), func(opt kgo.Opt) bool {
 		v := reflect.ValueOf(opt)

@@ -31,7 +31,8 @@ type topicState struct {
 	hasInitialCount   bool
 	// recreated says that the topic was created anew during the call.
 	recreated bool
-	// wasRead says that the call has been assigned a partition, and that the topic has not been missing since.
+	// wasRead says that this call of Consume has been assigned a partition of the topic, and that the topic has not
+	// been missing since.
 	wasRead bool
 }
 

@@ -57,6 +57,8 @@ func (m *middleware) unavailable(err error) *refusal {
 // replaceResponse discards the handler's response, and writes the refusal f instead. outer has the headers that outer
 // middleware had set, which stay.
 func (m *middleware) replaceResponse(rec *recorder, outer http.Header, req *request, f *refusal) {
+	// If the handler has written directly to Gin's writer, the response cannot be replaced, so the connection is
+	// aborted.
 	if rec.gin != nil && rec.gin.Written() {
 		rec.abort()
 	}

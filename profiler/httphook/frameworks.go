@@ -17,8 +17,8 @@ type ginWriter interface {
 	Written() bool
 }
 
-// echoWriter is *echo.Response. Echo writes no error after a handler has begun its response, even if that response was
-// discarded, so the caller would get 200.
+// echoWriter matches *echo.Response. Once a handler has begun its response, Echo writes no error, even if the recorder
+// has discarded that response after a panic. The client would get 200, so the recorder writes the status 500 itself.
 type echoWriter interface {
 	Before(func())
 	After(func())
@@ -29,6 +29,8 @@ func (rec *recorder) outcome() int {
 	if rec.status != 0 || rec.gin == nil {
 		return rec.status
 	}
+
+	// Gin's writer reports 200 by default, so that status counts only if the handler has set it or has written.
 	if rec.ginStatus || rec.gin.Written() || rec.gin.Status() != http.StatusOK {
 		return rec.gin.Status()
 	}

@@ -18,8 +18,8 @@ import (
 // come from outside the program.
 const MaxSteps = 1000
 
-// Other is the name of the counters that all steps beyond MaxSteps share. A step of a run is counted there too if its
-// name obviously contains data.
+// Other is the name of the counters that all steps beyond MaxSteps share. A step of a durable workflow is counted there
+// too if its name obviously contains data, such as a mail address, because anybody may read the metrics.
 const Other = "other"
 
 // bounds contains the upper bounds of the histogram's buckets in Row.Classes. The last bucket has no upper
@@ -100,6 +100,7 @@ func (p *Plugin) Lost(events uint64) {
 
 // rowOf returns the row that counts a step of the message with this id. The caller holds p.mu.
 func (p *Plugin) rowOf(s *profiler.Step, id string) *Row {
+	// The row of a durable workflow's step is not reused, because it may depend on the id of the run.
 	if s == p.lastStep && !s.Stored() {
 		return p.lastRow
 	}

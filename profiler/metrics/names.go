@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// minID is the shortest id of a run that is looked for in the names of its steps. A shorter one can occur by chance, as
-// 1 does in step_1.
+// minID is the least length that the id of a run must have for containsData to search a step's name for it. A shorter
+// id can occur in a name by chance, as 1 does in step_1.
 const minID = 3
 
 // plainData matches a mail address, a number of six digits or more, a UUID and a hash.

@@ -23,8 +23,9 @@ type ackWatch struct {
 	err error
 }
 
-// note records an answer to the server, such as an acknowledgement. An error counts only if the message was delivered
-// before, because a single answer may get lost.
+// note records that the program has answered a message, for example with an acknowledgement, and err is the error of
+// sending that answer. deliveries is how often the server has delivered the message. An error at the first delivery is
+// ignored, because a single answer may get lost.
 func (a *ackWatch) note(deliveries uint64, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -18,8 +18,9 @@ import (
 // each write holds the lock of the connection for a minute. Every method of the client waits for that lock,
 // ForceReconnect too. Only closing the socket ends such a write, and the client then reconnects by itself.
 
-// blockedTimeout is how long no message may arrive before a blocked write is ended. A server may have paused for less
-// than that, because a busy consumer hears from it only at each check.
+// blockedTimeout is how long nothing may arrive from the server before a blocked write is ended. It is longer than
+// pingTimeout, because a busy consumer may receive something only at each check. So a part of the silence may have
+// passed before the server has stopped.
 const blockedTimeout = pingTimeout + consumer.CheckInterval
 
 // endBlockedWrites closes the socket whenever the connection is blocked, and no message has arrived for timeout. It

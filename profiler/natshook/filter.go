@@ -46,8 +46,8 @@ func (f filter) covers(subject string) bool {
 	})
 }
 
-// coversStream reports whether each sequence number of a stream stands for a message that the filter selects. A mirror
-// with a filter of its own leaves out numbers.
+// coversStream reports whether the filter selects a message for every sequence number of the stream, so that a skipped
+// number means a lost message. That is never so for a mirror with a filter of its own, because it leaves out numbers.
 func (f filter) coversStream(c *jetstream.StreamConfig) bool {
 	switch {
 	case c.Mirror != nil:

@@ -32,8 +32,9 @@ type progress struct {
 	latest  jetstream.SequencePair
 	backlog uint64
 	gaps    []gap
-	// expectsGaps says that the consumer has a filter. A gap alone then causes no request for the stream's state. The
-	// program may lack that permission, and the refusal would reach its error handler and stay in its LastError.
+	// expectsGaps says that the consumer has a filter, so that skipped sequence numbers are normal. Such a gap is then
+	// recorded only if the backlog has shrunk too. Checking a gap needs a request for the stream's state, which the
+	// program may not be permitted to send. The refusal would reach its error handler, and stay in its LastError.
 	expectsGaps bool
 }
 
@@ -64,7 +65,9 @@ func (p *progress) noteDelivery(meta *jetstream.MsgMetadata) {
 	p.backlog = meta.NumPending
 }
 
-// noteCheck compares the state of the consumer with its state at the previous check. old is nil at the first check.
+// noteCheck compares the state of the consumer with its state at the previous check, which is nil at the first. It
+// records a gap if the consumer was created anew, or if its backlog has shrunk without a delivery. If the server has
+// counted deliveries that this client has not seen, it only adopts the server's position.
 func (p *progress) noteCheck(old, now *jetstream.ConsumerInfo) {
 	ahead := gap{first: p.latest.Stream + 1, last: noEnd, hadBacklog: now.NumPending < p.backlog}
 	switch {

@@ -14,8 +14,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// maxRefusals is how often the cluster may refuse a message outside a planned stop before the message is returned to
-// the server. The cache may be full, and then only the end of other messages makes room.
+// maxRefusals is how often Consume tries a message that the cluster refuses, before it returns the message to the
+// server. The cluster's cache may be full, and then only the end of other messages makes room, so one message must not
+// be kept for ever. The limit does not apply during a planned stop.
 const maxRefusals = 6
 
 // message is one delivery by the server.
@@ -42,7 +43,8 @@ func (m message) isLast() bool {
 	return m.config.MaxDeliver > 0 && int(m.meta.NumDelivered) >= m.config.MaxDeliver
 }
 
-// keepInProgress prevents another delivery of the message until release is called.
+// keepInProgress keeps the server from delivering the message again, until release is called. It reports the message as
+// in progress each second, or three times within the consumer's shortest AckWait or BackOff if that is more often.
 func (m message) keepInProgress() (release func()) {
 	interval := atMost(time.Second, m.config.AckWait/3)
 	for _, wait := range m.config.BackOff {
@@ -79,6 +81,9 @@ func (r *reader) handle(ctx context.Context, m message) {
 		err = m.Term()
 	case m.isLast():
 		log.Error("natshook: a message is not done, and MaxDeliver permits no further try", "id", id, "error", err)
+
+		// If the delivery could not begin, the cluster has no record that this was the last one, so it is reported
+		// separately.
 		if isRefusal(err, id) || errors.Is(err, ctx.Err()) {
 			r.workflow.ReportExhausted(ctx, id, err)
 		}
@@ -91,6 +96,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
 	}
 
+	// The handler itself has answered the message, which is no failure of the connection.
 	if errors.Is(err, jetstream.ErrMsgAlreadyAckd) {
 		err = nil
 	}

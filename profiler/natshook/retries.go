@@ -12,9 +12,11 @@ import (
 // maxPause limits how long a message waits after the cause of many failures has been mended.
 const maxPause = 10 * time.Minute
 
-// retries spaces the tries of failing messages. The server sends a message that is due again before any new one, so
-// with fixed pauses a few messages that fail slowly would take all the time. Each failed try therefore books twice its
-// duration on a timeline, and its message comes again only after the earlier bookings have ended.
+// retries calculates the pauses between the tries of failing messages. The server sends a message that is due again
+// before any new one, so with fixed pauses a few messages that fail slowly would take all of the consumer's time.
+//
+// Each failed try therefore books twice its duration on a timeline, and its message comes again only after the earlier
+// bookings have ended. That leaves about half of the time for other messages.
 type retries struct {
 	// mu guards the fields below.
 	mu sync.Mutex

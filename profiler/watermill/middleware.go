@@ -43,7 +43,8 @@ func Middleware(step *profiler.Step, id func(*message.Message) string) message.H
 
 		return func(msg *message.Message) ([]*message.Message, error) {
 			id := id(msg)
-			// repeated is the earlier workflow that was stored as done but not acked, so that this delivery may run.
+			// Outer middleware can fail or retry after a workflow was stored as done. repeated is that earlier
+			// workflow, if this delivery repeats it. The delivery may then run although the message is done.
 			var repeated *workflow
 
 			// A nacked message can be redelivered before the goroutine below has ended the span of the previous
@@ -130,6 +131,8 @@ func handle(
 		return nil, out, err
 	}
 
+	// Normally the ack or nack ends the workflow. It ends here if the message can get neither, or if its end has to be
+	// committed before the ack, and there is nothing left to publish.
 	w.attachOutput(ctx, out, step.Fenced())
 	unackable := w.acked == nil || w.nacked == nil // The message was not created by NewMessage.
 	if unackable || (len(out) == 0 && d.Waits()) {

@@ -37,8 +37,9 @@ type workflow struct {
 	// lateNack makes recordLateNack report only once.
 	lateNack sync.Once
 
-	// repeating is set while a delivery repeats this workflow, which was stored as done but not acked. It stays set
-	// unless that delivery fails. Other deliveries are then ordinary duplicates.
+	// repeating is set when a later delivery runs the message again, because this workflow was stored as done but not
+	// acked. Only one delivery may do that, and others are treated as ordinary duplicates. The flag is cleared if that
+	// delivery fails.
 	repeating atomic.Bool
 }
 
@@ -59,6 +60,8 @@ func (w *workflow) attachOutput(ctx context.Context, out []*message.Message, fen
 			m.SetContext(ctx)
 		}
 
+		// The last message carries the workflow, so that a Publisher can end the workflow once it has published them
+		// all.
 		if i == len(out)-1 {
 			m.SetContext(context.WithValue(m.Context(), workflowKey{}, w))
 			w.last.Store(m)
