@@ -26,9 +26,11 @@ func databaseIDOf(instance heartbeat.InstanceID) [8]byte {
 // databaseEvidence shows whether a machine from before a restore uses the same witness database as this instance. It is
 // collected from the packets of one process of that machine.
 type databaseEvidence struct {
-	// register is the mark of the register from which the old machine has learned that this instance is master, or 0.
+	// register identifies, by its mark, the record in the witness database from which the old machine has learned that
+	// this instance is master. It is 0 until the old machine has done so.
 	register uint16
-	// hadPeers is true if the old machine has received packets of other machines, which may have named this master too.
+	// hadPeers is true if the old machine has received packets of other machines. It may then have learned of this
+	// master from them, and not from the database.
 	hadPeers bool
 	// dueAt is until when this master waits for the evidence. It is 0 unless the old machine has just started.
 	dueAt time.Duration
@@ -59,21 +61,24 @@ func (m *leadership) databaseEvidenceOf(p *heartbeat.Packet, before oldMachine) 
 }
 
 // latestStepDownFor returns when this master has to step down, so that its work has ended before the sender of p can
-// claim. An instance listens for one lease after its start, and the number of its packet limits how long ago that was.
+// try to become master. An instance that has just started only listens for one lease. The sequence number of its packet
+// shows how much of that time has passed at most. The result is 0 if the sender may have finished listening.
 func (m *membership) latestStepDownFor(p *heartbeat.Packet) time.Duration {
 	if p.State != heartbeat.StateListening || p.Seq > uint64(p.Retries) {
 		return 0
 	}
 
+	// The time between two heartbeats varies by up to 5 %.
 	longestInterval := p.Delay + p.Delay/20
 	listened := time.Duration(p.Seq-1) * longestInterval
 	timeToStopWork := m.timers.Down - m.timers.Lease
 	return m.now + p.Lease() - listened - timeToStopWork
 }
 
-// evidenceDueAt returns until when this master may work without evidence that the machines from before a restore share
-// its witness database. That time limits Output.Guard, because the work has to end in time even if this process is
-// paused.
+// evidenceDueAt returns until when the master of a restored cluster may work while a machine from before the restore is
+// starting. That machine and a witness database could elect a second master, unless it is the database that votes for
+// this master. Evidence of that has to arrive by the returned time, which is in the far future if none is awaited. The
+// time limits Output.Guard, because the work has to end in time even if this process is paused.
 func (m *leadership) evidenceDueAt() time.Duration {
 	dueAt := never
 	if m.votersAgreed() || !m.needsVotes() {
@@ -96,9 +101,10 @@ func (m *membership) readsSameRegister(o oldMachine) bool {
 	return database != nil && o.database.register == database.Mark
 }
 
-// discountsDatabase reports whether the vote of the witness database does not count for the machines from before a
-// restore, because the restored cluster depends on it. Each of those machines must be known to use this instance's
-// record in the database, or have just started while this master has the database's vote.
+// discountsDatabase reports whether the vote of the witness database is unavailable to the machines that are left over
+// from before a restore. The database votes for one master at a time, so that is the case if the restored cluster
+// depends on the vote, and each old machine is known to use the same record in the database. An old machine that has
+// just started gets some time to show that, provided that this master has the vote.
 func (m *leadership) discountsDatabase() bool {
 	for _, o := range m.oldMachines {
 		isAwaited := m.now < o.database.dueAt && m.hasDatabaseVote()

@@ -11,7 +11,9 @@ import (
 // itself. So each instance publishes the furthest log position that it has reached, and its peers remember it. An
 // instance that falls back behind that position is stale. See PROTOCOL.md §6.10.
 
-// Progress is what an instance stores so that an old copy of a state directory is noticed.
+// Progress records how far this instance and the voters have got in the cache's log. It is stored so that a state
+// directory that was restored from an old snapshot is noticed, because that directory falls behind its earlier
+// position.
 type Progress struct {
 	// Reached is the furthest position in the cache's log that this instance has ever reached. An instance without
 	// a copy of the cache uses its master's position.
@@ -69,6 +71,8 @@ func (m *Machine) tickProgress() {
 func (m *Machine) saveProgress() {
 	p := &m.progress
 	log := m.log
+
+	// An instance without a copy of the cache has no log, so it records the position of its master.
 	if master := m.peer(m.followed.Instance); master != nil && m.copyFlags.Has(heartbeat.CopyNone) {
 		log = master.Log
 	}
@@ -111,6 +115,8 @@ func (m *Machine) progressSection() heartbeat.Progress {
 		free = free[1:]
 	}
 
+	// Any free entries name the outdated clones that have acknowledged the news already. The other peers still need it,
+	// so that they do not let such clones elect a master.
 	for _, p := range m.peers {
 		if m.isNotifiedStaleClone(p) && len(free) > 0 {
 			free[0] = shortID(p.Instance)
@@ -120,15 +126,17 @@ func (m *Machine) progressSection() heartbeat.Progress {
 	return out
 }
 
-// isNotifiedStaleClone reports whether the peer p runs on an old copy of a state directory whose original may still
-// run, and has acknowledged a packet that says so.
+// isNotifiedStaleClone reports whether the peer p is an outdated clone that knows it. Such a peer runs on an old copy
+// of a state directory whose original may still run, and has acknowledged a packet that says so.
 func (m *membership) isNotifiedStaleClone(p *peer) bool {
 	return p.staleClone && !p.stateIsStale && m.isHeard(p)
 }
 
-// checkPeerProgress records the sender's log position, and marks the sender as stale if it had reached a further
-// position before. The positions of that voter's earlier processes are compared only with the first packet of a new
-// process, because later on a clone may be running too, and be ahead.
+// checkPeerProgress notices a peer whose state directory has gone back in time, for example to a snapshot. It records
+// the log position in the packet p, and marks the sender as stale if it had reached a further position before.
+//
+// A restarted voter is compared with its earlier processes only at its first packet. Later on, a clone of it may be
+// running too, and be ahead.
 func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	if !p.Progress.Sent || !m.tracksProgress() {
 		return
@@ -150,6 +158,7 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 
 	m.trackStaleClone(sender, p, seat)
 
+	// Positions are stored only for the voters.
 	if _, listed := m.voters.Find(seat); !listed {
 		return
 	}
@@ -161,6 +170,8 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 			return at < 0
 		})
 	}
+
+	// Start anew if the entry belongs to another state directory. Otherwise the stored position only grows.
 	if i >= 0 && (known[i].Voter != seat.Machine() || known[i].Reached.Less(reached)) {
 		known[i] = VoterProgress{Voter: seat.Machine(), Reached: reached}
 	}
@@ -171,6 +182,9 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 // much later.
 func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartbeat.Seat) {
 	known := slices.Index(m.staleClones, seat.Machine())
+
+	// The first packet of a process decides. It is a clone if it was known as one, or if it is outdated while the
+	// listed voter with its id is presumed to be running.
 	if sender.Seq == 0 {
 		original := func(q *peer) bool { return q.Node == p.Node && q.presumedRunning() && m.isListedVoter(q) }
 		sender.staleClone = known >= 0 || (sender.stateIsStale && slices.ContainsFunc(m.peers, original))
@@ -181,6 +195,8 @@ func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartb
 		// The sender has a newer list of voters, which admits it.
 		listed = true
 	}
+
+	// The clone stops being a danger once its id is not among the voters, or it has been admitted as a voter itself.
 	if at < 0 || (listed && !sender.stateIsStale) {
 		sender.staleClone = false
 	}
@@ -189,6 +205,7 @@ func (m *Machine) trackStaleClone(sender *peer, p *heartbeat.Packet, seat heartb
 	case !sender.staleClone && known >= 0:
 		m.staleClones = slices.Delete(m.staleClones, known, known+1)
 	case sender.staleClone && known < 0 && !listed:
+		// Remember at most maxMissing clones, and drop the oldest.
 		m.staleClones = append(m.staleClones[max(0, len(m.staleClones)+1-maxMissing):], seat.Machine())
 	}
 }
@@ -211,9 +228,10 @@ func usesStateDirOf(p *heartbeat.Packet, voter heartbeat.Machine) bool {
 	return p.Mark == voter.Mark || p.Former == voter.Node
 }
 
-// handleStaleReport gives up this instance's vote if the peer p reports that our state directory is an old copy. A
-// master can then admit this instance like a new one. A renamed container also gives up its id, because it could
-// otherwise still elect a master together with another renamed container.
+// handleStaleReport gives up this instance's vote if the peer p reports that our state directory is an old copy, such
+// as a restored snapshot. The instance chooses a new mark, so that it no longer matches its entry in the list of
+// voters. A master can then admit it like a new one. A renamed container chooses a new id instead, because with its old
+// id it could still elect a master together with another renamed container.
 //
 // A master that has already started its work keeps its vote, because its term is based on the records in this
 // directory.

@@ -11,14 +11,18 @@ import (
 // cache counts the acknowledgements. This file decides whose acknowledgements count, and keeps the master from changing
 // the voters in a way that could lose a committed record.
 
-// Holders says whose copies count when the master commits a record.
+// Holders tells the master's cache whose acknowledgements count, and how many votes each is worth. A record is
+// committed once instances with a quorum of votes have it.
 type Holders struct {
 	Seq    uint64   // grows with each change, see Committed.Seq
 	Quorum int      // number of votes that a record needs
 	Slaves []Holder // the other voters that keep a copy
 	Own    int      // votes of the master
-	Lent   int      // votes of voters without a copy, which count for the master's copy
-	// Lendable is the number of votes that the master has borrowed, or can expect to get if it requests them.
+	// Lent is the number of votes that voters without a copy, such as a witness, have lent to the master. They count
+	// for the master's own copy.
+	Lent int
+	// Lendable is the number of votes of the voters without a copy that the master has borrowed, or can expect to get
+	// if it requests them.
 	Lendable int
 	Forced   bool // an operator has forced this term, so the master's copy is enough
 }
@@ -37,10 +41,11 @@ type Committed struct {
 	// Complete lists the instances, this one included, that have every record that was committed before the cache
 	// received those holders.
 	Complete []heartbeat.InstanceID
-	// Lagging is true if the copies do not reach the quorum without borrowed votes.
+	// Lagging is true if too few copies keep up with the master to commit a record. A commit then needs the votes of
+	// voters without a copy, such as a witness.
 	Lagging bool
-	// Needed says that the cache needs borrowed votes: a write has had to wait since the copies began to lag, and the
-	// settings allow the master to commit without its slaves.
+	// Needed is true if the master should borrow the votes of the voters without a copy now. That is so if a write has
+	// had to wait since the copies began to lag, and the settings allow the master to commit without its slaves.
 	Needed bool
 }
 
@@ -80,6 +85,8 @@ func (m *eligibility) currentHolders(slaves []Holder) Holders {
 	h := Holders{Quorum: int(m.voters.Quorum), Slaves: slaves, Forced: m.isForced()}
 	for _, p := range m.allInstances() {
 		votes := m.votesOf(p)
+
+		// Only listed voters count. If the simulator switches this rule off, every configured vote does.
 		if !m.ruleOn(RuleHolders) {
 			votes = int(p.seat().Votes)
 		} else if votes == 0 || !m.isListedVoter(p) {
@@ -97,6 +104,7 @@ func (m *eligibility) currentHolders(slaves []Holder) Holders {
 		case !p.keepsNoCopy():
 			h.Slaves = append(h.Slaves, Holder{Instance: p.Instance, Votes: votes})
 		case m.inTwoWayContact(p):
+			// A reachable voter without a copy of the cache would lend its votes on request.
 			h.Lendable += votes
 		}
 	}
@@ -125,7 +133,8 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 
 	lacking := 0
 	for _, s := range v.Seats {
-		// Skip an unoccupied entry of the list, because it cannot vote.
+		// An entry has the mark Vacant while its voter is being replaced by a reinstalled machine. Neither machine can
+		// vote meanwhile, so the entry does not count.
 		if s.Mark != heartbeat.Vacant {
 			lacking += int(s.Votes)
 		}
@@ -149,9 +158,9 @@ func (m *eligibility) keepsCommittedRecords(v heartbeat.Voters) bool {
 	return !m.promisesNoDataLoss() && m.now-m.term.newVoterCopyingSince >= 2*m.timers.Down
 }
 
-// hasOrLocatesCommitted reports whether the voter p can lead a later master to all committed records. It can if it has
-// them itself. It also can if it has lent its votes to this master, because it then names this machine to later
-// masters.
+// hasOrLocatesCommitted reports whether a later master can find all committed records with the help of the voter p. It
+// can if p has them itself. A voter without a copy of the cache, such as a witness, helps too if it has let its votes
+// count for this master's copy. It then sends later masters to this machine for the records.
 func (m *eligibility) hasOrLocatesCommitted(p *peer) bool {
 	return m.hasAllCommitted(p) || m.hasLentVotes(p)
 }
@@ -176,9 +185,11 @@ type commitState struct {
 	lastCommitReport Committed
 	// newVoterCopyingSince is since when a change of the voters has waited for a new voter to copy the cache, or 0.
 	newVoterCopyingSince time.Duration
-	// borrowRequestSeq is the sequence number of the first packet with which this master has asked to borrow the votes
-	// of the voters without a copy of the cache. It is 0 if the master does not need them. See log_loan.go.
+	// borrowRequestSeq is 0 while this master can commit with its slaves. When they lag, it asks the voters without a
+	// copy of the cache to let their votes count for its own copy (see log_loan.go). borrowRequestSeq is then the
+	// sequence number of the first packet with that request.
 	borrowRequestSeq uint64
-	// announcedLoanFlag is the last result of loanFlag that this master has announced.
+	// announcedLoanFlag is what this master has last told the voters without a copy of the cache: that it borrows their
+	// votes, that it returns them, or neither (0). See loanFlag.
 	announcedLoanFlag heartbeat.CopyFlags
 }

@@ -10,8 +10,9 @@ import (
 // master's copy instead, so that the master can commit while its slave is down. The voter stores which master has
 // borrowed them, and names that machine to every later master, which has to copy the log from it before it works.
 
-// Loan is the stored record of a voter without a copy of the cache, which says whether it has lent its votes to a
-// master's copy.
+// Loan is stored by a voter that keeps no copy of the cache, such as a witness. Such a voter can lend its votes to the
+// master, which then commits records with its own copy alone. The Loan names that master, because it may be the only
+// machine that has those records.
 type Loan struct {
 	// Known is true if To is up to date. It becomes true when a master borrows or returns the votes, and false whenever
 	// the voter keeps a copy of the cache.
@@ -32,9 +33,12 @@ func (p *peer) keepsNoCopy() bool {
 // commitsByQuorum reports whether the peer commits by a quorum of voters, as releases from 0.2.0 on do.
 func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
-// hasLentVotes reports whether the voter p has stored that this master borrows its votes. A voter of 0.1.0 or earlier
-// cannot store a loan, so its votes count as lent once it has answered the request. That is safe, because later masters
-// do not trust such a voter to name the borrower.
+// hasLentVotes reports whether the votes of p, a voter without a copy of the cache, count for this master's own copy.
+// They do once p has answered the master's request, and has stored which master borrows them. Later masters learn from
+// that where the committed records are.
+//
+// A voter of 0.1.0 or earlier cannot store that, so its answer is enough. That is safe, because later masters do not
+// rely on such a voter to name the borrower.
 func (m *eligibility) hasLentVotes(p *peer) bool {
 	asked := m.term.borrowRequestSeq
 	if asked == 0 || p == &m.selfBuffer || !p.keepsNoCopy() {
@@ -50,8 +54,9 @@ func (m *leadership) ownMachineID() heartbeat.Machine {
 	return heartbeat.Machine{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark}
 }
 
-// tickLoans makes a master borrow the votes of the voters without a copy while it needs them, and return them
-// afterwards. It announces each change at once, because callers wait for it.
+// tickLoans lets a master go on committing while its slaves lag. The master then borrows the votes of the voters
+// without a copy of the cache, such as a witness, and returns them when the slaves have caught up. It announces each
+// change at once, because callers wait for it.
 func (m *Machine) tickLoans() {
 	if !m.commitsByQuorum() || !m.state.Reigns() {
 		return
@@ -77,6 +82,8 @@ func (m *Machine) tickLoans() {
 // of the cache. It has to if a write is waiting for its commit. It also has to if the votes are still lent to an
 // earlier master, which may never return.
 func (m *eligibility) mustBorrowVotes() bool {
+	// There must be votes to borrow. They will count for this master's own copy, so that copy must have every committed
+	// record.
 	if m.commitHolders.Lendable == 0 || (!m.hasAllCommitted(m.self()) && m.ruleOn(RuleOwnCopy)) {
 		return false
 	}
@@ -85,8 +92,9 @@ func (m *eligibility) mustBorrowVotes() bool {
 	})
 }
 
-// mustUpdateLoan reports whether the voter p has to change its stored record of to whom it has lent its votes, now that
-// this master borrows or returns them.
+// mustUpdateLoan reports whether the peer p has to act on this master's latest announcement. If the master borrows
+// votes, every peer without a copy of the cache has to store that. If it returns them, every peer that still names a
+// borrower has to clear that name.
 func (m *Machine) mustUpdateLoan(p *peer) bool {
 	if m.term.announcedLoanFlag == heartbeat.CopyBorrow {
 		return p.keepsNoCopy()
@@ -94,8 +102,9 @@ func (m *Machine) mustUpdateLoan(p *peer) bool {
 	return !p.Copy.Sole.IsZero()
 }
 
-// loanFlag returns the flag that a master puts into its packets for the voters without a copy. CopyBorrow requests
-// their votes, CopyReturn ends the loan, and 0 leaves it as it is.
+// loanFlag returns the flag that a master puts into its packets for the voters without a copy of the cache, such as a
+// witness. CopyBorrow asks them to let their votes count for the master's copy, CopyReturn ends that loan, and 0 leaves
+// it as it is.
 //
 // A loan must not end while only this master has a committed record. So CopyReturn waits until the master no longer
 // counts the lent votes, and a quorum of voters has every committed record.
@@ -118,7 +127,8 @@ func (m *eligibility) loanFlag() heartbeat.CopyFlags {
 	return heartbeat.CopyReturn
 }
 
-// updateLoan updates the stored Loan if the followed master borrows or returns this voter's votes.
+// updateLoan stores which master has borrowed this voter's votes to commit cache records alone. Only the master that
+// this instance follows can begin or end that loan, with a flag in its packets.
 func (m *Machine) updateLoan(sender *peer) {
 	follows := sender.State.Reigns() && m.followed.Instance == sender.Instance
 	if !m.commitsByQuorum() || !follows || sender.Epoch < m.disk.Reigned {
@@ -137,7 +147,8 @@ func (m *Machine) updateLoan(sender *peer) {
 	}
 }
 
-// setLoan stores to which master this voter has lent its votes, if that has changed.
+// setLoan records which master has borrowed this voter's votes to commit cache records alone, and requests a save if
+// that has changed.
 func (m *leadership) setLoan(l Loan) {
 	if l != m.disk.Loan {
 		m.disk.Loan = l
@@ -145,8 +156,8 @@ func (m *leadership) setLoan(l Loan) {
 	}
 }
 
-// announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk, because the master's writes
-// wait for the lent votes.
+// announceStoredLoan sends the master a heartbeat as soon as a changed Loan is on disk. A master that borrows this
+// voter's votes may count them only after that, and its writes wait meanwhile.
 func (m *Machine) announceStoredLoan() {
 	if m.loanSaveSeq == 0 || !m.isStored(m.loanSaveSeq) {
 		return
@@ -157,8 +168,8 @@ func (m *Machine) announceStoredLoan() {
 	}
 }
 
-// copySection returns the section of an outgoing packet that describes this instance's copy of the cache, and names
-// the master that has borrowed its votes.
+// copySection returns Packet.Copy for an outgoing packet, which describes this instance's copy of the cache. If this
+// instance has let its votes count for a master's copy instead, the result names that master.
 func (m *leadership) copySection() heartbeat.Copy {
 	if !m.commitsByQuorum() {
 		// Without a quorum the section only reports that this instance has crashed and may have lost commits. That
@@ -170,10 +181,14 @@ func (m *leadership) copySection() heartbeat.Copy {
 	}
 
 	c := heartbeat.Copy{Flags: m.copyFlags | heartbeat.CopyCommits, Sole: m.disk.Loan.To}
+
+	// A voter without a copy has no records to lose. It counts as intact if its stored Loan is up to date.
 	if c.Flags.Has(heartbeat.CopyNone) {
 		c.Flags &^= heartbeat.CopyIntact
 		c.Flags.Set(m.disk.Loan.Known && m.isStored(m.loanSaveSeq), heartbeat.CopyIntact)
 	}
+
+	// No record was committed with the votes of a new instance, so it has lost none.
 	c.Flags.Set(m.stateDirIsNew, heartbeat.CopyIntact)
 	return c
 }

@@ -30,15 +30,20 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 	vouching := m.sumVotes(func(p *peer) bool { return m.isListedVoter(p) && m.provesLogComplete(p, hasLogOf) })
 	switch {
 	case vouching >= int(m.voters.Quorum) && !earlier:
+		// Any two majorities overlap, so one of these voters had each committed record.
 		return logProvedComplete
 	case m.missingBorrower(hasLogOf) != nil:
+		// A former master may have committed records alone, and its log cannot be copied.
 		return logMayLackCommits
 	case earlier || m.hasOldReleaseVoter() || !m.anyVoterCommitsToDisk():
+		// Waiting would probably not help. Releases up to 0.1.0 cannot contribute to a proof, and records that were
+		// only in memory do not survive a crash.
 		return logUnprovable
 	}
 
 	// Commits go to disk, so an unreachable voter may still have the missing records, and is worth waiting for. Once
-	// all voters are reachable, no better log can appear.
+	// all voters are reachable, no better log can appear. While a majority of the listed voters is reachable, a
+	// possible clone does not count in place of its original, which may have later records.
 	strict := m.hearsMajorityOfVoters()
 	here := func(p *peer) bool {
 		if p.Copy.Flags.Has(heartbeat.CopyNone) {
@@ -53,8 +58,10 @@ func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logComplet
 }
 
 // provesLogComplete reports whether the voter p counts toward the proof that a new master's log is complete. It does if
-// it has lost no records, and the new master has its log. If p has lent its votes to an earlier master, the same must
-// be true of that master.
+// it has lost no records, and the new master has its log.
+//
+// A voter without a copy of the cache may have let its votes count for an earlier master's copy. Then that master must
+// have lost no records either, and the new master must have its log too.
 func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool {
 	intact := func(q *peer) bool {
 		return hasLogOf(q) && (q.Copy.Flags.Has(heartbeat.CopyIntact) || !m.ruleOn(RuleIntact))
@@ -69,9 +76,12 @@ func (m *eligibility) provesLogComplete(p *peer, hasLogOf func(*peer) bool) bool
 	})
 }
 
-// missingBorrower returns a former master that has borrowed votes, and whose log the new master cannot copy, or nil if
-// there is none. A borrower whose machine was reinstalled under the same name is not missing, because its records will
-// never come back.
+// missingBorrower returns a former master that may have committed records alone, and whose log the new master cannot
+// copy. It returns nil if there is none. A master commits alone by borrowing the votes of the voters without a copy of
+// the cache, and those voters name it in their packets.
+//
+// If that machine was reinstalled under the same name, it does not count as missing, because its records will never
+// come back.
 func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Machine {
 	if !m.ruleOn(RuleLoan) {
 		return nil
@@ -84,6 +94,8 @@ func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Mach
 			continue
 		}
 
+		// A machine with the borrower's id and another mark counts in its place. The exception is a possible clone
+		// while a majority of the listed voters is reachable, because the original may have later records.
 		standsIn := func(q *peer) bool {
 			if q.seat().Machine() == sole {
 				return true
@@ -98,7 +110,8 @@ func (m *eligibility) missingBorrower(hasLogOf func(*peer) bool) *heartbeat.Mach
 }
 
 // mayBeClone reports whether p may run on a copy of a voter's state directory, so that the original may have later
-// records. The sign is that p has been a voter, but is not on the list of voters with its present mark.
+// records. A directory that may be a copy gets a new mark, the random number that identifies it. So the sign is that p
+// has been a voter, but its present mark is not on the list of voters.
 func (m *eligibility) mayBeClone(p *peer) bool { return p.Seniority.Served && !m.isListedVoter(p) }
 
 // hearsMajorityOfVoters reports whether this instance receives packets from a majority of the voters, counting only
@@ -107,8 +120,8 @@ func (m *eligibility) hearsMajorityOfVoters() bool {
 	return m.sumVotes(m.isHeardVoter) >= int(m.voters.Quorum)
 }
 
-// hasOpenLoan reports whether a voter without a copy of the cache has lent its votes to a master, which has not
-// returned them.
+// hasOpenLoan reports whether a master may be the only one that has some committed records. That is so if it has
+// borrowed the votes of a voter without a copy of the cache, such as a witness, and has not returned them.
 func (m *eligibility) hasOpenLoan() bool {
 	return m.anyInstance(func(p *peer) bool { return m.isHeardVoter(p) && !p.Copy.Sole.IsZero() })
 }
@@ -148,7 +161,8 @@ func (m *eligibility) lastMasterMayBeOldRelease() bool {
 	})
 }
 
-// canCopyLogOf reports whether this instance can expect to get all records of p's log.
+// canCopyLogOf reports whether this instance can expect to get all records of p's log. The peer must be reachable. If
+// its host refuses connections to the cache, this instance must have the records already.
 func (m *eligibility) canCopyLogOf(p *peer) bool {
 	if p == &m.selfBuffer {
 		return true
@@ -186,6 +200,8 @@ func (m *eligibility) expectedCompleteness() logCompleteness {
 // still missing after Timers.Down, it steps down, so that a machine that has them can become master.
 func (m *Machine) mayStartWork() bool {
 	t := &m.term
+
+	// Only a master that commits by a quorum has to prove its log complete, and an operator can overrule that.
 	if !m.commitsByQuorum() || !m.needsVotes() || t.skipCatchUp {
 		return true
 	}
@@ -204,6 +220,8 @@ func (m *Machine) mayStartWork() bool {
 		return true
 	}
 
+	// The log is not proved complete. The master must not work if committed records may be on an unreachable machine,
+	// or if the settings say to wait for an operator (a negative PromoteWait).
 	t.mayLackCommitted = m.hasOpenLoan()
 	refuses := v == logMayLackCommits || (m.syncReplication && m.cfg.PromoteWait < 0)
 	if m.now-t.logLastGrewAt < m.timers.Down {
@@ -213,6 +231,7 @@ func (m *Machine) mayStartWork() bool {
 		return !refuses && m.checkLogCompleteness(inSight) <= v
 	}
 
+	// Nothing has arrived for Timers.Down. Either work without the proof, or step down and let another instance try.
 	refuses = refuses || m.yieldsToLongerLog()
 	if refuses {
 		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
@@ -252,6 +271,7 @@ func (m *eligibility) missingRecordsText() string {
 			"bring back the voter that is away" + remedy
 	}
 
+	// Find the name of the master that has committed alone. If a possible clone of it is running, the remedy differs.
 	name := ""
 	for _, p := range slices.Concat(m.missingPeers, m.allInstances()) {
 		if p.seat().Node != sole.Node {
@@ -281,7 +301,7 @@ func (m *leadership) showsClusterHistory(p *heartbeat.Packet) bool {
 
 // awaitsRestoredCache reports whether this instance must not become master, because its cache is empty and a peer may
 // have restored a backup. The sign of a restore is that an earlier term is known, but no list of voters. The wait ends
-// if all founders are reachable, and none of them has records.
+// once all machines with which the cluster was set up are reachable, and none of them has records.
 func (m *eligibility) awaitsRestoredCache() bool {
 	joined := m.cfg.Founding != FoundByVotes && m.cfg.Kept && m.ruleOn(RuleFounding)
 	looksRestored := m.disk.Reigned > 0 && !m.votersAgreed()

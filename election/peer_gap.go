@@ -12,10 +12,11 @@ import (
 // result is only reported, in View.Gap. Both the master and its successor measure them, because a master notices no gap
 // if a hypervisor has stopped its clock.
 
-// needlessWithin is how soon after the end of its term a master has to be back for that end to count as needless.
+// needlessWithin is used to recognise a needless failover, in which the master was only silent and not dead. The
+// failover counts as needless if the master is back within this time after its lease has ended.
 const needlessWithin = 10 * time.Second
 
-// gapMeter is the state of the measurement of silences that end a term needlessly.
+// gapMeter measures how long a master was silent if that has ended its term although it was alive.
 type gapMeter struct {
 	silence silence
 	result  pauses.Gap // the last silence that has ended a term needlessly
@@ -39,6 +40,8 @@ type silence struct {
 func (m *Machine) watchForSilence() {
 	g := &m.gaps
 	f := &m.followed
+
+	// A step that runs more than a quarter of a heartbeat interval late counts as a stall.
 	if m.now-m.wakeAt > m.timers.Delay/4 {
 		if m.wakeAt-g.stalledUntil > m.timers.Delay {
 			g.stalledFrom = m.wakeAt
@@ -46,6 +49,7 @@ func (m *Machine) watchForSilence() {
 		g.stalledUntil = m.now
 	}
 
+	// A master may work for four fifths of the time after which its slaves consider it dead.
 	leaseEnd := f.heardAt + f.lease*4/5
 	if m.now < leaseEnd || f.termEnded || g.silence.Since == f.heardAt {
 		return
@@ -72,6 +76,7 @@ func (m *Machine) beginOwnSilence(cause Cause) {
 		return
 	}
 
+	// Remember the peers that were running before the silence. Only their answers can end it.
 	for _, p := range m.peers {
 		if p.firstHeardAt <= s.Since {
 			s.peers = append(s.peers, p.Instance)
@@ -80,14 +85,15 @@ func (m *Machine) beginOwnSilence(cause Cause) {
 	m.gaps.silence = s
 }
 
-// noteSuccession records whether the claim that this instance has just won replaces the silent master.
+// noteSuccession is called when this instance has won an election. It records whether it replaces the master whose
+// silence is being measured.
 func (m *Machine) noteSuccession() {
 	s := &m.gaps.silence
 	s.succeeded = m.claim.kind == claimAfterSilence && s.master == m.followed.Instance && !m.masterResigned()
 }
 
-// tickSilence completes the measurement of a silence once the same processes are in contact again, and the silence has
-// ended the term.
+// tickSilence completes the measurement of a master's silence once the same processes are in contact again. The result
+// is kept for the status only if the silence has ended that master's term.
 func (m *Machine) tickSilence() {
 	s := &m.gaps.silence
 	if s.master.IsZero() || m.now > s.leaseEnd+needlessWithin {
@@ -112,6 +118,8 @@ func (m *Machine) measureSilence(s *silence) {
 	gap.Length = m.now - s.Since
 	gap.Stalled = max(0, m.gaps.stalledUntil-max(m.gaps.stalledFrom, s.Since))
 
+	// The silence is over when the silent master sends again, or when an earlier peer acknowledges a new packet of
+	// ours. A master with a quorum needs a majority of such peers.
 	isBack := func(p *peer) bool {
 		acknowledges := p.ackedPacketSentAt >= s.leaseEnd && slices.Contains(s.peers, p.Instance)
 		return acknowledges || (p.Instance == s.master && p.heardAt >= s.leaseEnd)
@@ -130,6 +138,7 @@ func (m *Machine) measureSilence(s *silence) {
 		}
 	}
 
+	// If this process was paused itself, that explains the silence, and no peer has to answer first.
 	if isOver || (isOwn && gap.WasPaused()) {
 		s.Gap = gap
 	}

@@ -43,6 +43,7 @@ func (m *Machine) tickSlave() {
 		m.claimTurn = claimTurn{firstTurnAt: base}
 	}
 	if m.now < base {
+		// This slave would wait for ever, and no peer has a better copy of the cache, so an operator has to act.
 		if base >= never && !m.betterCopyExists() {
 			const unsure = "no instance surely holds all that was acknowledged: bring one back, or promote --force"
 			m.reportNoCandidate(cmp.Or(m.missingRecordsText(), unsure))
@@ -110,6 +111,9 @@ func (m *Machine) explainMissingCandidate() {
 // time base, and each further slave one slot later.
 func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	slot = m.timers.Slot
+
+	// The schedule begins when the master is found to be gone. After a proved death or a refused connection the wait
+	// for objections is short, so the slots are short too.
 	switch {
 	case m.masterProvedDead():
 		base = m.noMasterSince
@@ -126,15 +130,19 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	if m.masterResigned() && !m.resignation.Heir.IsZero() && m.ruleOn(RuleHeir) {
 		base += m.timers.Backoff // the master has named a successor, which needs some time to become master
 		if m.followed.Instance == m.cfg.Self {
+			// This instance is the master that has resigned, so all other slaves go before it.
 			base += m.timers.Down
 		}
 	}
 
+	// An instance that is still listening for a master waits until that is over, unless it has heard the master
+	// meanwhile and knows that it has died.
 	base = max(base, m.backoffUntil, m.pauseUntil)
 	if !m.masterProvedDead() || !m.heardSinceListening(m.followed.Instance) {
 		base = max(base, m.listenUntil)
 	}
 
+	// An instance that has just started gives its peers, or the network, time to come up.
 	if m.hearsTooFewPeers() && !m.mustWaitForMembers() {
 		base = max(base, m.startedAt+m.cfg.AloneWait)
 		if m.now >= m.listenUntil && !m.reportedEvents.alone && base > m.now {
@@ -150,6 +158,7 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 		}
 	}
 
+	// Wait for the peers that are already trying to become master.
 	for _, p := range m.peers {
 		base = max(base, p.backoffUntil)
 	}
@@ -179,7 +188,8 @@ func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	return p != nil && p.heardAt > m.listeningSince
 }
 
-// masterProvedDead reports whether a death notice has ended the term of the followed master.
+// masterProvedDead reports whether the term of the followed master has ended with a proof of its death (a
+// heartbeat.Obituary). Such a master cannot still be working, unlike one that is only silent.
 func (m *leadership) masterProvedDead() bool {
 	return m.followed.termEnded && !m.followed.obituary.Instance.IsZero()
 }

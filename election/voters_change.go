@@ -30,6 +30,8 @@ func (m *Machine) updateVoters() {
 	own := m.voters.Epoch == m.epoch()
 	switch {
 	case !m.votersAgreed():
+		// No list is agreed yet, so each instance uses its own choice. A master keeps its present one if the new one
+		// would cost it its lease.
 		if !m.state.Reigns() || !m.needsVotes() || m.wouldKeepLease(next) {
 			m.voters = next
 		}
@@ -41,6 +43,7 @@ func (m *Machine) updateVoters() {
 			return
 		}
 	case !m.needsVotes() || m.groupMajorityExpiresAt(m.term.firstSeq, m.term.epoch, true) <= m.now:
+		// This master was forced, or was not elected by the listed voters, so it replaces the whole list.
 		m.term.lastVoterChange = voterChange{}
 		if m.state.Reigns() && m.needsVotes() && !m.wouldKeepLease(next) {
 			// Wait, because this master would lose its lease under a list that lacks the instances that vote for it.
@@ -86,6 +89,7 @@ func (m *Machine) nextVoters(want heartbeat.Voters) heartbeat.Voters {
 	}
 
 	next := m.voters.Step(want, func(v heartbeat.Voters) bool {
+		// The quorum is raised for a moment if a new voter is added before an old one is removed.
 		widens := v.Quorum > max(want.Quorum, m.voters.Quorum)
 		if widens && !m.ruleOn(RuleAddFirst) {
 			return false

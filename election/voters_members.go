@@ -40,8 +40,9 @@ func (m *leadership) wasRemoved() bool {
 	return m.isRemoved(heartbeat.Seat{Node: [4]byte(m.cfg.Node[:4]), Mark: m.disk.Mark})
 }
 
-// lostSeniority reports whether an operator has declared p gone since it became a voter. Its time as a voter then gives
-// it no priority over the instances that wait to become voters.
+// lostSeniority reports whether p has lost its priority for a place among the voters. Normally those that became voters
+// earliest are preferred, so a voter that was away gets its place back. That ends if an operator has declared p gone
+// since it became a voter.
 func (m *membership) lostSeniority(p *peer) bool {
 	return slices.ContainsFunc(m.cfg.Members.Removals, func(r Removal) bool {
 		return r.Member == p.seat().Machine() && p.Seniority.Since.Compare(r.List) <= 0
@@ -70,7 +71,8 @@ func (m *Machine) handOverIfRemoved() {
 	}
 }
 
-// isRemovedAndUnneeded reports whether this instance was removed, and no election can need its vote any more.
+// isRemovedAndUnneeded reports whether an operator has removed this instance, and no election can need its vote any
+// more. A removed voter goes on voting until a majority has stored a list of voters without it.
 func (m *leadership) isRemovedAndUnneeded() bool {
 	if !m.wasRemoved() || m.isListedVoter(m.self()) {
 		return false
@@ -91,6 +93,8 @@ func (m *Machine) forget(name string) {
 		p.left = true
 		m.emit(Event{Type: EventPeerLeft, Peer: p.Instance, Detail: "will not return"})
 		to := m.appendPeerAddrs(true)
+
+		// Send the goodbye three times, because packets may be lost.
 		for range 3 {
 			p.Seq++
 			q := m.newPacket()

@@ -34,6 +34,7 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 		)
 	})
 
+	// The running instances get the seats in that order. Seats that are left stay with their present voters.
 	v := heartbeat.Voters{Quorum: m.wantedQuorum(contenders)}
 	all := 0
 	for _, p := range contenders {
@@ -70,7 +71,8 @@ func (m *leadership) wantedVoters() heartbeat.Voters {
 // isAgreedVoter reports whether p is on a list of voters that the cluster has agreed on.
 func (m *leadership) isAgreedVoter(p *peer) bool { return m.votersAgreed() && m.isListedVoter(p) }
 
-// isVoterCandidate reports whether p is considered when the voters are chosen.
+// isVoterCandidate reports whether p is considered when the voters are chosen. This instance always is. A peer must be
+// allowed to vote, and be reachable.
 func (m *leadership) isVoterCandidate(p *peer) bool {
 	switch {
 	case p == &m.selfBuffer:
@@ -78,8 +80,11 @@ func (m *leadership) isVoterCandidate(p *peer) bool {
 	case p.Node == m.cfg.Node, !m.isConfiguredVoter(p.Node), p.State == heartbeat.StateFault, m.isRemoved(p.seat()):
 		return false
 	case !m.votersAgreed():
+		// Before a list is agreed, an instance that is not master also keeps a peer that has fallen silent without a
+		// goodbye.
 		return m.inTwoWayContact(p) || (p.presumedRunning() && !m.state.Reigns())
 	case !m.state.Reigns():
+		// A slave only predicts the master's choice, so it is enough that the peer's packets arrive.
 		return m.isHeard(p)
 	}
 	return m.inTwoWayContact(p) && (m.isListedVoter(p) || m.mayBecomeVoter(p))
@@ -125,6 +130,8 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 		}
 	}
 
+	// The quorum of an agreed list changes only if more than half of the votes have another setting. Without such a
+	// list, or under a forced master, the setting with the most votes wins.
 	for q, votes := range by {
 		decides := 2*votes > all || !m.votersAgreed() || m.isForced()
 		if votes > 0 && votes >= by[quorum] && decides {
@@ -134,9 +141,10 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 	return quorum
 }
 
-// seniority returns the key by which instances are sorted when the voters are chosen; the lowest key wins. It is the
-// version of the list that made p a voter. An instance without such a version sorts last. A voter of 0.1.0 or earlier
-// cannot send one and sorts first, as does a witness database that votes for this master.
+// seniority returns the key by which instances are sorted when the voters are chosen; the lowest key wins. Those that
+// became voters earliest are preferred, so the key is the version of the list of voters that first included p. An
+// instance without such a version sorts last. A voter of 0.1.0 or earlier cannot send one and sorts first, as does a
+// witness database that votes for this master.
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
 	switch {
@@ -150,8 +158,8 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 	return p.Seniority.Since
 }
 
-// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier, and so will not put a returning
-// voter back on the list of voters.
+// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier. Later releases give a voter that
+// was away its place on the list of voters back when it returns, but such a master does not.
 func (m *leadership) masterIgnoresSeniority() bool {
 	master := m.peer(m.followed.Instance)
 	return master != nil && !master.Seniority.Sent
@@ -179,8 +187,9 @@ func compareVoterPriority(p, q *peer) int {
 	)
 }
 
-// updateSeniority stores the version of the list that made this instance a voter. It clears that version if this
-// instance is configured without votes, or was declared gone.
+// updateSeniority stores since when this instance has been a voter, as the version of the list of voters that first
+// included it. An earlier version gives it priority when the voters are chosen. The version is cleared if this instance
+// is configured without votes, or if an operator has declared it gone.
 func (m *leadership) updateSeniority() {
 	since := m.disk.Since
 	switch {
@@ -197,9 +206,10 @@ func (m *leadership) updateSeniority() {
 	}
 }
 
-// dropSeniorityIfReplaced clears the record of since when this instance has been a voter, if the list of the peer p
-// removes it from the voters although it was running. That happens only to a stand-in, when the voter that it had
-// replaced has returned.
+// dropSeniorityIfReplaced handles an instance that was a voter only in place of one that was away. When that voter
+// returns, the master removes the substitute from the list of voters, although it is running. If the list of the peer p
+// does that to this instance, it forgets since when it has been a voter, and so loses its priority when the voters are
+// chosen.
 func (m *leadership) dropSeniorityIfReplaced(p *peer) {
 	me := m.self()
 	_, stays := p.Voters.Find(me.seat())
@@ -263,8 +273,9 @@ func (m *Machine) offerSeat() {
 	m.heartbeats.next = m.now
 }
 
-// mustStayForVoterChange reports whether this instance must delay its shutdown because the list of voters is changing,
-// or is about to. If no other instance can replace it, nothing changes, and it stays on the list.
+// mustStayForVoterChange reports whether this voter must delay its shutdown, because the master is replacing it on the
+// list of voters or is about to. Its vote is needed until a majority has stored a list without it. If no other instance
+// can replace it, the list stays as it is, and it may go at once.
 func (m *eligibility) mustStayForVoterChange() bool {
 	if m.now >= m.seatOfferUntil || (!m.masterLive() && !m.masterCanBeElected()) {
 		return false

@@ -53,6 +53,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		free = false // a vote would end the claim that the operator has ordered
 	}
 
+	// The request must renew a master's term, name a greater epoch than the last vote, or repeat the request for that
+	// vote. A new vote goes only to an instance that receives our packets.
 	renewal := p.State.Reigns() && p.Asks == p.Epoch
 	last := m.lastCountableVote()
 	greater := p.Asks > last.epoch || last == storedVote{p.Asks, p.Instance} || !m.ruleOn(RuleEpoch)
@@ -92,6 +94,7 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 		m.promise.previousEpoch = published.Epoch
 	}
 
+	// Store the epoch and the lifetime of the vote before it is sent, so that a restart does not lose them.
 	if p.Asks > m.disk.Granted || p.Lease() != m.disk.Promise {
 		if p.Asks > m.disk.Granted {
 			m.disk.Granted = p.Asks
@@ -169,6 +172,8 @@ func (m *leadership) groupMajorityExpiresAt(firstSeq, epoch uint64, original boo
 		} else if !m.voteCountsFor(p, epoch) {
 			continue
 		}
+
+		// Clones with outdated state directories must not elect a master, because their originals may have one.
 		if !original && m.isStaleClone(p) {
 			continue
 		}
@@ -231,6 +236,8 @@ func (m *leadership) reachableVotes() int {
 		instances++
 		return true
 	})
+
+	// One reinstalled voter alone is never a majority, because the machine that it replaces may still be running.
 	if instances < 2 {
 		return sure
 	}

@@ -18,6 +18,7 @@ func (d Named) Check() error {
 		return err
 	}
 
+	// At the first start with a cluster id, Open would move the directory that was used without one, so check that.
 	if old := d.withoutID(); d.mayMigrate() {
 		if _, err := os.Stat(old.Dir); err != nil || readHome(old.Dir).cluster != "" {
 			return nil //nolint:nilerr // there is nothing to move
@@ -31,6 +32,8 @@ func (d Named) Check() error {
 		return fmt.Errorf("cannot reach the state directory: %w; let the user that runs interlok-ha enter the "+
 			"directories above it, or choose another with failover.state.dir", err)
 	case errors.Is(err, fs.ErrNotExist):
+		// Without a directory of its own, an instance that is named after its host may take over that of an earlier
+		// name.
 		if !d.ByHost {
 			return nil
 		}

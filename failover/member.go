@@ -98,7 +98,8 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	}
 	s.recordOwner(d.ownerWith(o.Node), st, saved)
 
-	// A clone may start under its original's name first, so new cards count as known only together with a new name.
+	// Record the machine's network cards, by which a later start recognises a clone. A clone may start under its
+	// original's name first, so the cards of another machine are recorded only once the name has changed too.
 	if now := (home{d.ClusterID, strings.Join(cards, " ")}); now != before && (renamed || !elsewhere) {
 		// After an error the next start tries again, and the election reports a directory that cannot be written.
 		_ = smallfile.Replace(filepath.Join(d.Dir, homeFile), []byte(now.cluster+"\n"+now.cards+"\n"))
@@ -111,24 +112,28 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 	return s, st, o, nil
 }
 
-// mayMigrate reports whether this may be the first start after the id was added to the settings.
+// mayMigrate reports whether this may be the first start since failover.cluster.id was set. The default state directory
+// is then named after that id, and does not exist yet.
 func (d Named) mayMigrate() bool {
 	_, err := os.Lstat(d.Dir)
 	return d.ClusterID != "" && !d.Chosen && errors.Is(err, fs.ErrNotExist)
 }
 
-// withoutID returns d as it was before the id was added to the settings.
+// withoutID returns d as it was before failover.cluster.id was set, when the default state directory was named after
+// the instance.
 func (d Named) withoutID() Named {
 	d.Dir = filepath.Join(filepath.Dir(d.Dir), d.Name)
 	d.ClusterID = ""
 	return d
 }
 
-// migrate moves the directory that the instance would use without the id to d.Dir, and returns its lock, if any.
+// migrate keeps the state when failover.cluster.id is set for the first time. It moves the directory that is named
+// after the instance to d.Dir, and returns its lock, if any.
 func (d Named) migrate(wait time.Duration) (lock *os.File, o Origin, err error) {
 	old := d.withoutID()
 	hasID := func(dir string) bool { return readHome(dir).cluster != "" }
 	if _, err := os.Stat(old.Dir); err != nil || hasID(old.Dir) {
+		// No usable directory has this name, but the host may have been renamed, so look at the others.
 		if !d.ByHost {
 			return nil, o, nil
 		}

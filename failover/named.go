@@ -42,8 +42,9 @@ type Origin struct {
 
 // Open is like [OpenStore], but also recovers the instance's state after its host name has changed.
 //
-// An instance is its state directory, under any name. But a directory that appears under a new name may be a copy,
-// so unless that is ruled out, the state is passed through [election.State.Renamed].
+// The state directory identifies an instance, whatever its name is. But a directory that appears under a new name may
+// be a copy whose original still runs. Unless that is ruled out, the state is passed through [election.State.Renamed],
+// so that the two do not vote as one voter.
 func (d Named) Open(wait time.Duration) (*Store, election.State, Origin, error) {
 	if d.ClusterID != "" {
 		return d.openMember(wait)
@@ -82,13 +83,15 @@ func (s *Store) recordOwner(w owner, st, saved election.State) {
 }
 
 // isRenamed reports whether the directory was last used under another name, and may be a copy. was is its last owner. A
-// copy can be ruled out only until the next boot, after which the disk of a cloned machine looks like the original.
+// directory with the same inode as before is no copy, but that holds only within one boot of the system. After a
+// reboot, the disk of a cloned machine looks like the original.
 func (d Named) isRenamed(was owner) bool {
 	return was != owner{} && was.name != d.Name && !was.isAt(d.Dir)
 }
 
-// IsUnnamedContainer reports whether the instance runs in a container, on a volume, under its host name. Such a
-// container keeps its id when it is made anew, and so does one on a clone of its disk.
+// IsUnnamedContainer reports whether the instance runs in a container under its host name, with its state directory on
+// a volume. Such a container gets a new host name when it is recreated, but keeps its id as a voter. So does a
+// container on a clone of that volume.
 func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVolume(d.Dir) }
 
 // identify returns the state and the id with which this instance continues in a directory whose last owner is was. The
@@ -103,8 +106,10 @@ func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ el
 
 	switch {
 	case was == owner{} && !fresh:
+		// The first releases did not record the owner, so the state is assumed to be this instance's.
 		return st, ""
 	case was == owner{}, d.Listed && was.node != d.Name:
+		// The state cannot be tied to this instance, or the settings select the voters by their present names.
 		return st.Anonymous(), ""
 	case !d.isRenamed(was):
 		return st, was.node

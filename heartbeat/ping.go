@@ -150,9 +150,12 @@ func (p *Ping) Name() string {
 // the order of takeover is configured. If it is, peers do not take the position that the instance announces.
 func PingInstance(random [16]byte, configured bool) InstanceID {
 	id := InstanceID(random)
+
+	// Set the version of the UUID to 8, and its variant to the standard one.
 	id[6] = id[6]&0x0f | 0x80
 	id[8] = id[8]&0x3f | 0x80
 
+	// The lowest bit of byte 7 says whether the position is configured.
 	id[7] &^= 1
 	if configured {
 		id[7] |= 1

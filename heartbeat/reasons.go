@@ -67,10 +67,14 @@ func (r Reasons) Number() int { return bits.TrailingZeros16(uint16(r)) }
 func (p *Packet) Why() Reasons {
 	r := p.Reasons
 	candidate := p.Flags.Has(FlagCandidate)
+
+	// An instance that is no candidate, and has no vote although the cluster uses a quorum, only mirrors the cache.
 	r.Set(!candidate && !p.Flags.Has(FlagVoter) && p.Quorum > 0, ReasonMirror)
 	r.Set(!candidate, ReasonWitness)
 	r.Set(p.Flags.Has(FlagDrained), ReasonDrained)
 	r.Set(p.Flags.Has(FlagPaused), ReasonPaused)
+
+	// The flag means a failing health check only if no other reason explains it.
 	r.Set(p.Flags.Has(FlagUnhealthy) && r == 0, ReasonHealth)
 	r.Set(p.State == StateFault, ReasonFault)
 	r.Set(p.Flags.Has(FlagIsolated), ReasonIsolated)

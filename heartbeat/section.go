@@ -23,8 +23,8 @@ const membersSize = 4
 //	| flags 1 | sole: node 4, mark 2 |
 type Copy struct {
 	Flags CopyFlags
-	// Sole is the voter to which the sender has lent its votes, so that this voter may have committed records without
-	// another copy.
+	// Sole names a master that may have committed records which no other machine has. The sender keeps no copy of the
+	// cache, and has let its votes count for that master's copy. Sole is zero if there is no such master.
 	Sole Machine
 }
 
@@ -34,7 +34,7 @@ type Machine struct {
 	Mark uint16 // the random number of the voter's state directory
 }
 
-// Machine returns the voter that has the seat.
+// Machine returns the id and the mark of the voter in this entry of the list of voters.
 func (s Seat) Machine() Machine { return Machine{Node: s.Node, Mark: s.Mark} }
 
 // IsZero reports whether m names no voter.
@@ -73,13 +73,13 @@ func (c *Copy) fields(w *wire) {
 //
 //	| served 1 | epoch 8 | n 4 |
 type Seniority struct {
-	// Sent is true if the packet has the section. Such a sender renews a master's lease even while it is a spare, which
-	// is an instance that is not among the voters.
+	// Sent is true if the packet has the section. Such a sender answers a master with its vote even while it is not
+	// among the voters, so that the vote is there as soon as the master adds it.
 	Sent bool
 	// Served is true if the sender has ever been a voter.
 	Served bool
-	// Since is the version of the list of voters in which the sender became a voter. It is zero if the sender has no
-	// right to a place in that list.
+	// Since is the version of the list of voters in which the sender became a voter. Those with earlier versions are
+	// preferred when the voters are chosen. It is zero if the sender has no such priority.
 	Since Version
 }
 
@@ -119,7 +119,8 @@ const (
 	ServiceListed                       // the sender describes its addresses and units, even if it has none
 	ServiceWorkflow                     // the sender is master, and its status has the problem "workflow"
 	ServiceInFlight                     // the sender is master, and its status has the problem "in-flight"
-	// another machine answers for a floating address of this master, or the master does not answer this slave at one
+	// ServiceRivaled is set by a master if another machine answers for one of its floating addresses, and by a slave if
+	// the master does not answer at such an address.
 	ServiceRivaled
 )
 

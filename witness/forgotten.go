@@ -9,8 +9,9 @@ import "bytes"
 type Forgetting struct {
 	// Times is how often the register has gone back.
 	Times int
-	// Takeovers is how often this instance has then become master alone, although it had read that another master
-	// continued alone. The records that the other master has committed meanwhile are missing here.
+	// Takeovers is how often those forgotten writes have cost cache records. The database had forgotten that another
+	// master committed records alone, and this instance then became master without a peer. Those records are missing
+	// here.
 	Takeovers int
 }
 
@@ -22,7 +23,8 @@ type registerHistory struct {
 	Forgetting
 	last         register // the register at the last answer
 	formerHolder register // the latest register that named another holder of the vote than last does
-	// the database has forgotten that another master had borrowed its vote, and no master has written that again
+	// hasForgottenLoan is true if the database has forgotten that another master commits cache records alone, with the
+	// witness's vote, and no master has written that again.
 	hasForgottenLoan bool
 }
 
@@ -59,11 +61,15 @@ func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 func (m *registerHistory) wentBack(r register) bool {
 	switch {
 	case r.ID != m.last.ID:
+		// A missing register means that the database has lost it. One with another id is simply new.
 		return r.ID == ""
 	case r.Epoch < m.last.Epoch:
 		return true
 	case r.Holder == m.last.Holder:
 		return r.Packet < m.last.Packet
 	}
+
+	// The holder has changed. That is a step back if the register names nobody, or an earlier holder with an old
+	// packet.
 	return r.Holder == "" || (r.Holder == m.formerHolder.Holder && r.Packet <= m.formerHolder.Packet)
 }

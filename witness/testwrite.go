@@ -13,7 +13,9 @@ import (
 // slowFor is how long the database counts as slow after a test write has taken half a heartbeat interval.
 const slowFor = time.Minute
 
-// testWrite returns a request that changes nothing, and fails if this instance cannot write.
+// testWrite returns a request that changes nothing, and fails if this instance cannot write. Normally the request
+// rewrites the stored value, which also tests the commit, but locks the value meanwhile. If that lock could end another
+// instance's term, the request only tests the right to write, unless the last write has failed.
 func (v *Voter) testWrite(now time.Duration) Call {
 	c := Call{isTest: true, began: now}
 
@@ -25,19 +27,21 @@ func (v *Voter) testWrite(now time.Duration) Call {
 	return c
 }
 
-// lockMayEndTerm reports whether a test write could end another instance's term, by locking the register while that
-// instance has to renew the witness's vote. A dead holder of the vote counts for two leases, so that no test write is
-// in the way of the takeover.
+// lockMayEndTerm reports whether a test write could end another instance's term. The write locks the stored value, so
+// in a slow database it delays the master's renewal of the witness's vote. That matters if the master may need this
+// vote for its majority. A master that has stopped renewing still counts for two leases, so that no test write is in
+// the way of the takeover.
 func (v *Voter) lockMayEndTerm(now time.Duration) bool {
 	hasOtherHolder := v.reg.Holder != "" && v.reg.Holder != v.self
 	mayBeRenewed := hasOtherHolder && now-v.unchangedSince < 2*v.takeoverWait()
 
-	// Each peer is assumed to have one vote.
+	// The master does not need the witness if the machines alone reach the quorum. Each peer is assumed to have one
+	// vote.
 	s := &v.sent
 	votesForHolder := s.votes > 0 && s.votesFor.String() == v.reg.Holder
 	machinesSuffice := votesForHolder && s.votes+len(s.heard) >= int(v.cfg.Quorum)
 
-	// The votes of the machines can cease while a slow write is under way.
+	// In a slow database that is not safe enough, because a machine's vote can cease while the write is under way.
 	isSlow := now < v.slowUntil
 	return mayBeRenewed && (isSlow || !machinesSuffice)
 }

@@ -28,7 +28,8 @@ func (m *Machine) setPlace(n int, why string) {
 	m.event(election.Event{Type: election.EventPosition, Position: n, Detail: why})
 }
 
-// line returns the other slaves that are waiting to become master, sorted by id.
+// line returns the other slaves that are waiting to become master, sorted by id. It leaves out a Java instance of
+// Interlok before 3.8 while this instance sends pings that it cannot read.
 func (m *Machine) line() []*peer {
 	short := m.sendsShortPings()
 	return slices.DeleteFunc(slices.Clone(m.peers), func(p *peer) bool {
@@ -42,6 +43,7 @@ func (m *Machine) hasHigherID(p *peer) bool { return bytes.Compare(p.id[:], m.cf
 
 // findPlace makes sure that this slave has a position in the line, and that no other slave has the same one.
 func (m *Machine) findPlace() {
+	// A former master stays last in the line only until there is another master.
 	if m.master != nil && (m.place.n > 0 || m.cfg.Position > 0) {
 		m.place.staysLast = false
 	}
@@ -83,8 +85,10 @@ func (m *Machine) findCollision() (clash *peer, zero bool) {
 	return clash, zero
 }
 
-// mustMove reports whether this slave has to leave its position in the line, because another slave has the
-// same one. Only one of the two leaves. Otherwise both might change positions for ever.
+// mustMove reports whether this slave has to leave its position in the order of takeover, because another slave has the
+// same one. Only one of the two leaves, because otherwise both might change positions for ever. This slave always gives
+// way to a Java instance. Of two instances of this program, the one with a configured position stays, and otherwise the
+// one with the higher id.
 func (m *Machine) mustMove() bool {
 	return slices.ContainsFunc(m.line(), func(p *peer) bool {
 		switch {
@@ -110,6 +114,7 @@ func (m *Machine) automaticPlace() int {
 		}
 	}
 
+	// Pass one free position for each slave with a lower id, and take the next free one.
 	n := 1
 	for ; before > 0 || taken[n]; n++ {
 		if !taken[n] {

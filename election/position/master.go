@@ -104,8 +104,9 @@ func (m *Machine) loseMastership(cause election.Cause, why string, to heartbeat.
 	m.setState(heartbeat.StateStopping, why)
 }
 
-// tickYield takes mastership back if this instance stepped down for a Java master, and that master has been
-// silent since. This has to happen before the other slaves time out and take over.
+// tickYield takes mastership back if this instance stepped down for a Java master, and that master has been silent
+// since. A Java master ends its process when it sees a second master, so both may have given up. This has to happen
+// before the other slaves time out and take over.
 func (m *Machine) tickYield() {
 	since := m.now - m.yieldAt
 	if m.yieldAt == 0 || since < m.timers.yield || m.state != heartbeat.StateSlave {
@@ -148,6 +149,8 @@ func (m *Machine) handOver(in election.Handover) {
 	if m.state != heartbeat.StateMaster {
 		return
 	}
+
+	// A master that has to pause resigns even if there is no successor.
 	if in.NoClaimFor == 0 && m.successor() == nil {
 		const why = "no other instance is heard, so none can take over"
 		m.event(election.Event{Type: election.EventHandoverFails, Detail: why})

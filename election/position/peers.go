@@ -222,6 +222,7 @@ func (m *Machine) follow(q *peer) {
 	m.yieldAt = 0
 	m.heardMaster = true
 
+	// With two live masters, stay with the followed one, and count the other's ping as a sign that there is a master.
 	if m.master != nil && m.master.id != q.id {
 		if p := m.peer(m.master.id); p != nil && p.isMaster && m.now < p.heardAt+m.timers.settle {
 			m.master.heardAt = q.heardAt

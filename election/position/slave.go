@@ -76,6 +76,8 @@ func (m *Machine) collisionDelay() time.Duration {
 	if m.hearsJava() {
 		wait = m.timers.java
 	}
+
+	// Wait longer if an instance of this program with a higher id has the same position, so that it goes first.
 	if slices.ContainsFunc(m.line(), func(p *peer) bool {
 		return p.isInterlokHA && p.place == m.place.n && m.hasHigherID(p)
 	}) {

@@ -97,6 +97,7 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 		return nil, fmt.Errorf("the server does not answer like an etcd: %s", answer.Status)
 	}
 
+	// A server that fails before it sends a message puts the status into the header instead of the trailer.
 	status := cmp.Or(answer.Trailer.Get("Grpc-Status"), answer.Header.Get("Grpc-Status"))
 	if status != "0" {
 		text := cmp.Or(answer.Trailer.Get("Grpc-Message"), answer.Header.Get("Grpc-Message"))
@@ -114,6 +115,7 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 		return nil, fmt.Errorf("%s (gRPC status %s)", text, status)
 	}
 
+	// The answer begins with a five-byte header: 0 for no compression, and the length of the message.
 	if len(got) < 5 || got[0] != 0 || int(binary.BigEndian.Uint32(got[1:])) != len(got)-5 {
 		return nil, errors.New("the server does not answer like an etcd")
 	}
