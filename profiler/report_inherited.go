@@ -131,8 +131,7 @@ func (e inFlightEntry) messageWithPayload(ctx context.Context) (Unfinished, erro
 	return m, err
 }
 
-// entryPath returns the path in the HTTP API of a message's entry in the cache. Dots are escaped too, so that an id
-// such as ".." is not resolved as a part of the path.
+// entryPath returns the path in the HTTP API of a message's entry in the cache.
 func entryPath(id string) string {
 	return "/v1/cache/FAILOVER_CACHE/" + strings.ReplaceAll(url.PathEscape(id), ".", "%2E")
 }

@@ -123,7 +123,8 @@ func (b *Bus) Unit(ctx context.Context, name string) (*Unit, error) {
 		}
 	}
 
-	// `unit setup` adds one condition itself, so only a second one shows that the unit has a condition of its own.
+	// `unit setup` adds one condition to each unit, so only a second one suggests that the unit has a condition of its
+	// own. A unit that a timer starts gets a second one from `unit setup`, and so counts as optional too.
 	u.Optional = len(get[[]condition](p, "Conditions")) > 1 || len(get[[]execProperty](p, "ExecCondition")) > 0
 
 	switch {
