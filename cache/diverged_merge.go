@@ -38,8 +38,8 @@ func (c *core) mergedEntry(t *table, o *divergedEntry) (value []byte, inFlight b
 }
 
 // mayMerge reports whether Config.Merge applies to a diverged entry of t. It applies only in the default cache, and
-// only if all writes of that cache are replicated. It applies neither to the entries of a program's map, nor to a write
-// that needed a quorum and is not known to be committed.
+// only if the puts and updates of that cache are replicated. It applies neither to the entries of a program's map, nor
+// to a write that needed a quorum and is not known to be committed.
 func (c *core) mayMerge(t *table, o *divergedEntry) bool {
 	hasLocalWrites := t.spec.LocalPuts || t.spec.LocalUpdates
 	if c.cfg.Merge == nil || t.spec.Name != DefaultName || hasLocalWrites {

@@ -43,12 +43,14 @@ func newPuller(c *Cache, disabledRule pullrule.Rule) *puller {
 // pull requests new records from p.source, and from one other peer if p.source has had none for a while. It returns the
 // name of the peer that supplies the records, or else the reason why none can, if that is known.
 func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
+	// p.source is the peer that has supplied records before. pullFromPeer sets it again if that peer is still useful.
 	if p.source != nil {
 		source := *p.source
 		p.source = nil
 		p.pullFromPeer(ctx, source, term)
 	}
 
+	// Ask the other peers in turn. Leave out the master, and those that could offer only a snapshot (unusablePeers).
 	others := slices.DeleteFunc(p.cache.gossip.Members(), func(m gossip.Member) bool {
 		_, declined := p.unusablePeers[m.Instance]
 		isSource := p.source != nil && m.Instance == p.source.Instance
@@ -59,6 +61,7 @@ func (p *puller) pull(ctx context.Context, term Reign) (through, stuck string) {
 		p.pullFromPeer(ctx, others[p.peerCounter%len(others)], term)
 	}
 
+	// Once this copy has advanced, a peer that could offer only a snapshot may be able to continue its log.
 	pos := p.cache.Pos()
 	maps.DeleteFunc(p.unusablePeers, func(_ gossip.ID, at Pos) bool { return at != pos })
 	switch {

@@ -221,7 +221,7 @@ func (m *Machine) mayStartWork() bool {
 	}
 
 	// The log is not proved complete. The master must not work if committed records may be on an unreachable machine,
-	// or if the settings say to wait for an operator (a negative PromoteWait).
+	// or if a cache is synchronous and the settings say to wait for an operator (a negative PromoteWait).
 	t.mayLackCommitted = m.hasOpenLoan()
 	refuses := v == logMayLackCommits || (m.syncReplication && m.cfg.PromoteWait < 0)
 	if m.now-t.logLastGrewAt < m.timers.Down {

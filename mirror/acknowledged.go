@@ -30,6 +30,7 @@ func isAcknowledgement(msg *Message) bool {
 // AcknowledgeEnded implements [ledger.Acknowledger]. It writes one entry that acknowledges all deliveries of the
 // workflow that have ended so far.
 func (s *ledgerStore) AcknowledgeEnded(workflow string) error {
+	// The payload makes the entry look like an internal record of package flow, which lists of messages do not show.
 	note := Message{
 		ID:       acknowledgedPrefix + workflow,
 		Workflow: workflow,

@@ -88,8 +88,9 @@ func (f *flight) message(steps []Step) Message {
 	m.Steps = steps
 	m.Repeated = f.repeated()
 
-	// doubtOf names another workflow that has left a publish with an unknown outcome. It is dropped once no such
-	// publish is left, or if it names the message's own workflow.
+	// Several workflows can process one message. If an earlier one has begun a publish whose outcome is unknown,
+	// doubtOf has that workflow's name. Clear the name if no publish is in doubt any more, or if that workflow has the
+	// message again.
 	if m.doubtOf == m.Workflow || (m.doubtOf != "" && !m.Unsettled()) {
 		m.doubtOf = ""
 	}

@@ -37,7 +37,9 @@ func (m *registerHistory) note(r register, self string, s *sentHeartbeat) {
 		m.Times++
 		lentToAnother := m.last.Sole != nil && m.last.borrower() != s.machine
 		forgotLoan := lentToAnother && !bytes.Equal(r.Sole, m.last.Sole)
-		// A register that is gone does no harm, because its replacement is a new voter.
+		// forgotLoan means that the database no longer names another master that has committed cache records alone.
+		// This instance could then be elected without those records. If the whole register is gone (r.ID is empty),
+		// there is no such danger, because a new register has to be admitted as a voter first.
 		if forgotLoan && r.ID != "" {
 			m.hasForgottenLoan = true
 		}

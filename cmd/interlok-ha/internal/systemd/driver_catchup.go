@@ -25,7 +25,8 @@ import (
 // skipPrefix begins the name of a file whose existence makes systemd skip a job. The job's name follows.
 const skipPrefix = "skip-"
 
-// skipFile returns the path of the file that makes systemd skip a job. It lies in the folder of the socket gate.
+// skipFile returns the path of the file that makes systemd skip a job. gate is the path of the socket
+// workload.Cgroup.Gate, and the file lies in the same directory.
 func skipFile(gate, job string) string { return filepath.Join(filepath.Dir(gate), skipPrefix+job) }
 
 // catchUp is a timer's job that systemd has to skip for now. A timer that has just started may fire for a due time in
