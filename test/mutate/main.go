@@ -6,7 +6,7 @@
 //	make mutate MUTANTS=0 ONLY=ledger/undo  # all mutants whose name matches
 //
 // In a mutant, the branch of an if or a case is never taken, or one term of && or || is ignored. A survivor needs a
-// test, or a line in equivalent.txt that says why it changes nothing.
+// test, or a line in the folder equivalent that says why it changes nothing.
 //
 // A build for each mutant would take much longer than its tests. So one overlay makes all drawn conditions switchable,
 // and each package's tests are compiled once. A test runs for a mutant only if that would change a value in it. The
@@ -15,7 +15,7 @@ package main
 
 import (
 	"context"
-	_ "embed"
+	"embed"
 	"errors"
 	"flag"
 	"fmt"
@@ -63,8 +63,10 @@ var (
 	parallel = flag.Int("parallel", runtime.NumCPU(), "how many tests run at once")
 )
 
-//go:embed equivalent.txt
-var equivalent string
+// equivalent has a file for each area, which lists the mutants that change no outcome.
+//
+//go:embed equivalent
+var equivalent embed.FS
 
 func main() {
 	flag.Parse()
@@ -114,8 +116,15 @@ func draw(out io.Writer, a area) (drawn []mutant, _ error) {
 		return nil, err
 	}
 	all = slices.DeleteFunc(all, func(m mutant) bool { return !wanted.MatchString(m.name) })
-	found, listed := len(all), strings.Split(equivalent, "\n")
+
+	list, err := equivalent.ReadFile("equivalent/" + *areaName + ".txt")
+	if err != nil {
+		return nil, err
+	}
+	found := len(all)
+	listed := strings.Split(string(list), "\n")
 	all = slices.DeleteFunc(all, func(m mutant) bool { return slices.Contains(listed, m.name) })
+
 	for i, rank := range rand.New(rand.NewPCG(*seed, 0)).Perm(len(all)) {
 		if *count == 0 || rank < *count {
 			drawn = append(drawn, all[i])
