@@ -189,7 +189,10 @@ func buildAgainst(t *testing.T, commit string) (program string) {
 	program = filepath.Join(dir, "bench")
 	lab.Do(t, "../../..", "git", "archive", "--output="+tar, commit)
 	lab.Do(t, source, "tar", "-xf", tar)
-	lab.Do(t, "../..", "cp", "-r", "system", filepath.Join(source, "test")) // a release may lack today's helpers
+
+	// A release may lack today's helpers, and the package that they import.
+	lab.Do(t, "../../..", "cp", "-r", "--parents", "test/system", "internal/socketdir", source)
+
 	lab.Do(t, "..", "cp", "go.mod", "go.sum", dir)
 	lab.Do(t, ".", "go", "mod", "edit", "-replace=github.com/interlok-ha/interlok-ha="+source, mod)
 	cgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // as for this binary; lab.Do would switch it off
