@@ -1,0 +1,62 @@
+package cache
+
+import (
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// On Linux the null device accepts writes, but can be neither truncated nor synced.
+
+func TestOnlyTheFirstWriteOfTheFileIntactIsSynced(t *testing.T) {
+	a := savedDiskRig(t, rigDurable)
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	a.check(err)
+	a.check(a.disk.intactFile.Close())
+	a.disk.intactFile = null
+
+	a.written()
+	a.disk.save(false)
+	a.wantDiskFault("")
+}
+
+func TestInstanceStaysDurableIfALaterFileIntactCannotBeSynced(t *testing.T) {
+	a := savedDiskRig(t, rigDurable, rigDowngraded)
+	a.disk.closeFiles()
+	a.check(os.Remove(a.path(intactFileName)))
+	a.check(os.Symlink(os.DevNull, a.path(intactFileName)))
+
+	a.written()
+	a.disk.save(false)
+	if got := a.Integrity(); !got.Durable || got.Fault == "" {
+		t.Errorf("integrity = %+v, want it durable and with an error", got)
+	}
+}
+
+func TestDiskReportsAFailedFirstWriteOfTheFileIntact(t *testing.T) {
+	a := openDiskRig(t, t.TempDir(), rigDurable)
+	a.promote(1)
+
+	// A pipe with a reader can be opened, but cannot be written at an offset.
+	a.check(unix.Mkfifo(a.path(intactFileName), 0o600))
+	reader, err := os.OpenFile(a.path(intactFileName), os.O_RDWR, 0)
+	a.check(err)
+	defer func() { _ = reader.Close() }()
+
+	a.disk.save(false)
+	a.wantDiskFault("write " + a.path(intactFileName))
+}
+
+func TestSnapshotIsNotSyncedUntilItsDirectoryIs(t *testing.T) {
+	a := openDiskRig(t, t.TempDir())
+	a.promote(1)
+
+	// The paths of the files are cleaned, so only the directory itself cannot be opened under this name.
+	a.disk.dir += "/missing/.."
+	a.disk.save(false)
+	a.wantDiskFault("open " + a.disk.dir)
+	if got := a.lastSynced(); got != 0 {
+		t.Errorf("last synced record = %d, want 0", got)
+	}
+}

@@ -1,0 +1,65 @@
+package cache
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+)
+
+func ignoreReadEntry(string, *Entry, bool) {}
+
+func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
+	backup := func(entries []byte) []byte { return slices.Concat(madeBackup(BackupHeader{}, entries)...) }
+	entry := madeEntry(1, madePut("k", "v"))
+	for name, c := range map[string]struct {
+		file []byte
+		err  string
+	}{
+		"an empty file":               {nil, "neither a backup nor"},
+		"a copy of a later format":    {flip(madeCopy(), len(diskMagic)-1), "a later release"},
+		"a damaged copy":              {madeCopy(madeDamage(madeLog(11, madePut("k", "v")))), "damaged after"},
+		"an unfinished snapshot":      {slices.Concat(madeHead("test"), madeWelcome()), "cut short after"},
+		"a whole backup":              {backup(entry), ""},
+		"a backup without its header": {[]byte(backupMagic), "cut short after"},
+		"a short record number":       {backup(entry[:7]), "damaged after"},
+		"a short second record":       {backup(slices.Concat(entry, entry[:10])), "damaged after"},
+		"a removal in a backup":       {backup(madeEntry(1, oplog.Record{Op: oplog.OpRemove})), "damaged after"},
+		"an unknown cache":            {backup(madeEntry(1, oplog.Record{Op: oplog.OpPut, Cache: 1})), "damaged after"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := ReadFile(openMadeCopy(t, c.file, os.O_RDONLY), ignoreReadEntry)
+			wantRigError(t, err, c.err)
+		})
+	}
+}
+
+func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
+	file := openMadeCopy(t, madeCopy(), os.O_WRONLY)
+	if _, err := ReadFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
+		t.Errorf("error at the beginning of the file = %v, want that of the read", err)
+	}
+	if _, err := readCopyFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
+		t.Errorf("error within a copy = %v, want that of the read", err)
+	}
+
+	_ = file.Close()
+	_, statErr := file.Stat()
+	_, err := readCopyFile(file, ignoreReadEntry)
+	wantRigError(t, err, statErr.Error())
+}
+
+func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {
+	file := bytes.NewReader(madeLog(11, madePut("k", "v")))
+	for loadErr, want := range map[error]bool{io.EOF: false, frame.ErrChecksum: false, errMalformed: true} {
+		if damaged, _ := classifyUnreadRest(file, 0, loadErr); damaged != want {
+			t.Errorf("after the error %q the file counts as damaged: %v, want %v", loadErr, damaged, want)
+		}
+	}
+}
