@@ -1,0 +1,111 @@
+package cache
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// numberedTestKeys returns the keys "0", "1" and so on.
+func numberedTestKeys(count int) (keys []string) {
+	for i := range count {
+		keys = append(keys, fmt.Sprint(i))
+	}
+	return keys
+}
+
+// keysInAllBlocks returns the keys that a walk through each block visits.
+func keysInAllBlocks(n *Named, wanted func(key string) bool) (keys []string) {
+	blocks := n.Blocks()
+	for block := range blocks.Versions {
+		blocks.Walk(block, wanted, func(e *Entry) { keys = append(keys, e.Key) })
+	}
+	return keys
+}
+
+func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	keys := numberedTestKeys(slotsPerPage)
+	a.write("1", false, keys...)
+
+	a.putUncommitted(keys[len(keys)-1], "2")
+	if got := a.named().Blocks().Versions[1]; got != 0 {
+		t.Errorf("version before the commit = %d, want 0", got)
+	}
+
+	a.commitWithOwnVote()
+	if a.named().Blocks().Versions[1] == 0 {
+		t.Error("the block has no version after the commit")
+	}
+}
+
+func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withOtherCache)
+
+	// There are two blocks, and the first one needs two batches.
+	keys := numberedTestKeys(slotsPerPage)
+	a.write(strings.Repeat("v", walkBatchBytes), false, keys[0])
+	a.write("1", false, keys[1:]...)
+	a.removeUncommitted("7")
+
+	// Readers have never seen this entry.
+	a.putUncommitted("brief", "1")
+	a.removeUncommitted("brief")
+
+	// This removal belongs to another cache.
+	other := a.cacheNamed("other")
+	_, err := other.Write(t.Context(), "foreign", nil, false)
+	wantCallResult(t, "Write", err, nil)
+	wantCallResult(t, "Remove", other.Remove(impatientContext(), "foreign"), context.Canceled)
+
+	wantKeysInAnyOrder(t, "the walk through all blocks", keysInAllBlocks(a.named(), nil), keys...)
+}
+
+func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	a.write("1", false, "wanted", "wanted and removed", "unwanted", "unwanted and removed")
+	a.removeUncommitted("wanted and removed")
+	a.removeUncommitted("unwanted and removed")
+
+	got := keysInAllBlocks(a.named(), func(key string) bool { return strings.HasPrefix(key, "wanted") })
+	wantKeysInAnyOrder(t, "the walk through all blocks", got, "wanted", "wanted and removed")
+}
+
+// An entry that is removed before its batch is copied is not visited. That shows where a batch ends.
+func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
+	a := socketlessMaster(t)
+	a.write(strings.Repeat("v", walkBatchBytes), false, "first", "second")
+
+	var got []string
+	a.named().Blocks().Walk(0, nil, func(e *Entry) {
+		got = append(got, e.Key)
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "second"), nil)
+	})
+	wantKeysInAnyOrder(t, "Walk", got, "first")
+}
+
+func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
+	a := socketlessMaster(t, asMaps(false))
+	a.put("entry", "1")
+	a.put("order", string(testMessage("order", 0)))
+
+	blocks := a.named().Map().Blocks()
+	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
+		if _, found := blocks.Peek(key); found != want {
+			t.Errorf("Peek finds %q = %v, want %v", key, found, want)
+		}
+	}
+}
+
+func TestWorkflowIsListedUntilTheRemovalOfItsLastRunIsCommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	a.write("1", false, "flow/ending/1", "flow/busy/1", "flow/busy/2", "no run")
+	for _, key := range []string{"flow/ending/1", "flow/busy/1", "no run"} {
+		a.removeUncommitted(key)
+	}
+	wantKeysInAnyOrder(t, "RunWorkflows before the commit", a.named().RunWorkflows(), "busy", "ending")
+
+	a.commitWithOwnVote()
+	wantKeysInAnyOrder(t, "RunWorkflows after the commit", a.named().RunWorkflows(), "busy")
+}

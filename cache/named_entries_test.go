@@ -1,0 +1,110 @@
+package cache
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestNamedRejectsAnUnknownName(t *testing.T) {
+	_, err := idleCache().Named("unknown")
+	wantCallResult(t, "Named", err, ErrUnknown)
+}
+
+func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
+	for isSynchronous, want := range map[bool]uint64{false: 0, true: 1} {
+		a := socketlessMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
+		before := a.Pos()
+
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)
+		if got := a.Pos().N - before.N; got != want {
+			t.Errorf("with Synchronous = %v the removal logs %d records, want %d", isSynchronous, got, want)
+		}
+	}
+}
+
+func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
+		a.put("a", "1")
+		time.Sleep(time.Minute)
+
+		a.Release()
+		a.wantVisible(map[string]string{"a": "1"})
+
+		a.promote(2)
+		a.wantVisible(map[string]string{})
+	})
+}
+
+// Write does not wait for a commit, so its success promises nothing.
+func TestOnlyWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		a := socketlessMaster(t, func(cfg *Config) {
+			cfg.Now = func() time.Duration { return time.Since(began) }
+			cfg.Lease = func() time.Duration { return time.Second }
+		})
+		a.put("a", "1")
+		time.Sleep(time.Second)
+
+		wantCallResult(t, "Put", a.named().Put(t.Context(), "a", []byte("2")), ErrNotMaster)
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), ErrNotMaster)
+		a.write("3", false, "b")
+		a.wantVisible(map[string]string{"a": "1", "b": "3"})
+	})
+}
+
+func TestAsynchronousCacheWaitsForNoCommit(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{}))
+	n := a.named()
+
+	wantCallResult(t, "Put", n.Put(impatientContext(), "k", []byte("1")), nil)
+	wantCallResult(t, "Swap", n.Swap(impatientContext(), "k", nil, []byte("2")), ErrChanged)
+	wantCallResult(t, "Remove", n.Remove(impatientContext(), "k"), nil)
+}
+
+func TestChangesThatNeedNoCommitAreVisibleAtOnce(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, LocalPuts: true, LocalRemovals: true}))
+
+	a.put("a", "local")
+	a.wantVisible(map[string]string{"a": "local"})
+
+	a.write("not awaited", false, "a")
+	a.wantVisible(map[string]string{"a": "not awaited"})
+
+	wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), nil)
+	a.wantVisible(map[string]string{})
+}
+
+func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
+	put := func(a *instance) { a.put("new", "1") }
+	write := func(a *instance) { a.write("1", false, "new") }
+	remove := func(a *instance) { wantCallResult(t, "Remove", a.named().Remove(t.Context(), "old"), nil) }
+
+	for _, tt := range []struct {
+		name   string
+		spec   Spec
+		change func(*instance)
+		want   bool
+	}{
+		{"a put", Spec{Synchronous: true}, put, true},
+		{"a removal", Spec{Synchronous: true}, remove, true},
+		{"a call of Write", Spec{Synchronous: true}, write, false},
+		{"a local put", Spec{Synchronous: true, LocalPuts: true}, put, false},
+		{"a local removal", Spec{Synchronous: true, LocalRemovals: true}, remove, false},
+	} {
+		var events []EventType
+		a := socketlessMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
+			cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
+		})
+		a.write("1", false, "old")
+
+		tt.change(a)
+		a.Cache.events.run(impatientContext())
+		if got := slices.Contains(events, EventAlone); got != tt.want {
+			t.Errorf("%s causes EventAlone = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}

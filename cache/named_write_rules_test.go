@@ -1,0 +1,211 @@
+package cache
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestPutChecksTheSizesOfKeyAndValue(t *testing.T) {
+	n := socketlessMaster(t).named()
+	for _, tt := range []struct {
+		name       string
+		key, value int
+		want       error
+	}{
+		{"an empty key", 0, 1, ErrNoKey},
+		{"a key that is too long", MaxKey + 1, 1, ErrTooLarge},
+		{"a value that is too large", 1, MaxValue + 1, ErrTooLarge},
+		{"the greatest sizes", MaxKey, MaxValue, nil},
+	} {
+		err := n.Put(t.Context(), strings.Repeat("k", tt.key), make([]byte, tt.value))
+		wantCallResult(t, "Put with "+tt.name, err, tt.want)
+	}
+}
+
+func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
+	message := string(testMessage("k", 0))
+	for _, tt := range []struct {
+		name          string
+		change        func(*Config)
+		first, second string
+		want          Op
+	}{
+		{"an entry after an entry", asMaps(false), "1", "2", OpUpdate},
+		{"a message after a message", asMaps(false), message, message, OpUpdate},
+		{"an entry after a message", asMaps(false), message, "2", OpPut},
+		{"an entry after a message without maps", messagesApart, message, "2", OpUpdate},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := socketlessMaster(t, tt.change)
+			a.put("k", tt.first)
+			before := a.Visible()
+			a.put("k", tt.second)
+
+			changes := changesReportedAfter(t, a.named(), before)
+			if got := changes[len(changes)-1].Op; got != tt.want {
+				t.Errorf("operation of %s = %d, want %d", tt.name, got, tt.want)
+			}
+		})
+	}
+}
+
+func TestLogSaysWhetherAPutIsInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t)
+		before := a.Visible()
+		a.write("1", true, "k")
+		a.write("2", false, "k")
+
+		got := changesReportedAfter(t, a.named(), before)
+		if len(got) != 2 || !got[0].InFlight || got[1].InFlight {
+			t.Errorf("changes = %+v, want one in flight and then a finished one", got)
+		}
+	})
+}
+
+func TestSwapTellsAnEmptyValueFromAMissingOrExpiredEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
+		n := a.named()
+		a.put("k", "")
+		wantCallResult(t, "Swap that expects no entry", n.Swap(t.Context(), "k", nil, nil), ErrChanged)
+
+		time.Sleep(time.Minute)
+		wantCallResult(t, "Swap that expects the expired value", n.Swap(t.Context(), "k", []byte{}, nil), ErrChanged)
+		wantCallResult(t, "Swap that expects no entry after the expiry", n.Swap(t.Context(), "k", nil, nil), nil)
+	})
+}
+
+func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
+	for _, tt := range []struct {
+		name                    string
+		wasInFlight, isInFlight bool
+		want                    int
+	}{
+		{"finishing", true, false, 0},
+		{"an update in flight", true, true, 1},
+		{"an update of a finished entry", false, false, 1},
+	} {
+		a := socketlessMaster(t)
+		a.write("1", tt.wasInFlight, "k")
+
+		id := divergedID{table: DefaultName, key: "k", term: Reign{Instance: InstanceID{1}}}
+		a.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("diverged"), originalRecord: 1}
+		a.mu1(func(*replica) { a.adoptPendingDiverged() })
+
+		a.write("2", tt.isInFlight, "k")
+		if got := len(a.named().Orphans()); got != tt.want {
+			t.Errorf("diverged entries after %s = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+// waitingForRoomInFlight returns a master at its MaxInFlight, and the result of a PutInFlight that waits for room. The
+// key of the entry in flight is "running".
+func waitingForRoomInFlight(t *testing.T) (*instance, <-chan error) {
+	t.Helper()
+	a := socketlessMaster(t, func(cfg *Config) { cfg.MaxInFlight = 1 })
+	a.write("1", true, "running")
+	return a, blockedInBubble(t, func() error { return a.named().PutInFlight(t.Context(), "next", nil) })
+}
+
+func TestFinishedEntryMakesRoomForAWaitingPut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, done := waitingForRoomInFlight(t)
+		a.put("running", "done")
+		ends(t, done, nil)
+	})
+}
+
+func TestMaxInFlightDoesNotLimitFinishedEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, _ := waitingForRoomInFlight(t)
+		wantCallResult(t, "Put", a.named().Put(impatientContext(), "finished", nil), nil)
+	})
+}
+
+func TestPutThatWaitsForRoomFailsWhenWritesEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, done := waitingForRoomInFlight(t)
+		a.Seal()
+		ends(t, done, ErrNotMaster)
+	})
+}
+
+// Write hides nothing, so it needs no memory for the value that it replaces.
+func TestOnlyWriteGoesOnWhenReplacedValuesFillTheirMemory(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
+	a.write(strings.Repeat("v", 1<<20), false, "large")
+	a.putUncommitted("large", "1")
+
+	wantCallResult(t, "Put", a.named().Put(impatientContext(), "put", nil), context.Canceled)
+	_, err := a.named().Write(impatientContext(), "written", nil, false)
+	wantCallResult(t, "Write", err, nil)
+	wantKeysInAnyOrder(t, "the keys", a.named().KeysWithPrefix(""), "large", "written")
+}
+
+func TestPutEvictsAsManyBatchesAsTheLimitRequires(t *testing.T) {
+	const limit = 10
+	a := socketlessMaster(t)
+	a.write("1", false, numberedTestKeys(3*evictionBatchSize)...)
+
+	// A new master can have a lower limit than the one that has written the entries.
+	a.named().table().spec.MaxEntries = limit
+	a.put("k", "1")
+
+	if got := a.named().Len(); got != limit {
+		t.Errorf("Len = %d, want %d", got, limit)
+	}
+}
+
+// A durable master delays only the writes that no caller waits for.
+func TestDurableMasterPassesOnAPutWithoutDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t, durableIn(t.TempDir()), withDefaultSpec(Spec{}))
+		received := 0
+		blockedInBubble(t, func() error {
+			return a.Watch(t.Context(), func(changes []Change) { received += len(changes) })
+		})
+
+		a.put("k", "1")
+		synctest.Wait()
+		if received != 1 {
+			t.Errorf("the watcher has received %d changes, want 1", received)
+		}
+	})
+}
+
+func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
+	for _, tt := range []struct {
+		name                     string
+		isSynchronous, isLagging bool
+		want                     time.Duration
+	}{
+		{"an asynchronous put without a lagging slave", false, false, 0},
+		{"an asynchronous put", false, true, maxThrottlePause},
+		{"a synchronous put", true, true, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := socketlessMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
+			value := strings.Repeat("v", 16<<10)
+			a.write(value, false, numberedTestKeys(60)...)
+			if tt.isLagging {
+				a.followers[&follower{cache: a.Cache}] = struct{}{} // This slave has acknowledged nothing.
+			}
+
+			began := time.Now()
+			done := make(chan error, 1)
+			go func() { done <- a.named().Put(t.Context(), "k", []byte(value)) }()
+			synctest.Wait()
+			a.commitWithOwnVote()
+			ends(t, done, nil)
+
+			if got := time.Since(began); got != tt.want {
+				t.Errorf("%s takes %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
+}
