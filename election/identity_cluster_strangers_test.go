@@ -75,7 +75,7 @@ func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 	})
 }
 
-func TestUnusedInstanceTakesTheListOfAnyMaster(t *testing.T) {
+func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
 	given := func(s *voterScene) {
 		s.storeEverywhere(votersNamed(2, "bcd"))
 		s.disk.Served = false

@@ -26,7 +26,7 @@ func (s *voterScene) meetOldMachine(name string) {
 // trackSender records the sender of the packet as an old machine.
 func (s *voterScene) trackSender() { s.trackOldMachine(&s.packet, true) }
 
-func TestEmptyInstanceWithAListTakesOnlyALogWithoutAListForARestore(t *testing.T) {
+func TestEmptyInstanceSuspectsARestoreOnlyIfThePeerWithTheLogHasNoList(t *testing.T) {
 	// This instance has copied the old machine's list, and b has the restored log.
 	given := func(s *voterScene) {
 		s.restoreBackup()
@@ -156,8 +156,8 @@ func TestRestoredMasterStepsDownOnceIgnoredMachinesMayRunTheService(t *testing.T
 	}
 
 	checkVoterCases(t, given, effects, []voterCase[string]{
-		{"they may run it", "stops", nil},
-		{"they are too few", "ignores", func(s *voterScene) { s.oldMachines[0].hasMaster = false }},
+		{"an old machine reports a master", "stops", nil},
+		{"they have no master and no quorum", "ignores", func(s *voterScene) { s.oldMachines[0].hasMaster = false }},
 		{"this instance is a slave", "ignores", func(s *voterScene) { s.state = heartbeat.StateSlave }},
 		{"it has an agreed list by now", "ignores", func(s *voterScene) { s.voters.Epoch = s.term.epoch }},
 		{"it ignores nobody", "", func(s *voterScene) { s.strangers = nil }},
@@ -192,7 +192,7 @@ func TestOldMachineThatNamesThisMasterAndHearsOnlyItsDatabaseReadsTheSameRegiste
 	}
 
 	checkVoterCases(t, given, isProved, []voterCase[bool]{
-		{"it does both", true, nil},
+		{"it names this master, and hears only its database", true, nil},
 		{"it names no master", false, func(s *voterScene) { s.packet.Master = heartbeat.Sighting{} }},
 		{"it hears a machine", false, func(s *voterScene) { s.packet.Heard[0].Instance = s.b.Instance.Prefix() }},
 		{"it has heard one earlier", false, hearMachineOnce},
@@ -258,7 +258,7 @@ func TestDatabaseIsDiscountedWhileEvidenceIsAwaitedOrPresent(t *testing.T) {
 	})
 }
 
-func TestOnlyAMasterWithAnUnexpiredVoteHasTheDatabasesVote(t *testing.T) {
+func TestVoteOfTheDatabaseCountsOnlyForAMasterAndForOneLease(t *testing.T) {
 	checkVoterCases(t, (*voterScene).leadRestoredWithDatabase, (*voterScene).hasDatabaseVote, []voterCase[bool]{
 		{"the vote is fresh", true, nil},
 		{"it is a lease old", false, func(s *voterScene) { s.grant(s.d, s.timers.Lease) }},

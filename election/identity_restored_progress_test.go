@@ -61,12 +61,12 @@ func TestPacketsNameUpToTwoStalePeers(t *testing.T) {
 		{"it has not acknowledged the news yet", "b", func(s *voterScene) { s.b.staleReportedAt = s.now }},
 		{"it has acknowledged it", "", acknowledge},
 		{"it is silent", "", func(s *voterScene) { s.silence(s.b) }},
-		{"a clone is named once", "b", func(s *voterScene) { s.b.staleClone = true }},
+		{"a clone takes only one of the two places", "b", func(s *voterScene) { s.b.staleClone = true }},
 		{"a clone is still named after its acknowledgement", "b", func(s *voterScene) {
 			s.b.staleClone = true
 			acknowledge(s)
 		}},
-		{"a silent clone is not", "", func(s *voterScene) {
+		{"a silent clone is not named", "", func(s *voterScene) {
 			s.b.staleClone = true
 			s.silence(s.b)
 			acknowledge(s)

@@ -205,7 +205,7 @@ func TestAsynchronousCacheWarnsOfLossOnlyIfACallerReliedOnCommits(t *testing.T) 
 		m.restart(m.b)
 		m.b.Copy.Flags = heartbeat.CopyRelied
 	})
-	check("this process has been master before", false, func(m *roleRig) {
+	check("there is no quorum, and this process has been master", false, func(m *roleRig) {
 		reliedHere(m)
 		m.lastEpochAsMaster = 5
 	})

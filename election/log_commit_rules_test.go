@@ -52,7 +52,7 @@ func TestHoldersArePublishedAgainOnlyAfterAChangeOrInANewTerm(t *testing.T) {
 	check("the master has more votes", true, func(m *roleRig) { m.voters.Seats[0].Votes++ })
 	check("a slave has more votes", true, func(m *roleRig) { m.voters.Seats[1].Votes++ })
 	check("the quorum has changed", true, func(m *roleRig) { m.voters.Quorum++ })
-	check("only one of the terms is forced", true, func(m *roleRig) { m.commitHolders.Forced = true })
+	check("the term is no longer forced", true, func(m *roleRig) { m.commitHolders.Forced = true })
 	check("the voter without a copy is silent", true, func(m *roleRig) { m.mute(m.c) })
 }
 

@@ -32,7 +32,7 @@ func TestPeerOfAnOldReleaseKeepsNoCopyIfItIsNoCandidateAndHasNoRecords(t *testin
 
 	check("its log is empty", true, nil)
 	check("it has records", false, func(m *roleRig) { m.b.Log = m.log })
-	check("its release would say so, but does not", false, (*roleRig).useCommits)
+	check("it runs a later release, which reports a copy", false, (*roleRig).useCommits)
 }
 
 func TestLentVotesCountOnceTheLenderHasStoredThisMaster(t *testing.T) {
@@ -175,6 +175,8 @@ func TestWithoutAQuorumPacketsReportOnlyACrashThatMayHaveLostCommits(t *testing.
 	check := roleCheck(t, nil, func(m *roleRig) heartbeat.CopyFlags { return m.copySection().Flags })
 
 	check("no caller has waited for a commit", 0, nil)
-	check("a caller has waited", heartbeat.CopyRelied, func(m *roleRig) { m.copyFlags = heartbeat.CopyRelied })
+	check("a caller has waited before a crash", heartbeat.CopyRelied, func(m *roleRig) {
+		m.copyFlags = heartbeat.CopyRelied
+	})
 	check("the copy is intact", 0, func(m *roleRig) { m.copyFlags = heartbeat.CopyRelied | heartbeat.CopyIntact })
 }

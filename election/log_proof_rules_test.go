@@ -38,7 +38,7 @@ func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 		m.crash(m.b, m.c)
 		m.cfg.Off = RuleIntact
 	})
-	check("the last master may have needed no quorum", logUnprovable, func(m *roleRig) { m.b.Copy.Flags = 0 })
+	check("the last master may run an old release", logUnprovable, func(m *roleRig) { m.b.Copy.Flags = 0 })
 }
 
 func TestWithoutAQuorumOnlyTheEndOfATermProvesALogComplete(t *testing.T) {
@@ -100,8 +100,8 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 		m.lend(m.b.seat().Machine())
 	}, func(m *roleRig) bool { return m.missingBorrower(m.canCopyLogOf) != nil })
 
-	check("it is away", true, func(m *roleRig) { m.mute(m.b) })
-	check("the lender is away too", false, func(m *roleRig) { m.mute(m.b, m.c) })
+	check("the borrower is away", true, func(m *roleRig) { m.mute(m.b) })
+	check("the lender that names it is away too", false, func(m *roleRig) { m.mute(m.b, m.c) })
 	check("it is away, and the rule is off", false, func(m *roleRig) {
 		m.mute(m.b)
 		m.cfg.Off = RuleLoan
@@ -212,9 +212,9 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 		m.cfg.PromoteWait = -1
 		m.syncReplication = true
 	})
-	check("that setting meets an asynchronous cache", true, func(m *roleRig) { m.cfg.PromoteWait = -1 })
-	check("the absent voter is a lender", true, func(m *roleRig) { m.lend(heartbeat.Machine{}) })
-	check("the absent voter is a lender, and commits are durable", false, func(m *roleRig) {
+	check("the cache is asynchronous, so no operator decides", true, func(m *roleRig) { m.cfg.PromoteWait = -1 })
+	check("the absent voter keeps no copy", true, func(m *roleRig) { m.lend(heartbeat.Machine{}) })
+	check("the absent voter keeps no copy, and commits are durable", false, func(m *roleRig) {
 		m.lend(heartbeat.Machine{})
 		m.copyFlags |= heartbeat.CopyDurable
 	})

@@ -96,7 +96,7 @@ func TestLastClaimBeforeARestartCountsAsWonOnlyWithoutAQuorum(t *testing.T) {
 	}
 }
 
-func TestOnlyAVoterWaitsAfterItsStartBeforeItVotes(t *testing.T) {
+func TestInstanceStartsWithAnEmbargoOnVotingOnlyWithAQuorum(t *testing.T) {
 	for start, want := range map[machineStart]bool{
 		{quorum: 2}:                   true,
 		{quorum: 0}:                   false,

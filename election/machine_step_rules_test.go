@@ -219,7 +219,7 @@ func TestUnchangedStateIsNotReported(t *testing.T) {
 	}
 }
 
-func TestViewOfACandidateHasTheEpochOfItsClaim(t *testing.T) {
+func TestViewOfAClaimerHasTheEpochOfItsClaim(t *testing.T) {
 	r := claimingPeerRig(t, claimAfterSilence)
 
 	if got := r.View(r.now).Epoch; got != 8 {
@@ -227,7 +227,7 @@ func TestViewOfACandidateHasTheEpochOfItsClaim(t *testing.T) {
 	}
 }
 
-func TestEndCauseOfALaterReleaseIsAResignation(t *testing.T) {
+func TestUnknownEndCauseIsDecodedAsAResignation(t *testing.T) {
 	if got := decodeEndCause(uint8(len(EndCauses) + 1)); got != CauseResignation {
 		t.Errorf("cause = %q, want %q", got, CauseResignation)
 	}

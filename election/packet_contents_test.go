@@ -21,10 +21,10 @@ func TestPacketHasAListOfVotersOnlyWithAQuorum(t *testing.T) {
 	}
 }
 
-func TestOnlyACandidateNamesASilentMaster(t *testing.T) {
+func TestOnlyAClaimerNamesASilentMaster(t *testing.T) {
 	for _, c := range []peerCase[bool]{
 		{"a slave", rigUnchanged, false},
-		{"a candidate", rigInState(heartbeat.StateClaiming), true},
+		{"a claimer", rigInState(heartbeat.StateClaiming), true},
 	} {
 		r := followingPeerRig(t)
 		r.pass(6 * time.Second)
@@ -159,7 +159,7 @@ func TestOnlyADrainingMasterIsFlaggedAsAwaitingAJob(t *testing.T) {
 	}
 }
 
-func TestCandidateIsFlaggedWithTheKindOfItsClaim(t *testing.T) {
+func TestClaimerIsFlaggedWithTheKindOfItsClaim(t *testing.T) {
 	const kinds = heartbeat.FlagRefused | heartbeat.FlagGone | heartbeat.FlagForced
 	for kind, want := range map[claimKind]heartbeat.Flags{
 		claimAfterSilence: 0,
@@ -222,11 +222,11 @@ func TestPacketAcknowledgesEachLivePeerOnce(t *testing.T) {
 	}
 }
 
-func TestPacketAcknowledgesMastersAndCandidatesFirst(t *testing.T) {
+func TestPacketAcknowledgesMastersAndClaimersFirst(t *testing.T) {
 	for _, c := range []peerCase[bool]{
 		{"a slave", rigUnchanged, false},
 		{"a master", func(r *peerRig) { r.other.State = heartbeat.StateMaster }, true},
-		{"a candidate", func(r *peerRig) { r.other.State = heartbeat.StateClaiming }, true},
+		{"a claimer", func(r *peerRig) { r.other.State = heartbeat.StateClaiming }, true},
 		{"the last followed master", func(r *peerRig) { r.followed.Instance = r.other.Instance }, true},
 	} {
 		r := masterlessPeerRig(t)

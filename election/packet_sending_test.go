@@ -32,10 +32,10 @@ func TestHeartbeatIsUnicastUnlessTheRuleForItsStateIsOff(t *testing.T) {
 
 	for _, c := range []peerCase[bool]{
 		{"an opening master", opening, true},
-		{"an opening master without its rule", rigWithAll(opening, rigWithout(RuleOpening)), false},
+		{"an opening master with RuleOpening off", rigWithAll(opening, rigWithout(RuleOpening)), false},
 		{"a slave", slave, true},
-		{"a slave without its rule", rigWithAll(slave, rigWithout(RuleUnicast)), false},
-		{"a working master without either rule", rigWithout(RuleOpening | RuleUnicast), true},
+		{"a slave with RuleUnicast off", rigWithAll(slave, rigWithout(RuleUnicast)), false},
+		{"a working master with both rules off", rigWithout(RuleOpening | RuleUnicast), true},
 	} {
 		r := masterPeerRig(t)
 		r.heartbeats.next = r.now

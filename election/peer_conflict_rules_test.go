@@ -26,7 +26,7 @@ func TestMasterStepsDownForOneThatOutranksIt(t *testing.T) {
 func TestMasterStepsDownForOneThatDoesNotReceiveItsPackets(t *testing.T) {
 	deaf := func(r *peerRig) { r.other.hearsNobody = true }
 	for _, c := range []peerCase[bool]{
-		{"the other master receives only the slave", rigUnchanged, false},
+		{"the other master receives only the slave's packets", rigUnchanged, false},
 		{"the other master receives nothing", deaf, true},
 		{"it receives nothing, and no slave is in contact", rigWithAll(deaf, rigWithDepartedSlave), false},
 		{"it receives nothing, with that rule off", rigWithAll(deaf, rigWithout(RuleDeaf)), false},
@@ -102,7 +102,7 @@ func TestConflictLastsWhileTheOtherMasterIsHeardOrReported(t *testing.T) {
 		{"a master is reported", reported, true},
 		{"the reports have ended", rigWithAll(reported, rigAfter(5*time.Second)), false},
 	} {
-		// Just after a boot, even the time 0 is recent.
+		// The clock has just started, so an unset time of 0 must not pass for a recent report.
 		r := bootedPeerRig(t)
 		r.pass(time.Second)
 		r.other = r.meet(0x90)
@@ -126,11 +126,11 @@ func TestConflictIsForgottenWhenOneOfTheMastersIsGone(t *testing.T) {
 	}
 }
 
-func TestWhichInstancesDetectIsolation(t *testing.T) {
+func TestOnlyASlaveOrAnElectedMasterWithoutAQuorumDetectsIsolation(t *testing.T) {
 	for _, c := range []peerCase[int]{
 		{"an elected master", rigUnchanged, 1},
 		{"a slave", rigInState(heartbeat.StateSlave), 1},
-		{"a candidate", rigInState(heartbeat.StateClaiming), 0},
+		{"a claimer", rigInState(heartbeat.StateClaiming), 0},
 		{"a forced master", func(r *peerRig) { r.term.forced = true }, 0},
 		{"a master with a quorum", rigWithQuorum, 0},
 		{"a master that is configured to continue", func(r *peerRig) { r.cfg.Isolation = IsolationContinue }, 0},
@@ -187,7 +187,7 @@ func TestMasterElectedInIsolationRegainsItsRankWithAFollower(t *testing.T) {
 	for _, c := range []peerCase[bool]{
 		{"a slave follows it", rigUnchanged, false},
 		{"a slave follows no master", func(r *peerRig) { r.slave.Master = heartbeat.Sighting{} }, true},
-		{"a candidate names it", func(r *peerRig) { r.slave.State = heartbeat.StateClaiming }, true},
+		{"a claimer names it", func(r *peerRig) { r.slave.State = heartbeat.StateClaiming }, true},
 		{"a master names it", func(r *peerRig) { r.slave.State = heartbeat.StateMaster }, true},
 	} {
 		r := masterPeerRig(t)
@@ -248,8 +248,8 @@ func TestMasterStepsDownIfASlaveKeepsReportingOneThatOutranksIt(t *testing.T) {
 		{"a second report after a long pause", longPause, true},
 		{"the first report named another master", func(r *peerRig) { r.rival.id = r.other.Instance }, true},
 		{"this master has the greater epoch", func(r *peerRig) { r.term.epoch = 10 }, true},
-		{"the slave does not receive this master", func(r *peerRig) { r.slave.hasAcked = false }, true},
-		{"the votes decide", rigWithQuorum, true},
+		{"the slave misses this master's packets", func(r *peerRig) { r.slave.hasAcked = false }, true},
+		{"there is a quorum", rigWithQuorum, true},
 		{"the rule is off", rigWithout(RuleShared), true},
 	} {
 		r := masterPeerRig(t)

@@ -21,7 +21,7 @@ func TestTwoWayContactNeedsALivePeerAndItsAcknowledgement(t *testing.T) {
 		{"a peer that has left", rigWithDepartedSlave, false},
 		{"no acknowledgement yet", noAck, false},
 	} {
-		// Just after a boot, even the time 0 is recent.
+		// The clock has just started, so an unset time of 0 must not pass for a recent acknowledgement.
 		r := bootedPeerRig(t)
 		r.pass(time.Second)
 		r.slave = r.meet(0x20)
@@ -130,7 +130,7 @@ func TestDeathOfASlaveDoesNotEndTheMastersTerm(t *testing.T) {
 	}
 }
 
-func TestDeathAfterAResignationIsNotTheEndOfTheTerm(t *testing.T) {
+func TestTermThatEndedWithAResignationDoesNotCountAsEndedByALaterDeath(t *testing.T) {
 	r := followingPeerRig(t)
 	r.handleResignation(&heartbeat.Resignation{Instance: r.master.Instance, Epoch: 7}, CauseStop)
 

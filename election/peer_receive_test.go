@@ -73,7 +73,7 @@ func TestPeerJoinsWithItsFirstPacketAndWhenItReturns(t *testing.T) {
 	}
 }
 
-func TestHeartbeatOfACandidateThatAsksForVotesCountsAsItsClaim(t *testing.T) {
+func TestHeartbeatOfAClaimerThatAsksForVotesCountsAsItsClaim(t *testing.T) {
 	for _, c := range []struct {
 		kind  heartbeat.Kind
 		state heartbeat.State
@@ -168,7 +168,7 @@ func TestVoteCountsIfItIsForThisInstanceAndItsVoterMayGiveIt(t *testing.T) {
 
 func TestLongerLogOfAPeerIsRecordedUntilTheWorkStarts(t *testing.T) {
 	for _, c := range []peerCase[uint64]{
-		{"a candidate", rigInState(heartbeat.StateClaiming), 3},
+		{"a claimer", rigInState(heartbeat.StateClaiming), 3},
 		{"an opening master", rigInState(heartbeat.StateOpening), 3},
 		{"a working master", rigUnchanged, 0},
 	} {
@@ -243,7 +243,7 @@ func TestLatestTermIsLearnedFromWorkingMastersAndFromReports(t *testing.T) {
 		{"a slave's report", heartbeat.Packet{State: heartbeat.StateSlave, MaxEpoch: 9}, 9},
 		{"a working master", heartbeat.Packet{State: heartbeat.StateMaster, Epoch: 9}, 9},
 		{"a draining master", heartbeat.Packet{State: heartbeat.StateDraining, Epoch: 9}, 9},
-		{"a candidate", heartbeat.Packet{State: heartbeat.StateClaiming, Epoch: 9}, 7},
+		{"a claimer", heartbeat.Packet{State: heartbeat.StateClaiming, Epoch: 9}, 7},
 	} {
 		r := masterlessPeerRig(t)
 		c.packet.Instance = r.other.Instance

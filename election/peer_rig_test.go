@@ -36,6 +36,7 @@ func (c peerCase[T]) check(t *testing.T, what string, got T) {
 // rigUnchanged is the variation that changes nothing.
 func rigUnchanged(*peerRig) {}
 
+// rigWithout switches a rule of the protocol off, as the simulator does with Config.Off.
 func rigWithout(rule Rules) func(*peerRig) { return func(r *peerRig) { r.cfg.Off |= rule } }
 
 func rigInState(s heartbeat.State) func(*peerRig) { return func(r *peerRig) { r.state = s } }

@@ -84,7 +84,7 @@ func TestPacketsCarryTheQueryUntilItIsAnswered(t *testing.T) {
 	}
 }
 
-func TestQueryIsAnsweredByAMasterToAMasterOrWithNews(t *testing.T) {
+func TestQueryIsAnsweredIfEitherSideIsMasterOrThereIsNews(t *testing.T) {
 	hasNews := func(r *peerRig) { r.followed.Seq++ }
 	for _, c := range []peerCase[bool]{
 		{"this instance is master", rigInState(heartbeat.StateMaster), true},

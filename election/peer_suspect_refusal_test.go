@@ -16,7 +16,7 @@ func rigTrustingRefusals(r *peerRig) {
 	r.cfg.TrustRefusal = true
 }
 
-func TestRefusedConnectionStartsASuspicionOnlyIfTheMasterCannotBeWorking(t *testing.T) {
+func TestRefusedConnectionStartsASuspicionOnlyIfItSuggestsTheMastersDeath(t *testing.T) {
 	for _, c := range []peerCase[bool]{
 		{"the master refuses", rigUnchanged, true},
 		{"with a quorum", rigWithQuorum, false},
@@ -75,7 +75,7 @@ func TestClearedSuspicionEndsOnlyAClaimThatIsBasedOnIt(t *testing.T) {
 		{"a claim after the refusal", rigUnchanged, heartbeat.StateSlave},
 		{"a forced claim", func(r *peerRig) { r.claim.kind = claimForced }, heartbeat.StateClaiming},
 		{"the claim has ended in a fault", rigInState(heartbeat.StateFault), heartbeat.StateFault},
-		{"the master has resigned since", rigWithEndedTerm, heartbeat.StateClaiming},
+		{"the master's term has ended since", rigWithEndedTerm, heartbeat.StateClaiming},
 	} {
 		r := claimingPeerRig(t, claimAfterRefusal)
 		c.vary(r)

@@ -109,7 +109,7 @@ func TestForceEndsWithTheTerm(t *testing.T) {
 	check("the term has ended", false, func(m *roleRig) { m.endTerm("isolated") })
 }
 
-func TestRefusalsAreIgnoredForAWhileAfterOneHasMisled(t *testing.T) {
+func TestRefusedConnectionsAreIgnoredForAWhileAfterAFalseSuspicion(t *testing.T) {
 	check := roleCheck(t, nil, func(m *roleRig) bool {
 		m.withdrawClaim("the master lives")
 		m.seeRefusal()
@@ -211,7 +211,7 @@ func TestBetterClaimOutbidsItsRivalOnceAndOtherwiseRepeatsItself(t *testing.T) {
 	})
 }
 
-func TestRefusedClaimRaisesItsEpochIfTheVoterHasUsedIt(t *testing.T) {
+func TestClaimRaisesItsEpochIfARefusingVoterHasUsedIt(t *testing.T) {
 	check := roleCheck(t, func(m *roleRig) {
 		m.useQuorum()
 		m.campaign(claimAfterSilence)

@@ -64,7 +64,7 @@ func TestWinnerThatMustResignStepsDownWithoutAHandover(t *testing.T) {
 	check("a slave gets that order", heartbeat.StateSlave, func(m *roleRig) { m.orderHandover(mustResign) })
 }
 
-func TestMasterThatMustResignWaitsForASuccessorOnlyIfItIsDrained(t *testing.T) {
+func TestDrainedMasterWaitsForASuccessorButAFailedOneDoesNot(t *testing.T) {
 	check := roleCheck(t, func(m *roleRig) { m.cfg.HandoverWait = time.Minute }, func(m *roleRig) time.Duration {
 		return m.successorDeadline(true) - m.now
 	})
@@ -258,7 +258,7 @@ func TestMasterStopsItsWorkWhenTheAskedPeerIsReadyAndCanWin(t *testing.T) {
 		m.b.Flags |= heartbeat.FlagEmbargo
 		m.handover.awaitSuccessorUntil = m.now
 	})
-	check("no other voter is ready", false, func(m *roleRig) {
+	check("this master's vote is needed, and its disk is not tested yet", false, func(m *roleRig) {
 		m.c.Flags |= heartbeat.FlagEmbargo
 		m.handover.testWriteSaveSeq = m.requestSave()
 	})

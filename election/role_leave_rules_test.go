@@ -126,7 +126,7 @@ func TestSlaveAnswersAtOnceWhenAnotherSlaveBeginsToStop(t *testing.T) {
 	check("this instance is master", false, (*roleRig).lead)
 }
 
-func TestOnlyAListedVoterAnnouncesItsStopWithZeroVotes(t *testing.T) {
+func TestZeroVotesAnnounceAStopOnlyForAListedVoter(t *testing.T) {
 	check := roleCheck(t, (*roleRig).useQuorum, func(m *roleRig) bool {
 		m.c.Wish = 0
 		return m.isLeaving(m.c)
@@ -140,7 +140,7 @@ func TestStoppingInstanceStaysWhileItHasTheOnlyWholeCopy(t *testing.T) {
 	check := roleCheck(t, (*roleRig).stopWithOnlyWholeCopy, (*roleRig).mustStayForCacheCopy)
 
 	check("the peers are copying", true, nil)
-	check("the peers are copying from its disk", true, func(m *roleRig) { m.cfg.Kept = true })
+	check("the peers are copying, and its copy is on disk", true, func(m *roleRig) { m.cfg.Kept = true })
 	check("the time is up", false, func(m *roleRig) { m.leaveDeadline = m.now })
 	check("its own copy is partial", false, func(m *roleRig) { m.awaitsSnapshot = true })
 	check("there are no records", false, (*roleRig).emptyLogs)
@@ -151,7 +151,7 @@ func TestStoppingInstanceStaysWhileItHasTheOnlyWholeCopy(t *testing.T) {
 	})
 }
 
-func TestOnlyWholeCopyStaysOnlyForAPeerThatMayStillWantIt(t *testing.T) {
+func TestStoppingInstanceKeepsItsCopyOnlyForAPeerThatMayStillWantIt(t *testing.T) {
 	check := roleCheck(t, func(m *roleRig) {
 		m.stopWithOnlyWholeCopy()
 		m.mute(m.b)

@@ -28,7 +28,10 @@ func TestWinnerStartsItsWorkOnlyWithALeaseAndANetwork(t *testing.T) {
 	check("it has both", "master: state promoted", nil)
 	check("its lease has run out", "slave: state", func(m *roleRig) { m.now += m.timers.Lease })
 	check("both peers fell silent", "slave: isolated state", func(m *roleRig) { m.mute(m.b, m.c) })
-	check("it is being stopped", "master: state promoted handover", func(m *roleRig) { m.beginStop(CauseStop) })
+
+	// A stop ends a term that is opening, unless the peers need this copy. Then the handover begins, and waits.
+	check("it is being stopped with the only whole copy", "master: state promoted handover handover",
+		(*roleRig).stopWithOnlyWholeCopy)
 }
 
 func TestTermEndsWithTheGuardThatTheCallerHasSeen(t *testing.T) {
@@ -52,8 +55,8 @@ func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
 
 	check("no votes are needed", sentAt+rigDelay+rigDown*4/5, nil)
 	check("the latest heartbeat has no votes yet", sentAt+rigDown*4/5, (*roleRig).useQuorum)
-	check("the lease may be too long", sentAt+rigDelay+rigDown*11/10, func(m *roleRig) { m.cfg.Off = RuleLease })
-	check("the guard is off", math.MaxInt64, func(m *roleRig) { m.cfg.Off = RuleGuard })
+	check("RuleLease is off", sentAt+rigDelay+rigDown*11/10, func(m *roleRig) { m.cfg.Off = RuleLease })
+	check("RuleGuard is off", math.MaxInt64, func(m *roleRig) { m.cfg.Off = RuleGuard })
 }
 
 func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {

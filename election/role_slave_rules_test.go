@@ -334,7 +334,7 @@ func TestMasterObjectsToAClaimWithOneHeartbeat(t *testing.T) {
 	check("the rule is off", "", func(m *roleRig) { m.cfg.Off = RuleObject })
 }
 
-func TestSlaveObjectsToAClaimAgainstAMasterThatItKnowsAlive(t *testing.T) {
+func TestSlaveObjectsToAClaimIfItKnowsThatTheMasterIsAlive(t *testing.T) {
 	check := roleCheck(t, (*roleRig).follow, (*roleRig).answerClaim)
 
 	check("the claim follows a silence", "to all", nil)
@@ -359,8 +359,8 @@ func TestSlaveWaitsOnlyForAClaimThatMaySucceed(t *testing.T) {
 
 	check("there is no master", true, nil)
 	check("the claimer can receive its votes", true, (*roleRig).useQuorum)
-	check("the master is alive", false, (*roleRig).follow)
-	check("a refusal has misled the claimer", false, func(m *roleRig) {
+	check("the master has just sent a heartbeat", false, (*roleRig).follow)
+	check("a refused connection has misled the claimer", false, func(m *roleRig) {
 		m.follow()
 		m.claimsAfterRefusal()
 		m.b.streamOpen = true
@@ -378,7 +378,7 @@ func TestSlaveWaitsOnlyForAClaimThatMaySucceed(t *testing.T) {
 	})
 }
 
-func TestClaimRanksAsTheSuccessorsOnlyIfTheResignationNamesItsSender(t *testing.T) {
+func TestClaimerRanksAsSuccessorOnlyIfTheResignationNamesIt(t *testing.T) {
 	check := roleCheck(t, nil, func(m *roleRig) bool { return claimOrderOf(&m.c.Packet).isNamedSuccessor })
 
 	check("it names the sender", true, func(m *roleRig) { m.c.Resigned.Heir = m.c.Instance })

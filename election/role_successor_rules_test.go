@@ -39,7 +39,7 @@ func TestRequestIsRepeatedOnlyBrieflyAndToTheSameMaster(t *testing.T) {
 	check("the master is known only through peers", "", func(m *roleRig) { m.peers = []*peer{m.c} })
 }
 
-func TestMasterFollowsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
+func TestMasterAcceptsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
 	check := roleCheck(t, func(m *roleRig) {
 		m.lead()
 		m.cfg.Signed = true

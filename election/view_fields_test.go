@@ -168,7 +168,7 @@ func TestViewGivesASilentPeerNoPlaceInTheOrderOfTakeover(t *testing.T) {
 	})
 }
 
-func TestViewMissesAVanishedPeerUntilItsNameIsHeardAgain(t *testing.T) {
+func TestViewListsAVanishedPeerAsMissingUntilItsNameIsHeardAgain(t *testing.T) {
 	given := func(s *voterScene) { s.silence(s.c) }
 	missing := func(s *voterScene) string { return strings.Join(s.View(s.now).Missing, " ") }
 
@@ -218,7 +218,7 @@ func TestHandoverToAnyPeerNeedsAFitOneInContact(t *testing.T) {
 	})
 }
 
-func TestHandoverToANamedPeerAcceptsALastResort(t *testing.T) {
+func TestHandoverToANamedPeerIsAllowedAlthoughItsDiskFails(t *testing.T) {
 	s := newVoterScene(t)
 	s.lead(s.b)
 	s.silence(s.c)

@@ -218,14 +218,14 @@ func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
 
 	checkVoterCases(t, given, changesList, []voterCase[bool]{
 		{"an ordinary heartbeat", false, nil},
-		{"other votes", true, func(s *voterScene) { s.packet.Wish = 0 }},
+		{"the sender offers its seat", true, func(s *voterScene) { s.packet.Wish = 0 }},
 		{"a newer list", true, func(s *voterScene) { s.packet.Voters.N++ }},
 		{"a goodbye", true, func(s *voterScene) { s.packet.Kind = heartbeat.KindLeave }},
 		{"the first list waits for the next heartbeat", false, func(s *voterScene) {
 			s.packet.Kind = heartbeat.KindLeave
 			s.dropList()
 		}},
-		{"so does a claimer that may change the list", false, func(s *voterScene) {
+		{"a claimer waits too, even with RuleByMaster off", false, func(s *voterScene) {
 			s.packet.Kind = heartbeat.KindLeave
 			s.cfg.Off = RuleByMaster
 			s.announceOwnClaim()

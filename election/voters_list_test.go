@@ -209,11 +209,13 @@ func TestVotersAreStartingIfTooFewAreReadyButEnoughAreExpected(t *testing.T) {
 			s.c.heardAt = s.now
 		}},
 		{"this instance is in its embargo", true, (*voterScene).beginEmbargo},
-		{"it is leaving, so the votes will not suffice", false, func(s *voterScene) {
+		{"this instance is leaving, so the votes will not suffice", false, func(s *voterScene) {
 			s.leaving = true
 			s.b.Flags |= heartbeat.FlagEmbargo
 		}},
-		{"it is testing its disk", true, func(s *voterScene) { s.handover.testWriteSaveSeq = s.requestSave() }},
+		{"this instance is testing its disk", true, func(s *voterScene) {
+			s.handover.testWriteSaveSeq = s.requestSave()
+		}},
 		{"it is testing its disk, and two others are ready", false, func(s *voterScene) {
 			s.handover.testWriteSaveSeq = s.requestSave()
 			s.add("c")

@@ -83,7 +83,7 @@ func TestWithoutAnAgreedListOnlyAMasterDropsASilentPeer(t *testing.T) {
 
 func TestMasterAdmitsASpareThatRenewsItsLeaseAndHasStoredTheList(t *testing.T) {
 	checkVoterCases(t, (*voterScene).leadWithSpare, (*voterScene).considersSpare, []voterCase[bool]{
-		{"it does both", true, nil},
+		{"it renews the lease, and has stored the list", true, nil},
 		{"it misses our packets", false, func(s *voterScene) { s.deafen(s.d) }},
 		{"it has an older list", false, func(s *voterScene) { s.d.Voters.N-- }},
 		{"its vote is old", false, func(s *voterScene) { s.grant(s.d, voteWithLittleLeaseLeft) }},

@@ -41,7 +41,7 @@ func TestSubstituteThatLosesItsSeatWhileItRunsLosesItsSeniority(t *testing.T) {
 	}
 
 	checkVoterCases(t, given, keepsSeniority, []voterCase[bool]{
-		{"it was there", false, nil},
+		{"it was running and in contact", false, nil},
 		{"it stays on the list", true, func(s *voterScene) { s.b.Voters.Seats[2] = s.self().seat() }},
 		{"it had no seat before", true, func(s *voterScene) { s.voters = votersNamed(2, "bc") }},
 		{"it has missed a step", true, func(s *voterScene) { s.b.Voters.N++ }},

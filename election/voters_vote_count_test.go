@@ -76,7 +76,7 @@ func TestRestartedVoterIsBoundOnlyByItsUnexpiredVoteInThisTerm(t *testing.T) {
 		{"it answers a packet from before the term", false, func(s *voterScene) { s.b.votedOnSeq = 1 }},
 		{"it answers a packet that failed", false, func(s *voterScene) { s.handleSendFailed(s.b.votedOnSeq) }},
 		{"only another machine has voted", false, func(s *voterScene) { s.d = s.add("c") }},
-		{"the term has ended", false, (*voterScene).announceOwnClaim},
+		{"the term has ended, and this instance claims again", false, (*voterScene).announceOwnClaim},
 	})
 }
 
