@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -280,18 +282,20 @@ func (c steppedCall) wantResult(want error) {
 	}
 }
 
-// steppedConn is a connection in memory that never blocks. A read returns io.EOF at the end of the input.
+// steppedConn is a connection in memory that records what is written to it. It never blocks, and has no input.
 type steppedConn struct {
 	net.Conn
-	input, output               bytes.Buffer
 	writeErr                    error
 	readDeadline, writeDeadline time.Time
+
+	mu     sync.Mutex // guards output
+	output bytes.Buffer
 }
 
 // steppedConnOf returns the connection of a stream that steppedMaster.connectAs has opened.
 func steppedConnOf(f *follower) *steppedConn { return f.conn.Conn.(*steppedConn) }
 
-func (c *steppedConn) Read(b []byte) (int, error)  { return c.input.Read(b) }
+func (c *steppedConn) Read([]byte) (int, error)    { return 0, io.EOF }
 func (c *steppedConn) Close() error                { return nil }
 func (c *steppedConn) SetDeadline(time.Time) error { return nil }
 
@@ -299,6 +303,9 @@ func (c *steppedConn) Write(b []byte) (int, error) {
 	if c.writeErr != nil {
 		return 0, c.writeErr
 	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	return c.output.Write(b)
 }
 
@@ -316,6 +323,9 @@ func (c *steppedConn) SetWriteDeadline(t time.Time) error {
 // call.
 func (c *steppedConn) takeFrames() (kinds []frame.Kind) {
 	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
 	r := frame.NewReader(&c.output, oplog.MaxFrame)
 	for {
 		kind, _, err := r.Next()
