@@ -1,6 +1,7 @@
 #!/bin/bash
 # Lets the adapters require the checked-out commit of the core, so that `go get` from git brings its fixes. Run it for a
-# release, after the version is set and the last change to the library is committed. Then commit what it has changed.
+# release, after the version is set and the last change to the library is on main. Then commit what it has changed.
+# A rebase of the required commit would leave the adapters with a commit that does not exist.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 core=github.com/interlok-ha/interlok-ha

@@ -43,6 +43,9 @@ jobs:
       GH_TOKEN: ${{ github.token }}
     steps:
       - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # the next step compares with the commit that the adapters require
+      - run: bash packaging/check-release.sh "$GITHUB_REF_NAME"
       - uses: actions/setup-go@v7
         with:
           go-version: ${{ needs.check.outputs.go }} # go.mod names the oldest Go, which lacks security fixes

@@ -2,6 +2,7 @@ package install
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -71,6 +72,10 @@ func TestAdaptersRequireThisVersion(t *testing.T) {
 	}
 	for _, file := range adapters {
 		commit := find(t, read(t, file), `interlok-ha/interlok-ha v\S+-([0-9a-f]{12})\b`)
+		if exec.CommandContext(t.Context(), "git", "merge-base", "--is-ancestor", commit, "HEAD").Run() != nil {
+			t.Fatalf("%s requires %s, which is not in this history; run packaging/require-core.sh", file, commit)
+		}
+
 		got := find(t, command(t, "../..", "git", "show", commit+":"+versionFile), versionLine)
 		if got != want {
 			t.Errorf("%s requires a commit of version %s, want %s; run packaging/require-core.sh", file, got, want)

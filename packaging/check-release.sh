@@ -1,0 +1,30 @@
+#!/bin/bash
+# Checks that the checked-out commit may be released under the given tag. It needs the whole git history.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+tag=${1:?give the tag of the release, such as v0.8.0}
+
+refuse() {
+	echo "$1" >&2
+	exit 1
+}
+
+# A tag may have a suffix, as in v0.8.0-rc1.
+version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' cmd/interlok-ha/version.go)
+[ "${tag%%-*}" = "v$version" ] ||
+	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or choose another tag"
+
+# The library is the core without its tests, documents and programs. The adapters have modules of their own.
+library=(. ':!*_test.go' ':!*.md' ':!*/testdata/*')
+for folder in .ci .github clients cmd docs examples packaging test; do library+=(":!$folder"); done
+for file in profiler/*/go.mod; do library+=(":!${file%/go.mod}"); done
+
+for file in profiler/*/go.mod; do
+	commit=$(sed -n 's|.*interlok-ha/interlok-ha v[^ ]*-\([0-9a-f]\{12\}\).*|\1|p' "$file")
+	git merge-base --is-ancestor "$commit" HEAD 2>/dev/null ||
+		refuse "$file requires the commit $commit, which is not in this history; run packaging/require-core.sh"
+
+	changed=$(git diff --name-only "$commit" HEAD -- "${library[@]}")
+	[ -z "$changed" ] ||
+		refuse "$file requires a core without the last changes to ${changed%%$'\n'*}; run packaging/require-core.sh"
+done
