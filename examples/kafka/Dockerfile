@@ -6,9 +6,11 @@ COPY . /src
 ENV CGO_ENABLED=0
 RUN go -C /src build -trimpath -ldflags='-s -w' -o /programs/interlok-ha ./cmd/interlok-ha
 RUN go -C /src/examples/kafka build -trimpath -ldflags='-s -w' -o /programs/consumer .
+RUN mkdir /licences && cp /src/LICENSE /licences/ && sh /src/packaging/licences.sh >/licences/THIRD_PARTY_LICENSES
 
 # Backup and restore need sh, cat, rm and sleep.
 FROM busybox:1.37
 COPY --from=programs /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=programs /programs /usr/local/bin
+COPY --from=programs /licences /usr/share/doc/interlok-ha
 USER 65532:65532
