@@ -24,8 +24,9 @@ func TestOpenRejectsAListenerWithoutAnAddress(t *testing.T) {
 	}
 }
 
-// An instance that is not durable acknowledges records before they are on its disk, so the file would become false.
-func TestOpenKeepsTheFileIntactOnlyWhileItStaysTrue(t *testing.T) {
+// The file "intact" vouches that the disk has each acknowledged record. An instance that is not durable acknowledges
+// records earlier, and an old release does not update the file.
+func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 	for _, tt := range []struct {
 		name                 string
 		change               func(*Config)

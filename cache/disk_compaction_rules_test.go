@@ -39,7 +39,7 @@ func TestFileIsAWholeCopyAtEachStepOfASnapshot(t *testing.T) {
 	}
 }
 
-func TestDiskIsCalledSlowOnlyIfTheLogOvertakesASnapshot(t *testing.T) {
+func TestDiskIsReportedAsSlowOnlyIfTheLogOvertakesASnapshot(t *testing.T) {
 	overtake := func(a *diskRig) { a.writeSegments(4) }
 	for name, c := range map[string]struct {
 		compacts bool

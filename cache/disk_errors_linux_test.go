@@ -9,7 +9,7 @@ import (
 
 // On Linux the null device accepts writes, but can be neither truncated nor synced.
 
-func TestOnlyTheFirstWriteOfTheFileIntactIsSynced(t *testing.T) {
+func TestOnlyTheFirstWriteOfTheIntactFileIsSynced(t *testing.T) {
 	a := savedDiskRig(t, rigDurable)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	a.check(err)
@@ -21,7 +21,7 @@ func TestOnlyTheFirstWriteOfTheFileIntactIsSynced(t *testing.T) {
 	a.wantDiskFault("")
 }
 
-func TestInstanceStaysDurableIfALaterFileIntactCannotBeSynced(t *testing.T) {
+func TestInstanceStaysDurableIfALaterIntactFileCannotBeSynced(t *testing.T) {
 	a := savedDiskRig(t, rigDurable, rigDowngraded)
 	a.disk.closeFiles()
 	a.check(os.Remove(a.path(intactFileName)))
@@ -34,7 +34,7 @@ func TestInstanceStaysDurableIfALaterFileIntactCannotBeSynced(t *testing.T) {
 	}
 }
 
-func TestDiskReportsAFailedFirstWriteOfTheFileIntact(t *testing.T) {
+func TestDiskReportsAFailedFirstWriteOfTheIntactFile(t *testing.T) {
 	a := openDiskRig(t, t.TempDir(), rigDurable)
 	a.promote(1)
 

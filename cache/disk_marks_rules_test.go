@@ -32,7 +32,7 @@ func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
 	}
 }
 
-func TestFileIntactVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
+func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 	mark := func(durable bool, n uint64) []byte { return positionFile{Durable: durable, Pos: Pos{1, n}}.marshal() }
 	for name, c := range map[string]struct {
 		file   []byte
@@ -57,7 +57,7 @@ func TestFileIntactVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 	}
 }
 
-func TestDowngradedInstanceIsDurableOnceItHasWrittenTheFileIntact(t *testing.T) {
+func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) {
 	outdated := positionFile{Durable: true, Pos: Pos{1, 11}}.marshal()
 	a := openDiskRig(t, dirWithMark(t, intactFileName, outdated), rigDurable, rigDowngraded)
 	if a.Integrity().Durable {
@@ -86,12 +86,12 @@ func TestDurableCopyWakesItsDiskOnlyWhenItBecomesIntact(t *testing.T) {
 	}
 }
 
-func TestRemovingAMissingFileIntactSucceeds(t *testing.T) {
+func TestRemovingAMissingIntactFileSucceeds(t *testing.T) {
 	d := disk{dir: t.TempDir()}
 	wantRigError(t, d.removeIntactFile(), "")
 }
 
-func TestFileIntactIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
+func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
 	for name, c := range map[string]struct {
 		config        func(*Config)
 		last, written bool
@@ -111,7 +111,7 @@ func TestFileIntactIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
 	}
 }
 
-func TestFileIntactIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testing.T) {
+func TestIntactFileIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testing.T) {
 	a := savedDiskRig(t, byQuorum)
 	a.written()
 
@@ -121,7 +121,7 @@ func TestFileIntactIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testin
 	}
 }
 
-func TestFileIntactIsNotWrittenAgainForTheSamePosition(t *testing.T) {
+func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
 	a := savedDiskRig(t, rigDurable)
 	a.disk.intactFile = a.readOnly(a.disk.intactFile)
 
@@ -129,7 +129,7 @@ func TestFileIntactIsNotWrittenAgainForTheSamePosition(t *testing.T) {
 	a.wantDiskFault("")
 }
 
-func TestFileIntactReplacesALongerDamagedOne(t *testing.T) {
+func TestIntactFileReplacesALongerDamagedOne(t *testing.T) {
 	a := openDiskRig(t, dirWithMark(t, intactFileName, make([]byte, 100)), rigDurable)
 	a.promote(2)
 
@@ -139,7 +139,7 @@ func TestFileIntactReplacesALongerDamagedOne(t *testing.T) {
 	}
 }
 
-func TestDiskReportsWhyTheFileIntactCannotBeOpened(t *testing.T) {
+func TestDiskReportsWhyTheIntactFileCannotBeOpened(t *testing.T) {
 	a := openDiskRig(t, t.TempDir(), rigDurable)
 	a.block(intactFileName)
 	a.promote(1)
@@ -209,7 +209,7 @@ func TestCommitPointIsNotStoredAgainIfItIsUnchangedOrUnknown(t *testing.T) {
 	}
 }
 
-func TestSynchronousCacheIgnoresTheFileRelied(t *testing.T) {
+func TestSynchronousCacheIgnoresTheReliedFile(t *testing.T) {
 	if openDiskRig(t, dirWithMark(t, reliedFileName, nil), synchronous).Integrity().Relied {
 		t.Error("the file of an earlier start counts for a synchronous cache")
 	}
@@ -221,7 +221,7 @@ func TestSynchronousCacheIgnoresTheFileRelied(t *testing.T) {
 	}
 }
 
-func TestFileReliedOfAnEarlierStartIsNotWrittenAgain(t *testing.T) {
+func TestReliedFileOfAnEarlierStartIsNotWrittenAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openDiskRig(t, dirWithMark(t, reliedFileName, []byte("earlier")))
 		a.ensureReliedFile()
@@ -245,7 +245,7 @@ func TestCacheWithoutADirectoryNotesRelianceOnlyInMemory(t *testing.T) {
 	})
 }
 
-func TestFailureToCreateTheFileReliedIsLogged(t *testing.T) {
+func TestFailureToCreateTheReliedFileIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openDiskRig(t, t.TempDir())
 		a.block(reliedFileName)
@@ -257,7 +257,7 @@ func TestFailureToCreateTheFileReliedIsLogged(t *testing.T) {
 	})
 }
 
-func TestStopRemovesTheFileReliedOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *testing.T) {
+func TestStopRemovesTheReliedFileOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *testing.T) {
 	for name, c := range map[string]struct{ quorum, unsaved, stays bool }{
 		"all records on disk":    {},
 		"a record is not synced": {unsaved: true, stays: true},

@@ -73,7 +73,7 @@ func (m adoptingMaster) refusals() (count int) {
 	return count
 }
 
-// divergedSink is a connection that keeps the body of each frame, after its first failures.
+// divergedSink is a connection whose first writes fail. It keeps the body of each frame that is written after those.
 type divergedSink struct {
 	net.Conn
 	failures int

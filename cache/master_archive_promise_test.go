@@ -134,6 +134,9 @@ func TestMessageThatWasArchivedWithItsNeighbourIsNotDecodedAgain(t *testing.T) {
 			return archive.Item{}, true
 		})
 		m.archiveMessage("second")
+		if !m.isArchived("second") {
+			t.Error("the second message is not archived")
+		}
 	})
 }
 
@@ -224,7 +227,7 @@ func TestNeighbourIsArchivedOnlyOnce(t *testing.T) {
 	})
 }
 
-func TestArchiveBudgetTellsMessagesFromOtherEntries(t *testing.T) {
+func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
 	size := entryMemory(1, 1)
 
 	runStepped(t, "plain cache", func(t *testing.T) {
@@ -295,7 +298,7 @@ func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
 			if more := m.evictToLimits(m.defaultTable()); more != want || m.isArchived("id") == want {
 				t.Fatalf("more = %v, archived = %v, want %v and %v", more, m.isArchived("id"), want, !want)
 			}
-			if got := m.loggedLoss(); !strings.Contains(got, string(c.cause)) {
+			if got := m.loggedLoss(); (got != "") != want || !strings.Contains(got, string(c.cause)) {
 				t.Errorf("the logged loss is %q, want the cause %q", got, c.cause)
 			}
 

@@ -264,7 +264,7 @@ func TestLimitOfEntriesRefusesOnlyNewKeysOfAStrictMap(t *testing.T) {
 	}
 }
 
-func TestWhenAMapRefusesAnEntryForLackOfMemory(t *testing.T) {
+func TestMapRefusesAnEntryOnlyIfEvictionCannotMakeRoom(t *testing.T) {
 	// All entries have 80 KB, of which 10 are reserved for messages. The sizes below are in KB too.
 	for name, c := range map[string]struct {
 		strict                       bool

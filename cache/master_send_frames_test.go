@@ -44,7 +44,7 @@ func TestIdleStreamGetsAPingInEachInterval(t *testing.T) {
 	}
 }
 
-func TestSlaveWithoutACopyWakesItsSenderForNoWrite(t *testing.T) {
+func TestWriteDoesNotWakeTheSenderToASlaveWithoutACopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.connectSlave(1, func(h *hello) { h.noCopy = true })
@@ -179,7 +179,7 @@ func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
 	})
 }
 
-func TestWhatIsSentWhileAFrameIsUnacknowledged(t *testing.T) {
+func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 	for name, c := range map[string]struct {
 		hello                    func(*hello)
 		putWaits, pingDue, flush bool

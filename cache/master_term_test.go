@@ -121,7 +121,7 @@ func TestOnlyANewerTermDeposesAMasterThatWrites(t *testing.T) {
 // steppedLease gives the master a lease that ends at an uptime of one hour.
 func steppedLease(cfg *Config) { cfg.Lease = func() time.Duration { return time.Hour } }
 
-func TestAsynchronousPutIsRefusedAfterTheLease(t *testing.T) {
+func TestAsynchronousPutIsRefusedAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, steppedLease)
 		m.put("k", "v")

@@ -12,7 +12,7 @@ func (m steppedMaster) startHeld(at Pos) steppedCall {
 	return m.startCall(func(ctx context.Context) error { return m.Held(ctx, at) })
 }
 
-func TestFailedFenceKeepsItsErrorAfterTheLease(t *testing.T) {
+func TestFailedFenceKeepsItsErrorAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, steppedLease)
 		time.Sleep(time.Hour)

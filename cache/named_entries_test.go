@@ -39,7 +39,7 @@ func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
 }
 
 // Write does not wait for a commit, so its success promises nothing.
-func TestOnlyWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
+func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		a := socketlessMaster(t, func(cfg *Config) {

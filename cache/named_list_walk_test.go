@@ -117,13 +117,19 @@ func TestWalkInFlightExceptDoesNotCopyASkippedValue(t *testing.T) {
 	a.write("1", true, "k")
 	stored := a.named().table().peek("k").value()
 
+	calls := 0
 	skip := func(value []byte) bool {
+		calls++
 		if &value[0] != &stored[0] {
 			t.Error("skip receives a copy of the value")
 		}
 		return true
 	}
+
 	a.named().WalkInFlightExcept("", skip, func(*Entry) bool { return true })
+	if calls == 0 {
+		t.Error("skip was not called")
+	}
 }
 
 func TestScanOfEntriesInFlightIgnoresThoseThatEndMeanwhile(t *testing.T) {

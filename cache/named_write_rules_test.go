@@ -66,7 +66,7 @@ func TestLogSaysWhetherAPutIsInFlight(t *testing.T) {
 	})
 }
 
-func TestSwapTellsAnEmptyValueFromAMissingOrExpiredEntry(t *testing.T) {
+func TestSwapDistinguishesAnEmptyValueFromAMissingOrExpiredEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
 		n := a.named()
@@ -136,7 +136,7 @@ func TestPutThatWaitsForRoomFailsWhenWritesEnd(t *testing.T) {
 }
 
 // Write hides nothing, so it needs no memory for the value that it replaces.
-func TestOnlyWriteGoesOnWhenReplacedValuesFillTheirMemory(t *testing.T) {
+func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) {
 	a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
 	a.write(strings.Repeat("v", 1<<20), false, "large")
 	a.putUncommitted("large", "1")

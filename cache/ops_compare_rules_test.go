@@ -272,10 +272,11 @@ func TestComparisonIsEqualOnlyIfEachPeerThatHasCaughtUpAgrees(t *testing.T) {
 		b.plant("k", "other")
 		result := a.compare()
 
-		// The check of a peer's file can fail here, because a pipe refuses a deadline once its other end is closed.
+		// The text may begin with errors from the file checks of b and c, because a net.Pipe refuses a deadline once
+		// its other end is closed. It ends with a version for d, which means nothing, because d was not compared.
 		got := result.text()
-		const want = "; d: its copy is at record 0; k a1 b5 c1 d1"
-		if result.Equal || !strings.HasSuffix(got, want) {
+		const want = "; d: its copy is at record 0; k a1 b5 c1 "
+		if result.Equal || len(result.Differing) != 1 || !strings.Contains(got, want) {
 			t.Errorf("result = %q, want unequal copies and %q", got, want)
 		}
 	})

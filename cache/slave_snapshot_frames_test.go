@@ -89,8 +89,12 @@ func TestSnapshotIsNotInstalledIfAnyPauseEndsItsStream(t *testing.T) {
 		})
 		s.mu.Unlock()
 
+		// Each pause has failed once, and none has failed in this round.
 		if pauses < failing {
-			return // Each pause has had its turn.
+			if !installed || pauses == 0 {
+				t.Errorf("without a failure: installed = %v with %d pauses, want true and a pause", installed, pauses)
+			}
+			return
 		}
 		if installed || s.local != old || pauses > failing {
 			t.Fatalf("failed pause %d: installed = %v with %d pauses, want to stop", failing, installed, pauses)

@@ -229,8 +229,13 @@ func TestSearchForDivergedEntriesGivesUpAtAnyPause(t *testing.T) {
 			pauses++
 			return pauses != refused
 		})
+
+		// Each pause has been refused once, and none was refused in this round.
 		if pauses < refused {
-			break // Each pause of the search has been refused once.
+			if !ok || pauses == 0 {
+				t.Errorf("without a refusal: ok = %v with %d pauses, want true and a pause", ok, pauses)
+			}
+			return
 		}
 		if ok {
 			t.Errorf("the search succeeds although pause %d has returned false", refused)
