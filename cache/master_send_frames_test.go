@@ -37,7 +37,7 @@ func TestIdleStreamGetsAPingInEachInterval(t *testing.T) {
 			for range 2 {
 				time.Sleep(c.interval - 1)
 				m.wantSent(f, "within the interval")
-				time.Sleep(1)
+				time.Sleep(time.Nanosecond)
 				m.wantSent(f, "after the interval", frame.Ping)
 			}
 		})
@@ -116,7 +116,7 @@ func TestSmallBatchBehindAnUnacknowledgedFrameIsSentAfterItsDelay(t *testing.T) 
 		synctest.Wait()
 		time.Sleep(maxBatchDelay - 1)
 		m.wantSent(f, "within the delay")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		m.wantSent(f, "after the delay", frame.Live)
 	})
 }
