@@ -70,6 +70,9 @@ type step struct {
 	warned    bool      // a master has warned of a loss
 	alarmed   bool      // the problem entries-lost was raised in this very step
 	excused   bool      // a stall has excused a violation
+
+	// forced is set while a lost quorum is being replaced.
+	forced *forcedPromotion
 }
 
 func (l *life) note(format string, args ...any) {
@@ -361,6 +364,7 @@ func (l *life) await(check string, missing func() string) {
 	since, last, began := fairNow(), fairNow(), boottime.Now()
 	var stalls time.Duration
 	for l.tick(); ; l.tick() {
+		l.repeatForcedPromotion()
 		text := missing()
 		if text == "" {
 			return

@@ -614,9 +614,12 @@ func (l *life) loseQuorum(survivor *host) {
 	}
 	l.pause(4 * l.lease)
 	l.await("back", func() string { return unless(len(l.active) == 0, "a fault lasts") })
+
+	l.forced = &forcedPromotion{survivor, l.hits}
 	l.order(survivor, "promote", "--force", "--yes")
 	for range 2 {
 		l.person(l.install(l.newHost(), len(l.hosts)))
 	}
+	l.forced = nil
 	l.planned = false
 }
