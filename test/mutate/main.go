@@ -6,7 +6,7 @@
 //	make mutate MUTANTS=0 ONLY=ledger/undo  # all mutants whose name matches
 //
 // In a mutant, the branch of an if or a case is never taken, or one term of && or || is ignored. A survivor needs a
-// test, or a line in the folder equivalent that says why it changes nothing.
+// test, or an entry in equivalent/AREA.txt that says why it changes nothing.
 //
 // A build for each mutant would take much longer than its tests. So one overlay makes all drawn conditions switchable,
 // and each package's tests are compiled once. A test runs for a mutant only if that would change a value in it. The
@@ -63,7 +63,7 @@ var (
 	parallel = flag.Int("parallel", runtime.NumCPU(), "how many tests run at once")
 )
 
-// equivalent has a file for each area, which lists the mutants that change no outcome.
+// equivalent holds the lists of mutants that change no outcome, with one file for each area.
 //
 //go:embed equivalent
 var equivalent embed.FS
