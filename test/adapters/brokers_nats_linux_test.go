@@ -2,7 +2,9 @@ package adapters
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,6 +48,8 @@ type natsCluster struct {
 	dir, url string
 	// pids has the process of each server by its address, which is also its name.
 	pids map[string]int
+	// monitors has the address at which each server describes its own state over HTTP.
+	monitors []string
 }
 
 // startNATS starts the servers. withheld is as for setLogin.
@@ -59,6 +63,8 @@ func startNATS(t *testing.T, servers int, withheld string) *natsCluster {
 	for i, route := range routes {
 		address, dir := system.FreeAddr(t), filepath.Join(c.dir, fmt.Sprint(i))
 		text := fmt.Sprintf("server_name: %q\nlisten: %[1]q\njetstream {store_dir: %q}\ninclude users\n", address, dir)
+		c.monitors = append(c.monitors, system.FreeAddr(t))
+		text += fmt.Sprintf("http: %q\n", c.monitors[i])
 		if servers > 1 {
 			all := strings.Join(routes, ", nats://")
 			text += fmt.Sprintf("cluster {name: shop, listen: %q, routes: [nats://%s]}\n", route, all)
@@ -85,6 +91,27 @@ func (c *natsCluster) connect(t *testing.T) jetstream.JetStream {
 	check(t, err)
 	t.Cleanup(conn.Close)
 	return must(jetstream.New(conn, jetstream.WithDefaultTimeout(patience)))
+}
+
+// lastStored returns the sequence number of the last message in one server's replica of a stream. It is zero if that
+// server has no replica yet.
+func lastStored(t *testing.T, monitor, stream string) uint64 {
+	client := http.Client{Timeout: patience}
+	response, err := client.Get("http://" + monitor + "/jsz?streams=true")
+	check(t, err)
+	defer response.Body.Close()
+
+	var server natsd.JSInfo
+	check(t, json.NewDecoder(response.Body).Decode(&server))
+
+	for _, account := range server.AccountDetails {
+		for _, replica := range account.Streams {
+			if replica.Name == stream {
+				return replica.State.LastSeq
+			}
+		}
+	}
+	return 0
 }
 
 // setLogin sets the password of the user shop, and withholds the permissions with a prefix, unless that is empty.

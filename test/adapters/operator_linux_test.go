@@ -77,8 +77,7 @@ var operations = []operation{
 		s.start()
 	}},
 	{"the master dies before its first order", everyKind, func(s *trial) {
-		s.broker.publish("history")
-		s.atEnd = true
+		s.skipHistory()
 		s.startReading()
 		s.line.setCut(true)
 		s.stop()

@@ -54,6 +54,13 @@ func (n *stream) publishAs(id, order string) {
 	n.check(n.js.Publish(n.s.t.Context(), n.s.name, []byte(order), jetstream.WithMsgID(id)))
 }
 
+// awaitReplicas waits until every server has stored the message with that sequence number.
+func (n *stream) awaitReplicas(sequence uint64) {
+	for _, monitor := range n.cluster.monitors {
+		n.s.await("the replica has caught up", func() bool { return lastStored(n.s.t, monitor, n.s.name) >= sequence })
+	}
+}
+
 func (n *stream) expire(count int) {
 	check(n.s.t, n.Purge(n.s.t.Context(), jetstream.WithPurgeSequence(uint64(count+1))))
 }
@@ -141,8 +148,7 @@ func consumerIsDeleted(s *trial) {
 // The consumer has begun at the end of the stream, so its own settings would skip the backlog.
 func backlogIsDeleted(done ...string) func(*trial) {
 	return func(s *trial) {
-		s.broker.publish("history")
-		s.atEnd = true
+		s.skipHistory()
 		s.startReading()
 		s.ship(done...)
 		s.stop()

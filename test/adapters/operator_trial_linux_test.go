@@ -133,6 +133,17 @@ func (s *trial) hold(order string) (release func()) {
 	return release
 }
 
+// skipHistory publishes the first order, and lets the consumer begin behind it. That order must never be shipped.
+func (s *trial) skipHistory() {
+	s.broker.publish("history")
+	s.atEnd = true
+
+	// A new consumer of NATS begins at the end of its leader's replica, which may still lack a confirmed message.
+	if n, ok := s.broker.(*stream); ok {
+		n.awaitReplicas(1)
+	}
+}
+
 // place publishes orders that have to be shipped.
 func (s *trial) place(orders ...string) {
 	for _, order := range orders {
