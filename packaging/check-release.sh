@@ -9,13 +9,22 @@ refuse() {
 	exit 1
 }
 
+# version_of COMMIT prints the version that the program has at that commit.
+version_of() {
+	git show "$1:cmd/interlok-ha/version.go" | sed -n 's/^const version = "\(.*\)"$/\1/p'
+}
+
+uncommitted=$(git diff --name-only HEAD)
+[ -z "$uncommitted" ] ||
+	refuse "${uncommitted%%$'\n'*} has changes that the tag would lack; commit them"
+
 # A tag may have a suffix, as in v0.8.0-rc1.
-version=$(sed -n 's/^const version = "\(.*\)"$/\1/p' cmd/interlok-ha/version.go)
+version=$(version_of HEAD)
 [ "${tag%%-*}" = "v$version" ] ||
-	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or choose another tag"
+	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or use the tag v$version"
 
 # The library is the core without its tests, documents and programs. The adapters have modules of their own.
-library=(. ':!*_test.go' ':!*.md' ':!*/testdata/*')
+library=(. ':!*_test.go' ':!*.md' ':!*/testdata/*' ':!Makefile' ':!Dockerfile')
 for folder in .ci .github clients cmd docs examples packaging test; do library+=(":!$folder"); done
 for file in profiler/*/go.mod; do library+=(":!${file%/go.mod}"); done
 
@@ -23,6 +32,10 @@ for file in profiler/*/go.mod; do
 	commit=$(sed -n 's|.*interlok-ha/interlok-ha v[^ ]*-\([0-9a-f]\{12\}\).*|\1|p' "$file")
 	git merge-base --is-ancestor "$commit" HEAD 2>/dev/null ||
 		refuse "$file requires the commit $commit, which is not in this history; run packaging/require-core.sh"
+
+	required=$(version_of "$commit")
+	[ "$required" = "$version" ] ||
+		refuse "$file requires a core of version $required; run packaging/require-core.sh"
 
 	changed=$(git diff --name-only "$commit" HEAD -- "${library[@]}")
 	[ -z "$changed" ] ||

@@ -60,12 +60,13 @@ func TestReleaseNeedsTheTagOfItsVersion(t *testing.T) {
 	r.wantRefusal("v0.8.0", "")
 	r.wantRefusal("v0.8.0-rc1", "")
 	r.wantRefusal("v0.9.0", "version.go has 0.8.0")
+	r.wantRefusal("0.8.0", "use the tag v0.8.0")
 }
 
 func TestReleaseNeedsAdaptersThatRequireItsLibrary(t *testing.T) {
 	r := newSmallRepository(t)
 
-	for _, file := range []string{"README.md", "profiler/step_test.go", "profiler/franz/consume.go"} {
+	for _, file := range []string{"README.md", "Makefile", "profiler/step_test.go", "profiler/franz/consume.go"} {
 		r.commit(file, "changed")
 	}
 	r.wantRefusal("v0.8.0", "")
@@ -75,4 +76,24 @@ func TestReleaseNeedsAdaptersThatRequireItsLibrary(t *testing.T) {
 
 	r.require("0123456789ab")
 	r.wantRefusal("v0.8.0", "not in this history")
+}
+
+func TestReleaseNeedsAdaptersThatRequireItsVersion(t *testing.T) {
+	r := newSmallRepository(t)
+
+	r.commit("cmd/interlok-ha/version.go", "const version = \"0.9.0\"\n")
+	r.wantRefusal("v0.9.0", "requires a core of version 0.8.0")
+
+	r.require(command(t, r.dir, "git", "rev-parse", "--short=12", "HEAD"))
+	r.wantRefusal("v0.9.0", "")
+}
+
+func TestReleaseNeedsItsChangesCommitted(t *testing.T) {
+	r := newSmallRepository(t)
+
+	write(t, filepath.Join(r.dir, "notes.txt"), "Git does not track this file.", 0o600)
+	r.wantRefusal("v0.8.0", "")
+
+	write(t, filepath.Join(r.dir, "cmd/interlok-ha/version.go"), "const version = \"0.9.0\"\n", 0o600)
+	r.wantRefusal("v0.9.0", "version.go has changes that the tag would lack")
 }
