@@ -7,6 +7,7 @@ ENV CGO_ENABLED=0
 RUN go -C /src build -trimpath -ldflags='-s -w' -o /programs/interlok-ha ./cmd/interlok-ha
 RUN go -C /src/examples/kafka build -trimpath -ldflags='-s -w' -o /programs/consumer .
 RUN mkdir /licences && cp /src/LICENSE /licences/ && sh /src/packaging/licences.sh >/licences/THIRD_PARTY_LICENSES
+RUN sh /src/packaging/licences.sh examples/kafka >/licences/THIRD_PARTY_LICENSES.consumer
 
 # Backup and restore need sh, cat, rm and sleep.
 FROM busybox:1.37

@@ -3,6 +3,7 @@ package install
 import (
 	"debug/buildinfo"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -38,9 +39,11 @@ func fileOfImage(t *testing.T, name string) string {
 	return read(t, copied)
 }
 
-// A distribution builds with vendored modules, and Go's image for Alpine has no bash.
-func TestLicencesOfVendoredModules(t *testing.T) {
-	const licence = "Anybody may use this library.\n"
+const libraryLicence = "Anybody may use this library."
+
+// vendoredProgram returns the folder of a module with the script for licences, and a program that links one library.
+func vendoredProgram(t *testing.T) string {
+	t.Helper()
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"packaging/licences.sh":          read(t, "../../packaging/licences.sh"),
@@ -48,7 +51,7 @@ func TestLicencesOfVendoredModules(t *testing.T) {
 		"cmd/interlok-ha/main.go":        "package main\n\nimport _ \"example.com/lib\"\n\nfunc main() {}\n",
 		"vendor/modules.txt":             "# example.com/lib v1.0.0\n## explicit\nexample.com/lib\n",
 		"vendor/example.com/lib/lib.go":  "package lib\n",
-		"vendor/example.com/lib/LICENSE": licence,
+		"vendor/example.com/lib/LICENSE": libraryLicence,
 	} {
 		file := filepath.Join(dir, name)
 		err := os.MkdirAll(filepath.Dir(file), 0o700)
@@ -59,10 +62,35 @@ func TestLicencesOfVendoredModules(t *testing.T) {
 	}
 	t.Setenv("GOFLAGS", "-mod=vendor")
 	t.Setenv("GOWORK", "off")
+	return dir
+}
 
-	got := command(t, dir, "sh", "packaging/licences.sh")
-	want := "example.com/lib@v1.0.0: LICENSE\n\n" + strings.TrimSpace(licence)
+// A distribution builds with vendored modules, and Go's image for Alpine has no bash.
+func TestLicencesOfVendoredModules(t *testing.T) {
+	got := command(t, vendoredProgram(t), "sh", "packaging/licences.sh")
+	want := "example.com/lib@v1.0.0: LICENSE\n\n" + libraryLicence
 	if !strings.Contains(got, want) {
 		t.Errorf("the licences are\n%s\nwant them to contain\n%s", got, want)
+	}
+}
+
+func TestLicencesOfAnotherProgram(t *testing.T) {
+	dir := vendoredProgram(t)
+	command(t, dir, "mv", "cmd/interlok-ha", "consumer")
+
+	got := command(t, dir, "sh", "packaging/licences.sh", "consumer")
+	if !strings.Contains(got, libraryLicence) {
+		t.Errorf("the licences are\n%s\nwant them to contain\n%s", got, libraryLicence)
+	}
+}
+
+func TestLicencesRefuseAModuleThatHasNone(t *testing.T) {
+	dir := vendoredProgram(t)
+	command(t, dir, "rm", "vendor/example.com/lib/LICENSE")
+
+	const want = "example.com/lib@v1.0.0 has no licence file"
+	output, err := exec.CommandContext(t.Context(), "sh", filepath.Join(dir, "packaging/licences.sh")).CombinedOutput()
+	if err == nil || !strings.Contains(string(output), want) {
+		t.Errorf("the script printed %q and ended with %v, want the refusal %q", output, err, want)
 	}
 }
