@@ -4,7 +4,13 @@
 # It needs no bash, which Go's image for Alpine lacks.
 set -eu
 cd "$(dirname "$0")/.."
-program=${1:-cmd/interlok-ha}
+
+folder=.
+program=./cmd/interlok-ha
+if [ $# -gt 0 ]; then
+	folder=$1
+	program=.
+fi
 
 cat <<'END'
 The program contains the Go modules below, without changes. `go mod download MODULE@VERSION` fetches the source of each
@@ -13,7 +19,7 @@ golang.org/x/sys.
 END
 
 format='{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}} {{.Dir}}{{end}}{{end}}'
-modules=$(GOOS=linux CGO_ENABLED=0 go -C "$program" list -deps -f "$format" .)
+modules=$(GOOS=linux CGO_ENABLED=0 go -C "$folder" list -deps -f "$format" "$program")
 
 echo "$modules" | LC_ALL=C sort -u | while read -r module dir; do
 	case $module in github.com/interlok-ha/*) continue ;; esac # The file LICENSE covers our own modules.

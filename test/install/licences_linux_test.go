@@ -74,6 +74,17 @@ func TestLicencesOfVendoredModules(t *testing.T) {
 	}
 }
 
+// A relative path in GOFLAGS has to mean the same as it does for `make build`.
+func TestLicencesWithARelativeModfile(t *testing.T) {
+	dir := vendoredProgram(t)
+	t.Setenv("GOFLAGS", "-mod=vendor -modfile=go.mod")
+
+	got := command(t, dir, "sh", "packaging/licences.sh")
+	if !strings.Contains(got, libraryLicence) {
+		t.Errorf("the licences are\n%s\nwant them to contain\n%s", got, libraryLicence)
+	}
+}
+
 func TestLicencesOfAnotherProgram(t *testing.T) {
 	dir := vendoredProgram(t)
 	command(t, dir, "mv", "cmd/interlok-ha", "consumer")
