@@ -88,10 +88,32 @@ func TestLicencesWithARelativeModfile(t *testing.T) {
 func TestLicencesOfAnotherProgram(t *testing.T) {
 	dir := vendoredProgram(t)
 	command(t, dir, "mv", "cmd/interlok-ha", "consumer")
+	command(t, dir, "mv", "go.mod", "vendor", "consumer")
 
 	got := command(t, dir, "sh", "packaging/licences.sh", "consumer")
 	if !strings.Contains(got, libraryLicence) {
 		t.Errorf("the licences are\n%s\nwant them to contain\n%s", got, libraryLicence)
+	}
+}
+
+func TestLicencesIncludeThoseOfCopiedCode(t *testing.T) {
+	dir := vendoredProgram(t)
+	command(t, dir, "mkdir", "-p", "vendor/example.com/lib/copied/hash")
+	for name, text := range map[string]string{
+		"modules.txt":            read(t, filepath.Join(dir, "vendor/modules.txt")) + "example.com/lib/copied/hash\n",
+		"example.com/lib/lib.go": "package lib\n\nimport _ \"example.com/lib/copied/hash\"\n",
+
+		"example.com/lib/copied/LICENSE":        "Name the author of the hash.",
+		"example.com/lib/copied/hash/notice.go": "package hash\n",
+	} {
+		write(t, filepath.Join(dir, "vendor", name), text, 0o600)
+	}
+
+	_, got, _ := strings.Cut(command(t, dir, "sh", "packaging/licences.sh"), "======== ")
+	want := "example.com/lib@v1.0.0: LICENSE\n\n" + libraryLicence +
+		"\n======== example.com/lib@v1.0.0: copied/LICENSE\n\nName the author of the hash."
+	if got != want {
+		t.Errorf("the licences are\n%s\nwant\n%s", got, want)
 	}
 }
 
