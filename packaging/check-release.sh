@@ -14,14 +14,14 @@ version_of() {
 	git show "$1:cmd/interlok-ha/version.go" | sed -n 's/^const version = "\(.*\)"$/\1/p'
 }
 
-uncommitted=$(git diff --name-only HEAD)
+uncommitted=$(git diff --name-only HEAD && git ls-files --others --exclude-standard -- '*.go' ':!vendor')
 [ -z "$uncommitted" ] ||
 	refuse "${uncommitted%%$'\n'*} has changes that the tag would lack; commit them"
 
 # A tag may have a suffix, as in v0.8.0-rc1.
 version=$(version_of HEAD)
 [ "${tag%%-*}" = "v$version" ] ||
-	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or use the tag v$version"
+	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or begin the tag with v$version"
 
 # The library is the core without its tests, documents and programs. The adapters have modules of their own.
 library=(. ':!*_test.go' ':!*.md' ':!*/testdata/*' ':!Makefile' ':!Dockerfile')

@@ -60,7 +60,7 @@ func TestReleaseNeedsTheTagOfItsVersion(t *testing.T) {
 	r.wantRefusal("v0.8.0", "")
 	r.wantRefusal("v0.8.0-rc1", "")
 	r.wantRefusal("v0.9.0", "version.go has 0.8.0")
-	r.wantRefusal("0.8.0", "use the tag v0.8.0")
+	r.wantRefusal("0.8.0", "begin the tag with v0.8.0")
 }
 
 func TestReleaseNeedsAdaptersThatRequireItsLibrary(t *testing.T) {
@@ -93,6 +93,9 @@ func TestReleaseNeedsItsChangesCommitted(t *testing.T) {
 
 	write(t, filepath.Join(r.dir, "notes.txt"), "Git does not track this file.", 0o600)
 	r.wantRefusal("v0.8.0", "")
+
+	write(t, filepath.Join(r.dir, "new.go"), "package forgotten\n", 0o600)
+	r.wantRefusal("v0.8.0", "new.go has changes that the tag would lack")
 
 	write(t, filepath.Join(r.dir, "cmd/interlok-ha/version.go"), "const version = \"0.9.0\"\n", 0o600)
 	r.wantRefusal("v0.9.0", "version.go has changes that the tag would lack")
