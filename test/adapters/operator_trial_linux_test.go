@@ -133,7 +133,7 @@ func (s *trial) hold(order string) (release func()) {
 	return release
 }
 
-// skipHistory publishes the first order, and lets the consumer begin behind it. That order must never be shipped.
+// skipHistory publishes the first order, and lets the consumer begin after it. That order must never be shipped.
 func (s *trial) skipHistory() {
 	s.broker.publish("history")
 	s.atEnd = true
