@@ -35,8 +35,8 @@ var (
 func TestRandomPrograms(t *testing.T) {
 	system.Test(t)
 	pairs := releasesSince(release050)
-	if !*all { // Release 0.7.0 has broken programs of 0.6.0, so it cannot stand for that release.
-		pairs = slices.Insert(pairs, 0, release060)
+	if !*all { // Release 0.8.0 has broken programs of 0.7.0, so it cannot stand for that release.
+		pairs = slices.Insert(pairs, 0, release070)
 	}
 	if *between != "" {
 		pairs = []string{*between}
