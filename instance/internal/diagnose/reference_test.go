@@ -1,12 +1,18 @@
 package diagnose
 
 import (
+	_ "embed"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
+
+// adviceSection is the Markdown that follows the table of problems. Its links are relative to docs/reference.
+//
+//go:embed testdata/advice.txt
+var adviceSection string
 
 func TestReference(t *testing.T) {
 	page := "# Problems\n\n`status` shows problems as alarms, and `status -o json` has their codes in `problems`. " +
@@ -20,6 +26,7 @@ func TestReference(t *testing.T) {
 		}
 		page += manual.Row(manual.Code(p.Code), p.Meaning, remedy)
 	}
+	page += "\n" + adviceSection
 	page += "\n## Why an instance is not ready\n\n" +
 		"Each instance sends these reasons with its heartbeats, so `status` shows them for all instances " +
 		"(`unready` in JSON). A slave that has one answers `/readyz` with 503. " +
