@@ -1,14 +1,16 @@
-// Mutate switches off one condition at a time, and reports those without which all tests still pass. Run it from the
-// root of the repository:
+// Mutate switches off one condition or statement at a time, and reports those without which all tests still pass. Run
+// it from the root of the repository:
 //
 //	make mutate                             # 100 mutants of the deliveries, with a new seed
 //	make mutate AREA=cache MUTANTS=30 SEED=7
+//	make mutate AREA=election KIND=statements
 //	make mutate MUTANTS=0 ONLY=ledger/undo  # all mutants whose name matches
 //
-// In a mutant, the branch of an if or a case is never taken, or one term of && or || is ignored. A survivor needs a
-// test, or an entry in equivalent/AREA.txt that says why it changes nothing.
+// In the mutant of a condition, the branch of an if or a case is never taken, or one term of && or || is ignored. In
+// the mutant of a statement, a call, an assignment or a send is deleted. A survivor shows behaviour that needs a test,
+// or gets an entry in equivalent/AREA.txt that says why it changes nothing.
 //
-// A build for each mutant would take much longer than its tests. So one overlay makes all drawn conditions switchable,
+// A build for each mutant would take much longer than its tests. So one overlay makes all drawn mutants switchable,
 // and each package's tests are compiled once. A test runs for a mutant only if that would change a value in it. The
 // tests are those of a plain go test, unless THOROUGH_TESTS is set.
 package main
@@ -55,6 +57,7 @@ var areas = map[string]area{
 
 var (
 	areaName = flag.String("area", "deliveries", "what to mutate: deliveries, election or cache")
+	kindName = flag.String("kind", "conditions", "what to switch off: conditions or statements")
 	count    = flag.Int("mutants", 100, "how many mutants to draw; 0 takes all")
 	seed     = flag.Uint64("seed", rand.Uint64N(1e6), "the seed of the draw")
 	only     = flag.String("only", "", "a regular expression that the names of the mutants must match")
@@ -111,7 +114,12 @@ func draw(out io.Writer, a area) (drawn []mutant, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := findMutants(a.files)
+	visitAll, known := kinds[*kindName]
+	if !known {
+		return nil, fmt.Errorf("the kind %q is unknown; choose conditions or statements", *kindName)
+	}
+
+	all, err := findMutants(a.files, visitAll)
 	if err != nil {
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func wantNames(t *testing.T, mutants []mutant, err error, want ...string) {
 var shop = []string{"testdata/shop/*.go"}
 
 func TestEachBranchAndTermIsAMutant(t *testing.T) {
-	mutants, err := findMutants(shop)
+	mutants, err := findMutants(shop, visitConditions)
 	wantNames(t, mutants, err,
 		"postage: total < 0 -> false",
 		"postage: total > 1000 -> false",
@@ -35,11 +35,26 @@ func TestEachBranchAndTermIsAMutant(t *testing.T) {
 	)
 }
 
-func TestOnlyUntestedConditionsSurvive(t *testing.T) {
+func TestEachStatementWithAnEffectIsAMutant(t *testing.T) {
+	mutants, err := findMutants(shop, visitStatements)
+	wantNames(t, mutants, err,
+		"checkOut: defer clear(prices) -> deleted",
+		"checkOut: total += price -> deleted",
+	)
+}
+
+func TestOnlyUntestedCodeSurvives(t *testing.T) {
 	effort.Bulky(t)
-	mutants, _ := findMutants(shop)
+	conditions, _ := findMutants(shop, visitConditions)
+	statements, _ := findMutants(shop, visitStatements)
+	mutants := slices.Concat(conditions, statements)
+
 	survivors, err := findSurvivors(t.Context(), io.Discard, mutants, []string{"testdata/shop"})
-	wantNames(t, survivors, err, "postage: total > 1000 -> false", "postage: isMember -> true")
+	wantNames(t, survivors, err,
+		"postage: total > 1000 -> false",
+		"postage: isMember -> true",
+		"checkOut: defer clear(prices) -> deleted",
+	)
 }
 
 func TestFlakyOrStarvedTestCatchesNothing(t *testing.T) {

@@ -63,12 +63,18 @@ func writeOverlay(dir string, mutants []mutant) (string, error) {
 	return path, os.WriteFile(path, text, 0o600)
 }
 
-// addSwitches wraps the conditions of a file in calls of mutantSwitch. All lines keep their numbers.
+// addSwitches lets calls of mutantSwitch control the mutants of a file. All lines keep their numbers.
 func addSwitches(file string, source []byte, mutants []mutant) (changed []byte) {
 	inserts := map[int]string{}
 	for i, m := range mutants {
-		if m.file == file {
-			inserts[m.from] += fmt.Sprintf("mutantSwitch(%d, %t, ", i+1, m.value)
+		if m.file != file {
+			continue
+		}
+		if m.change == deleted {
+			inserts[m.from] += fmt.Sprintf("if mutantSwitch(%d, false, true) { ", i+1)
+			inserts[m.to] += " }"
+		} else {
+			inserts[m.from] += fmt.Sprintf("mutantSwitch(%d, %s, ", i+1, m.change)
 			inserts[m.to] += ")"
 		}
 	}

@@ -1,4 +1,4 @@
-// Package shop has two conditions that its passing test does not need.
+// Package shop has two conditions and a statement that its passing tests do not need.
 package shop
 
 func postage(total int, isMember bool) int {
@@ -12,3 +12,15 @@ func postage(total int, isMember bool) int {
 		return 5
 	}
 }
+
+func checkOut(prices []int) int {
+	defer clear(prices)
+	total := 0
+	for i := 0; i < len(prices); i++ {
+		price := prices[i]
+		total += price
+	}
+	return total
+}
+
+func refund() int { panic("there are no refunds") }

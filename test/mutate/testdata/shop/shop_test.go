@@ -11,4 +11,10 @@ func TestPostage(t *testing.T) {
 	}
 }
 
+func TestCheckOut(t *testing.T) {
+	if checkOut([]int{1, 2}) != 3 {
+		t.Fail()
+	}
+}
+
 func TestThatAlwaysFails(t *testing.T) { t.Error(postage(2000, false)) }
