@@ -4,158 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"net"
 	"net/netip"
-	"sync"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/rs/zerolog"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
-
-// instance is one running cache of a test.
-type instance struct {
-	*Cache
-	t    *testing.T
-	stop func()
-
-	mu     sync.Mutex
-	events []Event
-}
-
-// start opens and runs a cache on loopback; it ends with the test.
-func start(t *testing.T, name string, change func(*Config)) *instance {
-	t.Helper()
-	i := &instance{t: t}
-	cfg := Config{
-		Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Second,
-		Log: zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel),
-		OnEvent: func(e Event) {
-			i.mu.Lock()
-			defer i.mu.Unlock()
-			i.events = append(i.events, e)
-		},
-	}
-	if change != nil {
-		change(&cfg)
-	}
-	c, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	i.Cache = c
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- c.Run(ctx) }()
-	i.stop = sync.OnceFunc(func() {
-		cancel()
-		if err := <-done; err != nil {
-			t.Errorf("%s: Run: %v", name, err)
-		}
-	})
-	t.Cleanup(i.stop)
-	return i
-}
-
-// idleCache returns a cache without sockets, files or goroutines, for a test that calls its methods itself.
-func idleCache() *Cache {
-	return newCache(Config{
-		Caches:    []Spec{{Name: DefaultName, Eternal: true}},
-		MaxBytes:  lowestMaxBytes,
-		RingBytes: 1 << 20,
-	})
-}
-
-func (i *instance) saw(typ EventType) int {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	n := 0
-	for _, e := range i.events {
-		if e.Type == typ {
-			n++
-		}
-	}
-	return n
-}
-
-// term returns a term of this instance.
-func (i *instance) term(epoch uint64) Reign { return Reign{Epoch: epoch, Instance: i.Instance()} }
-
-func (i *instance) promote(epoch uint64) {
-	i.t.Helper()
-	if err := i.Promote(i.term(epoch)); err != nil {
-		i.t.Fatal(err)
-	}
-}
-
-func (i *instance) named() *Named {
-	i.t.Helper()
-	n, err := i.Named(DefaultName)
-	if err != nil {
-		i.t.Fatal(err)
-	}
-	return n
-}
-
-func (i *instance) put(key, value string) {
-	i.t.Helper()
-	if err := i.named().Put(i.t.Context(), key, []byte(value)); err != nil {
-		i.t.Fatalf("put %s: %v", key, err)
-	}
-}
-
-func (i *instance) contents() map[string]string {
-	all := map[string]string{}
-	for _, e := range i.named().List("", 0, nil) {
-		all[e.Key] = string(e.Value)
-	}
-	return all
-}
-
-// await polls for something that other goroutines bring about.
-func await(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
-func same(t *testing.T, a *instance, others ...*instance) {
-	t.Helper()
-	for _, b := range others {
-		// A record of who is in sync may come at any time, so both in one look.
-		var x, y sums
-		await(t, b.cfg.Name+" reaches "+a.cfg.Name, func() bool {
-			x, y = a.sums(), b.sums()
-			return x.Pos == y.Pos
-		})
-		if x != y {
-			t.Fatalf("digests differ: %+v, %+v", x, y)
-		}
-		if x, y := a.contents(), b.contents(); !maps.Equal(x, y) {
-			t.Fatalf("%s has %d entries, %s has %d, or they differ: %v", a.cfg.Name, len(x), b.cfg.Name, len(y), y)
-		}
-	}
-}
-
-// sums is what two instances compare of their copies.
-type sums struct {
-	digest
-	contents uint64
-}
-
-func (i *instance) sums() (s sums) {
-	i.mu1(func(r *replica) { s = sumsOf(r) })
-	return s
-}
-
-func (i *instance) mu1(f func(*replica)) {
-	i.Cache.mu.Lock()
-	defer i.Cache.mu.Unlock()
-	f(i.local)
-}
 
 func TestFollow(t *testing.T) {
 	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
@@ -315,7 +176,157 @@ func BenchmarkPut(b *testing.B) {
 	}
 }
 
-func sumsOf(r *replica) sums {
-	d, contents := r.digest()
-	return sums{d, contents}
+func TestOpenRejectsAListenerWithoutAnAddress(t *testing.T) {
+	host := newGossipNet().at(netip.Addr{})
+	_, err := Open(Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Network: host})
+
+	if !strings.Contains(fmt.Sprint(err), "is not a valid listen address") {
+		t.Errorf("Open = %v, want an error about the listen address", err)
+	}
+}
+
+// The file "intact" vouches that the disk has each acknowledged record. An instance that is not durable acknowledges
+// records earlier, and an old release does not update the file.
+func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
+	for _, tt := range []struct {
+		name                 string
+		change               func(*Config)
+		wantFile, wantIntact bool
+	}{
+		{"durable", func(*Config) {}, true, true},
+		{"no longer durable", func(cfg *Config) { cfg.Durable = false }, false, true},
+		{"after an old release", func(cfg *Config) { cfg.Downgraded = true }, false, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			before := socketlessMaster(t, durableIn(dir))
+			before.disk.save(false)
+			wantCallResult(t, "Close", before.Close(), nil)
+
+			after := socketlessCache(t, durableIn(dir), tt.change)
+
+			_, err := os.Stat(filepath.Join(dir, intactFileName))
+			if hasFile := !errors.Is(err, fs.ErrNotExist); hasFile != tt.wantFile {
+				t.Errorf("the file exists = %v, want %v", hasFile, tt.wantFile)
+			}
+			if got := after.Integrity().Intact; got != tt.wantIntact {
+				t.Errorf("the copy is intact = %v, want %v", got, tt.wantIntact)
+			}
+		})
+	}
+}
+
+func TestRunReportsABrokenListenerUnlessItsContextHasEnded(t *testing.T) {
+	for isStopped, want := range map[bool]error{false: net.ErrClosed, true: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			// Run delivers all events before it returns, so a blocked callback keeps it from returning.
+			unblock := make(chan struct{})
+			a := socketlessMaster(t, func(cfg *Config) { cfg.OnEvent = func(Event) { <-unblock } })
+			a.emit(Event{Type: EventMember})
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			a.port.CloseListener()
+			done := blockedInBubble(t, func() error { return a.Run(ctx) })
+
+			if isStopped {
+				cancel()
+			}
+			close(unblock)
+			ends(t, done, want)
+		})
+	}
+}
+
+func TestWritesFailWithErrClosedAfterTheShutdown(t *testing.T) {
+	a := socketlessMaster(t)
+	a.shutDown()
+
+	wantCallResult(t, "Put", a.named().Put(t.Context(), "k", nil), ErrClosed)
+	wantCallResult(t, "Remove", a.named().Remove(t.Context(), "k"), ErrClosed)
+}
+
+func TestEncryptionCannotBeSwitchedOnOrOffWhileRunning(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		from, to [][32]byte
+		allowed  bool
+	}{
+		{"switching on", nil, [][32]byte{{1}}, false},
+		{"switching off", [][32]byte{{1}}, nil, false},
+		{"changing the key", [][32]byte{{1}}, [][32]byte{{2}}, true},
+	} {
+		a := socketlessCache(t, func(cfg *Config) { cfg.Keys = tt.from })
+		if err := a.SetKeys(tt.to); (err == nil) != tt.allowed {
+			t.Errorf("%s = %v, want success = %v", tt.name, err, tt.allowed)
+		}
+	}
+}
+
+func TestLeaseIsMeasuredByTheHostsClockByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t, func(cfg *Config) { cfg.Lease = func() time.Duration { return 0 } })
+		time.Sleep(time.Second)
+
+		wantCallResult(t, "Put with an expired lease", a.named().Put(t.Context(), "k", nil), ErrNotMaster)
+	})
+}
+
+func TestLongLoopYieldsTheLockToOtherCallers(t *testing.T) {
+	c := idleCache()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	served := make(chan Pos, 1)
+	go func() { served <- c.Pos() }()
+
+	await(t, "the other caller gets the lock", func() bool {
+		c.yieldLock(entriesPerLock)
+		return len(served) > 0
+	})
+}
+
+func TestFullEventQueueAcceptsOnlyTheEventsOfTheElection(t *testing.T) {
+	delivered := map[EventType]int{}
+	queue := &eventQueue{onEvent: func(e Event) { delivered[e.Type]++ }, wake: newSignal()}
+	for range maxEvents + 1 {
+		queue.put(Event{Type: EventMember})
+	}
+	queue.put(Event{Type: EventDeposed})
+
+	queue.run(impatientContext())
+	if delivered[EventMember] != maxEvents || delivered[EventDeposed] != 1 {
+		t.Errorf("delivered events = %v, want %d of members and the deposition", delivered, maxEvents)
+	}
+}
+
+// TestRotation: streams go on for as long as their key is among the keys.
+func TestRotation(t *testing.T) {
+	system.MostlyWaits(t)
+	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
+	a, b := start(t, "a", keyed), start(t, "b", keyed)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	opened := func(n int) func() bool {
+		return func() bool { return b.saw(EventConnected) == n && a.saw(EventInStep) == n }
+	}
+	await(t, "b is in sync", opened(1))
+	for _, step := range []struct {
+		of   *instance
+		keys [][32]byte
+	}{{a, [][32]byte{keyA, keyB}}, {b, [][32]byte{keyA, keyB}}, {a, [][32]byte{keyB, keyA}},
+		{b, [][32]byte{keyB, keyA}}} {
+		if err := step.of.SetKeys(step.keys); err != nil {
+			t.Fatal(err)
+		}
+		a.put("key", "v")
+		same(t, a, b)
+	}
+	if !opened(1)() {
+		t.Error("a stream ended whose key is accepted")
+	}
+	if err := a.SetKeys([][32]byte{keyB}); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the stream is opened anew", opened(2))
 }

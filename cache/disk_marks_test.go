@@ -5,49 +5,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
-
-// keptBy is byQuorum with a disk, on which it commits if durable is true.
-func keptBy(dir string, durable bool) func(*Config) {
-	return func(cfg *Config) {
-		durableIn(dir)(cfg)
-		cfg.Durable = durable
-	}
-}
-
-// crashed returns a new directory with the files that dir has now, as a crash would leave them.
-func crashed(t *testing.T, dir string) string {
-	t.Helper()
-	to := t.TempDir()
-	// The order matters, as the files may be growing.
-	for _, name := range []string{reliedFileName, committedFileName, intactFileName, copyFileName} {
-		if b, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
-			write(t, filepath.Join(to, name), b)
-		}
-	}
-	return to
-}
-
-// twoWrites leaves a copy with two writes in a new directory, and returns the size of cache.copy between them.
-func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
-	dir = t.TempDir()
-	a := opened(t, keptBy(dir, durable))
-	a.SetVoters(alone())
-	a.promote(1)
-	a.written()
-	a.disk.save(false)
-	between = int(a.disk.copyFileSize)
-	a.written()
-	a.disk.save(graceful)
-	dir = crashed(t, dir)
-	if err := os.Truncate(filepath.Join(dir, copyFileName), a.disk.copyFileSize); err != nil { // without the zeros
-		t.Fatal(err)
-	}
-	return dir, between
-}
 
 func TestIntactAfterRestart(t *testing.T) {
 	system.MostlyWaits(t)
@@ -176,5 +140,353 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 func TestDurableWithoutFiles(t *testing.T) {
 	if got := opened(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
 		t.Errorf("integrity without files = %+v, want durable but not intact", got)
+	}
+}
+
+// Before the first fence in an asynchronous cache returns, each copy that counts for it has noted that on its disk.
+func TestRelianceOutlastsACrash(t *testing.T) {
+	in := func(dir string) func(*Config) {
+		return func(cfg *Config) {
+			cfg.Quorum, cfg.Dir = true, dir
+			cfg.Unkept = true // no record survives, as if the crash came before the first write
+			cfg.SocketTimeout = time.Minute
+		}
+	}
+	dirs := []string{t.TempDir(), t.TempDir()}
+	a, b := start(t, "a", in(dirs[0])), start(t, "b", in(dirs[1]))
+	want := func(when string, relied bool) {
+		t.Helper()
+		for i, running := range []*instance{a, b} {
+			now, later := running.Integrity().Relied, opened(t, in(crashed(t, dirs[i]))).Integrity().Relied
+			if now != relied || later != relied {
+				t.Errorf("%s, copy %d: relied %v, and %v after a crash, want %v", when, i, now, later, relied)
+			}
+		}
+	}
+	a.SetVoters(withVoters(b))
+	a.promote(1)
+	a.lead(1, b)
+	a.put("plain", "v")
+	if err := a.Flush(t.Context()); err != nil { // as a hand-over does
+		t.Fatal(err)
+	}
+	want("after a plain put", false)
+	if err := a.Held(t.Context(), a.written()); err != nil {
+		t.Fatal(err)
+	}
+	want("after a fence", true)
+}
+
+// A note that could not be written is written once the state directory allows it.
+func TestRelianceAfterAFullDisk(t *testing.T) {
+	dir := t.TempDir()
+	a := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
+	name := filepath.Join(dir, reliedFileName)
+	if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
+		t.Fatal(err)
+	}
+	a.ensureReliedFile()
+	if err := os.Remove(name); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "the note is written", func() bool { _, err := os.Stat(name); return err == nil })
+}
+
+// Without a quorum the note says that the instance has crashed since, unless it has committed alone on its disk.
+func TestRelianceWithoutAQuorum(t *testing.T) {
+	in := func(dir string) func(*Config) {
+		return func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute }
+	}
+	dirA, dirB := t.TempDir(), t.TempDir()
+	a, b := start(t, "a", in(dirA)), start(t, "b", in(dirB))
+	fence := func() bool {
+		if err := a.HeldOrAlone(t.Context(), a.written()); err != nil {
+			t.Fatal(err)
+		}
+		return a.Integrity().Relied
+	}
+	a.promote(1)
+	if fence() {
+		t.Error("a commit on the master's disk is noted")
+	}
+	a.lead(1, b)
+	if !fence() {
+		t.Error("a commit in memory is not noted")
+	}
+	afterCrash := crashed(t, dirB)
+	b.stop()
+	if opened(t, in(dirB)).Integrity().Relied {
+		t.Error("the note outlasts a graceful stop")
+	}
+	start(t, "b", in(afterCrash)).stop()
+	if !opened(t, in(afterCrash)).Integrity().Relied {
+		t.Error("the note is gone after a crash and a graceful stop, without a master in between")
+	}
+}
+
+// dirWithMark returns a directory with a copy that ends at record 11 of epoch 1, and with one more file.
+func dirWithMark(t *testing.T, name string, content []byte) string {
+	t.Helper()
+	dir := madeDir(t, madeCopy(madeLog(11, madePut("a", "1"))))
+	write(t, filepath.Join(dir, name), content)
+	return dir
+}
+
+func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
+	configured := idleCache()
+	configured.cfg.NoCopy = true
+	short := idleCache()
+	short.copyState = copyTooLarge
+
+	for name, c := range map[string]*Cache{"by its configuration": configured, "for lack of memory": short} {
+		if !c.Integrity().None {
+			t.Errorf("an instance without a copy %s claims to have one", name)
+		}
+	}
+}
+
+func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
+	mark := func(durable bool, n uint64) []byte { return positionFile{Durable: durable, Pos: Pos{1, n}}.marshal() }
+	for name, c := range map[string]struct {
+		file   []byte
+		intact bool
+		events []string
+	}{
+		"durable, at the end":         {mark(true, 11), true, nil},
+		"durable, before the end":     {mark(true, 10), true, nil},
+		"durable, beyond the end":     {mark(true, 12), false, []string{"lacks records"}},
+		"not durable, at the end":     {mark(false, 11), true, nil},
+		"not durable, before the end": {mark(false, 10), false, nil},
+		"not durable, beyond the end": {mark(false, 12), false, nil},
+		"damaged":                     {madeDamage(mark(true, 11)), false, []string{"the file intact is damaged"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := openDiskRig(t, dirWithMark(t, intactFileName, c.file), rigDurable)
+			a.wantDiskEvents(c.events...)
+			if got := a.Integrity().Intact; got != c.intact {
+				t.Errorf("intact: %v, want %v", got, c.intact)
+			}
+		})
+	}
+}
+
+func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) {
+	outdated := positionFile{Durable: true, Pos: Pos{1, 11}}.marshal()
+	a := openDiskRig(t, dirWithMark(t, intactFileName, outdated), rigDurable, rigDowngraded)
+	if a.Integrity().Durable {
+		t.Error("the instance trusts the file that an old release has left")
+	}
+
+	a.promote(2)
+	a.disk.save(false)
+	if !a.Integrity().Durable {
+		t.Error("the instance does not trust the file that it has written")
+	}
+}
+
+func TestDurableCopyWakesItsDiskOnlyWhenItBecomesIntact(t *testing.T) {
+	a := openDiskRig(t, t.TempDir(), rigDurable)
+	a.becomeIntact()
+	select {
+	case <-a.disk.wake:
+	default:
+		t.Error("the disk was not woken to write the file intact")
+	}
+
+	a.becomeIntact()
+	if len(a.disk.wake) > 0 {
+		t.Error("the disk was woken for a copy that was intact already")
+	}
+}
+
+func TestRemovingAMissingIntactFileSucceeds(t *testing.T) {
+	d := disk{dir: t.TempDir()}
+	wantRigError(t, d.removeIntactFile(), "")
+}
+
+func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
+	for name, c := range map[string]struct {
+		config        func(*Config)
+		last, written bool
+	}{
+		"durable":                {rigDurable, false, true},
+		"a quorum":               {byQuorum, false, false},
+		"a quorum, at the stop":  {byQuorum, true, true},
+		"no quorum, at the stop": {rigDefaults, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := savedDiskRig(t, c.config)
+			a.disk.save(c.last)
+			if got := a.hasFile(intactFileName); got != c.written {
+				t.Errorf("the file was written: %v, want %v", got, c.written)
+			}
+		})
+	}
+}
+
+func TestIntactFileIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testing.T) {
+	a := savedDiskRig(t, byQuorum)
+	a.written()
+
+	a.check(a.disk.writeIntactFile())
+	if a.hasFile(intactFileName) {
+		t.Error("the file vouches for a copy that lacks the last record")
+	}
+}
+
+func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
+	a := savedDiskRig(t, rigDurable)
+	a.disk.intactFile = a.readOnly(a.disk.intactFile)
+
+	a.disk.save(false)
+	a.wantDiskFault("")
+}
+
+func TestIntactFileReplacesALongerDamagedOne(t *testing.T) {
+	a := openDiskRig(t, dirWithMark(t, intactFileName, make([]byte, 100)), rigDurable)
+	a.promote(2)
+
+	a.disk.save(false)
+	if got, ok := a.disk.readPositionFile(intactFileName); !ok || got.Pos != a.Pos() {
+		t.Errorf("the file has %v and is valid: %v, want %v", got.Pos, ok, a.Pos())
+	}
+}
+
+func TestDiskReportsWhyTheIntactFileCannotBeOpened(t *testing.T) {
+	a := openDiskRig(t, t.TempDir(), rigDurable)
+	a.block(intactFileName)
+	a.promote(1)
+
+	a.disk.save(false)
+	a.wantDiskFault("open " + a.path(intactFileName))
+}
+
+func TestStoredCommitPointCountsOnlyForItsOwnLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		file []byte
+		want uint64
+	}{
+		"within the log": {positionFile{Pos: Pos{1, 10}}.marshal(), 10},
+		"beyond the log": {positionFile{Pos: Pos{1, 12}}.marshal(), 11},
+		"another epoch":  {positionFile{Pos: Pos{2, 10}}.marshal(), 0},
+		"damaged":        {madeDamage(positionFile{Pos: Pos{1, 10}}.marshal()), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := openDiskRig(t, dirWithMark(t, committedFileName, c.file), byQuorum)
+			if got := a.local.knownCommitPoint; got != c.want {
+				t.Errorf("commit point = %d, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestCommitPointIsStoredWithAQuorumAfterAnIntervalOrAtTheStop(t *testing.T) {
+	for name, c := range map[string]struct {
+		config       func(*Config)
+		wait         time.Duration
+		last, stored bool
+	}{
+		"within the interval": {byQuorum, commitPointInterval - 1, false, false},
+		"after the interval":  {byQuorum, commitPointInterval, false, true},
+		"at the stop":         {byQuorum, 0, true, true},
+		"without a quorum":    {rigDefaults, commitPointInterval, true, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := savedDiskRig(t, c.config)
+				time.Sleep(c.wait)
+
+				a.disk.save(c.last)
+				if got := a.hasFile(committedFileName); got != c.stored {
+					t.Errorf("the commit point was stored: %v, want %v", got, c.stored)
+				}
+			})
+		})
+	}
+}
+
+func TestCommitPointIsNotStoredAgainIfItIsUnchangedOrUnknown(t *testing.T) {
+	a := savedDiskRig(t, byQuorum)
+	a.disk.storeCommitPoint(true)
+	a.check(os.Remove(a.path(committedFileName)))
+
+	a.disk.storeCommitPoint(true)
+	if a.hasFile(committedFileName) {
+		t.Fatal("the same commit point was stored again")
+	}
+
+	a.replaceCopy(newReplica(&a.cfg))
+	a.disk.storeCommitPoint(true)
+	if a.hasFile(committedFileName) {
+		t.Error("the commit point 0 was stored")
+	}
+}
+
+func TestSynchronousCacheIgnoresTheReliedFile(t *testing.T) {
+	if openDiskRig(t, dirWithMark(t, reliedFileName, nil), synchronous).Integrity().Relied {
+		t.Error("the file of an earlier start counts for a synchronous cache")
+	}
+
+	a := openDiskRig(t, t.TempDir(), synchronous)
+	a.ensureReliedFile()
+	if a.hasFile(reliedFileName) {
+		t.Error("a synchronous cache has created the file")
+	}
+}
+
+func TestReliedFileOfAnEarlierStartIsNotWrittenAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := openDiskRig(t, dirWithMark(t, reliedFileName, []byte("earlier")))
+		a.ensureReliedFile()
+		if got := string(read(t, a.path(reliedFileName))); got != "earlier" {
+			t.Errorf("the file has %q, want it unchanged", got)
+		}
+	})
+}
+
+func TestCacheWithoutADirectoryNotesRelianceOnlyInMemory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		a := openDiskRig(t, "")
+		a.ensureReliedFile()
+		if !a.Integrity().Relied {
+			t.Error("the reliance was not noted")
+		}
+		if a.hasFile(reliedFileName) {
+			t.Error("the file was created in the working directory")
+		}
+	})
+}
+
+func TestFailureToCreateTheReliedFileIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := openDiskRig(t, t.TempDir())
+		a.block(reliedFileName)
+
+		a.ensureReliedFile()
+		if got := a.logged.String(); !strings.Contains(got, "may lose entries unnoticed") {
+			t.Errorf("log = %q, want a warning", got)
+		}
+	})
+}
+
+func TestStopRemovesTheReliedFileOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *testing.T) {
+	for name, c := range map[string]struct{ quorum, unsaved, stays bool }{
+		"all records on disk":    {},
+		"a record is not synced": {unsaved: true, stays: true},
+		"a quorum":               {quorum: true, stays: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := savedDiskRig(t, func(cfg *Config) { cfg.Quorum = c.quorum })
+			write(t, a.path(reliedFileName), nil)
+			if c.unsaved {
+				a.written()
+			}
+
+			a.disk.removeReliedFile()
+			if got := a.hasFile(reliedFileName); got != c.stays {
+				t.Errorf("the file stays: %v, want %v", got, c.stays)
+			}
+		})
 	}
 }

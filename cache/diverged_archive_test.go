@@ -1,7 +1,9 @@
 package cache
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
@@ -18,5 +20,95 @@ func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
 	a.pendingDiverged[note.divergedID] = note
 	if a.adoptPendingDiverged(); a.local.log.Last() != 0 {
 		t.Errorf("the slave has logged %d records", a.local.log.Last())
+	}
+}
+
+func TestOnlyNotesOfTheArchiveAreSentFirst(t *testing.T) {
+	segment := divergedOfArchive("segment", storeSegment())
+	lookalike := storeDiverged(storePromiseKey, "an entry of the default cache", false)
+	note := divergedOfArchive(storePromiseKey, "0 0")
+
+	got := archiveNotesFirst([]*divergedEntry{segment, lookalike, note})
+	if want := []*divergedEntry{note, segment, lookalike}; !slices.Equal(got, want) {
+		t.Errorf("order = %v, want %v", got, want)
+	}
+}
+
+func TestMasterCreatesItsArchiveForADivergedNoteAndAdoptsThatFirst(t *testing.T) {
+	m := newAdoptingMaster(t)
+	all := []*divergedEntry{divergedOfArchive("segment", storeSegment()), divergedOfArchive(storePromiseKey, "0 0")}
+	m.cache.addPendingDiverged(all, storeNoPause)
+
+	m.cache.adoptArchiveNotes()
+	if m.archive == nil {
+		t.Fatal("the master has no archive")
+	}
+	if got := storeKeys(m.archive); got != storePromiseKey {
+		t.Errorf("the archive has %q, want only the promise", got)
+	}
+}
+
+// The diverged promise was written at 100 ms.
+func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
+	const own, diverged = "own 0", "diverged 0"
+	for _, tt := range []struct {
+		name              string
+		ownWrittenAt      int64
+		quorum, committed bool
+		want              string
+	}{
+		{"it is later", 99, false, false, diverged},
+		{"it is not later", 100, false, false, own},
+		{"it is committed", 99, true, true, diverged},
+		{"it is not committed", 99, true, false, own},
+	} {
+		m := newAdoptingMaster(t, func(cfg *Config) { cfg.Quorum = tt.quorum })
+		a := m.addCache(archive.Name)
+		m.logWrite(a, storePromiseKey, own, tt.ownWrittenAt, false)
+
+		o := divergedOfArchive(storePromiseKey, diverged)
+		o.committed = tt.committed
+		m.adopt(o)
+		if got := string(a.peek(storePromiseKey).value()); got != tt.want {
+			t.Errorf("%s: the promise is %q, want %q", tt.name, got, tt.want)
+		}
+		if got := m.listed(); got != "" || len(m.emitted(EventOrphans)) > 0 {
+			t.Errorf("%s: the entry of the archive is listed (%q) or reported as diverged", tt.name, got)
+		}
+	}
+}
+
+func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *testing.T) {
+	summarizer := func(archivable bool) archive.Summarizer {
+		return func([]byte) (archive.Item, bool) { return archive.Item{Workflow: "orders"}, archivable }
+	}
+
+	for _, tt := range []struct {
+		name       string
+		evictedAt  int64 // The diverged message was written at 100 ms.
+		hasArchive bool
+		summarize  archive.Summarizer
+		now        time.Duration
+		want       string
+	}{
+		{"it is not older", 100, false, nil, 0, "done"},
+		{"a promise covers it", 101, true, summarizer(true), 0, "done"},
+		{"the promised time is over", 101, true, summarizer(true), 2 * time.Hour, "missing"},
+		{"such a value is never archived", 101, true, summarizer(false), 0, "missing"},
+		{"there is no summarizer", 101, true, nil, 0, "missing"},
+		{"there is no archive", 101, false, summarizer(true), 0, "missing"},
+	} {
+		m := newAdoptingMaster(t, storeWorkflows, doneWins)
+		m.cache.summarize = tt.summarize
+		m.clockOffset = tt.now.Milliseconds()
+		if tt.hasArchive {
+			m.addArchive()
+		}
+		m.evictMessageOf(tt.evictedAt)
+
+		m.adopt(storeDiverged("k", "done", false))
+		if got := m.current("k"); got != tt.want {
+			t.Errorf("%s: the entry is %q, want %q", tt.name, got, tt.want)
+		}
 	}
 }

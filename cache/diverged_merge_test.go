@@ -7,17 +7,6 @@ import (
 	"testing"
 )
 
-// doneWins is a configuration in which the value "done" replaces all others, except for "again" and "plain".
-func doneWins(cfg *Config) {
-	cfg.Merge = func(current, diverged []byte) ([]byte, bool) {
-		has := func(v string) bool { return string(current) == v || string(diverged) == v }
-		if has("done") && !has("again") && !has("plain") {
-			return []byte("done"), false
-		}
-		return nil, false
-	}
-}
-
 func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	a, b := start(t, "a", doneWins), start(t, "b", doneWins)
 	a.promote(1)
@@ -80,6 +69,123 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 		}
 		if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
 			t.Errorf("%s: the orphan is not merely listed", name)
+		}
+	}
+}
+
+// divergedMergesTo is a configuration in which each merge has this result.
+func divergedMergesTo(value string, inFlight bool) func(*Config) {
+	return func(cfg *Config) {
+		cfg.Merge = func(_, _ []byte) ([]byte, bool) { return []byte(value), inFlight }
+	}
+}
+
+func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
+	m := newAdoptingMaster(t, func(cfg *Config) {
+		cfg.Merge = func(current, _ []byte) ([]byte, bool) {
+			if current == nil {
+				return []byte("nil"), false
+			}
+			return []byte("(" + string(current) + ")"), false
+		}
+	})
+	m.finish("empty", "")
+	m.finish("present", "v")
+
+	for key, want := range map[string]string{"absent": "nil", "empty": "()", "present": "(v)"} {
+		m.adopt(storeDiverged(key, "diverged", false))
+		if got := m.current(key); got != want {
+			t.Errorf("for the %s entry, Merge has received %s, want %s", key, got, want)
+		}
+	}
+}
+
+func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
+	for _, tt := range []struct {
+		name             string
+		write            func(c storeCopy, key, value string) *entry
+		divergedInFlight bool
+		want             string
+	}{
+		{"only the diverged entry is in flight", storeCopy.finish, true, "merged in flight"},
+		{"only the current entry is in flight", storeCopy.begin, false, "merged in flight"},
+		{"neither is in flight", storeCopy.finish, false, "own"},
+	} {
+		m := newAdoptingMaster(t, divergedMergesTo("merged", true))
+		tt.write(m.storeCopy, "k", "own")
+
+		m.adopt(storeDiverged("k", "diverged", tt.divergedInFlight))
+		if got := m.current("k"); got != tt.want {
+			t.Errorf("%s: the entry is %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestRevivalDoesNotOverwriteTheResultOfAMerge(t *testing.T) {
+	m := newAdoptingMaster(t, divergedMergesTo("merged", true))
+	m.adopt(storeDiverged("k", "diverged", true))
+
+	if got, want := m.current("k"), "merged in flight"; got != want {
+		t.Errorf("the entry is %q, want %q", got, want)
+	}
+}
+
+func TestMergeThatFinishesAnEntryEndsTheWorkOfBothMasters(t *testing.T) {
+	m := newAdoptingMaster(t, divergedMergesTo("same value", false))
+	m.begin("k", "same value")
+
+	m.adopt(storeDiverged("k", "diverged", true))
+	if got := m.current("k"); got != "same value" {
+		t.Errorf("the entry is %q, want it finished", got)
+	}
+	if got := m.listed(); got != "" {
+		t.Errorf("listed = %q, want none", got)
+	}
+}
+
+func TestMergeAppliesOnlyToReplicatedMessagesOfTheDefaultCache(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		config       func(*Config)
+		cache, value string
+		wantMerged   bool
+	}{
+		{"the default cache", nil, DefaultName, "v", true},
+		{"another cache", func(cfg *Config) { cfg.Caches[0].Name = "other" }, "other", "v", false},
+		{"local puts", func(cfg *Config) { cfg.Caches[0].LocalPuts = true }, DefaultName, "v", false},
+		{"local updates", func(cfg *Config) { cfg.Caches[0].LocalUpdates = true }, DefaultName, "v", false},
+		{"a message in a map", asMaps(false), DefaultName, "message k", true},
+		{"an entry of a map", asMaps(false), DefaultName, "v", false},
+	} {
+		m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, false))
+		o := storeDiverged("k", tt.value, false)
+		o.table = tt.cache
+
+		m.adopt(o)
+		if got := m.tableNamed(tt.cache).peek("k") != nil; got != tt.wantMerged {
+			t.Errorf("%s: merged = %v, want %v", tt.name, got, tt.wantMerged)
+		}
+	}
+}
+
+func TestDivergedEntryIsRestoredOnlyIfTheMergeYieldsItsValue(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		config       func(*Config)
+		cache, value string
+		want         bool
+	}{
+		{"the merge yields its value", divergedMergesTo("v", false), DefaultName, "v", true},
+		{"the merge yields another value", divergedMergesTo("other", false), DefaultName, "v", false},
+		{"the cache is unknown", divergedMergesTo("v", false), "unknown", "v", false},
+		{"an empty value is not merged", nil, DefaultName, "", false},
+	} {
+		m := newAdoptingMaster(t, tt.config)
+		o := storeDiverged("k", tt.value, false)
+		o.table = tt.cache
+
+		if got := m.cache.isRestoredByMerge(m.replica, o); got != tt.want {
+			t.Errorf("%s: restored = %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

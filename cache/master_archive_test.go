@@ -3,9 +3,13 @@ package cache
 import (
 	"bytes"
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
@@ -60,4 +64,341 @@ func TestBatchOfEvictionsEndsAfterLargeWritesToTheArchive(t *testing.T) {
 		t.Errorf("one batch leaves %d of %d messages, and more = %v, want some evicted and more to do",
 			left, largeMessages, more)
 	}
+}
+
+// newSteppedArchiver returns a master that remembers the workflow "orders" for an hour. Its messages have the form
+// "workflow id outcome", and nothing has to remain of one without an outcome.
+func newSteppedArchiver(t *testing.T) steppedMaster {
+	t.Helper()
+	m := newSteppedMaster(t, func(cfg *Config) {
+		cfg.Caches = append(cfg.Caches, Spec{Name: "other", Eternal: true})
+		cfg.WorkflowOf = func(value []byte) []byte {
+			workflow, _, _ := bytes.Cut(value, []byte(" "))
+			return workflow
+		}
+	})
+
+	m.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
+		words := strings.Fields(string(value))
+		item := archive.Item{Workflow: words[0], Hash: archive.HashOf(words[1], "")}
+		if len(words) > 2 {
+			item.Outcome = []byte(words[2])
+		}
+		return item, true
+	})
+
+	if err := m.Archive().Promise("orders", time.Hour, 0); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+// finishMessage writes a finished message under its id.
+func (m steppedMaster) finishMessage(workflow, id, outcome string) {
+	m.t.Helper()
+	m.put(id, workflow+" "+id+" "+outcome)
+}
+
+// archiveMessage does what precedes the eviction of a message, and returns the flags for that.
+func (m steppedMaster) archiveMessage(id string) uint8 {
+	return m.archiveBeforeRemoval(m.defaultTable(), m.defaultTable().peek(id))
+}
+
+func (m steppedMaster) isArchived(id string) bool { return len(m.Archive().Find(id)) > 0 }
+
+// loggedLoss returns the note that says which ids of the workflow "orders" were dropped too early, or "".
+func (m steppedMaster) loggedLoss() string {
+	e, _ := m.cacheNamed(archive.Name).Get("forgot/orders")
+	return string(e.Value)
+}
+
+func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
+	const undeclared, declared = oplog.FlagKnowsArchive, oplog.FlagKnowsArchive | oplog.FlagDeclared
+
+	for name, c := range map[string]struct {
+		workflow, outcome string
+		writtenAfter, age time.Duration
+		flags             uint8
+		archived          bool
+	}{
+		"promised":         {workflow: "orders", outcome: "ok", flags: declared, archived: true},
+		"another workflow": {workflow: "mails", outcome: "ok", flags: undeclared},
+		"the time is over": {workflow: "orders", outcome: "ok", age: time.Hour, flags: declared},
+		"nothing to keep":  {workflow: "orders", flags: declared},
+		"rewritten long after the promise": {
+			workflow: "orders", outcome: "ok", writtenAfter: 30 * time.Minute, flags: declared, archived: true,
+		},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			time.Sleep(c.writtenAfter)
+			m.finishMessage(c.workflow, "id", c.outcome)
+			time.Sleep(c.age)
+
+			flags := m.archiveMessage("id")
+			if got := m.isArchived("id"); flags != c.flags || got != c.archived {
+				t.Errorf("flags = %d, archived = %v, want %d and %v", flags, got, c.flags, c.archived)
+			}
+		})
+	}
+}
+
+func TestArchivingNeedsAnArchiveASummarizerAndAMasterThatWrites(t *testing.T) {
+	for name, change := range map[string]func(steppedMaster){
+		"no archive":    func(m steppedMaster) { m.local.discardTable(m.local.archive) },
+		"no summarizer": func(m steppedMaster) { m.Archive().SetSummarizer(nil) },
+		"sealed":        func(m steppedMaster) { m.Seal() },
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			m.finishMessage("orders", "id", "ok")
+			change(m)
+
+			if flags := m.archiveMessage("id"); flags != 0 || m.isArchived("id") {
+				t.Errorf("flags = %d, archived = %v, want 0 and false", flags, m.isArchived("id"))
+			}
+		})
+	}
+}
+
+func TestEntryOfAnotherCacheIsNeverDeclaredForTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		other := m.local.tableNamed("other")
+		other.workflowShares = m.defaultTable().workflowShares // Only the name tells the two caches apart.
+		m.putWithoutLimits(other, "id", []byte("orders id ok"), m.now(), false)
+
+		flags := m.archiveBeforeRemoval(other, other.peek("id"))
+		if flags != oplog.FlagKnowsArchive || m.isArchived("id") {
+			t.Errorf("flags = %d, archived = %v, want %d and false", flags, m.isArchived("id"), oplog.FlagKnowsArchive)
+		}
+	})
+}
+
+func TestMessageThatWasArchivedWithItsNeighbourIsNotDecodedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.finishMessage("orders", "first", "ok")
+		m.finishMessage("orders", "second", "ok")
+		m.archiveMessage("first")
+
+		m.Archive().SetSummarizer(func(value []byte) (archive.Item, bool) {
+			t.Errorf("%q is decoded again", value)
+			return archive.Item{}, true
+		})
+		m.archiveMessage("second")
+		if !m.isArchived("second") {
+			t.Error("the second message is not archived")
+		}
+	})
+}
+
+func TestMessageThatTheArchiveHasIsNotWrittenAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.finishMessage("orders", "id", "ok")
+		m.archiveMessage("id")
+		want := m.Pos()
+
+		m.archiveMessage("id")
+		if got := m.Pos(); got != want {
+			t.Errorf("the log ends at %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestArchivedIDStandsOnlyForTheSameDeliveryOfNoLaterTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.finishMessage("orders", "id", "ok")
+		m.archiveMessage("id")
+
+		for name, c := range map[string]struct {
+			workflow, content, outcome string
+			later                      int64
+			want                       bool
+		}{
+			"the same":         {workflow: "orders", outcome: "ok", want: true},
+			"another workflow": {workflow: "mails", outcome: "ok"},
+			"another content":  {workflow: "orders", content: "changed", outcome: "ok"},
+			"another outcome":  {workflow: "orders", outcome: "failed"},
+			"written later":    {workflow: "orders", outcome: "ok", later: 1},
+		} {
+			item := archive.Item{Workflow: c.workflow, Hash: archive.HashOf("id", c.content)}
+			item.Outcome = []byte(c.outcome)
+			if got := m.local.archive.hasItem(item, m.now()+c.later); got != c.want {
+				t.Errorf("%s: the archive has the item: %v, want %v", name, got, c.want)
+			}
+		}
+	})
+}
+
+func TestSearchForNeighboursToArchiveIsBounded(t *testing.T) {
+	for name, c := range map[string]struct {
+		workflow, outcome string
+		between           int
+		lastIsArchived    bool
+		ids               int
+	}{
+		"a few of another workflow":  {"mails", "ok", 3, true, 2},
+		"many of another workflow":   {"mails", "ok", maxArchiveScan, false, 1},
+		"a few with nothing to keep": {"orders", "", maxArchiveSkips - 1, true, 2},
+		"many with nothing to keep":  {"orders", "", maxArchiveSkips, false, 1},
+		"a full segment":             {"orders", "ok", archive.SegmentHashes, false, archive.SegmentHashes},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			m.finishMessage("orders", "first", "ok")
+			for i := range c.between {
+				m.finishMessage(c.workflow, fmt.Sprint(i), c.outcome)
+			}
+			m.finishMessage("orders", "last", "ok")
+
+			m.archiveMessage("first")
+			if got := m.isArchived("last"); got != c.lastIsArchived {
+				t.Errorf("the last message is archived: %v, want %v", got, c.lastIsArchived)
+			}
+			if got := m.local.archive.archived.Len(); got != c.ids {
+				t.Errorf("the archive has %d ids, want %d", got, c.ids)
+			}
+		})
+	}
+}
+
+func TestNeighbourIsArchivedOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.finishMessage("orders", "first", "ok")
+		m.finishMessage("orders", "neighbour", "ok")
+		m.archiveMessage("first")
+
+		m.finishMessage("orders", "late", "ok")
+		m.archiveMessage("late")
+		if got := len(m.Archive().Find("neighbour")); got != 1 {
+			t.Errorf("%d segments have the neighbour, want 1", got)
+		}
+	})
+}
+
+func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
+	size := entryMemory(1, 1)
+
+	runStepped(t, "plain cache", func(t *testing.T) {
+		m := newSteppedMaster(t)
+		m.put("k", "v")
+		if b := m.archiveBudget(); b.Records != size || b.Others != 0 || b.MapLimit != 0 {
+			t.Errorf("the budget is %+v, want %d bytes of records and no maps", b, size)
+		}
+	})
+
+	runStepped(t, "maps", func(t *testing.T) {
+		m := newSteppedMaster(t, asMaps(false))
+		m.put("k", "v")
+		reserve := m.sharedMemoryLimit / messageShareDivisor
+		if b := m.archiveBudget(); b.Records != 0 || b.Others != size || b.Reserve != reserve {
+			t.Errorf("the budget is %+v, want %d bytes of other entries and a reserve of %d", b, size, reserve)
+		}
+	})
+}
+
+func TestArchiveBudgetListsTheMachinesThatKeepACopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		peer := func(name string, memoryLimit, witnessLimit int64) func(*hello) {
+			return func(h *hello) {
+				h.name = name
+				h.memoryLimit = memoryLimit
+				h.witnessLimit = witnessLimit
+			}
+		}
+		m.connectSlave(1, peer("slave", 100, 0))
+		m.connectSlave(2, peer("witness", 0, 200))
+		m.connectSlave(3, peer("unlimited", 0, 0))
+		m.connectAs(connNewMaster, 4, peer("puller", 300, 0))
+
+		want := map[string]int64{"master": m.cfg.entryMemoryLimit(), "slave": 100, "witness": 200}
+		if got := m.archiveBudgetOfMachines().Machines; !maps.Equal(got, want) {
+			t.Errorf("the machines are %v, want %v", got, want)
+		}
+	})
+}
+
+func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
+	shrinkMemory := func(m steppedMaster) { m.smallestMemoryLimit = 1 }
+
+	// Two million real entries would take too long, so only their counts are raised.
+	addManyEntries := func(m steppedMaster) {
+		m.local.archive.slots.usedCount += archive.MaxSegments
+		m.local.archive.messages.finishedCount += archive.MaxSegments
+	}
+
+	for name, c := range map[string]struct {
+		change func(steppedMaster)
+		cause  archive.Cause
+	}{
+		"it fits":          {func(steppedMaster) {}, ""},
+		"too much memory":  {shrinkMemory, archive.NoMemory},
+		"too many entries": {addManyEntries, archive.TooManySegments},
+		"sealed":           {func(m steppedMaster) { shrinkMemory(m); m.Seal() }, ""},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			m.finishMessage("orders", "id", "ok")
+			m.archiveMessage("id")
+			c.change(m)
+
+			want := c.cause != ""
+			if more := m.evictToLimits(m.defaultTable()); more != want || m.isArchived("id") == want {
+				t.Fatalf("more = %v, archived = %v, want %v and %v", more, m.isArchived("id"), want, !want)
+			}
+			if got := m.loggedLoss(); (got != "") != want || !strings.Contains(got, string(c.cause)) {
+				t.Errorf("the logged loss is %q, want the cause %q", got, c.cause)
+			}
+
+			if m.evictSegment() {
+				t.Error("the notes of the archive are evicted too")
+			}
+		})
+	}
+}
+
+func TestNotedLossIsLoggedOnlyByAMasterThatHasDeclaredTheArchive(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(steppedMaster)
+		want   bool
+	}{
+		"master":     {func(steppedMaster) {}, true},
+		"slave":      {func(m steppedMaster) { m.Release() }, false},
+		"undeclared": {func(m steppedMaster) { m.local.archive.declaredInLog = false }, false},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			m.finishMessage("orders", "id", "ok")
+			m.local.noteDropped(m.defaultTable(), m.defaultTable().peek("id"), archive.NoMemory, "")
+			c.change(m)
+
+			m.expireBatch(m.local.archive)
+			if got := m.loggedLoss(); (got != "") != c.want {
+				t.Errorf("the logged loss is %q, want one: %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestLargeArchiveIsRescheduledInSeveralBatchesAfterAPromiseIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		for i := range evictionBatchSize {
+			m.putWithoutLimits(m.local.archive, fmt.Sprint("note/", i), nil, m.now(), false)
+		}
+		if err := m.cacheNamed(archive.Name).Remove(t.Context(), "remember/1h0m0s/orders"); err != nil {
+			t.Fatal(err)
+		}
+
+		for batch, want := range []bool{false, true} {
+			if done := m.expireBatch(m.local.archive); done != want {
+				t.Errorf("batch %d is the last one: %v, want %v", batch, done, want)
+			}
+		}
+	})
 }

@@ -3,126 +3,13 @@ package cache
 import (
 	"context"
 	"errors"
-	"net/netip"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
-
-// byQuorum makes the default cache synchronous, with commits by a quorum in memory.
-func byQuorum(cfg *Config) {
-	synchronous(cfg)
-	cfg.Quorum = true
-}
-
-// durableIn is byQuorum with commits on disk.
-func durableIn(dir string) func(*Config) {
-	return func(cfg *Config) {
-		byQuorum(cfg)
-		cfg.Dir = dir
-		cfg.Durable = true
-	}
-}
-
-// opened returns a cache that is not run. So it writes to its disk only when the test calls disk.save.
-func opened(t *testing.T, change func(*Config)) *instance {
-	t.Helper()
-	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")}
-	change(&cfg)
-	c, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return &instance{Cache: c, t: t}
-}
-
-// alone returns voters of which the master's own vote is a quorum.
-func alone() Voters { return Voters{Seq: 1, Quorum: 1, Own: 1} }
-
-// withVoters returns voters with a quorum of two: the master, and these slaves.
-func withVoters(slaves ...*instance) Voters {
-	v := Voters{Seq: 1, Quorum: 2, Own: 1, Slaves: map[InstanceID]int{}}
-	for _, s := range slaves {
-		v.Slaves[s.Instance()] = 1
-	}
-	return v
-}
-
-// lead makes the slaves follow this master, and waits until they are in sync.
-func (i *instance) lead(epoch uint64, slaves ...*instance) {
-	i.t.Helper()
-	for _, s := range slaves {
-		s.Follow(i.term(epoch), i.Addr())
-		i.awaitAck(s)
-	}
-}
-
-// awaitAck waits until the slave is in sync and has acknowledged the whole log.
-func (i *instance) awaitAck(slave *instance) {
-	i.t.Helper()
-	await(i.t, "an acknowledgement of the whole log", func() bool {
-		return slices.ContainsFunc(i.Status().Followers, func(f Follower) bool {
-			return f.Instance == slave.Instance() && f.InStep && f.Behind == 0
-		})
-	})
-}
-
-func (i *instance) readCommitPoint() (n uint64) {
-	i.mu1(func(*replica) { n = i.commitPoint })
-	return n
-}
-
-// waiters returns how many calls wait for a commit.
-func (i *instance) waiters() (n int) {
-	i.mu1(func(*replica) {
-		for _, g := range slices.Concat(i.putGroups, i.fenceGroups) {
-			n += g.waiters
-		}
-		n += i.waitingReads
-	})
-	return n
-}
-
-// waiting starts a call and returns when it waits for a commit. The channel delivers its result.
-func (i *instance) waiting(call func(context.Context) error) <-chan error {
-	i.t.Helper()
-	before := i.waiters()
-	done := make(chan error, 1)
-	go func() { done <- call(i.t.Context()) }()
-	await(i.t, "the call waits", func() bool { return i.waiters() > before || len(done) > 0 })
-	if len(done) > 0 {
-		i.t.Fatalf("the call did not wait for a commit, and returned %v", <-done)
-	}
-	return done
-}
-
-func (i *instance) pendingPut(key, value string) <-chan error {
-	i.t.Helper()
-	return i.waiting(func(ctx context.Context) error { return i.named().Put(ctx, key, []byte(value)) })
-}
-
-// ends checks the result of a call that [instance.waiting] has started.
-func ends(t *testing.T, done <-chan error, want error) {
-	t.Helper()
-	select {
-	case err := <-done:
-		if !errors.Is(err, want) {
-			t.Fatalf("the call returned %v, want %v", err, want)
-		}
-	case <-time.After(time.Minute):
-		t.Fatalf("the call still waits, want %v", want)
-	}
-}
-
-func (i *instance) wantUncommitted(why string) {
-	i.t.Helper()
-	if safe, last := i.readCommitPoint(), i.Pos().N; safe >= last {
-		i.t.Fatalf("record %d is committed, although %s", last, why)
-	}
-}
 
 func TestOnlyVotersCount(t *testing.T) {
 	system.MostlyWaits(t)
@@ -326,4 +213,360 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 			t.Errorf("its own disk hangs: %v; %+v", ownDiskHangs, got)
 		}
 	}
+}
+
+func TestNewVotersCountOnlyOnTheOpenStreamsOfSlaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		replaced := m.connectSlave(1)
+		open := m.connectSlave(1)
+		puller := m.connectAs(connNewMaster, 1)
+
+		m.SetVoters(Voters{Seq: 2, Quorum: 3, Own: 1, Slaves: map[InstanceID]int{{1}: 2}})
+		if open.votes != 2 || replaced.votes != 0 || puller.votes != 0 {
+			t.Errorf("the open stream has %d votes, the replaced one %d and the pull %d, want 2, 0 and 0",
+				open.votes, replaced.votes, puller.votes)
+		}
+	})
+}
+
+func TestOnlyAMasterWithAQuorumReportsCommits(t *testing.T) {
+	runStepped(t, "no quorum", func(t *testing.T) {
+		m := newSteppedMaster(t, synchronous)
+		m.SetVoters(steppedVoters())
+		m.takeEvents(EventCommits)
+
+		m.slaveInSync(1)
+		m.wantEvents(EventCommits, 0, "after a slave has caught up")
+		if got := m.Commits(); got.Seq != 0 {
+			t.Errorf("Commits = %+v, want nothing", got)
+		}
+	})
+
+	runStepped(t, "former master", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		m.Release()
+		if got := m.Commits(); got.Seq != 0 {
+			t.Errorf("Commits = %+v, want nothing", got)
+		}
+	})
+}
+
+func TestCopyIsReportedOnceAsCompleteWhenItHasTheTermOnDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, steppedDurable)
+		f := m.connectSlave(1)
+		want := func(when string, events int, complete ...InstanceID) {
+			t.Helper()
+			m.wantEvents(EventCommits, events, when)
+			if got := m.Commits().Complete; !slices.Equal(got, complete) {
+				t.Errorf("%s the complete copies are %v, want %v", when, got, complete)
+			}
+		}
+
+		f.handleAck(m.Pos().N, 1, 0)
+		want("before any sync", 0)
+		m.syncDisk()
+		want("after the master's sync", 1, m.Instance())
+		m.ackAll(f)
+		want("after the slave's sync", 1, m.Instance(), f.Instance)
+		m.ackAll(f)
+		want("after another ack", 0, m.Instance(), f.Instance)
+	})
+}
+
+func TestAloneBlockDoesNotStopTheCommitsOfAnAsynchronousCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, func(cfg *Config) {
+			cfg.Quorum = true
+			cfg.WhenAlone = AloneBlock
+		})
+		m.SetVoters(alone())
+		if m.commitPoint != m.Pos().N {
+			t.Errorf("the commit point is %d, want %d", m.commitPoint, m.Pos().N)
+		}
+	})
+}
+
+func TestQuorumForARecordOfAnEarlierTermCountsForNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		inherited := m.Pos().N
+		m.Release()
+		m.promote(2)
+
+		m.connectSlave(1).advanceVotedRecord(inherited)
+		if got := m.lastRecordWithQuorum(0); got != 0 {
+			t.Errorf("record %d has a quorum, want none", got)
+		}
+	})
+}
+
+func TestCommitWaitsForAWitnessUnlessAQuorumAndAnotherSlaveReplaceIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		config       func(*Config)
+		anotherSlave bool
+		commits      bool
+	}{
+		"quorum and another slave": {config: byQuorum, anotherSlave: true, commits: true},
+		"no other slave":           {config: byQuorum},
+		"no quorum":                {config: synchronous, anotherSlave: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, c.config)
+			m.SetVoters(alone())
+			witness := m.slaveInSync(2, steppedWitness)
+			if c.anotherSlave {
+				m.slaveInSync(1)
+			}
+			m.ackAll(witness)
+
+			n, _ := m.beginPut("k", "v")
+			for f := range m.followers {
+				if f != witness {
+					m.ackAll(f)
+				}
+			}
+
+			m.letPass(0)
+			if got := m.isCommitted(n, forPut); got != c.commits {
+				t.Errorf("committed without the witness = %v, want %v", got, c.commits)
+			}
+		})
+	}
+}
+
+func TestStallCountsFromTheFirstWaitAndEndsWithTheLastOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		read := m.startCall(m.AwaitTerm)
+		m.letPass(0)
+		began := m.uptime()
+
+		m.letPass(steppedTimeout)
+		if got := m.quorum.noCommitSince; got != began {
+			t.Errorf("commits have stalled since %v, want %v", got, began)
+		}
+
+		read.cancel()
+		read.wantResult(context.Canceled)
+		m.letPass(0)
+		if got := m.quorum.noCommitSince; got != 0 {
+			t.Errorf("without a caller, commits have stalled since %v, want 0", got)
+		}
+	})
+}
+
+func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		m.takeEvents(EventCommits)
+		want := func(when string, events int, lagging, needed bool) {
+			t.Helper()
+			m.wantEvents(EventCommits, events, when)
+			if got := m.Commits(); got.Lagging != lagging || got.Needed != needed {
+				t.Errorf("%s Commits = %+v, want Lagging %v and Needed %v", when, got, lagging, needed)
+			}
+		}
+
+		m.letPass(steppedTimeout)
+		want("within the timeout", 0, false, false)
+		m.letPass(1)
+		want("after the timeout", 1, true, false)
+
+		m.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lendable: 1, Slaves: steppedVoters().Slaves})
+		m.takeEvents(EventCommits)
+		read := m.startCall(m.AwaitTerm)
+		m.letPass(0)
+		want("when a caller waits", 1, true, true)
+
+		read.cancel()
+		read.wantResult(context.Canceled)
+		m.letPass(0)
+		want("when the caller has given up", 0, true, true)
+
+		m.slaveInSync(1)
+		if got := m.Commits(); got.Lagging || got.Needed {
+			t.Errorf("when the slave has caught up Commits = %+v, want neither Lagging nor Needed", got)
+		}
+	})
+}
+
+func TestVotesAreNeededOnlyForAWriteThatMayCommitWithoutSlaves(t *testing.T) {
+	put := func(m steppedMaster) { m.beginPut("k", "v") }
+	abandonPut := func(m steppedMaster) {
+		call := m.startCall(func(ctx context.Context) error { return m.named().Put(ctx, "k", nil) })
+		call.cancel()
+		call.wantResult(context.Canceled)
+	}
+	removeAbsentKey := func(m steppedMaster) {
+		m.startCall(func(ctx context.Context) error { return m.named().Remove(ctx, "k") })
+	}
+
+	for name, c := range map[string]struct {
+		config func(*Config)
+		write  func(steppedMaster)
+		want   bool
+	}{
+		"a put":                          {write: put, want: true},
+		"a put that is still hidden":     {write: abandonPut, want: true},
+		"a removal that hides nothing":   {write: removeAbsentKey, want: true},
+		"a put that has to block":        {config: blocking, write: put},
+		"a put before the master's sync": {config: steppedDurable, write: put},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, byQuorum, c.config)
+			c.write(m)
+
+			m.letPass(steppedTimeout + 1)
+			if got := m.Commits(); !got.Lagging || got.Needed != c.want {
+				t.Errorf("Commits = %+v, want Lagging, and Needed %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestSlavesInSyncHoldUpCommitsOnlyAfterATimeoutWithoutProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		f := m.connectSlave(1)
+		f.inSync = true
+		want := func(when string, want bool) {
+			t.Helper()
+			if got := m.commitsWaitForSlaves(m.uptime()); got != want {
+				t.Errorf("%s the slaves hold up commits: %v, want %v", when, got, want)
+			}
+		}
+
+		m.resetCommitState()
+		first := m.written().N
+		m.written()
+		want("at first", false)
+		time.Sleep(steppedTimeout + 1)
+		want("after the timeout", true)
+
+		f.advanceVotedRecord(first)
+		want("after some progress", false)
+		f.inSync = false
+		want("without a quorum in sync", true)
+	})
+}
+
+func TestLagBeginsWithASlowRecordAndEndsWithAQuickOne(t *testing.T) {
+	const probe, wholeLog = 1, 2
+	const slow = slowDiskFactor*steppedTimeout + 1
+
+	for name, c := range map[string]struct {
+		lagged, outOfSync bool
+		stored            uint64 // how many of two new records the slave has stored
+		after             time.Duration
+		want              bool
+	}{
+		"a slave in sync has more time":   {after: slow - 1},
+		"a slave in sync is too slow":     {after: slow, want: true},
+		"a slave out of sync is too slow": {outOfSync: true, after: steppedTimeout + 1, want: true},
+		"a slow record has arrived":       {stored: probe, after: slow},
+		"a lag lasts without progress":    {lagged: true, want: true},
+		"a lag lasts after a slow record": {lagged: true, stored: probe, after: steppedTimeout + 1, want: true},
+		"a lag ends with a quick record":  {lagged: true, stored: probe, after: steppedTimeout},
+		"a lag ends with the whole log":   {lagged: true, stored: wholeLog, after: slow},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, byQuorum)
+			f := m.slaveInSync(1)
+			f.inSync = !c.outOfSync
+			m.quorum.lagging = c.lagged
+			m.quorum.lagProbeRecord = m.written().N
+			m.written()
+
+			f.advanceVotedRecord(f.Acked + c.stored)
+			if got := m.slavesLag(m.uptime() + c.after); got != c.want {
+				t.Errorf("the slaves lag: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAwaitTermWaitsOnlyOnASynchronousMasterWithAQuorum(t *testing.T) {
+	runStepped(t, "no quorum", func(t *testing.T) {
+		m := newSteppedMaster(t, blocking)
+		m.startCall(m.AwaitTerm).wantResult(nil)
+	})
+
+	runStepped(t, "asynchronous", func(t *testing.T) {
+		m := newSteppedMaster(t, func(cfg *Config) { cfg.Quorum = true })
+		m.startCall(m.AwaitTerm).wantResult(nil)
+	})
+
+	runStepped(t, "slave", func(t *testing.T) {
+		m := newSteppedCache(t, byQuorum)
+		m.startCall(m.AwaitTerm).wantResult(nil)
+	})
+}
+
+func TestAwaitTermFailsWhenTheTermOrTheLeaseEnds(t *testing.T) {
+	runStepped(t, "term", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		read := m.startCall(m.AwaitTerm)
+		read.wantBlocked()
+		m.Release()
+		read.wantResult(ErrNotMaster)
+	})
+
+	runStepped(t, "lease", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum, steppedLease)
+		m.slaveInSync(1)
+		m.startCall(m.AwaitTerm).wantResult(nil)
+		time.Sleep(time.Hour)
+		m.startCall(m.AwaitTerm).wantResult(ErrNotMaster)
+	})
+}
+
+func TestReadWaitsForLentVotesOnlyIfTheyCanCommit(t *testing.T) {
+	for name, c := range map[string]struct {
+		config func(*Config)
+		voters Voters
+		want   bool
+	}{
+		"enough can be lent":  {voters: Voters{Quorum: 2, Own: 1, Lendable: 1}, want: true},
+		"too few can be lent": {voters: Voters{Quorum: 3, Own: 1, Lendable: 1}},
+		"none can be lent":    {voters: Voters{Quorum: 1, Own: 1}},
+		"puts have to block":  {config: blocking, voters: Voters{Quorum: 2, Own: 1, Lendable: 1}},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, byQuorum, c.config)
+			m.SetVoters(c.voters)
+			if got := m.expectsLentVotes(m.uptime()); got != c.want {
+				t.Errorf("the read waits for lent votes: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
+	runStepped(t, "the slaves are lost", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum, blocking)
+		m.SetVoters(alone())
+		read := m.startCall(m.AwaitTerm)
+
+		m.letPass(steppedTimeout)
+		read.wantBlocked()
+		m.letPass(1)
+		read.wantResult(nil)
+	})
+
+	runStepped(t, "the votes are missing too", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum, blocking)
+		m.letPass(steppedTimeout + 1)
+		m.startCall(m.AwaitTerm).wantResult(ErrNoReplica)
+	})
+
+	runStepped(t, "a slave is in sync", func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum, blocking)
+		f := m.connectSlave(1)
+		f.handleAck(m.Pos().N, 1, 0)
+
+		m.letPass(steppedTimeout + 1)
+		m.startCall(m.AwaitTerm).wantBlocked()
+	})
 }

@@ -1,9 +1,18 @@
 package cache
 
 import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 )
 
@@ -23,4 +32,525 @@ func TestLargePutIsThrottledBetweenThePeriodicChecks(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestMalformedFrameFromASlaveEndsItsStream(t *testing.T) {
+	for name, c := range map[string]struct {
+		input []byte
+		want  error
+	}{
+		"end of the input":     {nil, io.EOF},
+		"short ack":            {steppedFrame(frame.Ack, 1), errMalformed},
+		"short nack":           {steppedFrame(frame.Nack, 1), errMalformed},
+		"short diverged entry": {frame.New(frame.Orphans, []byte{5}), errMalformed},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			f := newSteppedMaster(t).connectSlave(1)
+			if err := f.readAcks(steppedReader(c.input)); !errors.Is(err, c.want) || !f.closed {
+				t.Errorf("error = %v, closed = %v, want %v and true", err, f.closed, c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyASlaveHasToKeepSendingFrames(t *testing.T) {
+	for kind, want := range map[connKind]bool{connSlave: true, connNewMaster: false} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newSteppedMaster(t).connectAs(kind, 1)
+			if err := f.readAcks(steppedReader()); !errors.Is(err, io.EOF) {
+				t.Fatal(err)
+			}
+			if got := steppedConnOf(f).readDeadline.After(time.Now()); got != want {
+				t.Errorf("reads from a receiver of kind %d time out: %v, want %v", kind, got, want)
+			}
+		})
+	}
+}
+
+func TestDurableSlaveVotesOnlyForTheRecordsOnItsDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		f := m.connectSlave(1)
+		last := m.Pos().N
+
+		if err := f.readAcks(steppedReader(steppedFrame(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
+			t.Fatal(err)
+		}
+		if f.lastRecordVotedFor != last-1 {
+			t.Errorf("the slave votes for record %d, want %d", f.lastRecordVotedFor, last-1)
+		}
+	})
+}
+
+func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
+	for name, c := range map[string]struct {
+		epoch  uint64
+		sealed bool
+		want   int
+	}{
+		"newer term":       {epoch: 3, want: 1},
+		"older term":       {epoch: 1},
+		"planned handover": {epoch: 3, sealed: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			m.promote(2)
+			f := m.connectSlave(1)
+			if c.sealed {
+				m.Seal()
+			}
+
+			// The last two numbers are the id of the term's master.
+			if err := f.readAcks(steppedReader(steppedFrame(frame.Nack, c.epoch, 7, 7))); err != nil {
+				t.Fatal(err)
+			}
+			m.wantEvents(EventDeposed, c.want, "after the nack")
+		})
+	}
+}
+
+func TestAckCountsOnlyFromAnOpenSlaveAndWithinTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind     connKind
+		closed   bool
+		n, acked uint64
+	}{
+		"the last record":     {kind: connSlave, n: 3, acked: 3},
+		"beyond the log":      {kind: connSlave, n: 4, acked: 2},
+		"before the last ack": {kind: connSlave, n: 1, acked: 2},
+		"closed stream":       {kind: connSlave, closed: true, n: 3, acked: 2},
+		"peer that pulls":     {kind: connNewMaster, n: 3, acked: 2},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			f := m.connectAs(c.kind, 1) // It has the two records of the promotion.
+			f.closed = c.closed
+			m.put("k", "v")
+
+			m.ackUpTo(f, c.n)
+			if f.Acked != c.acked {
+				t.Errorf("record %d counts as acknowledged, want %d", f.Acked, c.acked)
+			}
+		})
+	}
+}
+
+func TestSlaveOwesAnAckUntilItHasAcknowledgedAllThatWasSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.slaveInSync(1)
+		first := m.written()
+		m.written()
+		m.markSent(f)
+
+		m.ackUpTo(f, first.N)
+		if f.unackedSince != m.uptime() {
+			t.Errorf("after a partial ack the slave owes one since %v, want %v", f.unackedSince, m.uptime())
+		}
+		m.ackAll(f)
+		if f.unackedSince != 0 {
+			t.Errorf("after a full ack the slave owes one since %v, want 0", f.unackedSince)
+		}
+	})
+}
+
+func TestAckWakesOnlyASleepingSenderWithRecordsToSend(t *testing.T) {
+	for name, c := range map[string]struct{ sleeps, newRecord, want bool }{
+		"sleeping with a record": {sleeps: true, newRecord: true, want: true},
+		"sleeping without one":   {sleeps: true},
+		"busy":                   {newRecord: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			f := m.slaveInSync(1)
+			if c.newRecord {
+				m.written()
+			}
+			f.senderSleeps = c.sleeps
+			f.wakeAtBytes = math.MaxInt64
+
+			m.ackUpTo(f, f.Acked)
+			if got := m.takeSignal(f.wake); got != c.want {
+				t.Errorf("the sender was woken: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+// wantSent checks the kinds of the frames that the sender has written since the last check.
+func (m steppedMaster) wantSent(f *follower, when string, want ...frame.Kind) {
+	m.t.Helper()
+	if got := steppedConnOf(f).takeFrames(); !slices.Equal(got, want) {
+		m.t.Errorf("%s the sender has written frames of the kinds %v, want %v", when, got, want)
+	}
+}
+
+func TestIdleStreamGetsAPingInEachInterval(t *testing.T) {
+	for name, c := range map[string]struct {
+		config   func(*Config)
+		noCopy   bool
+		interval time.Duration
+	}{
+		"synchronous":    {config: synchronous, interval: steppedTimeout / 4},
+		"asynchronous":   {interval: time.Second},
+		"without a copy": {noCopy: true, interval: time.Second},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, c.config)
+			f := m.connectSlave(1, func(h *hello) { h.noCopy = c.noCopy })
+			m.startCall(f.send)
+
+			for range 2 {
+				time.Sleep(c.interval - 1)
+				m.wantSent(f, "within the interval")
+				time.Sleep(time.Nanosecond)
+				m.wantSent(f, "after the interval", frame.Ping)
+			}
+		})
+	}
+}
+
+func TestWriteDoesNotWakeTheSenderToASlaveWithoutACopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectSlave(1, func(h *hello) { h.noCopy = true })
+		m.put("k", "v")
+
+		if got := f.nextFrame(false, false).kind; got != 0 {
+			t.Errorf("the next frame is of kind %d, want none", got)
+		}
+		f.senderSleeps = true
+		m.wakeAtBytes = 0
+		m.put("k", "v")
+		if m.takeSignal(f.wake) {
+			t.Error("a write has woken the sender")
+		}
+	})
+}
+
+func TestSenderEndsWithItsStream(t *testing.T) {
+	runStepped(t, "closed", func(t *testing.T) {
+		m := newSteppedMaster(t)
+		sender := m.startCall(m.connectSlave(1).send)
+		sender.wantBlocked()
+		m.Release()
+		sender.wantResult(nil)
+	})
+
+	runStepped(t, "failed write", func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectSlave(1)
+		steppedConnOf(f).writeErr = io.ErrClosedPipe
+		m.put("k", "v")
+		m.startCall(f.send).wantResult(io.ErrClosedPipe)
+	})
+
+	runStepped(t, "complete pull", func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectAs(connNewMaster, 1)
+		m.put("k", "v")
+		m.startCall(f.send).wantResult(nil)
+		m.wantSent(f, "for a pull", frame.Live, frame.End)
+	})
+}
+
+func TestSentFrameStartsTheTimeoutsForTheWriteAndTheAck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectSlave(1)
+		m.put("k", "v")
+
+		m.startCall(f.send)
+		if got := time.Until(steppedConnOf(f).writeDeadline); got != writeTimeout {
+			t.Errorf("the write times out after %v, want %v", got, writeTimeout)
+		}
+		if f.unackedSince != m.uptime() {
+			t.Errorf("the slave owes an ack since %v, want %v", f.unackedSince, m.uptime())
+		}
+	})
+}
+
+func TestSmallBatchBehindAnUnacknowledgedFrameIsSentAfterItsDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.slaveInSync(1)
+		m.startCall(f.send)
+		m.put("k", "first")
+		m.wantSent(f, "after the first put", frame.Live)
+
+		m.put("k", "second")
+		synctest.Wait()
+		time.Sleep(maxBatchDelay - 1)
+		m.wantSent(f, "within the delay")
+		time.Sleep(time.Nanosecond)
+		m.wantSent(f, "after the delay", frame.Live)
+	})
+}
+
+func TestSenderSetsNoTimerUnlessItCollectsABatch(t *testing.T) {
+	for name, connect := range map[string]func(steppedMaster) *follower{
+		"idle": func(m steppedMaster) *follower { return m.slaveInSync(1) },
+		"without a copy": func(m steppedMaster) *follower {
+			return m.connectSlave(1, func(h *hello) { h.noCopy = true })
+		},
+		"puts wait for an ack": func(m steppedMaster) *follower {
+			f := m.slaveInSync(1)
+			m.beginPut("k", "v")
+			return f
+		},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, synchronous)
+			f := connect(m)
+			m.startCall(f.send)
+
+			// The sender sets this field again if it wakes up.
+			m.mu1(func(*replica) { f.senderSleeps = false })
+			time.Sleep(2 * maxBatchDelay)
+			synctest.Wait()
+			if f.senderSleeps {
+				t.Error("the sender has woken up for nothing")
+			}
+		})
+	}
+}
+
+func TestLargeValueInFlightIsSentAsADeltaOnlyIfTheSlaveCanReadThat(t *testing.T) {
+	for acceptsDeltas, want := range map[bool]frame.Kind{true: frame.Repeat, false: frame.Live} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			f := m.connectSlave(1, func(h *hello) { h.acceptsDeltas = acceptsDeltas })
+			m.putSized("k", 8<<10, true)
+
+			m.startCall(f.send)
+			m.wantSent(f, "after the write", want)
+		})
+	}
+}
+
+func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		m.put("k", "v")
+		f := m.connectSlave(1, func(h *hello) { h.needsSnapshot = true })
+
+		var got []frame.Kind
+		for range 4 {
+			m.put("k", "v")
+			m.mu1(func(*replica) { got = append(got, f.nextFrame(false, false).kind) })
+		}
+		if want := []frame.Kind{frame.Live, frame.Snapshot, frame.Live, frame.Snapped}; !slices.Equal(got, want) {
+			t.Errorf("the frames are of the kinds %v, want %v", got, want)
+		}
+	})
+}
+
+func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
+	for name, c := range map[string]struct {
+		hello                    func(*hello)
+		putWaits, pingDue, flush bool
+		size                     int
+		sent                     bool
+	}{
+		"small batch":                        {size: 1},
+		"full batch":                         {size: batchBytes, sent: true},
+		"small batch after its delay":        {size: 1, flush: true, sent: true},
+		"small batch in place of a ping":     {size: 1, pingDue: true, sent: true},
+		"full batch while puts wait":         {size: batchBytes, putWaits: true},
+		"witness, small batch, puts wait":    {hello: steppedWitness, size: 1, putWaits: true, flush: true},
+		"witness, full batch, puts wait":     {hello: steppedWitness, size: batchBytes, putWaits: true, sent: true},
+		"witness, small batch after a delay": {hello: steppedWitness, size: 1, flush: true, sent: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, synchronous)
+			f := m.slaveInSync(1, c.hello)
+			m.written()
+			if c.putWaits {
+				m.beginPut("awaited", "v")
+			}
+			m.markSent(f)
+
+			m.putSized("next", c.size, false)
+			if got := f.nextFrame(c.pingDue, c.flush).kind == frame.Live; got != c.sent {
+				t.Errorf("the new record is sent: %v, want %v", got, c.sent)
+			}
+		})
+	}
+}
+
+func TestBatchDelayBeginsOnlyWithItsFirstRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.slaveInSync(1)
+		m.written()
+		m.markSent(f)
+
+		f.nextFrame(false, false)
+		if f.wakeAtBytes != 0 {
+			t.Errorf("without a new record the sender waits for %d bytes in the log, want any write", f.wakeAtBytes)
+		}
+	})
+}
+
+func TestSlaveThatTheLogHasOvertakenIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectSlave(1)
+		m.local.log.Restart(m.Pos().N + 1)
+
+		f.nextFrame(false, false)
+		m.wantEvents(EventBroken, 1, "after the cut")
+		if !f.closed || m.counters.Cuts != 1 {
+			t.Errorf("closed = %v with %d cuts, want true and 1", f.closed, m.counters.Cuts)
+		}
+	})
+}
+
+func TestFrameClosesTheCommitGroupIfTheCommitDependsOnItsReceiver(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind              connKind
+		slaveInSync, want bool
+	}{
+		"slave":               {kind: connSlave, slaveInSync: true, want: true},
+		"disk without slaves": {kind: connDisk, want: true},
+		"disk beside a slave": {kind: connDisk, slaveInSync: true},
+		"peer that pulls":     {kind: connNewMaster},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, blocking)
+			if c.slaveInSync {
+				m.slaveInSync(1)
+			}
+			f := &follower{cache: m.Cache, kind: c.kind, sourceCopy: m.local}
+			m.markSent(f)
+
+			_, first := m.beginPut("k", "first")
+			f.nextFrame(false, false)
+			if _, second := m.beginPut("k", "second"); (second != first) != c.want {
+				t.Errorf("the next put has a new group: %v, want %v", second != first, c.want)
+			}
+		})
+	}
+}
+
+func TestBusySlaveIsPingedForTheCommitPointOnlyWhenItHasAllRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		config            func(*Config)
+		outOfSync, behind bool
+		want              bool
+	}{
+		"caught up":   {config: byQuorum, want: true},
+		"behind":      {config: byQuorum, behind: true},
+		"not in sync": {config: byQuorum, outOfSync: true},
+		"no quorum":   {config: synchronous},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, c.config)
+			f := m.slaveInSync(1)
+			f.inSync = !c.outOfSync
+			if c.behind {
+				m.written()
+			}
+
+			if got := f.needsCommitPing(); got != c.want {
+				t.Errorf("a ping is due: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+// appendLargeRecords appends records of a 64th of the log's limit. The log is full with 60 of them.
+func (m steppedMaster) appendLargeRecords(count int) (size int) {
+	value := make([]byte, m.local.log.Limit/64)
+	for range count {
+		m.local.log.Append(&oplog.Record{Op: oplog.OpPut, Value: value})
+	}
+	return len(value)
+}
+
+func TestPutIsThrottledByHowFarASlaveLags(t *testing.T) {
+	for name, c := range map[string]struct {
+		records   int
+		lag       uint64
+		snapshot  bool
+		smallPut  bool
+		throttled bool
+	}{
+		"by a quarter":                  {records: 60, lag: 15},
+		"by half":                       {records: 60, lag: 35, throttled: true},
+		"by half, with a small put":     {records: 60, lag: 35, smallPut: true},
+		"in a log that is still short":  {records: 14, lag: 14},
+		"by half during a snapshot":     {records: 60, lag: 35, snapshot: true},
+		"by most of it with a snapshot": {records: 60, lag: 50, snapshot: true, throttled: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			f := m.connectSlave(1, func(h *hello) { h.needsSnapshot = c.snapshot })
+			size := m.appendLargeRecords(c.records)
+			if c.smallPut {
+				size = 1
+			}
+
+			f.cursor = m.local.log.CursorAfter(m.Pos().N - c.lag)
+			if !c.snapshot {
+				f.Acked = f.cursor.LastRead()
+			}
+			if got, _ := m.shouldThrottle(size); got != c.throttled {
+				t.Errorf("the put is throttled: %v, want %v", got, c.throttled)
+			}
+		})
+	}
+}
+
+func TestAckDoesNotEndThePauseWhileAnySlaveLagsFar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		m.connectSlave(1)
+		near := m.connectSlave(2)
+		size := m.appendLargeRecords(60)
+		near.Acked = m.Pos().N - 35
+
+		// The master visits its slaves in a random order.
+		for range 200 {
+			if throttled, acked := m.shouldThrottle(size); !throttled || acked != nil {
+				t.Fatalf("throttled = %v, ended by an ack = %v, want true and false", throttled, acked != nil)
+			}
+		}
+	})
+}
+
+func noise(r *rand.Rand, size int) []byte {
+	b := make([]byte, size)
+	for i := range b {
+		b[i] = byte(r.Uint32())
+	}
+	return b
+}
+
+// A message with a payload of 100 KiB that takes 200 steps costs a slave little more than the payload.
+func TestPayloadIsSentOnce(t *testing.T) {
+	sync := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}} }
+	for name, payload := range map[string]string{
+		"random": string(noise(rand.New(rand.NewPCG(1, 1)), 100<<10)), "uniform": strings.Repeat("x", 100<<10),
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := start(t, "a", sync), start(t, "b", sync)
+			a.promote(1)
+			b.Follow(a.term(1), a.Addr())
+			await(t, "in sync", func() bool { return b.Status().Following.InStep })
+			messages, err := a.Named(DefaultName)
+			for step := 0; step < 200 && err == nil; step++ {
+				err = messages.PutInFlight(t.Context(), "o-1",
+					fmt.Append(nil, "step ", step, payload, strings.Repeat("done ", step%30)))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			await(t, "the same log", func() bool { return a.Pos() == b.Pos() })
+			same(t, a, b)
+			if got := b.Status().Counters.BytesReceived; got > 1<<20 {
+				t.Errorf("the slave has received %d KiB, want less than 1 MiB of the 20 MiB in the log", got>>10)
+			}
+		})
+	}
 }

@@ -1,6 +1,15 @@
 package cache
 
-import "testing"
+import (
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
 
 func TestStreamsThatEndWithTheCacheAreNotReportedAsBroken(t *testing.T) {
 	for closed, want := range map[bool]int{false: 1, true: 0} {
@@ -12,5 +21,142 @@ func TestStreamsThatEndWithTheCacheAreNotReportedAsBroken(t *testing.T) {
 		if len(c.events.queue) != want {
 			t.Errorf("with closed = %v the events are %+v, want %d", closed, c.events.queue, want)
 		}
+	}
+}
+
+func TestPullEndsIfItsHandshakeFails(t *testing.T) {
+	for name, c := range map[string]struct {
+		writeErr error
+		input    []byte
+		want     error
+	}{
+		"the welcome cannot be sent": {writeErr: io.ErrClosedPipe, want: io.ErrClosedPipe},
+		"the peer requests nothing":  {input: steppedFrame(frame.Ack, 1, 1), want: errMalformed},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			conn := secure.NewConn(&steppedConn{writeErr: c.writeErr}, false)
+
+			err := m.serveFollower(t.Context(), conn, steppedReader(c.input), m.helloOf(1), connNewMaster)
+			if !errors.Is(err, c.want) || len(m.followers) != 0 {
+				t.Errorf("error = %v with %d streams left, want %v and none", err, len(m.followers), c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyASlaveThatDeclaresNoRoomIsAWitness(t *testing.T) {
+	firstRelease := func(h *hello) {
+		h.acceptsDeltas = false
+		h.memoryLimit = 0
+	}
+
+	for name, c := range map[string]struct {
+		hello func(*hello)
+		want  bool
+	}{
+		"no room":                 {steppedWitness, true},
+		"some room":               {nil, false},
+		"too old to declare room": {firstRelease, false},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			if got := newSteppedMaster(t).connectSlave(1, c.hello).isWitness; got != c.want {
+				t.Errorf("the slave is a witness: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestOnlyStreamsOfSlavesAreAnnounced(t *testing.T) {
+	for name, c := range map[string]struct {
+		kind            connKind
+		streams, events int
+	}{
+		"slave":      {kind: connSlave, streams: 1, events: 1},
+		"pull":       {kind: connNewMaster, streams: 1},
+		"comparison": {kind: connComparison},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			f := m.connectAs(c.kind, 1)
+			m.wantEvents(EventConnected, c.events, "after the hello")
+			if len(m.followers) != c.streams {
+				t.Errorf("%d streams are registered, want %d", len(m.followers), c.streams)
+			}
+
+			m.removeFollower(f)
+			m.wantEvents(EventBroken, c.events, "after the end")
+		})
+	}
+}
+
+func TestNewStreamOfASlaveTakesOverItsVotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		old := m.connectSlave(1)
+		if f := m.connectSlave(1); f.votes != 1 || old.votes != 0 || !old.closed {
+			t.Errorf("the new stream has %d votes, the old one has %d and is closed: %v, want 1, 0 and true",
+				f.votes, old.votes, old.closed)
+		}
+	})
+}
+
+func TestSnapshotIsSentOnlyIfTheSlavesLogCannotBeContinued(t *testing.T) {
+	for name, c := range map[string]struct {
+		hello    func(*hello)
+		snapshot bool
+	}{
+		"the next record is in memory": {func(h *hello) { h.lastRecord-- }, false},
+		"the next record is dropped":   {func(h *hello) { h.lastRecord -= 2 }, true},
+		"it wants no copy":             {func(h *hello) { h.lastRecord -= 2; h.noCopy = true }, false},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t)
+			m.local.log.Restart(m.Pos().N)
+			m.put("k", "v")
+
+			if got := m.connectSlave(1, c.hello).snapshot != nil; got != c.snapshot {
+				t.Errorf("the slave gets a snapshot: %v, want %v", got, c.snapshot)
+			}
+		})
+	}
+}
+
+func TestLogBeforeAllRememberedTermsCountsAsCommon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		h := m.helloOf(1, func(h *hello) { h.history = slices.Clone(h.history) })
+		for epoch := range uint64(maxRememberedTerms) {
+			m.promote(2 + epoch)
+		}
+
+		_, w, err := m.addFollower(nil, h, connSlave)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !w.snapshot || w.lastCommonRecord != h.lastRecord {
+			t.Errorf("snapshot = %v after the common record %d, want true and %d",
+				w.snapshot, w.lastCommonRecord, h.lastRecord)
+		}
+	})
+}
+
+func TestBrokenStreamIsKeptOnlyWhileSynchronousPutsWaitForIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		config  func(*Config)
+		connect func(steppedMaster, byte, ...func(*hello)) *follower
+		want    int
+	}{
+		"in sync":      {synchronous, steppedMaster.slaveInSync, 1},
+		"not in sync":  {synchronous, steppedMaster.connectSlave, 0},
+		"asynchronous": {nil, steppedMaster.slaveInSync, 0},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, c.config)
+			m.removeFollower(c.connect(m, 1))
+			if len(m.followers) != c.want || m.slavesInSync != c.want {
+				t.Errorf("%d streams remain, %d in sync, want %d of each", len(m.followers), m.slavesInSync, c.want)
+			}
+		})
 	}
 }

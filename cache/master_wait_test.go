@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
-
-func synchronous(cfg *Config) {
-	cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
-}
 
 // alone is a put on a master that has no slave in sync.
 func TestPutsWithNoSlaveInStep(t *testing.T) {
@@ -209,4 +209,574 @@ func TestWaitingPutWakesTheWatcherOnlyWithoutSlaves(t *testing.T) {
 			t.Errorf("with %d slaves in sync the watcher was woken: %v, want %v", slavesInSync, woken, want)
 		}
 	}
+}
+
+// A master that was frozen wakes up after its lease. Its slaves have gone over to
+// another master, so nobody is in sync and no put would wait. None is acknowledged,
+// neither the one that was under way nor a new one.
+func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
+	var until atomic.Int64
+	until.Store(int64(boottime.Now() + time.Hour))
+	a := start(t, "a", func(cfg *Config) {
+		synchronous(cfg)
+		cfg.SocketTimeout = 2 * time.Second // so long b counts, though it does not answer
+		cfg.Lease = func() time.Duration { return time.Duration(until.Load()) }
+	})
+	b := start(t, "b", synchronous)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
+	a.put("before", "v")
+
+	b.Cache.mu.Lock() // so that it acknowledges nothing
+	put := make(chan error, 1)
+	go func() { put <- a.named().Put(t.Context(), "under way", nil) }()
+	await(t, "the put to wait", func() (waits bool) {
+		a.mu1(func(*replica) { waits = len(a.putGroups) > 0 })
+		return waits
+	})
+	ended := a.now()
+	until.Store(int64(boottime.Now()))
+	await(t, "the next look at the lease", func() bool { return a.now() > ended })
+	a.Cache.mu.Lock()
+	for f := range a.followers {
+		a.removeInSync(f, "it follows another master")
+	}
+	a.Cache.mu.Unlock()
+	b.Cache.mu.Unlock()
+	if err := <-put; !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
+		t.Errorf("the put that was under way: %v", err)
+	}
+	for name, write := range map[string]func() error{
+		"put":         func() error { return a.named().Put(t.Context(), "late", nil) },
+		"in flight":   func() error { return a.named().PutInFlight(t.Context(), "late", nil) },
+		"remove":      func() error { return a.named().Remove(t.Context(), "before") },
+		"drop orphan": func() error { return a.named().DropOrphan(t.Context(), "before") },
+	} {
+		if err := write(); !errors.Is(err, ErrNotMaster) {
+			t.Errorf("%s after the lease = %v, want ErrNotMaster", name, err)
+		}
+	}
+	if _, ok := a.named().Get("late"); ok {
+		t.Error("a put was refused and written all the same")
+	}
+}
+
+// startHeld starts a call of Held.
+func (m steppedMaster) startHeld(at Pos) steppedCall {
+	return m.startCall(func(ctx context.Context) error { return m.Held(ctx, at) })
+}
+
+func TestFailedFenceKeepsItsErrorAfterTheLeaseHasExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, steppedLease)
+		time.Sleep(time.Hour)
+		m.startCall(m.Flush).wantResult(ErrNoReplica)
+	})
+}
+
+func TestCommitGroupIsDroppedWithItsLastCaller(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, blocking)
+		put := func(ctx context.Context) error { return m.named().Put(ctx, "k", nil) }
+		calls := []steppedCall{m.startCall(put), m.startCall(put)}
+
+		for i, want := range []int{1, 0} {
+			calls[i].cancel()
+			calls[i].wantResult(context.Canceled)
+			if got := len(m.putGroups); got != want {
+				t.Errorf("after %d callers have given up, %d groups remain, want %d", i+1, got, want)
+			}
+		}
+	})
+}
+
+func TestCommitGroupStaysOpenUntilItsLastPutIsSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, blocking)
+		first, group := m.beginPut("k", "first")
+		m.beginPut("k", "second")
+
+		m.closeCommitGroup(first)
+		if _, next := m.beginPut("k", "third"); next != group {
+			t.Error("the third put has a new group, although the second one is not sent")
+		}
+	})
+}
+
+func TestOnlyTheFirstCommitGroupWakesTheWatcherOfTheSlaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, blocking)
+		for group, want := range []bool{true, false} {
+			n, _ := m.beginPut("k", "v")
+			m.closeCommitGroup(n)
+			if got := m.takeSignal(m.wakeSlaveWatcher); got != want {
+				t.Errorf("group %d has woken the watcher: %v, want %v", group, got, want)
+			}
+		}
+	})
+}
+
+func TestPutAsksForVotesAtOnceIfTheSlavesLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		m.slaveInSync(2) // This slave has no vote.
+		m.letPass(steppedTimeout + 1)
+
+		m.beginPut("k", "v")
+		if got := m.Commits(); !got.Needed {
+			t.Errorf("Commits = %+v, want Needed", got)
+		}
+	})
+}
+
+// Updating the state of the commits is slow, so a caller does it only if no ack may come.
+func TestPutLeavesTheCommitStateToTheAckWhileTheSlavesKeepUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		m.slaveInSync(1)
+
+		m.beginPut("k", "v")
+		if got := m.quorum.noCommitSince; got != 0 {
+			t.Errorf("commits have stalled since %v, want 0", got)
+		}
+	})
+}
+
+func TestFenceWakesTheWatcherUnlessTheSlavesKeepUp(t *testing.T) {
+	lendVote := func(m steppedMaster, f *follower) {
+		m.removeInSync(f, "it does not answer")
+		m.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lendable: 1})
+	}
+	lag := func(m steppedMaster, _ *follower) { m.quorum.lagging = true }
+
+	for name, c := range map[string]struct {
+		config func(*Config)
+		change func(steppedMaster, *follower)
+		want   bool
+	}{
+		"they keep up":    {config: byQuorum},
+		"they lag":        {config: byQuorum, change: lag, want: true},
+		"none is in sync": {config: byQuorum, change: lendVote, want: true},
+		"no quorum":       {config: synchronous, want: true},
+		"asynchronous":    {config: func(cfg *Config) { cfg.Quorum = true }, want: true},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, c.config)
+			f := m.slaveInSync(1)
+			if c.change != nil {
+				c.change(m, f)
+			}
+			m.takeSignal(m.wakeSlaveWatcher)
+
+			m.startHeld(m.written()).wantBlocked()
+			if got := m.takeSignal(m.wakeSlaveWatcher); got != c.want {
+				t.Errorf("the watcher was woken: %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestFormerMasterCommitsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, synchronous)
+		m.slaveInSync(1)
+		m.beginPut("k", "v")
+		m.Release()
+
+		m.releaseCommitted()
+		m.wantUncommitted("the term has ended before any ack")
+	})
+}
+
+func TestHeldRejectsAPositionOfAnotherEpoch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		at := m.written()
+		m.slaveInSync(1)
+
+		m.startHeld(at).wantResult(nil)
+		m.startHeld(Pos{Epoch: at.Epoch + 1, N: at.N}).wantResult(ErrOutcome)
+	})
+}
+
+func TestHeldAfterTheShutdownSaysThatTheCacheIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedCache(t)
+		m.closed = true
+		m.startHeld(Pos{Epoch: 1, N: 1}).wantResult(ErrClosed)
+	})
+}
+
+func TestFlushFailsAtOnceIfTheSlavesInSyncHaveNoVotes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, byQuorum)
+		m.slaveInSync(2)
+		m.startCall(m.Flush).wantResult(ErrNoReplica)
+	})
+}
+
+func TestFlushWithoutAQuorumNeedsOnlyTheAcksOfTheSlavesInSync(t *testing.T) {
+	for name, change := range map[string]func(steppedMaster){
+		"the disk has not synced": steppedMaster.attachDisk,
+		"puts need two slaves":    func(m steppedMaster) { m.cfg.MinInStep = 2 },
+		"the votes are too few":   func(m steppedMaster) { m.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1}) },
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedMaster(t, blocking)
+			change(m)
+			f := m.slaveInSync(1)
+			m.written()
+
+			flush := m.startCall(m.Flush)
+			flush.wantBlocked()
+			m.ackAll(f)
+			flush.wantResult(nil)
+		})
+	}
+}
+
+func TestLossOfTheLastSlaveFailsAFlushAndLeavesHeldOrAloneToTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t, synchronous)
+		m.attachDisk()
+		f := m.slaveInSync(1)
+		at := m.written()
+		wantDiskWoken := func(when string, want bool) {
+			t.Helper()
+			if got := m.takeSignal(m.disk.wake); got != want {
+				t.Errorf("%s the disk's writer was woken: %v, want %v", when, got, want)
+			}
+		}
+
+		flush := m.startCall(m.Flush)
+		held := m.startCall(func(ctx context.Context) error { return m.HeldOrAlone(ctx, at) })
+		wantDiskWoken("with a slave", false)
+
+		m.mu1(func(*replica) { m.removeInSync(f, "it does not answer") })
+		flush.wantResult(ErrNoReplica)
+		held.wantBlocked()
+		wantDiskWoken("without a slave", true)
+
+		m.syncDisk()
+		held.wantResult(nil)
+		wantDiskWoken("without a caller", false)
+	})
+}
+
+func TestAckedWaitsForTheNamedSlaveUntilItsContextEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		named := m.slaveInSync(1)
+		other := m.slaveInSync(2)
+		at := m.written()
+		acked := func(ctx context.Context) error { return m.Acked(ctx, named.Instance, at.N) }
+		patient := m.startCall(acked)
+		impatient := m.startCall(acked)
+
+		m.ackAll(other)
+		patient.wantBlocked()
+		impatient.cancel()
+		impatient.wantResult(context.Canceled)
+
+		m.ackAll(named)
+		patient.wantResult(nil)
+	})
+}
+
+// Held speaks of copies, whether puts wait for them or not.
+func TestHeld(t *testing.T) {
+	system.Test(t)
+	for name, change := range map[string]func(*Config){
+		"asynchronous": func(cfg *Config) { cfg.SocketTimeout = 200 * time.Millisecond },
+		"synchronous":  synchronous,
+		"blocking":     blocking,
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := start(t, "a", change), start(t, "b", change)
+			a.promote(1)
+			if err := a.Held(t.Context(), a.Pos()); !errors.Is(err, ErrNoReplica) {
+				t.Fatalf("with no slave: %v", err)
+			}
+			b.Follow(a.term(1), a.Addr())
+			await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+
+			done := make(chan error, 1)
+			held := func() Pos {
+				t.Helper()
+				at, err := a.named().Write(t.Context(), "k", []byte("v"), true)
+				if err != nil {
+					t.Fatal(err)
+				}
+				go func() { done <- a.Held(t.Context(), at) }()
+				await(t, "the call to wait", func() bool {
+					a.Cache.mu.Lock()
+					defer a.Cache.mu.Unlock()
+					return len(a.fenceGroups) == 1
+				})
+				return at
+			}
+			b.Cache.mu.Lock() // it takes nothing in
+			written := held()
+			b.Cache.mu.Unlock()
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			if at := b.Pos(); at.Less(written) {
+				t.Fatalf("record %v is held by a slave that is at %v", written, at)
+			}
+			b.Cache.mu.Lock()
+			before := time.Now()
+			held()
+			err := <-done
+			b.Cache.mu.Unlock()
+			if took := time.Since(before); took > 2*time.Second { // 3 s for who waits for nothing
+				t.Errorf("a silent slave was waited for %v, with a socket timeout of 200 ms", took)
+			}
+			if !errors.Is(err, ErrNoReplica) {
+				t.Fatalf("of a slave that does not answer: %v", err)
+			}
+			await(t, "in sync again", func() bool { return a.saw(EventInStep) == 2 })
+			b.Cache.mu.Lock()
+			held()
+			a.Follow(b.term(2), b.Addr())
+			err = <-done
+			b.Cache.mu.Unlock()
+			if !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
+				t.Fatalf("deposed: %v", err)
+			}
+			a.promote(3)
+			lost := Pos{Epoch: 1, N: a.Pos().N + 100} // as if the log had been cut back since
+			for _, at := range []Pos{written, lost} {
+				if err := a.Held(t.Context(), at); !errors.Is(err, ErrNotMaster) {
+					t.Fatalf("of an earlier term, %v: %v", at, err)
+				}
+			}
+		})
+	}
+}
+
+func TestWriteDoesNotWaitForRoom(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.MaxInFlight = 1 })
+	a.promote(1)
+	n := a.named()
+	for _, tt := range []struct {
+		key      string
+		inFlight bool
+		want     error
+	}{{"one", true, nil}, {"two", true, ErrFull}, {"one", true, nil}, {"two", false, nil}, {"one", false, nil}, {"two", true, nil}} {
+		at, err := n.Write(t.Context(), tt.key, nil, tt.inFlight)
+		if !errors.Is(err, tt.want) || (err == nil) != (at == a.Pos()) {
+			t.Fatalf("%s, in flight %v: at %v, %v, want %v", tt.key, tt.inFlight, at, err, tt.want)
+		}
+	}
+}
+
+// What waits for an ack is a small frame: it is held back no longer than
+// maxBatchDelay, also when no ack comes.
+func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
+	a, b := start(t, "a", nil), start(t, "b", nil)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "all acknowledged", func() bool { return a.Flush(t.Context()) == nil })
+	sent := func() (n uint64) {
+		a.Cache.mu.Lock()
+		defer a.Cache.mu.Unlock()
+		for f := range a.followers {
+			n = f.cursor.LastRead()
+		}
+		return n
+	}
+	b.Cache.mu.Lock()
+	defer b.Cache.mu.Unlock()
+	a.put("k", "v")
+	await(t, "the first", func() bool { return sent() == a.Pos().N })
+	a.put("k", "v")
+	await(t, "the second, late", func() bool { return sent() == a.Pos().N })
+	// More than batchBytes goes at once. The timer cannot be told from that here,
+	// so look at what the sender sleeps for.
+	a.Cache.mu.Lock()
+	for f := range a.followers {
+		a.Cache.putGroups = []*commitGroup{{}} // puts wait: one frame is on its way, whatever comes meanwhile
+		a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 2*batchBytes)})
+		if f.nextFrame(false, true).kind != 0 {
+			t.Error("a second frame is sent while puts wait for the first")
+		}
+		a.Cache.putGroups = nil
+		if f.nextFrame(false, false).kind == 0 {
+			t.Error("more than holdSize is held back")
+		}
+		for i, want := range []bool{false, true} { // too little, and enough with the first
+			a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, i*batchBytes)})
+			sent := f.nextFrame(false, false).kind != 0
+			if sent != want {
+				t.Errorf("%d bytes: sent %v, want %v", a.local.log.AppendedBytes()-f.cursor.BytesRead(), sent, want)
+			}
+			if !sent && f.wakeAtBytes <= a.local.log.AppendedBytes() {
+				t.Errorf("it sleeps until %d, which is reached at %d", f.wakeAtBytes, a.local.log.AppendedBytes())
+			}
+		}
+	}
+	a.Cache.mu.Unlock()
+}
+
+// A sender that waited for an ack does not sleep through the next put: until the
+// next ping, that is, which takes a quarter of a minute here.
+func TestPutsAfterAnAckAreSentAtOnce(t *testing.T) {
+	minute := func(cfg *Config) { synchronous(cfg); cfg.SocketTimeout = time.Minute }
+	a, b := start(t, "a", minute), start(t, "b", minute)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	for i := range 200 {
+		if err := a.named().Put(ctx, "k", nil); err != nil {
+			t.Fatalf("put %d: %v", i, err)
+		}
+	}
+}
+
+// TestHoldWithoutSlaves shows what Held, HeldOrAlone and Flush do on a master that has no slave in sync.
+func TestHoldWithoutSlaves(t *testing.T) {
+	const (
+		refused = "fails with ErrNoReplica"
+		atOnce  = "returns at once"
+		onDisk  = "waits for the master's disk"
+		onLoan  = "waits for a loan"
+	)
+	two := Voters{Seq: 1, Quorum: 2, Own: 1}
+	lendable := Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1}
+	lent := Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1, Lent: 1}
+	forced := Voters{Seq: 1, Quorum: 2, Own: 1, Forced: true}
+	for name, c := range map[string]struct {
+		voters            Voters // zero: no quorum
+		block, noDisk     bool
+		held, heldOrAlone string
+	}{
+		"no quorum":              {held: refused, heldOrAlone: onDisk},
+		"no quorum, no disk":     {noDisk: true, held: refused, heldOrAlone: refused},
+		"no quorum, block":       {block: true, held: refused, heldOrAlone: refused},
+		"too few votes":          {voters: two, held: refused, heldOrAlone: refused},
+		"enough votes":           {voters: alone(), held: onDisk, heldOrAlone: onDisk},
+		"enough votes, no disk":  {voters: alone(), noDisk: true, held: atOnce, heldOrAlone: atOnce},
+		"enough votes, block":    {voters: alone(), block: true, held: refused, heldOrAlone: refused},
+		"a vote is lent":         {voters: lent, held: onDisk, heldOrAlone: onDisk},
+		"a vote can be borrowed": {voters: lendable, held: onLoan, heldOrAlone: onLoan},
+		"block never borrows":    {voters: lendable, block: true, held: refused, heldOrAlone: refused},
+		"forced":                 {voters: forced, held: onDisk, heldOrAlone: onDisk},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := opened(t, func(cfg *Config) {
+				cfg.Quorum = c.voters.Seq > 0
+				if !c.noDisk {
+					cfg.Dir = t.TempDir()
+				}
+				if c.block {
+					cfg.WhenAlone = AloneBlock
+				}
+			})
+			a.promote(1)
+			try := func(name string, hold func(context.Context, Pos) error, want string) {
+				a.SetVoters(c.voters)
+				at := a.written()
+				call := func(ctx context.Context) error { return hold(ctx, at) }
+				if want == refused || want == atOnce {
+					err := call(t.Context())
+					if want == atOnce && err != nil || want == refused && !errors.Is(err, ErrNoReplica) {
+						t.Errorf("%s returned %v, want that it %s", name, err, want)
+					}
+					return
+				}
+				done := a.waiting(call)
+				a.disk.save(false)
+				if want == onLoan {
+					if a.waiters() != 1 {
+						t.Errorf("%s has returned before the loan", name)
+					}
+					a.SetVoters(lent)
+				}
+				ends(t, done, nil)
+			}
+			try("Held", a.Held, c.held)
+			try("HeldOrAlone", a.HeldOrAlone, c.heldOrAlone)
+			try("Flush", func(ctx context.Context, _ Pos) error { return a.Flush(ctx) }, refused)
+		})
+	}
+}
+
+// In an asynchronous cache only a fence makes the master borrow votes.
+func TestHeldNeedsALoan(t *testing.T) {
+	system.MostlyWaits(t)
+	a := start(t, "a", func(cfg *Config) {
+		cfg.Quorum = true
+		cfg.SocketTimeout = 20 * time.Millisecond
+	})
+	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
+	a.promote(1)
+	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
+	a.put("k", "v")
+	a.dropSilentSlaves()
+	if a.Commits().Needed {
+		t.Error("the master needs a loan for an asynchronous put")
+	}
+	at := a.written()
+	held := a.waiting(func(ctx context.Context) error { return a.Held(ctx, at) })
+	if !a.Commits().Needed {
+		t.Error("the master needs no loan for a fence")
+	}
+	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1}) // the lender has fallen silent
+	ends(t, held, ErrNoReplica)
+}
+
+func TestHeldCountsOnlyVoters(t *testing.T) {
+	patient := func(cfg *Config) { // no slave drops out of sync on a busy machine
+		byQuorum(cfg)
+		cfg.SocketTimeout = time.Minute
+	}
+	a, voter, spare := start(t, "a", patient), start(t, "b", patient), start(t, "d", patient)
+	a.SetVoters(withVoters(voter))
+	a.promote(1)
+	a.lead(1, spare)
+	if err := a.HeldOrAlone(t.Context(), a.written()); !errors.Is(err, ErrNoReplica) {
+		t.Errorf("with a spare in sync: %v", err)
+	}
+	a.lead(1, voter)
+	at := a.written()
+	if err := a.Held(t.Context(), at); err != nil || voter.Pos().Less(at) {
+		t.Errorf("with a voter in sync: %v; the write is at %v, and the voter at %v", err, at, voter.Pos())
+	}
+}
+
+func TestHoldEnds(t *testing.T) {
+	a, _ := hiding(t, nil)
+	at := a.written()
+	ctx, cancel := context.WithCancel(t.Context())
+	held := a.waiting(func(context.Context) error { return a.Held(ctx, at) })
+	cancel()
+	ends(t, held, context.Canceled)
+
+	hold := func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) }
+	held = a.waiting(hold)
+	a.Release()
+	ends(t, held, ErrNotMaster)
+	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) {
+		t.Errorf("after the term: %v", err)
+	}
+	a.promote(2)
+	a.disk.save(false)
+	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
+		t.Errorf("in a later term: %v", err)
+	}
+}
+
+func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
+	dir, _ := brokenDir(t)
+	a := opened(t, keptIn(dir))
+	a.promote(1)
+	at := a.written()
+	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })
+	a.disk.save(false)
+	ends(t, held, ErrNoReplica)
 }

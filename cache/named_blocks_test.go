@@ -1,47 +1,102 @@
-package cache_test
+package cache
 
 import (
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
+	"context"
+	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-func TestOnlyChangedBlocksGetNewVersions(t *testing.T) {
-	_, n := openLoneMaster(t)
-	want := map[string]int{}
-	for i := range 1000 {
-		key := fmt.Sprint(i)
-		if want[key] = 1; i >= 995 {
-			want[key] = 600 << 10 // these values do not fit into one batch
-		}
-		noError(t, n.Put(t.Context(), key, make([]byte, want[key])))
+// keysInAllBlocks returns the keys that a walk through each block visits.
+func keysInAllBlocks(n *Named, wanted func(key string) bool) (keys []string) {
+	blocks := n.Blocks()
+	for block := range blocks.Versions {
+		blocks.Walk(block, wanted, func(e *Entry) { keys = append(keys, e.Key) })
 	}
-	before, got, blockOf := n.Blocks(), map[string]int{}, map[string]int{}
-	for i := range before.Versions {
-		before.Walk(i, nil, func(e *cache.Entry) { got[e.Key], blockOf[e.Key] = got[e.Key]+len(e.Value), i })
+	return keys
+}
+
+func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	keys := numberedTestKeys(slotsPerPage)
+	a.write("1", false, keys...)
+
+	a.putUncommitted(keys[len(keys)-1], "2")
+	if got := a.named().Blocks().Versions[1]; got != 0 {
+		t.Errorf("version before the commit = %d, want 0", got)
 	}
-	if !maps.Equal(got, want) {
-		t.Fatalf("the blocks have %d entries, or some twice", len(got))
+
+	a.commitWithOwnVote()
+	if a.named().Blocks().Versions[1] == 0 {
+		t.Error("the block has no version after the commit")
 	}
-	noError(t, errors.Join(n.Put(t.Context(), "300", nil), n.Remove(t.Context(), "600")))
-	for i, version := range n.Blocks().Versions {
-		if changed := i == blockOf["300"] || i == blockOf["600"]; (version != before.Versions[i]) != changed {
-			t.Errorf("block %d went from version %d to %d", i, before.Versions[i], version)
+}
+
+func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withOtherCache)
+
+	// There are two blocks, and the first one needs two batches.
+	keys := numberedTestKeys(slotsPerPage)
+	a.write(strings.Repeat("v", walkBatchBytes), false, keys[0])
+	a.write("1", false, keys[1:]...)
+	a.removeUncommitted("7")
+
+	// Readers have never seen this entry.
+	a.putUncommitted("brief", "1")
+	a.removeUncommitted("brief")
+
+	// This removal belongs to another cache.
+	other := a.cacheNamed("other")
+	_, err := other.Write(t.Context(), "foreign", nil, false)
+	wantCallResult(t, "Write", err, nil)
+	wantCallResult(t, "Remove", other.Remove(impatientContext(), "foreign"), context.Canceled)
+
+	wantKeysInAnyOrder(t, "the walk through all blocks", keysInAllBlocks(a.named(), nil), keys...)
+}
+
+func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	a.write("1", false, "wanted", "wanted and removed", "unwanted", "unwanted and removed")
+	a.removeUncommitted("wanted and removed")
+	a.removeUncommitted("unwanted and removed")
+
+	got := keysInAllBlocks(a.named(), func(key string) bool { return strings.HasPrefix(key, "wanted") })
+	wantKeysInAnyOrder(t, "the walk through all blocks", got, "wanted", "wanted and removed")
+}
+
+// An entry that is removed before its batch is copied is not visited. That shows where a batch ends.
+func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
+	a := socketlessMaster(t)
+	a.write(strings.Repeat("v", walkBatchBytes), false, "first", "second")
+
+	var got []string
+	a.named().Blocks().Walk(0, nil, func(e *Entry) {
+		got = append(got, e.Key)
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "second"), nil)
+	})
+	wantKeysInAnyOrder(t, "Walk", got, "first")
+}
+
+func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
+	a := socketlessMaster(t, asMaps(false))
+	a.put("entry", "1")
+	a.put("order", string(testMessage("order", 0)))
+
+	blocks := a.named().Map().Blocks()
+	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
+		if _, found := blocks.Peek(key); found != want {
+			t.Errorf("Peek finds %q = %v, want %v", key, found, want)
 		}
 	}
 }
 
-func TestWorkflowIsListedWhileItHasRuns(t *testing.T) {
-	_, n := openLoneMaster(t)
-	for _, key := range []string{"flow/a/1", "flow/a/1", "flow/b/1", "flow/b/2/3", "flow/c", "flow-part/1/d/1"} {
-		noError(t, n.Put(t.Context(), key, nil))
+func TestWorkflowIsListedUntilTheRemovalOfItsLastRunIsCommitted(t *testing.T) {
+	a := socketlessMaster(t, byQuorum)
+	a.write("1", false, "flow/ending/1", "flow/busy/1", "flow/busy/2", "no run")
+	for _, key := range []string{"flow/ending/1", "flow/busy/1", "no run"} {
+		a.removeUncommitted(key)
 	}
-	noError(t, errors.Join(n.Remove(t.Context(), "flow/a/1"), n.Remove(t.Context(), "flow/b/1")))
-	if got := n.RunWorkflows(); !slices.Equal(got, []string{"b"}) {
-		t.Errorf("got %q", got)
-	}
+	wantKeysInAnyOrder(t, "RunWorkflows before the commit", a.named().RunWorkflows(), "busy", "ending")
+
+	a.commitWithOwnVote()
+	wantKeysInAnyOrder(t, "RunWorkflows after the commit", a.named().RunWorkflows(), "busy")
 }

@@ -1,22 +1,25 @@
 package cache
 
 import (
+	"context"
+	"math/rand/v2"
 	"net"
 	"net/netip"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/beacon"
+	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/test/effort"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // pushPullInterval is how often gossip exchanges the digests.
 const pushPullInterval = 15 * time.Second
-
-func gossipPeers(peers ...string) func(*Config) {
-	return func(c *Config) { c.Peers = peers }
-}
 
 func gossipKeys(keys ...byte) [][32]byte {
 	var list [][32]byte
@@ -348,4 +351,242 @@ func TestGossipMany(t *testing.T) {
 			x.stop()
 		}
 	})
+}
+
+// What an instance sets reaches those that know it already, and no more than gossip can carry.
+func TestAbout(t *testing.T) {
+	system.MostlyWaits(t)
+	a, b, c := three(t, nil)
+	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
+	for text, want := range texts {
+		b.SetAbout(text)
+		await(t, "the others read it", func() bool { return a.About(b.Instance()) == want && c.About(b.Instance()) == want })
+	}
+	if got := a.About(InstanceID{1}); got != "" {
+		t.Errorf("one that is not there has set %q", got)
+	}
+}
+
+// gossipGroup is a multicast group in memory.
+type gossipGroup struct {
+	mu   sync.Mutex
+	ends []*gossipGroupEnd
+}
+
+type gossipGroupEnd struct {
+	group *gossipGroup
+	in    chan []byte
+}
+
+func (g *gossipGroup) open() (beacon.Conn, error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	e := &gossipGroupEnd{g, make(chan []byte, 10)}
+	g.ends = append(g.ends, e)
+	return e, nil
+}
+
+func (e *gossipGroupEnd) Multicast(b []byte) error {
+	e.group.mu.Lock()
+	defer e.group.mu.Unlock()
+	for _, o := range e.group.ends {
+		select {
+		case o.in <- b:
+		default:
+		}
+	}
+	return nil
+}
+
+func (e *gossipGroupEnd) Run(ctx context.Context, fn func([]byte, netip.AddrPort, bool)) error {
+	for {
+		select {
+		case b := <-e.in:
+			fn(b, netip.AddrPort{}, true)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (e *gossipGroupEnd) Close() error { return nil }
+
+func TestBeaconJoins(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		group := &gossipGroup{}
+		start := func(id byte, keys ...byte) *gossipNode {
+			return gossipStart(t, n.host(id), id, func(c *Config) {
+				c.Keys, c.Beacon = gossipKeys(keys...), &Beacon{}
+			}, func(x *gossipNode) { x.beacon.Open = group.open })
+		}
+		a, b, c := start(1, 5), start(2, 5), start(3, 6)
+		gossipPass(30 * time.Second)
+		a.wantSees(2)
+		b.wantSees(1)
+		c.wantSees()
+		if got := c.host.dials(); len(got) > 0 {
+			t.Errorf("one without the key dialled %d times", len(got))
+		}
+		if a.Status().Counters.RefusedKey == 0 {
+			t.Error("the foreign beacon is not counted")
+		}
+		for _, x := range []*gossipNode{a, b, c} {
+			x.stop()
+		}
+	})
+}
+
+// TestBeaconOnLoopback is the same on real sockets.
+func TestBeaconOnLoopback(t *testing.T) {
+	gossipLeaks(t)
+	lo := ""
+	ifis, err := net.Interfaces()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, ifi := range ifis {
+		if ifi.Flags&net.FlagLoopback != 0 {
+			lo = ifi.Name
+		}
+	}
+	if lo == "" {
+		t.Skip("no loopback interface")
+	}
+	r := rand.Uint32()
+	group := Beacon{
+		Group: netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)}), Interface: lo, TTL: 1,
+		Port: system.FreePort(t),
+	}
+	change := func(c *Config) { c.Beacon, c.Keys = &group, gossipKeys(3) }
+	a := gossipStart(t, port.Host{}, 1, change)
+	defer a.stop()
+	b := gossipStart(t, port.Host{}, 2, change)
+	defer b.stop()
+	gossipUntil(t, "both see each other", func() bool { return len(a.sees()) == 1 && len(b.sees()) == 1 })
+	a.wantSees(2)
+	b.wantSees(1)
+}
+
+func TestMasterAdvertisesItsOwnTerm(t *testing.T) {
+	s := newScriptedCache(t)
+	own := s.mustPromote(4)
+	if master, term := s.gossipRole(); !master || term != gossipTerm(own) {
+		t.Errorf("gossipRole = %v, %v, want true, %v", master, term, own)
+	}
+}
+
+func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
+	for _, tt := range []struct {
+		name               string
+		autoFollow, master bool
+		member             byte
+		promised, want     Reign
+	}{
+		{"a master", true, true, scriptedMaster, Reign{}, followedTerm},
+		{"the master of the promised term", true, true, scriptedMaster, followedTerm, followedTerm},
+		{"a master of an older term", true, true, scriptedMaster, Reign{2, InstanceID{3}}, Reign{}},
+		{"a master without AutoFollow", false, true, scriptedMaster, Reign{}, Reign{}},
+		{"a member that is not master yet", true, false, scriptedMaster, Reign{}, Reign{}},
+		{"a master with another instance's term", true, true, 2, Reign{}, Reign{}},
+	} {
+		s := newScriptedCache(t, func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
+		s.promisedTerm = tt.promised
+
+		s.onPeerSeen(gossip.Member{
+			Instance: InstanceID{tt.member},
+			Addr:     scriptedAddr(tt.member),
+			Master:   tt.master,
+			Term:     gossipTerm(followedTerm),
+		})
+		if got := s.Status().Following.Reign; got != tt.want {
+			t.Errorf("after seeing %s the slave follows %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
+	log := scriptedWelcome(scriptedMaster, 3)
+	snapshot := scriptedSnapshotWelcome(scriptedMaster, 3)
+
+	for _, tt := range []struct {
+		name    string
+		mode    streamMode
+		welcome welcome
+		from    byte
+		change  func(*digest)
+		want    bool
+	}{
+		{"another hash", modeFollow, log, scriptedMaster, func(d *digest) { d.Hash++ }, true},
+		{"the same digest", modeFollow, log, scriptedMaster, func(*digest) {}, false},
+		{"another position", modeFollow, log, scriptedMaster, func(d *digest) { d.Pos.N++ }, false},
+		{"another peer", modeFollow, log, 2, func(d *digest) { d.Hash++ }, false},
+		{"during a pull", modePull, log, scriptedMaster, func(d *digest) { d.Hash++ }, false},
+		{"during a snapshot", modeFollow, snapshot, scriptedMaster, func(d *digest) { d.Hash++ }, false},
+	} {
+		s := newScriptedCache(t)
+		s.copyUpTo(3)
+		peer := s.openStream(tt.mode, tt.welcome)
+
+		d, _ := s.local.digest()
+		tt.change(&d)
+		s.compareDigest(d.append(nil, InstanceID{tt.from}))
+
+		if damaged := s.copyState == copyDamaged; damaged != tt.want || peer.isClosed() != tt.want {
+			t.Errorf("%s: damaged = %v, stream closed = %v, want %v", tt.name, damaged, peer.isClosed(), tt.want)
+		}
+	}
+}
+
+// Who moves says goodbye from there, and comes back at once. If nobody hears
+// that, the others first have to find out that it is gone. Later it is one like
+// all: if it dies it is looked for.
+func TestGossipMove(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		unmet time.Duration // it is not heard after the move
+		most  time.Duration
+	}{
+		{"goodbye", 0, 4 * time.Second},
+		{"goodbye lost", 3 * time.Second, 30 * time.Second},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			gossipBubble(t, func(t *testing.T, n *gossipNet) {
+				a := gossipStart(t, n.host(1), 1, nil)
+				b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
+				c := gossipStart(t, n.host(3), 3, nil)
+				c.Learn(a.host.addr()) // and nobody names it to c again
+				gossipPass(3 * time.Second)
+				c.wantSees(1, 2)
+				for to := byte(13); to < 15; to++ {
+					was := c.host.addr()
+					n.setCut(to, tt.unmet > 0)
+					c.roam(to)
+					gossipPass(tt.unmet)
+					n.setCut(to, false)
+					gossipPass(tt.most)
+					if c.Learn(was); !c.seeks(was) {
+						t.Error("whoever has the old address now cannot be learnt of")
+					}
+					if c.Learn(c.host.addr()); c.seeks(c.host.addr()) {
+						t.Error("its own address is learnt")
+					}
+					c.wantSees(1, 2)
+					for _, x := range []*gossipNode{a, b} {
+						x.wantSees(1+2-x.cfg.Instance[0], 3)
+						if got := x.see(3).Addr; got != c.host.addr() {
+							t.Errorf("%s is told %v, want %v", x.cfg.Name, got, c.host.addr())
+						}
+					}
+				}
+				c.die()
+				gossipPass(30 * time.Second)
+				a.wantSees(2)
+				if !a.seeks(c.host.addr()) {
+					t.Error("who moved and died is not looked for")
+				}
+				a.stop()
+				b.stop()
+			})
+		})
+	}
 }

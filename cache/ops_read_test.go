@@ -1,147 +1,98 @@
-package cache_test
+package cache
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"fmt"
-	"net/netip"
+	"io"
+	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
-	"sync"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/test/system"
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 )
 
-// openLoneMaster returns the default cache of a master without slaves.
-func openLoneMaster(t testing.TB) (*cache.Cache, *cache.Named) {
-	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
-	noError(t, err)
-	var running sync.WaitGroup
-	ctx := t.Context() // A testing.F panics if this is called after the fuzzing has begun.
-	running.Go(func() { _ = c.Run(ctx) })
-	t.Cleanup(running.Wait)
-	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
-	n, err := c.Named(cache.DefaultName)
-	noError(t, err)
-	return c, n
-}
+func ignoreReadEntry(string, *Entry, bool) {}
 
-func noError(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
+func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
+	backup := func(entries []byte) []byte { return slices.Concat(madeBackup(BackupHeader{}, entries)...) }
+	entry := madeEntry(1, madePut("k", "v"))
+	for name, c := range map[string]struct {
+		file []byte
+		err  string
+	}{
+		"an empty file":               {nil, "neither a backup nor"},
+		"a copy of a later format":    {flip(madeCopy(), len(diskMagic)-1), "a later release"},
+		"a damaged copy":              {madeCopy(madeDamage(madeLog(11, madePut("k", "v")))), "damaged after"},
+		"an unfinished snapshot":      {slices.Concat(madeHead("test"), madeWelcome()), "cut short after"},
+		"a whole backup":              {backup(entry), ""},
+		"a backup without its header": {[]byte(backupMagic), "cut short after"},
+		"a short record number":       {backup(entry[:7]), "damaged after"},
+		"a short second record":       {backup(slices.Concat(entry, entry[:10])), "damaged after"},
+		"a removal in a backup":       {backup(madeEntry(1, oplog.Record{Op: oplog.OpRemove})), "damaged after"},
+		"an unknown cache":            {backup(madeEntry(1, oplog.Record{Op: oplog.OpPut, Cache: 1})), "damaged after"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := ReadFile(openMadeCopy(t, c.file, os.O_RDONLY), ignoreReadEntry)
+			wantRigError(t, err, c.err)
+		})
 	}
 }
 
-// backupAndCopy returns a backup and a cache.copy with the entries a=1, and b=2 in flight.
-func backupAndCopy(t testing.TB) map[string][]byte {
-	c, n := openLoneMaster(t)
-	noError(t, errors.Join(n.Put(t.Context(), "a", []byte("1")), n.PutInFlight(t.Context(), "b", []byte("2"))))
-	var backup bytes.Buffer
-	noError(t, c.Backup(t.Context(), &backup, 1))
-	r, err := cache.NewBackupReader(bytes.NewReader(backup.Bytes()))
-	noError(t, err)
-	dir := t.TempDir()
-	noError(t, r.Restore(cache.Config{Cluster: "read", Dir: dir}, 2))
-	copied, err := os.ReadFile(filepath.Join(dir, "cache.copy"))
-	noError(t, err)
-	return map[string][]byte{"backup": backup.Bytes(), "copy": copied}
+func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
+	file := openMadeCopy(t, madeCopy(), os.O_WRONLY)
+	if _, err := ReadFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
+		t.Errorf("error at the beginning of the file = %v, want that of the read", err)
+	}
+	if _, err := readCopyFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
+		t.Errorf("error within a copy = %v, want that of the read", err)
+	}
+
+	_ = file.Close()
+	_, statErr := file.Stat()
+	_, err := readCopyFile(file, ignoreReadEntry)
+	wantRigError(t, err, statErr.Error())
 }
 
-// readContent stores content in a folder, and returns the entries that ReadFile finds in it.
-func readContent(t testing.TB, dir string, content []byte) (string, cache.FileInfo, error) {
-	noError(t, os.WriteFile(filepath.Join(dir, "file"), content, 0o600))
-	file, err := os.Open(filepath.Join(dir, "file"))
-	noError(t, err)
-	defer func() { _ = file.Close() }()
-	var seen []string
-	info, err := cache.ReadFile(file, func(_ string, e *cache.Entry, _ bool) {
-		seen = append(seen, fmt.Sprintf("%s=%s %v", e.Key, e.Value, e.InFlight))
-	})
-	slices.Sort(seen)
-	return strings.Join(seen, ", "), info, err
-}
-
-func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
-	system.MostlyWaits(t)
-	const want = "a=1 false, b=2 true"
-	dir := t.TempDir()
-	for name, whole := range backupAndCopy(t) {
-		if got, info, err := readContent(t, dir, whole); got != want || err != nil || info.Torn {
-			t.Fatalf("%s: read %q, %+v, %v, want %q and no torn write", name, got, info, err, want)
+func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {
+	file := bytes.NewReader(madeLog(11, madePut("k", "v")))
+	for loadErr, want := range map[error]bool{io.EOF: false, frame.ErrChecksum: false, errMalformed: true} {
+		if damaged, _ := classifyUnreadRest(file, 0, loadErr); damaged != want {
+			t.Errorf("after the error %q the file counts as damaged: %v, want %v", loadErr, damaged, want)
 		}
-		for i := range whole {
-			if _, _, err := readContent(t, dir, whole[:i]); err == nil {
-				t.Errorf("%s: the first %d of %d bytes are accepted", name, i, len(whole))
+	}
+}
+
+// growingFile shows its next state after each read, and stays in the last one.
+type growingFile struct{ states [][]byte }
+
+func (f *growingFile) ReadAt(b []byte, at int64) (int, error) {
+	now := f.states[0]
+	if len(f.states) > 1 {
+		f.states = f.states[1:]
+	}
+	return bytes.NewReader(now).ReadAt(b, at)
+}
+
+// A reader can see a part of a write that crosses the end of a page.
+func TestFrameThatAppearsInPartsIsNoDamage(t *testing.T) {
+	whole := frame.New(frame.Live, []byte("some records"))
+	for _, preallocated := range []int{0, 100} {
+		state := func(written, reads int) [][]byte {
+			content := make([]byte, max(written, preallocated))
+			copy(content, whole[:written])
+			return slices.Repeat([][]byte{content}, reads)
+		}
+		for part := range len(whole) {
+			for before := range 8 {
+				for during := range 12 {
+					file := growingFile{slices.Concat(state(0, before), state(part, during), state(len(whole), 1))}
+					if damaged, _ := classifyUnreadRest(&file, 0, io.EOF); damaged {
+						t.Fatalf("damaged after %d reads of nothing, and %d reads of %d bytes", before, during, part)
+					}
+				}
 			}
-			flipped := bytes.Clone(whole)
-			flipped[i] ^= 0x10
-			isClusterTag := name == "copy" && i >= 8 && i < 16
-			if _, _, err := readContent(t, dir, flipped); err == nil && !isClusterTag {
-				t.Errorf("%s: damage at byte %d is accepted", name, i)
-			}
 		}
 	}
-}
-
-func TestReadFileReportsATornWriteButNotPreallocatedSpace(t *testing.T) {
-	whole := backupAndCopy(t)["copy"]
-	for tail, torn := range map[string]bool{string(make([]byte, 4096)): false, string(whole[16:40]): true} {
-		got, info, err := readContent(t, t.TempDir(), slices.Concat(whole, []byte(tail)))
-		if got == "" || err != nil || info.Torn != torn {
-			t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
-		}
-	}
-}
-
-func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
-	dir := t.TempDir()
-	bind := netip.MustParseAddrPort("127.0.0.1:0")
-	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Dir: dir, Bind: bind})
-	noError(t, err)
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer stop()
-	running.Go(func() { _ = c.Run(ctx) })
-	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
-	n, err := c.Named(cache.DefaultName)
-	noError(t, err)
-	write := func() error {
-		at, err := n.Write(ctx, "a", []byte("1"), false)
-		return errors.Join(err, c.HeldOrAlone(ctx, at))
-	}
-	noError(t, write())
-	written := make(chan error, 1)
-	running.Go(func() {
-		var err error
-		for i := 0; i < 200 && err == nil; i++ {
-			err = write()
-		}
-		written <- err
-	})
-	for len(written) == 0 {
-		file, err := os.Open(filepath.Join(dir, "cache.copy"))
-		noError(t, err)
-		_, err = cache.ReadFile(file, func(string, *cache.Entry, bool) {})
-		noError(t, errors.Join(err, file.Close()))
-	}
-	noError(t, <-written)
-}
-
-func FuzzReadFile(f *testing.F) {
-	for _, content := range backupAndCopy(f) {
-		f.Add(content)
-	}
-	dir := f.TempDir()
-	f.Fuzz(func(t *testing.T, content []byte) {
-		if got, info, err := readContent(t, dir, content); err == nil && got != "" && len(info.Caches) == 0 {
-			t.Errorf("the entries %q belong to no cache", got)
-		}
-	})
 }

@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/gossip"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 )
-
-// followedTerm is the term of the master in these tests.
-var followedTerm = Reign{Epoch: 1, Instance: InstanceID{9}}
 
 // idleSlave returns an idleCache that follows a master.
 func idleSlave() *Cache {
@@ -176,5 +176,290 @@ func TestPeerThatFailsAfterItsFirstAnswerIsNoSource(t *testing.T) {
 	p.pullFromPeer(t.Context(), gossip.Member{Instance: peer.Instance(), Addr: peer.Addr()}, peer.term(1))
 	if dials != 2 || p.source != nil {
 		t.Errorf("after %d dials the source is %+v, want 2 dials and no source", dials, p.source)
+	}
+}
+
+// newCutOffSlave returns a slave that has three records of a master that it cannot reach, and a puller for it.
+func newCutOffSlave(t *testing.T, changes ...func(*Config)) (*scriptedCache, *puller) {
+	s := newScriptedCache(t, changes...)
+	s.copyUpTo(3)
+	s.FollowRelayed(followedTerm)
+	return s, newPuller(s.Cache, s.disabledPullRule())
+}
+
+func scriptedMember(id byte) *gossip.Member {
+	return &gossip.Member{Instance: InstanceID{id}, Name: "source", Addr: scriptedAddr(id)}
+}
+
+// expectPosition makes a peer answer one request for its position.
+func (s *scriptedCache) expectPosition(id byte, last uint64) *scriptedConn {
+	return s.expectDial(id, peerWelcomes(scriptedWelcome(id, last)))
+}
+
+// openPull makes a pull from another slave the cache's stream.
+func (s *scriptedCache) openPull() {
+	s.t.Helper()
+	link, _ := s.welcomedBy(modePull, scriptedWelcome(2, 4))
+	link.pulledTerm = followedTerm
+	s.attachStream(link)
+	if err := s.requestCopy(link); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
+	fill := func(s *scriptedCache) {
+		s.limitToLargeEntries(2)
+		addLargeEntries(s.local, 4)
+	}
+
+	for _, tt := range []struct {
+		name    string
+		rule    pullrule.Rule
+		prepare func(*scriptedCache)
+	}{
+		{"a newer promise", pullrule.Promise, func(s *scriptedCache) { s.promisedTerm.Epoch++ }},
+		{"no copy", pullrule.Usable, func(s *scriptedCache) { s.cfg.NoCopy = true }},
+		{"a damaged copy", pullrule.Usable, func(s *scriptedCache) { s.copyState = copyDamaged }},
+		{"a full memory", pullrule.Memory, fill},
+		{"a peer in a later epoch", pullrule.SameEpoch, func(s *scriptedCache) { s.stream.epoch++ }},
+	} {
+		for off, want := range map[pullrule.Rule]error{"": errOldMaster, tt.rule: nil} {
+			s, _ := newCutOffSlave(t, withPullRuleOff(off))
+			s.openPull()
+			tt.prepare(s)
+
+			if _, err := s.handle(scriptedLive(4, 4)); !errors.Is(err, want) {
+				t.Errorf("a pulled frame with %s and the rule %q off: got %v, want %v", tt.name, off, err, want)
+			}
+		}
+	}
+}
+
+func TestOutdatedHelloIsAcceptedIfItsRuleIsSwitchedOff(t *testing.T) {
+	s, _ := newCutOffSlave(t, withPullRuleOff(pullrule.FreshHello))
+	if err := s.onMasterAccepted(t.Context(), &hello{}); err != nil {
+		t.Errorf("onMasterAccepted = %v, want nil", err)
+	}
+}
+
+func TestPullKeepsTheTimeOfTheLastConfirmedAck(t *testing.T) {
+	for off, want := range map[pullrule.Rule]time.Duration{"": time.Second, pullrule.StaysSure: 0} {
+		s, _ := newCutOffSlave(t, withPullRuleOff(off))
+		s.stream.confirmedAckAt = time.Second
+		s.openPull()
+
+		if got := s.stream.confirmedAckAt; got != want {
+			t.Errorf("time of the confirmed ack with the rule %q off = %v, want %v", off, got, want)
+		}
+	}
+}
+
+func TestPullDoesNotMakeACopyIntact(t *testing.T) {
+	for off, want := range map[pullrule.Rule]bool{"": false, pullrule.NotInSync: true} {
+		s, _ := newCutOffSlave(t, withPullRuleOff(off))
+		s.openPull()
+		s.mustHandle(scriptedLive(4, 4))
+
+		if got := s.Integrity().Intact; got != want {
+			t.Errorf("intact with the rule %q off = %v, want %v", off, got, want)
+		}
+	}
+}
+
+func TestPullLoopWarnsOnceThatNoPeerCanUpdateTheCopy(t *testing.T) {
+	const warning = "no peer can update this copy"
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := newCutOffSlave(t)
+		s.copyState = copyDamaged
+		s.runLoop(s.runPullLoop)
+
+		gossipPass(firstPullDelay + 2*pullInterval)
+		s.wantLogged(warning, 1)
+
+		// The end of that state is no reason for a warning either.
+		s.mu.Lock()
+		s.copyState = copyUsable
+		s.mu.Unlock()
+		gossipPass(2 * pullInterval)
+		s.wantLogged(warning, 1)
+	})
+}
+
+func TestNoPullBeginsWhileAStreamIsOpen(t *testing.T) {
+	s, p := newCutOffSlave(t)
+	p.source = scriptedMember(2)
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+
+	s.pullOnce(t.Context(), p)
+	s.wantDials(2, 0)
+}
+
+func TestStatusNamesTheSourceAndTheTimeSinceItsLastRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := newCutOffSlave(t)
+		p.source = scriptedMember(2)
+		s.expectPosition(2, 5)
+		s.expectPull(2, 4, 5)
+
+		time.Sleep(time.Minute)
+		s.pullOnce(t.Context(), p)
+		time.Sleep(time.Second)
+
+		if got := s.Status().Following; got.Through != "source" || got.Unchanged != time.Second {
+			t.Errorf("following = %+v, want a source that has sent records a second ago", got)
+		}
+	})
+}
+
+func TestSlaveDoesNotPullFromItsMaster(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s, p := newCutOffSlave(t)
+		s.meet(n, scriptedMaster)
+
+		p.pull(t.Context(), followedTerm)
+		s.wantDials(scriptedMaster, 0)
+	})
+}
+
+func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		idle, answers bool
+		wantDials     int
+		wantSource    byte
+	}{
+		{"an active source", false, true, 0, 2},
+		{"an idle source", true, true, 1, 2},
+		{"a source that is gone", false, false, 1, 3},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			gossipBubble(t, func(t *testing.T, n *gossipNet) {
+				s, p := newCutOffSlave(t)
+				s.meet(n, 3)
+				s.expectPosition(3, 3)
+
+				p.source = scriptedMember(2)
+				if !tt.idle {
+					p.searchAt = s.uptime() + sourceIdleTimeout
+				}
+				if tt.answers {
+					s.expectPosition(2, 3)
+				}
+
+				p.pull(t.Context(), followedTerm)
+				s.wantDials(3, tt.wantDials)
+				if p.source == nil || p.source.Instance[0] != tt.wantSource {
+					t.Errorf("source = %+v, want peer %d", p.source, tt.wantSource)
+				}
+			})
+		})
+	}
+}
+
+func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s, p := newCutOffSlave(t)
+		s.meet(n, 2)
+		p.source = scriptedMember(2)
+		s.expectPosition(2, 3)
+
+		p.pull(t.Context(), followedTerm)
+		s.wantDials(2, 1)
+	})
+}
+
+func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s, p := newCutOffSlave(t)
+		s.meet(n, 2)
+		s.expectPosition(2, 5)
+		s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
+
+		for range 2 {
+			if _, stuck := p.pull(t.Context(), followedTerm); stuck != stuckForSnapshot {
+				t.Errorf("reason = %q, want %q", stuck, stuckForSnapshot)
+			}
+		}
+		s.wantDials(2, 2)
+	})
+}
+
+func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
+	for off, want := range map[pullrule.Rule]int{"": 0, pullrule.NoSnapshot: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := newCutOffSlave(t, withPullRuleOff(off))
+			s.expectPosition(2, 5)
+			peer := s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
+
+			p.pullFromPeer(t.Context(), *scriptedMember(2), followedTerm)
+			if got := len(peer.received(frame.Go)); got != want {
+				t.Errorf("requests for the snapshot with the rule %q off = %d, want %d", off, got, want)
+			}
+		})
+	}
+}
+
+func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, p := newCutOffSlave(t)
+		s.expectPosition(2, 5)
+		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)), peerSends(scriptedLive(4, 4)))
+
+		p.pullFromPeer(t.Context(), *scriptedMember(2), followedTerm)
+		s.wantLogged("A pull from a peer ended early", 1)
+		if got := s.Pos().N; got != 4 || p.source == nil {
+			t.Errorf("last record = %d and source = %+v, want 4 and the peer", got, p.source)
+		}
+	})
+}
+
+func TestHelloOfAPullNamesNoTerm(t *testing.T) {
+	for off, want := range map[pullrule.Rule]Reign{"": {}, pullrule.NoTerm: {Instance: InstanceID{1}}} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := newCutOffSlave(t, withPullRuleOff(off))
+			peer := s.expectPosition(2, 3)
+
+			p.dialPeer(t.Context(), *scriptedMember(2), followedTerm, false)
+			if got := peer.receivedHello(t).term; got != want {
+				t.Errorf("term in the hello with the rule %q off = %v, want %v", off, got, want)
+			}
+		})
+	}
+}
+
+func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
+	laterTerm := scriptedWelcome(2, 5)
+	laterTerm.term.Epoch++
+
+	for _, tt := range []struct {
+		name    string
+		off     pullrule.Rule
+		welcome welcome
+		want    bool
+	}{
+		{"the expected peer", "", scriptedWelcome(2, 5), true},
+		{"a restarted peer", "", scriptedWelcome(3, 5), false},
+		{"a peer in another term", "", laterTerm, false},
+		{"a peer in another term, with the rule off", pullrule.SameTerm, laterTerm, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, p := newCutOffSlave(t, withPullRuleOff(tt.off))
+			s.expectDial(2, peerWelcomes(tt.welcome))
+
+			if got := p.dialPeer(t.Context(), *scriptedMember(2), followedTerm, true) != nil; got != tt.want {
+				t.Errorf("a session with %s is opened = %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
+}
+
+func TestPullEndsWhenAFrameNamesALaterEpoch(t *testing.T) {
+	s, _ := newCutOffSlave(t)
+	s.openPull()
+
+	later := scriptedBatch(frame.Live, oplog.BatchHeader{Epoch: 2, First: 4, Count: 1}, scriptedRecords(4, 4))
+	if _, err := s.handle(later); !errors.Is(err, errOldMaster) || s.Pos().N != 3 {
+		t.Errorf("got %v at record %d, want %v at record 3", err, s.Pos().N, errOldMaster)
 	}
 }

@@ -1,19 +1,6 @@
 package cache
 
-import (
-	"encoding/hex"
-	"strings"
-	"testing"
-)
-
-func gossipHex(t testing.TB, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(strings.Join(strings.Fields(s), ""))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
+import "testing"
 
 const gossipDigHex = "01 bb000000000000000000000000000000 0000000000000001 " +
 	"0000000000000002 0000000000000003 ff00000000000004"

@@ -1,22 +1,14 @@
 package cache
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
-)
+	"time"
 
-func messagesApart(cfg *Config) {
-	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 2, Eternal: true}}
-	cfg.MaxMessages, cfg.MaxBytes = 20, lowestMaxBytes
-	cfg.WorkflowOf = func(value []byte) []byte {
-		if bytes.HasPrefix(value, []byte("message")) {
-			return []byte("orders")
-		}
-		return nil
-	}
-}
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
 
 func TestMessagesHaveTheirOwnLimit(t *testing.T) {
 	a := start(t, "a", messagesApart)
@@ -45,5 +37,340 @@ func TestMessagesWithTheirOwnLimitKeepToTheMemory(t *testing.T) {
 	a.put("new", strings.Repeat(".", 900<<10))
 	if all := a.contents(); len(all) > 8 || all["m14"] == "" || all["new"] == "" {
 		t.Errorf("%d values are left, want only the newest", len(all))
+	}
+}
+
+func TestEveryCopyEvictsOldestFirst(t *testing.T) {
+	for _, way := range []string{"stream", "snapshot", "disk"} {
+		t.Run(way, func(t *testing.T) {
+			dir := t.TempDir()
+			kept := func(cfg *Config) { messagesApart(cfg); cfg.Dir = dir }
+			a, b := start(t, "a", messagesApart), start(t, "b", kept)
+			if way == "disk" {
+				a = opened(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
+			}
+			a.promote(1)
+			for n := range 20 {
+				a.put(fmt.Sprint("m", n), "message")
+			}
+			a.write("plain", false, "old", "new")
+			if way == "disk" {
+				a.disk.save(true)
+				dir = crashed(t, dir)
+				b = opened(t, kept)
+			} else {
+				if way == "snapshot" {
+					b.mu1(func(*replica) { b.copyState = copyDamaged })
+				}
+				a.lead(1, b)
+			}
+			b.promote(2)
+			b.put("newer", "plain")
+			for n := range 20 {
+				b.put(fmt.Sprint("later", n), "message")
+				if all := b.contents(); all[fmt.Sprint("m", n)] != "" || all["old"] != "" {
+					t.Fatalf("after %d evictions it has %v", n+1, all)
+				}
+			}
+		})
+	}
+}
+
+func TestRetention(t *testing.T) {
+	a, b := start(t, "a", messagesApart), start(t, "b", messagesApart)
+	a.promote(1)
+	a.lead(1, b)
+	for n := range 25 { // one message each hour, of which 20 are kept
+		a.mu1(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
+		a.put(fmt.Sprint("m", n), "message")
+		a.awaitAck(b)
+		for _, i := range []*instance{a, b} {
+			s, want := i.Status().Caches[0], time.Duration(min(n, 20))*time.Hour
+			if s.Retention.Round(time.Hour) != want || s.Forgets != (n >= 20) {
+				t.Fatalf("%s after %d hours: %v, forgets %v; want %v", i.cfg.Name, n, s.Retention, s.Forgets, want)
+			}
+		}
+	}
+}
+
+// fill writes values of equal size to the default cache, 1 ms apart. Each key has two bytes, of which the first selects
+// the kind: m is a finished message, f is an entry in flight, and any other is a finished entry.
+func (c storeCopy) fill(keys string) {
+	c.t.Helper()
+	for i, key := range strings.Fields(keys) {
+		value := "plain entry"
+		if key[0] == 'm' {
+			value = string(testMessage(key, 0))
+		}
+		c.logWrite(c.defaultTable(), key, value, int64(i), key[0] == 'f')
+	}
+}
+
+// storeFillMemory is the memory of each entry that storeCopy.fill writes.
+var storeFillMemory = entryMemory(len("e1"), len("plain entry"))
+
+func TestOnlyFinishedMessagesCountTowardsTheShareOfAWorkflow(t *testing.T) {
+	c := newStoreCopy(t, storeWorkflows)
+	inFlight := c.begin("1", "orders:begun")
+	plain := c.finish("2", "no message")
+	finished := c.finish("3", "orders:done")
+
+	got := [...]uint32{inFlight.finishedOrdinal, plain.finishedOrdinal, finished.finishedOrdinal}
+	if want := [...]uint32{0, 0, 1}; got != want {
+		t.Errorf("ordinals = %v, want %v", got, want)
+	}
+}
+
+func TestNumberOfWorkflowsWithAShareIsLimited(t *testing.T) {
+	c := newStoreCopy(t, storeWorkflows)
+	for n := range maxWorkflowShares + 1 {
+		c.finish(fmt.Sprint(n), fmt.Sprint("workflow", n, ":done"))
+	}
+
+	if got := len(c.defaultTable().workflowShares.newestOrdinal); got != maxWorkflowShares {
+		t.Errorf("%d workflows have a share, want %d", got, maxWorkflowShares)
+	}
+}
+
+func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		config func(*Config)
+		want   string
+	}{
+		{"a plain cache", nil, "busy0"},
+		{"a map", asMaps(false), "quiet"},
+	} {
+		c := newStoreCopy(t, storeWorkflows, tt.config)
+		c.finish("quiet", "quiet:done")
+		for n := range 8 {
+			c.finish(fmt.Sprint("busy", n), "busy:done")
+		}
+
+		if got := c.defaultTable().entryToEvict().key(); got != tt.want {
+			t.Errorf("%s evicts %q first, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestVictimForMemoryIsTheOlderOfEntryAndMessageExceptInAMap(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		config     func(*Config)
+		keys, want string
+	}{
+		{"a plain cache", messagesApart, "m1 e1", "m1"},
+		{"a plain cache", messagesApart, "e1 m1", "e1"},
+		{"a map", asMaps(false), "m1 e1", "e1"},
+	} {
+		c := newStoreCopy(t, tt.config)
+		c.fill(tt.keys)
+
+		if got := c.defaultTable().victimForMemory().key(); got != tt.want {
+			t.Errorf("%s with %q evicts %q, want %q", tt.name, tt.keys, got, tt.want)
+		}
+	}
+}
+
+func TestArchiveEvictsSegmentsButNoNotes(t *testing.T) {
+	c := newStoreCopy(t)
+	a := c.addArchive()
+	segment := c.addSegment("segment", 10)
+
+	if got := a.victimForMemory(); got != segment {
+		t.Errorf("the archive evicts %q, want the segment", got.key())
+	}
+	if got := a.evictableMemory(); got != segment.memory() {
+		t.Errorf("evictable memory = %d, want the segment's %d", got, segment.memory())
+	}
+}
+
+func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		config      func(*Config)
+		wantEntries int64
+	}{
+		{"a plain cache", messagesApart, 2},
+		{"a map", asMaps(false), 1},
+	} {
+		c := newStoreCopy(t, tt.config)
+		c.fill("f1 e1 m1")
+
+		if got, want := c.defaultTable().evictableMemory(), tt.wantEntries*storeFillMemory; got != want {
+			t.Errorf("evictable memory of %s = %d, want %d", tt.name, got, want)
+		}
+	}
+}
+
+// An entry is written after 1 s and evicted. Another one from the time 0 stays. The time is now 5 s.
+func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
+	const all, sinceEviction = 5 * time.Second, 4 * time.Second
+	expiring := func(cfg *Config) {
+		storeWorkflows(cfg)
+		cfg.Caches = []Spec{{Name: DefaultName, TimeToLive: time.Second}}
+	}
+
+	for _, tt := range []struct {
+		name               string
+		config             func(*Config)
+		evicted            string
+		flags              uint8
+		want, wantComplete time.Duration
+		wantForgets        bool
+	}{
+		{"a message of a workflow", storeWorkflows, "orders:done", 0, sinceEviction, sinceEviction, true},
+		{"a message in a map", asMaps(false), "message k", 0, sinceEviction, sinceEviction, true},
+		{"no message", storeWorkflows, "plain", 0, all, all, false},
+		{"an archived message", storeWorkflows, "orders:done", oplog.FlagDeclared, all, sinceEviction, false},
+		{"a message that would have expired", expiring, "orders:done", 0, all, sinceEviction, false},
+	} {
+		c := newStoreCopy(t, tt.config)
+		x := c.defaultTable()
+		c.finish("stays", "plain")
+		c.logWrite(x, "k", tt.evicted, 1000, false)
+		c.logRecord(oplog.Record{Op: oplog.OpEvict, Flags: tt.flags, Key: []byte("k")})
+
+		if got, forgets := x.retention(5000); got != tt.want || forgets != tt.wantForgets {
+			t.Errorf("%s: retention = %v, %v, want %v, %v", tt.name, got, forgets, tt.want, tt.wantForgets)
+		}
+		if got := x.completeRetention(5000); got != tt.wantComplete {
+			t.Errorf("%s: complete retention = %v, want %v", tt.name, got, tt.wantComplete)
+		}
+	}
+}
+
+func TestArchiveReportsNoRetentionOfItsOwn(t *testing.T) {
+	c := newStoreCopy(t)
+	a := c.addArchive()
+	a.noteEviction(c.addSegment("segment", 0), 0)
+
+	if got, forgets := a.retention(5000); got != 0 || forgets || a.hasEvictedUndeclared {
+		t.Errorf("retention = %v, %v, and advice = %v, want none", got, forgets, a.hasEvictedUndeclared)
+	}
+}
+
+func TestAgeIsZeroOnlyIfTheTimeIsUnknown(t *testing.T) {
+	if got := ageIfKnown(false, 0, 1000); got != 0 {
+		t.Errorf("age of an unknown time = %v, want 0", got)
+	}
+	if got := ageIfKnown(true, 1000, 1000); got != time.Nanosecond {
+		t.Errorf("age of the present = %v, want 1ns", got)
+	}
+}
+
+func TestTableIsFullOfMessagesAtItsLimit(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		config func(*Config)
+		limit  int
+		keys   string
+		want   bool
+	}{
+		{"a plain cache", nil, 0, "e1 e2", false},
+		{"a plain cache", nil, 2, "e1 f1", false},
+		{"a plain cache", nil, 2, "e1 e2", true},
+		{"a map", asMaps(false), 2, "e1 e2 m1", false},
+		{"a map", asMaps(false), 2, "m1 m2", true},
+	} {
+		c := newStoreCopy(t, tt.config, func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
+		c.fill(tt.keys)
+
+		if got := c.defaultTable().isFullOfMessages(); got != tt.want {
+			t.Errorf("%s with %q and the limit %d: full = %v, want %v", tt.name, tt.keys, tt.limit, got, tt.want)
+		}
+	}
+}
+
+func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		noEviction bool
+		limit      int
+		wantVictim bool
+	}{
+		{"a limit", false, 1, true},
+		{"no limit", false, 0, false},
+		{"no eviction", true, 1, false},
+	} {
+		c := newStoreCopy(t, asMaps(tt.noEviction), func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
+		c.fill("e1 e2 m1")
+
+		if got := c.defaultTable().victimForCountLimit() != nil; got != tt.wantVictim {
+			t.Errorf("%s: evicts = %v, want %v", tt.name, got, tt.wantVictim)
+		}
+	}
+}
+
+func TestTotalsSeparateMapEntriesMessagesAndTheArchive(t *testing.T) {
+	c := newStoreCopy(t, asMaps(false))
+	c.fill("e1 e2 m1")
+	a := c.addCache(archive.Name)
+	archived := c.addSegment("segment", 0, archive.HashOf("o-1", "")).memory() + a.archived.Memory()
+
+	want := memoryTotals{
+		entries:          4,
+		memory:           3*storeFillMemory + archived,
+		mapEntries:       2 * storeFillMemory,
+		messages:         storeFillMemory,
+		finishedMessages: storeFillMemory,
+		archive:          archived,
+	}
+	if got := c.totals(); got != want {
+		t.Errorf("totals = %+v, want %+v", got, want)
+	}
+}
+
+func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		config         func(*Config)
+		keys           string
+		room           int64
+		want           string
+		wantMapEntries uint64
+	}{
+		{"the oldest finished entry goes", nil, "f1 e1 e2", 2, "e2 f1", 0},
+		{"a copy that fits stays whole", messagesApart, "m1 e1", 2, "e1 m1", 0},
+		{"the oldest message goes", asMaps(false), "e1 m1 m2", 2, "e1 m2", 0},
+		{"a message goes before an older map entry", asMaps(false), "e1 m1", 1, "e1", 0},
+		{"a map entry goes if the messages are not enough", asMaps(false), "m1 e1 e2", 1, "e2", 1},
+		{"a map without eviction keeps its entries", asMaps(true), "m1 e1 e2", 1, "e1 e2", 0},
+	} {
+		c := newStoreCopy(t, tt.config)
+		c.fill(tt.keys)
+
+		c.trimToFit(tt.room * storeFillMemory)
+		if got := storeKeys(c.defaultTable()); got != tt.want {
+			t.Errorf("%s: the cache has %q, want %q", tt.name, got, tt.want)
+		}
+		if got := c.trimmedMapEntries; got != tt.wantMapEntries {
+			t.Errorf("%s: %d map entries count as lost, want %d", tt.name, got, tt.wantMapEntries)
+		}
+	}
+}
+
+// The archive is the largest table, followed by the default cache and by a cache that is partly replicated.
+func TestFullestTableIsTheLargestThatMayBeEvictedFrom(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		config   func(*Config)
+		anyCache bool
+		want     string
+	}{
+		{"any cache", nil, true, archive.Name},
+		{"any cache, with maps", asMaps(false), true, DefaultName},
+		{"only partly replicated caches", nil, false, "partial"},
+	} {
+		c := newStoreCopy(t, tt.config)
+		c.logWrite(c.addCache(archive.Name), "k", strings.Repeat("v", 300), 0, false)
+		c.finish("k", strings.Repeat("v", 200))
+		partial := c.addCache("partial")
+		partial.partlyReplicated = true
+		c.logWrite(partial, "k", strings.Repeat("v", 100), 0, false)
+
+		if got := c.fullestTable(tt.anyCache); got != c.tableNamed(tt.want) {
+			t.Errorf("%s: the fullest table is not %s", tt.name, tt.want)
+		}
 	}
 }

@@ -1,0 +1,261 @@
+package cache
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+// refusals returns how many diverged entries the events report as refused.
+func (m adoptingMaster) refusals() (count int) {
+	for _, e := range m.emitted(EventOrphans) {
+		if strings.HasPrefix(e.Detail, "refused") {
+			count += e.Count
+		}
+	}
+	return count
+}
+
+// divergedSink is a connection whose first writes fail. It keeps the body of each frame that is written after those.
+type divergedSink struct {
+	net.Conn
+	failures int
+	bodies   [][]byte
+}
+
+func (s *divergedSink) SetWriteDeadline(time.Time) error { return nil }
+
+func (s *divergedSink) Write(b []byte) (int, error) {
+	if s.failures > 0 {
+		s.failures--
+		return 0, io.ErrClosedPipe
+	}
+
+	s.bodies = append(s.bodies, b[frame.HeaderSize:])
+	return len(b), nil
+}
+
+// divergedOfSize returns count finished diverged entries with different keys, and values of this size.
+func divergedOfSize(count, size int) (all []*divergedEntry) {
+	for n := range count {
+		all = append(all, storeDiverged(strconv.Itoa(n), strings.Repeat("v", size), false))
+	}
+	return all
+}
+
+func TestDivergedEntriesAreSentInFramesOfOneSegment(t *testing.T) {
+	for _, tt := range []struct{ count, size, wantFrames int }{
+		{3, 10, 1},
+		{3, oplog.SegmentSize * 2 / 5, 2},
+		{1, oplog.SegmentSize + 1, 1},
+	} {
+		sink := new(divergedSink)
+		if err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(tt.count, tt.size)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := len(sink.bodies); got != tt.wantFrames {
+			t.Errorf("%d entries of %d bytes take %d frames, want %d", tt.count, tt.size, got, tt.wantFrames)
+		}
+	}
+}
+
+func TestSendingOfDivergedEntriesEndsAtTheFirstError(t *testing.T) {
+	sink := &divergedSink{failures: 1}
+	err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(2, oplog.SegmentSize))
+
+	if !errors.Is(err, io.ErrClosedPipe) || len(sink.bodies) > 0 {
+		t.Errorf("error = %v, and %d frames follow, want %v and none", err, len(sink.bodies), io.ErrClosedPipe)
+	}
+}
+
+func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
+	valid := storeDiverged("k", "v", false).append(nil)
+	for name, tail := range map[string][]byte{
+		"a truncated cache name":   valid[:3],
+		"a truncated record":       valid[:len(valid)-1],
+		"a value without a header": (&oplog.Record{Op: oplog.OpDiverged}).Append([]byte{0}),
+	} {
+		m := newAdoptingMaster(t)
+		err := m.cache.adoptDiverged(slices.Concat(valid, tail))
+
+		if !errors.Is(err, errMalformed) || m.listed() != "" {
+			t.Errorf("%s: error = %v, and listed = %q, want %v and none", name, err, m.listed(), errMalformed)
+		}
+	}
+}
+
+func TestLimitOfQueuedDivergedEntriesDoesNotApplyToAWritableMaster(t *testing.T) {
+	m := newAdoptingMaster(t)
+	body := bytes.Repeat(storeDiverged("k", "v", false).append(nil), maxDiverged+1)
+	if err := m.cache.adoptDiverged(body); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := m.listed(); got != "k=v" {
+		t.Errorf("listed = %q, want the entry", got)
+	}
+}
+
+func TestSealedMasterQueuesDivergedEntriesUntilItWritesAgain(t *testing.T) {
+	m := newAdoptingMaster(t)
+	last := m.cache.Seal().N
+
+	m.adopt(storeDiverged("k", "v", false), divergedOfArchive(storePromiseKey, "0 0"))
+	if got := m.log.Last() - last; got != 0 {
+		t.Errorf("the sealed master has logged %d records", got)
+	}
+	if m.cache.revivedAllDiverged {
+		t.Error("the sealed master considers the revival of its term done")
+	}
+
+	if err := m.cache.Promote(storeTerm(2)); err != nil {
+		t.Fatal(err)
+	}
+	m.adoptPending()
+	if got := m.listed(); got != "k=v" {
+		t.Errorf("listed after the seal is undone = %q, want the entry", got)
+	}
+}
+
+func TestDivergedEntriesOfACacheThatTheLogLacksAreRefused(t *testing.T) {
+	m := newAdoptingMaster(t)
+	m.tables = append(m.tables, newTable(Spec{Name: "undeclared"}))
+
+	all := divergedOfSize(2, 1)
+	all[0].table = "unknown"
+	all[1].table = "undeclared"
+	m.adopt(all...)
+
+	if got := m.refusals(); got != 2 || m.listed() != "" {
+		t.Errorf("%d are refused, and listed = %q, want 2 and none", got, m.listed())
+	}
+}
+
+func TestMasterSkipsDivergedEntriesThatItHasOrHasDropped(t *testing.T) {
+	m := newAdoptingMaster(t)
+	m.finish("same", "v")
+	m.list(storeTombstone("dropped"))
+
+	m.adopt(storeDiverged("same", "v", false), storeDiverged("dropped", "v", false))
+	if got := m.listed(); got != "" {
+		t.Errorf("listed = %q, want none", got)
+	}
+}
+
+func TestAtTheLimitANewDivergedEntryHasToReplaceAFinishedOne(t *testing.T) {
+	for _, tt := range []struct {
+		name         string
+		listed       *divergedEntry
+		want         string
+		wantRefusals int
+	}{
+		{"a finished entry", storeDiverged("other", "old", false), "k=new", 0},
+		{"an entry in flight", storeDiverged("other", "old", true), "other=old in flight", 1},
+		{"an older version in flight", storeDiverged("k", "old", true), "k=new", 0},
+	} {
+		m := newAdoptingMaster(t)
+		m.list(tt.listed)
+		m.defaultTable().divergedCount = maxDiverged
+
+		o := storeDiverged("k", "new", false)
+		o.originalRecord++
+		m.adopt(o)
+		if got := m.listed(); got != tt.want || m.refusals() != tt.wantRefusals {
+			t.Errorf("after %s: listed = %q with %d refusals, want %q with %d",
+				tt.name, got, m.refusals(), tt.want, tt.wantRefusals)
+		}
+	}
+}
+
+// The master releases its lock between two batches, and reports them together.
+func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
+	for name, all := range map[string][]*divergedEntry{
+		"many entries":  divergedOfSize(evictionBatchSize+1, 1),
+		"large entries": divergedOfSize(3, oplog.SegmentSize*2/3),
+	} {
+		m := newAdoptingMaster(t)
+		mostPending := 0
+		m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+			mostPending = max(mostPending, len(m.cache.pendingDiverged))
+			return nil, false
+		}
+
+		m.adopt(all...)
+		if mostPending != 1 {
+			t.Errorf("%s: the first batch leaves %d pending, want 1", name, mostPending)
+		}
+
+		events := m.emitted(EventOrphans)
+		if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != storeTerm(1).Instance {
+			t.Errorf("%s: events = %+v, want one for %d entries of the former master", name, events, len(all))
+		}
+	}
+}
+
+func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
+	m := newAdoptingMaster(t)
+	m.finish("fills a segment", strings.Repeat("v", oplog.SegmentSize))
+	last := m.log.Last()
+
+	m.adopt(storeDiverged("k", "v", false))
+	if got := m.cache.completionIndex.indexedUpTo; got != last {
+		t.Errorf("the index ends at record %d, want %d", got, last)
+	}
+
+	m.cache.openedAt = m.cache.openedAt.Add(-2 * completionIndexLifetime)
+	m.adoptPending()
+	if m.cache.completionIndex.lastByKey != nil {
+		t.Error("the index is kept beyond its lifetime")
+	}
+}
+
+func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
+	m := newAdoptingMaster(t)
+	m.finish("same", "v")
+	m.list(storeDiverged("listed", "v", false))
+
+	elsewhere := storeDiverged("elsewhere", "v", false)
+	elsewhere.table = archive.Name
+	m.cache.addPendingDiverged([]*divergedEntry{
+		storeDiverged("same", "v", false),
+		storeDiverged("listed", "v", false),
+		storeDiverged("new", "v", false),
+		elsewhere,
+	}, storeNoPause)
+	m.cache.prunePendingDiverged(storeNoPause)
+
+	var pending []*divergedEntry
+	for _, o := range m.cache.pendingDiverged {
+		pending = append(pending, o)
+	}
+	if got, want := storeDescribe(pending), "elsewhere=v, new=v"; got != want {
+		t.Errorf("pending = %q, want %q", got, want)
+	}
+}
+
+func TestPendingDivergedEntriesStayUnchangedAfterARefusedPause(t *testing.T) {
+	m := newAdoptingMaster(t)
+	m.finish("k", "v")
+	all := []*divergedEntry{storeDiverged("k", "v", false)}
+
+	if m.cache.addPendingDiverged(all, storeGiveUp) || len(m.cache.pendingDiverged) != 0 {
+		t.Error("adding goes on after the pause")
+	}
+
+	m.cache.addPendingDiverged(all, storeNoPause)
+	if m.cache.prunePendingDiverged(storeGiveUp) || len(m.cache.pendingDiverged) != 1 {
+		t.Error("pruning goes on after the pause")
+	}
+}

@@ -1,0 +1,164 @@
+package cache
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestNamedRejectsAnUnknownName(t *testing.T) {
+	_, err := idleCache().Named("unknown")
+	wantCallResult(t, "Named", err, ErrUnknown)
+}
+
+func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
+	for isSynchronous, want := range map[bool]uint64{false: 0, true: 1} {
+		a := socketlessMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
+		before := a.Pos()
+
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)
+		if got := a.Pos().N - before.N; got != want {
+			t.Errorf("with Synchronous = %v the removal logs %d records, want %d", isSynchronous, got, want)
+		}
+	}
+}
+
+func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
+		a.put("a", "1")
+		time.Sleep(time.Minute)
+
+		a.Release()
+		a.wantVisible(map[string]string{"a": "1"})
+
+		a.promote(2)
+		a.wantVisible(map[string]string{})
+	})
+}
+
+// Write does not wait for a commit, so its success promises nothing.
+func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		a := socketlessMaster(t, func(cfg *Config) {
+			cfg.Now = func() time.Duration { return time.Since(began) }
+			cfg.Lease = func() time.Duration { return time.Second }
+		})
+		a.put("a", "1")
+		time.Sleep(time.Second)
+
+		wantCallResult(t, "Put", a.named().Put(t.Context(), "a", []byte("2")), ErrNotMaster)
+		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), ErrNotMaster)
+		a.write("3", false, "b")
+		a.wantVisible(map[string]string{"a": "1", "b": "3"})
+	})
+}
+
+func TestAsynchronousCacheWaitsForNoCommit(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{}))
+	n := a.named()
+
+	wantCallResult(t, "Put", n.Put(impatientContext(), "k", []byte("1")), nil)
+	wantCallResult(t, "Swap", n.Swap(impatientContext(), "k", nil, []byte("2")), ErrChanged)
+	wantCallResult(t, "Remove", n.Remove(impatientContext(), "k"), nil)
+}
+
+func TestChangesThatNeedNoCommitAreVisibleAtOnce(t *testing.T) {
+	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, LocalPuts: true, LocalRemovals: true}))
+
+	a.put("a", "local")
+	a.wantVisible(map[string]string{"a": "local"})
+
+	a.write("not awaited", false, "a")
+	a.wantVisible(map[string]string{"a": "not awaited"})
+
+	wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), nil)
+	a.wantVisible(map[string]string{})
+}
+
+func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
+	put := func(a *instance) { a.put("new", "1") }
+	write := func(a *instance) { a.write("1", false, "new") }
+	remove := func(a *instance) { wantCallResult(t, "Remove", a.named().Remove(t.Context(), "old"), nil) }
+
+	for _, tt := range []struct {
+		name   string
+		spec   Spec
+		change func(*instance)
+		want   bool
+	}{
+		{"a put", Spec{Synchronous: true}, put, true},
+		{"a removal", Spec{Synchronous: true}, remove, true},
+		{"a call of Write", Spec{Synchronous: true}, write, false},
+		{"a local put", Spec{Synchronous: true, LocalPuts: true}, put, false},
+		{"a local removal", Spec{Synchronous: true, LocalRemovals: true}, remove, false},
+	} {
+		var events []EventType
+		a := socketlessMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
+			cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
+		})
+		a.write("1", false, "old")
+
+		tt.change(a)
+		a.Cache.events.run(impatientContext())
+		if got := slices.Contains(events, EventAlone); got != tt.want {
+			t.Errorf("%s causes EventAlone = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// A log that knows as many caches as it can under other names has no index for
+// this one: a removal must not take another's.
+func TestRemoveFromTheUndeclared(t *testing.T) {
+	full := func(cfg *Config) {
+		cfg.Caches = nil
+		for i := range MaxCaches {
+			cfg.Caches = append(cfg.Caches, Spec{Name: fmt.Sprint("x", i), Eternal: true})
+		}
+	}
+	other := func(cfg *Config) {
+		full(cfg)
+		cfg.Caches[MaxCaches-1] = Spec{Name: "mine", Eternal: true, Synchronous: true}
+	}
+	a, b, c := start(t, "a", full), start(t, "b", other), start(t, "c", full)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	c.Follow(a.term(1), a.Addr())
+	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} { // in flight: neither makes room for another cache
+		x, err := a.Cache.Named(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := x.PutInFlight(t.Context(), "k", []byte("v")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, i := range []*instance{b, c} {
+		if err := a.Acked(t.Context(), i.Instance(), a.Pos().N); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b.promote(2)
+	c.Follow(b.term(2), b.Addr())
+	mine, err := b.Cache.Named("mine")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := mine.Remove(t.Context(), "k"); !errors.Is(err, ErrUnknown) {
+		t.Errorf("removal from a cache that the log cannot name: %v", err)
+	}
+	if err := b.Acked(t.Context(), c.Instance(), b.Pos().N); err != nil {
+		t.Fatal(err)
+	}
+	there, err := c.Cache.Named("x0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := there.Get("k"); !ok {
+		t.Error("a slave lost the entry of another cache")
+	}
+}

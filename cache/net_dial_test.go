@@ -1,0 +1,282 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/port"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// One that has no answer, as those of an earlier release, is passed over.
+func TestAsk(t *testing.T) {
+	system.MostlyWaits(t)
+	a, _, _ := three(t, func(cfg *Config) {
+		if name := cfg.Name; name != "c" {
+			cfg.Answer = func() []byte { return []byte("I am " + name) }
+		}
+	})
+	var answers []string
+	for b := range a.Ask(t.Context()) {
+		answers = append(answers, string(b))
+	}
+	if len(answers) != 1 || answers[0] != "I am b" {
+		t.Errorf("the answers are %q", answers)
+	}
+}
+
+func TestDialFailsWithoutAValidWelcome(t *testing.T) {
+	body := scriptedWelcome(2, 3).marshal()
+	accessDenied := []byte{0x15, 3, 3, 0, 2, 2, 49}
+
+	for _, tt := range []struct {
+		name       string
+		keys       [][32]byte
+		writeFails bool
+		reply      []byte
+		want       error
+	}{
+		{"the peer has no key", [][32]byte{keyA}, false, accessDenied, secure.ErrHasNoKey},
+		{"the hello cannot be sent", nil, true, frame.New(frame.Welcome, body), errScriptedWrite},
+		{"the peer hangs up", nil, false, nil, io.EOF},
+		{"another kind of frame", nil, false, frame.New(frame.Answer, body), errMalformed},
+		{"a refusal without a code", nil, false, frame.New(frame.Refuse, nil), errMalformed},
+		{"a short welcome", nil, false, frame.New(frame.Welcome, body[:20]), errMalformed},
+	} {
+		s := newScriptedCache(t, func(cfg *Config) { cfg.Keys = tt.keys })
+		peer := s.expectDial(2, peerSends(tt.reply))
+		peer.failNextWrite = tt.writeFails
+
+		_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+		if !errors.Is(err, tt.want) || !peer.isClosed() {
+			t.Errorf("%s: dial = %v, want %v and a closed connection", tt.name, err, tt.want)
+		}
+	}
+}
+
+func TestCacheThatHasShutDownOpensNoSession(t *testing.T) {
+	s := newScriptedCache(t)
+	s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)))
+	s.shutDown()
+
+	_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+	if !errors.Is(err, secure.ErrClosed) {
+		t.Errorf("dial = %v, want %v", err, secure.ErrClosed)
+	}
+}
+
+func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		withKey := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
+		s := newScriptedCache(t, withKey)
+		peer := newScriptedCache(t, withKey)
+		near, far := net.Pipe()
+		s.expectDialOn(2, near)
+
+		var serving sync.WaitGroup
+		defer serving.Wait()
+		serving.Go(func() {
+			conn := secure.NewConn(far, false)
+			defer conn.Close()
+
+			first, err := conn.First()
+			if err := errors.Join(err, s.SetKeys([][32]byte{keyB}), peer.guard.Server(conn, first)); err != nil {
+				t.Error(err)
+			}
+		})
+
+		_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+		if !errors.Is(err, secure.ErrWrongKey) {
+			t.Errorf("dial = %v, want %v", err, secure.ErrWrongKey)
+		}
+	})
+}
+
+func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
+	direct, detour := scriptedAddr(2), scriptedAddr(3)
+	var none netip.AddrPort
+
+	for _, tt := range []struct {
+		name              string
+		detour, reachable netip.AddrPort
+		cancelled         bool
+		want              []netip.AddrPort
+	}{
+		{"the direct address works", detour, direct, false, []netip.AddrPort{direct}},
+		{"the detour works", detour, detour, false, []netip.AddrPort{direct, detour}},
+		{"both fail", detour, none, false, []netip.AddrPort{direct, detour}},
+		{"there is no detour", none, none, false, []netip.AddrPort{direct}},
+		{"the detour is the same address", direct, none, false, []netip.AddrPort{direct}},
+		{"the caller has given up", detour, none, true, []netip.AddrPort{direct}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if tt.cancelled {
+				cancel()
+			}
+
+			var got []netip.AddrPort
+			c := idleCache()
+			c.cfg.Detour = func(netip.AddrPort) netip.AddrPort { return tt.detour }
+			c.dialer = port.NewDialer(func(_ context.Context, to netip.AddrPort) (net.Conn, error) {
+				got = append(got, to)
+				if to != tt.reachable {
+					return nil, syscall.ECONNREFUSED
+				}
+				return newScriptedConn(), nil
+			})
+
+			_, err := c.connect(ctx, direct)
+			if !slices.Equal(got, tt.want) || (err == nil) != tt.reachable.IsValid() {
+				t.Errorf("%s: dialled %v with the error %v, want %v", tt.name, got, err, tt.want)
+			}
+		})
+	}
+}
+
+func scriptedAnswer(text string) peerStep { return peerSends(frame.New(frame.Answer, []byte(text))) }
+
+func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s := newScriptedCache(t)
+		s.meet(n, 2, 3, 4) // Peer 4 refuses the connection.
+		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)), scriptedAnswer("two"))
+		s.expectDial(3, peerWelcomes(scriptedWelcome(3, 3)), peerSends(scriptedLive(1, 3)))
+
+		var got []string
+		for answer := range s.Ask(t.Context()) {
+			got = append(got, string(answer))
+		}
+		if want := []string{"two"}; !slices.Equal(got, want) {
+			t.Errorf("answers = %q, want %q", got, want)
+		}
+	})
+}
+
+// newScriptedCaller returns a slave with room for a single connection for calls, so that each call finds the last one.
+func newScriptedCaller(t *testing.T) *scriptedCache {
+	s := newScriptedCache(t)
+	s.idleCallSessions = make(chan *session, 1)
+	s.idleCallSessions <- nil
+	s.Follow(followedTerm, scriptedAddr(scriptedMaster))
+	return s
+}
+
+// expectCalls makes a peer accept a connection, and perform the steps after its welcome.
+func (s *scriptedCache) expectCalls(id byte, steps ...peerStep) *scriptedConn {
+	return s.expectDial(id, append([]peerStep{peerWelcomes(scriptedWelcome(id, 3))}, steps...)...)
+}
+
+func (s *scriptedCache) wantAnswer(want string) {
+	s.t.Helper()
+	if got, err := s.Call(s.t.Context(), nil); err != nil || string(got) != want {
+		s.t.Errorf("Call = %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		idle   time.Duration
+		master byte
+		want   string
+	}{
+		{"a recent connection", answerTimeout/2 - time.Second, scriptedMaster, "old"},
+		{"an idle connection", answerTimeout / 2, scriptedMaster, "new"},
+		{"another master", 0, 2, "new"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScriptedCaller(t)
+				old := s.expectCalls(scriptedMaster, scriptedAnswer("old"), scriptedAnswer("old"))
+				s.expectCalls(tt.master, scriptedAnswer("new"))
+				s.wantAnswer("old")
+
+				time.Sleep(tt.idle)
+				s.Follow(Reign{2, InstanceID{tt.master}}, scriptedAddr(tt.master))
+				s.wantAnswer(tt.want)
+				if want := tt.want == "new"; old.isClosed() != want {
+					t.Errorf("the first connection is closed = %v, want %v", old.isClosed(), want)
+				}
+			})
+		})
+	}
+}
+
+func TestCallAfterAFailedCallUsesANewConnection(t *testing.T) {
+	for want, reply := range map[error][]byte{io.EOF: nil, errMalformed: frame.New(frame.Ack, nil)} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScriptedCaller(t)
+			s.expectCalls(scriptedMaster, peerSends(reply))
+			s.expectCalls(scriptedMaster, scriptedAnswer("new"))
+
+			if _, err := s.Call(t.Context(), nil); !errors.Is(err, want) {
+				t.Errorf("Call = %v, want %v", err, want)
+			}
+			s.wantAnswer("new")
+		})
+	}
+}
+
+func TestCallThatIsCancelledAsItsAnswerArrivesLeavesNoClosedConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		cancelAndAnswer := func(c *scriptedConn) []byte {
+			cancel()
+			return scriptedAnswer("old")(c)
+		}
+
+		s := newScriptedCaller(t)
+		s.expectCalls(scriptedMaster, cancelAndAnswer)
+		s.expectCalls(scriptedMaster, scriptedAnswer("new"))
+
+		_, _ = s.Call(ctx, nil)
+		s.wantAnswer("new")
+	})
+}
+
+func TestCallWithoutAMasterDialsNobody(t *testing.T) {
+	s := newScriptedCache(t)
+	if _, err := s.Call(t.Context(), nil); err == nil || len(s.dialedAt) > 0 {
+		t.Errorf("Call = %v after the dials %v, want an error and no dial", err, s.dialedAt)
+	}
+}
+
+func TestCallToAMasterOfAnOldReleaseReturnsErrNoCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCaller(t)
+		s.expectDial(scriptedMaster, peerSends(frame.New(frame.Refuse, []byte{refusalCode(errVersion)})))
+
+		if _, err := s.Call(t.Context(), nil); !errors.Is(err, ErrNoCalls) {
+			t.Errorf("Call = %v, want %v", err, ErrNoCalls)
+		}
+	})
+}
+
+func TestClosedPortWithoutAnAddressUsesThatFromGossip(t *testing.T) {
+	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		s := newScriptedCache(t)
+		s.meet(n, 2)
+		for range 2 {
+			_, _ = s.connect(t.Context(), scriptedAddr(2))
+			time.Sleep(time.Minute)
+		}
+
+		if at, closed := s.ClosedPort(InstanceID{2}, netip.AddrPort{}); at != scriptedAddr(2) || !closed {
+			t.Errorf("ClosedPort = %v, %v, want %v, true", at, closed, scriptedAddr(2))
+		}
+	})
+}

@@ -1,0 +1,147 @@
+package cache_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// openLoneMaster returns the default cache of a master without slaves.
+func openLoneMaster(t testing.TB) (*cache.Cache, *cache.Named) {
+	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")})
+	noError(t, err)
+	var running sync.WaitGroup
+	ctx := t.Context() // A testing.F panics if this is called after the fuzzing has begun.
+	running.Go(func() { _ = c.Run(ctx) })
+	t.Cleanup(running.Wait)
+	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
+	n, err := c.Named(cache.DefaultName)
+	noError(t, err)
+	return c, n
+}
+
+func noError(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// backupAndCopy returns a backup and a cache.copy with the entries a=1, and b=2 in flight.
+func backupAndCopy(t testing.TB) map[string][]byte {
+	c, n := openLoneMaster(t)
+	noError(t, errors.Join(n.Put(t.Context(), "a", []byte("1")), n.PutInFlight(t.Context(), "b", []byte("2"))))
+	var backup bytes.Buffer
+	noError(t, c.Backup(t.Context(), &backup, 1))
+	r, err := cache.NewBackupReader(bytes.NewReader(backup.Bytes()))
+	noError(t, err)
+	dir := t.TempDir()
+	noError(t, r.Restore(cache.Config{Cluster: "read", Dir: dir}, 2))
+	copied, err := os.ReadFile(filepath.Join(dir, "cache.copy"))
+	noError(t, err)
+	return map[string][]byte{"backup": backup.Bytes(), "copy": copied}
+}
+
+// readContent stores content in a folder, and returns the entries that ReadFile finds in it.
+func readContent(t testing.TB, dir string, content []byte) (string, cache.FileInfo, error) {
+	noError(t, os.WriteFile(filepath.Join(dir, "file"), content, 0o600))
+	file, err := os.Open(filepath.Join(dir, "file"))
+	noError(t, err)
+	defer func() { _ = file.Close() }()
+	var seen []string
+	info, err := cache.ReadFile(file, func(_ string, e *cache.Entry, _ bool) {
+		seen = append(seen, fmt.Sprintf("%s=%s %v", e.Key, e.Value, e.InFlight))
+	})
+	slices.Sort(seen)
+	return strings.Join(seen, ", "), info, err
+}
+
+func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
+	system.MostlyWaits(t)
+	const want = "a=1 false, b=2 true"
+	dir := t.TempDir()
+	for name, whole := range backupAndCopy(t) {
+		if got, info, err := readContent(t, dir, whole); got != want || err != nil || info.Torn {
+			t.Fatalf("%s: read %q, %+v, %v, want %q and no torn write", name, got, info, err, want)
+		}
+		for i := range whole {
+			if _, _, err := readContent(t, dir, whole[:i]); err == nil {
+				t.Errorf("%s: the first %d of %d bytes are accepted", name, i, len(whole))
+			}
+			flipped := bytes.Clone(whole)
+			flipped[i] ^= 0x10
+			isClusterTag := name == "copy" && i >= 8 && i < 16
+			if _, _, err := readContent(t, dir, flipped); err == nil && !isClusterTag {
+				t.Errorf("%s: damage at byte %d is accepted", name, i)
+			}
+		}
+	}
+}
+
+func TestReadFileReportsATornWriteButNotPreallocatedSpace(t *testing.T) {
+	whole := backupAndCopy(t)["copy"]
+	for tail, torn := range map[string]bool{string(make([]byte, 4096)): false, string(whole[16:40]): true} {
+		got, info, err := readContent(t, t.TempDir(), slices.Concat(whole, []byte(tail)))
+		if got == "" || err != nil || info.Torn != torn {
+			t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
+		}
+	}
+}
+
+func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
+	dir := t.TempDir()
+	bind := netip.MustParseAddrPort("127.0.0.1:0")
+	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Dir: dir, Bind: bind})
+	noError(t, err)
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() { _ = c.Run(ctx) })
+	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
+	n, err := c.Named(cache.DefaultName)
+	noError(t, err)
+	write := func() error {
+		at, err := n.Write(ctx, "a", []byte("1"), false)
+		return errors.Join(err, c.HeldOrAlone(ctx, at))
+	}
+	noError(t, write())
+	written := make(chan error, 1)
+	running.Go(func() {
+		var err error
+		for i := 0; i < 200 && err == nil; i++ {
+			err = write()
+		}
+		written <- err
+	})
+	for len(written) == 0 {
+		file, err := os.Open(filepath.Join(dir, "cache.copy"))
+		noError(t, err)
+		_, err = cache.ReadFile(file, func(string, *cache.Entry, bool) {})
+		noError(t, errors.Join(err, file.Close()))
+	}
+	noError(t, <-written)
+}
+
+func FuzzReadFile(f *testing.F) {
+	for _, content := range backupAndCopy(f) {
+		f.Add(content)
+	}
+	dir := f.TempDir()
+	f.Fuzz(func(t *testing.T, content []byte) {
+		if got, info, err := readContent(t, dir, content); err == nil && got != "" && len(info.Caches) == 0 {
+			t.Errorf("the entries %q belong to no cache", got)
+		}
+	})
+}

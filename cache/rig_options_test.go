@@ -1,0 +1,115 @@
+package cache
+
+import "bytes"
+
+// keptBy is byQuorum with a disk, on which it commits if durable is true.
+func keptBy(dir string, durable bool) func(*Config) {
+	return func(cfg *Config) {
+		durableIn(dir)(cfg)
+		cfg.Durable = durable
+	}
+}
+
+func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir } }
+
+// doneWins is a configuration in which the value "done" replaces all others, except for "again" and "plain".
+func doneWins(cfg *Config) {
+	cfg.Merge = func(current, diverged []byte) ([]byte, bool) {
+		has := func(v string) bool { return string(current) == v || string(diverged) == v }
+		if has("done") && !has("again") && !has("plain") {
+			return []byte("done"), false
+		}
+		return nil, false
+	}
+}
+
+// byQuorum makes the default cache synchronous, with commits by a quorum in memory.
+func byQuorum(cfg *Config) {
+	synchronous(cfg)
+	cfg.Quorum = true
+}
+
+// durableIn is byQuorum with commits on disk.
+func durableIn(dir string) func(*Config) {
+	return func(cfg *Config) {
+		byQuorum(cfg)
+		cfg.Dir = dir
+		cfg.Durable = true
+	}
+}
+
+func synchronous(cfg *Config) {
+	cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
+}
+
+// asMaps gives a cache maps with 6 MiB for entries.
+func asMaps(noEviction bool) func(*Config) {
+	return func(cfg *Config) {
+		cfg.MaxBytes = lowestMaxBytes
+		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}, {Name: "other", Eternal: true}}
+		cfg.Maps = &Maps{Reserve: true, NoEviction: noEviction, MessageID: func(value []byte) []byte {
+			if rest, ok := bytes.CutPrefix(value, []byte("message ")); ok {
+				id, _, _ := bytes.Cut(rest, []byte(" "))
+				return id
+			}
+			return nil
+		}}
+	}
+}
+
+func blocking(cfg *Config) {
+	synchronous(cfg)
+	cfg.WhenAlone = AloneBlock
+}
+
+func messagesApart(cfg *Config) {
+	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 2, Eternal: true}}
+	cfg.MaxMessages, cfg.MaxBytes = 20, lowestMaxBytes
+	cfg.WorkflowOf = func(value []byte) []byte {
+		if bytes.HasPrefix(value, []byte("message")) {
+			return []byte("orders")
+		}
+		return nil
+	}
+}
+
+func rigDowngraded(cfg *Config) { cfg.Downgraded = true }
+
+func rigDefaults(*Config) {}
+
+func rigDurable(cfg *Config) { durableIn(cfg.Dir)(cfg) }
+
+func rigUnkept(cfg *Config) { cfg.Unkept = true }
+
+// withDefaultSpec configures the default cache, as the only one.
+func withDefaultSpec(spec Spec) func(*Config) {
+	spec.Name = DefaultName
+	return func(cfg *Config) { cfg.Caches = []Spec{spec} }
+}
+
+// withOtherCache adds a cache with the name "other", which is configured like the first one.
+func withOtherCache(cfg *Config) {
+	other := cfg.Caches[0]
+	other.Name = "other"
+	cfg.Caches = append(cfg.Caches, other)
+}
+
+func withLogOfOneMiB(cfg *Config) { cfg.RingBytes = 1 << 20 }
+
+// withMaps gives an instance maps, a cache for the count of evictions, and a multiple of the least memory.
+func withMaps(noEviction bool, times int64, dir string) func(*Config) {
+	return func(cfg *Config) {
+		asMaps(noEviction)(cfg)
+		cfg.Maps.Internal, cfg.MaxBytes, cfg.Dir = "other", times*lowestMaxBytes, dir
+	}
+}
+
+// storeWorkflows is a configuration in which a value that begins with "WORKFLOW:" is a message of that workflow.
+func storeWorkflows(cfg *Config) {
+	cfg.WorkflowOf = func(value []byte) []byte {
+		if workflow, _, ok := bytes.Cut(value, []byte(":")); ok {
+			return workflow
+		}
+		return nil
+	}
+}

@@ -1,0 +1,228 @@
+package cache
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// barrierWarning begins the warning about a transfer that has failed.
+const barrierWarning = "Could not fetch all log records"
+
+// wantBarrier runs a Barrier for epoch 2 with these peers, and checks the last record that it reaches.
+func (s *scriptedCache) wantBarrier(want uint64, ids ...byte) {
+	s.t.Helper()
+	var peers []netip.AddrPort
+	for _, id := range ids {
+		peers = append(peers, scriptedAddr(id))
+	}
+
+	if got, err := s.Barrier(s.t.Context(), 2, peers); err != nil || got.N != want {
+		s.t.Errorf("Barrier = %v, %v, want record %d", got, err, want)
+	}
+}
+
+func TestBarrierPromisesItsOwnTerm(t *testing.T) {
+	s := newScriptedCache(t)
+	s.wantBarrier(0)
+	if got, want := s.Promised(), (Reign{2, s.Instance()}); got != want {
+		t.Errorf("Promised = %v, want %v", got, want)
+	}
+}
+
+func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.expectPull(2, 1, 5)
+		s.wantBarrier(5, 2, 3)
+
+		if took := s.uptime(); took != 0 {
+			t.Errorf("Barrier took %v, want no wait", took)
+		}
+		s.wantEvents(EventLost, 0)
+		s.wantLogged(barrierWarning, 0)
+	})
+}
+
+func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		quick := s.expectPull(2, 1, 3)
+		slow := s.expectPull(3, 1, 5)
+		slow.steps = append([]peerStep{peerWaits(barrierAnswerTimeout / 4)}, slow.steps...)
+
+		s.wantBarrier(5, 2, 3)
+		if len(quick.received(frame.Go)) > 0 {
+			t.Error("the peer with the older log was asked for records, want only the other one")
+		}
+		s.wantDials(2, 1)
+	})
+}
+
+func TestCancelledBarrierClosesItsSessionsAndReportsNoLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		answered := s.expectPull(2, 1, 5)
+		s.expectDial(3, peerWaits(time.Hour))
+
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(barrierAnswerTimeout/4, cancel)
+		_, err := s.Barrier(ctx, 2, []netip.AddrPort{scriptedAddr(2), scriptedAddr(3)})
+
+		if !errors.Is(err, context.Canceled) || !answered.isClosed() {
+			t.Errorf("Barrier = %v and session closed = %v, want context.Canceled and true", err, answered.isClosed())
+		}
+		s.wantEvents(EventLost, 0)
+	})
+}
+
+func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.T) {
+	for _, tt := range []struct {
+		name                string
+		quorum, synchronous bool
+		wantEvents          int
+	}{
+		{"synchronous without a quorum", false, true, 1},
+		{"asynchronous with a quorum", true, false, 1},
+		{"synchronous with a quorum", true, true, 0},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScriptedCache(t, func(cfg *Config) {
+					cfg.Quorum = tt.quorum
+					cfg.Caches = []Spec{{Name: DefaultName, Synchronous: tt.synchronous}}
+				})
+				s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)))
+
+				s.wantBarrier(0, 2)
+				s.wantEvents(EventLost, tt.wantEvents)
+			})
+		})
+	}
+}
+
+func TestBarrierTurnsToTheNextPeerIfATransferBringsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)))
+		s.expectPull(3, 1, 4)
+		s.expectPull(3, 1, 4)
+
+		s.wantBarrier(4, 2, 3)
+		s.wantDials(2, 1)
+		s.wantLogged(barrierWarning, 1)
+	})
+}
+
+func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T) {
+	log := scriptedWelcome(2, 5)
+	for _, tt := range []struct {
+		name      string
+		welcome   welcome
+		frames    peerStep
+		wantAgain bool
+	}{
+		{"some records", log, peerSends(scriptedLive(1, 3)), true},
+		{"some entries", scriptedSnapshotWelcome(2, 5), peerSends(scriptedEntries(3)), true},
+		{"nothing", log, peerSends(), false},
+		{"some records and an end", log, peerSends(scriptedLive(1, 3), frame.New(frame.End, nil)), false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScriptedCache(t)
+			offer, _ := s.welcomedBy(modePull, tt.welcome, tt.frames)
+
+			again := s.pullFromNewestPeer(t.Context(), []*session{offer}, followedTerm)
+			if got := len(again) > 0; got != tt.wantAgain {
+				t.Errorf("after %s the peer is asked again = %v, want %v", tt.name, got, tt.wantAgain)
+			}
+		})
+	}
+}
+
+func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		s := newScriptedCache(t)
+		offer, _ := s.welcomedBy(modePull, scriptedWelcome(2, 5), peerSends(scriptedLive(1, 3)), whileReading(cancel))
+
+		if again := s.pullFromNewestPeer(ctx, []*session{offer}, followedTerm); len(again) > 0 {
+			t.Errorf("peers to ask again = %v, want none", again)
+		}
+		s.wantLogged(barrierWarning, 0)
+	})
+}
+
+func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
+	for name, outdate := range map[string]func(*scriptedCache){
+		"new records":    func(s *scriptedCache) { s.copyUpTo(4) },
+		"a damaged copy": func(s *scriptedCache) { s.copyState = copyDamaged },
+		"a long wait":    func(*scriptedCache) { time.Sleep(secure.HandshakeTimeout) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newScriptedCache(t)
+				s.copyUpTo(3)
+				offer, peer := s.welcomedBy(modePull, scriptedWelcome(2, 5))
+				outdate(s)
+
+				again := s.pullFromNewestPeer(t.Context(), []*session{offer}, followedTerm)
+				if len(again) != 1 || len(peer.written) > 0 {
+					t.Errorf("sent %x and asks %v again, want nothing sent and the peer asked", peer.written, again)
+				}
+				s.wantLogged(barrierWarning, 0)
+			})
+		})
+	}
+}
+
+func TestDamagedCopyHasNoPositionAfterABarrier(t *testing.T) {
+	s := newScriptedCache(t)
+	s.copyUpTo(3)
+	s.copyState = copyDamaged
+	s.wantBarrier(0)
+}
+
+func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {
+	const room = (lowestMaxBytes - lowestMaxBytes/logShareDivisor) / 2
+	for _, tt := range []struct {
+		name                   string
+		follower, noCopy       bool
+		wantLimit, wantWitness int64
+	}{
+		{"a possible successor", false, false, room, 0},
+		{"a witness", true, false, 0, room},
+		{"a witness without a copy", true, true, 0, 0},
+	} {
+		s := newScriptedCache(t, func(cfg *Config) {
+			cfg.Follower = tt.follower
+			cfg.NoCopy = tt.noCopy
+		})
+
+		h := s.newHello(modeFollow, followedTerm)
+		if h.memoryLimit != tt.wantLimit || h.witnessLimit != tt.wantWitness {
+			t.Errorf("limits of %s = %d and %d, want %d and %d",
+				tt.name, h.memoryLimit, h.witnessLimit, tt.wantLimit, tt.wantWitness)
+		}
+	}
+}
+
+func TestOnlyAHelloToTheMasterHasAGreetingAndDeclinesEntries(t *testing.T) {
+	s := newScriptedCache(t, func(cfg *Config) {
+		cfg.Greeting = "hi"
+		cfg.NoCopy = true
+	})
+
+	if h := s.newHello(modeFollow, followedTerm); h.greeting != "hi" || !h.noCopy {
+		t.Errorf("hello to the master = %+v, want a greeting and noCopy", h)
+	}
+	if h := s.newHello(modePull, followedTerm); h.greeting != "" || h.noCopy {
+		t.Errorf("hello of a pull = %+v, want neither a greeting nor noCopy", h)
+	}
+}

@@ -1,0 +1,289 @@
+package cache
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+)
+
+// scriptedPing returns a ping after the record last, with a digest in the format of the first release.
+func scriptedPing(epoch, last uint64, d digest) []byte {
+	fields := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, d.Count), d.Hash)
+	return scriptedBatch(frame.Ping, oplog.BatchHeader{Epoch: epoch, First: last, Last: last}, fields)
+}
+
+// addScriptedDiverged gives the cache a diverged entry that its master does not have.
+func (s *scriptedCache) addScriptedDiverged() {
+	id := divergedID{table: DefaultName, key: "diverged", term: followedTerm}
+	s.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 7}
+}
+
+func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
+	first, second := scriptedLive(1, 3), scriptedLive(4, 5)
+	repeat := frame.New(frame.Repeat, second[frame.HeaderSize:])
+	end := frame.New(frame.End, nil)
+
+	for _, tt := range []struct {
+		name     string
+		mode     streamMode
+		steps    []peerStep
+		wantErr  error
+		wantAcks []uint64
+	}{
+		{"separate frames", modeFollow, []peerStep{peerSends(first), peerSends(second)}, io.EOF, []uint64{3, 5}},
+		{"frames that arrive together", modeFollow, []peerStep{peerSends(first, second)}, io.EOF, []uint64{5}},
+		{"a frame with deltas", modeFollow, []peerStep{peerSends(first, repeat)}, io.EOF, []uint64{5}},
+		{"an end from the master", modeFollow, []peerStep{peerSends(first, second, end)}, errMalformed, nil},
+		{"a pull", modePull, []peerStep{peerSends(first), peerSends(second), peerSends(end)}, nil, nil},
+	} {
+		s := newScriptedCache(t)
+		link, peer := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 5), tt.steps...)
+
+		if err := s.copyFrom(t.Context(), link); !errors.Is(err, tt.wantErr) || s.Pos().N != 5 {
+			t.Errorf("%s: got %v at record %d, want %v at record 5", tt.name, err, s.Pos().N, tt.wantErr)
+		}
+		if got := peer.acknowledged(); !slices.Equal(got, tt.wantAcks) {
+			t.Errorf("%s: acks = %v, want %v", tt.name, got, tt.wantAcks)
+		}
+	}
+}
+
+func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
+	s := newScriptedCache(t)
+	replaced, _ := s.welcomedBy(modePull, scriptedWelcome(2, 3), peerSends(frame.New(frame.End, nil)))
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+
+	if err := s.receive(replaced.conn, replaced.frames, modePull); !errors.Is(err, errOldMaster) {
+		t.Errorf("receive = %v, want %v", err, errOldMaster)
+	}
+}
+
+func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		mode           streamMode
+		replaced, want bool
+	}{
+		{"the master's stream", modeFollow, false, true},
+		{"a pull", modePull, false, false},
+		{"a replaced stream", modeFollow, true, false},
+	} {
+		s := newScriptedCache(t)
+		link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
+		s.attachStream(link)
+		if tt.replaced {
+			s.openStream(modeFollow, scriptedWelcome(2, 3))
+		}
+
+		_ = s.receive(link.conn, link.frames, tt.mode)
+		if got := s.stream.acker != nil; got != tt.want {
+			t.Errorf("%s has provided an acker = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		long := scriptedEntries(4, 5)
+		link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5),
+			peerSends(scriptedEntries(3)), peerWaits(time.Second), peerSends(long[:len(long)/2]))
+
+		_ = s.copyFrom(t.Context(), link)
+		if got, want := master.acknowledged(), []uint64{0, 0}; !slices.Equal(got, want) {
+			t.Errorf("acks after one and a half frames = %v, want %v", got, want)
+		}
+	})
+}
+
+func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
+	for _, hasDiverged := range []bool{false, true} {
+		s := newScriptedCache(t)
+		if hasDiverged {
+			s.addScriptedDiverged()
+		}
+
+		link, master := s.welcomedBy(modeFollow, scriptedWelcome(scriptedMaster, 3), peerSends(scriptedLive(1, 3)))
+		master.failNextWrite = true
+		if err := s.copyFrom(t.Context(), link); !errors.Is(err, errScriptedWrite) {
+			t.Errorf("copyFrom with diverged entries %v = %v, want %v", hasDiverged, err, errScriptedWrite)
+		}
+	}
+}
+
+func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
+	for mode, want := range map[streamMode][]int{modeFollow: {1, 0}, modePull: {0, 0}} {
+		s := newScriptedCache(t)
+		s.openStream(mode, scriptedWelcome(scriptedMaster, 5))
+		s.mustHandle(scriptedLive(1, 3))
+		s.addScriptedDiverged()
+
+		var got []int
+		for _, n := range []uint64{4, 5} {
+			diverged, err := s.handle(scriptedLive(n, n))
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, len(diverged))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("diverged entries sent after each frame in mode %d = %v, want %v", mode, got, want)
+		}
+	}
+}
+
+func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
+	other := Reign{2, InstanceID{2}}
+	live := scriptedBatch(frame.Live, oplog.BatchHeader{Epoch: 3, First: 7, Count: 1}, scriptedRecords(7, 7))
+
+	for _, tt := range []struct {
+		name     string
+		promised Reign
+		frame    []byte
+		want     error
+	}{
+		{"records of an older epoch", other, scriptedLive(7, 7), errOldMaster},
+		{"entries, which name no epoch", other, scriptedEntries(3, 4, 5), errOldMaster},
+		{"records of a newer epoch", other, live, nil},
+		{"a ping of a newer epoch", other, scriptedPing(3, 6, digest{}), nil},
+		{"older records of the promised master", Reign{2, followedTerm.Instance}, scriptedLive(7, 7), nil},
+	} {
+		s := newScriptedCache(t)
+		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
+		s.promisedTerm = tt.promised
+
+		if _, err := s.handle(tt.frame); !errors.Is(err, tt.want) {
+			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
+		}
+	}
+}
+
+func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
+	s := newScriptedCache(t)
+	replaced, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3), peerSends(scriptedPing(5, 0, digest{})))
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+
+	err := s.receive(replaced.conn, replaced.frames, modeFollow)
+	if !errors.Is(err, errOldMaster) || s.stream.epoch != followedTerm.Epoch {
+		t.Errorf("got %v in epoch %d, want %v in epoch %d", err, s.stream.epoch, errOldMaster, followedTerm.Epoch)
+	}
+}
+
+func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
+	next := oplog.BatchHeader{Epoch: 1, First: 4, Count: 2, Last: 9}
+	gap := oplog.BatchHeader{Epoch: 1, First: 5, Count: 1, Last: 9}
+
+	for name, malformed := range map[string][]byte{
+		"entries without a snapshot":   scriptedEntries(),
+		"deletions without a snapshot": frame.New(frame.Gone, nil),
+		"an end without a snapshot":    scriptedSnapshotEnd(3),
+		"records with a short header":  frame.New(frame.Live, make([]byte, 8)),
+		"records after a gap":          scriptedBatch(frame.Live, gap, scriptedRecords(5, 5)),
+		"too few records":              scriptedBatch(frame.Live, next, scriptedRecords(4, 4)),
+		"a ping without a digest":      scriptedBatch(frame.Ping, next, make([]byte, 8)),
+	} {
+		s := newScriptedCache(t)
+		s.copyUpTo(3)
+		s.Follow(followedTerm, scriptedAddr(scriptedMaster))
+		s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 9))
+
+		if _, err := s.handle(malformed); !errors.Is(err, errMalformed) || s.copyState != copyDamaged {
+			t.Errorf("%s: got %v and the state %d, want %v and a damaged copy", name, err, s.copyState, errMalformed)
+		}
+		if got := s.Status().Following; got.Connected || got.Behind != 6 {
+			t.Errorf("%s: following = %+v, want a disconnected slave that is 6 records behind", name, got)
+		}
+	}
+}
+
+func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T) {
+	log := scriptedWelcome(scriptedMaster, 3)
+	for _, tt := range []struct {
+		name    string
+		welcome welcome
+		last    uint64
+		change  func(*digest)
+		want    error
+	}{
+		{"the same digest", log, 3, func(*digest) {}, nil},
+		{"another count", log, 3, func(d *digest) { d.Count++ }, frame.ErrChecksum},
+		{"another hash", log, 3, func(d *digest) { d.Hash++ }, frame.ErrChecksum},
+		{"another record", log, 4, func(d *digest) { d.Hash++ }, nil},
+		{"an incomplete snapshot", scriptedSnapshotWelcome(scriptedMaster, 3), 3, func(*digest) {}, nil},
+	} {
+		s := newScriptedCache(t)
+		s.copyUpTo(3)
+		s.openStream(modeFollow, tt.welcome)
+
+		d, _ := s.local.digest()
+		tt.change(&d)
+		if _, err := s.handle(scriptedPing(1, tt.last, d)); !errors.Is(err, tt.want) {
+			t.Errorf("a ping with %s: got %v, want %v", tt.name, err, tt.want)
+		}
+	}
+}
+
+func TestRecordsOfATermMakeTheSlaveRefuseOlderMasters(t *testing.T) {
+	s := newScriptedCache(t)
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	s.mustHandle(scriptedLive(1, 3))
+
+	if s.promisedTerm != followedTerm {
+		t.Errorf("promised term = %v, want %v", s.promisedTerm, followedTerm)
+	}
+}
+
+func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.T) {
+	s := newScriptedCache(t)
+	s.copyUpTo(3)
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 5))
+
+	for _, n := range []uint64{4, 5} {
+		s.mustHandle(scriptedLive(n, n))
+		if want := n == 5; s.Integrity().Intact != want || s.CaughtUp() != want {
+			t.Errorf("record %d: intact = %v, caught up = %v, want %v", n, s.Integrity().Intact, s.CaughtUp(), want)
+		}
+	}
+}
+
+func TestLongLogOfTheOldCopyDoesNotEndASnapshot(t *testing.T) {
+	s := newScriptedCache(t)
+	s.copyUpTo(5)
+	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3))
+
+	s.checkCatchUpDone()
+	if s.stream.state != stateSnapshot {
+		t.Errorf("state = %d, want %d", s.stream.state, stateSnapshot)
+	}
+}
+
+func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		mode      streamMode
+		frame     []byte
+		wantErr   error
+		wantState copyState
+	}{
+		{"records from the master", modeFollow, scriptedLive(4, 4), errOutOfMemory, copyTooLarge},
+		{"a malformed frame", modeFollow, scriptedLive(5, 5), errMalformed, copyDamaged},
+		{"records for a new master", modePull, scriptedLive(4, 4), nil, copyUsable},
+	} {
+		s := newScriptedCache(t)
+		s.copyUpTo(3)
+		s.limitToLargeEntries(2)
+		addLargeEntries(s.local, 5)
+		s.openStream(tt.mode, scriptedWelcome(scriptedMaster, 4))
+
+		if _, err := s.handle(tt.frame); !errors.Is(err, tt.wantErr) || s.copyState != tt.wantState {
+			t.Errorf("%s: got %v and the state %d, want %v and %d", tt.name, err, s.copyState, tt.wantErr, tt.wantState)
+		}
+	}
+}

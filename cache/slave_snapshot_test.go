@@ -1,0 +1,359 @@
+package cache
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
+	for _, kind := range []frame.Kind{frame.Snapshot, frame.Snapped} {
+		s := newScriptedCache(t)
+		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
+
+		if _, err := s.handle(frame.New(kind, make([]byte, 7))); !errors.Is(err, errMalformed) {
+			t.Errorf("a short frame of kind %d: got %v, want %v", kind, err, errMalformed)
+		}
+		if s.partialSnapshot != nil || s.copyState != copyAwaitsSnapshot {
+			t.Errorf("a short frame of kind %d has left a partial snapshot, or the state %d", kind, s.copyState)
+		}
+	}
+}
+
+func TestProgressOfASnapshotIsReportedOnceASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 7))
+		for n := uint64(3); n <= 7; n++ {
+			time.Sleep(time.Second / 2)
+			s.mustHandle(scriptedEntries(n))
+		}
+
+		var got []int
+		for _, e := range s.emitted(EventSnapshot) {
+			got = append(got, e.Count)
+		}
+		if want := []int{0, 2, 4}; !slices.Equal(got, want) {
+			t.Errorf("reported numbers of entries = %v, want %v", got, want)
+		}
+	})
+}
+
+// newDivergedSlave returns a slave that has all entries of a snapshot. Only its old copy has the entry of record 5.
+func newDivergedSlave(t *testing.T) *scriptedCache {
+	s := newScriptedCache(t)
+	s.copyUpTo(5)
+
+	w := scriptedSnapshotWelcome(scriptedMaster, 4)
+	w.lastCommonRecord = 4
+	s.openStream(modeFollow, w)
+	s.mustHandle(scriptedEntries(4, 3))
+	return s
+}
+
+func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
+	s := newDivergedSlave(t)
+	s.mustHandle(scriptedSnapshotEnd(4))
+
+	if got := s.emitted(EventOrphans); len(got) != 1 || got[0].Count != 1 {
+		t.Errorf("events = %+v, want one for a single entry", got)
+	}
+}
+
+func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
+	s := newScriptedCache(t)
+	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
+	s.mustHandle(scriptedEntries(5, 3, 4), scriptedSnapshotEnd(5))
+
+	if got := s.local.tables[0].victimForMemory().key(); got != "k3" {
+		t.Errorf("first entry to evict = %s, want k3", got)
+	}
+}
+
+func TestSnapshotIsNotInstalledIfAnyPauseEndsItsStream(t *testing.T) {
+	for failing := 1; ; failing++ {
+		s := newDivergedSlave(t)
+		old := s.local
+		pauses := 0
+
+		s.mu.Lock()
+		installed := s.finishSnapshot(func() bool {
+			pauses++
+			return pauses != failing
+		})
+		s.mu.Unlock()
+
+		// Each pause has failed once, and none has failed in this round.
+		if pauses < failing {
+			if !installed || pauses == 0 {
+				t.Errorf("without a failure: installed = %v with %d pauses, want true and a pause", installed, pauses)
+			}
+			return
+		}
+		if installed || s.local != old || pauses > failing {
+			t.Fatalf("failed pause %d: installed = %v with %d pauses, want to stop", failing, installed, pauses)
+		}
+	}
+}
+
+func TestDurableSlaveWritesANewCopyAtOnce(t *testing.T) {
+	c := idleCache()
+	c.cfg.Durable = true
+	c.disk = &disk{wake: newSignal()}
+
+	c.setReplica(newReplica(&c.cfg))
+	if len(c.disk.wake) == 0 {
+		t.Error("the disk's writer sleeps on, want it woken")
+	}
+}
+
+func TestResumedSnapshotDeletesOnlyEntriesThatTheLogHasNotChanged(t *testing.T) {
+	s := newInterruptedSlave(t)
+	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
+
+	// The log overwrites one of the three reused entries, and removes another.
+	records := scriptedRecord(4).Append(nil)
+	records = (&oplog.Record{Op: oplog.OpRemove, Key: []byte("k5")}).Append(records)
+	s.mustHandle(scriptedBatch(frame.Live, oplog.BatchHeader{Epoch: 1, First: 7, Count: 2}, records))
+
+	gone, _ := appendRecordNumbers(nil, []uint64{3, 4, 5})
+	s.mustHandle(frame.New(frame.Gone, gone), scriptedSnapshotEnd(8))
+
+	if got := s.local.tables[0]; got.len() != 1 || got.peek("k4") == nil {
+		t.Errorf("the copy has %d entries, want only k4", got.len())
+	}
+}
+
+func TestSnapshotIsNotRequestedAfterAnIncompleteListOfReusedEntries(t *testing.T) {
+	master := newScriptedConn()
+	master.failNextWrite = true
+
+	err := sendReusedEntries(secure.NewConn(master, false), []entryRef{{number: 3}})
+	if !errors.Is(err, errScriptedWrite) || len(master.written) > 0 {
+		t.Errorf("got %v after sending %x, want %v and no request", err, master.written, errScriptedWrite)
+	}
+}
+
+// The slave of this test has room for four entries.
+func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
+	for _, tt := range []struct {
+		name          string
+		maps          bool
+		old, snapshot uint64
+		wantStop      bool
+		wantOld       int
+	}{
+		{"two copies that fit one by one", false, 3, 3, false, 1},
+		{"too large a snapshot", false, 3, 5, true, 0},
+		{"two copies of maps that fit one by one", true, 3, 3, false, 3},
+		{"too large a snapshot of maps", true, 3, 5, true, 3},
+		{"too large maps without a snapshot", true, 5, 0, true, 5},
+	} {
+		s := newScriptedCache(t, func(cfg *Config) {
+			if tt.maps {
+				cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
+			}
+		})
+		s.limitToLargeEntries(2)
+		addLargeEntries(s.local, tt.old)
+		if tt.snapshot > 0 {
+			s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 9))
+			addLargeEntries(s.stream.incomingSnapshot, tt.snapshot)
+		}
+
+		stopped := s.stopIfTooLarge()
+		if left := s.local.totals().entries; stopped != tt.wantStop || left != tt.wantOld {
+			t.Errorf("%s: stopped = %v with %d old entries, want %v with %d",
+				tt.name, stopped, left, tt.wantStop, tt.wantOld)
+		}
+	}
+}
+
+// While a slave compares a whole snapshot with what it had, it may become master,
+// or promise itself to a new one. Then the snapshot does not take its place: what
+// it held counts by then.
+func TestSnapshotThatComesTooLate(t *testing.T) {
+	const many = 300_000
+	for what, overtake := range map[string]func(a *instance) error{
+		"promoted": func(a *instance) error {
+			err := a.Promote(a.term(3))
+			for i := range many / 2 {
+				err = errors.Join(err, a.named().Remove(a.t.Context(), name(i)))
+			}
+			return err
+		},
+		"promised": func(a *instance) error {
+			by := InstanceID{9}
+			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, term: Reign{3, by}}
+			f, _, err := a.addFollower(nil, &h, connNewMaster)
+			a.Cache.mu.Lock()
+			defer a.Cache.mu.Unlock()
+			delete(a.followers, f) // nobody is there
+			return err
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			a := start(t, "a", func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{{Name: DefaultName}}, 4<<30 })
+			a.promote(1)
+			a.Release()
+			end, other := net.Pipe()
+			conn := secure.NewConn(end, true)
+			defer other.Close()
+			done := make(chan error, 1)
+			var had *replica
+			a.mu1(func(r *replica) {
+				had = r
+				for i := range many {
+					r.tables[0].set(nil, name(i), nil, 1, 1, false)
+				}
+				a.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: InstanceID{8}, epoch: 2}
+				a.stream.incomingSnapshot = newReplica(&a.cfg)
+				a.stream.incomingSnapshot.log.Restart(1)
+				go func() { done <- overtake(a) }() // gets the lock in a pause
+				runtime.Gosched()
+				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8)); !errors.Is(err, errOldMaster) {
+					t.Errorf("the snapshot: %v", err)
+				}
+			})
+			if err := <-done; err != nil {
+				t.Fatal(err)
+			}
+			a.mu1(func(now *replica) {
+				if now != had {
+					t.Error("it took the place of what was there")
+				}
+			})
+		})
+	}
+}
+
+// What stands behind a damage in a file is still there when the file is set aside.
+func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	for n := range 5 {
+		a.put(fmt.Sprint("k", n), "value")
+		a.disk.save(true)
+	}
+	dir := t.TempDir()
+	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+	damaged := flip(file, bytes.Index(file, []byte("k2value")))
+	write(t, filepath.Join(dir, copyFileName), damaged)
+	b := notRun(t, dir)
+	b.promote(2)
+	b.disk.save(true)
+	if files := b.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), damaged) {
+		t.Errorf("%v are set aside, or not all that was there", files)
+	}
+}
+
+// A watcher of an instance that gives up its copy for want of memory lists anew.
+func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(1)
+	a.put("k", "v")
+	ended := make(chan error)
+	go func() { ended <- a.Watch(context.Background(), func([]Change) {}) }()
+	await(t, "a watcher", func() bool {
+		a.Cache.mu.Lock()
+		defer a.Cache.mu.Unlock()
+		return a.logChanged.signalled != nil
+	})
+	a.Release()
+	a.Cache.mu.Lock()
+	a.cfg.MaxBytes = a.cfg.RingBytes // nothing fits
+	gone := a.stopIfTooLarge()
+	a.Cache.mu.Unlock()
+	if err := <-ended; !gone || !errors.Is(err, ErrLagged) {
+		t.Errorf("given up: %v, the watcher ended with %v", gone, err)
+	}
+}
+
+// While a new copy comes the old one gives way, but not what is in flight there.
+func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
+	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes })
+	a.promote(1)
+	value := string(make([]byte, 100<<10))
+	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
+		t.Fatal(err)
+	}
+	for n := range 100 {
+		a.put(fmt.Sprint("k", n), value)
+	}
+	a.Release()
+	c := a.Cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	b := newReplica(&c.cfg)
+	for n := 0; ; n++ { // somewhat more than the master keeps: it evicts while it sends
+		if held := b.totals().memory; held > c.cfg.entryMemoryLimit()+c.cfg.entryMemoryLimit()/4 {
+			break
+		}
+		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
+	}
+	c.stream = stream{state: stateSnapshot, incomingSnapshot: b}
+	if c.stopIfTooLarge() || c.stream.incomingSnapshot == nil || c.local.tables[0].peek("flight") == nil {
+		t.Error("the copy is given up, or what was in flight")
+	}
+}
+
+// The digest of a record is that of what stands behind it, also if an entry ended with it
+// of which a deposed master had another state.
+func TestDigestOfARecordThatSettles(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(1)
+	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
+		t.Fatal(err)
+	}
+	a.Cache.mu.Lock()
+	a.logDiverged([]*divergedEntry{{
+		divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
+		value:      []byte("was"), originalRecord: 5, inFlight: true}})
+	a.Cache.mu.Unlock()
+	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
+		a.put("k", "v")
+	}
+	a.put("flight", "done")
+	a.mu1(func(r *replica) {
+		if m := r.tables[0].savedDigests; len(m) != 1 ||
+			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].replicatedEntries,
+				Hash: r.tables[0].contentDigest}) {
+			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].digestAt(r.pos()))
+		}
+	})
+}
+
+// A master that had given up its copy for want of memory keeps the file that still has it.
+func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
+	a := notRun(t, t.TempDir())
+	a.promote(1)
+	a.put("k", "v")
+	a.disk.save(true)
+	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+	a.Release()
+	a.Cache.mu.Lock()
+	most := a.cfg.MaxBytes
+	a.cfg.MaxBytes = a.cfg.RingBytes
+	a.stopIfTooLarge()
+	a.cfg.MaxBytes = most
+	a.Cache.mu.Unlock()
+	a.disk.save(true)
+	a.promote(2)
+	a.put("other", "v")
+	a.disk.save(true)
+	if files := a.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), kept) {
+		t.Errorf("%v are set aside, or not what was there", files)
+	}
+}

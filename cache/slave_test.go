@@ -1,0 +1,294 @@
+package cache
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+)
+
+// followFor follows the scripted master, and waits while the follow loop runs.
+func (s *scriptedCache) followFor(d time.Duration) {
+	s.Follow(followedTerm, scriptedAddr(scriptedMaster))
+	s.runLoop(s.runFollowLoop)
+	gossipPass(d)
+}
+
+func TestSlaveDialsNoMasterWithoutAnAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.FollowRelayed(followedTerm)
+		s.runLoop(s.runFollowLoop)
+		synctest.Wait()
+
+		if len(s.dialedAt) > 0 {
+			t.Errorf("dials = %v, want none", s.dialedAt)
+		}
+	})
+}
+
+func TestSlaveDialsNoMasterOlderThanItsPromise(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.promisedTerm = Reign{2, InstanceID{2}}
+		s.followFor(time.Second)
+		s.wantDials(scriptedMaster, 0)
+	})
+}
+
+func TestSlaveThatLacksMemoryRequestsTheEntriesAgainLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.copyState = copyTooLarge
+		s.copyRetryAt = outOfMemoryRetry
+
+		w := peerWelcomes(scriptedWelcome(scriptedMaster, 3))
+		first := s.expectDial(scriptedMaster, w, peerWaits(time.Hour))
+		second := s.expectDial(scriptedMaster, peerWaits(time.Hour))
+		s.followFor(outOfMemoryRetry)
+
+		if !first.receivedHello(t).noCopy {
+			t.Error("the first hello requests the entries, want no request while memory is short")
+		}
+		if second.receivedHello(t).noCopy {
+			t.Error("the second hello requests no entries, want a request")
+		}
+	})
+}
+
+func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.followFor(10 * maxRetryPause)
+
+		s.Follow(Reign{2, InstanceID{2}}, scriptedAddr(2))
+		gossipPass(2 * minRetryPause)
+		if got := s.dials(2); len(got) < 2 {
+			t.Errorf("the new master was dialled at %v, want at least two dials", got)
+		}
+	})
+}
+
+func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		pull := whileReading(func() { s.copyUpTo(3) })
+		s.expectDial(scriptedMaster, pull, peerWelcomes(scriptedWelcome(scriptedMaster, 3)))
+		second := s.expectDial(scriptedMaster, peerWaits(time.Hour))
+		s.followFor(0)
+
+		if got := second.receivedHello(t).lastRecord; got != 3 {
+			t.Errorf("last record in the second hello = %d, want 3", got)
+		}
+		s.wantEvents(EventConnected, 0)
+	})
+}
+
+func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
+	for lasts, wantDials := range map[time.Duration]int{maxRetryPause / 2: 1, 2 * maxRetryPause: 2} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(scriptedMaster, 3)), peerWaits(lasts))
+			s.followFor(lasts)
+
+			s.wantEvents(EventBroken, 1)
+			s.wantDials(scriptedMaster, wantDials)
+		})
+	}
+}
+
+func TestSlaveReportsTheDeathNoticeOfItsMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		want := Obituary{Instance: followedTerm.Instance, Secret: [32]byte{7}, Age: time.Millisecond}
+		notice, err := binary.Append([]byte("ILHO"), binary.BigEndian, want)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		s := newScriptedCache(t)
+		s.expectDial(scriptedMaster, peerSends(notice))
+		s.followFor(0)
+
+		if got := s.emitted(EventObituary); len(got) != 1 || got[0].Obituary != want {
+			t.Errorf("events = %+v, want one with the notice %+v", got, want)
+		}
+		s.wantEvents(EventRefused, 0)
+	})
+}
+
+func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.followFor(0)
+		s.wantEvents(EventRefused, 1)
+		s.wantEvents(EventBroken, 0)
+	})
+}
+
+func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(2, 3)), peerSends(scriptedLive(1, 3)))
+		s.followFor(0)
+
+		if got := s.Pos(); got != (Pos{}) {
+			t.Errorf("position = %v, want an empty copy", got)
+		}
+	})
+}
+
+func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScriptedCache(t)
+		w := scriptedWelcome(scriptedMaster, 3)
+		w.greeting = "hi"
+		s.expectDial(scriptedMaster, peerWelcomes(w), peerSends(scriptedLive(1, 3)))
+		s.followFor(0)
+
+		s.wantEvents(EventConnected, 1)
+		if s.Status().Following.Connected {
+			t.Error("the status says connected, want disconnected")
+		}
+		if got := s.Greeting(w.instance); got != "hi" {
+			t.Errorf("the master's greeting = %q, want %q", got, "hi")
+		}
+		if !s.WasLevel("", w.name, time.Now()) {
+			t.Error("WasLevel with the master = false, want true")
+		}
+	})
+}
+
+func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
+	s := newScriptedCache(t)
+	late, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3))
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	err := s.copyFrom(ctx, late)
+	if !errors.Is(err, context.Canceled) || s.stream.sender != followedTerm.Instance {
+		t.Errorf("copyFrom = %v with a stream from %v, want context.Canceled and the old stream", err, s.stream.sender)
+	}
+}
+
+func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
+	s := newScriptedCache(t)
+	w := scriptedSnapshotWelcome(scriptedMaster, 3)
+	for len(w.caches) <= MaxCaches {
+		w.caches = append(w.caches, w.caches[0])
+	}
+
+	link, _ := s.welcomedBy(modeFollow, w)
+	if err := s.copyFrom(t.Context(), link); !errors.Is(err, errMalformed) {
+		t.Errorf("copyFrom = %v, want %v", err, errMalformed)
+	}
+}
+
+// A master up to release 0.1.0 offers a snapshot to such an instance too, and waits for its request.
+func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *testing.T) {
+	s := newScriptedCache(t, func(cfg *Config) { cfg.NoCopy = true })
+	frames := peerSends(scriptedEntries(3), scriptedSnapshotEnd(3), frame.New(frame.End, nil))
+	link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3), frames)
+
+	if err := s.copyFrom(t.Context(), link); !errors.Is(err, io.EOF) {
+		t.Errorf("copyFrom = %v, want the stream to last until the master hangs up", err)
+	}
+	if got := len(master.received(frame.Go)); got != 1 || s.Pos() != (Pos{}) {
+		t.Errorf("got %d requests and the position %v, want 1 request and an empty copy", got, s.Pos())
+	}
+}
+
+func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
+	for resumes, want := range map[bool]int{true: 3, false: 0} {
+		s := newInterruptedSlave(t)
+		w := scriptedSnapshotWelcome(scriptedMaster, 6)
+		w.resumesSnapshot = resumes
+		s.openStream(modeFollow, w)
+
+		if got := s.stream.incomingSnapshot.totals().entries; got != want {
+			t.Errorf("entries kept if the sender can resume is %v = %d, want %d", resumes, got, want)
+		}
+	}
+}
+
+func TestCopyIsUsableAgainIfTheNextSenderContinuesItsLog(t *testing.T) {
+	s := newInterruptedSlave(t)
+	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 6))
+	if got := s.Copy(); got.Copying {
+		t.Errorf("Copy = %+v, want no snapshot in progress", got)
+	}
+}
+
+func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		welcome  welcome
+		wantKept bool
+	}{
+		{"a snapshot", scriptedSnapshotWelcome(2, 6), true},
+		{"log records", scriptedWelcome(2, 6), false},
+	} {
+		s := newInterruptedSlave(t)
+		replaced, peer := s.welcomedBy(modePull, tt.welcome)
+
+		if err := s.requestCopy(replaced); !errors.Is(err, errOldMaster) || len(peer.written) > 0 {
+			t.Errorf("%s: requestCopy = %v after sending %x, want %v", tt.name, err, peer.written, errOldMaster)
+		}
+		if kept := s.partialSnapshot != nil; kept != tt.wantKept {
+			t.Errorf("after an offer of %s the partial snapshot is kept = %v, want %v", tt.name, kept, tt.wantKept)
+		}
+	}
+}
+
+func TestDurableSlaveAcknowledgesTheRecordOnItsDisk(t *testing.T) {
+	c := idleCache()
+	c.cfg.Durable = true
+	c.cfg.Now = c.uptime
+	master := newScriptedConn()
+
+	acks := acker{cache: c, conn: secure.NewConn(master, false)}
+	if err := acks.send(7, 5); err != nil {
+		t.Fatal(err)
+	}
+
+	body := master.received(frame.Ack)[0]
+	if len(body) != durableAckSize || binary.BigEndian.Uint64(body[ackSize:]) != 5 {
+		t.Errorf("ack = %x, want %d bytes that end with record 5", body, durableAckSize)
+	}
+}
+
+func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		copy   copyState
+		stream streamState
+		want   uint64
+	}{
+		{"a usable copy", copyUsable, stateCaughtUp, 5},
+		{"a copy that awaits a snapshot", copyAwaitsSnapshot, stateSnapshot, 0},
+		{"a stream without entries", copyUsable, stateNoCopy, 0},
+	} {
+		c := idleCache()
+		c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5}
+		c.copyState = tt.copy
+		c.stream.state = tt.stream
+
+		if got := c.lastRecordSafeOnDisk(); got != tt.want {
+			t.Errorf("last record on disk with %s = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestRetryTimeIsIgnoredOnceTheCopyIsUsable(t *testing.T) {
+	c := idleCache()
+	c.copyRetryAt = time.Hour
+	if c.keepsNoCopy() {
+		t.Error("keepsNoCopy = true, want false")
+	}
+}

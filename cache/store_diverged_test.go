@@ -1,0 +1,344 @@
+package cache
+
+import (
+	"encoding/binary"
+	"errors"
+	"strconv"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+)
+
+func TestSnapshotCarriesADroppedDivergedEntryAsATombstone(t *testing.T) {
+	c := newStoreCopy(t)
+	o := storeTombstone("k")
+	if _, err := c.applyEncoded(o.record(0).Append(make([]byte, 8)), 0); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := c.listed(); got != "" || !c.knowsDiverged(o) {
+		t.Errorf("listed = %q, and known = %v, want the entry known but not listed", got, c.knowsDiverged(o))
+	}
+}
+
+func TestDivergedRecordWithoutAWholeHeaderIsMalformed(t *testing.T) {
+	rec := oplog.Record{Op: oplog.OpDiverged, Key: []byte("k"), Value: make([]byte, divergedHeaderSize-1)}
+	if err := newStoreCopy(t).applyRecords(rec.Append(nil), 1); !errors.Is(err, errMalformed) {
+		t.Errorf("error = %v, want %v", err, errMalformed)
+	}
+}
+
+func TestDivergedEntryStaysPendingUntilTheLogHasItsVersionOrANewerOne(t *testing.T) {
+	for logged, wantPending := range map[uint64]int{4: 1, 5: 0, 6: 0} {
+		c := newStoreCopy(t)
+		own := storeDiverged("k", "own", false)
+		c.pendingDiverged = map[divergedID]*divergedEntry{own.divergedID: own}
+
+		o := storeDiverged("k", "logged", false)
+		o.originalRecord = logged
+		c.list(o)
+		if got := len(c.pendingDiverged); got != wantPending {
+			t.Errorf("after version %d of version 5 is logged, %d are pending, want %d", logged, got, wantPending)
+		}
+	}
+}
+
+func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		record  uint64
+		dropped bool
+		want    string
+	}{
+		{"an older version", 4, false, "k=first"},
+		{"the same version", 5, false, "k=first"},
+		{"a newer version", 6, false, "k=second"},
+		{"a tombstone", 6, true, "k=first"},
+	} {
+		c := newStoreCopy(t)
+		c.list(storeDiverged("k", "first", false))
+
+		second := storeDiverged("k", "second", false)
+		second.originalRecord = tt.record
+		second.dropped = tt.dropped
+		c.list(second)
+		if got := c.listed(); got != tt.want {
+			t.Errorf("after %s: listed = %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
+	c := newStoreCopy(t)
+	c.maxTombstones = 2
+	c.list(storeDiverged("live", "v", false))
+
+	for _, step := range []struct {
+		key            string
+		wantTombstones int
+	}{{"a", 1}, {"b", 2}, {"b", 2}, {"a", 2}, {"c", 2}} {
+		c.list(storeTombstone(step.key))
+		if got := len(c.diverged) - 1; got != step.wantTombstones {
+			t.Fatalf("after %s the copy has %d tombstones, want %d", step.key, got, step.wantTombstones)
+		}
+	}
+
+	c.list(storeDiverged("live", "v", false))
+	if got := len(c.diverged) - 1; got != 2 {
+		t.Errorf("after a duplicate the copy has %d tombstones, want 2", got)
+	}
+}
+
+func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
+	c := newStoreCopy(t)
+	finished := storeDiverged("finished", "v", false)
+	inFlight := storeDiverged("begun", "v", true)
+	c.list(finished)
+	c.list(inFlight)
+	c.list(storeTombstone("dropped"))
+
+	if got := storeDescribe(c.divergedEvictionOrder); got != "finished=v" {
+		t.Errorf("queued for eviction are %q, want only the finished entry", got)
+	}
+
+	want := memoryTotals{
+		diverged:         2,
+		memory:           finished.memory() + inFlight.memory(),
+		inFlight:         inFlight.memory(),
+		finishedDiverged: finished.memory(),
+	}
+	if got := c.totals(); got != want {
+		t.Errorf("totals = %+v, want %+v", got, want)
+	}
+}
+
+func TestEvictionQueueDoesNotGrowWithObsoleteDivergedEntries(t *testing.T) {
+	const rounds = evictionBatchSize + 10
+	for name, round := range map[string]func(c storeCopy, n int){
+		"dropped": func(c storeCopy, n int) {
+			c.list(storeDiverged(strconv.Itoa(n), "v", false))
+			c.logOp(oplog.OpDropDiverged, strconv.Itoa(n))
+		},
+		"replaced": func(c storeCopy, n int) {
+			o := storeDiverged("k", "v", false)
+			o.originalRecord = uint64(n)
+			c.list(o)
+		},
+	} {
+		c := newStoreCopy(t)
+		c.maxTombstones = rounds
+		for n := range rounds {
+			round(c, n)
+		}
+
+		if got := len(c.divergedEvictionOrder); got > 10 {
+			t.Errorf("%d of %d %s entries are still queued, want at most 10", got, rounds, name)
+		}
+	}
+}
+
+// divergedFrom describes the entries that would be lost if newer replaced this copy.
+func (c storeCopy) divergedFrom(newer storeCopy, fork uint64) string {
+	c.t.Helper()
+	all, ok := c.findDiverged(newer.replica, fork, storeNoPause)
+	if !ok {
+		c.t.Fatal("the search has given up")
+	}
+	return storeDescribe(all)
+}
+
+func TestDivergedEntriesAreTheWritesAfterTheForkThatTheNewerCopyLacks(t *testing.T) {
+	old, newer := newStoreCopy(t), newStoreCopy(t)
+	old.finish("before", "v")
+	fork := old.log.Last()
+
+	old.finish("same", "v")
+	newer.finish("same", "v")
+	old.finish("differs", "old")
+	newer.finish("differs", "new")
+	old.begin("lacking", "v")
+	old.logWrite(old.addCache("only here"), "other", "v", 0, false)
+
+	if got, want := old.divergedFrom(newer, fork), "differs=old, lacking=v in flight, other=v"; got != want {
+		t.Errorf("diverged = %q, want %q", got, want)
+	}
+}
+
+func TestListedEntriesAreOfferedAgainUnlessDroppedOrLoggedBeforeTheFork(t *testing.T) {
+	old := newStoreCopy(t)
+	old.list(storeDiverged("before", "v", false))
+	fork := old.log.Last()
+
+	old.list(storeDiverged("after", "v", false))
+	old.list(storeDiverged("dropped", "v", false))
+	old.logOp(oplog.OpDropDiverged, "dropped")
+
+	// A snapshot has the number 0 for an entry whose record is not known.
+	unknown := storeDiverged("unknown", "v", false).record(0).Append(binary.BigEndian.AppendUint64(nil, 0))
+	if _, err := old.applyEncoded(unknown, 0); err != nil {
+		t.Fatal(err)
+	}
+
+	if got, want := old.divergedFrom(newStoreCopy(t), fork), "after=v, unknown=v"; got != want {
+		t.Errorf("diverged = %q, want %q", got, want)
+	}
+}
+
+func TestLimitOfDivergedEntriesSparesThoseInFlightAndTheArchive(t *testing.T) {
+	old := newStoreCopy(t)
+	old.addArchive()
+	old.finish("finished", "v")
+	x := old.defaultTable()
+	for n := range maxDiverged + 1 {
+		x.set(nil, strconv.Itoa(n), nil, old.log.Last(), 0, true)
+	}
+
+	all, _ := old.findDiverged(newStoreCopy(t).replica, 0, storeNoPause)
+	var finished []*divergedEntry
+	for _, o := range all {
+		if !o.inFlight {
+			finished = append(finished, o)
+		}
+	}
+
+	if got := len(all) - len(finished); got != maxDiverged+1 {
+		t.Errorf("%d entries in flight have diverged, want all %d", got, maxDiverged+1)
+	}
+	if len(finished) != 1 || finished[0].table != archive.Name {
+		t.Errorf("the finished diverged entries are %q, want only the promise", storeDescribe(finished))
+	}
+}
+
+func TestSearchForDivergedEntriesGivesUpAtAnyPause(t *testing.T) {
+	old, newer := newStoreCopy(t), newStoreCopy(t)
+	fork := old.log.Last()
+	old.begin("k", "v")
+	old.list(storeDiverged("listed", "v", false))
+
+	for refused := 1; ; refused++ {
+		pauses := 0
+		_, ok := old.findDiverged(newer.replica, fork, func() bool {
+			pauses++
+			return pauses != refused
+		})
+
+		// Each pause has been refused once, and none was refused in this round.
+		if pauses < refused {
+			if !ok || pauses == 0 {
+				t.Errorf("without a refusal: ok = %v with %d pauses, want true and a pause", ok, pauses)
+			}
+			return
+		}
+		if ok {
+			t.Errorf("the search succeeds although pause %d has returned false", refused)
+		}
+	}
+}
+
+func TestCopyThatEndsAtTheForkIsNotSearched(t *testing.T) {
+	old := newStoreCopy(t)
+	old.begin("k", "v")
+
+	if all, ok := old.findDiverged(newStoreCopy(t).replica, old.log.Last(), storeGiveUp); !ok || len(all) > 0 {
+		t.Errorf("diverged = %q, and ok = %v, want none without any pause", storeDescribe(all), ok)
+	}
+}
+
+func TestLogIsNotSearchedIfItCannotShowCompletedWork(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		inFlight bool
+		fork     uint64
+	}{
+		{"the logs share no record", true, 0},
+		{"no entry is in flight", false, 1},
+	} {
+		all := []*divergedEntry{storeDiverged("k", "v", tt.inFlight)}
+		if !newStoreCopy(t).markCompletedDiverged(all, newStoreCopy(t).replica, tt.fork, storeGiveUp) {
+			t.Errorf("%s: the search has paused, want no search", tt.name)
+		}
+	}
+}
+
+// The work on k began before the fork, and the old copy has written its next step after the fork.
+func TestWorkFromBeforeTheForkIsCompletedIfTheNewerCopyProvablyLacksIt(t *testing.T) {
+	const completed, unfinished = "k=step completed", "k=step in flight"
+	for _, tt := range []struct {
+		name   string
+		change func(old, newer storeCopy)
+		want   string
+	}{
+		{"the newer copy lacks the key", func(_, _ storeCopy) {}, completed},
+		{"the newer copy has the key", func(_, newer storeCopy) { newer.begin("k", "begun") }, unfinished},
+		{"the newer copy lacks the cache", func(_, newer storeCopy) { newer.tables = nil }, unfinished},
+		{
+			"the newer log has not declared the cache",
+			func(_, newer storeCopy) { newer.defaultTable().declaredInLog = false },
+			unfinished,
+		},
+		{
+			"the newer cache is partly replicated",
+			func(_, newer storeCopy) { newer.defaultTable().partlyReplicated = true },
+			unfinished,
+		},
+		{
+			"the old cache is partly replicated",
+			func(old, _ storeCopy) { old.defaultTable().partlyReplicated = true },
+			unfinished,
+		},
+		{"the old log does not reach the fork", func(old, _ storeCopy) { old.forgetLog() }, unfinished},
+		{"the old copy has finished the work", func(old, _ storeCopy) { old.finish("k", "done") }, "k=done"},
+		{
+			"the old copy has begun the work again",
+			func(old, _ storeCopy) {
+				old.finish("k", "done")
+				old.begin("k", "step")
+			},
+			unfinished,
+		},
+	} {
+		old, newer := newStoreCopy(t), newStoreCopy(t)
+		old.begin("k", "begun")
+		fork := old.log.Last()
+		old.begin("k", "step")
+
+		tt.change(old, newer)
+		if got := old.divergedFrom(newer, fork); got != tt.want {
+			t.Errorf("%s: diverged = %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestOwnLogSaysNothingAboutTheWorkOfAnEntryFromAnotherLog(t *testing.T) {
+	old := newStoreCopy(t)
+	fork := old.log.Last()
+	old.list(storeDiverged("k", "v", true))
+
+	if got, want := old.divergedFrom(newStoreCopy(t), fork), "k=v in flight"; got != want {
+		t.Errorf("diverged = %q, want %q", got, want)
+	}
+}
+
+func TestOnlyAWriteBeginsFinishedWorkAgain(t *testing.T) {
+	old := newStoreCopy(t)
+	old.finish("k", "done")
+	old.logOp(oplog.OpDropDiverged, "k")
+	fork := old.log.Last()
+	old.begin("k", "again")
+
+	if got, want := old.divergedFrom(newStoreCopy(t), fork), "k=again in flight"; got != want {
+		t.Errorf("diverged = %q, want %q", got, want)
+	}
+}
+
+func TestDivergedMessageBelongsToTheAlternateKeyIfAMapEntryHasItsID(t *testing.T) {
+	c := newStoreCopy(t, asMaps(false))
+	c.finish("id", "an entry")
+
+	for value, want := range map[string]string{"message id": alternateKey("id"), "another entry": "id"} {
+		if got := c.defaultTable().keyOfDiverged(storeDiverged("id", value, false)); got != want {
+			t.Errorf("key of the diverged value %q = %q, want %q", value, got, want)
+		}
+	}
+}
