@@ -42,7 +42,7 @@ func TestNextMasterRepeatsNoChargeAndNoRefund(t *testing.T) {
 	order("sold-out", "sold-out has ended; error: sold out")
 }
 
-// docs/library.md shows the methods work and handle.
+// docs/library.md shows the method work.
 func TestPage(t *testing.T) {
 	source, err := os.ReadFile("main.go")
 	if err != nil {
@@ -53,8 +53,8 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(source), "// work runs")
-	methods, _, ok := strings.Cut("// work runs"+rest, "\nfunc (s shop) charge")
-	if !ok || !strings.Contains(string(page), "\n```go\n"+methods+"```\n") {
-		t.Errorf("the example of docs/library.md is not\n%s", methods)
+	method, _, ok := strings.Cut("// work runs"+rest, "\n// handle runs")
+	if !ok || !strings.Contains(string(page), "\n```go\n"+method+"```\n") {
+		t.Errorf("the example of docs/library.md is not\n%s", method)
 	}
 }

@@ -17,12 +17,18 @@ var (
 // then has the given number of members and quorum. The letters name the machines in their order, and then new ones.
 func guide(title string, members, quorum int) procedure {
 	return procedure{needs: "guide", do: func(l *life, _ *host) {
-		_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/machines.md"))), "\n## "+title+"\n")
+		page := string(must(os.ReadFile("../../docs/machines.md")))
+		_, section, _ := strings.Cut(page, "\n## "+title+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		lines := typed.FindAllStringSubmatch(section, -1)
 		if len(lines) == 0 {
 			l.fail("test", "the guide has no commands under %q", title)
 		}
+
+		// The check that ends every procedure stands above the first section.
+		introduction, _, _ := strings.Cut(page, "\n## ")
+		lines = append(lines, typed.FindAllStringSubmatch(introduction, -1)...)
+
 		machines := slices.Clone(l.hosts)
 		hostName := func(word string) string { return " " + machines[word[1]-'a'].name }
 		for _, line := range lines {

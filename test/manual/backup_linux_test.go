@@ -32,7 +32,7 @@ interlok-ha() {
 start() { enter run $SITE$M/bootstrap.properties -- sh -c "$WORK" </dev/null >$SITE$M/run.log 2>&1 & }
 WORK='echo $INTERLOK_HA_TOKEN >>tokens; exec sleep 600'`
 
-// TestBackup types the procedures for backups in recover.md, and then restores the same file again, after the token was
+// TestBackup types the procedures of backup.md, and then restores the same file again, after the token was
 // printed.
 func TestBackup(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
@@ -48,7 +48,7 @@ func TestBackup(t *testing.T) {
 	step := func(title string, n int) {
 		here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin/orders", "/bin/sleep 600",
 			" --set failover.delay=200ms --set failover.retries=15", "") // the shorter lease saves time
-		sh.console(here.Replace(blocks(t, "recover.md", title)[n].text))
+		sh.console(here.Replace(blocks(t, "backup.md", title)[n].text))
 	}
 	refused := func(command, why string) {
 		t.Helper()

@@ -30,7 +30,7 @@ cut_power() {
 }
 start_witness() { enter run $M/bootstrap.properties </dev/null >$M/run.log 2>&1 & }`
 
-// TestLeasesInCache follows files.md with the real dnsmasq. No address may be given out twice, first after a power cut
+// TestLeasesInCache follows examples/dnsmasq. No address may be given out twice, first after a power cut
 // of the master, and then after a power cut of all machines, from which the machine with the oldest leases returns.
 func TestLeasesInCache(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
@@ -39,10 +39,10 @@ func TestLeasesInCache(t *testing.T) {
 	runtime.LockOSThread() // the shell dies with the thread that started it
 	defer runtime.UnlockOSThread()
 
-	const title = "Small state in the cache: dnsmasq"
-	guide := blocks(t, "files.md", title)
+	const page, title = "examples/dnsmasq/README.md", "Small state in the cache: dnsmasq"
+	guide := blocks(t, "../"+page, title)
 	script, initialize, loadOldLeases := guide[0].text, guide[1].text, guide[3].text
-	settings := regexp.MustCompile("(?s)```ini\n(.*?) *```").FindStringSubmatch(read(t, "docs/files.md"))[1]
+	settings := regexp.MustCompile("(?s)```ini\n(.*?) *```").FindStringSubmatch(read(t, page))[1]
 	here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin", "$PWD", "a# ", "",
 		"--unit dnsmasq.service", "-- dnsmasq")
 
@@ -91,7 +91,7 @@ func TestLeasesInCache(t *testing.T) {
 // command of the script fails, the service must not start, because it could find the old database.
 func TestRestoreBeforeStart(t *testing.T) {
 	const standIn = `litestream() { if [ "$1" = restore ]; then echo new >"$3"; else cat current/orders.db; fi; }`
-	script := blocks(t, "files.md", "SQLite with Litestream")[0].text
+	script := blocks(t, "../examples/litestream/README.md", "SQLite with Litestream")[0].text
 
 	for _, test := range []struct{ name, fault, want string }{
 		{"nothing fails", "", "new\n"},

@@ -1,10 +1,9 @@
 package manual
 
 import (
+	"context"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
@@ -16,18 +15,11 @@ import (
 
 const readme = "../README.md" // seen from docs
 
-// The README's Go code can be pasted, and is the program that its commands run.
-func TestReadmeHasAWholeProgram(t *testing.T) {
+// The README's Go code is the handler of the program that its commands run.
+func TestReadmeShowsTheHandler(t *testing.T) {
 	code := regexp.MustCompile("(?s)```go\n(.*?)```").FindStringSubmatch(read(t, "README.md"))[1]
 	if !strings.HasSuffix(read(t, "examples/delivered/main.go"), "\n"+code) {
-		t.Errorf("examples/delivered/main.go is not\n%s", code)
-	}
-	file := filepath.Join(t.TempDir(), "main.go")
-	if err := os.WriteFile(file, []byte(code), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if said, err := exec.Command("go", "-C", Root(t), "build", "-o", os.DevNull, file).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, said)
+		t.Errorf("examples/delivered/main.go does not end with\n%s", code)
 	}
 }
 
@@ -43,6 +35,7 @@ func TestCommandsOfTheReadme(t *testing.T) {
 		"go build -o ", fmt.Sprintf("go -C %q build -o $PWD/", Root(t)), 1)
 	sh.must(start)
 	sh.follow(readme, "Inspect the replicated cache")
+	sh.must("interlok-ha version") // the clean-up must leave the installed program usable for the tutorial
 
 	// The README's settings are those of Interlok's guide. Now the guide's ehcache.xml is there too, and the master's
 	// machine dies, so that not even its keeper reports anything.
@@ -64,6 +57,21 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	}
 	sh.console("$ interlok-ha cache in-flight --instance ${next%.log}\n… o-17 in-flight orders ship …")
 	sh.must("! grep charging b.log c.log")
+}
+
+// If the first instance exits, the README's loop ends and prints the log.
+func TestReadmeShowsWhyAStartFails(t *testing.T) {
+	const standIns = `go() { mkdir try; }; sleep() { wait; }
+		interlok-ha() { [ $1 = run ] && echo "the cause"; return 1; }
+		`
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+
+	cmd := exec.CommandContext(ctx, "bash", "-c", standIns+blocks(t, readme, "Run standalone failover nodes")[0].text)
+	cmd.Dir = t.TempDir()
+	if got, err := cmd.Output(); err != nil || string(got) != "the cause\n" {
+		t.Errorf("the block printed %q, with the error %v; want the log of a", got, err)
+	}
 }
 
 // A quiet loop would hide why it never ends, for example that another cluster has an instance of the same name.

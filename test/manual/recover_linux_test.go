@@ -80,12 +80,12 @@ func TestRecover(t *testing.T) {
 	sh.must("cmp a/key b/key && cmp a/key c/key && ! grep -qFf first a/key")
 	follow("recover.md", "A state directory is damaged or lost")
 	sh.onMachines(healthy + complete)
-	follow("recover.md", "Tokens went back")
+	follow("recover.md", "Fencing tokens decreased")
 	sh.onMachines(healthy + complete)
 
 	sh.must("kill -9 ${pid[a]} ${pid[b]}")
 	sh.onMachines("c# interlok-ha status\n… 1 of 3 votes …\n")
-	follow("recover.md", "The majority is lost for good")
+	follow("recover.md", "The majority is permanently lost")
 	sh.onMachines("c,d,e# interlok-ha status --exit-code\n… 1 entry …\n")
 	sh.must("cat tokens && LC_ALL=C sort -uc tokens && { kill $(jobs -p); wait; rm */run.log; }")
 }
