@@ -1,0 +1,29 @@
+package ledger
+
+import "time"
+
+// OpLease is like an OpRenew for all deliveries of the session. Its answer also says how long a planned stop may last.
+const OpLease = "lease"
+
+// describeLease carries out OpLease. A delivery that the answer excludes learns the reason from its own OpRenew.
+func (s *Session) describeLease() (Answer, error) {
+	l := s.ledger
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	term := l.term.Load()
+	a := Answer{Left: l.leaseLeft(term)}
+	if a.Left == 0 {
+		return Answer{}, ErrNotMaster
+	}
+
+	for number, r := range s.open {
+		if r.term != term || r.State == StateCancelled {
+			a.Excluded = append(a.Excluded, number)
+		}
+	}
+	if l.stopping {
+		a.StopMs = max(0, time.Until(l.awaitWorkUntil).Milliseconds())
+	}
+	return a, nil
+}

@@ -1,0 +1,86 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// This file notices three mistakes of a program that keep a message from ever being done: the message exceeds its
+// limits, its HTTP handler writes no status, or its id is invalid. They are only reported, and change no delivery.
+
+// noteMistakes updates Journal.Overflows and Journal.Silent at the end of a delivery.
+func (r *reservation) noteMistakes() {
+	r.Silent = r.IsSilent()
+
+	if r.State != StateInFlight {
+		r.Overflows = 0
+	} else if r.wasFull && r.lostResult {
+		r.Overflows++
+	}
+}
+
+// SilentError is the error of a request whose handler has written no status under httphook.Middleware. Released
+// programs declare that in no other way.
+const SilentError = "the handler wrote no status"
+
+// IsSilent reports whether the handler of an HTTP request has completed all the effects that it has begun, and has then
+// returned without a status. Package net/http answers 200 in that case.
+func (r *Record) IsSilent() bool {
+	wroteNothing := r.Silent || (r.Fingerprint != "" && r.Error == SilentError)
+	if !wroteNothing || r.Open || len(r.Effects) == 0 {
+		return false
+	}
+
+	showsFailure := func(e Effect) bool { return e.State != EffectCompleted || e.IsMark() }
+	return !slices.ContainsFunc(r.Effects, showsFailure)
+}
+
+// OpInvalid says that Deliver has rejected an id in Call.Workflow, for the reason in Call.Error.
+const OpInvalid = "invalid"
+
+const (
+	// invalidIDLifetime is for how long the last invalid id of a workflow is reported.
+	invalidIDLifetime = time.Hour
+	// maxInvalidIDs limits the workflows for which an invalid id is reported.
+	maxInvalidIDs = 100
+)
+
+// InvalidID describes the last id that Deliver has rejected in a workflow. It is neither stored nor replicated.
+type InvalidID struct {
+	Workflow, Error string
+	At              time.Time
+}
+
+// noteInvalidID carries out OpInvalid.
+func (l *Ledger) noteInvalidID(c *Call) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	if l.invalidIDs == nil {
+		l.invalidIDs = map[string]InvalidID{}
+	}
+	delete(l.invalidIDs, c.Workflow)
+	if len(l.invalidIDs) < maxInvalidIDs {
+		l.invalidIDs[c.Workflow] = InvalidID{Workflow: c.Workflow, Error: Cut(c.Error, MaxError), At: time.Now()}
+	}
+}
+
+// InvalidIDs returns the ids that were rejected lately, sorted by workflow.
+func (l *Ledger) InvalidIDs() []InvalidID {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	maps.DeleteFunc(l.invalidIDs, func(_ string, id InvalidID) bool { return time.Since(id.At) >= invalidIDLifetime })
+	return slices.SortedFunc(maps.Values(l.invalidIDs), func(a, b InvalidID) int {
+		return cmp.Compare(a.Workflow, b.Workflow)
+	})
+}
+
+// ForgetInvalidIDs empties the list of [Ledger.InvalidIDs].
+func (l *Ledger) ForgetInvalidIDs() {
+	l.store.Lock()
+	defer l.store.Unlock()
+	clear(l.invalidIDs)
+}

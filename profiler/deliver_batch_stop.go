@@ -1,0 +1,70 @@
+package profiler
+
+import (
+	"context"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// A handler may run its inner deliveries in an errgroup. If a planned stop refuses one of them, the group cancels the
+// others, and the next master repeats the effects that they had in progress. So the refusal waits for those effects.
+
+// countInOuter changes the count of inner effects in progress, in each attempt that surrounds this one.
+func (a *attempt) countInOuter(n int) {
+	for outer := a.outer; outer != nil; outer = outer.outer {
+		outer.addInnerEffects(n)
+	}
+}
+
+// addInnerEffects changes the count of inner effects in progress, and wakes those who wait for it.
+func (a *attempt) addInnerEffects(n int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.innerEffects += n
+	if a.innerEffects == 0 || n == 0 {
+		a.idle.Broadcast()
+	}
+}
+
+// awaitInnerEffects waits until no inner delivery has an effect in progress, if a planned stop has refused the inner
+// delivery p. ctx is the context of that call.
+func (a *attempt) awaitInnerEffects(ctx context.Context, p part) {
+	a.mu.Lock()
+	_, isRefused := a.refusedParts[p]
+	endangersEffects := isRefused && a.innerEffects > 0
+	a.mu.Unlock()
+
+	if !endangersEffects || !a.handlerCanCancel(ctx) {
+		return
+	}
+
+	wait, cancel := context.WithDeadline(ctx, a.endOfInnerWait())
+	defer cancel()
+	context.AfterFunc(wait, func() { a.addInnerEffects(0) }) // wakes the loop below
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for a.innerEffects > 0 && wait.Err() == nil {
+		a.idle.Wait()
+	}
+}
+
+// handlerCanCancel reports whether the handler has derived ctx in a way that lets it cancel ctx.
+func (a *attempt) handlerCanCancel(ctx context.Context) bool {
+	return ctx.Done() != nil && ctx.Done() != a.Done()
+}
+
+// endOfInnerWait returns until when a refusal may wait, or the zero time outside a planned stop. An effect may itself
+// be waiting for the refused call, as for a mutex that its caller has locked. So all refusals of the attempt together
+// take only half of the stop's remaining time, and leave the other half to such an effect.
+func (a *attempt) endOfInnerWait() time.Time {
+	answer, _ := a.call(ledger.Call{Op: ledger.OpLease}) // after an error no planned stop is known
+
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.innerWaitEnd.IsZero() && answer.StopMs > 0 {
+		a.innerWaitEnd = time.Now().Add(time.Duration(answer.StopMs) * time.Millisecond / 2)
+	}
+	return a.innerWaitEnd
+}
