@@ -47,7 +47,7 @@ func (c *carrier) count(t *testing.T) (orders, repeats int) {
 	return len(c.ids), repeats
 }
 
-// TestShardsOnNodes follows docs/kubernetes.md#shards while orders come in, and cuts the power of a master's node.
+// TestShardsOnNodes follows the README of the shards while orders come in, and cuts the power of a master's node.
 // Its broker is franz-go's kfake.
 func TestShardsOnNodes(t *testing.T) {
 	c := startCluster(t, "consumer:1")
@@ -84,7 +84,7 @@ func TestShardsOnNodes(t *testing.T) {
 
 	c.do(`sed -i 's/kafka:9092/%s:9092/; s/carrier:8080/%[1]s:8080/' packaging/kubernetes-shards/consumer/*.yaml`,
 		controlAddress)
-	c.follow("kubernetes.md", "Start three shards")
+	c.follow("../packaging/kubernetes-shards/README.md", "Start three shards")
 	awaitGreen(3)
 	stop := every200ms(func(n int) { produce(n, n%partitions) })
 	defer stop()
@@ -105,7 +105,7 @@ func TestShardsOnNodes(t *testing.T) {
 	first := orders
 	stop = every200ms(func(n int) { produce(first+n, n%partitions) })
 	defer stop()
-	c.follow("kubernetes.md", "Add a shard")
+	c.follow("../packaging/kubernetes-shards/README.md", "Add a shard")
 	awaitGreen(4)
 	orders += stop()
 	awaitOrders(orders)

@@ -20,16 +20,22 @@ import (
 // sqlalchemyPool is how many idle connections SQLAlchemy keeps by default.
 const sqlalchemyPool = 5
 
-// programOfGuide returns the program that docs/web.md asks its reader to save under the name.
+// programOfGuide returns a program of examples/bank, and checks that docs/web.md quotes its unit of work and its step.
 func programOfGuide(t *testing.T, name string) []byte {
 	t.Helper()
+	program, err := os.ReadFile("../../examples/bank/" + name)
+	must(t, err)
 	page, err := os.ReadFile("../../docs/web.md")
 	must(t, err)
-	found := regexp.MustCompile("(?s)as `" + regexp.QuoteMeta(name) + "`:\\s+```python(\n.*?)```").FindSubmatch(page)
+
+	found := regexp.MustCompile(`(?s)(@interlok_ha.around_steps.*?)\n+@interlok_ha.workflow`).FindSubmatch(program)
 	if found == nil {
-		t.Fatalf("the guide has no program %s", name)
+		t.Fatalf("%s has no unit of work before its workflow", name)
 	}
-	return []byte(strings.ReplaceAll(string(found[1]), "\n   ", "\n"))
+	if excerpt := strings.ReplaceAll(string(found[1]), "\n\n\n", "\n\n"); !strings.Contains(string(page), excerpt) {
+		t.Errorf("docs/web.md lacks this part of %s:\n%s", name, excerpt)
+	}
+	return program
 }
 
 // bank is a program of the guide with the faults of testdata/faults.py. It has three instances with -full, else one.

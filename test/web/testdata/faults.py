@@ -1,4 +1,4 @@
-"""Serves the program of docs/web.md that BANK names, and disturbs its steps through further managers.
+"""Serves the program of examples/bank that BANK names, and disturbs its steps through further managers.
 
 The number in the id of a transfer decides how the first try of each of its steps ends.
 """
