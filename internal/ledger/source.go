@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -43,6 +44,12 @@ type Source struct {
 	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
 	Redelivery time.Duration
 }
+
+// FolderScheme begins Source.Brokers if the source is a folder. The folder's path follows it.
+const FolderScheme = "file://"
+
+// IsFolder reports whether the source is a folder, and not a broker.
+func (s Source) IsFolder() bool { return strings.HasPrefix(s.Brokers, FolderScheme) }
 
 type sourceKey struct {
 	session *Session

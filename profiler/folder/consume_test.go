@@ -1,0 +1,75 @@
+package folder
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/ha/hatest"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+func TestInvalidOptionIsNamed(t *testing.T) {
+	for want, options := range map[string]Options{
+		"Dir is empty":          {},
+		`Pattern is "a*["`:      {Dir: "feeds", Pattern: "a*["},
+		`Pattern is "in/*.csv"`: {Dir: "feeds", Pattern: "in/*.csv"},
+		"Quiet is 10ns":         {Dir: "feeds", Quiet: 10},
+	} {
+		t.Run(want, func(t *testing.T) {
+			p, _ := profilertest.New(t)
+			err := Consume(t.Context(), p.Workflow("files"), options, nil)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("Consume = %v, want an error with %q", err, want)
+			}
+		})
+	}
+}
+
+// BenchmarkBacklog measures how long three instances need for a folder of small files, from the first to the last.
+func BenchmarkBacklog(b *testing.B) {
+	for _, files := range []int{1000, 10_000} {
+		b.Run(fmt.Sprint(files), func(b *testing.B) {
+			master := hatest.New(b, 3, ha.Config{Lease: 3 * time.Second}, nil).Master()
+			step := master.Profiler().Workflow("files")
+
+			for b.Loop() {
+				b.StopTimer()
+				options := Options{Dir: writeBacklog(b, files), Quiet: time.Second}
+				ctx, stop := context.WithCancel(b.Context())
+				delivered := 0
+
+				err := Consume(ctx, step, options, func(context.Context, *os.File) error {
+					b.StartTimer()
+					delivered++
+					if delivered == files {
+						stop()
+					}
+					return nil
+				})
+				stop()
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+func writeBacklog(b *testing.B, files int) (dir string) {
+	dir = b.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "in"), 0o777); err != nil {
+		b.Fatal(err)
+	}
+	for i := range files {
+		if err := os.WriteFile(filepath.Join(dir, "in", fmt.Sprint(i)), []byte("item\nkettle\n"), 0o666); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return dir
+}

@@ -1,0 +1,40 @@
+package folder
+
+import (
+	"errors"
+	"os"
+	"runtime"
+	"syscall"
+)
+
+// disk has the calls whose order decides what a power cut leaves. Tests interrupt them.
+type disk interface {
+	mkdir(path string) error
+	rename(from, to string) error
+	sync(path string) error
+}
+
+// localDisk is the file system of this machine.
+type localDisk struct{}
+
+func (localDisk) mkdir(path string) error { return os.Mkdir(path, 0o777) }
+
+// sync writes a file or a folder to the disk, where the system can do that. Some network file systems cannot sync a
+// folder, and Windows syncs only what is open for writing.
+func (localDisk) sync(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+
+	if err := f.Sync(); !isUnsupported(err) && runtime.GOOS != "windows" {
+		return err
+	}
+	return nil
+}
+
+// isUnsupported reports whether the kernel or the file system lacks the operation that has returned err.
+func isUnsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
+}

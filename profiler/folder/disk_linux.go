@@ -1,0 +1,40 @@
+package folder
+
+import (
+	"fmt"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// rename fails if the target exists. NFS lacks the flag for that, so there only the caller's choice of a free name
+// protects the target.
+func (localDisk) rename(from, to string) error {
+	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+	if isUnsupported(err) {
+		return os.Rename(from, to)
+	}
+	if err != nil {
+		return &os.LinkError{Op: "rename", Old: from, New: to, Err: err}
+	}
+	return nil
+}
+
+// checkWritable returns an error if a folder's file system says that it is read-only or full.
+func checkWritable(dir string) error {
+	var stat unix.Statfs_t
+	if unix.Statfs(dir, &stat) != nil {
+		return nil
+	}
+
+	// A file system that does not count its blocks or inodes reports a total of zero.
+	lacksBlocks := stat.Blocks > 0 && stat.Bavail == 0
+	lacksInodes := stat.Files > 0 && stat.Ffree == 0
+	switch {
+	case stat.Flags&unix.ST_RDONLY != 0:
+		return fmt.Errorf("%s: %w", dir, unix.EROFS)
+	case lacksBlocks || lacksInodes:
+		return fmt.Errorf("%s: %w", dir, unix.ENOSPC)
+	}
+	return nil
+}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package folder
+
+import "os"
+
+// rename relies on the caller's choice of a free name.
+func (localDisk) rename(from, to string) error { return os.Rename(from, to) }
+
+// checkWritable finds nothing on this system, where only a failed move reveals a full or read-only folder.
+func checkWritable(string) error { return nil }

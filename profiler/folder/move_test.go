@@ -1,0 +1,154 @@
+package folder
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// stepsOfAFile are the writes between the upload of the file "a" and its arrival in the folder "done".
+var stepsOfAFile = []string{
+	"sync in/a", "mkdir work", "sync .", "mkdir work/new", "sync work",
+	"rename work/new/a", "sync work/new", "sync in",
+
+	"sync work/new/a", "mkdir work", "sync .", "mkdir work/HASH", "sync work",
+	"rename work/HASH/a", "sync work/HASH", "sync work/new",
+
+	"handle", "commit",
+
+	"sync work/HASH/a", "mkdir done", "sync .", "mkdir done/HASH", "sync done",
+	"rename done/HASH/a", "sync done/HASH", "sync work/HASH",
+}
+
+func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.disk.intercept(func(op, path string, do func() error) error {
+			r.post(op + " " + r.short(path))
+			return do()
+		})
+		r.handle = func(context.Context, *os.File) error {
+			r.post("handle")
+			return nil
+		}
+		r.cluster.BeforeCommit = func() error {
+			if slices.ContainsFunc(r.cluster.Records(), func(m ledger.Record) bool { return m.State == ledger.StateDone }) {
+				r.post("commit")
+			}
+			return nil
+		}
+
+		r.upload("a", "content", 1)
+		r.promote()
+		r.pass(15 * time.Second)
+		r.wantPosts(stepsOfAFile...)
+	})
+}
+
+// A cut after a rename and before its syncs can leave the new name, the old name, or both.
+func TestPowerCutAfterARenameSendsEachRowOnce(t *testing.T) {
+	cuts := map[string]func(target, source string) error{
+		"new name":   func(string, string) error { return nil },
+		"old name":   os.Rename,
+		"both names": os.Link,
+	}
+	for _, target := range []string{"work/new/a", "work/HASH/a", "done/HASH/a"} {
+		for leaves, cut := range cuts {
+			t.Run(fmt.Sprint(target, " leaves ", leaves), func(t *testing.T) {
+				withRig(t, func(r *rig) {
+					r.handle = r.postRows
+					r.upload("a", "item\nkettle\ncup\n", 1)
+					r.promote()
+
+					source := r.path("in/a")
+					r.disk.intercept(func(op, path string, do func() error) error {
+						if err := do(); op != "rename" {
+							return err
+						}
+						if r.short(path) != target {
+							source = path
+							return nil
+						}
+
+						r.ledger.End()
+						if err := cut(path, source); err != nil {
+							r.Error(err)
+						}
+						return syscall.EIO
+					})
+					r.pass(15 * time.Second)
+
+					r.disk.intercept(nil)
+					r.promote()
+					r.pass(15 * time.Second)
+					r.wantPosts("kettle", "cup")
+					if leaves == "both names" {
+						r.wantFiles("done/HASH/a", "done/HASH/a.2")
+					} else {
+						r.wantFiles("done/HASH/a")
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestRenameThatSucceedsWithAnErrorAsOnNFS(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.disk.intercept(func(op, _ string, do func() error) error {
+			if err := do(); op != "rename" {
+				return err
+			}
+			return syscall.ENOENT
+		})
+		r.upload("a", "content", 1)
+		r.promote()
+
+		r.pass(time.Minute)
+		r.wantPosts("content")
+		r.wantFiles("done/HASH/a")
+		r.wantReport("")
+	})
+}
+
+func TestNoRenameBeginsAfterTheTerm(t *testing.T) {
+	for target, stays := range map[string]string{"work/new": "in/a", "work/HASH": "work/new/a", "done": "work/HASH/a"} {
+		t.Run(target, func(t *testing.T) {
+			withRig(t, func(r *rig) {
+				r.upload("a", "content", 1)
+				r.promote()
+				r.disk.intercept(func(op, path string, do func() error) error {
+					if op == "mkdir" && r.short(path) == target {
+						r.ledger.End()
+					}
+					return do()
+				})
+
+				r.pass(time.Minute)
+				r.wantFiles(stays)
+			})
+		})
+	}
+}
+
+func TestDuplicateWithTheLongestNameGetsAFreeOne(t *testing.T) {
+	withRig(t, func(r *rig) {
+		name := strings.Repeat("x", maxName)
+		r.promote()
+		for range 2 {
+			r.upload(name, "content", 1)
+			r.pass(15 * time.Second)
+		}
+
+		if got := filepath.Base(r.only("done/*/*.2")); len(got) != maxName {
+			r.Errorf("the duplicate is named %q, want %d bytes", got, maxName)
+		}
+	})
+}

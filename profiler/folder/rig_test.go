@@ -1,0 +1,213 @@
+package folder
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// rig is a real folder and a cluster in memory, under the clock of package synctest.
+type rig struct {
+	*testing.T
+	options Options
+	cluster *memory.Cluster
+	// ledger is that of the present master.
+	ledger *ledger.Ledger
+	disk   *hookedDisk
+	// handle is the program's handler. By default it posts the file's content.
+	handle handler
+
+	mu    sync.Mutex // guards posts
+	posts []string
+}
+
+func withRig(t *testing.T, test func(r *rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t, options: Options{Dir: t.TempDir()}, cluster: new(memory.Cluster), disk: new(hookedDisk)}
+		r.handle = r.postContent
+		r.must(os.Mkdir(r.path("in"), 0o777))
+		test(r)
+	})
+}
+
+func (r *rig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+func (r *rig) path(name string) string { return filepath.Join(r.options.Dir, name) }
+
+// only returns the one path that matches a pattern.
+func (r *rig) only(pattern string) string {
+	r.Helper()
+	paths, _ := filepath.Glob(r.path(pattern))
+	if len(paths) != 1 {
+		r.Fatalf("%s matches %q, want one file", pattern, paths)
+	}
+	return paths[0]
+}
+
+// upload writes a file into the folder "in". It was modified on the given day of a month.
+func (r *rig) upload(name, content string, day int) {
+	r.Helper()
+	modified := time.Date(2026, 1, day, 0, 0, 0, 0, time.UTC)
+	r.must(os.WriteFile(r.path("in/"+name), []byte(content), 0o666))
+	r.must(os.Chtimes(r.path("in/"+name), modified, modified))
+}
+
+// plugin gives a profiler its ledger.
+type plugin struct{ ledger *ledger.Ledger }
+
+func (plugin) Observe([]profiler.Event) {}
+
+func (p plugin) Ledger() *ledger.Ledger { return p.ledger }
+
+// promote starts a master and its consumer. The former master's consumer keeps running, as a deposed program may.
+func (r *rig) promote() (stop func()) {
+	if r.ledger != nil {
+		r.ledger.End()
+	}
+	r.ledger = ledger.New(r.cluster.Promote(true))
+	r.ledger.SetCluster("test")
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
+	r.must(err)
+
+	ctx, cancel := context.WithCancel(r.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = p.Run(ctx) })
+	synctest.Wait()
+	running.Go(func() {
+		if err := consume(ctx, p.Workflow("files", profiler.Attempts(3)), r.options, r.handle, r.disk); err != nil {
+			r.Error(err)
+		}
+	})
+	synctest.Wait()
+
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	r.Cleanup(stop)
+	return stop
+}
+
+// pass advances the simulated clock.
+func (r *rig) pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (r *rig) post(text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.posts = append(r.posts, text)
+}
+
+func (r *rig) postContent(_ context.Context, f *os.File) error {
+	content, err := io.ReadAll(f)
+	r.post(string(content))
+	return err
+}
+
+// postRows is a handler that posts the column "item" of each row.
+func (r *rig) postRows(ctx context.Context, f *os.File) error {
+	return profiler.Each(ctx, "post", Rows(f, "item"), 1, func(_ context.Context, _ string, row map[string]string) error {
+		r.post(row["item"])
+		return nil
+	})
+}
+
+func (r *rig) wantPosts(want ...string) {
+	r.Helper()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Equal(r.posts, want) {
+		r.Errorf("posts = %q, want %q", r.posts, want)
+	}
+}
+
+// short returns a path from Options.Dir on, with HASH in place of a hash.
+func (r *rig) short(path string) string {
+	relative, _ := filepath.Rel(r.options.Dir, path)
+	return regexp.MustCompile(`[0-9a-f]{24}`).ReplaceAllString(filepath.ToSlash(relative), "HASH")
+}
+
+func (r *rig) wantFiles(want ...string) {
+	r.Helper()
+	var got []string
+	r.must(filepath.WalkDir(r.options.Dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			got = append(got, r.short(path))
+		}
+		return err
+	}))
+
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		r.Errorf("files = %q, want %q", got, want)
+	}
+}
+
+// wantReport checks that the error which the master has of the folder contains a text. "" stands for no error.
+func (r *rig) wantReport(text string) {
+	r.Helper()
+	source := r.ledger.Sources()[0]
+	if !source.IsFolder() || !strings.Contains(source.Error, text) || (text == "") != (source.Error == "") {
+		r.Errorf("report = %+v, want a folder with the error %q", source, text)
+	}
+}
+
+// hookedDisk calls a test's function in place of each of its calls. It leaves the syncs out, which only cost time.
+type hookedDisk struct {
+	mu   sync.Mutex // guards hook
+	hook diskHook
+}
+
+// diskHook gets the name of an operation, and the path that it creates or syncs. The function do carries it out.
+type diskHook func(op, path string, do func() error) error
+
+func (d *hookedDisk) intercept(hook diskHook) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.hook = hook
+}
+
+func (d *hookedDisk) call(op, path string, do func() error) error {
+	d.mu.Lock()
+	hook := d.hook
+	d.mu.Unlock()
+	if hook == nil {
+		return do()
+	}
+	return hook(op, path, do)
+}
+
+func (d *hookedDisk) mkdir(path string) error {
+	return d.call("mkdir", path, func() error { return localDisk{}.mkdir(path) })
+}
+
+func (d *hookedDisk) rename(from, to string) error {
+	return d.call("rename", to, func() error { return localDisk{}.rename(from, to) })
+}
+
+func (d *hookedDisk) sync(path string) error {
+	return d.call("sync", path, func() error {
+		_, err := os.Stat(path)
+		return err
+	})
+}
