@@ -36,7 +36,10 @@ func TestReleasedTests(t *testing.T) {
 	const moveExamples = `mv examples today && grep -rlZ --include='*.go' "$0examples/" cmd demo today |
 		xargs -0r sed -i "s|$0examples/|$0today/|"`
 	lab.Do(t, tree, "sh", "-c", moveExamples, module)
-	for _, dir := range []string{"examples", "flow/testdata", "clients/python/tests", "test/lab", "test/system"} {
+
+	// Some tests compare an example with its guide, so the guides are the release's too.
+	fromRelease := []string{"docs", "examples", "flow/testdata", "clients/python/tests", "test/lab", "test/system"}
+	for _, dir := range fromRelease {
 		check(os.RemoveAll(filepath.Join(tree, dir)))
 		check(os.CopyFS(filepath.Join(tree, dir), os.DirFS(filepath.Join(release, dir))))
 	}
