@@ -33,6 +33,9 @@ func (a *attempt) outcome(slot string, e *stepCall) (_ flowapi.Outcome, known bo
 	if o, recorded := a.task.Steps[slot]; recorded && (!o.Repeat || !e.needsResult) {
 		return o, true
 	}
+	if a.timeouts.pass(slot, e) {
+		return flowapi.Outcome{State: flowapi.Done}, true
+	}
 	return flowapi.Outcome{}, false
 }
 

@@ -82,16 +82,8 @@ func (e *engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 		return flowapi.Answer{}, err
 	}
 
-	if e.replays == nil {
-		return e.Engine.Report(ctx, r)
-	}
-
-	if !e.replays.admit(&r) {
+	if e.replays != nil && !e.replays.admit(&r) {
 		return flowapi.Answer{}, nil
 	}
-	answer, err := e.Engine.Report(ctx, r)
-	if r.Op == flowapi.OpSleep && answer.Proceed {
-		e.replays.noteOver(r)
-	}
-	return answer, err
+	return e.Engine.Report(ctx, r)
 }

@@ -22,7 +22,6 @@ type replays struct {
 // runReplay has the steps and the result that the attempts of one run have reported.
 type runReplay struct {
 	repeated      map[string]bool // whether a second attempt has requested each step
-	endedWaits    map[string]bool // the sleeps and waits that have ended
 	end           string          // the result of the first attempt that reached the end, or "an error"
 	unrepeated    int             // attempts since a step was last repeated
 	hasFailedStep bool            // whether a step has failed, so that parallel ones may be skipped
@@ -39,7 +38,7 @@ func (p *replays) begin(t flowapi.Task) {
 
 	run := [2]string{t.Workflow, t.ID}
 	if p.byRun[run] == nil {
-		p.byRun[run] = &runReplay{repeated: map[string]bool{}, endedWaits: map[string]bool{}}
+		p.byRun[run] = &runReplay{repeated: map[string]bool{}}
 	}
 
 	p.byAttempt[t.Attempt] = p.byRun[run]
@@ -55,10 +54,6 @@ func (p *replays) admit(r *flowapi.Report) bool {
 	defer p.mu.Unlock()
 
 	h := p.byAttempt[r.Attempt]
-	if r.Op == flowapi.OpSleep && h.endedWaits[r.Step] { // a replay asks again for a timeout, which is no progress
-		return true
-	}
-
 	switch {
 	case r.Op == flowapi.OpBegin, r.Op == flowapi.OpSleep:
 		_, seen := h.repeated[r.Step]
@@ -74,13 +69,6 @@ func (p *replays) admit(r *flowapi.Report) bool {
 		*r = h.checkEnd(*r)
 	}
 	return true
-}
-
-// noteOver records that the sleep or wait of a report has ended.
-func (p *replays) noteOver(r flowapi.Report) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.byAttempt[r.Attempt].endedWaits[r.Step] = true
 }
 
 // checkEnd returns the report to send in place of one that ends a run. The first such report suspends the run, so that

@@ -5,7 +5,7 @@ import sys
 import unittest
 
 # No package changes the version of Python.
-PERMITTED = {"task groups need Python 3.11"}
+PERMITTED = {"task groups need Python 3.11", "asyncio.timeout needs Python 3.11"}
 
 if __name__ == "__main__":
     result = unittest.main(None, argv=["unittest", "discover", "-q", os.path.dirname(__file__)], exit=False).result

@@ -1,6 +1,9 @@
 """The test kit treats a wait whose code has changed as an instance does."""
 
+import asyncio
+import contextlib
 import logging
+import sys
 import unittest
 from collections.abc import Callable
 
@@ -42,6 +45,32 @@ def wait(timeout: float, signals: str, *on_timeout: Part) -> Part:
 
 def bug() -> None:
     raise RuntimeError("a bug")
+
+
+@unittest.skipIf(sys.version_info < (3, 11), "asyncio.timeout needs Python 3.11")
+class UnchangedWaits(unittest.TestCase):
+    def test_a_stored_timeout_replays_near_a_fixed_deadline(self) -> None:
+        left = 3 * HOUR
+
+        async def await_comment() -> None:
+            async with asyncio.timeout(left):
+                with contextlib.suppress(ha.Timeout):
+                    await ha.receive_async("comment", timeout=HOUR)
+
+        async def await_close() -> None:
+            await ha.receive_async("close")
+
+        @ha.workflow
+        async def tender() -> str:
+            await ha.parallel_async(await_comment, await_close)
+            return "awarded"
+
+        with testing.Instance() as instance:
+            tender.start("t-1")
+            instance.advance(left - 60)
+            left = 60
+            tender.send("t-1", "close", None, key="k")
+            self.assertEqual(tender.wait("t-1"), "awarded")
 
 
 class ChangedWaits(unittest.TestCase):

@@ -43,7 +43,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 			delete(a.steps, e.Step)
 		case e.Type == EventCompleted:
 			task.Steps[e.Step] = flowapi.Outcome{State: flowapi.Done, Result: e.Value, Call: e.Call}
-			if s := a.steps[e.Step]; s != nil && len(s.awaited) > 0 {
+			if s := a.steps[e.Step]; s != nil && len(s.wait.Signals) > 0 {
 				timedOut[e.Step] = s
 			}
 			delete(a.steps, e.Step)
@@ -84,7 +84,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 		}
 	}
 
-	a.holdTimeouts(&task, timedOut, events)
+	a.describeTimeouts(&task, timedOut, events)
 	return task
 }
 

@@ -13,10 +13,6 @@ import (
 // therefore put it at the position of one that has begun. This file keeps the added wait from inheriting the deadline
 // of the other one, or its timeout.
 
-// timeoutToleranceMs is by how much the timeout of a wait may differ from the stored one, and still count as equal. The
-// stored timeout is inexact, because it is computed from the deadline and the time at which that was recorded.
-const timeoutToleranceMs = 1000
-
 // timeoutOf returns the timeout of a wait, or the length of a sleep, in milliseconds.
 func timeoutOf(r flowapi.Report) int64 { return min(max(0, r.Ms), maxWaitMs) }
 
@@ -25,36 +21,20 @@ func timeoutOf(r flowapi.Report) int64 { return min(max(0, r.Ms), maxWaitMs) }
 func (s *step) noteSleep(e Event, signals int) {
 	s.due = e.Until
 	s.earlierSignals = signals
-	s.timeoutMs = e.Until - e.At
 
-	s.awaited = e.Awaits
+	s.wait = flowapi.Wait{Signals: e.Awaits, Ms: e.Until - e.At}
 	if len(e.Awaits) > maxAwaited {
-		s.awaited = nil
+		s.wait.Signals = nil
 	}
-}
-
-// isReplacedBy reports whether changed code has put a different wait at the position of the wait s, which has begun.
-// The wait in the report r counts as different if it shares no signal with s, and has a longer timeout.
-func (s *step) isReplacedBy(r flowapi.Report) bool {
-	if len(s.awaited) == 0 || timeoutOf(r) <= s.timeoutMs+timeoutToleranceMs {
-		return false
-	}
-
-	for _, awaited := range s.awaited {
-		hasItsName := func(signal string) bool { return nameOf(signal) == nameOf(awaited) }
-		if slices.ContainsFunc(r.Signals, hasItsName) {
-			return false
-		}
-	}
-	return true
 }
 
 // beginSleep records the beginning of a sleep or wait, unless that has begun before.
 func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 	s := a.step(r.Step)
-	if s.isReplacedBy(r) {
+	reported := flowapi.Wait{Signals: r.Signals, Ms: timeoutOf(r)}
+	if reported.Replaces(s.wait) {
 		t.cfg.Log.Info().Str("run", a.run.key).Str("step", r.Step).
-			Strs("before", s.awaited).Strs("now", truncateSignals(r.Signals)).
+			Strs("before", s.wait.Signals).Strs("now", truncateSignals(r.Signals)).
 			Msg("A run waits for other signals than before, so the wait begins anew with its own timeout")
 	} else if s.due != 0 {
 		return // the sleep or wait has begun before, and keeps its deadline
@@ -74,60 +54,31 @@ func (t *term) beginSleep(a *attempt, r flowapi.Report) {
 	_ = t.save(a.run) // the next commit tries again
 }
 
-// heldTimeout is a wait that has timed out, and that no later step of its branch has followed. The engine withholds
-// this outcome from the program, so that the program reports the wait again, and the engine can see whether its code
-// still has the same wait there.
-type heldTimeout struct {
-	slot      string
-	wait      *step
-	confirmed bool // whether the program has received the timeout in this attempt
-}
-
-// holdTimeouts removes from a task the outcome of each wait that has timed out and that no step has followed; see
-// heldTimeout. timedOut has the waits that have timed out, by slot.
-func (a *attempt) holdTimeouts(task *flowapi.Task, timedOut map[string]*step, events []Event) {
+// describeTimeouts sets [flowapi.Task.Timeouts]. timedOut has the waits that have timed out, by slot.
+func (a *attempt) describeTimeouts(task *flowapi.Task, timedOut map[string]*step, events []Event) {
 	if len(timedOut) == 0 {
 		return
 	}
 
-	a.heldTimeouts = map[string]*heldTimeout{}
+	a.lastTimeouts = map[string]*step{}
+	task.Timeouts = map[string]flowapi.Wait{}
 	for slot := range lastCompleted(events) {
-		if wait := timedOut[slot]; wait != nil {
-			a.heldTimeouts[flowapi.PathOf(slot)] = &heldTimeout{slot: slot, wait: wait}
-			delete(task.Steps, slot)
+		if s := timedOut[slot]; s != nil && task.Steps[slot].State == flowapi.Done {
+			a.lastTimeouts[slot] = s
+			task.Timeouts[slot] = s.wait
 		}
 	}
 }
 
-// confirmTimeout reports whether r repeats a wait that timed out in an earlier attempt, so that the stored timeout
-// still counts. If so, it marks that timeout as delivered.
-func (a *attempt) confirmTimeout(r flowapi.Report) bool {
-	held := a.heldTimeouts[flowapi.PathOf(r.Step)]
-	if held == nil || held.slot != r.Step || held.wait.isReplacedBy(r) {
-		return false
-	}
-
-	held.confirmed = true
-	return true
-}
-
-// reopenWaits is called when the program reaches a step. A wait may have timed out in an earlier attempt, and yet the
-// program has not passed that wait on its way here. Then the code has changed: the step now comes before the wait, or
-// replaces it. reopenWaits withdraws the stored timeouts of such waits, because in the journal the step would otherwise
-// seem to follow from them.
-func (t *term) reopenWaits(a *attempt, slot string) {
-	reopen := func(branch string) {
-		if held := a.heldTimeouts[branch]; held != nil && !held.confirmed {
-			t.record(a.run, Event{Type: EventReopened, Step: held.slot})
-			a.steps[held.slot] = held.wait
-			delete(a.heldTimeouts, branch)
+// reopenWaits withdraws the timeouts that a program names when it begins a step. In the journal, that step would
+// otherwise seem to follow from them.
+func (t *term) reopenWaits(a *attempt, slots []string) {
+	for _, slot := range slots {
+		if s := a.lastTimeouts[slot]; s != nil {
+			t.record(a.run, Event{Type: EventReopened, Step: slot})
+			a.steps[slot] = s
+			delete(a.lastTimeouts, slot)
 		}
-	}
-
-	path := flowapi.PathOf(slot)
-	reopen(path)
-	for branch := range scopesAround(path) {
-		reopen(branch)
 	}
 }
 

@@ -149,6 +149,9 @@ func TestStoredTimeoutCountsOnlyIfAStepHasFollowed(t *testing.T) {
 		"followed after its scope": {
 			seq(all(trial(nothing)), remind, bug), seq(all(verify(nothing)), remind, closing), "close#1 remind#1",
 		},
+		"removed from its branch": {
+			seq(all(trial(nothing)), bug), seq(all(nothing), closing), "close#1",
+		},
 		"followed only in parallel": {
 			seq(all(trial(nothing), seq(sleepFor(3*time.Second), remind)), bug),
 			all(verify(closing), seq(sleepFor(3*time.Second), remind)),
@@ -174,6 +177,22 @@ func TestStoredTimeoutCountsOnlyIfAStepHasFollowed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The run resumes when less time is left than its wait had, but a wait that is over cannot outlast a deadline.
+func TestStoredTimeoutReplaysNearAFixedDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s ledger
+		deadline := time.Now().Add(35 * time.Second)
+		l, _, _ := deployed(t, func(ctx context.Context) error {
+			ctx, cancel := context.WithDeadline(ctx, deadline)
+			defer cancel()
+
+			award := seq(sleepFor(30*time.Second), s.step("award", nil))
+			return all(waitFor(10*time.Second, seq(), "comment"), award)(ctx)
+		})
+		l.expect(&s, "done", "award#1.2.1")
+	})
 }
 
 // Whichever write is the last one of a master, the account is not closed.

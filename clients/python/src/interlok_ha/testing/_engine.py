@@ -14,6 +14,7 @@ from collections.abc import Callable
 from .._attempt import LEVEL, TRANSACTION, VALIDATED
 from .._errors import CANCELLED, log, log_given_up
 from .._socket import Json
+from .._timeouts import replaces
 
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
 MAX_ID = 700  # bytes
@@ -21,7 +22,6 @@ MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
 MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
 MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches can cause a few
 MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
-TIMEOUT_TOLERANCE = 1000  # milliseconds by which two timeouts may differ and still count as equal
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
 
@@ -45,11 +45,9 @@ class Step:
     awaited: list[str] = dataclasses.field(default_factory=list)  # the signals with which its wait began
     timeout: float = 0  # the milliseconds with which its wait began
 
-    def is_replaced_by(self, report: Json) -> bool:
-        """Return whether a report is about another wait, which shares no signal with this one and lasts longer."""
-        if not 0 < len(self.awaited) <= MAX_AWAITED or _timeout(report) <= self.timeout + TIMEOUT_TOLERANCE:
-            return False
-        return _names(self.awaited).isdisjoint(_names(report.get("signals", [])))
+    def wait(self) -> Json:
+        """Describe its wait as the journal of an instance does."""
+        return {"signals": self.awaited if len(self.awaited) <= MAX_AWAITED else [], "ms": self.timeout}
 
 
 class Run:
@@ -66,7 +64,6 @@ class Run:
         self.steps: dict[str, Json] = {}  # the outcomes, in their order
         self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
         self.timeouts: dict[str, Step] = {}  # the waits that have timed out, and that no step has followed
-        self.held: dict[str, Step] = {}  # those of them that the attempt in progress has not reached
         self.letters: dict[str, Json] = {}  # the signals by NAME#n, in their order
         self.keys = collections.defaultdict[str, set[str]](set)  # of the signals, by name
         self.attempts = 0
@@ -92,12 +89,12 @@ class Run:
         """Return when the next attempt is due."""
         return min((self.ready_at(step) for step in self.open.values() if step.waits), default=0)
 
-    def pass_timeouts(self, slot: str) -> None:
-        """Make the timeouts final that a step follows. Those that the attempt has not reached no longer count."""
+    def pass_timeouts(self, slot: str, reopened: list[str]) -> None:
+        """Make the timeouts final that a step follows, except those that the program has withdrawn."""
         for wait in [wait for wait in self.timeouts if not _are_parallel(wait, slot)]:
-            del self.timeouts[wait]
-            if wait in self.held:
-                self.open[wait] = self.held.pop(wait)
+            step = self.timeouts.pop(wait)
+            if wait in reopened:
+                self.open[wait] = step
                 del self.steps[wait]
 
     def key(self, slot: str) -> str:
@@ -164,11 +161,8 @@ class Engine:
         for step in run.open.values():
             step.waits = False
         task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
-
-        # The program reports these waits again, because its code may now have other waits at their positions.
-        run.held = dict(run.timeouts)
-        steps = {slot: outcome for slot, outcome in run.steps.items() if slot not in run.held}
-        run.post(task | {"input": run.input, "form": run.form, "steps": steps})
+        timeouts = {slot: step.wait() for slot, step in run.timeouts.items()}
+        run.post(task | {"input": run.input, "form": run.form, "steps": dict(run.steps), "timeouts": timeouts})
 
     def release(self, run: Run) -> None:
         """End the attempt of a run."""
@@ -318,12 +312,9 @@ class Engine:
         if len(run.steps) >= MAX_STEPS:
             why = f"a run in a test may have {MAX_STEPS} steps; test an endless one with Instance.advance()"
             return self._give_up(run, why)
-        if slot in run.timeouts and not run.timeouts[slot].is_replaced_by(report):
-            run.held.pop(slot, None)
-            return {"proceed": True, "outcome": run.steps[slot]}
         if self.closed or self._rehearse(run, slot, report.get("digest")):
             return STOP
-        run.pass_timeouts(slot)
+        run.pass_timeouts(slot, report.get("reopens", []))
         step, sleeps = run.open[slot], report["op"] == "sleep"
         step.signals, run.compensates = report.get("signals", []), report.get("raiseCancelled", False)
         if run.cancelling and not report.get("compensation"):
@@ -345,7 +336,7 @@ class Engine:
     def _begin_sleep(self, run: Run, slot: str, report: Json) -> None:
         """Begin a sleep or wait, unless that has begun before."""
         step = run.open[slot]
-        if step.is_replaced_by(report):
+        if replaces(report, step.wait()):
             log.info(
                 "The run %s of %s waits for other signals than before, so the wait begins anew with its own timeout",
                 run.id,
@@ -418,10 +409,6 @@ def _are_parallel(slot: str, other: str) -> bool:
 def _timeout(report: Json) -> float:
     ms: float = max(0, report.get("ms", 0))
     return ms if ms < ENDLESS else math.inf
-
-
-def _names(signals: list[str]) -> set[str]:
-    return {signal.rpartition("#")[0] for signal in signals}
 
 
 def _parks(slot: str, step: Step) -> bool:
