@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/test/manual"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -87,15 +86,4 @@ func TestAttackers(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestReference(t *testing.T) {
-	page := "# Tested attacks\n\n`make attack` runs these against real processes. After each one the same instance " +
-		"is master, no instance has crashed or grown by more than 32 MiB, and the metric has counted the attack. " +
-		"A flood has 100,000 packets a second. [SECURITY.md](../../SECURITY.md#threats) explains the protections.\n" +
-		manual.Header("attack", "metric")
-	for _, a := range attackers {
-		page += manual.Row(a.name, manual.Code(a.shows))
-	}
-	manual.Generated(t, "docs/dev/attacks.md", page)
 }

@@ -51,10 +51,11 @@ func pausesPage(h header, all []*series, missing []string) string {
 	for _, s := range all {
 		overrun = max(overrun, s.overrun)
 	}
+	conditions := fmt.Sprintf("Written by `make bench-failover` on %s: %d cores, load %s before and %s after; "+
+		"%d clusters side by side. No pause lasted more than %d ms too long.", h.began.UTC().Format(time.DateOnly),
+		runtime.NumCPU(), h.loadBefore, h.loadAfter, len(all), overrun.Milliseconds()+1)
+
 	p("# Needless restarts\n\n")
-	p("Written by `make bench-failover` on %s: %d cores, load %s before and %s after; %d clusters side by side. "+
-		"No pause lasted more than %d ms too long.\n\n", h.began.UTC().Format(time.DateOnly), runtime.NumCPU(),
-		h.loadBefore, h.loadAfter, len(all), overrun.Milliseconds()+1)
 	p("A cell counts the restarts in %d pauses each of the master/the others/the switch, or of the master alone. "+
 		"In each cluster the master's machine then dies, and the last column has the median.\n\n| |", h.runs)
 	for _, length := range pauseLengths {
@@ -66,6 +67,7 @@ func pausesPage(h header, all []*series, missing []string) string {
 		all = all[len(row):]
 		p("| %s, %s | %s |\n", row[0].c.name, row[0].c.settings, strings.Join(pauseCells(row), " | "))
 	}
+	p("\n%s\n", conditions)
 	for _, tool := range missing {
 		p("\nNot installed: %s.\n", tool)
 	}

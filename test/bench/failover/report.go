@@ -38,6 +38,10 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 	m := cells(all)
 	md := markdown(h, all, m, missing)
 	fmt.Print(md)
+
+	// The medians belong in docs/benchmarks.md, so the page does not repeat them.
+	fmt.Printf("\n## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
+
 	if b.out != "" {
 		if err := os.MkdirAll(b.out, 0o755); err != nil {
 			return err
@@ -117,12 +121,8 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	var s strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&s, format, args...) }
 	p("# Takeover times\n\n")
-	p("Written by `make bench-failover` on %s: %d cores, "+
-		"load %s before and %s after; %d runs of each kind, one cluster at a time.\n\n",
-		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs)
 	p("![take-over times](failover.svg)\n\n")
 	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
-	p("## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
 	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended. "+
 		"A time of 5 ms can be a single line that our test program wrote before it read that it had lost its role. "+
 		"keepalived has two masters for as long as the test lets the fault last; both its processes are frozen, "+
@@ -145,6 +145,9 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 		}
 		last = c.name
 	}
+	p("\nWritten by `make bench-failover` on %s: %d cores, "+
+		"load %s before and %s after; %d runs of each kind, one cluster at a time.\n",
+		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs)
 	return s.String()
 }
 

@@ -20,10 +20,6 @@ func report(t *testing.T, all []result) {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Many instances on one machine\n\n")
-	fmt.Fprintf(&b, "Written by `make bench-scale` on %s: %d cores, %s, load %s at the end. "+
-		"The instances have no command, and share one network namespace. "+
-		"A cluster that would send more than %d packets a second to each core gets a longer delay.\n\n",
-		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), runtime.Version(), load(), perCore)
 	line := func(what string, value func(r result) string) {
 		fmt.Fprintf(&b, "| %s |", what)
 		for _, r := range all {
@@ -49,6 +45,10 @@ func report(t *testing.T, all []result) {
 	line("memory of a slave; the master; its keeper, MiB", func(r result) string {
 		return fmt.Sprintf("%.1f; %.1f; %.1f", mib(r.slaveRSS), mib(r.masterRSS), mib(r.keeperRSS))
 	})
+	fmt.Fprintf(&b, "\nWritten by `make bench-scale` on %s: %d cores, %s, load %s at the end. "+
+		"The instances have no command, and share one network namespace. "+
+		"A cluster that would send more than %d packets a second to each core gets a longer delay.\n",
+		time.Now().UTC().Format(time.DateOnly), runtime.NumCPU(), runtime.Version(), load(), perCore)
 	fmt.Print("\n" + b.String() + "\n")
 	if *results != "" {
 		if err := os.WriteFile(*results, []byte(b.String()), 0o644); err != nil {
