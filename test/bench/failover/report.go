@@ -40,7 +40,7 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 	fmt.Print(md)
 
 	// The medians belong in docs/benchmarks.md, so the page does not repeat them.
-	fmt.Printf("\n## Median time in ms\n\n%s\n", grid(used(all), m, (*cell).median))
+	fmt.Print(medians(all, m))
 
 	if b.out != "" {
 		if err := os.MkdirAll(b.out, 0o755); err != nil {
@@ -149,6 +149,11 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 		"load %s before and %s after; %d runs of each kind, one cluster at a time.\n",
 		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs)
 	return s.String()
+}
+
+// medians returns the table of the median takeover times, with its heading.
+func medians(all []*trial, m map[[2]string]*cell) string {
+	return "\n## Median time in ms\n\n" + grid(used(all), m, (*cell).median)
 }
 
 // grid is a table with a row for each contender and a column for each fault.

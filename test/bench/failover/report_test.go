@@ -135,7 +135,7 @@ func TestTable(t *testing.T) {
 		{"keepalived-1s-5", "crash"}:  of(4*time.Second, time.Second, 1),
 		{"keepalived-1s-3", "freeze"}: of(2*time.Second, time.Second, 0),
 	}
-	md := markdown(header{}, made(), m, nil)
+	md := markdown(header{}, made(), m, nil) + medians(made(), m)
 	for _, want := range []string{
 		"\n| interlok-ha, 1 s × 5, the defaults | 20.0 |  |",
 		"\n| keepalived, 1 s × 5 | 1000+ |  |",
