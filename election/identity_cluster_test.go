@@ -1,71 +1,297 @@
-package election_test
+package election
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
+	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-func founding(f election.Founding) option {
-	return func(c *election.Config, _ *election.State) { c.Quorum, c.Founding = 2, f }
-}
-
-// foundersAt lists one other machine for each address.
-func foundersAt(hosts ...byte) (in election.Founders) {
-	for _, b := range hosts {
-		in.Others = append(in.Others, []netip.Addr{address(b).Addr()})
-	}
-	return in
-}
-
-func TestFounderWaitsForAllFounders(t *testing.T) {
-	for name, tt := range map[string]struct {
-		founders election.Input
-		running  []byte
-		founds   bool
-	}{
-		"all are present":           {foundersAt(2, 3), []byte{2, 3}, true},
-		"they are not listed yet":   {election.Wake{}, []byte{2, 3}, false},
-		"another machine stands in": {foundersAt(2, 3), []byte{2, 4}, false},
-		"a vote is missing":         {foundersAt(2), []byte{2}, false},
+func TestJoinerAwaitsMembersUntilItKnowsThatTheClusterExists(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it knows nothing", true, unchanged},
+		{"it has an agreed list", false, func(r *rig) { r.storeEverywhere(votersNamed(2, "abc")) }},
+		{"it knows of a term", false, func(r *rig) { r.disk.Reigned = 1 }},
+		{"it follows a master", false, func(r *rig) { r.follow(r.b) }},
+		{"it is still listening", false, func(r *rig) { r.state = heartbeat.StateListening }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleFounding }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n := w.node(1, founding(election.FoundWithAll))
-			n.step(tt.founders)
-			for _, b := range tt.running {
-				w.node(b, founding(election.FoundNever))
-			}
-			w.run(4 * down)
-			if v := n.m.View(w.now); v.State.Reigns() != tt.founds || v.Awaits == tt.founds {
-				t.Errorf("the state is %v, and Awaits is %v", v.State, v.Awaits)
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.makeClusterNew()
+			r.cfg.Founding = FoundNever
+			c.vary(r)
+
+			c.check(t, "awaits members", r.View(r.now).Awaits)
 		})
 	}
 }
 
-func TestFounderBehindNATIsFoundByItsAnnouncedAddress(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, founding(election.FoundWithAll))
-	n.step(foundersAt(low, 9))
-	w.voter(low, 2)
-	hidden := w.voter(high, 2)
-	w.run(4 * down)
-	n.is(heartbeat.StateSlave)
-	hidden.p.Cache = address(9)
-	n.until(heartbeat.StateMaster, 2*down)
+// One configured host name stands for both b and c.
+func TestFoundingNeedsContactWithAllHostsAndAllVotes(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"all are in contact", true, unchanged},
+		{"a voter misses our packets", false, func(r *rig) { r.deafen(r.c) }},
+		{"a further host misses them", false, func(r *rig) {
+			r.d = r.add("d")
+			r.deafen(r.d)
+			r.founders.Others = append(r.founders.Others, []netip.Addr{r.d.addr.Addr()})
+		}},
+		{"a configured database has the third vote", true, func(r *rig) {
+			r.cfg.Store = true
+			r.silence(r.c)
+		}},
+		{"a database that answers does not count twice", false, func(r *rig) {
+			r.cfg.Store = true
+			r.voters.Seats[2] = r.addDatabase().seat()
+			r.founders.Others = nil
+			r.silence(r.b)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.makeClusterNew()
+			r.cfg.Founding = FoundWithAll
+			r.founders = &Founders{Others: [][]netip.Addr{{r.b.addr.Addr(), r.c.addr.Addr()}}}
+			c.vary(r)
+
+			c.check(t, "hears all founders", r.hearsAllFounders())
+		})
+	}
 }
 
-func TestJoinerFoundsOnlyByForce(t *testing.T) {
-	w := mesh(t, 3, founding(election.FoundNever))
-	n := w.nodes[0]
-	n.step(foundersAt(0x33, 0x36))
-	w.run(4 * down)
-	if got := w.promotions(); got != 0 {
-		t.Fatalf("%d instances have become master", got)
+func TestMachineOfInitHasAHeadStartInTheFirstElection(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peers are as suitable", true, unchanged},
+		{"there has been a master", false, func(r *rig) { r.disk.Reigned = 1 }},
+		{"this instance has the better position", false, func(r *rig) { r.cfg.Position = 1 }},
+		{"no peer may become master", false, func(r *rig) {
+			r.b.Flags |= heartbeat.FlagDrained
+			r.c.Flags |= heartbeat.FlagDrained
+		}},
+		{"it has waited for a lease", false, func(r *rig) {
+			r.waitsForMachineOfInit()
+			r.now += r.timers.Down
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.makeClusterNew()
+			r.cfg.Founding = FoundWithAll
+			c.vary(r)
+
+			c.check(t, "waits for machine of init", r.waitsForMachineOfInit())
+		})
 	}
-	n.step(election.Promote{Force: true})
-	n.until(heartbeat.StateMaster, down)
+}
+
+func TestEndOfAPeersEmbargoEndsTheBackOffInTheFirstElection(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the embargo ends", false, unchanged},
+		{"it goes on", true, func(r *rig) { r.packet.Flags |= heartbeat.FlagEmbargo }},
+		{"it has ended earlier", true, func(r *rig) { r.b.Flags &^= heartbeat.FlagEmbargo }},
+		{"there has been a master", true, func(r *rig) { r.disk.Reigned = 1 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.makeClusterNew()
+			r.backoffUntil = r.now + time.Second
+			r.packet = r.b.Packet
+			r.packet.Seq++
+			r.b.Flags |= heartbeat.FlagEmbargo
+			c.vary(r)
+
+			r.receive(&r.packet, r.b.addr)
+			c.check(t, "backs off", r.now < r.backoffUntil)
+		})
+	}
+}
+
+// meetStranger prepares a packet of the slave x, whose cluster was founded separately and has agreed on its voters.
+func (r *rig) meetStranger() {
+	r.packet, r.from = r.firstPacketOf("x")
+	r.packet.Voters = votersNamed(2, "xyz")
+	r.packet.Voters.Epoch = 9
+	r.packet.Voters.N = 8 << 16
+}
+
+// effectsOfClusterCheck describes how this instance treats the packet when it checks the sender's cluster.
+func (r *rig) effectsOfClusterCheck() string {
+	voters := r.voters
+	maxEpoch := r.disk.MaxEpoch
+
+	var facts factList
+	facts.add("dropped", r.dropIfFromOtherCluster(&r.packet, r.from))
+	facts.add("recorded", slices.ContainsFunc(r.strangers, func(x Stranger) bool { return x.Addr == r.from }))
+	facts.add("epochs learned", r.disk.MaxEpoch > maxEpoch)
+	facts.add("list taken", r.voters != voters)
+	facts.add("gives way", r.isRejectedByVoters())
+	return facts.String()
+}
+
+func TestPacketsOfAClusterWithUnrelatedVotersAreDropped(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the lists are unrelated", "dropped, recorded", unchanged},
+		{"they have one cluster number", "", func(r *rig) { r.packet.Voters.N = r.voters.N + 1 }},
+		{"they have a voter in common", "", func(r *rig) { r.packet.Voters.Seats[2] = r.c.seat() }},
+		{"the sender is one of our voters", "", func(r *rig) { r.packet.Node = r.b.Node }},
+		{"it is the database", "", func(r *rig) { r.from = netip.AddrPort{} }},
+		{"it is master", "dropped, recorded", func(r *rig) { r.packet.State = heartbeat.StateMaster }},
+		{"it is a forced master", "", func(r *rig) {
+			r.packet.State = heartbeat.StateMaster
+			r.packet.Flags |= heartbeat.FlagForced
+		}},
+		{"it only claims by force", "dropped, recorded", func(r *rig) {
+			r.packet.State = heartbeat.StateClaiming
+			r.packet.Flags |= heartbeat.FlagForced
+		}},
+		{"it is leaving", "dropped", func(r *rig) { r.packet.Kind = heartbeat.KindLeave }},
+		{"the list of strangers is full", "dropped", func(r *rig) {
+			r.strangers = make([]Stranger, maxInactivePeers)
+		}},
+		{"the rule is off", "", func(r *rig) { r.cfg.Off = RuleStranger }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.meetStranger()
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfClusterCheck())
+		})
+	}
+}
+
+func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
+	const stranger = "dropped, recorded, epochs learned"
+
+	for _, c := range []rigCase[string]{
+		{"it knows of a term and has records", stranger, unchanged},
+		{"it knows of no term", "", func(r *rig) { r.packet.MaxEpoch = 0 }},
+		{"it has no records", "", func(r *rig) { r.packet.Log = heartbeat.LogPos{} }},
+		{"it is a master without records", stranger, func(r *rig) {
+			r.packet.State = heartbeat.StateMaster
+			r.packet.Log = heartbeat.LogPos{}
+		}},
+		{"its release has no lists", "", func(r *rig) { r.packet.Traits = heartbeat.TraitTold }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.meetStranger()
+			r.packet.Voters = heartbeat.Voters{}
+			r.packet.MaxEpoch = 9
+			r.packet.Log = heartbeat.LogPos{Epoch: 9, N: 1}
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfClusterCheck())
+		})
+	}
+}
+
+func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
+	const stays = "dropped, recorded"
+
+	for _, c := range []rigCase[string]{
+		{"it has no past", "list taken", unchanged},
+		{"it has been a voter", stays, func(r *rig) { r.disk.Served = true }},
+		{"it has followed a master", stays, func(r *rig) { r.follow(r.b) }},
+		{"it has records", stays, func(r *rig) { r.log = heartbeat.LogPos{Epoch: 5, N: 1} }},
+		{"the sender is a slave", stays, func(r *rig) { r.packet.State = heartbeat.StateSlave }},
+		{"the sender has no list", stays, func(r *rig) { r.packet.Voters = heartbeat.Voters{} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.storeEverywhere(votersNamed(2, "bcd"))
+			r.disk.Served = false
+			r.meetStranger()
+			r.packet.State = heartbeat.StateMaster
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfClusterCheck())
+		})
+	}
+}
+
+// This instance has copied the log of the master b, which the sender follows too.
+func TestInstanceWithoutAListGivesWayUnlessItHasTheLogOfTheVotersMaster(t *testing.T) {
+	const givesWay = "recorded, gives way"
+
+	for _, c := range []rigCase[string]{
+		{"it has that log", "", unchanged},
+		{"the sender follows another master", givesWay, func(r *rig) { r.packet.Master.Instance[0]++ }},
+		{"the log is of another term", givesWay, func(r *rig) { r.packet.Master.Epoch++ }},
+		{"a later term is known", givesWay, func(r *rig) { r.disk.Reigned++ }},
+		{"it lacks that log, but is on the sender's list", "", func(r *rig) {
+			r.packet.Master.Epoch++
+			r.packet.Voters.Seats[2] = r.self().seat()
+		}},
+		{"it lacks that log, but uses no quorum", "", func(r *rig) {
+			r.packet.Master.Epoch++
+			r.cfg.Quorum = 0
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.dropList()
+			r.follow(r.b)
+			r.log = heartbeat.LogPos{Epoch: quorumRigEpoch, N: 1}
+			r.meetStranger()
+			r.packet.Master = r.followed.Sighting
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfClusterCheck())
+		})
+	}
+}
+
+func TestAgreedVotersEndATermOrClaimThatTheyDidNotElect(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.State]{
+		{"a term", heartbeat.StateStopping, func(r *rig) { r.lead(r.b) }},
+		{"a claim", heartbeat.StateSlave, (*rig).announceOwnClaim},
+		{"a forced term", heartbeat.StateMaster, func(r *rig) { r.leadByForce() }},
+		{"a forced claim", heartbeat.StateClaiming, (*rig).claimByForce},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.dropList()
+			r.log = heartbeat.LogPos{Epoch: quorumRigEpoch, N: 1}
+			r.meetStranger()
+			c.vary(r)
+
+			r.receive(&r.packet, r.from)
+			c.check(t, "state", r.state)
+		})
+	}
+}
+
+func TestStrangerCountsAsRestoredIfItsLogIsFarAheadOfOurAgreedList(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is far enough ahead", true, unchanged},
+		{"it is one epoch short of that", false, func(r *rig) { r.packet.Log.Epoch-- }},
+		{"this instance has no agreed list", false, (*rig).dropList},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.meetStranger()
+			r.packet.Log.Epoch = quorumRigEpoch + restoredEpochGap
+			c.vary(r)
+
+			r.recordStranger(&r.packet, r.from, false)
+			c.check(t, "is restored", r.View(r.now).Strangers[0].Restored)
+		})
+	}
+}
+
+func TestListOfANewMasterInheritsTheClusterNumber(t *testing.T) {
+	r := quorumRig(t)
+	want := heartbeat.Version{Epoch: quorumRigEpoch + 1, N: clusterNumberOf(&r.voters)}
+
+	r.disk.Reigned++
+	r.lead(r.b)
+	r.updateVoters()
+
+	if got := r.voters.Version(); got != want {
+		t.Errorf("version of the list = %+v, want %+v", got, want)
+	}
 }

@@ -1,172 +1,168 @@
-package election_test
+package election
 
 import (
-	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-const restoredEpoch = 10_000_000
-
-// These are the voters of the cluster from before the restore.
-const oldX, oldY, oldZ = 0x31, 0x32, 0x33
-
-func oldVoters() heartbeat.Voters {
-	v := heartbeat.Voters{Epoch: 1, N: 1 << 16, Quorum: 2}
-	for _, b := range []byte{oldX, oldY, oldZ} {
-		node := config(b).Node
-		v.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: uint16(b), Votes: 1})
-	}
-	return v
-}
-
-// listless makes a peer with a quorum that has no agreed list of voters.
-func (w *world) listless(b byte) *fake {
-	f := w.fake(b)
-	f.p.Quorum, f.p.Traits, f.p.Mark, f.p.Wish = 2, heartbeat.TraitVoters, uint16(b), 1
-	return f
-}
-
-// oldMachine makes a peer that has the list of the cluster from before the restore.
-func (w *world) oldMachine(b byte) *fake {
-	f := w.listless(b)
-	f.p.Voters = oldVoters()
-	return f
-}
-
-func (n *node) ignores(f *fake) bool {
-	return slices.ContainsFunc(n.m.View(n.w.now).Strangers, func(s election.Stranger) bool {
-		return s.Addr == f.addr && s.Ignored
-	})
-}
-
-// TestRestoredInstanceIgnoresOldMachine changes one thing at a time before the old machine x sends a heartbeat.
-func TestRestoredInstanceIgnoresOldMachine(t *testing.T) {
-	const beat = heartbeat.KindHeartbeat
-	hearsY := func(x *fake, seq uint32) { x.too = []heartbeat.Heard{{Instance: id(oldY).Prefix(), Seq: seq}} }
-	follows := func(x, master *fake) {
-		master.send(beat)
-		x.p.Master = heartbeat.Sighting{Instance: master.id(), Epoch: 1, Seq: 1}
-	}
-
-	for name, tt := range map[string]struct {
-		change  func(w *world, n *node, x *fake)
-		ignored bool
-	}{
-		"it is alone":          {func(*world, *node, *fake) {}, true},
-		"it is master":         {func(_ *world, _ *node, x *fake) { x.reigns(1) }, false},
-		"its work is stopping": {func(_ *world, _ *node, x *fake) { x.p.State = heartbeat.StateStopping }, false},
-		"it claims, and names its former master": {func(_ *world, _ *node, x *fake) {
-			x.claims(2).p.Master.Instance = id(oldY)
-		}, true},
-		"it is forced": {func(_ *world, _ *node, x *fake) {
-			x.claims(2).p.Flags |= heartbeat.FlagForced
-		}, false},
-		"it follows a restored master": {func(w *world, _ *node, x *fake) { follows(x, w.listless(high)) }, true},
-		"it follows a master with a list": {func(w *world, _ *node, x *fake) {
-			master := w.oldMachine(high)
-			master.p.Voters.Epoch = restoredEpoch
-			follows(x, master)
-		}, false},
-		"a second voter runs": {func(w *world, _ *node, _ *fake) { w.oldMachine(oldY).send(beat) }, false},
-		"a reinstalled voter runs": {func(w *world, _ *node, _ *fake) {
-			w.oldMachine(oldY).send(beat, func(p *heartbeat.Packet) { p.Mark = 7 })
-		}, true},
-		"two reinstalled voters run": {func(w *world, _ *node, x *fake) {
-			x.p.Mark = 7
-			w.oldMachine(oldY).send(beat, func(p *heartbeat.Packet) { p.Mark = 7 })
-		}, false},
-		"a packet from before its term arrives late": {func(_ *world, _ *node, x *fake) {
-			x.send(beat, func(p *heartbeat.Packet) { p.State, p.Seq = heartbeat.StateStopping, 9 })
-		}, false},
-		"it goes on receiving from a hidden peer": {func(w *world, _ *node, x *fake) {
-			hearsY(x, 1)
-			x.send(beat)
-			w.run(2 * delay)
-			hearsY(x, 3)
-		}, false},
-		"the hidden peer has stopped": {func(w *world, _ *node, x *fake) {
-			hearsY(x, 1)
-			x.send(beat)
-			w.run(2 * delay)
-		}, true},
-		"the hidden peer has just started": {func(w *world, _ *node, x *fake) {
-			hearsY(x, 1)
-			x.send(beat)
-			w.run(delay)
-			hearsY(x, 2)
-		}, true},
-		"its list has this instance": {func(w *world, n *node, x *fake) {
-			member := n.m.View(w.now).Member
-			x.p.Voters.Seats[2] = heartbeat.Seat{Node: member.Node, Mark: member.Mark, Votes: 1}
-		}, false},
-		"this instance is forced": {func(_ *world, n *node, _ *fake) { n.step(election.Promote{Force: true}) }, false},
+// This instance has copied the old machine's list, and b has the restored log.
+func TestEmptyInstanceSuspectsARestoreOnlyIfThePeerWithTheLogHasNoList(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peer with the log has no list", true, unchanged},
+		{"it has one", false, func(r *rig) { r.b.Voters = r.voters }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n := w.node(me, quorum(2), saved(election.State{MaxEpoch: restoredEpoch, Reigned: restoredEpoch}))
-			n.step(election.LogAt{Log: pos(restoredEpoch, 5)})
-			x := w.oldMachine(oldX)
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			r.b.Log = r.log
+			r.log = heartbeat.LogPos{}
+			r.voters = r.packet.Voters
+			c.vary(r)
 
-			tt.change(w, n, x)
-			x.send(beat)
-			if got := n.ignores(x); got != tt.ignored {
-				t.Errorf("the old machine is ignored = %v, want %v", got, tt.ignored)
-			}
+			c.check(t, "may be in restored cluster", r.mayBeInRestoredCluster())
 		})
 	}
 }
 
-// An empty instance learns of the restore from the log of a live peer that has no list of voters.
-func TestEmptyInstanceLearnsOfRestore(t *testing.T) {
-	for name, tt := range map[string]struct {
-		change  func(w *world, restored *fake)
-		ignored bool
-	}{
-		"the peer is restored": {func(*world, *fake) {}, true},
-		"it has left":          {func(_ *world, restored *fake) { restored.send(heartbeat.KindLeave) }, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n, restored, x := w.node(me, quorum(2)), w.listless(high), w.oldMachine(oldX)
-			restored.p.Log = pos(restoredEpoch, 5)
-			restored.send(heartbeat.KindHeartbeat)
+func TestIgnoredOldMachinesStopBeingPeers(t *testing.T) {
+	r := quorumRig(t)
+	r.restoreBackup()
+	old := r.add("y")
+	old.Voters = r.packet.Voters
+	database := r.addDatabase()
+	database.Voters = r.packet.Voters
 
-			tt.change(w, restored)
-			x.send(heartbeat.KindHeartbeat)
-			if got := n.ignores(x); got != tt.ignored {
-				t.Errorf("the old machine is ignored = %v, want %v", got, tt.ignored)
+	r.receive(&r.packet, r.from)
+
+	if r.peer(old.Instance) != nil || r.peer(r.packet.Instance) != nil {
+		t.Error("an old machine is among the peers")
+	}
+	if r.peer(r.b.Instance) == nil {
+		t.Error("a machine of the restored cluster is no longer a peer")
+	}
+	if r.database() == nil {
+		t.Error("the database is no longer a peer")
+	}
+}
+
+func TestOldMachinesAreTrackedWhileTheyAreHeard(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"a second one has a lower sequence number", 2, unchanged},
+		{"the first has been silent for over two leases", 1, func(r *rig) { r.now += 2*r.timers.Down + 1 }},
+		{"the list is full", maxPeers, func(r *rig) {
+			for len(r.oldMachines) < maxPeers {
+				r.oldMachines = append(r.oldMachines, r.oldMachines[0])
 			}
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			r.packet.Seq = 9
+			r.trackSender()
+			r.meetOldMachine("y")
+			c.vary(r)
+
+			r.trackSender()
+			c.check(t, "tracked machines", len(r.oldMachines))
 		})
 	}
 }
 
-// An instance that has the old list gives it up for a restored cluster only if it has never voted, and has no record.
-func TestOnlyEmptyInstanceDiscardsOldList(t *testing.T) {
-	for name, tt := range map[string]struct {
-		served bool
-		log    heartbeat.LogPos
-		keeps  bool
-	}{
-		"it is empty":         {},
-		"it has been a voter": {served: true, keeps: true},
-		"it has records":      {log: pos(1, 5), keeps: true},
+func TestOnlyAnUnknownInstanceThatAnOldMachineHearsIsHidden(t *testing.T) {
+	hear := func(r *rig, id heartbeat.InstanceID) {
+		r.packet.Heard = []heartbeat.Heard{{Instance: id.Prefix(), Seq: 1}}
+	}
+
+	for _, c := range []rigCase[bool]{
+		{"an unknown instance", true, func(r *rig) { hear(r, heartbeat.InstanceID{'y'}) }},
+		{"this instance", false, func(r *rig) { hear(r, r.cfg.Self) }},
+		{"a peer", false, func(r *rig) { hear(r, r.b.Instance) }},
+		{"another old machine", false, func(r *rig) {
+			r.trackSender()
+			r.meetOldMachine("y")
+			hear(r, r.oldMachines[0].instance)
+		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n := w.node(me, quorum(2), saved(election.State{Reigned: 1, Voters: oldVoters(), Served: tt.served}))
-			n.step(election.LogAt{Log: tt.log})
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			c.vary(r)
 
-			restored := w.listless(high)
-			restored.p.Log, restored.p.MaxEpoch = pos(restoredEpoch, 5), restoredEpoch
-			restored.send(heartbeat.KindHeartbeat)
-			w.oldMachine(oldX).send(heartbeat.KindHeartbeat)
+			c.check(t, "is hidden", len(r.hiddenPeers(&r.packet, nil)) > 0)
+		})
+	}
+}
 
-			if got := n.m.View(w.now).Agreed; got != tt.keeps {
-				t.Errorf("it keeps the old list = %v, want %v", got, tt.keeps)
-			}
+func TestMasterThatAnOldMachineNamesIsOldUnlessItIsOfTheRestoredCluster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"this instance", false, func(r *rig) { r.packet.Master.Instance = r.cfg.Self }},
+		{"a peer without a list", false, func(r *rig) { r.packet.Master.Instance = r.b.Instance }},
+		{"an unknown instance", true, func(r *rig) { r.packet.Master.Instance = heartbeat.InstanceID{'y'} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			c.vary(r)
+
+			c.check(t, "is old", r.reportsOldMaster(&r.packet))
+		})
+	}
+}
+
+func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
+	hide := func(r *rig, prefix [8]byte) {
+		r.oldMachines[0].hidden = []hiddenPeer{{first: heartbeat.Heard{Instance: prefix}, runs: true}}
+	}
+
+	type quorum struct{ withDatabase, withoutDatabase bool }
+
+	for _, c := range []rigCase[quorum]{
+		{"it is alone", quorum{}, unchanged},
+		{"it hears a hidden machine", quorum{true, true}, func(r *rig) { hide(r, [8]byte{'y'}) }},
+		{"that one has become a peer since", quorum{}, func(r *rig) { hide(r, r.b.Instance.Prefix()) }},
+		{"it hears its database", quorum{withDatabase: true}, func(r *rig) {
+			hide(r, databaseIDOf(r.packet.Instance))
+		}},
+		{"its list has a database", quorum{withDatabase: true}, func(r *rig) {
+			r.oldMachines[0].voters.Seats[2] = r.addDatabase().seat()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			r.trackSender()
+			c.vary(r)
+
+			got := quorum{r.oldVotesSuffice(r.oldMachines[0], false), r.oldVotesSuffice(r.oldMachines[0], true)}
+			c.check(t, "has quorum", got)
+		})
+	}
+}
+
+func TestRestoredMasterStepsDownOnceIgnoredMachinesMayRunTheService(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"an old machine reports a master", "stops", unchanged},
+		{"they have no master and no quorum", "ignores", func(r *rig) { r.oldMachines[0].hasMaster = false }},
+		{"this instance is a slave", "ignores", func(r *rig) { r.state = heartbeat.StateSlave }},
+		{"it has an agreed list by now", "ignores", func(r *rig) { r.voters.Epoch = r.term.epoch }},
+		{"it ignores nobody", "", func(r *rig) { r.strangers = nil }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			r.lead(r.b)
+			r.receive(&r.packet, r.from)
+			r.oldMachines[0].hasMaster = true
+			c.vary(r)
+
+			r.tickOldMachines()
+
+			var facts factList
+			facts.add("stops", r.state == heartbeat.StateStopping)
+			facts.add("ignores", len(r.strangers) > 0 && r.strangers[0].Ignored)
+			c.check(t, "effects", facts.String())
 		})
 	}
 }

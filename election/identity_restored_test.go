@@ -1,144 +1,255 @@
-package election_test
+package election
 
 import (
 	"slices"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// seatedAs makes a node one of the voters me, low and high, whose marks are those numbers. It has reached the record
-// n, and remembers that the others have reached record 5.
-func seatedAs(b byte, n uint64) option {
-	return func(c *election.Config, s *election.State) {
-		c.Cluster, c.Quorum, c.Commits = "test", 2, true
-		*s = election.State{Reigned: 1, Mark: uint16(b), Served: true, Voters: heartbeat.Voters{Epoch: 1, Quorum: 2}}
-		s.Progress.Reached = heartbeat.LogPos{Epoch: 1, N: n}
-		for i, voter := range []byte{me, low, high} {
-			node := config(voter).Node
-			seat := heartbeat.Seat{Node: [4]byte(node[:4]), Mark: uint16(voter), Votes: 1}
-			s.Voters.Add(seat)
-			s.Progress.Voters[i].Voter = seat.Machine()
-			s.Progress.Voters[i].Reached = heartbeat.LogPos{Epoch: 1, N: 5}
-		}
-	}
+// progressAtRecord returns the position of a record in the rig's epoch.
+func progressAtRecord(n uint64) heartbeat.LogPos {
+	return heartbeat.LogPos{Epoch: quorumRigEpoch, N: n}
 }
 
-// renamedAs gives a node the name x after a boot.
-func renamedAs(container bool) option {
-	return func(c *election.Config, s *election.State) {
-		renamed, keepsID := s.Renamed(container)
-		renamed.Former, c.Name = c.Name, "x"
-		if *s = renamed; !keepsID {
-			c.Node = heartbeat.NewNodeID("test", c.Name)
+func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
+	const noSave = -1
+	savedRecord := func(r *rig) int {
+		r.tickProgress()
+		if r.out.Progress == nil {
+			return noSave
 		}
+		return int(r.out.Progress.Reached.N)
 	}
-}
 
-func anotherInstance(c *election.Config, _ *election.State) { c.Self[0]++ }
-
-func TestOldCopy(t *testing.T) {
-	raised := func(c *election.Config, _ *election.State) { c.Generation = 1 }
-	for name, tt := range map[string]struct {
-		peer, copy     []option
-		newMark, newID bool
-	}{
-		"the original":          {copy: []option{seatedAs(low, 5)}},
-		"a snapshot":            {copy: []option{seatedAs(low, 4)}, newMark: true},
-		"another generation":    {copy: []option{seatedAs(low, 4), raised}, peer: []option{raised}},
-		"a container made anew": {copy: []option{seatedAs(low, 5), renamedAs(true)}},
-		"a cloned container":    {copy: []option{seatedAs(low, 4), renamedAs(true)}, newID: true},
+	for _, c := range []rigCase[int]{
+		{"the log has grown", 10, unchanged},
+		{"an instance without a copy saves its master's position", 20, func(r *rig) {
+			r.copyFlags = heartbeat.CopyNone
+			r.log = heartbeat.LogPos{}
+		}},
+		{"the last save was a moment ago", noSave, func(r *rig) { r.progress.nextSaveAt = r.now + 1 }},
+		{"the position is stored already", noSave, func(r *rig) { r.progress.stored.Reached = r.log }},
+		{"the cache does not commit by a quorum", noSave, func(r *rig) { r.cfg.Commits = false }},
+		{"the rule is off", noSave, func(r *rig) { r.cfg.Off = RuleRestored }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			w.node(me, append([]option{seatedAs(me, 5)}, tt.peer...)...)
-			n := w.node(low, tt.copy...)
-			w.run(4 * delay) // the embargo lasts longer, so nobody has voted yet
-			first, last := n.sent[0], n.last(heartbeat.KindHeartbeat)
-			if (first.Mark != last.Mark) != tt.newMark || (first.Node != last.Node) != tt.newID {
-				t.Errorf("from id %x and mark %d to %x and %d", first.Node, first.Mark, last.Node, last.Mark)
-			}
-			if got := countEvents(n, election.EventClone); (got == 1) != (tt.newMark || tt.newID) {
-				t.Errorf("%d events clone", got)
-			}
-			if stale := w.nodes[0].last(heartbeat.KindHeartbeat).Progress.Stale; stale != [2][4]byte{} {
-				t.Errorf("the peer still names %x", stale)
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.cfg.Commits = true
+			r.log = progressAtRecord(10)
+			r.follow(r.b)
+			r.b.Log = progressAtRecord(20)
+			c.vary(r)
+
+			c.check(t, "saved record", savedRecord(r))
 		})
 	}
 }
 
-// A directory whose log has come as far as a peer remembers has forgotten nothing. It has noted less if it was
-// restored, and has then caught up under an earlier release.
-func TestLongLogIsNoOldCopy(t *testing.T) {
-	for record, events := range map[uint64]int{4: 1, 5: 0} {
-		w := newWorld(t)
-		w.node(me, seatedAs(me, 5))
-		n := w.node(low, seatedAs(low, 0))
-		n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: record}})
-		w.run(4 * delay)
-		if got := countEvents(n, election.EventClone); got != events {
-			t.Errorf("with a log up to record %d there are %d events clone, want %d", record, got, events)
-		}
-	}
-}
+func TestPacketsNameUpToTwoStalePeers(t *testing.T) {
+	acknowledge := func(r *rig) { r.b.staleReportedAt = r.b.ackedPacketSentAt - 1 }
 
-// An instance sends only a position that is stored, and never less than before.
-func TestProgressIsSentOnceStored(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, seatedAs(me, 5))
-	at := func(record uint64) heartbeat.LogPos { return heartbeat.LogPos{Epoch: 1, N: record} }
-	for _, step := range []struct {
-		in   election.Input
-		want uint64
-	}{
-		{election.LogAt{Log: at(9)}, 5},
-		{election.ProgressSaved{Progress: election.Progress{Reached: at(9)}}, 9},
-		{election.ProgressSaved{Progress: election.Progress{Reached: at(7)}}, 9},
+	for _, c := range []rigCase[string]{
+		{"a peer is stale", "b", unchanged},
+		{"it has not acknowledged the news yet", "b", func(r *rig) { r.b.staleReportedAt = r.now }},
+		{"it has acknowledged it", "", acknowledge},
+		{"it is silent", "", func(r *rig) { r.silence(r.b) }},
+		{"a clone takes only one of the two places", "b", func(r *rig) { r.b.staleClone = true }},
+		{"a clone is still named after its acknowledgement", "b", func(r *rig) {
+			r.b.staleClone = true
+			acknowledge(r)
+		}},
+		{"a silent clone is not named", "", func(r *rig) {
+			r.b.staleClone = true
+			r.silence(r.b)
+			acknowledge(r)
+		}},
+		{"three peers are stale", "bc", func(r *rig) {
+			r.c.stateIsStale = true
+			r.add("d").stateIsStale = true
+		}},
+		{"peers that lack the news go before a clone that has it", "bd", func(r *rig) {
+			r.c.staleClone = true
+			r.add("d").stateIsStale = true
+		}},
+		{"the cache does not commit by a quorum", "", func(r *rig) { r.cfg.Commits = false }},
 	} {
-		n.step(step.in)
-		w.run(2 * delay)
-		if got := n.last(heartbeat.KindHeartbeat).Progress.Reached; got != at(step.want) {
-			t.Errorf("after %T it sends %v, want record %d", step.in, got, step.want)
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.cfg.Commits = true
+			r.b.stateIsStale = true
+			c.vary(r)
+
+			var names string
+			for _, id := range r.progressSection().Stale {
+				if id != [4]byte{} {
+					names += string(id[:1]) // In the rig, the id of an instance begins with its name.
+				}
+			}
+			c.check(t, "named peers", names)
+		})
+	}
+}
+
+// restartBehind prepares the first packet of d, a new process of the voter b. It has reached record 10, and this
+// instance remembers that b had reached record 20.
+func (r *rig) restartBehind() {
+	r.cfg.Commits = true
+	r.progress.Voters[0] = VoterProgress{Voter: r.b.seat().Machine(), Reached: progressAtRecord(20)}
+
+	r.packet, r.from = r.firstPacketOf("b")
+	r.packet.Log = progressAtRecord(10)
+	r.packet.Progress = heartbeat.Progress{Sent: true, Reached: r.packet.Log}
+	r.d = r.addPeer(r.packet.Instance)
+}
+
+func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is behind", true, unchanged},
+		{"it has caught up since its first packet", true, func(r *rig) {
+			r.receive(&r.packet, r.from)
+			r.packet.Progress.Reached = progressAtRecord(30)
+		}},
+		{"it has another state directory", false, func(r *rig) { r.packet.Mark = 2 }},
+		{"this is not its first packet", false, func(r *rig) { r.d.Packet = r.packet }},
+		{"it sends no position", false, func(r *rig) { r.packet.Progress = heartbeat.Progress{} }},
+		{"the cache does not commit by a quorum", false, func(r *rig) { r.cfg.Commits = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restartBehind()
+			c.vary(r)
+
+			r.checkPeerProgress(r.d, &r.packet)
+			c.check(t, "is stale", r.d.stateIsStale)
+		})
+	}
+}
+
+func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
+	const nothing = -1
+	remembered := func(r *rig) int {
+		r.checkPeerProgress(r.d, &r.packet)
+
+		sender := heartbeat.Machine{Node: [4]byte(r.packet.Node[:4]), Mark: r.packet.Mark}
+		i := slices.IndexFunc(r.progress.Voters[:], func(v VoterProgress) bool { return v.Voter == sender })
+		if i < 0 {
+			return nothing
 		}
+		return int(r.progress.Voters[i].Reached.N)
+	}
+
+	for _, c := range []rigCase[int]{
+		{"a smaller position", 20, unchanged},
+		{"a greater one", 30, func(r *rig) { r.packet.Progress.Reached.N = 30 }},
+		{"the first one of a voter", 10, func(r *rig) { r.packet.Node = r.c.Node }},
+		{"the first one of a voter's new directory", 10, func(r *rig) { r.progress.Voters[0].Voter.Mark = 2 }},
+		{"that of an unlisted directory", nothing, func(r *rig) { r.packet.Mark = 2 }},
+		{"the stored table has no free entry", nothing, func(r *rig) {
+			for i := range r.progress.Voters {
+				r.progress.Voters[i].Voter = r.c.seat().Machine()
+			}
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restartBehind()
+			c.vary(r)
+
+			c.check(t, "remembered record", remembered(r))
+		})
 	}
 }
 
-// A clone and its original both report that they have met, and the clone draws a new id.
-func TestCloneMeetsOriginal(t *testing.T) {
-	w := newWorld(t)
-	original := w.node(me, seatedAs(me, 5))
-	clone := w.node(me, seatedAs(me, 5), renamedAs(true), anotherInstance)
-	clone.addr = address(me + 1)
-	var twins []string
-	for range 400 {
-		w.run(delay / 100)
-		twins = append(twins, original.m.View(w.now).Twins...)
+// effectsOfCloneCheck describes what this instance concludes about d, the sender of the packet.
+func (r *rig) effectsOfCloneCheck() string {
+	r.trackStaleClone(r.d, &r.packet, heartbeat.Seat{Node: [4]byte(r.packet.Node[:4]), Mark: r.packet.Mark})
+
+	var facts factList
+	facts.add("clone", r.d.staleClone)
+	for range r.staleClones {
+		facts.add("remembered", true)
 	}
-	if !slices.Contains(twins, "x") || len(original.m.View(w.now).Twins) > 0 {
-		t.Errorf("the original has had the twins %q", slices.Compact(twins))
-	}
-	if countEvents(original, election.EventClone) != 1 || countEvents(clone, election.EventClone) != 1 {
-		t.Errorf("the events are %q and %q", original.eventTypes(), clone.eventTypes())
-	}
-	if original.disk.ID != "" || clone.disk.ID == "" {
-		t.Errorf("the drawn ids are %q and %q", original.disk.ID, clone.disk.ID)
+	return facts.String()
+}
+
+func TestStaleInstanceIsACloneIfItsOriginalMayStillRun(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the original runs", "clone, remembered", unchanged},
+		{"the clone still has the original's mark", "clone", func(r *rig) { r.packet.Mark = 1 }},
+		{"the original has left", "", func(r *rig) { r.b.left = true }},
+		{"it is proved dead", "", func(r *rig) { r.b.provedDead = true }},
+		{"it has never been in contact", "", func(r *rig) { r.b.hadTwoWayContact = false }},
+		{"it is not the listed voter", "", func(r *rig) { r.b.Mark = 3 }},
+		{"the instance is not stale", "", func(r *rig) { r.d.stateIsStale = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restartBehind()
+			r.packet.Mark = 2
+			r.d.stateIsStale = true
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfCloneCheck())
+		})
 	}
 }
 
-func TestFormerNameIsNotMissed(t *testing.T) {
-	w := newWorld(t)
-	n, old := w.node(me, seatedAs(me, 5), witness), w.node(low, seatedAs(low, 5), witness)
-	w.run(3 * delay)
-	old.frozen = true
-	w.run(2 * down)
-	if got := n.m.View(w.now).Missing; !slices.Equal(got, []string{old.cfg.Name}) {
-		t.Errorf("after the crash %q is missing", got)
+// The clone has restarted, and no longer looks stale.
+func TestStaleCloneIsRememberedUntilItIsAdmitted(t *testing.T) {
+	const remembered = "clone, remembered"
+
+	for _, c := range []rigCase[string]{
+		{"it is not admitted", remembered, unchanged},
+		{"our list admits it", "", func(r *rig) { r.voters.Seats[1].Mark = 2 }},
+		{"its own newer list admits it", "", func(r *rig) {
+			r.packet.Voters.N++
+			r.packet.Voters.Seats[1].Mark = 2
+		}},
+		{"only an older list admits it", remembered, func(r *rig) {
+			r.packet.Voters.N--
+			r.packet.Voters.Seats[1].Mark = 2
+		}},
+		{"its newer list does not admit it", remembered, func(r *rig) { r.packet.Voters.N++ }},
+		{"its id is no longer among the voters", "", func(r *rig) { r.voters = votersNamed(2, "acd") }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restartBehind()
+			r.packet.Mark = 2
+			r.staleClones = []heartbeat.Machine{{Node: r.b.seat().Node, Mark: 2}}
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOfCloneCheck())
+		})
 	}
-	w.node(low, seatedAs(low, 5), renamedAs(false), anotherInstance)
-	w.run(delay)
-	if got := n.m.View(w.now).Missing; len(got) > 0 {
-		t.Errorf("after the start under a new name %q is missing", got)
+}
+
+func TestInstanceThatIsReportedStaleGivesUpItsVote(t *testing.T) {
+	const newMark = "reported, new mark"
+
+	for _, c := range []rigCase[string]{
+		{"a slave", newMark, unchanged},
+		{"a claimer", "reported, new mark, slave", (*rig).announceOwnClaim},
+		{"a forced claimer", newMark, (*rig).claimByForce},
+		{"a master that does not work yet", newMark, func(r *rig) { r.state = heartbeat.StateOpening }},
+		{"a master that works", "", func(r *rig) { r.lead(r.b) }},
+		{"a removed instance", "", func(r *rig) { r.remove(r.self()) }},
+		{"an unlisted instance", newMark, func(r *rig) { r.disk.Mark = 3 }},
+		{"a renamed container", "reported, new id", func(r *rig) {
+			r.formerNodeID = r.self().seat().Node
+			r.disk.Mark = 3
+		}},
+		{"a renamed container that is admitted", newMark, func(r *rig) { r.formerNodeID = [4]byte{1} }},
+		{"an instance that does not commit by a quorum", "", func(r *rig) { r.cfg.Commits = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.cfg.Commits = true
+			r.b.Progress.Stale[0] = shortID(r.cfg.Self)
+			c.vary(r)
+
+			c.check(t, "effects", r.effectsOnIdentity(func() { r.handleStaleReport(r.b) }))
+		})
 	}
 }

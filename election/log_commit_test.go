@@ -1,284 +1,150 @@
-package election_test
+package election
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-const intactOnDisk = heartbeat.CopyIntact | heartbeat.CopyDurable
+func (r *rig) publishesHolders() bool {
+	r.publishHolders()
+	return r.out.Holders != nil
+}
 
-func committing(position uint16) option {
-	return func(c *election.Config, _ *election.State) {
-		c.Quorum, c.Commits, c.Position = 2, true, position
+func TestOnlyAMasterThatCommitsByQuorumPublishesHolders(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it commits by a quorum", true, unchanged},
+		{"its cache does not commit", false, func(r *rig) { r.cfg.Commits = false }},
+		{"there is no quorum", false, func(r *rig) { r.cfg.Quorum = 0 }},
+		{"it is a slave", false, func(r *rig) { r.state = heartbeat.StateSlave }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.leadWithAllVotes()
+			c.vary(r)
+			r.clearOutput()
+
+			c.check(t, "publishes holders", r.publishesHolders())
+		})
 	}
 }
 
-// has tells the node that its synchronous cache ends at record last of the first term.
-func (n *node) has(last uint64, flags heartbeat.CopyFlags) {
-	n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: last}, Sync: true, Copy: flags})
-}
+func TestHoldersArePublishedAgainOnlyAfterAChangeOrInANewTerm(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"nothing has changed", false, unchanged},
+		{"a new term has begun", true, (*rig).winWithAllVotes},
+		{"the master has more votes", true, func(r *rig) { r.voters.Seats[0].Votes++ }},
+		{"a slave has more votes", true, func(r *rig) { r.voters.Seats[1].Votes++ }},
+		{"the quorum has changed", true, func(r *rig) { r.voters.Quorum++ }},
+		{"the term is no longer forced", true, func(r *rig) { r.commitHolders.Forced = true }},
+		{"the voter without a copy is silent", true, func(r *rig) { r.silence(r.c) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.lend(heartbeat.Machine{})
+			r.leadWithAllVotes()
+			r.publishHolders()
+			c.vary(r)
+			r.clearOutput()
 
-// reports tells a master how the commits go, for the holders that it has named last.
-func (n *node) reports(lagging bool, complete ...*node) {
-	in := election.Committed{Seq: n.holders.Seq, Lagging: lagging, Needed: lagging}
-	for _, o := range complete {
-		in.Complete = append(in.Complete, o.cfg.Self)
-	}
-	n.step(in)
-}
-
-func (n *node) commit() election.CommitView { return n.m.View(n.w.now).Commit }
-
-func (n *node) warned() bool { return strings.Contains(n.eventTypes(), "lost") }
-
-// threeVoters returns the master a and two other voters. With lender, the third keeps no copy.
-func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *node) {
-	w = newWorld(t)
-	a, b = w.node(1, append(more, committing(1))...), w.node(2, committing(2))
-	if lender {
-		c = w.node(3, committing(3), witness)
-		c.step(election.LogAt{Sync: true, Copy: heartbeat.CopyNone})
-	} else {
-		c = w.node(3, committing(3))
-	}
-	a.until(heartbeat.StateMaster, 3*down)
-	a.has(5, intactOnDisk)
-	b.has(5, intactOnDisk)
-	if !lender {
-		c.has(5, intactOnDisk)
-	}
-	w.run(2 * delay)
-	a.reports(false, a, b)
-	w.run(2 * delay)
-	return w, a, b, c
-}
-
-func TestOnlyVotersAreHolders(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
-	w.node(4, committing(4)).has(5, intactOnDisk)
-	w.run(2 * down)
-	want := []election.Holder{{Instance: b.cfg.Self, Votes: 1}, {Instance: c.cfg.Self, Votes: 1}}
-	if h := a.holders; h.Own != 1 || h.Quorum != 2 || !slices.Equal(h.Slaves, want) {
-		t.Errorf("the holders are %+v, want the slaves %v", h, want)
-	}
-	c.has(5, heartbeat.CopyIntact)
-	w.run(2 * delay)
-	if v := a.commit(); !v.Durable || !slices.Equal(v.InMemory, []string{c.cfg.Name}) {
-		t.Errorf("the view is %+v, want only %s in memory", v, c.cfg.Name)
+			c.check(t, "publishes holders", r.publishesHolders())
+		})
 	}
 }
 
-func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
-	_, a, b, _ := threeVoters(t, false)
-	a.frozen = true
-	b.until(heartbeat.StateMaster, down+delay)
-	if b.warned() {
-		t.Errorf("the events are %q", b.eventTypes())
+func TestOnlyListedVotersWithVotesAreHolders(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"both slaves are listed", 2, unchanged},
+		{"one is at fault", 1, func(r *rig) { r.c.State = heartbeat.StateFault }},
+		{"one was reinstalled", 1, func(r *rig) { r.c.Mark++ }},
+		{"one was reinstalled, and the rule is off", 2, func(r *rig) {
+			r.c.Mark++
+			r.cfg.Off = RuleHolders
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithCommits()
+			c.vary(r)
+
+			c.check(t, "slaves among the holders", len(r.currentHolders(nil).Slaves))
+		})
 	}
 }
 
-func TestDamagedCopyDoesNotVouch(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
-	c.has(2, heartbeat.CopyDurable)
-	a.frozen = true
-	w.run(5 * down)
-	b.is(heartbeat.StateSlave)
-	if why := b.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
-		t.Errorf("the reason is %q", why)
-	}
-	b.step(election.Promote{Force: true})
-	b.until(heartbeat.StateMaster, down)
-	if !b.warned() {
-		t.Errorf("a forced master does not warn: %q", b.eventTypes())
+func TestCommitReportCountsOnlyForThePresentHolders(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the report names the slave", true, unchanged},
+		{"a later report does not name it", false, func(r *rig) { r.reportComplete(r.c) }},
+		{"the holders have changed since", false, func(r *rig) {
+			r.c.Mark++
+			r.publishHolders()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithCommits()
+			r.reportComplete(r.b)
+			c.vary(r)
+
+			c.check(t, "b has all committed records", r.hasAllCommitted(r.b))
+		})
 	}
 }
 
-// The successor was away when the first fence was committed, so only the other voter has noted that there are any.
-func TestRelianceOfAnotherVoter(t *testing.T) {
-	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true} {
-		w, a, b, c := threeVoters(t, false)
-		a.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
-		b.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
-		c.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
-		w.run(2 * delay)
-		a.frozen = true
-		b.until(heartbeat.StateMaster, 3*down)
-		if b.warned() != want {
-			t.Errorf("with the flags %b the events are %q", flags, b.eventTypes())
+func TestVotersChangeOnlyIfThoseThatLackRecordsAreNoQuorum(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"two of three have all records", true, unchanged},
+		{"only the master has them", false, func(r *rig) { r.reportComplete() }},
+		{"the complete slave is not the listed machine", false, func(r *rig) { r.b.Mark++ }},
+		{"the complete slave has restarted", false, func(r *rig) { r.restart(r.b) }},
+		{"a lender names the master that has them", true, func(r *rig) {
+			r.reportComplete()
+			r.borrow()
+		}},
+		{"the rule is off", true, func(r *rig) {
+			r.reportComplete()
+			r.cfg.Off = RuleCatchUp
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithCommits()
+			r.syncReplication = true
+			r.reportComplete(r.b)
+			c.vary(r)
+
+			c.check(t, "keeps committed records", r.keepsCommittedRecords(r.voters))
+		})
+	}
+}
+
+func TestWaitForANewVotersCopyIsLimitedUnlessNoLossIsPromised(t *testing.T) {
+	outcome := func(r *rig) string {
+		if r.keepsCommittedRecords(r.voters) {
+			return "no wait"
 		}
-	}
-}
 
-func TestRelianceWithoutAQuorum(t *testing.T) {
-	relied := election.LogAt{Log: pos(7, 5), Async: true, Copy: heartbeat.CopyRelied}
-	for at, want := range map[election.LogAt]bool{relied: true, {Log: pos(7, 5), Async: true}: false} {
-		n := newWorld(t).node(me)
-		n.step(at)
-		n.until(master, 3*down)
-		if n.warned() != want {
-			t.Errorf("after a start with %+v the events are %q", at, n.eventTypes())
+		r.now += 2 * rigDown
+		if r.keepsCommittedRecords(r.voters) {
+			return "limited"
 		}
-	}
-	_, n, m := following(t)
-	n.step(relied)
-	m.live = false
-	n.until(master, 3*down)
-	if n.warned() {
-		t.Errorf("after a takeover the events are %q", n.eventTypes())
-	}
-}
-
-// The winner was stopped gracefully before the others crashed, so only they know of the crash.
-func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
-	caughtUp := heartbeat.CopyRelied | heartbeat.CopyIntact
-	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true, caughtUp: false} {
-		w := newWorld(t)
-		winner, other := w.node(me), w.node(me+1)
-		winner.step(election.LogAt{Log: pos(7, 5), Async: true})
-		other.step(election.LogAt{Log: pos(7, 5), Async: true, Copy: flags})
-		other.step(election.Drain{})
-		winner.until(master, 3*down)
-		if winner.warned() != want {
-			t.Errorf("with the flags %b the events are %q", flags, winner.eventTypes())
-		}
-	}
-}
-
-func TestWinnerThatCannotPullGivesUp(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
-	c.step(election.Drain{})
-	c.has(9, intactOnDisk)
-	a.frozen = true
-	b.until(heartbeat.StateOpening, 2*down)
-	w.run(down + delay)
-	b.is(heartbeat.StateSlave)
-	if strings.Contains(b.eventTypes(), "promoted") {
-		t.Errorf("it has opened without the records: %q", b.eventTypes())
-	}
-}
-
-func TestLoan(t *testing.T) {
-	w, a, b, c := threeVoters(t, true)
-	c.holdSave = true
-	a.reports(true, a)
-	w.run(delay / 2)
-	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
-		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, c.disk.Loan)
-	}
-	c.holdSave = false
-	c.step(election.Saved{Seq: c.saveSeq})
-	w.run(2 * flight)
-	if a.holders.Lent != 1 || !a.commit().Borrowing {
-		t.Fatalf("the holders are %+v after the loan is stored", a.holders)
+		return "unlimited"
 	}
 
-	a.reports(false, a, b) // the report is about the time before the last commits with the lent vote
-	w.run(2 * delay)
-	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
-		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, c.disk.Loan)
-	}
-	a.reports(false, a, b)
-	w.run(4 * flight)
-	if want := (election.Loan{Known: true}); c.disk.Loan != want {
-		t.Errorf("the loan is %+v, want it returned", c.disk.Loan)
-	}
-}
+	for _, c := range []rigCase[string]{
+		{"nothing is promised", "limited", unchanged},
+		{"the cache is synchronous", "unlimited", func(r *rig) { r.syncReplication = true }},
+		{"commits are durable", "unlimited", func(r *rig) { r.copyFlags |= heartbeat.CopyDurable }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithCommits()
+			c.vary(r)
 
-func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
-	a.reports(true, a)
-	w.run(delay)
-	a.frozen = true
-	w.run(5 * down)
-	b.is(heartbeat.StateSlave)
-	if why := b.commit().Lacking; !strings.HasPrefix(why, a.cfg.Name+" went on alone") {
-		t.Errorf("the reason is %q", why)
-	}
-}
-
-// A borrower that is back under a new name may be an older clone. The advice must not be to bring it back.
-func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
-	a.reports(true, a)
-	w.run(delay)
-	a.frozen = true
-	renamed := w.node(27, committing(1), func(c *election.Config, st *election.State) {
-		c.Name = "renamed"
-		*st, _ = a.disk.Renamed(true)
-	})
-	renamed.has(5, intactOnDisk)
-	w.run(5 * down)
-	for _, n := range []*node{b, renamed} {
-		n.is(heartbeat.StateSlave)
-		if why := n.commit().Lacking; !strings.HasPrefix(why, "renamed has the state of a machine") {
-			t.Errorf("the reason of %s is %q", n.cfg.Name, why)
-		}
-	}
-}
-
-// Two spares must not both get a vote before one of them has the committed records.
-func TestVotersWaitForACopy(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
-	d, e := w.node(4, committing(4)), w.node(5, committing(5))
-	d.has(1, intactOnDisk)
-	e.has(1, intactOnDisk)
-	w.run(2 * down)
-	goesOn := func(complete ...*node) {
-		for range 4 * retries {
-			a.reports(false, complete...)
-			w.run(delay)
-		}
-	}
-	c.frozen = true
-	goesOn(a, b)
-	b.frozen = true
-	goesOn(a)
-	if spares := a.m.View(w.now).Spares; !slices.Equal(spares, []string{e.cfg.Name}) {
-		t.Fatalf("the spares are %v, want %s", spares, e.cfg.Name)
-	}
-	goesOn(a, d)
-	if spares := a.m.View(w.now).Spares; len(spares) > 0 {
-		t.Errorf("the spares are %v, want none", spares)
-	}
-}
-
-// The machine that went on alone is installed anew, so its entries are lost for good.
-func TestLostBorrowerIsReported(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
-	b.step(election.LogAt{Log: b.log.Log, Async: true, Copy: heartbeat.CopyIntact})
-	a.reports(true, a)
-	w.run(delay)
-	a.frozen = true
-	w.node(27, committing(1), witness) // it has the name of a
-	b.until(heartbeat.StateMaster, 5*down)
-	if !b.warned() {
-		t.Errorf("the events are %q", b.eventTypes())
-	}
-}
-
-func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true, func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
-	a.reports(true, a)
-	a.step(election.Stop{})
-	w.run(down)
-	a.is(heartbeat.StateMaster)
-	a.reports(false, a, b)
-	b.until(heartbeat.StateMaster, delay)
-}
-
-func TestEarlierMasterEndsALoan(t *testing.T) {
-	w, a, b, c := threeVoters(t, true)
-	b.step(election.Drain{})
-	a.reports(true, a)
-	w.run(delay)
-	a.frozen = true
-	w.node(27, quorum(2), saved(a.disk)).until(heartbeat.StateMaster, 5*down)
-	w.run(2 * delay)
-	if c.disk.Loan != (election.Loan{}) {
-		t.Errorf("the loan is %+v", c.disk.Loan)
+			c.check(t, "wait", outcome(r))
+		})
 	}
 }

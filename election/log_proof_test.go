@@ -1,49 +1,414 @@
-package election_test
+package election
 
 import (
-	"slices"
+	"net/netip"
 	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The peer's log grows after the election, and the winner never copies it.
-func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
-	for name, tt := range map[string]struct {
-		sync, drained bool
-		yields        bool
-	}{
-		"the peer can take over": {sync: true, yields: true},
-		"the peer is drained":    {sync: true, drained: true},
-		"no commit was awaited":  {},
+// useDurableCommits is like useCommits, but this instance commits to disk.
+func (r *rig) useDurableCommits() {
+	r.useCommits()
+	r.copyFlags |= heartbeat.CopyDurable
+}
+
+// crash makes the peers report that they may have lost records.
+func (r *rig) crash(peers ...*peer) {
+	for _, p := range peers {
+		p.Copy.Flags &^= heartbeat.CopyIntact
+	}
+}
+
+// clone gives the peers new marks, as on copies of the state directories of voters.
+func (r *rig) clone(peers ...*peer) {
+	for _, p := range peers {
+		p.Mark++
+		p.Seniority.Served = true
+	}
+}
+
+func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
+	for _, c := range []rigCase[logCompleteness]{
+		{"all copies are intact", logProvedComplete, unchanged},
+		{"both peers have crashed", logUnprovable, func(r *rig) { r.crash(r.b, r.c) }},
+		{"both peers have crashed, and the rule is off", logProvedComplete, func(r *rig) {
+			r.crash(r.b, r.c)
+			r.cfg.Off = RuleIntact
+		}},
+		{"the last master may run an old release", logUnprovable, func(r *rig) { r.b.Copy.Flags = 0 }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w, a, b, c := threeVoters(t, false)
-			at := func(record uint64) election.LogAt {
-				return election.LogAt{Log: pos(1, record), Sync: tt.sync, Async: !tt.sync}
-			}
-			for _, n := range w.nodes {
-				n.step(at(5))
-			}
-			if tt.drained {
-				c.step(election.Drain{})
-			}
-			w.run(2 * delay)
-			a.frozen, b.holdBarrier = true, true
-			b.until(heartbeat.StateOpening, 2*down)
-			b.clear()
-			c.step(at(9))
-			w.run(2 * delay)
-			b.holdBarrier = false
-			b.step(election.BarrierDone{Epoch: b.m.View(w.now).Epoch})
-			w.run(2 * down)
-			forCache := func(e election.Event) bool { return strings.Contains(e.Detail, "may be missing here") }
-			yielded := slices.ContainsFunc(b.events, forCache)
-			if yielded != tt.yields || (b.state() == heartbeat.StateMaster) == tt.yields {
-				t.Errorf("the state is %v, and the events are %q", b.state(), b.eventTypes())
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useDurableCommits()
+			c.vary(r)
+
+			c.check(t, "expected completeness", r.expectedCompleteness())
+		})
+	}
+}
+
+func TestWithoutAQuorumOnlyTheEndOfATermProvesALogComplete(t *testing.T) {
+	for _, c := range []rigCase[logCompleteness]{
+		{"the master has resigned", logProvedComplete, func(r *rig) { r.seeResignation(r.c.Instance, 10) }},
+		{"no peer is known", logUnprovable, func(r *rig) { r.peers = nil }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			c.check(t, "expected completeness", r.expectedCompleteness())
+		})
+	}
+}
+
+func TestAbsentVoterIsAwaitedOnlyIfItCanCompleteTheProof(t *testing.T) {
+	for _, c := range []rigCase[logCompleteness]{
+		{"it may have records on its disk", logMayLackCommits, unchanged},
+		{"it keeps no copy", logUnprovable, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"a candidate runs an old release", logUnprovable, func(r *rig) { r.add("d") }},
+		{"a voter runs an old release", logUnprovable, func(r *rig) {
+			r.b.Copy.Flags = 0
+			r.b.Flags &^= heartbeat.FlagCandidate
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useDurableCommits()
+			r.crash(r.b)
+			r.silence(r.c)
+			c.vary(r)
+
+			c.check(t, "expected completeness", r.expectedCompleteness())
+		})
+	}
+}
+
+func TestCloneDoesNotReplaceAVoterWhileAListedMajorityIsPresent(t *testing.T) {
+	for _, c := range []rigCase[logCompleteness]{
+		{"one voter may be a clone", logMayLackCommits, func(r *rig) { r.clone(r.b) }},
+		{"most voters may be clones", logUnprovable, func(r *rig) { r.clone(r.b, r.c) }},
+		{"one voter was reinstalled", logUnprovable, func(r *rig) { r.b.Mark++ }},
+		{"the voter still has its listed directory", logUnprovable, func(r *rig) { r.b.Seniority.Served = true }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useDurableCommits()
+			r.crash(r.b, r.c)
+			c.vary(r)
+
+			c.check(t, "expected completeness", r.expectedCompleteness())
+		})
+	}
+}
+
+func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
+	for _, c := range []rigCase[logCompleteness]{
+		{"both are intact", logProvedComplete, unchanged},
+		{"the lender may have forgotten a loan", logUnprovable, func(r *rig) { r.crash(r.c) }},
+		{"the borrower has dropped its copy", logUnprovable, func(r *rig) { r.b.Copy.Flags |= heartbeat.CopyNone }},
+		{"the borrower is away", logMayLackCommits, func(r *rig) { r.silence(r.b) }},
+		{"the borrower is away, and the rule is off", logProvedComplete, func(r *rig) {
+			r.silence(r.b)
+			r.copyFlags = heartbeat.CopyIntact
+			r.cfg.Off = RuleLoan
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.lend(r.b.seat().Machine())
+			r.copyFlags = 0 // The proof needs both peers, because the local copy may have lost records.
+			c.vary(r)
+
+			c.check(t, "expected completeness", r.expectedCompleteness())
+		})
+	}
+}
+
+func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the borrower is away", true, func(r *rig) { r.silence(r.b) }},
+		{"the lender that names it is away too", false, func(r *rig) { r.silence(r.b, r.c) }},
+		{"it is away, and the rule is off", false, func(r *rig) {
+			r.silence(r.b)
+			r.cfg.Off = RuleLoan
+		}},
+		{"it is present, but no longer listed", false, func(r *rig) {
+			r.b.Seniority.Served = true
+			r.voters.Seats[1].Mark = heartbeat.Vacant
+		}},
+		{"only its clone is present", true, func(r *rig) { r.clone(r.b) }},
+		{"its clone is present, and no listed majority is", false, func(r *rig) {
+			r.clone(r.b)
+			r.disk.Mark++
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.lend(r.b.seat().Machine())
+			c.vary(r)
+
+			c.check(t, "the borrower is missing", r.missingBorrower(r.canCopyLogOf) != nil)
+		})
+	}
+}
+
+func TestLoanIsOpenOnlyIfAPresentListedVoterNamesABorrower(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the lender names a borrower", true, unchanged},
+		{"the lender names none", false, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the lender is silent", false, func(r *rig) { r.silence(r.c) }},
+		{"the lender is not the listed machine", false, func(r *rig) { r.c.Mark++ }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.lend(r.b.seat().Machine())
+			c.vary(r)
+
+			c.check(t, "has open loan", r.hasOpenLoan())
+		})
+	}
+}
+
+func TestEarlierProcessOfAVoterDoesNotCountAsHeard(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is the latest process", true, unchanged},
+		{"the voter has restarted", false, func(r *rig) { r.restart(r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			c.vary(r)
+
+			c.check(t, "counts as heard", r.isHeardVoter(r.b))
+		})
+	}
+}
+
+func TestCandidateOfAnOldReleaseMayHaveBeenTheLastMaster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is running", true, unchanged},
+		{"it fell silent before the master", true, func(r *rig) { r.silence(r.c) }},
+		{"it left as late as the master", true, func(r *rig) { r.c.left = true }},
+		{"it left before the master's last heartbeat", false, func(r *rig) {
+			r.silence(r.c)
+			r.c.left = true
+		}},
+		{"it is no candidate", false, func(r *rig) { r.c.Flags &^= heartbeat.FlagCandidate }},
+		{"it was upgraded", false, func(r *rig) { r.restart(r.c).Copy.Flags = heartbeat.CopyCommits }},
+		{"it was upgraded after its term", true, func(r *rig) {
+			r.followed.Instance = r.c.Instance
+			r.restart(r.c).Copy.Flags = heartbeat.CopyCommits
+		}},
+		{"it has appeared after this instance won", false, (*rig).winWithAllVotes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.follow(r.b)
+			r.c.Copy.Flags = 0
+			c.vary(r)
+
+			c.check(t, "last master may be old release", r.lastMasterMayBeOldRelease())
+		})
+	}
+}
+
+func TestLogOfAPeerThatRefusesConnectionsCountsOnlyIfItHasNothingNew(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it has more records", false, unchanged},
+		{"it has no more records", true, func(r *rig) { r.b.Log = r.log }},
+		{"it accepts connections", true, func(r *rig) { r.b.refusesConnections = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.b.refusesConnections = true
+			r.b.Log = rigRecord(11)
+			c.vary(r)
+
+			c.check(t, "can copy the log of b", r.canCopyLogOf(r.b))
+		})
+	}
+}
+
+func TestLogCountsAsCopiedUpToTheLatestEndThatItsPeerHasReported(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peer has no more records", true, unchanged},
+		{"the peer has more records", false, func(r *rig) { r.b.Log = rigRecord(11) }},
+		{"the peer has reported more records before", false, func(r *rig) { r.b.longerLogEnd = rigRecord(11) }},
+		{"the report is older than the term", false, func(r *rig) { r.b.ackedPacketSentAt-- }},
+		{"the peer is the database, and has voted", true, func(r *rig) {
+			r.b.addr = netip.AddrPort{}
+			r.b.ackedPacketSentAt--
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.winWithAllVotes()
+			c.vary(r)
+
+			c.check(t, "has copied the log of b", r.hasCopiedLogOf(r.b))
+		})
+	}
+}
+
+func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"none has reported", true, unchanged},
+		{"one has reported", false, func(r *rig) { r.renewContact(r.b) }},
+		{"its log is known to be complete", false, func(r *rig) { r.term.logKnownComplete = true }},
+		{"an operator forces it", false, func(r *rig) { r.promote(true) }},
+		{"its cache does not commit", false, func(r *rig) { r.cfg.Commits = false }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleProof }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.winWithAllVotes()
+			r.b.ackedPacketSentAt--
+			r.c.ackedPacketSentAt--
+			c.vary(r)
+
+			c.check(t, "waits", !r.mayStartWork())
+		})
+	}
+}
+
+func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the absent copy was only in memory", true, unchanged},
+		{"an operator must decide for a synchronous cache", false, func(r *rig) {
+			r.cfg.PromoteWait = -1
+			r.syncReplication = true
+		}},
+		{"the cache is asynchronous, so no operator decides", true, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"the absent voter keeps no copy", true, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the absent voter keeps no copy, and commits are durable", false, func(r *rig) {
+			r.lend(heartbeat.Machine{})
+			r.copyFlags |= heartbeat.CopyDurable
+		}},
+		{"commits are durable, but a voter runs an old release", true, func(r *rig) {
+			r.b.Copy.Flags = 0
+			r.copyFlags |= heartbeat.CopyDurable
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.winWithAllVotes()
+			r.crash(r.b)
+			r.silence(r.c)
+			c.vary(r)
+
+			c.check(t, "may start work", r.mayStartWork())
+		})
+	}
+}
+
+func TestRecordsBeyondAProvedLogAreALossOnlyWithAsynchronousWrites(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"every write has waited for its commit", "state promoted", unchanged},
+		{"some writes have not", "state cache.lost promoted", func(r *rig) { r.hasAsyncWrites = true }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.winWithAllVotes()
+			r.c.longerLogEnd = rigRecord(12)
+			r.silence(r.c)
+			c.vary(r)
+			r.clearOutput()
+
+			r.tryStartWork()
+			c.check(t, "events", r.eventTypes())
+		})
+	}
+}
+
+func TestWinnerYieldsOnceToEachReachableLongerLog(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a peer has more records", true, unchanged},
+		{"no peer has more records", false, func(r *rig) { r.b.Log = r.log }},
+		{"it has yielded to that log before", false, func(r *rig) { r.yieldsToLongerLog() }},
+		{"the peer receives nothing", false, func(r *rig) { r.deafen(r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.syncReplication = true
+			r.b.Log = rigRecord(11)
+			c.vary(r)
+
+			c.check(t, "yields to longer log", r.yieldsToLongerLog())
+		})
+	}
+}
+
+func TestOperatorLearnsWhetherTheBorrowerIsAwayOrMayHaveBeenCloned(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"a possible clone is reachable", "b has the state of a machine that went on alone", unchanged},
+		{"the clone is away", "b went on alone", func(r *rig) { r.silence(r.b) }},
+		{"the clone's latest process is unreachable", "b went on alone", func(r *rig) { r.deafen(r.restart(r.b)) }},
+		{"the borrower itself is reachable", "", func(r *rig) { r.b.Mark = r.c.Copy.Sole.Mark }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.lend(r.b.seat().Machine())
+			r.clone(r.b)
+			c.vary(r)
+
+			beginning, _, _ := strings.Cut(r.missingRecordsText(), ",")
+			c.check(t, "beginning of the explanation", beginning)
+		})
+	}
+}
+
+func TestAgreedListWithoutThisDirectoryShowsThatTheClusterIsOlder(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the list has this directory", false, unchanged},
+		{"the list has another directory of this name", true, func(r *rig) { r.disk.Mark++ }},
+		{"no list is agreed", false, func(r *rig) { r.b.Voters = heartbeat.Voters{} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			r.emptyLogs()
+			r.b.Voters = r.voters
+			c.vary(r)
+
+			c.check(t, "shows cluster history", r.showsClusterHistory(&r.b.Packet))
+		})
+	}
+}
+
+func TestEmptyInstanceWaitsForAPeerThatMayHaveRestoredABackup(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a peer has records", true, unchanged},
+		{"all founders are present and empty", false, (*rig).emptyLogs},
+		{"a founder is away", true, func(r *rig) {
+			r.emptyLogs()
+			r.silence(r.c)
+		}},
+		{"a founder is away, but the records are here", false, func(r *rig) {
+			r.log = rigRecord(10)
+			r.silence(r.c)
+		}},
+		{"votes alone found the cluster", false, func(r *rig) { r.cfg.Founding = FoundByVotes }},
+		{"the cache is not kept on disk", false, func(r *rig) { r.cfg.Kept = false }},
+		{"no term is known", false, func(r *rig) { r.disk.Reigned = 0 }},
+		{"the voters are agreed", false, func(r *rig) { r.voters.Epoch = 5 }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleFounding }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.joinRestoredCluster()
+			c.vary(r)
+
+			c.check(t, "awaits restored cache", r.awaitsRestoredCache())
 		})
 	}
 }

@@ -1,79 +1,599 @@
-package election_test
+package election
 
 import (
-	"github.com/interlok-ha/interlok-ha/heartbeat"
-	"slices"
+	"net/netip"
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-func TestTakeoverFromASilentMaster(t *testing.T) {
-	for name, tt := range map[string]struct {
-		outOfSync time.Duration // for how long the master was still heard after this slave had been in sync
-		set       time.Duration
-		peerHas   uint64
-		waits     bool
-	}{
-		"in sync":             {peerHas: 5},
-		"out of sync":         {outOfSync: 2 * delay, peerHas: 5, waits: true},
-		"promote.wait is set": {set: down, peerHas: 5, waits: true},
-		"a peer has more":     {peerHas: 6, waits: true},
+func TestClaimNotesHowFarEachLongerLogReaches(t *testing.T) {
+	type ends struct{ b, c uint64 }
+
+	for _, c := range []rigCase[ends]{
+		{"the master and a slave have more", ends{12, 11}, unchanged},
+		{"both are silent", ends{12, 0}, func(r *rig) { r.silence(r.b, r.c) }},
+		{"the resignation names a later record", ends{14, 11}, func(r *rig) { r.seeResignation(r.cfg.Self, 14) }},
+		{"the log grew after the resignation", ends{12, 11}, func(r *rig) { r.seeResignation(r.cfg.Self, 11) }},
+		{"the resignation ended an earlier term", ends{12, 11}, func(r *rig) {
+			r.seeResignation(r.cfg.Self, 14)
+			r.followed.Epoch = 6
+		}},
+		{"the local log has everything", ends{}, func(r *rig) {
+			r.seeResignation(r.cfg.Self, 14)
+			r.log = rigRecord(14)
+		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w, n, m := following(t, promoteWait(tt.set))
-			w.slave(low).p.Log = pos(7, tt.peerHas)
-			n.inStep(pos(7, 5), w.now)
-			m.live = true
-			w.run(tt.outOfSync)
-			m.live = false
-			if took := n.until(claiming, 3*down); (took > down+delay/2) != tt.waits {
-				t.Errorf("claims after %v, want a wait: %v", took, tt.waits)
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.follow(r.b)
+			r.b.Log = rigRecord(12)
+			r.c.Log = rigRecord(11)
+			c.vary(r)
+
+			r.recordLongerLogs()
+			c.check(t, "noted ends of b and c", ends{r.b.longerLogEnd.N, r.c.longerLogEnd.N})
 		})
 	}
 }
 
-func TestRestartWithoutAQuorum(t *testing.T) {
-	for name, tt := range map[string]struct {
-		concluded bool
-		lastTerm  uint64
-		warns     bool
-	}{
-		"a graceful stop": {true, 7, false},
-		"a crash":         {false, 7, true},
-		"a later term":    {true, 8, true},
-	} {
-		n := newWorld(t).node(me, saved(election.State{Reigned: tt.lastTerm, MaxEpoch: tt.lastTerm}))
-		n.step(election.LogAt{Log: pos(7, 5), Sync: true, Concluded: tt.concluded})
-		n.until(master, 4*down)
-		if n.warned() != tt.warns {
-			t.Errorf("after %s the events are %q", name, n.eventTypes())
-		}
+func TestNotedEndOfALongerLogNeverShrinks(t *testing.T) {
+	r := logRig(t)
+	for _, record := range []uint64{14, 12} {
+		r.b.Log = rigRecord(record)
+		r.recordLongerLog(r.b)
+	}
+
+	if got, want := r.b.longerLogEnd, rigRecord(14); got != want {
+		t.Errorf("the noted end is %v, want %v", got, want)
 	}
 }
 
-func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
-	for refuses, want := range map[bool]int{false: 1, true: 0} {
-		w := newWorld(t)
-		n, peer := w.node(me), w.slave(high)
-		peer.p.Cache = peer.addr
-		w.run(5 * delay / 2)
-		peer.live = false
-		peer.send(heartbeat.KindHeartbeat)
+func TestSlaveReportsItsLongerLogToAPeerThatIsBecomingMaster(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the peer requests votes", "behind", unchanged},
+		{"the peer is opening", "behind", func(r *rig) { r.b.State = heartbeat.StateOpening }},
+		{"the peer's claim is not stored", "", func(r *rig) { r.b.Asks = 0 }},
+		{"the peer works already", "", func(r *rig) { r.b.State = heartbeat.StateMaster }},
+		{"the peer has all records", "", func(r *rig) { r.b.Log = r.log }},
+		{"this instance is master", "", (*rig).leadWithAllVotes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.b.State = heartbeat.StateClaiming
+			r.b.Asks = 6
+			r.b.Log = rigRecord(9)
+			c.vary(r)
+			r.clearOutput()
 
-		// The peer's silence is reported, but has not lasted for a lease.
-		n.until(heartbeat.StateClaiming, 2*down)
-		w.run(delay / 2)
-		if refuses {
-			n.step(election.Refused{Peer: peer.id()})
-		}
-		n.until(heartbeat.StateMaster, down)
+			r.reportLongerLog(r.b, &r.b.Packet)
+			c.check(t, "sent packets", r.sentKinds())
+		})
+	}
+}
 
-		i := slices.IndexFunc(n.events, func(e election.Event) bool { return e.Type == election.EventBarrier })
-		if got := n.events[i].Addrs; len(got) != want {
-			t.Errorf("refuses %v: it copies from %v, want %d caches", refuses, got, want)
-		}
+func TestWinnerKnowsItsLogCompleteAfterADeathInSyncOrInANewCluster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it was in sync when the master died", true, func(r *rig) {
+			r.inSyncUntil = r.now
+			r.seeDeath()
+		}},
+		{"the cluster is new", true, func(r *rig) {
+			r.emptyLogs()
+			r.disk.Reigned = 0
+		}},
+		{"the logs are empty after an earlier term", false, (*rig).emptyLogs},
+		{"there are records, but no term is known", false, func(r *rig) { r.disk.Reigned = 0 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			r.startClaim(claimAfterSilence)
+			c.check(t, "log known complete", r.newLogCatchUp().logKnownComplete)
+		})
+	}
+}
+
+func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
+	type doubts struct{ commits, laterMaster bool }
+
+	for _, c := range []rigCase[doubts]{
+		{"most voters are away", doubts{commits: true, laterMaster: true}, unchanged},
+		{"a majority is present", doubts{}, func(r *rig) { r.renewContact(r.b) }},
+		{"the claim was not forced", doubts{}, func(r *rig) { r.claim.kind = claimAfterSilence }},
+		{"the cluster is new", doubts{}, func(r *rig) {
+			r.copyFlags &^= heartbeat.CopyDurable
+			r.claim.coldStart = true
+			r.disk.Reigned = 0
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.copyFlags |= heartbeat.CopyDurable
+			r.silence(r.b, r.c)
+			r.claim.kind = claimForced
+			c.vary(r)
+
+			catchUp := r.newLogCatchUp()
+			c.check(t, "doubts", doubts{catchUp.mayLackCommitted, catchUp.forcedWithoutVoters})
+		})
+	}
+}
+
+func TestWinnerHasAllAcknowledgedRecordsOnceItReachesTheLastResignation(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it has copied the last record", true, func(r *rig) { r.seeResignation(r.c.Instance, 12) }},
+		{"the last record is still missing", false, func(r *rig) { r.seeResignation(r.c.Instance, 13) }},
+		{"there has been a later master", false, func(r *rig) {
+			r.seeResignation(r.c.Instance, 12)
+			r.disk.Reigned = 6
+		}},
+		{"it knows of no term and no resignation", false, func(r *rig) { r.disk.Reigned = 0 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			catchUp := r.newLogCatchUp()
+			c.check(t, "has all acknowledged records", catchUp.hasAllAcknowledged(rigRecord(12)))
+		})
+	}
+}
+
+func TestWinnerCopiesFromReachablePeersAndFromTheResignedMaster(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"both peers are reachable", 2, unchanged},
+		{"the resigned master is silent", 2, func(r *rig) { r.silence(r.b) }},
+		{"the other peer is silent", 1, func(r *rig) { r.silence(r.c) }},
+		{"a peer has no cache address", 1, func(r *rig) { r.c.Cache = netip.AddrPort{} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			c.check(t, "number of sources", len(r.catchUpSources(r.b.Instance)))
+		})
+	}
+}
+
+func TestEndOfCopyingCountsOnlyForTheTermThatIsOpening(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.LogPos]{
+		{"the term is opening", rigRecord(12), unchanged},
+		{"a later term is opening", rigRecord(10), func(r *rig) { r.term.epoch = 6 }},
+		{"the work has started", rigRecord(10), (*rig).leadWithAllVotes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.winWithAllVotes()
+			c.vary(r)
+
+			r.handleBarrierDone(BarrierDone{Epoch: 5, Log: rigRecord(12)})
+			c.check(t, "end of the log", r.log)
+		})
+	}
+}
+
+func TestWinnerCopiesAgainFromThePeerThatStillHasMore(t *testing.T) {
+	type barrier struct {
+		peer      string
+		addresses int
+	}
+
+	for _, c := range []rigCase[barrier]{
+		{"the pause is over", barrier{"b", 1}, unchanged},
+		{"the peer has no cache address", barrier{"b", 0}, func(r *rig) { r.b.Cache = netip.AddrPort{} }},
+		{"the pause is not over", barrier{"nobody", 0}, func(r *rig) { r.term.nextPullAt++ }},
+		{"copying is under way", barrier{"nobody", 0}, func(r *rig) { r.term.nextPullAt = 0 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.winWithAllVotes()
+			r.b.longerLogEnd = rigRecord(12)
+			r.term.nextPullAt = r.now
+			c.vary(r)
+			r.clearOutput()
+
+			r.tickOpening()
+			e := r.event(EventBarrier)
+			c.check(t, "next request to copy", barrier{r.nameOf(e.Peer), len(e.Addrs)})
+		})
+	}
+}
+
+func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
+	stuck := func(r *rig) { r.term.logLastGrewAt -= rigDown }
+
+	for _, c := range []rigCase[bool]{
+		{"the peer is reachable", false, unchanged},
+		{"the peer receives nothing", true, func(r *rig) { r.deafen(r.b) }},
+		{"the peer refuses connections", true, func(r *rig) { r.b.refusesConnections = true }},
+		{"an operator forces it", true, func(r *rig) { r.promote(true) }},
+		{"the rule is off", true, func(r *rig) { r.cfg.Off = RuleBehind }},
+		{"nothing has arrived for long", true, stuck},
+		{"a record has just arrived", false, func(r *rig) {
+			stuck(r)
+			r.log = rigRecord(11)
+		}},
+		{"only an operator may give up", false, func(r *rig) {
+			stuck(r)
+			r.cfg.PromoteWait = -1
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.winWithAllVotes()
+			r.b.longerLogEnd = rigRecord(12)
+			c.vary(r)
+
+			c.check(t, "starts its work", r.tryStartWork())
+		})
+	}
+}
+
+func TestLossIsReportedUpToTheLongestUnreachableLog(t *testing.T) {
+	r := logRig(t)
+	r.winWithAllVotes()
+	r.b.longerLogEnd = rigRecord(14)
+	r.c.longerLogEnd = rigRecord(12)
+	r.deafen(r.b, r.c)
+
+	r.tryStartWork()
+	if e := r.event(EventLogLost); e.From != rigRecord(10) || e.To != rigRecord(14) {
+		t.Errorf("the loss reaches from %v to %v, want from the record 10 to 14", e.From, e.To)
+	}
+}
+
+func TestAsynchronousCacheWarnsOfLossOnlyIfACallerReliedOnCommits(t *testing.T) {
+	reliedHere := func(r *rig) { r.copyFlags = heartbeat.CopyRelied | heartbeat.CopyIntact }
+
+	for _, c := range []rigCase[bool]{
+		{"no caller has waited", false, unchanged},
+		{"a caller has waited here", true, reliedHere},
+		{"a caller has waited at a peer", true, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyRelied }},
+		{"only an earlier process of a peer says so", false, func(r *rig) {
+			r.restart(r.b)
+			r.b.Copy.Flags = heartbeat.CopyRelied
+		}},
+		{"there is no quorum, and this process has been master", false, func(r *rig) {
+			reliedHere(r)
+			r.lastEpochAsMaster = 5
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			c.check(t, "warns of possible loss", r.warnsOfPossibleLoss())
+		})
+	}
+}
+
+func TestFirstMasterAfterAGracefulStopDoesNotWarnOfLoss(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"it is the first master", "", unchanged},
+		{"it has followed a master", "cache.maybe-lost", func(r *rig) { r.follow(r.b) }},
+		{"it has been master", "cache.maybe-lost", func(r *rig) { r.lastEpochAsMaster = 5 }},
+		{"a quorum has to prove the log complete", "cache.maybe-lost", (*rig).useCommits},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.syncReplication = true
+			r.logEndsWithStop = true
+			c.vary(r)
+			r.clearOutput()
+
+			r.reportLosses()
+			c.check(t, "events", r.eventTypes())
+		})
+	}
+}
+
+func TestMasterForcedWithoutVotersWarnsAlthoughItsLogSeemsComplete(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the voters are missing", "cache.maybe-lost", unchanged},
+		{"the voters are present", "", func(r *rig) { r.term.forcedWithoutVoters = false }},
+		{"the cache has promised nothing", "", func(r *rig) { r.syncReplication = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.syncReplication = true
+			r.term.logKnownComplete = true
+			r.term.forcedWithoutVoters = true
+			c.vary(r)
+			r.clearOutput()
+
+			r.reportLosses()
+			c.check(t, "events", r.eventTypes())
+		})
+	}
+}
+
+func TestStateDirectoryIsNewOnlyUntilItsLogHasRecords(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the log is empty", true, (*rig).emptyLogs},
+		{"the log has records", false, unchanged},
+		{"the log has lost its records", false, func(r *rig) {
+			r.updateLogState(LogAt{Log: r.log})
+			r.emptyLogs()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stateDirIsNew = true
+			c.vary(r)
+
+			r.updateLogState(LogAt{Log: r.log})
+			c.check(t, "state dir is new", r.stateDirIsNew)
+		})
+	}
+}
+
+func TestStoredLoanIsOutdatedOnceTheVoterKeepsACopy(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it keeps no copy", true, func(r *rig) { r.updateLogState(LogAt{Copy: heartbeat.CopyNone}) }},
+		{"it keeps a copy", false, func(r *rig) { r.updateLogState(LogAt{}) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.disk.Loan.Known = true
+			c.vary(r)
+
+			c.check(t, "the loan is up to date", r.disk.Loan.Known)
+		})
+	}
+}
+
+func TestOwnEmptyCopyIsPartialIfAPeerHasRecords(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peers have records", true, unchanged},
+		{"all copies are empty", false, (*rig).emptyLogs},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleWhole }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.log = heartbeat.LogPos{}
+			c.vary(r)
+
+			c.check(t, "copy is partial", r.copyIsPartial())
+		})
+	}
+}
+
+func TestCopyOfAPeerIsPartialIfItSaysSoOrLacksAllRecords(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"all copies are empty", false, unchanged},
+		{"the peer says so", true, func(r *rig) { r.b.Flags |= heartbeat.FlagCopying }},
+		{"only this instance has records", true, func(r *rig) { r.log = rigRecord(1) }},
+		{"only another peer has records", true, func(r *rig) { r.c.Log = rigRecord(1) }},
+		{"the rule is off", false, func(r *rig) {
+			r.b.Flags |= heartbeat.FlagCopying
+			r.cfg.Off = RuleWhole
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.emptyLogs()
+			c.vary(r)
+
+			c.check(t, "peer copy is partial", r.peerCopyIsPartial(r.b))
+		})
+	}
+}
+
+func TestOnlyASynchronousCopyOfAnEndedTermHasAllAcknowledgedPuts(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the master has resigned", true, unchanged},
+		{"the cache is asynchronous", false, func(r *rig) { r.syncReplication = false }},
+		{"the master still works", false, func(r *rig) { r.follow(r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.syncReplication = true
+			r.seeResignation(r.c.Instance, 10)
+			c.vary(r)
+
+			c.check(t, "has all acked puts", r.hasAllAckedPuts())
+		})
+	}
+}
+
+func TestSlaveHasAllRecordsIfItWasInSyncAtTheEndOfTheTerm(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it has the last record of a resignation", true, func(r *rig) { r.seeResignation(r.c.Instance, 10) }},
+		{"it lacks the last record of a resignation", false, func(r *rig) { r.seeResignation(r.c.Instance, 11) }},
+		{"the master stepped down without a resignation", false, (*rig).seeStepDown},
+		{"the master died while it was in sync", true, (*rig).seeDeath},
+		{"the master died later", false, func(r *rig) {
+			r.now += time.Millisecond
+			r.seeDeath()
+		}},
+		{"there has been a later master", false, func(r *rig) {
+			r.seeDeath()
+			r.disk.Reigned = 6
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.inSyncUntil = r.now
+			c.vary(r)
+
+			c.check(t, "has all records of last term", r.hasAllRecordsOfLastTerm())
+		})
+	}
+}
+
+func TestFormerMasterHasAllRecordsIfAQuorumKnowsOfNoLaterTerm(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it was the last master", true, unchanged},
+		{"there is no quorum", false, func(r *rig) { r.cfg.Quorum = 0 }},
+		{"there has been a later master", false, func(r *rig) { r.disk.Reigned = 6 }},
+		{"there has never been a master", false, func(r *rig) {
+			r.lastEpochAsMaster = 0
+			r.disk.Reigned = 0
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.cfg.Quorum = 2
+			r.lastEpochAsMaster = 5
+			c.vary(r)
+
+			c.check(t, "has all records of last term", r.hasAllRecordsOfLastTerm())
+		})
+	}
+}
+
+func TestRestoredLogHasAllRecordsUntilThereIsAMaster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"there has been no master since", true, unchanged},
+		{"it follows a master", false, func(r *rig) { r.follow(r.b) }},
+		{"it knows of a later term", false, func(r *rig) { r.disk.Reigned = 6 }},
+		{"the restored records are gone", false, (*rig).emptyLogs},
+		{"the instance is new", false, func(r *rig) {
+			r.emptyLogs()
+			r.disk.State = State{}
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.disk.Restored = 5
+			c.vary(r)
+
+			c.check(t, "has all records of last term", r.hasAllRecordsOfLastTerm())
+		})
+	}
+}
+
+func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"all copies are empty", true, unchanged},
+		{"it has followed a master", false, func(r *rig) { r.follow(r.b) }},
+		{"it has been master", false, func(r *rig) { r.lastEpochAsMaster = 5 }},
+		{"it has records", false, func(r *rig) { r.log = rigRecord(1) }},
+		{"a peer has records", false, func(r *rig) { r.b.Log = rigRecord(1) }},
+		{"an operator must decide after an earlier term", false, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"an operator must decide, but there was no term", true, func(r *rig) {
+			r.cfg.PromoteWait = -1
+			r.disk.Reigned = 0
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.emptyLogs()
+			c.vary(r)
+
+			c.check(t, "is cold start", r.isColdStart())
+		})
+	}
+}
+
+func TestSlaveThatMayLackAcknowledgedPutsDelaysItsClaim(t *testing.T) {
+	for _, c := range []rigCase[time.Duration]{
+		{"it is not sure of its copy", rigDown, unchanged},
+		{"an operator must decide", never, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"a peer is sure of its copy", 3 * rigDown, func(r *rig) { r.b.Flags |= heartbeat.FlagSure }},
+		{"the cache is asynchronous", 0, func(r *rig) { r.syncReplication = false }},
+		{"the start is cold", 0, (*rig).emptyLogs},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleSure }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.syncReplication = true
+			c.vary(r)
+
+			c.check(t, "delay for better copy", r.delayForBetterCopy())
+		})
+	}
+}
+
+func TestSlaveThatMayLackDurableCommitsNeverClaims(t *testing.T) {
+	for _, c := range []rigCase[time.Duration]{
+		{"the other copies are away", never, unchanged},
+		{"an intact copy is back", 0, func(r *rig) { r.renewContact(r.b) }},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleProof }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.copyFlags |= heartbeat.CopyDurable
+			r.silence(r.b, r.c)
+			c.vary(r)
+
+			c.check(t, "delay for better copy", r.delayForBetterCopy())
+		})
+	}
+}
+
+func TestSlaveInSyncReplacesASilentMasterWithoutTheExtraWait(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it was in sync at the last heartbeat", true, unchanged},
+		{"there is a quorum", false, (*rig).useQuorum},
+		{"there has been a later master", false, func(r *rig) { r.disk.Reigned = 6 }},
+		{"the master has stepped down", false, (*rig).seeStepDown},
+		{"it has never had a master", false, func(r *rig) {
+			r.followed = followedMaster{}
+			r.disk.Reigned = 0
+		}},
+		{"it was never in sync, and the clock has just started", false, func(r *rig) {
+			r.inSyncUntil = 0
+			r.followed.heardAt = time.Millisecond
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.follow(r.b)
+			r.inSyncUntil = r.now
+			c.vary(r)
+
+			c.check(t, "skips promote wait", r.skipsPromoteWait())
+		})
+	}
+}
+
+func TestSlaveInSyncStillWaitsForAnEligibleSlaveWithMoreRecords(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"that slave can take over", true, unchanged},
+		{"only the master has more", false, func(r *rig) { r.c.Log = r.log }},
+		{"that slave receives nothing", false, func(r *rig) { r.deafen(r.c) }},
+		{"that slave is drained", false, func(r *rig) { r.c.Flags |= heartbeat.FlagDrained }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.follow(r.b)
+			r.inSyncUntil = r.now
+			r.b.Log = rigRecord(11)
+			r.c.Log = rigRecord(11)
+			c.vary(r)
+
+			c.check(t, "waits", !r.skipsPromoteWait())
+		})
+	}
+}
+
+func TestWholeCopyIsBetterOnlyIfItsPeerCanBecomeMaster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peer has a whole copy", true, unchanged},
+		{"the local copy is whole too", false, func(r *rig) { r.awaitsSnapshot = false }},
+		{"the peer receives nothing", false, func(r *rig) { r.deafen(r.b) }},
+		{"the peer's claim has failed", false, func(r *rig) { r.b.claimAttempts = 1 }},
+		{"the peer's claim is under way", true, func(r *rig) {
+			r.b.claimAttempts = 1
+			r.b.State = heartbeat.StateClaiming
+		}},
+		{"the peer is sure, but its copy is partial too", false, func(r *rig) {
+			r.b.Flags |= heartbeat.FlagCopying | heartbeat.FlagSure
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.awaitsSnapshot = true
+			r.c.Flags |= heartbeat.FlagCopying
+			c.vary(r)
+
+			c.check(t, "better copy exists", r.betterCopyExists())
+		})
 	}
 }

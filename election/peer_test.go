@@ -1,265 +1,487 @@
-package election_test
+package election
 
 import (
-	"encoding/binary"
+	"fmt"
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// crowd has the packets of many instances arrive, each naming us if echo.
-func crowd(n *node, from, to int, echo bool) {
-	for i := from; i < to; i++ {
-		f := &fake{w: n.w, addr: address(byte(i)), deaf: !echo}
-		f.p = heartbeat.Packet{State: slave, Flags: heartbeat.FlagCandidate, Name: "x", Delay: delay, Retries: retries, Seq: uint64(i)}
-		binary.BigEndian.PutUint32(f.p.Instance[:], uint32(i+1))
-		binary.BigEndian.PutUint32(f.p.Node[:], uint32(i+1))
-		f.send(heartbeat.KindHeartbeat)
-	}
-}
-
-// TestPeerBounds: PROTOCOL.md §4.1.
-func TestPeerBounds(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me)
-	w.run(delay)
-	crowd(n, 0, 1000, false)
-	if got := len(n.m.View(w.now).Peers); got != 64 {
-		t.Errorf("%d unconfirmed peers, want 64", got)
-	}
-	crowd(n, 2000, 2256, true)
-	v := n.m.View(w.now)
-	confirmed := 0
-	for _, p := range v.Peers {
-		if p.Confirmed {
-			confirmed++
-		}
-	}
-	if len(v.Peers) != 256 || confirmed != 256 {
-		t.Errorf("%d peers, %d confirmed, want 256: who hears us goes before strangers", len(v.Peers), confirmed)
-	}
-	crowd(n, 3000, 3100, true)
-	crowd(n, 5000, 5100, false)
-	for _, p := range n.m.View(w.now).Peers {
-		if i := binary.BigEndian.Uint32(p.ID[:]); i < 2000 || i > 2256 {
-			t.Fatalf("peer %d drove out one that hears us", i)
-		}
-	}
-	w.run(11 * down)
-	if got := len(n.m.View(w.now).Peers); got != 0 {
-		t.Errorf("%d peers after a long silence", got)
-	}
-	crowd(n, 0, 1, true)
-	if got := len(n.m.View(w.now).Peers); got != 1 {
-		t.Errorf("%d peers after the table was forgotten, want 1", got)
-	}
-}
-
-// TestHeardRotation: all peers are named in turn, the master in every packet.
-func TestHeardRotation(t *testing.T) {
-	for _, count := range []int{5, 40, 41, 100, 250} {
-		w := newWorld(t)
-		n := w.node(me)
-		m := w.slave(high).reigns(3)
-		w.run(delay / 2)
-		names := func() {
-			for i := range count - 1 {
-				f := fake{w: w, deaf: false, addr: address(byte(i))}
-				f.p = heartbeat.Packet{State: slave, Name: "x", Delay: delay, Retries: retries, Seq: uint64(w.now)}
-				binary.BigEndian.PutUint32(f.p.Instance[:], uint32(i+1))
-				f.send(heartbeat.KindHeartbeat)
+// An acknowledgement carries only the low 32 bits of a sequence number.
+func TestAcknowledgementFindsItsPacketBeyond32Bits(t *testing.T) {
+	cfg := Config{Self: heartbeat.InstanceID{1}, Name: "a", Delay: time.Second, Retries: 5}
+	for _, start := range []uint64{1, 200, 1<<32 - 2, 1 << 32, 1<<32 + 1, 1<<40 - 1} {
+		t.Run(fmt.Sprint("start=", start), func(t *testing.T) {
+			m, err := New(cfg, State{}, time.Hour)
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
-		names()
-		n.clear()
-		named := map[[8]byte]int{}
-		packets := 0
-		for packets*31 < count+31 {
-			w.run(delay)
-			names()
-			for _, p := range n.sent[packets:] {
-				packets++
-				if len(p.Heard) > heartbeat.MaxHeard {
-					t.Fatalf("%d entries", len(p.Heard))
-				}
-				for _, h := range p.Heard {
-					named[h.Instance]++
+			m.lastSentSeq = start - 1
+			for i := range time.Duration(5) {
+				m.now = time.Hour + i*time.Second
+				m.packetsInUse, m.recipients = 0, nil
+				m.sendEverywhere(heartbeat.KindHeartbeat)
+			}
+			for i := range uint64(5) {
+				p := &peer{}
+				m.recordAck(p, uint32(start+i))
+				if want := time.Hour + time.Duration(i)*time.Second; !p.hasAcked || p.ackedPacketSentAt != want {
+					t.Errorf("from %d: packet %d left at %v (%v), want %v",
+						start, start+i, p.ackedPacketSentAt, p.hasAcked, want)
 				}
 			}
-		}
-		if len(named) != count {
-			t.Errorf("%d packets name %d of %d peers", packets, len(named), count)
-		}
-		if named[m.id().Prefix()] != packets {
-			t.Errorf("%d of %d packets name the master", named[m.id().Prefix()], packets)
-		}
-	}
-}
-
-// TestEchoProves: a peer is confirmed only while it names a packet that we
-// sent, and lately.
-func TestEchoProves(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me)
-	w.run(delay / 2)
-	n.clear()
-	for len(n.sent) == 0 {
-		w.run(flight)
-	}
-	f := w.fake(low)
-	names := func(seq uint32) bool {
-		f.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) {
-			p.Heard = []heartbeat.Heard{{Instance: id(7).Prefix(), Seq: 1}, {Instance: n.cfg.Self.Prefix(), Seq: seq}}
+			p := &peer{}
+			m.recordAck(p, uint32(start+5))
+			if p.hasAcked {
+				t.Errorf("from %d: an echo of a packet that was never sent", start)
+			}
 		})
-		for _, p := range n.m.View(w.now).Peers {
-			if p.ID == f.id() {
-				return p.Confirmed
+	}
+}
+
+// withRestartedSlave adds a newer process of the slave.
+func withRestartedSlave(r *rig) { r.add("b") }
+
+func TestTwoWayContactNeedsALivePeerAndItsAcknowledgement(t *testing.T) {
+	noAck := func(r *rig) {
+		r.b.hasAcked = false
+		r.b.ackedPacketSentAt = 0
+	}
+
+	for _, c := range []rigCase[bool]{
+		{"a live peer", true, unchanged},
+		{"a peer that has left", false, withDepartedSlave},
+		{"no acknowledgement yet", false, noAck},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			// The clock has just started, so an unset time of 0 must not pass for a recent acknowledgement.
+			r := bootedRig(t)
+			r.pass(time.Second)
+			r.b = r.add("b")
+			c.vary(r)
+			c.check(t, "in contact", r.inTwoWayContact(r.b))
+		})
+	}
+}
+
+func TestNewPeerReplacesTheInactiveOneThatWasSilentLongest(t *testing.T) {
+	r := slaveRig(t)
+	for i := range byte(maxInactivePeers) {
+		r.add(fmt.Sprint("x", i)).left = true
+	}
+	inactive := r.peers[len(r.peers)/2]
+	r.silenceFor(time.Second, inactive)
+	r.silenceFor(time.Minute, r.b)
+
+	r.add("d")
+	if r.peer(inactive.Instance) != nil {
+		t.Error("the inactive peer that was silent longest is still known")
+	}
+	if r.peer(r.b.Instance) == nil {
+		t.Error("a peer that is presumed to be running was forgotten")
+	}
+}
+
+func TestPeerIsMissingOnlyIfItVanishedWithoutAnExplanation(t *testing.T) {
+	removed := func(r *rig) {
+		r.cfg.Members.Removals = []Removal{{Member: r.b.seat().Machine(), Final: true}}
+	}
+
+	for _, c := range []rigCase[bool]{
+		{"a silent peer", true, unchanged},
+		{"a live peer", false, func(r *rig) { r.renewContact(r.b) }},
+		{"a peer that was never in contact", false, func(r *rig) { r.b.hadTwoWayContact = false }},
+		{"a peer that has left", false, withDepartedSlave},
+		{"a peer that has restarted", false, withRestartedSlave},
+		{"a peer that was removed", false, removed},
+		{"the witness database", false, withSlaveAsWitness},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := slaveRig(t)
+			r.pass(6 * time.Second)
+			c.vary(r)
+			c.check(t, "missing", r.isMissing(r.b))
+		})
+	}
+}
+
+func TestSilenceIsReportedUnlessThePeerIsKnownToBeGone(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"a silent peer", 1, unchanged},
+		{"a peer that has left", 0, withDepartedSlave},
+		{"a peer that is proved dead", 0, withDeadSlave},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			r.silenceFor(3*time.Second, r.b)
+			c.vary(r)
+
+			r.tickPeers()
+			c.check(t, "events", r.eventCount(EventSilent))
+		})
+	}
+}
+
+func TestLongSilentPeerIsForgottenUnlessItIsAVoterThatMayReturn(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"a peer without a vote", "missing", unchanged},
+		{"a voter", "known", (*rig).useQuorum},
+		{"a voter that has left", "forgotten", withAll((*rig).useQuorum, withDepartedSlave)},
+		{"a voter that has restarted", "forgotten", withAll((*rig).useQuorum, withRestartedSlave)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			r.silenceFor(time.Minute, r.b)
+			c.vary(r)
+
+			r.tickPeers()
+			got := "forgotten"
+			if r.peer(r.b.Instance) != nil {
+				got = "known"
+			} else if len(r.missingPeers) > 0 {
+				got = "missing"
 			}
-		}
-		return false
-	}
-	if names(uint32(n.seq) + 1) {
-		t.Error("confirmed by a packet that was never sent")
-	}
-	if names(0) {
-		t.Error("confirmed by packet 0")
-	}
-	old := uint32(n.seq)
-	if !names(old) {
-		t.Error("not confirmed")
-	}
-	w.run(down - delay - delay/2)
-	if !names(old) {
-		t.Error("not confirmed by a packet sent within T_down")
-	}
-	w.run(delay)
-	if !names(old - 1) {
-		t.Error("an older packet took the proof back")
-	}
-	w.run(2 * delay)
-	if names(old) {
-		t.Error("confirmed by a packet that left longer ago than T_down")
-	}
-	if !names(uint32(n.seq)) {
-		t.Error("not confirmed by a new packet")
+			c.check(t, "the peer", got)
+		})
 	}
 }
 
-func TestSettingsDiffer(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me)
-	w.run(flight)
-	n.clear()
-	f := w.fake(low)
-	f.p.Retries = 9
-	f.send(heartbeat.KindHeartbeat)
-	f.send(heartbeat.KindHeartbeat)
-	n.want(listening, "", "peer.joined settings.differ", false)
-	if got, want := n.events[1].Detail, "delay 1s × 9, quorum 0; here 1s × 5, quorum 0"; got != want {
-		t.Errorf("tells %q, want %q", got, want)
-	}
-	// The longer lease decides how long a silent master is waited for.
-	f.reigns(3).send(heartbeat.KindHeartbeat)
-	w.run(8 * delay)
-	if n.m.View(w.now).Follow.Instance != f.id() {
-		t.Error("the master is given up before its own lease is over")
-	}
-	f.send(heartbeat.KindHeartbeat)
-	if took := n.until(claiming, 20*delay); took < 9*delay || took > 9*delay+delay/2 {
-		t.Errorf("claims after %v, want the master's own 9s", took)
-	}
-	// And two votes are too few beside a peer that goes by a greater quorum.
-	w = newWorld(t)
-	n = w.node(me, quorum(2))
-	w.voter(low, 3)
-	w.run(4 * down)
-	if n.state().Reigns() {
-		t.Error("reigns by its own quorum")
+func TestPeerIsProvedDeadOnceAndOnlyByItsOwnSecret(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"the right secret", 1, unchanged},
+		{"a wrong secret", 0, func(r *rig) { r.b.ObitHash[0]++ }},
+		{"the death is known already", 0, withDeadSlave},
+		{"the rule is off", 0, withoutRule(RuleObituary)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			c.vary(r)
+
+			r.Step(r.now, Died{Obituary: obituaryOf(r.b)})
+			c.check(t, "events", r.eventCount(EventPeerLeft))
+		})
 	}
 }
 
-func TestEpochJump(t *testing.T) {
-	w, n, m := following(t)
-	m.reigns(1007).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "master", false)
-	n.clear()
-	m.reigns(2008).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "epoch.jump master", false)
-	if e := n.events[0]; e.Epoch != 2008 || e.Peer != m.id() {
-		t.Errorf("event %+v", e)
-	}
-	// A new start knows no epoch, so it cannot jump.
-	x := w.node(low)
-	m.reigns(9000).send(heartbeat.KindHeartbeat)
-	if countEvents(x, election.EventEpochJump) != 0 {
-		t.Error("alarm at the first epoch heard")
-	}
-	// An epoch of 2^63 or more is no packet at all.
-	m.p.Epoch = 1 << 63
-	p := m.p
-	p.Kind = heartbeat.KindHeartbeat
-	if _, err := w.codec.Seal(nil, &p); err == nil {
-		t.Error("epoch 2^63 can be sent")
+func TestDeathOfASlaveDoesNotEndTheMastersTerm(t *testing.T) {
+	r := followingRig(t)
+
+	r.Step(r.now, Died{Obituary: obituaryOf(r.b)})
+	if !r.masterLive() {
+		t.Error("the slave no longer follows its master")
 	}
 }
 
-// The followed master's silence is told with its epoch.
-func TestSilentMaster(t *testing.T) {
-	w, n, m := following(t)
-	other := w.slave(7)
-	w.run(2 * delay)
-	n.clear()
-	m.live, other.live = false, false
-	w.run(down * 3 / 4)
-	want := map[heartbeat.InstanceID]uint64{m.id(): m.p.Epoch, other.id(): 0}
-	for _, e := range n.events {
-		if e.Type == election.EventSilent {
-			if epoch, ok := want[e.Peer]; !ok || e.Epoch != epoch {
-				t.Errorf("event %+v, want epoch %d", e, epoch)
+func TestTermThatEndedWithAResignationDoesNotCountAsEndedByALaterDeath(t *testing.T) {
+	r := followingRig(t)
+	r.handleResignation(&heartbeat.Resignation{Instance: r.master.Instance, Epoch: 7}, CauseStop)
+
+	r.handleDeath(obituaryOf(r.master), 0)
+	if r.masterProvedDead() {
+		t.Error("the term counts as ended by the master's death")
+	}
+}
+
+func TestUnknownOrFutureTimeOfDeathIsNow(t *testing.T) {
+	const now = time.Hour
+	for reported, want := range map[time.Duration]time.Duration{
+		now - time.Second: now - time.Second,
+		now + time.Second: now,
+		0:                 now,
+	} {
+		t.Run(fmt.Sprint("reported=", reported), func(t *testing.T) {
+			r := followingRig(t)
+
+			r.Step(now, Died{Obituary: obituaryOf(r.master), At: reported})
+			if got := r.followed.diedAt; got != want {
+				t.Errorf("time of a death that was reported for %v = %v, want %v", reported, got, want)
 			}
-			delete(want, e.Peer)
-		}
-	}
-	if len(want) > 0 {
-		t.Errorf("nothing told of %v", want)
+		})
 	}
 }
 
-func TestSilentPeers(t *testing.T) {
-	w, n, a, _ := reigning(t)
-	a.p.Cache = address(77)
-	a.send(heartbeat.KindHeartbeat)
-	a.live = false
-	w.run(down)
-	if countEvents(n, election.EventSilent) != 1 {
-		t.Fatalf("events %q, want one peer.silent", n.eventTypes())
+func TestTimeOfTheMastersDeathOnlyMovesBack(t *testing.T) {
+	r := followingRig(t)
+	for _, report := range []struct {
+		name      string
+		dead      *peer
+		ago, want time.Duration
+	}{
+		{"the first report", r.master, 2 * time.Second, 2 * time.Second},
+		{"a later time", r.master, time.Second, 2 * time.Second},
+		{"an earlier time", r.master, 3 * time.Second, 3 * time.Second},
+		{"an earlier death of another peer", r.b, 4 * time.Second, 3 * time.Second},
+	} {
+		r.handleDeath(obituaryOf(report.dead), r.now-report.ago)
+		if got := r.now - r.followed.diedAt; got != report.want {
+			t.Errorf("after %s the master died %v ago, want %v", report.name, got, report.want)
+		}
 	}
-	if e := n.events[0]; e.Peer != a.id() || e.Addr != address(77) || e.Name != a.p.Name {
-		t.Errorf("event %+v", e)
-	}
-	n.clear()
-	a.send(heartbeat.KindHeartbeat)
-	n.want(master, "", "peer.joined", true)
-	n.step(election.Refused{Peer: a.id()}) // it is not silent
-	n.step(election.Refused{Peer: id(1)})  // nobody knows it
-	a.send(heartbeat.KindLeave)
-	a.send(heartbeat.KindLeave)
-	n.want(master, "", "peer.joined peer.left", true)
-	w.run(time.Second)
 }
 
-// Only an instance that has known a master and a peer expects peers after a restart.
-func TestWaitsForPeersOnlyAfterATerm(t *testing.T) {
-	waitsAlone := func(c *election.Config, _ *election.State) { c.AloneWait = time.Minute }
-	for lastTerm, want := range map[uint64]heartbeat.State{0: heartbeat.StateMaster, 1: heartbeat.StateSlave} {
-		w := newWorld(t)
-		n := w.node(me, saved(election.State{MaxEpoch: 1, Reigned: lastTerm}), waitsAlone)
+func TestOwnPacketAddsNoPeer(t *testing.T) {
+	r := slaveRig(t)
 
-		w.run(2 * down)
-		if got := n.state(); got != want {
-			t.Errorf("after the term %d the state is %v, want %v", lastTerm, got, want)
+	r.receive(r.nextHeartbeat(), rigAddr(0x50))
+	if r.peer(r.cfg.Self) != nil {
+		t.Error("this instance has become its own peer")
+	}
+}
+
+func TestPacketIsDroppedIfItWasOvertakenOrItsSenderIsDead(t *testing.T) {
+	overtaken := func(r *rig) { r.b.Seq += 5 }
+	for _, c := range []rigCase[bool]{
+		{"the next packet", true, unchanged},
+		{"an overtaken packet", false, overtaken},
+		{"an overtaken packet, with the rule off", true, withAll(overtaken, withoutRule(RuleSequence))},
+		{"a packet of a dead peer", false, withDeadSlave},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			packet := r.packetFrom(r.b)
+			r.pass(time.Second)
+			c.vary(r)
+
+			r.receive(packet, r.b.addr)
+			c.check(t, "accepted", r.b.heardAt == r.now)
+		})
+	}
+}
+
+func TestDeadPeerLeavesOnlyWithAGoodbyeOnItsBehalf(t *testing.T) {
+	for kind, want := range map[heartbeat.Kind]bool{heartbeat.KindLeave: true, heartbeat.KindHeartbeat: false} {
+		t.Run(fmt.Sprint("kind=", kind), func(t *testing.T) {
+			r := followingRig(t)
+			withDeadSlave(r)
+
+			r.receiveFrom(r.b, kind)
+			if got := r.b.left; got != want {
+				t.Errorf("after a %v: the peer has left = %v, want %v", kind, got, want)
+			}
+		})
+	}
+}
+
+func TestRepeatedGoodbyeIsReportedOnce(t *testing.T) {
+	r := followingRig(t)
+	for i := range 3 {
+		r.receiveFrom(r.b, heartbeat.KindLeave)
+		if got := r.eventCount(EventPeerLeft); got != 1 {
+			t.Errorf("%d events after %d goodbyes, want 1", got, i+1)
 		}
+	}
+}
+
+func TestPeerJoinsWithItsFirstPacketAndWhenItReturns(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"a new peer", 1, func(r *rig) { r.b.Seq = 0 }},
+		{"a peer that had left", 1, withDepartedSlave},
+		{"a peer that was silent", 1, func(r *rig) { r.b.silenceReported = true }},
+		{"a live peer", 0, unchanged},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			c.vary(r)
+
+			// The second packet is not reported again.
+			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+			c.check(t, "events", r.eventCount(EventPeerJoined))
+		})
+	}
+}
+
+func TestHeartbeatOfAClaimerThatAsksForVotesCountsAsItsClaim(t *testing.T) {
+	for _, c := range []struct {
+		kind  heartbeat.Kind
+		state heartbeat.State
+		asks  uint64
+		want  bool
+	}{
+		{heartbeat.KindHeartbeat, heartbeat.StateClaiming, 8, true},
+		{heartbeat.KindHeartbeat, heartbeat.StateClaiming, 0, false},
+		{heartbeat.KindHeartbeat, heartbeat.StateMaster, 8, false},
+		{heartbeat.KindBehind, heartbeat.StateClaiming, 8, false},
+	} {
+		t.Run(fmt.Sprintf("kind=%v,state=%v,asks=%v", c.kind, c.state, c.asks), func(t *testing.T) {
+			r := slaveRig(t)
+			r.c.State = c.state
+			r.c.Asks = c.asks
+
+			r.receiveFrom(r.c, c.kind)
+			if got := r.c.backoffUntil > r.now; got != c.want {
+				t.Errorf("backs off = %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestSlaveWaitsOnlyWhileAPeersFirstClaimLasts(t *testing.T) {
+	r := slaveRig(t)
+	for _, step := range []struct {
+		name  string
+		kind  heartbeat.Kind
+		state heartbeat.State
+		want  time.Duration
+	}{
+		{"the first claim", heartbeat.KindClaim, heartbeat.StateClaiming, r.timers.Backoff},
+		{"its repetition", heartbeat.KindClaim, heartbeat.StateClaiming, r.timers.Backoff},
+		{"its withdrawal", heartbeat.KindWithdraw, heartbeat.StateSlave, 0},
+		{"a second claim", heartbeat.KindClaim, heartbeat.StateClaiming, 0},
+	} {
+		r.pass(100 * time.Millisecond)
+		packet := r.packetFrom(r.c)
+		packet.Kind = step.kind
+		packet.State = step.state
+
+		r.receive(packet, r.c.addr)
+		if got := max(0, r.c.backoffUntil-r.now); got != step.want {
+			t.Errorf("after %s the slave waits for %v, want %v", step.name, got, step.want)
+		}
+	}
+}
+
+func TestOtherChangesOfStateAreNoAttemptsToBecomeMaster(t *testing.T) {
+	r := slaveRig(t)
+	packet := r.packetFrom(r.c)
+	r.c.State = heartbeat.StateListening
+
+	r.receive(packet, r.c.addr)
+	if got := r.c.claimAttempts; got != 0 {
+		t.Errorf("attempts of a peer that has become a slave = %d, want 0", got)
+	}
+}
+
+func TestFirstPacketFromAPeerEndsTheSoloStateOnDisk(t *testing.T) {
+	r := followingRig(t)
+	r.disk.Solo = true
+
+	out := r.Step(r.now, Received{Packet: r.packetFrom(r.b), From: r.b.addr})
+	if out.Save == nil || out.Save.Solo {
+		t.Errorf("state to save = %+v, want one that is not solo", out.Save)
+	}
+}
+
+func TestVoteCountsIfItIsForThisInstanceAndItsVoterMayGiveIt(t *testing.T) {
+	restarted := func(r *rig) { r.b.Flags |= heartbeat.FlagEmbargo }
+	votedBeforeRestart := func(r *rig) {
+		previous := r.add("b2")
+		previous.Node = r.b.Node
+		previous.votedOnSeq = r.lastSentSeq
+	}
+
+	for _, c := range []rigCase[bool]{
+		{"a vote for this instance", true, unchanged},
+		{"a vote for another instance", false, func(r *rig) { r.b.Promise.Instance = r.c.Instance }},
+		{"a new vote of a restarted voter", false, restarted},
+		{"a renewed vote of a restarted voter", true, withAll(restarted, votedBeforeRestart)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := masterRig(t)
+			r.useQuorum()
+			r.b.Promise = heartbeat.Sighting{Instance: r.cfg.Self, Epoch: 7, Seq: r.lastSentSeq}
+			c.vary(r)
+
+			r.receiveFrom(r.b, heartbeat.KindGrant)
+			c.check(t, "the vote counts", r.b.votedOnSeq > 0)
+		})
+	}
+}
+
+func TestLongerLogOfAPeerIsRecordedUntilTheWorkStarts(t *testing.T) {
+	for _, c := range []rigCase[uint64]{
+		{"a claimer", 3, withState(heartbeat.StateClaiming)},
+		{"an opening master", 3, withState(heartbeat.StateOpening)},
+		{"a working master", 0, unchanged},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := masterRig(t)
+			r.b.Log = heartbeat.LogPos{Epoch: 6, N: 3}
+			c.vary(r)
+
+			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+			c.check(t, "last record to copy", r.b.longerLogEnd.N)
+		})
+	}
+}
+
+func TestIsolationEndsWhenAPeerAcknowledgesARecentPacket(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a recent packet", false, unchanged},
+		{"an old packet", true, withTimePassed(6 * time.Second)},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := slaveRig(t)
+			r.isolated = true
+			c.vary(r)
+
+			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+			c.check(t, "isolated", r.isolated)
+		})
+	}
+}
+
+func TestRestartedPeerIsRemovedFromTheMissingOnes(t *testing.T) {
+	r := followingRig(t)
+	r.missingPeers = []*peer{{Packet: heartbeat.Packet{Node: r.b.Node}}}
+	r.b.Seq = 0
+
+	r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+	if got := len(r.missingPeers); got != 0 {
+		t.Errorf("%d peers are missing, want none", got)
+	}
+}
+
+func TestDifferentSettingsOfAPeerAreReported(t *testing.T) {
+	sameLease := func(r *rig) {
+		r.b.Delay = 500 * time.Millisecond
+		r.b.Retries = 10
+	}
+
+	for _, c := range []rigCase[int]{
+		{"the same settings", 0, unchanged},
+		{"another quorum", 1, func(r *rig) { r.b.Quorum = 2 }},
+		{"another delay with the same lease", 1, sameLease},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := followingRig(t)
+			c.vary(r)
+
+			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+			c.check(t, "events", r.eventCount(EventSettings))
+		})
+	}
+}
+
+func TestPacketDoesNotMakeAUsedStateDirectoryNew(t *testing.T) {
+	r := followingRig(t)
+
+	r.receiveFrom(r.b, heartbeat.KindHeartbeat)
+	if r.stateDirIsNew {
+		t.Error("the state directory counts as new after a packet from a peer without a log")
+	}
+}
+
+func TestLatestTermIsLearnedFromWorkingMastersAndFromReports(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		packet heartbeat.Packet
+		want   uint64
+	}{
+		{"a slave's report", heartbeat.Packet{State: heartbeat.StateSlave, MaxEpoch: 9}, 9},
+		{"a working master", heartbeat.Packet{State: heartbeat.StateMaster, Epoch: 9}, 9},
+		{"a draining master", heartbeat.Packet{State: heartbeat.StateDraining, Epoch: 9}, 9},
+		{"a claimer", heartbeat.Packet{State: heartbeat.StateClaiming, Epoch: 9}, 7},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := slaveRig(t)
+			c.packet.Instance = r.c.Instance
+
+			r.learnEpochs(&c.packet)
+			if got := r.disk.Reigned; got != c.want {
+				t.Errorf("epoch of the latest term = %d, want %d", got, c.want)
+			}
+		})
 	}
 }

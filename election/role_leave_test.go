@@ -1,67 +1,220 @@
-package election_test
+package election
 
 import (
+	"net/netip"
 	"testing"
+	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// threeThatWait returns a master and two slaves that allow time for a hand-over when they are stopped.
-func threeThatWait(t *testing.T) (w *world, a *node, slaves []*node) {
-	w = mesh(t, 3, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
-	w.run(4 * down)
-	a = w.one()
-	for _, n := range w.nodes {
-		if n != a {
-			slaves = append(slaves, n)
-		}
-	}
-	return w, a, slaves
+// stopAsVoter stops this slave of b in a cluster with a quorum. The slave c has acknowledged the news.
+func (r *rig) stopAsVoter() {
+	r.useQuorum()
+	r.follow(r.b)
+	r.cfg.HandoverWait = time.Minute
+	r.beginStop(CauseStop)
 }
 
-func (n *node) hasLeft() bool { return countEvents(n, election.EventStopped) > 0 }
+func TestStoppingInstanceEndsItsClaimOrTermBeforeItLeaves(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"it is a slave", "leave leave leave", unchanged},
+		{"it claims", "withdraw leave leave leave", func(r *rig) { r.campaign(claimAfterSilence) }},
+		{"it is opening", "heartbeat leave leave leave", (*rig).winWithAllVotes},
+		{"its work is still stopping", "", func(r *rig) { r.state = heartbeat.StateStopping }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+			r.clearOutput()
 
-func TestStoppingSlaveLeavesAtOnceIfAnotherStays(t *testing.T) {
-	w, _, slaves := threeThatWait(t)
-	slaves[0].step(election.Stop{})
-	w.run(20 * flight)
-	if !slaves[0].hasLeft() {
-		t.Errorf("it has not left: %q", slaves[0].eventTypes())
-	}
-}
-
-func TestLastSlaveWaitsBrieflyForItsMasterToStop(t *testing.T) {
-	w, _, slaves := threeThatWait(t)
-	slaves[1].frozen = true
-	w.run(2 * down)
-	slaves[0].step(election.Stop{})
-	w.run(20 * flight)
-	if slaves[0].hasLeft() {
-		t.Fatal("it has left at once")
-	}
-	w.run(down)
-	if !slaves[0].hasLeft() {
-		t.Error("it still waits for a master that is not stopping")
+			r.beginStop(CauseStop)
+			r.tickLeave()
+			c.check(t, "sent packets", r.sentKinds())
+		})
 	}
 }
 
-func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
-	w, a, slaves := threeThatWait(t)
-	a.holdWork = true
-	for _, n := range w.nodes {
-		n.step(election.Stop{})
+func TestStoppingVoterStaysUntilTheListWithoutItIsStored(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peers have not stored it", true, unchanged},
+		{"the peers have stored it", false, func(r *rig) {
+			r.b.Voters = r.voters
+			r.c.Voters = r.voters
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopAsVoter()
+			r.voters.Seats[0].Node = [4]byte{'d'}
+			c.vary(r)
+
+			r.tickLeave()
+			c.check(t, "stays", !r.hasLeft)
+		})
 	}
-	w.run(5 * down)
-	a.is(heartbeat.StateDraining)
-	if slaves[0].hasLeft() && slaves[1].hasLeft() {
-		t.Fatal("both slaves have left while the master drains")
+}
+
+func TestLastSlaveWaitsOnlyForAMasterThatDependsOnItsVote(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the master depends on it", true, unchanged},
+		{"the master receives nothing", false, func(r *rig) { r.deafen(r.b) }},
+		{"the master is known only through peers", false, func(r *rig) { r.peers = []*peer{r.c} }},
+		{"the master has stepped down", false, (*rig).seeStepDown},
+		{"the master needs no votes", false, func(r *rig) { r.b.Quorum = 0 }},
+		{"the slave has no vote", false, func(r *rig) { r.voters.Seats[0].Node = [4]byte{'d'} }},
+		{"the settings allow no wait", false, func(r *rig) { r.cfg.HandoverWait = 0 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopAsVoter()
+			r.silence(r.c)
+			c.vary(r)
+
+			c.check(t, "master needs slave", r.masterNeedsSlave())
+		})
 	}
-	a.step(election.WorkStopped{})
-	w.run(down)
-	for _, n := range w.nodes {
-		if !n.hasLeft() {
-			t.Errorf("%s has not left: %q", n.cfg.Name, n.eventTypes())
-		}
+}
+
+func TestStoppingSlaveIsReplacedOnlyByAnInformedVoterWithAWholeCopy(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the other slave stays", true, unchanged},
+		{"it stays, and the master is stopping too", true, func(r *rig) { r.b.Wish = 0 }},
+		{"it has left", false, func(r *rig) { r.c.left = true }},
+		{"it is not the listed machine", false, func(r *rig) { r.c.Mark++ }},
+		{"packets do not announce the stop", false, func(r *rig) { r.offersSeat = false }},
+		{"its copy is partial", false, func(r *rig) { r.c.Flags |= heartbeat.FlagCopying }},
+		{"it keeps no copy", false, func(r *rig) {
+			r.emptyLogs()
+			r.c.Flags &^= heartbeat.FlagCandidate
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopAsVoter()
+			c.vary(r)
+
+			c.check(t, "is replaced", !r.masterNeedsSlave())
+		})
+	}
+}
+
+func TestStoppingSlaveWaitsLongerForAMasterThatIsStoppingOrLacksVotesToDrain(t *testing.T) {
+	awaitsSuccessor := func(r *rig) {
+		r.b.State = heartbeat.StateMaster
+		r.b.Wish = 0
+	}
+
+	for _, c := range []rigCase[bool]{
+		{"the master drains, and keeps its majority", false, unchanged},
+		{"the master drains in order to stop", true, func(r *rig) { r.b.Wish = 0 }},
+		{"the master drains, and needs this vote", true, func(r *rig) { r.silence(r.c) }},
+		{"it needs this vote, and packets do not announce the stop", true, func(r *rig) {
+			r.silence(r.c)
+			r.offersSeat = false
+		}},
+		{"the stopping master awaits a successor", true, awaitsSuccessor},
+		{"it has done so for too long", false, func(r *rig) {
+			awaitsSuccessor(r)
+			r.leaveDeadline = r.now - 2*rigDown
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopAsVoter()
+			r.leavingSince -= rigDown
+			r.c.Flags |= heartbeat.FlagCopying
+			r.b.State = heartbeat.StateDraining
+			c.vary(r)
+
+			c.check(t, "master needs slave", r.masterNeedsSlave())
+		})
+	}
+}
+
+func TestSlaveAnswersAtOnceWhenAnotherSlaveBeginsToStop(t *testing.T) {
+	var packet heartbeat.Packet
+
+	for _, c := range []rigCase[bool]{
+		{"both are slaves", true, unchanged},
+		{"the sender is master", false, func(*rig) { packet.State = heartbeat.StateMaster }},
+		{"the sender has left already", false, func(*rig) { packet.Kind = heartbeat.KindLeave }},
+		{"this instance is master", false, (*rig).leadWithAllVotes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			packet = r.c.Packet
+			packet.Wish = 0
+			c.vary(r)
+
+			r.answerStoppingSlave(r.c, &packet)
+			c.check(t, "the next heartbeat is due now", r.heartbeats.next == r.now)
+		})
+	}
+}
+
+func TestZeroVotesAnnounceAStopOnlyForAListedVoter(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is listed", true, unchanged},
+		{"it is not listed", false, func(r *rig) { r.c.Node = heartbeat.NodeID{'d'} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			c.vary(r)
+
+			r.c.Wish = 0
+			c.check(t, "is leaving", r.isLeaving(r.c))
+		})
+	}
+}
+
+func TestStoppingInstanceStaysWhileItHasTheOnlyWholeCopy(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peers are copying", true, unchanged},
+		{"the peers are copying, and its copy is on disk", true, func(r *rig) { r.cfg.Kept = true }},
+		{"the time is up", false, func(r *rig) { r.leaveDeadline = r.now }},
+		{"its own copy is partial", false, func(r *rig) { r.awaitsSnapshot = true }},
+		{"there are no records", false, (*rig).emptyLogs},
+		{"a peer has a whole copy", false, func(r *rig) { r.c.Flags &^= heartbeat.FlagCopying }},
+		{"only a silent peer has a whole copy", true, func(r *rig) {
+			r.c.Flags &^= heartbeat.FlagCopying
+			r.silence(r.c)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopWithOnlyWholeCopy()
+			c.vary(r)
+
+			c.check(t, "must stay for cache copy", r.mustStayForCacheCopy())
+		})
+	}
+}
+
+func TestStoppingInstanceKeepsItsCopyOnlyForAPeerThatMayStillWantIt(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the peer is silent", false, func(r *rig) { r.silence(r.c) }},
+		{"the peer is the database", false, func(r *rig) { r.c.addr = netip.AddrPort{} }},
+		{"the peer may be restarting", true, func(r *rig) { r.c.left = true }},
+		{"the peer has left and died", false, func(r *rig) {
+			r.c.left = true
+			r.c.provedDead = true
+		}},
+		{"the peer may keep no copy, and ours is in memory", true, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the peer may keep no copy, and ours is on disk", false, func(r *rig) {
+			r.lend(heartbeat.Machine{})
+			r.cfg.Kept = true
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.stopWithOnlyWholeCopy()
+			r.silence(r.b)
+			c.vary(r)
+
+			c.check(t, "must stay for cache copy", r.mustStayForCacheCopy())
+		})
 	}
 }

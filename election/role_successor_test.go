@@ -1,120 +1,158 @@
-package election_test
+package election
 
 import (
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-func TestMasterWorksOnUntilTheSuccessorsTestWriteIsDone(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
-	b.holdSave = true
-	a.step(election.Handover{To: b.cfg.Self})
-	w.run(10 * time.Second)
-	a.is(heartbeat.StateMaster)
-	b.holdSave = false
-	b.step(election.Saved{Seq: b.saveSeq})
-	b.until(heartbeat.StateMaster, delay)
-}
-
-func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
-	b.holdSave = true
-	a.step(election.Handover{To: b.cfg.Self})
-	w.run(14 * time.Second)
-	a.is(heartbeat.StateMaster)
-	namesDisk := func(e election.Event) bool {
-		return e.Type == election.EventHandoverFails && strings.HasPrefix(e.Detail, "the disk of "+b.cfg.Name+" ")
-	}
-	if !slices.ContainsFunc(a.events, namesDisk) {
-		t.Errorf("the events are %+v", a.events)
-	}
-}
-
-func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
-	for _, order := range []election.Handover{{}, {To: id(low)}} {
-		w, n, a, _ := reigning(t, waitsForSuccessor)
-		n.step(order)
-		w.run(700 * time.Millisecond)
-		a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
-		w.run(700 * time.Millisecond)
-		n.is(master)
-		for range 6 {
-			a.send(heartbeat.KindReady)
-			w.run(100 * time.Millisecond)
-		}
-		if n.state() == master || countEvents(n, election.EventHandoverFails) > 0 {
-			t.Errorf("after %+v the state is %v, with the events %q", order, n.state(), n.eventTypes())
-		}
-	}
-}
-
-func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
-	for name, tt := range map[string]struct {
-		order    election.Input
-		flags    heartbeat.Flags
-		within   time.Duration
-		want     heartbeat.State
-		failures int
-	}{
-		"switchover":               {election.Handover{To: id(low)}, 0, 2400 * time.Millisecond, master, 1},
-		"the successor is drained": {election.Handover{To: id(low)}, heartbeat.FlagDrained, delay / 4, master, 1},
-		"the master has to go":     {election.Drain{}, 0, delay / 2, slave, 0},
+func TestRequestIsCarriedOutOrForwardedToAMasterThatAcceptsIt(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"this instance is master", "prepare", (*rig).leadWithAllVotes},
+		{"it follows a master", "request", func(r *rig) { r.follow(r.b) }},
+		{"the master has stepped down", "", (*rig).seeStepDown},
+		{"packets are not signed", "", func(r *rig) {
+			r.follow(r.b)
+			r.cfg.Signed = false
+		}},
 	} {
-		w, n, a, _ := reigning(t, waitsForSuccessor)
-		n.step(tt.order)
-		a.p.Flags |= tt.flags
-		a.send(heartbeat.KindHeartbeat)
-		w.run(tt.within)
-		if n.state() != tt.want || countEvents(n, election.EventHandoverFails) != tt.failures {
-			t.Errorf("%s: the state is %v, with the events %q", name, n.state(), n.eventTypes())
-		}
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.cfg.Signed = true
+			c.vary(r)
+			r.clearOutput()
+
+			r.requestHandover(r.c.Instance, false)
+			r.tickRequest()
+			c.check(t, "sent packets", r.sentKinds())
+		})
 	}
 }
 
-func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down }
+func TestRequestIsRepeatedOnlyBrieflyAndToTheSameMaster(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the master is the same", "request", unchanged},
+		{"the request has expired", "", func(r *rig) { r.now += requestRetryPeriod }},
+		{"the master has stepped down", "", (*rig).seeStepDown},
+		{"there is another master", "", func(r *rig) { r.followMaster(r.c) }},
+		{"the master is known only through peers", "", func(r *rig) { r.peers = []*peer{r.c} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.follow(r.b)
+			r.requestHandover(r.cfg.Self, true)
+			c.vary(r)
+			r.clearOutput()
 
-// A slave repeats its request for less time than the master would wait for the first successor.
-func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
-	w, n, a, b := reigning(t, waitsForSuccessor, func(c *election.Config, _ *election.State) { c.Signed = true })
-	for failures, requester := range []*fake{a, b} {
-		for range 12 {
-			requester.send(heartbeat.KindRequest, func(p *heartbeat.Packet) { p.Resigned.Heir = requester.id() })
-			w.run(50 * time.Millisecond)
-		}
-		asked := n.last(heartbeat.KindPrepare).Resigned.Heir
-		if asked != requester.id() || countEvents(n, election.EventHandoverFails) != failures {
-			t.Errorf("%v is asked after a request of %v, with the events %q", asked, requester.id(), n.eventTypes())
-		}
+			r.tickRequest()
+			c.check(t, "sent packets", r.sentKinds())
+		})
 	}
 }
 
-func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
-	w, n, silent, witness := reigning(t, waitsForSuccessor)
-	silent.live = false
-	witness.p.Flags &^= heartbeat.FlagCandidate
-	w.run(2 * down)
+func TestMasterAcceptsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
+	refuse := func(r *rig, successor *peer) {
+		r.refusedRequest = handoverRequest{master: r.b.Instance, successor: successor.Instance, expiresAt: r.now + 1}
+	}
 
-	n.step(election.Handover{})
-	w.run(delay)
-	if countEvents(n, election.EventHandoverFails) != 1 {
-		t.Errorf("the events are %q, want that the hand-over has failed", n.eventTypes())
+	for _, c := range []rigCase[bool]{
+		{"the request is signed", true, unchanged},
+		{"its signature is missing", false, func(r *rig) { r.b.Unsigned = true }},
+		{"there is no key", false, func(r *rig) { r.cfg.Signed = false }},
+		{"there is no key, but it is forced", true, func(r *rig) {
+			r.cfg.Signed = false
+			r.b.Flags |= heartbeat.FlagForced
+		}},
+		{"the master is still opening", false, (*rig).winWithAllVotes},
+		{"the same request has just failed", false, func(r *rig) { refuse(r, r.c) }},
+		{"a request for another peer has just failed", true, func(r *rig) { refuse(r, r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithAllVotes()
+			r.cfg.Signed = true
+			r.b.Resigned.Heir = r.c.Instance
+			c.vary(r)
+
+			r.handleRequest(r.b, &r.b.Packet)
+			c.check(t, "hands over", r.handover.active)
+		})
 	}
 }
 
-func TestRequestForHandOverExpires(t *testing.T) {
-	w, n, _ := following(t, signed)
-	n.step(election.Request{To: n.cfg.Self})
-	w.run(2 * time.Second)
-	n.last(heartbeat.KindRequest)
+func TestPrepareRequestsATestWriteOnlyWithAQuorum(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"there is a quorum", true, (*rig).useQuorum},
+		{"there is no quorum", false, unchanged},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+			r.clearOutput()
 
-	n.clear()
-	w.run(time.Second)
-	if sent := n.kinds(); strings.Contains(sent, "request") {
-		t.Errorf("after 2 s it sends %q, want no request", sent)
+			r.orderSwitchover()
+			prepare := r.out.Send[len(r.out.Send)-1].Packet
+			c.check(t, "requests a test write", prepare.Resigned.Epoch > 0)
+		})
+	}
+}
+
+func TestTestWriteCountsForOneHandoverOfOneMaster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it was for this handover", true, func(r *rig) { r.ensureTestWrite(r.b, 7) }},
+		{"it was for an earlier handover", false, func(r *rig) { r.ensureTestWrite(r.b, 6) }},
+		{"it was for another master", false, func(r *rig) { r.ensureTestWrite(r.c, 7) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			r.storeState()
+			c.check(t, "the test write is done", r.ensureTestWrite(r.b, 7))
+		})
+	}
+}
+
+func TestSuccessorSendsReadyOnceWhenItsTestWriteIsDone(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the write is done", "ready", unchanged},
+		{"only an earlier write is done", "", func(r *rig) { r.disk.storedSeq-- }},
+		{"it has answered before", "", (*rig).sendReadyIfTestWriteDone},
+		{"it was drained meanwhile", "", (*rig).drain},
+		{"the master was forgotten meanwhile", "", func(r *rig) { r.peers = []*peer{r.c} }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.follow(r.b)
+			r.ensureTestWrite(r.b, 7)
+			r.disk.storedSeq = r.testWrite.saveSeq
+			c.vary(r)
+			r.clearOutput()
+
+			r.sendReadyIfTestWriteDone()
+			c.check(t, "sent packets", r.sentKinds())
+		})
+	}
+}
+
+func TestWorkingMasterExtendsItsWaitOnlyForTheTestWriteOfTheAskedPeer(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the asked peer is writing", true, unchanged},
+		{"the master has moved on to another", false, func(r *rig) { r.handover.successor = r.c.Instance }},
+		{"the work is stopping", false, (*rig).beginDraining},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			r.orderSwitchover()
+			r.now += time.Millisecond
+			r.b.Resigned = heartbeat.Resignation{Heir: r.b.Instance, Epoch: r.testWriteNumber()}
+			c.vary(r)
+
+			before := r.handover.deadline
+			r.extendWaitForTestWrite(r.b, &r.b.Packet)
+			c.check(t, "extends its wait", r.handover.deadline > before)
+		})
 	}
 }

@@ -1,224 +1,298 @@
-package election_test
+package election
 
 import (
-	"slices"
+	"fmt"
+	"strings"
 	"testing"
-	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-func TestViewOfMaster(t *testing.T) {
-	w, n, a, b := reigning(t)
-	b.p.Position = 1
-	b.send(heartbeat.KindHeartbeat)
-	a.p.Flags = 0
-	a.send(heartbeat.KindHeartbeat)
-	gone := w.fake(high + 1)
-	gone.send(heartbeat.KindHeartbeat)
-	gone.send(heartbeat.KindLeave)
-	v := n.m.View(w.now)
-	if v.State != master || v.Epoch != 1 || v.Position != 0 || v.GuardLeft <= 0 || !v.Follow.Instance.IsZero() ||
-		v.Forced {
-		t.Errorf("view %+v", v)
-	}
-	if len(v.Peers) != 2 {
-		t.Fatalf("%d peers, want 2: who left is not one", len(v.Peers))
-	}
-	for _, p := range v.Peers {
-		if !p.Confirmed || p.Votes != 1 || p.Age != 0 || p.Addr != address(p.ID[0]) {
-			t.Errorf("peer %+v", p)
-		}
-		switch p.ID {
-		case a.id():
-			if p.Eligible || p.Position != 0 {
-				t.Errorf("a witness: %+v", p)
-			}
-		case b.id():
-			if !p.Eligible || p.Position != 1 || p.Set != 1 || p.Name != b.p.Name {
-				t.Errorf("the next: %+v", p)
-			}
-		}
-	}
-	v.Peers[0].Name = "x" // shares nothing
-	if n.m.View(w.now).Peers[0].Name == "x" {
-		t.Error("the view shares memory with the machine")
-	}
-	w.run(3 * down)
-	a.live, b.live = false, false
-	w.run(2*down + delay)
-	if got := len(n.m.View(w.now).Peers); got != 0 {
-		t.Errorf("%d peers after a long silence, want none", got)
+func TestViewOfAClaimerHasTheEpochOfItsClaim(t *testing.T) {
+	r := claimingRig(t, claimAfterSilence)
+
+	if got := r.View(r.now).Epoch; got != 8 {
+		t.Errorf("epoch = %d, want 8", got)
 	}
 }
 
-func TestViewOfSlave(t *testing.T) {
-	w, n, m := following(t, quorum(2))
-	o := w.fake(low)
-	o.p.Quorum = 2
-	o.send(heartbeat.KindHeartbeat)
-	m.send(heartbeat.KindHeartbeat)
-	w.run(delay / 4)
-	v := n.m.View(w.now)
-	if v.State != slave || v.Epoch != 0 || v.Position != 2 || v.GuardLeft != 0 || v.FollowAge != delay/4 ||
-		v.Follow != (heartbeat.Sighting{Instance: m.id(), Epoch: 7, Seq: m.p.Seq}) {
-		t.Errorf("view %+v", v)
-	}
-	if v.FollowLease != m.p.Lease() {
-		t.Errorf("the master's lease is %v, want %v", v.FollowLease, m.p.Lease())
-	}
-	n.step(election.Drain{})
-	if v := n.m.View(w.now); !v.Drained || v.Position != 0 {
-		t.Errorf("drained: %+v", v)
-	}
-	w.run(delay / 8)
-	n.step(election.Resume{})
-	if v := n.m.View(w.now); v.Drained || v.Position != 2 || !v.Unaware {
-		t.Errorf("resumed: %+v", v)
-	}
-	for _, f := range []*fake{o, m} {
-		if v := n.m.View(w.now); !v.Unaware {
-			t.Errorf("before all have answered: %+v", v)
-		}
-		f.send(heartbeat.KindHeartbeat)
-	}
-	if v := n.m.View(w.now); v.Unaware {
-		t.Errorf("after all have answered: %+v", v)
-	}
-	x := w.node(high+5, quorum(2))
-	if v := x.m.View(w.now); !v.Embargo || v.State != listening {
-		t.Errorf("a restarted voter: %+v", v)
+// commitToDisk lets all instances commit by a quorum, and acknowledge a record only once it is on disk.
+func (r *rig) commitToDisk() {
+	r.cfg.Commits = true
+	r.copyFlags = heartbeat.CopyDurable
+	for _, p := range r.peers {
+		p.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyDurable
 	}
 }
 
-func TestCanHandOver(t *testing.T) {
-	var nobody heartbeat.InstanceID
-	w, n, a, b := reigning(t)
-	a.p.Flags |= heartbeat.FlagUnhealthy
-	a.send(heartbeat.KindHeartbeat)
-	stranger := w.fake(high + 1)
-	stranger.deaf = true
-	stranger.send(heartbeat.KindHeartbeat)
-	for _, c := range []struct {
-		name string
-		to   heartbeat.InstanceID
-		want error
-	}{
-		{"anyone", nobody, nil},
-		{"a peer", b.id(), nil},
-		{"one that may not", a.id(), election.ErrNotEligible},
-		{"one that hears nobody", stranger.id(), election.ErrNoPeer},
-		{"one unknown", id(1), election.ErrNoPeer},
-		{"itself", n.cfg.Self, election.ErrNoPeer},
+func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
+	type names struct{ inMemory, earlier string }
+
+	for _, c := range []rigCase[names]{
+		{"all commit to disk", names{}, unchanged},
+		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyCommits }},
+		{"one runs an early release", names{earlier: "b"}, func(r *rig) { r.b.Copy.Flags = 0 }},
+		{"one keeps no copy", names{}, func(r *rig) {
+			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone
+		}},
+		{"a spare runs an early release", names{}, func(r *rig) { r.add("d") }},
+		{"a voter's previous process did", names{}, func(r *rig) { r.silence(r.add("b")) }},
+		{"this instance does not commit by a quorum", names{}, func(r *rig) { r.cfg.Commits = false }},
 	} {
-		if got := n.m.CanHandOver(w.now, c.to); got != c.want {
-			t.Errorf("to %s: %v, want %v", c.name, got, c.want)
-		}
-	}
-	n.step(election.Handover{To: b.id()})
-	if got := n.m.CanHandOver(w.now, nobody); got != election.ErrBusy {
-		t.Errorf("while one is under way: %v", got)
-	}
-	n.step(election.Handover{To: a.id()}) // the first goes on
-	if n.eventTypes() != "peer.joined handover" {
-		t.Errorf("events %q, want one hand-over", n.eventTypes())
-	}
-	_, o, _ := following(t)
-	if got := o.m.CanHandOver(o.w.now, nobody); got != election.ErrNotMaster {
-		t.Errorf("of a slave: %v", got)
-	}
-}
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.commitToDisk()
+			c.vary(r)
 
-// A master that only others hear is known by its name, and is not missing.
-func TestViewOfMasterHeardByOthers(t *testing.T) {
-	w, n, m := following(t)
-	other := w.fake(low)
-	for i := range uint64(15 * down / delay) { // for longer than silent peers are remembered
-		w.run(delay)
-		other.send(heartbeat.KindHeartbeat, sees(m, m.p.Seq+1+i))
-	}
-	v := n.m.View(w.now)
-	known := slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return p.ID == m.id() && p.Name == m.p.Name && p.Age > 2*down })
-	if v.Follow.Instance != m.id() || !known || len(v.Missing) > 0 {
-		t.Errorf("view %+v", v)
-	}
-}
-
-// Who left without a goodbye is told of, until it is back, somebody said that it
-// will not return, or a day has passed.
-func TestViewOfMissing(t *testing.T) {
-	for name, c := range map[string]struct {
-		ends    func(n, other *node, f *fake) // how the silence began
-		returns func(w *world, n, other *node, f *fake)
-		missing bool
-	}{
-		"silent":    {nil, func(w *world, _, _ *node, _ *fake) { w.now += 23 * time.Hour; w.run(delay) }, true},
-		"for a day": {nil, func(w *world, _, _ *node, _ *fake) { w.now += 24 * time.Hour; w.run(delay) }, false},
-		"proved dead": {func(n, other *node, f *fake) {
-			n.step(election.Died{Obituary: f.obituary()})
-			other.step(election.Died{Obituary: f.obituary()})
-		}, nil, true},
-		"said goodbye": {func(_, _ *node, f *fake) { f.send(heartbeat.KindLeave) }, nil, false},
-		"returned": {nil, func(w *world, _, _ *node, f *fake) {
-			again := w.slave(f.id()[0])
-			again.p.Instance[1]++
-			w.run(delay)
-		}, false},
-		"returned with another id": {nil, func(w *world, _, _ *node, f *fake) {
-			w.slave(f.id()[0] + 1).p.Name = f.p.Name
-			w.run(delay)
-		}, false},
-		"forgotten": {nil, func(w *world, _, other *node, f *fake) { other.step(election.Forget{Name: f.p.Name}); w.run(delay) }, false},
-		"dead and forgotten": {func(n, other *node, f *fake) {
-			n.step(election.Died{Obituary: f.obituary()})
-			other.step(election.Died{Obituary: f.obituary()})
-			other.step(election.Forget{Name: f.p.Name})
-		}, nil, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			n, other := w.node(me), w.node(high)
-			f := w.slave(low)
-			f.p.Flags = heartbeat.FlagCandidate // there are no votes
-			w.run(2 * down)
-			f.live = false
-			if c.ends != nil {
-				c.ends(n, other, f)
-			}
-			for _, soon := range []bool{true, false} { // while it is a peer yet, and after
-				if w.run(11 * down); c.returns != nil && !soon {
-					c.returns(w, n, other, f)
-				}
-				if got := len(n.m.View(w.now).Missing) > 0; got != (c.missing || soon && c.returns != nil) {
-					t.Errorf("missing %v, soon %v", got, soon)
-				}
-			}
+			v := r.View(r.now).Commit
+			c.check(t, "weak voters", names{strings.Join(v.InMemory, " "), strings.Join(v.Earlier, " ")})
 		})
 	}
 }
 
-func TestMasterHasNoPlaceInTheOrderOfTakeover(t *testing.T) {
-	w, n, m := following(t)
-	m.p.Position = 1
-	m.send(heartbeat.KindHeartbeat)
+func TestViewShowsBorrowingWhileAVoterHasLentItsVotes(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a master without lent votes", false, func(r *rig) { r.lead(r.b) }},
+		{"a master with lent votes", true, func(r *rig) {
+			r.lead(r.b)
+			r.commitHolders.Lent = 1
+		}},
+		{"a slave that had them in its last term", false, func(r *rig) { r.commitHolders.Lent = 1 }},
+		{"a voter names a borrower", true, func(r *rig) { r.c.Copy.Sole = r.b.seat().Machine() }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.commitToDisk()
+			c.vary(r)
 
-	v := n.m.View(w.now)
-	if v.Position != 1 || v.Peers[0].Position != 0 {
-		t.Errorf("the slave has the place %d and the master %d, want 1 and 0", v.Position, v.Peers[0].Position)
+			c.check(t, "is borrowing", r.View(r.now).Commit.Borrowing)
+		})
 	}
 }
 
-func TestViewNamesEachVoter(t *testing.T) {
-	w := newWorld(t)
-	n, peer := w.node(me, seatedAs(me, 5)), w.node(low, seatedAs(low, 5))
-	w.run(3 * delay)
+// No copy is intact, and the voter that may have the missing records is away.
+func TestViewExplainsMissingRecordsOnlyForASlaveWithoutAMaster(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a slave without a master", true, unchanged},
+		{"a slave with one", false, func(r *rig) { r.follow(r.b) }},
+		{"a master", false, func(r *rig) { r.leadByForce() }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.commitToDisk()
+			r.silence(r.c)
+			c.vary(r)
 
-	var got []string
-	for _, voter := range n.m.View(w.now).Voters {
-		got = append(got, voter.Name)
+			c.check(t, "explains", r.View(r.now).Commit.Lacking != "")
+		})
 	}
-	if want := []string{n.cfg.Name, peer.cfg.Name, ""}; !slices.Equal(got, want) {
-		t.Errorf("the voters are %q, want %q", got, want)
+}
+
+func TestViewIsUnsureIfTheOwnSeatHasAnotherMark(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the seat has another mark", true, unchanged},
+		{"it has this one", false, func(r *rig) { r.disk.Mark = 1 }},
+		{"this instance has no seat", false, func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }},
+		{"no list is agreed", false, (*rig).dropList},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.disk.Mark = 2
+			c.vary(r)
+
+			c.check(t, "is unsure", r.View(r.now).Unsure)
+		})
+	}
+}
+
+func TestViewReportsNoMajorityOnlyIfAMasterIsMissingForLackOfVotes(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"one vote is reachable", true, unchanged},
+		{"two are", false, func(r *rig) { r.b.ackedPacketSentAt = r.now }},
+		{"there is a master", false, func(r *rig) { r.follow(r.b) }},
+		{"this instance is master", false, func(r *rig) { r.lead() }},
+		{"it claims by force", false, (*rig).claimByForce},
+		{"it is still listening", false, func(r *rig) { r.listenForMaster(r.timers.Down) }},
+		{"it is at fault", false, func(r *rig) { r.faultReason = duplicateNameMessage }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.deafen(r.b, r.c)
+			c.vary(r)
+
+			c.check(t, "reports no majority", r.View(r.now).NoMajority != "")
+		})
+	}
+}
+
+func TestViewListsAsSparesThePeersThatCouldTakeASeat(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"an unlisted peer", "d", unchanged},
+		{"it wants no vote", "", func(r *rig) { r.d.Wish = 0 }},
+		{"it is at fault", "", func(r *rig) { r.d.State = heartbeat.StateFault }},
+		{"it misses our packets", "", func(r *rig) { r.deafen(r.d) }},
+		{"it was removed", "", func(r *rig) { r.remove(r.d) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.d = r.add("d")
+			c.vary(r)
+
+			c.check(t, "spares", strings.Join(r.View(r.now).Spares, " "))
+		})
+	}
+}
+
+func TestViewNamesAVoterAfterItsListedProcessInContact(t *testing.T) {
+	addRenamed := func(r *rig) *peer {
+		p := r.add("z")
+		p.Node = r.b.Node
+		return p
+	}
+
+	for _, c := range []rigCase[string]{
+		{"it is in contact", "b, heard: true", unchanged},
+		{"it misses our packets", "b, heard: false", func(r *rig) { r.deafen(r.b) }},
+		{"it was reinstalled", "b, heard: false", func(r *rig) { r.b.Mark = 2 }},
+		{"its process under another name is silent", "b, heard: true", func(r *rig) {
+			r.silence(addRenamed(r))
+		}},
+		{"it now runs under another name", "z, heard: true", func(r *rig) {
+			r.silence(r.b)
+			addRenamed(r)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			c.vary(r)
+
+			v := r.View(r.now).Voters[1]
+			c.check(t, "second voter", fmt.Sprintf("%s, heard: %v", v.Name, v.Heard))
+		})
+	}
+}
+
+func TestViewShowsARestoredLogUntilATermAddsToIt(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the log is as it was restored", true, unchanged},
+		{"a term has added to it", false, func(r *rig) { r.log.Epoch++ }},
+		{"it is empty, and was never restored", false, func(r *rig) {
+			r.log = heartbeat.LogPos{}
+			r.disk.Restored = 0
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.restoreBackup()
+			r.disk.Restored = r.log.Epoch
+			c.vary(r)
+
+			c.check(t, "is restored", r.View(r.now).Restored)
+		})
+	}
+}
+
+func TestViewIsUnawareWhileAPeerInContactHasNotAcknowledgedAResume(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"all have acknowledged it", false, unchanged},
+		{"one has not", true, func(r *rig) { r.b.ackedPacketSentAt-- }},
+		{"one is silent", false, func(r *rig) { r.silence(r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.resumedAt = r.now
+			c.vary(r)
+
+			c.check(t, "is unaware", r.View(r.now).Unaware)
+		})
+	}
+}
+
+func TestViewGivesASilentPeerNoPlaceInTheOrderOfTakeover(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"the preferred peer is heard", 2, unchanged},
+		{"it is silent", 1, func(r *rig) { r.silence(r.b) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.b.Position = 1
+			c.vary(r)
+
+			c.check(t, "own place", r.View(r.now).Position)
+		})
+	}
+}
+
+func TestViewListsAVanishedPeerAsMissingUntilItsNameIsHeardAgain(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"it has vanished", "c", unchanged},
+		{"it has said goodbye", "", func(r *rig) { r.c.left = true }},
+		{"its name has returned with another id", "", func(r *rig) { r.add("d").Name = "c" }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.silence(r.c)
+			c.vary(r)
+
+			c.check(t, "missing", strings.Join(r.View(r.now).Missing, " "))
+		})
+	}
+}
+
+func TestViewListsAsPeersTheMachinesThatMayBeRunning(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"one has been silent for a lease", "bc", func(r *rig) { r.silence(r.c) }},
+		{"it has been silent for over two", "b", func(r *rig) { r.c.heardAt -= 2*r.timers.Down + 1 }},
+		{"it is proved dead", "b", func(r *rig) { r.c.provedDead = true }},
+		{"the database is no machine", "bc", func(r *rig) { r.addDatabase() }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			c.vary(r)
+
+			var names string
+			for _, p := range r.View(r.now).Peers {
+				names += p.Name
+			}
+			c.check(t, "peers", names)
+		})
+	}
+}
+
+func TestHandoverToAnyPeerNeedsAFitOneInContact(t *testing.T) {
+	orderHandoverToSilentPeer := func(r *rig) {
+		r.handover = handover{active: true, requestedSuccessor: r.c.Instance, orderedAt: r.now}
+	}
+
+	for _, c := range []rigCase[error]{
+		{"a peer is fit", nil, unchanged},
+		{"it misses our packets", ErrNoHeir, func(r *rig) { r.deafen(r.b) }},
+		{"it is drained", ErrNoHeir, func(r *rig) { r.b.Flags |= heartbeat.FlagDrained }},
+		{"its disk fails", ErrNoHeir, func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
+		{"a hand-over waits for a silent peer", ErrBusy, orderHandoverToSilentPeer},
+		{"the operator has abandoned that one", nil, func(r *rig) {
+			orderHandoverToSilentPeer(r)
+			r.handover.abandoned = true
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.lead(r.b)
+			r.silence(r.c)
+			c.vary(r)
+
+			c.check(t, "can hand over", r.CanHandOver(r.now, heartbeat.InstanceID{}))
+		})
+	}
+}
+
+func TestHandoverToANamedPeerIsAllowedAlthoughItsDiskFails(t *testing.T) {
+	r := quorumRig(t)
+	r.lead(r.b)
+	r.silence(r.c)
+	r.b.Reasons = heartbeat.ReasonDisk
+
+	if err := r.CanHandOver(r.now, r.b.Instance); err != nil {
+		t.Errorf("CanHandOver = %v, want nil", err)
 	}
 }

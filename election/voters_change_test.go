@@ -1,83 +1,263 @@
-package election_test
+package election
 
 import (
+	"fmt"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A voter that has stored the list, and whose vote may be with a claimer, does not allow the next step.
-func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2))
-	voter := func(id byte) *fake {
-		f := w.voter(id, 2)
-		f.p.Traits, f.p.Wish, f.p.Mark = heartbeat.TraitVoters, 1, uint16(id)
-		return f
-	}
-	voter(high) // keeps the lease, and never stores the list
-	leaving := voter(high + 1)
-	leaving.grants = false
-	n.until(master, 4*down)
-	w.run(down)
-	first := n.disk.Voters
-	leaving.p.Voters, leaving.p.Wish = first, 0
-	voter(high + 2)
-	if w.run(2 * down); first.Total() != 3 || n.disk.Voters != first {
-		t.Fatalf("the voters were %v, and are %v", first, n.disk.Voters)
-	}
-	leaving.grants = true
-	if w.run(down); n.disk.Voters == first {
-		t.Error("the voters do not change, although a majority has stored them and votes for the master")
+// listInWords returns this instance's list of voters with its version, such as "2 of abc, 5.3".
+func (r *rig) listInWords() string {
+	return fmt.Sprintf("%s, %d.%d", votersInWords(r.voters), r.voters.Epoch, uint16(r.voters.N))
+}
+
+func (r *rig) listAfterUpdate() string {
+	r.updateVoters()
+	return r.listInWords()
+}
+
+func TestOnlyAMasterChangesAnAgreedList(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"a master", "3 of abcd, 5.4", func(r *rig) { r.lead(r.b, r.d) }},
+		{"a slave", "2 of abc, 5.3", unchanged},
+		{"a claimer", "2 of abc, 5.3", (*rig).announceOwnClaim},
+		{"a slave while the rule is off", "2 of abc, 5.3", func(r *rig) { r.cfg.Off = RuleByMaster }},
+		{"a claimer while the rule is off", "2 of abd, 6.0", func(r *rig) {
+			r.cfg.Off = RuleByMaster
+			r.announceOwnClaim()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.offerSpare()
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
 	}
 }
 
-// A voter that returns is not ready until it has its seat back, unless the master's release will never give it back.
-func TestJoining(t *testing.T) {
-	for _, lends := range []bool{true, false} {
-		w := newWorld(t)
-		n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: heartbeat.Version{Epoch: 1}}))
-		list := heartbeat.Voters{Epoch: 5, Quorum: 2}
-		voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2), w.voter(high+2, 2)}
-		for _, f := range voters {
-			list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
-		}
-		for i, f := range voters {
-			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
-			f.p.Seniority = heartbeat.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
-		}
-		if w.run(2 * delay); !n.m.View(w.now).Joining {
-			t.Errorf("lends %v: it is ready in its embargo", lends)
-		}
-		if w.run(2 * down); n.m.View(w.now).Joining != lends {
-			t.Errorf("lends %v: Joining is %v", lends, !lends)
-		}
+func TestNewMasterFirstStoresThePresentListUnderItsEpoch(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"the rule applies", "2 of abc, 6.0", unchanged},
+		{"it is off", "3 of abcd, 6.0", func(r *rig) { r.cfg.Off = RuleStamp }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.disk.Reigned++
+			r.leadWithSpare()
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
 	}
 }
 
-// A new voter does not count while it is listed beside the voter that it replaces, because the quorum is raised then.
-func TestJoiningLastsUntilTheLastStep(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2), saved(election.State{Mark: 1}))
-	voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2)}
-	own, dead := [4]byte(n.cfg.Node[:4]), [4]byte{9}
-	publish := func(number uint32, q uint8, others ...[4]byte) {
-		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
-		for _, node := range append(others, [4]byte(voters[0].p.Node[:4]), [4]byte(voters[1].p.Node[:4])) {
-			list.Add(heartbeat.Seat{Node: node, Mark: 1, Votes: 1})
-		}
-		for _, f := range voters {
-			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
-			f.p.Seniority = heartbeat.Seniority{Sent: true, Served: true, Since: heartbeat.Version{Epoch: 1}}
-		}
-		w.run(2 * down)
+func TestMasterThatTheListedVotersDidNotElectReplacesTheListAtOnce(t *testing.T) {
+	electByReinstalled := func(r *rig) {
+		r.disk.Mark = 2
+		r.b.Mark = 2
+		r.lead(r.b)
 	}
-	publish(1, 2, dead)
-	if publish(2, 3, dead, own); !n.m.View(w.now).Joining {
-		t.Error("it counts as one of four voters, of which three are needed")
+
+	for _, c := range []rigCase[string]{
+		{"it is forced", "2 of abd, 5.4", func(r *rig) { r.leadByForce(r.b, r.d) }},
+		{"it is forced, and has no votes", "2 of abd, 5.4", func(r *rig) {
+			r.leadByForce()
+			r.d.Seniority.Sent = false // An early release is admitted without a vote.
+		}},
+		{"reinstalled machines have elected it", "2 of a'b'c, 5.4", electByReinstalled},
+		{"the new list would cost its lease", "2 of abc, 5.3", func(r *rig) {
+			electByReinstalled(r)
+			r.grant(r.b, voteWithLittleLeaseLeft)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.offerSpare()
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
 	}
-	if publish(3, 2, own); n.m.View(w.now).Joining {
-		t.Error("it does not count after the last step")
+}
+
+func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"three can store it", "2 of abc, 5.0", unchanged},
+		{"one runs a release without lists", "2 of abc, 0.0", func(r *rig) { r.c.Traits = 0 }},
+		{"one has left", "2 of ab, 0.0", func(r *rig) { r.c.left = true }},
+		{"one has left on whose vote the lease rests", "2 of abc, 0.0", func(r *rig) { r.b.left = true }},
+		{"a forced master needs no such vote", "2 of ac, 0.0", func(r *rig) {
+			r.b.left = true
+			r.term.forced = true
+		}},
+		{"a slave only updates its own choice", "2 of abc, 0.0", func(r *rig) {
+			r.state = heartbeat.StateSlave
+			r.voters = heartbeat.Voters{}
+		}},
+		{"an instance without a quorum has no list", "0 of , 0.0", (*rig).dropQuorumSetting},
+		{"the rule is off", "2 of abc, 0.0", func(r *rig) { r.cfg.Off = RuleAgreed }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.dropList()
+			r.lead(r.b)
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
+	}
+}
+
+func TestClaimerDoesNotMakeTheFirstList(t *testing.T) {
+	r := quorumRig(t)
+	r.dropList()
+	r.announceOwnClaim()
+
+	if got, want := r.listAfterUpdate(), "2 of abc, 0.0"; got != want {
+		t.Errorf("list of a claimer = %q, want %q", got, want)
+	}
+}
+
+func TestStepOfTheVotersWaitsUntilItIsSafe(t *testing.T) {
+	const (
+		waits = "2 of abc, 5.3"
+		adds  = "3 of abcd, 5.4"
+	)
+	haveRecords := func(r *rig, ids ...heartbeat.InstanceID) {
+		r.cfg.Commits = true
+		r.term.lastCommitReport.Complete = ids
+	}
+
+	for _, c := range []rigCase[string]{
+		{"no majority has stored the present list", waits, func(r *rig) { r.b.Voters.N-- }},
+		{"the rule for that is off", adds, func(r *rig) {
+			r.b.Voters.N--
+			r.cfg.Off = RuleStep
+		}},
+		{"less than half a lease would remain", waits, func(r *rig) { r.grant(r.b, voteWithLittleLeaseLeft) }},
+		{"the new voter has the records", adds, func(r *rig) { haveRecords(r, r.cfg.Self, r.d.Instance) }},
+		{"a quorum of the wanted list lacks them", waits, func(r *rig) {
+			haveRecords(r, r.cfg.Self, r.c.Instance)
+		}},
+		{"a quorum of the next step lacks them", waits, func(r *rig) {
+			e := r.add("e")
+			r.grant(e, 0)
+			r.b.Wish = 0
+			haveRecords(r, r.d.Instance, e.Instance)
+		}},
+		{"the rule to add first is off", "2 of ab, 5.4", func(r *rig) { r.cfg.Off = RuleAddFirst }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.leadWithSpare()
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
+	}
+}
+
+// The master has added d, and all voters that it hears have stored that list.
+func TestFailedStepOfTheVotersIsTakenBack(t *testing.T) {
+	const (
+		waits     = "3 of abcd, 5.4"
+		goesOn    = "2 of abd, 5.5"
+		takenBack = "2 of abc, 5.5"
+	)
+	makeOverdue := func(r *rig) { r.term.lastVoterChange.at -= r.timers.Down + 1 }
+
+	for _, c := range []rigCase[string]{
+		{"it is stored", goesOn, unchanged},
+		{"it was stored late", goesOn, makeOverdue},
+		{"it is not stored yet", waits, func(r *rig) { r.d.Voters.N-- }},
+		{"it is not stored in time", takenBack, func(r *rig) {
+			r.d.Voters.N--
+			makeOverdue(r)
+		}},
+		{"it is not stored in time, but has not raised the quorum", "2 of abd, 5.3", func(r *rig) {
+			r.voters = votersNamed(2, "abd")
+			r.b.Voters.N = 0
+			r.d.Voters.N = 0
+			makeOverdue(r)
+		}},
+		{"the new voter stops renewing", takenBack, func(r *rig) { r.grant(r.d, voteWithLittleLeaseLeft) }},
+		{"the old list would cost the lease too", goesOn, func(r *rig) {
+			r.grant(r.b, voteWithLittleLeaseLeft)
+		}},
+		{"the rule is off", goesOn, func(r *rig) {
+			r.grant(r.d, voteWithLittleLeaseLeft)
+			r.cfg.Off = RuleTakeBack
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.leadWithSpare()
+			r.updateVoters()
+			r.storeEverywhere(r.voters)
+			c.vary(r)
+
+			c.check(t, "list after update", r.listAfterUpdate())
+		})
+	}
+}
+
+func TestCompletedChangeOfTheVotersCannotBeTakenBack(t *testing.T) {
+	r := quorumRig(t)
+	r.lead(r.b, r.c)
+	r.term.lastVoterChange = voterChange{previousList: votersNamed(2, "ab"), at: r.now}
+
+	r.updateVoters()
+
+	if got := r.term.lastVoterChange; got != (voterChange{}) {
+		t.Errorf("the master may still return to the list %s", votersInWords(got.previousList))
+	}
+}
+
+func TestOnlyListedVotersInContactShowThatAListIsStored(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a second voter has stored it", true, unchanged},
+		{"that voter misses our packets", false, func(r *rig) { r.deafen(r.b) }},
+		{"it was reinstalled", false, func(r *rig) { r.b.Mark = 2 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.c.Voters.N--
+			c.vary(r)
+
+			c.check(t, "majority stored voters", r.majorityStoredVoters())
+		})
+	}
+}
+
+func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"an ordinary heartbeat", false, unchanged},
+		{"the sender offers its seat", true, func(r *rig) { r.packet.Wish = 0 }},
+		{"a newer list", true, func(r *rig) { r.packet.Voters.N++ }},
+		{"a goodbye", true, func(r *rig) { r.packet.Kind = heartbeat.KindLeave }},
+		{"the first list waits for the next heartbeat", false, func(r *rig) {
+			r.packet.Kind = heartbeat.KindLeave
+			r.dropList()
+		}},
+		{"a claimer waits too, even with RuleByMaster off", false, func(r *rig) {
+			r.packet.Kind = heartbeat.KindLeave
+			r.cfg.Off = RuleByMaster
+			r.announceOwnClaim()
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.leadWithSpare()
+			r.packet = r.b.Packet
+			c.vary(r)
+
+			before := r.voters
+			r.scheduleVoterRecheck(r.b, &r.packet)
+			r.tickVoterChange()
+			c.check(t, "changes list", r.voters != before)
+		})
 	}
 }

@@ -1,85 +1,113 @@
-package election_test
+package election
 
 import (
-	"strings"
 	"testing"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// removalOf returns the input that removes n from the cluster for good.
-func removalOf(n *node) election.Members {
-	v := n.m.View(n.w.now)
-	return election.Members{Removals: []election.Removal{{Member: v.Member, Final: true, List: v.List}}}
-}
+func TestOnlyAFinalRemovalRemovesAMemberForGood(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it was removed", true, func(r *rig) { r.remove(r.self()) }},
+		{"it was declared gone", false, func(r *rig) { r.declareGone(r.self()) }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			c.vary(r)
 
-// threeMembers returns a master and two slaves that have agreed on the voters.
-func threeMembers(t *testing.T) (w *world, a, b, c *node) {
-	w = newWorld(t)
-	at := func(position uint16) option {
-		return func(c *election.Config, _ *election.State) { c.Quorum, c.Position = 2, position }
-	}
-	a, b, c = w.node(1, at(1)), w.node(2, at(2)), w.node(3, at(3))
-	w.asMaster(a)
-	return w, a, b, c
-}
-
-func TestRemovedMasterHandsOverAndLosesItsSeat(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
-	for _, n := range w.nodes {
-		n.step(removalOf(a))
-	}
-	b.until(heartbeat.StateMaster, down)
-	a.until(heartbeat.StateFault, 4*down)
-	if v := a.m.View(w.now); !v.Removed || !strings.Contains(v.Fault, "removed") {
-		t.Errorf("Removed is %v, and the fault is %q", v.Removed, v.Fault)
-	}
-	if voters := b.m.View(w.now).Voters; len(voters) != 2 {
-		t.Errorf("the voters are %+v, want the other two", voters)
+			c.check(t, "is removed", r.View(r.now).Removed)
+		})
 	}
 }
 
-// The master has not learned of the removal, so it keeps the member on the list of voters.
-func TestRemovedMemberVotesWhileItIsListed(t *testing.T) {
-	w, a, b, c := threeMembers(t)
-	b.step(removalOf(b))
-	c.frozen = true
-	w.run(3 * down)
-	a.is(heartbeat.StateMaster)
-	b.is(heartbeat.StateSlave)
-	if why := b.m.View(w.now).Pause; !strings.Contains(why, "removed") {
-		t.Errorf("the reason why it may not become master is %q", why)
+func TestSilentPeerCountsAsLeftWhenItsRemovalIsNews(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the removal is news", true, unchanged},
+		{"it was known before", false, func(r *rig) { r.remove(r.c) }},
+		{"the peer is heard", false, func(r *rig) { r.c.heardAt = r.now }},
+		{"it names another peer", false, func(r *rig) { r.d = r.b }},
+		{"a goodbye of another peer stays valid", true, func(r *rig) {
+			r.d = r.b
+			r.b.left = true
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.d = r.c
+			r.silence(r.b, r.c)
+			c.vary(r)
+
+			r.setMembers(Members{Removals: []Removal{{Member: voterSeatNamed("c").Machine(), Final: true}}})
+			c.check(t, "has left", r.d.left)
+		})
 	}
 }
 
-// The member has not learned of its removal, so it claims.
-func TestRemovedMemberGetsNoVote(t *testing.T) {
-	for _, removed := range []bool{false, true} {
-		w, a, b, c := threeMembers(t)
-		c.step(election.Drain{})
-		if removed {
-			c.step(removalOf(b))
-		}
-		a.frozen = true
-		w.run(4 * down)
-		if b.state().Reigns() == removed {
-			t.Errorf("removed %v: the state is %v", removed, b.state())
-		}
+func TestRemovedMasterWorksOnUntilAPeerCanTakeOver(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a peer can take over", true, unchanged},
+		{"that peer is drained", false, func(r *rig) { r.b.Flags |= heartbeat.FlagDrained }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.lead(r.b)
+			r.remove(r.self())
+			r.silence(r.c)
+			c.vary(r)
+
+			r.handOverIfRemoved()
+			c.check(t, "hands over", len(r.out.Events) > 0 || r.handover.active)
+		})
 	}
 }
 
-func TestSilentMemberThatIsDeclaredGoneIsNotMissed(t *testing.T) {
-	w, a, _, c := threeMembers(t)
-	in := removalOf(c)
-	in.Removals[0].Final = false
-	c.frozen = true
-	w.run(2 * down)
-	if missing := a.m.View(w.now).Missing; len(missing) != 1 {
-		t.Fatalf("after the crash %q is missing", missing)
+func TestRemovedInstanceStaysAtFaultWhenTheVotersFallSilent(t *testing.T) {
+	r := quorumRig(t)
+	r.storeEverywhere(votersNamed(2, "bc"))
+	r.remove(r.self())
+	r.checkFault()
+
+	r.silence(r.b, r.c)
+	r.checkFault()
+
+	if got := r.View(r.now).Fault; got != removedMessage {
+		t.Errorf("fault = %q, want %q", got, removedMessage)
 	}
-	a.step(in)
-	if missing := a.m.View(w.now).Missing; len(missing) > 0 {
-		t.Errorf("after the removal %q is missing", missing)
+}
+
+func TestForgetSaysGoodbyeOnlyForTheNamedPeerThatHasVanished(t *testing.T) {
+	for _, c := range []rigCase[int]{
+		{"it has vanished", 3, unchanged},
+		{"it is heard", 0, func(r *rig) { r.c.heardAt = r.now }},
+		{"it has left", 0, func(r *rig) { r.c.left = true }},
+		{"it has never been in contact", 0, func(r *rig) { r.c.hadTwoWayContact = false }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.silence(r.b, r.c)
+			c.vary(r)
+
+			r.forget("c")
+			c.check(t, "goodbyes", len(r.out.Send))
+		})
+	}
+}
+
+func TestInstanceThatForgetsItsLastPeerStartsAloneNextTime(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the other peer has left", true, unchanged},
+		{"it still runs", false, func(r *rig) { r.b.left = false }},
+		{"an earlier process of it said no goodbye", true, func(r *rig) { r.silence(r.add("b")) }},
+		{"only the database remains", true, func(r *rig) { r.addDatabase() }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.b.left = true
+			r.silence(r.c)
+			c.vary(r)
+
+			r.forget("c")
+			c.check(t, "is solo", r.disk.Solo)
+		})
 	}
 }

@@ -1,523 +1,408 @@
-package election_test
+package election
 
 import (
-	"net/netip"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-func without(r election.Rules) option {
-	return func(c *election.Config, _ *election.State) { c.Off = r }
+// reinstallWithPeer gives this instance and b new state directories, which are not on the list of voters.
+func (r *rig) reinstallWithPeer() {
+	r.disk.Mark = 2
+	r.b.Mark = 2
 }
 
-// TestVotesThatDoNotCount: a claim of epoch 1 that needs one more vote gets
-// each of these, and does not win.
-func TestVotesThatDoNotCount(t *testing.T) {
-	for name, vote := range map[string]func(n *node, p *heartbeat.Packet){
-		"another epoch":    func(n *node, p *heartbeat.Packet) { p.Promise.Epoch = 2 },
-		"an old packet":    func(n *node, p *heartbeat.Packet) { p.Promise.Seq = 1 },
-		"a future packet":  func(n *node, p *heartbeat.Packet) { p.Promise.Seq = n.seq + 1 },
-		"somebody else":    func(n *node, p *heartbeat.Packet) { p.Promise.Instance = id(1) },
-		"no votes":         func(n *node, p *heartbeat.Packet) { p.Votes = 0 },
-		"not a voter":      func(n *node, p *heartbeat.Packet) { p.Node = heartbeat.NodeID{99} },
-		"the node's clone": func(n *node, p *heartbeat.Packet) { p.Node = n.cfg.Node },
+func (r *rig) hasLease() bool { return r.now < r.leaseUntil() }
+
+func TestLeaseRestsOnVotesThatAnswerPacketsOfTheTerm(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a second voter renews", true, unchanged},
+		{"its vote is for a greater epoch", true, func(r *rig) { r.b.voteEpoch++ }},
+		{"it answers a packet from before the term", false, func(r *rig) { r.b.votedOnSeq = 1 }},
+		{"it answers a packet that failed", false, func(r *rig) { r.handleSendFailed(r.b.votedOnSeq) }},
+		{"the voter is at fault", false, func(r *rig) { r.b.State = heartbeat.StateFault }},
+		{"it is a clone that still has the listed mark", true, func(r *rig) { r.b.staleClone = true }},
+		{"the master's own vote went to another", false, func(r *rig) { r.promise.to = r.c.Instance }},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
-			v := w.slave(high)
-			v.p.Quorum, v.p.Votes = 2, 1
-			n := w.node(me, quorum(2), func(c *election.Config, _ *election.State) {
-				c.Voters = []heartbeat.NodeID{c.Node, v.p.Node}
-			})
-			n.until(claiming, 3*down)
-			w.run(flight)
-			v.live = false
-			vote0 := func(p *heartbeat.Packet) {
-				p.Promise = heartbeat.Sighting{Instance: n.cfg.Self, Epoch: 1, Seq: n.seq}
-			}
-			for range 2 {
-				v.send(heartbeat.KindGrant, vote0, func(p *heartbeat.Packet) { vote(n, p) })
-				w.run(delay * 3 / 4)
-			}
-			if n.state().Reigns() {
-				t.Fatal("it was counted")
-			}
-			v.send(heartbeat.KindGrant, vote0)
-			w.run(delay * 3 / 4)
-			if !n.state().Reigns() && name != "another epoch" && name != "the node's clone" {
-				t.Errorf("state %v: the good vote was not counted", n.state())
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.lead(r.b)
+			c.vary(r)
+
+			c.check(t, "has lease", r.hasLease())
 		})
 	}
 }
 
-// A promise binds for the asker's delay × retries: nobody else gets the vote,
-// and the voter itself does not claim.
-func TestPromiseLasts(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2))
-	c, o := w.fake(low), w.fake(high)
-	c.p.Quorum, o.p.Quorum, c.p.Retries = 2, 2, 9
-	w.run(down - delay/10)
-	c.send(heartbeat.KindHeartbeat) // goes first
-	w.run(delay/10 + 20*time.Millisecond)
-	n.clear()
-	c.claims(5).send(heartbeat.KindClaim)
-	if n.kinds() != "grant" {
-		t.Fatalf("sent %q", n.kinds())
-	}
-	w.run(8*delay + delay/2)
-	n.is(slave)
-	n.clear()
-	o.claims(9).send(heartbeat.KindClaim)
-	if n.kinds() != "refusal" {
-		t.Errorf("sent %q, want a refusal: the promise holds for 9s", n.kinds())
-	}
-	o.serves().send(heartbeat.KindWithdraw)
-	if took := n.until(claiming, down); took < delay/2 || took > delay {
-		t.Errorf("claims %v later, want when the 9s are over", took)
-	}
-}
-
-// What frees a promise, and what does not.
-func TestPromiseFreed(t *testing.T) {
-	for name, c := range map[string]struct {
-		say  func(m, o *fake)
-		free bool
-	}{
-		"stopping":           {func(m, _ *fake) { m.p.State, m.p.Epoch, m.p.Asks = stopping, 0, 0; m.send(heartbeat.KindHeartbeat) }, false},
-		"slave":              {func(m, _ *fake) { m.serves().send(heartbeat.KindHeartbeat) }, true},
-		"an old resignation": {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 6)) }, false},
-		"a resignation":      {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
+func TestReinstalledVotersCountOnlyAmongThemselves(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"two reinstalled voters", true, unchanged},
+		{"a reinstalled voter and an original one", false, func(r *rig) { r.b.Mark = 1 }},
+		{"one is a stale clone", false, func(r *rig) { r.b.staleClone = true }},
+		{"a peer reports one as stale", false, func(r *rig) { r.c.Progress.Stale[0] = shortID(r.b.Instance) }},
+		{"one alone has a quorum of votes", false, func(r *rig) {
+			r.voters = votersNamed(2, "ac")
+			r.voters.Seats[0].Votes = 2
+		}},
 	} {
-		t.Run(name, func(t *testing.T) {
-			w, n, m := following(t, quorum(2), without(election.RuleObject))
-			o := w.fake(low)
-			o.p.Quorum = 2
-			o.send(heartbeat.KindHeartbeat)
-			c.say(m, o)
-			n.clear()
-			o.claims(9).send(heartbeat.KindClaim)
-			if got := countKind(n, heartbeat.KindGrant) == 1; got != c.free {
-				t.Errorf("sent %q, want the vote free: %v", n.kinds(), c.free)
-			}
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.reinstallWithPeer()
+			r.lead(r.b)
+			c.vary(r)
+
+			c.check(t, "has lease", r.hasLease())
 		})
 	}
-	// One's own claim, once withdrawn.
-	w, n := claimer(t, quorum(2))
-	c := w.fake(low)
-	c.p.Quorum = 2
-	c.claims(5).send(heartbeat.KindClaim)
-	n.want(slave, "withdraw grant", "peer.joined state", false)
 }
 
-func resignsAt(m *fake, epoch uint64) func(*heartbeat.Packet) {
-	return func(p *heartbeat.Packet) {
-		p.Resigned = heartbeat.Resignation{Instance: m.id(), Epoch: epoch}
-	}
-}
+func TestClaimCountsOnlyVotesForItsEpochFromPeersWithoutANewerList(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the vote is for its epoch", true, unchanged},
+		{"it is for a greater one", false, func(r *rig) { r.b.voteEpoch++ }},
+		{"the voter has a newer list", false, func(r *rig) { r.b.Voters.N++ }},
+		{"the rule to agree on a list is off", true, func(r *rig) {
+			r.b.Voters.N++
+			r.cfg.Off = RuleAgreed
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.announceOwnClaim()
+			r.grant(r.b, 0)
+			c.vary(r)
 
-// An old resignation of the followed master ends no later term of it.
-func TestOldResignation(t *testing.T) {
-	w, n, m := following(t)
-	w.fake(low).send(heartbeat.KindHeartbeat, resignsAt(m, 6))
-	if n.m.View(w.now).Follow.Instance != m.id() {
-		t.Error("it ended a reign that began later")
-	}
-}
-
-// A voter is loyal to a master that it knows of through others only.
-func TestLoyalThroughRelay(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2))
-	m, r, c := w.fake(high).reigns(7), w.slave(low), w.fake(low+1)
-	r.p.Quorum, c.p.Quorum = 2, 2
-	for i := range uint64(8) {
-		w.run(delay)
-		r.send(heartbeat.KindHeartbeat, sees(m, i+1))
-	}
-	c.send(heartbeat.KindHeartbeat)
-	n.clear()
-	c.claims(9).send(heartbeat.KindClaim)
-	if p := n.last(heartbeat.KindRefusal); p.Master.Instance != m.id() {
-		t.Error("the refusal does not name the master")
-	}
-	if n.disk.Granted != 0 {
-		t.Error("granted against a live master")
+			c.check(t, "claim won", r.claimWon())
+		})
 	}
 }
 
-// An successor needs its own vote, which it may have promised, or not have yet.
-func TestHeirNeedsItsVote(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2), saved(election.State{Promise: 3 * down}))
-	m := w.slave(high).reigns(7)
-	m.p.Quorum = 2
-	w.run(2 * down) // the embargo lasts on
-	m.live = false
-	n.clear()
-	m.serves().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
-	n.want(slave, "", "master", false)
-}
+// The process d has replaced b.
+func TestRestartedVoterIsBoundOnlyByItsUnexpiredVoteInThisTerm(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"its earlier process has voted", true, unchanged},
+		{"that vote is a lease old", false, func(r *rig) { r.grant(r.b, r.timers.Lease) }},
+		{"it answers a packet from before the term", false, func(r *rig) { r.b.votedOnSeq = 1 }},
+		{"it answers a packet that failed", false, func(r *rig) { r.handleSendFailed(r.b.votedOnSeq) }},
+		{"only another machine has voted", false, func(r *rig) { r.d = r.add("c") }},
+		{"the term has ended, and this instance claims again", false, (*rig).announceOwnClaim},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.lead(r.b)
+			r.d = r.add("b")
+			c.vary(r)
 
-// The vote of one that is proved dead binds its node for as long as before, for that has an embargo
-// when it starts again; then it is gone.
-func TestVotesOfTheDead(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2))
-	b.live, b.grants = false, false
-	w.run(2 * down)
-	n.is(master)
-	n.clear()
-	a.live, a.grants = false, false
-	n.step(election.Died{Obituary: a.obituary()})
-	n.is(master)
-	w.run(down)
-	n.is(slave)
-}
-
-// A claim after a proved death comes again soon, for a packet may be lost, and
-// rarely once votes stay away: the network may be what is sick.
-func TestUnansweredClaimBecomesRare(t *testing.T) {
-	w, n, m := following(t, quorum(2))
-	n.step(election.Died{Obituary: m.obituary()})
-	n.until(claiming, delay)
-	n.clear()
-	from := w.now
-	claims := func() (count int) {
-		for _, p := range n.sent {
-			if p.Kind == heartbeat.KindClaim {
-				count++
-			}
-		}
-		return count
-	}
-	w.run(delay / 20)
-	if got := claims(); got < 3 {
-		t.Errorf("%d claims in the first %v", got, w.now-from)
-	}
-	n.until(slave, 2*down)
-	if took := w.now - from; took < down-delay {
-		t.Errorf("withdrawn after %v", took)
-	}
-	if got := claims(); got > 40 {
-		t.Errorf("%d claims in %v that nobody answered", got, w.now-from)
+			c.check(t, "is bound", r.promisedBeforeRestart(r.d))
+		})
 	}
 }
 
-// With votes gone silent the master stops when its guard runs out, not with
-// the next heartbeat.
-func TestStopsInTime(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2))
-	a.live, b.live, a.grants, b.grants = false, false, false, false
-	w.run(delay)
-	until := n.guard.Until
-	n.until(slave, 2*down)
-	if late := w.now - until; late < 0 || late > flight {
-		t.Errorf("stops %v after its guard", late)
+func TestReachableVotesAreThoseOfTheLargerGroupInContact(t *testing.T) {
+	reinstallBoth := func(r *rig) {
+		r.reinstallWithPeer()
+		r.silence(r.c)
+	}
+
+	for _, c := range []rigCase[int]{
+		{"all are in contact", 3, unchanged},
+		{"one has restarted", 3, func(r *rig) { r.add("b") }},
+		{"one misses our packets", 2, func(r *rig) { r.deafen(r.c) }},
+		{"one is at fault", 2, func(r *rig) { r.c.State = heartbeat.StateFault }},
+		{"one was reinstalled", 2, func(r *rig) { r.c.Mark = 2 }},
+		{"two were reinstalled", 2, reinstallBoth},
+		{"one of those misses our packets", 0, func(r *rig) {
+			reinstallBoth(r)
+			r.deafen(r.b)
+		}},
+		{"one of those is a stale clone", 0, func(r *rig) {
+			reinstallBoth(r)
+			r.b.staleClone = true
+		}},
+		{"a spare does not help a single reinstalled voter", 0, func(r *rig) {
+			reinstallBoth(r)
+			r.silence(r.b)
+			r.add("d")
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			c.vary(r)
+
+			c.check(t, "reachable votes", r.reachableVotes())
+		})
 	}
 }
 
-// While another master is heard nobody raises an epoch.
-func TestNoReEpochInConflict(t *testing.T) {
-	w, n, _, _ := reigning(t)
-	x := w.slave(low - 1).reigns(1)
-	x.p.MaxEpoch = 40
-	w.run(2 * delay)
-	n.is(master)
-	if n.guard.Epoch != 1 {
-		t.Errorf("epoch %d while another master is heard", n.guard.Epoch)
-	}
-	x.serves()
-	w.run(2 * delay)
-	if n.guard.Epoch != 41 {
-		t.Errorf("epoch %d afterwards, want 41", n.guard.Epoch)
+func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
+	const (
+		tooFew = "1 vote is heard, 2 votes are needed"
+		awaits = "; only a master can give a vote to an instance that is new, renamed or restored, " +
+			"or whose seat went to a spare (d)"
+		enough = "2 votes are heard, 2 votes are needed, but this claim did not get them: " +
+			"another was first, or a voter waits after its start"
+	)
+
+	for _, c := range []rigCase[string]{
+		{"a newcomer is in contact", tooFew + awaits + ByForce, unchanged},
+		{"it is silent", tooFew + ByForce, func(r *rig) { r.silence(r.d) }},
+		{"it wants no vote", tooFew + ByForce, func(r *rig) { r.d.Wish = 0 }},
+		{"no list is agreed", tooFew + ByForce, (*rig).dropList},
+		{"enough voters are heard", enough, func(r *rig) { r.add("b") }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.silence(r.b, r.c)
+			r.d = r.add("d")
+			c.vary(r)
+
+			c.check(t, "missing votes text", r.missingVotesText())
+		})
 	}
 }
 
-// Equal epochs count as crossed and as refused.
-func TestEqualEpochs(t *testing.T) {
-	w, n := claimer(t)
-	w.fake(high).claims(1).send(heartbeat.KindClaim)
-	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
-		t.Errorf("crossed: claims epoch %d, want 2", p.Epoch)
-	}
-	w, n = claimer(t, quorum(2))
-	v := w.fake(high)
-	v.p.Quorum = 2
-	v.send(heartbeat.KindRefusal, func(p *heartbeat.Packet) { p.Promise.Epoch = 1 })
-	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
-		t.Errorf("refused: claims epoch %d, want 2", p.Epoch)
+func TestClaimWaitsForVotersWhoseStoredVotesWillCompleteItsMajority(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a voter is storing its vote", true, unchanged},
+		{"it has stored it", false, func(r *rig) { r.grant(r.b, 0) }},
+		{"it is storing a vote for another", false, func(r *rig) { r.b.Promise.Instance = r.c.Instance }},
+		{"it misses our packets", false, func(r *rig) { r.deafen(r.b) }},
+		{"it has taken too long", false, func(r *rig) { r.claim.announcedAt -= maxDiskWait }},
+		{"its vote will not suffice", false, func(r *rig) { r.voters = votersNamed(3, "abcde") }},
+		{"it is the database", false, func(r *rig) {
+			database := r.addDatabase()
+			database.Promise = r.b.Promise
+			r.voters.Seats[1] = database.seat()
+		}},
+		{"the claim is forced", false, func(r *rig) { r.claim.kind = claimForced }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.announceOwnClaim()
+			r.b.Promise = heartbeat.Sighting{Instance: r.cfg.Self}
+			c.vary(r)
+
+			c.check(t, "awaits stored votes", r.awaitsStoredVotes())
+		})
 	}
 }
 
-// A master that hears nobody is passed over only by one that somebody hears.
-func TestDeafOnlyIfHeard(t *testing.T) {
-	w, n, a, b := reigning(t)
-	a.deaf, b.deaf = true, true
-	w.run(2 * down)
-	x := w.slave(high + 1).reigns(9)
-	x.deaf = true
-	w.run(4 * delay)
-	if n.state().Reigns() || countEvents(n, election.EventDeafPeer) > 0 {
-		t.Errorf("state %v, events %q", n.state(), n.eventTypes())
+// promiseTo gives this instance's vote to p for one more second.
+func (r *rig) promiseTo(p *peer) {
+	r.promise = promise{to: p.Instance, seq: 1, until: r.now + time.Second}
+}
+
+// askForVote lets b claim the next epoch.
+func (r *rig) askForVote() {
+	r.b.Kind = heartbeat.KindClaim
+	r.b.State = heartbeat.StateClaiming
+	r.b.Epoch = quorumRigEpoch + 1
+	r.b.Asks = r.b.Epoch
+}
+
+// answerOnceStored returns the kind of this instance's answer to the packet of b, after its state has been stored.
+func (r *rig) answerOnceStored() heartbeat.Kind {
+	r.vote(r.b, &r.b.Packet)
+	r.handleSaved(r.requestSave())
+	return r.lastKindSent()
+}
+
+func TestOwnVoteIsFreeUnlessItIsPromisedToALivePeer(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"it is promised to a peer", false, func(r *rig) { r.promiseTo(r.b) }},
+		{"it is promised to this instance", true, (*rig).renewOwnPromise},
+		{"the peer is proved dead", true, func(r *rig) {
+			r.promiseTo(r.b)
+			r.b.ObitHash = heartbeat.ObituaryHash(r.b.Instance, [32]byte{1})
+			r.handleDeath(heartbeat.Obituary{Instance: r.b.Instance, Secret: [32]byte{1}}, 0)
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			c.vary(r)
+
+			c.check(t, "vote is free", r.voteIsFree())
+		})
 	}
 }
 
-// Two late packets of a process that was restarted are no clone.
-func TestLatePacketsAreNoClone(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2))
-	w.run(3 * delay)
-	old := w.fake(low)
-	old.p.Node, old.p.Name, old.p.Quorum = n.cfg.Node, n.cfg.Name, 2
-	old.deaf = true // it had ended before this instance started
-	old.send(heartbeat.KindHeartbeat)
-	w.run(2*delay + flight)
-	old.send(heartbeat.KindHeartbeat)
-	w.run(2 * delay)
-	if countEvents(n, election.EventClone) != 0 || n.state() == fault {
-		t.Error("two late packets are taken for a live instance")
-	}
-}
-
-// What an operator ordered overrules.
-func TestOrdersOverrule(t *testing.T) {
-	// In maintenance one that must go goes, and names nobody.
-	_, n, _, _ := reigning(t)
-	n.step(election.SetMaintenance{For: time.Hour})
-	n.step(election.Drain{})
-	n.is(slave)
-	if p := n.last(heartbeat.KindResign); !p.Resigned.Heir.IsZero() {
-		t.Error("names an heir in maintenance")
-	}
-	// An order that must be obeyed joins one under way.
-	w, n, _, _ := reigning(t)
-	n.step(election.Handover{})
-	n.step(election.Drain{})
-	w.run(delay)
-	n.is(slave)
-	// A forced term is not ended by isolation.
-	w = newWorld(t)
-	n = w.node(me)
-	a, b := w.slave(low), w.slave(high)
-	w.run(delay)
-	n.step(election.Promote{Force: true})
-	w.asMaster(n)
-	a.live, b.live = false, false
-	w.run(3 * down)
-	n.is(master)
-	// The same version of maintenance stays as it is.
-	_, n, m := following(t)
-	o := n.w.fake(low)
-	o.p.Maintenance = heartbeat.Maintenance{Version: 3, Left: time.Minute}
-	o.send(heartbeat.KindHeartbeat)
-	m.p.Maintenance = heartbeat.Maintenance{Version: 3, Left: time.Hour}
-	m.send(heartbeat.KindHeartbeat)
-	if got := n.m.View(n.w.now).Maintenance; got > time.Minute {
-		t.Errorf("maintenance for %v", got)
-	}
-}
-
-func countKind(n *node, kind heartbeat.Kind) (count int) {
-	for _, p := range n.sent {
-		if p.Kind == kind {
-			count++
+func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
+	const (
+		grant   = heartbeat.KindGrant
+		refusal = heartbeat.KindRefusal
+	)
+	useEpoch := func(r *rig) { r.disk.Granted = r.b.Asks }
+	bindToOther := func(r *rig) { r.promiseTo(r.c) }
+	followOther := func(r *rig) { r.follow(r.c) }
+	missOurPackets := func(r *rig) { r.deafen(r.b) }
+	without := func(rule Rules, arrange func(*rig)) func(*rig) {
+		return func(r *rig) {
+			r.cfg.Off = rule
+			arrange(r)
 		}
 	}
-	return count
-}
 
-// A master that handed over to one that then dies is the last to claim.
-func TestResignedWaitsLongest(t *testing.T) {
-	_, n, a, b := reigning(t)
-	b.p.Flags = 0 // is there, and may not be master
-	n.step(election.Handover{To: a.id()})
-	a.send(heartbeat.KindReady)
-	n.is(slave)
-	a.live = false
-	took := n.until(claiming, 4*down)
-	if least := 3*delay + down; took < least || took > least+delay/2 {
-		t.Errorf("claims after %v, want %v", took, least)
-	}
-}
+	for _, c := range []rigCase[heartbeat.Kind]{
+		{"nothing is in the way", grant, unchanged},
+		{"the vote is promised to another", refusal, bindToOther},
+		{"the rule of one promise is off", grant, without(RulePromise, bindToOther)},
+		{"another master lives", refusal, followOther},
+		{"the rule to object is off", grant, without(RuleObject, followOther)},
 
-// Nobody brings a proved death back to life by what the dead said last.
-func TestDeadAreNotRelayed(t *testing.T) {
-	w, n, m := following(t)
-	n.step(election.Died{Obituary: m.obituary()})
-	w.fake(low).send(heartbeat.KindHeartbeat, sees(m, m.p.Seq+3))
-	if !n.m.View(w.now).Follow.Instance.IsZero() {
-		t.Error("follows the dead")
-	}
-}
+		{"the epoch went to another", refusal, useEpoch},
+		{"the rule of greater epochs is off", grant, without(RuleEpoch, useEpoch)},
+		{"even then a packet must ask for the vote", 0, without(RuleEpoch, func(r *rig) { r.b.Asks = 0 })},
+		{"the epoch went to this claimer", grant, func(r *rig) {
+			useEpoch(r)
+			r.disk.GrantedTo = r.b.Instance
+		}},
+		{"it went to an own claim that is not stored", grant, func(r *rig) {
+			r.announceOwnClaim()
+			r.claim.stored = false
+			r.promise = promise{}
+		}},
+		{"it went to an own claim that is stored, but not sent yet", refusal, func(r *rig) {
+			r.announceOwnClaim()
+			r.promise = promise{}
+		}},
 
-// A recording of an earlier master never names us: it does not depose a master.
-func TestRecordingDeposesNobody(t *testing.T) {
-	w, n, a, _ := reigning(t)
-	x := w.fake(low - 1).reigns(1) // before ours
-	x.live = true
-	w.cut = func(from, to netip.AddrPort) bool { return to == x.addr }
-	x.too = []heartbeat.Heard{{Instance: a.id().Prefix(), Seq: 1}}
-	w.run(4 * down)
-	n.is(master)
-	if countEvents(n, election.EventDeafPeer) == 0 {
-		t.Error("nobody is told")
-	}
-}
+		{"the claimer misses our packets", refusal, missOurPackets},
+		{"the rule of confirmed peers is off", grant, without(RuleConfirmed, missOurPackets)},
+		{"it misses them, but has the vote already", grant, func(r *rig) {
+			missOurPackets(r)
+			r.promiseTo(r.b)
+		}},
+		{"a voter in its embargo does not answer", 0, (*rig).beginEmbargo},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.askForVote()
+			c.vary(r)
 
-// Who looks for a majority is told of forcing it only where it is not there.
-func TestVotesToldOf(t *testing.T) {
-	alone := newWorld(t)
-	n := alone.node(me, quorum(2))
-	alone.run(down + 2*delay)
-	if got, want := n.m.View(alone.now).NoMajority, "1 vote is heard, 2 votes are needed; if the others are surely dead, and not just out of reach: promote --force"; got != want {
-		t.Errorf("alone: %q, want %q", got, want)
-	}
-	n.step(election.Carrier{Up: false})
-	if got := n.m.View(alone.now).NoMajority; strings.Contains(got, "force") {
-		t.Errorf("cut off: %q", got)
-	}
-
-	w := newWorld(t)
-	seat := func(b byte, mark uint16) heartbeat.Seat {
-		node := config(b).Node
-		return heartbeat.Seat{Node: [4]byte(node[:4]), Mark: mark, Votes: 1}
-	}
-	list := heartbeat.Voters{Epoch: 1, Quorum: 2, Seats: [heartbeat.MaxSeats]heartbeat.Seat{seat(me, 1), seat(low, 2), seat(high, 3)}}
-	n = w.node(me, quorum(2), saved(election.State{Reigned: 1, Mark: 1, Voters: list}))
-	anew := w.voter(low, 2)
-	anew.p.Traits, anew.p.Mark, anew.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
-	w.run(4 * down)
-	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
-	if got := n.m.View(w.now).NoMajority; !strings.HasPrefix(got, needsMaster) || !strings.Contains(got, "force") {
-		t.Errorf("beside a voter that was installed anew: %q", got)
-	}
-
-	w = newWorld(t)
-	n = w.node(me, quorum(2))
-	w.voter(low, 2).p.Flags |= heartbeat.FlagDrained
-	w.voter(high, 2).p.Flags |= heartbeat.FlagDrained
-	w.run(delay)
-	n.step(election.Drain{})
-	w.run(5 * down)
-	if got := n.m.View(w.now).NoMajority; got != "" {
-		t.Errorf("all are drained: %q, want nothing about votes", got)
-	}
-	var told string
-	for _, e := range n.events {
-		if e.Type == election.EventNoCandidate {
-			told = e.Detail
-		}
-	}
-	if want := "all instances are drained: resume one"; told != want {
-		t.Errorf("told %q, want %q", told, want)
+			c.check(t, "answer once stored", r.answerOnceStored())
+		})
 	}
 }
 
-// A pause is told apart from a check that fails.
-func TestPauseToldOf(t *testing.T) {
-	w, n, _, _ := reigning(t)
-	n.step(election.Handover{NoClaimFor: down, Reason: "the command fails too often"})
-	n.until(slave, down)
-	w.run(2 * delay)
-	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "the command fails too often" {
-		t.Errorf("view: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
-	}
-	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy | heartbeat.FlagPaused) {
-		t.Errorf("flags %b: others do not see the pause", f)
-	}
-	n.step(election.Resume{})
-	n.step(election.Health{OK: false})
-	w.run(2 * delay)
-	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "" {
-		t.Errorf("a failing check: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
-	}
-	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy) || f.Has(heartbeat.FlagPaused) {
-		t.Errorf("flags %b of a failing check", f)
+// This instance has since voted for a claim with a greater epoch, which has failed.
+func TestMasterGetsItsVoteRenewedForItsOwnEpoch(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.Kind]{
+		{"it asks for its epoch", heartbeat.KindGrant, unchanged},
+		{"this instance follows another master", heartbeat.KindGrant, func(r *rig) { r.follow(r.c) }},
+		{"it asks for a new epoch that is too low", 0, func(r *rig) { r.b.Asks++ }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.follow(r.b)
+			r.disk.Granted = quorumRigEpoch + 2
+			c.vary(r)
+
+			c.check(t, "answer once stored", r.answerOnceStored())
+		})
 	}
 }
 
-// A disk that takes longer than T_down delays a claim, and does not end it.
-func TestClaimOnSlowDisk(t *testing.T) {
-	for _, q := range []uint8{0, 2} {
-		w := newWorld(t)
-		n := w.node(me, quorum(q))
-		n.holdSave = true
-		if q > 0 {
-			w.voter(low, q)
-		}
-		n.until(claiming, 10*time.Second)
-		w.run(2 * down)
-		if q > 0 {
-			n.is(claiming)
-			n.step(election.Saved{Seq: n.saveSeq})
-			n.holdSave = false
-		}
-		n.until(master, 2*delay)
+func TestGrantIsSentAtOnceOnlyIfItIsStored(t *testing.T) {
+	store := func(r *rig) { r.disk.storedSeq = r.promise.saveSeq }
+
+	for _, c := range []rigCase[heartbeat.Kind]{
+		{"the vote is being stored", 0, unchanged},
+		{"it is stored", heartbeat.KindGrant, store},
+		{"the rule is off", 0, func(r *rig) {
+			store(r)
+			r.cfg.Off = RuleAckAtOnce
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.askForVote()
+			r.vote(r.b, &r.b.Packet)
+			c.vary(r)
+
+			r.vote(r.b, &r.b.Packet)
+			c.check(t, "answer to repetition", r.lastKindSent())
+		})
 	}
 }
 
-// While its claim is not stored yet, a voter may give its vote to another one.
-// Its own claim has ended then.
-func TestClaimWithoutItsVote(t *testing.T) {
-	w := newWorld(t)
-	n := w.node(me, quorum(2))
-	n.holdSave = true
-	c := w.fake(high)
-	c.p.Quorum, c.live = 2, true
-	n.until(claiming, 10*time.Second)
-	c.claims(n.disk.MaxEpoch + 5)
-	for range 3 * retries {
-		c.send(heartbeat.KindClaim)
-		w.run(delay)
-	}
-	n.clear()
-	n.step(election.Saved{Seq: n.saveSeq})
-	w.run(delay)
-	granted := false
-	for _, p := range n.sent {
-		granted = granted || p.Promise.Instance == c.id()
-		if granted && p.Promise.Instance != c.id() {
-			t.Fatalf("a %v gives the vote to %v while another has it", p.Kind, p.Promise.Instance)
-		}
-	}
-	if !granted {
-		t.Errorf("never votes: sent %q", n.kinds())
+func TestSaveSendsOnlyTheVoteThatWasWaitingForIt(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.Kind]{
+		{"the vote waits for this save", heartbeat.KindGrant, unchanged},
+		{"it waits for a later one", 0, func(r *rig) { r.promise.saveSeq = 3 }},
+		{"it was sent before", 0, func(r *rig) { r.promise.saveSeq = 0 }},
+		{"its receiver is forgotten", 0, func(r *rig) { r.peers = nil }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.promiseTo(r.b)
+			r.promise.saveSeq = 2
+			c.vary(r)
+
+			r.handleSaved(2)
+			c.check(t, "sent packet", r.lastKindSent())
+		})
 	}
 }
 
-// A check that runs only on the master cannot pass again on a slave, so its failure must end by itself.
-func TestMasterCheckEndsInPause(t *testing.T) {
-	w, n, _, _ := reigning(t)
-	n.step(election.Health{OK: false, NoClaimFor: 2 * down})
-	n.until(slave, down)
-	w.run(delay)
-	if v := n.m.View(w.now); v.PauseLeft < down || v.Pause != "the health check has failed" {
-		t.Errorf("the pause %q lasts %v", v.Pause, v.PauseLeft)
-	}
-	if w.run(2 * down); n.m.View(w.now).Unhealthy {
-		t.Error("the failure outlasts the pause")
+func TestPacketsNameTheHolderOfAVoteThatIsValidOrBeingStored(t *testing.T) {
+	beStoring := func(r *rig) { r.promise.saveSeq = r.requestSave() }
+	const whole = "holder, epoch, sequence number"
+
+	for _, c := range []rigCase[string]{
+		{"the vote is stored", whole, unchanged},
+		{"it has expired", "epoch", func(r *rig) { r.promise.until = r.now }},
+		{"it is being stored", "holder", beStoring},
+		{"it has expired while it is being stored", "", func(r *rig) {
+			beStoring(r)
+			r.promise.until = r.now
+		}},
+		{"it cannot be stored", "", func(r *rig) {
+			beStoring(r)
+			r.disk.saveFailed = true
+		}},
+		{"the vote for this instance is named until it is released", whole, func(r *rig) {
+			r.renewOwnPromise()
+			r.promise.until = r.now
+		}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.promiseTo(r.b)
+			c.vary(r)
+
+			v := r.voteOrPendingVote()
+
+			var facts factList
+			facts.add("holder", v.Instance == r.promise.to)
+			facts.add("epoch", v.Epoch > 0)
+			facts.add("sequence number", v.Seq > 0)
+			c.check(t, "published", facts.String())
+		})
 	}
 }
 
-func TestVoteThatExpiresWhileItIsStoredIsNotSent(t *testing.T) {
-	for saveTime, wantGrant := range map[time.Duration]bool{delay: true, 2 * down: false} {
-		w := newWorld(t)
-		n, candidate := w.node(me, quorum(2), witness), w.voter(low, 2)
-		w.run(2 * down)
+func TestSlaveBacksOffWhileTheNamedSuccessorStoresItsFirstClaim(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"the successor is storing", true, unchanged},
+		{"another peer was named", false, func(r *rig) { r.resignation.Heir = heartbeat.InstanceID{'d'} }},
+		{"an earlier master has named it", false, func(r *rig) { r.resignation.Epoch-- }},
+		{"it does not claim", false, func(r *rig) { r.b.State = heartbeat.StateSlave }},
+		{"it asks for votes already", false, (*rig).askForVote},
+		{"it reports a faulty disk", false, func(r *rig) { r.b.Reasons = heartbeat.ReasonDisk }},
+		{"its first claim has failed", false, func(r *rig) { r.b.claimAttempts = 2 }},
+		{"it has taken too long", false, func(r *rig) { r.now += maxDiskWait }},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleHeir }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := quorumRig(t)
+			r.resignFor(r.b.Instance)
+			r.b.State = heartbeat.StateClaiming
+			r.b.claimAttempts = 1
+			c.vary(r)
 
-		n.holdSave, candidate.live = true, false
-		candidate.claims(1).send(heartbeat.KindClaim)
-		w.run(saveTime)
-		n.clear()
-		n.step(election.Saved{Seq: n.saveSeq})
-
-		if sent := n.kinds(); strings.Contains(sent, "grant") != wantGrant {
-			t.Errorf("after a save of %v it sends %q, want a grant = %v", saveTime, sent, wantGrant)
-		}
+			r.backOffForSuccessor(r.b)
+			c.check(t, "backs off", r.now < r.b.backoffUntil)
+		})
 	}
 }

@@ -1,0 +1,588 @@
+package election_test
+
+import (
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/test/effort"
+)
+
+func TestColdStartElectsTheFirstInstanceOnce(t *testing.T) {
+	for _, q := range []bool{false, true} {
+		t.Run(fmt.Sprint("quorum=", q), func(t *testing.T) {
+			for count := 1; count <= 9; count++ {
+				w := newWorld(t)
+				for i := range count {
+					n := byte(0x30 + 3*i)
+					if q {
+						w.node(n, quorum(uint8(count/2+1)))
+					} else {
+						w.node(n)
+					}
+				}
+				w.run(20 * time.Second)
+				m := w.one()
+				if got := w.promotions(); got != 1 {
+					t.Errorf("%d instances, quorum %v: %d promotions, want 1", count, q, got)
+				}
+				if m != w.nodes[0] {
+					t.Errorf("%d instances, quorum %v: %s reigns, want the first in the line", count, q, m.cfg.Name)
+				}
+			}
+		})
+	}
+}
+
+func TestSlaveReplacesACrashedMasterAfterItsTimeout(t *testing.T) {
+	for _, options := range [][]option{nil, {quorum(2)}} {
+		t.Run(fmt.Sprint("quorum=", options != nil), func(t *testing.T) {
+			w := mesh(t, 3, options...)
+			w.run(20 * time.Second)
+			old := w.one()
+			old.frozen = true // for ever
+			died := w.now
+			for len(w.masters()) == 0 && w.now < died+time.Minute {
+				w.run(flight)
+			}
+			took := w.now - died
+			// The takeover needs the timeout after the last heartbeat, half a slot, and the wait for objections.
+			if most := down + delay/10 + delay + 10*flight; took > most || took < down-delay {
+				t.Errorf("quorum %v: taken over after %v, want at most %v", options != nil, took, most)
+			}
+			w.run(time.Minute)
+			w.one()
+			if got := w.promotions(); got != 2 {
+				t.Errorf("%d promotions, want 2", got)
+			}
+		})
+	}
+}
+
+// A restarted process is a new instance. It has to wait for the old lease, and is not mistaken for a clone.
+func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
+	w := mesh(t, 2)
+	w.run(20 * time.Second)
+	old := w.one()
+	old.frozen = true
+	again := w.node(0x70, func(c *election.Config, s *election.State) {
+		c.Node, c.Name = old.cfg.Node, old.cfg.Name
+		*s = old.disk
+	})
+	w.run(down - delay)
+	if len(w.masters()) != 0 {
+		t.Fatal("somebody reigns before the lease of the old instance ended")
+	}
+	w.run(20 * time.Second)
+	if m := w.one(); m != w.nodes[1] {
+		t.Errorf("%s is master, want the one that was there", m.cfg.Name)
+	}
+	again.is(slave)
+	if got := countEvents(again, election.EventClone); got != 0 {
+		t.Error("the old instance was taken for a clone")
+	}
+}
+
+func TestJoinerWithABetterPositionDoesNotReplaceTheMaster(t *testing.T) {
+	w := mesh(t, 2)
+	w.run(20 * time.Second)
+	old := w.one()
+	first := w.node(1, saved(election.State{MaxEpoch: 500, Reigned: 500}),
+		func(c *election.Config, _ *election.State) { c.Position = 1 })
+	w.run(time.Minute)
+	if w.one() != old {
+		t.Error("one that joins took over")
+	}
+	first.is(slave)
+	if old.guard.Epoch != 501 {
+		t.Errorf("reigns under epoch %d, want above the one that the joiner knew", old.guard.Epoch)
+	}
+	if countEvents(old, election.EventLost) != 0 {
+		t.Error("the work was interrupted")
+	}
+}
+
+// Without a quorum, each side of a partition has a master.
+func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
+	w := mesh(t, 2)
+	w.run(20 * time.Second)
+	first := w.one()
+	w.cut = func(from, to netip.AddrPort) bool { return true }
+	w.run(20 * time.Second)
+	if got := len(w.masters()); got != 2 {
+		t.Fatalf("%d masters on two sides", got)
+	}
+	second := w.nodes[1]
+	w.cut = nil
+	healed := w.now
+	for len(w.masters()) > 1 {
+		w.run(flight)
+	}
+	if took := w.now - healed; took > delay*105/100+3*flight {
+		t.Errorf("two masters for %v after the heal", took)
+	}
+	if w.one() != second {
+		t.Error("the master with the lower epoch has stayed")
+	}
+	w.run(20 * time.Second)
+	if first.state() != slave || w.one().guard.Epoch != 2 {
+		t.Errorf("%v, epoch %d", first.state(), w.one().guard.Epoch)
+	}
+}
+
+// Both sides of the partition elect a master with the epoch 1.
+func TestMasterRaisesItsEpochAboveThatOfAnEqualRival(t *testing.T) {
+	w := mesh(t, 2)
+	w.cut = func(from, to netip.AddrPort) bool { return true }
+	w.run(20 * time.Second)
+	w.cut = nil
+	w.run(20 * time.Second)
+	m := w.one()
+	if m != w.nodes[1] || m.guard.Epoch == 1 || countEvents(m, election.EventEpoch) != 1 {
+		t.Errorf("%s reigns under epoch %d, want the higher instance above 1, raised once", m.cfg.Name, m.guard.Epoch)
+	}
+}
+
+func TestMinorityOfAPartitionLosesItsMaster(t *testing.T) {
+	w := mesh(t, 3, quorum(2))
+	w.run(20 * time.Second)
+	old := w.one()
+	w.cut = func(from, to netip.AddrPort) bool { return from == old.addr || to == old.addr }
+	for range 30_000 {
+		w.run(flight)
+		if len(w.masters()) > 1 {
+			t.Fatal("two masters")
+		}
+	}
+	if w.one() == old {
+		t.Error("the side without a majority reigns")
+	}
+	w.cut = nil
+	w.run(20 * time.Second)
+	old.is(slave)
+	if got := w.promotions(); got != 2 {
+		t.Errorf("%d promotions, want 2", got)
+	}
+}
+
+// Such an instance only mirrors the cache, even if it has the first position and reaches a majority of the voters.
+func TestInstanceOutsideTheConfiguredVotersNeverBecomesMaster(t *testing.T) {
+	w := newWorld(t)
+	voters := []heartbeat.NodeID{config(0x40).Node, config(0x50).Node, config(0x60).Node}
+	among := func(c *election.Config, _ *election.State) { c.Voters = voters }
+	mirror := w.node(0x30, quorum(2), among, func(c *election.Config, _ *election.State) { c.Position = 1 })
+	w.run(20 * time.Second)
+	if v := mirror.m.View(w.now); v.State != slave || v.Position != 0 {
+		t.Errorf("alone: %v, position %d, want a slave in no line", v.State, v.Position)
+	}
+	a, b, c := w.node(0x40, quorum(2), among), w.node(0x50, quorum(2), among), w.node(0x60, quorum(2), among, witness)
+	w.run(20 * time.Second)
+	if m := w.one(); m != a && m != b {
+		t.Fatalf("%s is master, want a voter", m.cfg.Name)
+	}
+	m := w.one()
+	if err := m.m.CanHandOver(w.now, mirror.cfg.Self); !errors.Is(err, election.ErrNotEligible) {
+		t.Errorf("a hand-over to the mirror: %v", err)
+	}
+	m.step(election.Handover{To: mirror.cfg.Self})
+	w.run(5 * time.Second)
+	m.is(master)
+	a.frozen, b.frozen = true, true
+	w.run(20 * time.Second)
+	mirror.step(election.Promote{})
+	w.run(20 * time.Second)
+	mirror.is(slave)
+	b.frozen = false
+	w.run(20 * time.Second)
+	c.is(slave)
+	b.is(master)
+}
+
+func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
+	w := newWorld(t)
+	a, b := w.node(0x30, quorum(2)), w.node(0x40, quorum(2))
+	third := w.node(0x50, quorum(2), witness)
+	w.run(20 * time.Second)
+	if w.one() != a {
+		t.Fatal("the first does not reign")
+	}
+	a.frozen = true
+	w.run(20 * time.Second)
+	if w.one() != b {
+		t.Error("the witness's vote does not count")
+	}
+	third.frozen = true
+	w.run(20 * time.Second)
+	if len(w.masters()) != 0 {
+		t.Error("reigns without a majority")
+	}
+
+	two := func(c *election.Config, _ *election.State) { c.Votes = 2 }
+	w = newWorld(t)
+	a, b = w.node(0x30, quorum(2), two), w.node(0x40, quorum(2))
+	w.run(20 * time.Second)
+	b.frozen = true
+	w.run(20 * time.Second)
+	if w.one() != a {
+		t.Error("the preferred one does not reign alone")
+	}
+	b.frozen, a.frozen = false, true
+	w.run(30 * time.Second)
+	if len(w.masters()) != 0 {
+		t.Error("the other one reigns with one vote of three")
+	}
+}
+
+func TestSlaveBehindABrokenLinkLearnsOfItsMasterFromAPeer(t *testing.T) {
+	w := mesh(t, 3)
+	w.run(20 * time.Second)
+	m := w.one()
+	deaf := w.nodes[1]
+	w.cut = func(from, to netip.AddrPort) bool { return from == m.addr && to == deaf.addr }
+	w.run(time.Minute)
+	if w.one() != m || w.promotions() != 1 {
+		t.Error("the master has changed, although a peer reported it as alive")
+	}
+	deaf.is(slave)
+}
+
+func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
+	for _, options := range [][]option{nil, {quorum(2)}} {
+		t.Run(fmt.Sprint("quorum=", options != nil), func(t *testing.T) {
+			w := mesh(t, 3, options...)
+			w.run(20 * time.Second)
+			old, successor := w.one(), w.nodes[2]
+			old.step(election.Handover{To: successor.cfg.Self})
+			w.run(10 * flight)
+			if w.one() != successor {
+				t.Errorf("quorum %v: %s reigns, want the one that was named", options != nil, w.one().cfg.Name)
+			}
+			w.run(20 * time.Second)
+			if w.one() != successor || w.promotions() != 2 || successor.guard.Epoch != 2 {
+				t.Errorf("%d promotions, epoch %d", w.promotions(), successor.guard.Epoch)
+			}
+			old.is(slave)
+			// A stop of the new master hands over just as quickly.
+			successor.step(election.Stop{})
+			w.run(20 * flight)
+			m := w.one()
+			if m == successor {
+				t.Error("still reigns after its goodbye")
+			}
+		})
+	}
+}
+
+func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
+	w, n, a, b := reigning(t)
+	n.step(election.Handover{NoClaimFor: time.Minute, Reason: "its work fails"})
+	a.live, b.live = false, false
+	w.run(delay)
+	n.is(slave)
+	n.step(election.Refused{Peer: a.id()})
+	w.run(50 * time.Second)
+	n.is(slave)
+	n.step(election.Resume{}) // ends the pause too
+	a.live = true
+	n.until(master, 20*time.Second)
+
+	// Drained survives a restart.
+	n.step(election.Drain{})
+	w.run(2 * delay)
+	n.is(slave)
+	if !n.disk.Drained {
+		t.Error("drained is not saved")
+	}
+	x := w.node(me+1, saved(n.disk))
+	w.run(4 * down)
+	x.is(slave)
+
+	// A master that is unhealthy resigns; a second report changes nothing.
+	_, n, a, _ = reigning(t)
+	n.step(election.Handover{})
+	n.step(election.Health{OK: false})
+	n.step(election.Health{OK: false})
+	a.send(heartbeat.KindReady)
+	n.is(slave)
+	n.step(election.Health{OK: true})
+	if n.last(heartbeat.KindResign).Resigned.Heir != a.id() {
+		t.Error("the heir is not the one that agreed")
+	}
+	n.step(election.WorkStopped{}) // nothing stops
+	n.is(slave)
+}
+
+func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me)
+	n.holdBarrier = true
+	n.until(opening, 2*down)
+	for range 40 {
+		n.step(election.SendFailed{Seq: n.seq})
+		w.run(delay / 10)
+		n.step(election.SendFailed{Seq: n.seq})
+		if n.state() != opening {
+			break
+		}
+	}
+	n.is(slave)
+	n.step(election.BarrierDone{Epoch: 1})
+	n.is(slave)
+}
+
+// A rival that is still claiming must learn of the new master, even if one heartbeat is lost.
+func TestFirstHeartbeatsOfATermComeQuickly(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me)
+	n.until(master, 3*down)
+	n.clear()
+	w.run(delay)
+	if got := len(n.sent); got < 3 {
+		t.Errorf("%d heartbeats in the first window, want 3", got)
+	}
+	w.run(delay)
+	n.clear()
+	w.run(10 * delay)
+	if got := len(n.sent); got > 11 {
+		t.Errorf("%d heartbeats in ten delays, later", got)
+	}
+}
+
+// Otherwise the master would have to raise its epoch, and restart its work.
+func TestWithdrawnClaimDoesNotCountAsATermAfterARestart(t *testing.T) {
+	w, n, m := following(t)
+	n.until(claiming, 2*down)
+	w.run(flight)
+	m.send(heartbeat.KindHeartbeat) // it was silent for a while
+	n.is(slave)
+	again := w.node(low, saved(n.disk))
+	w.run(delay)
+	if p := again.last(heartbeat.KindHeartbeat); p.MaxEpoch > m.p.Epoch {
+		t.Errorf("tells after a restart that epoch %d has reigned, and it was %d", p.MaxEpoch, m.p.Epoch)
+	}
+}
+
+// The process may end just after it has stored its vote for the raised epoch. That epoch then counts as a term.
+func TestRaisedEpochIsKnownAfterRestart(t *testing.T) {
+	w, n, a, _ := reigning(t)
+	n.holdSave = true
+	a.p.MaxEpoch = 40
+	a.send(heartbeat.KindHeartbeat)
+	w.run(delay)
+	again := w.node(me-1, saved(n.disk))
+	w.run(delay)
+	if p := again.last(heartbeat.KindHeartbeat); p.MaxEpoch != 41 {
+		t.Errorf("tells after a restart that epoch %d was the last, want 41", p.MaxEpoch)
+	}
+}
+
+// The state was lost, but the cache on disk was not. A store may have seen a token with the epoch of that log.
+func TestNewEpochExceedsThatOfTheLog(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(1)
+	n.step(election.LogAt{Log: pos(7, 5)})
+	w.run(20 * time.Second)
+	if n.is(heartbeat.StateMaster); n.guard.Epoch != 8 {
+		t.Errorf("it reigns under epoch %d, want 8", n.guard.Epoch)
+	}
+}
+
+func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
+	w, n, _ := following(t, quorum(2))
+	w.run(down)
+	c := w.fake(low).claims(8)
+	c.p.Quorum = 2
+	n.holdSave = true
+	n.clear()
+	c.send(heartbeat.KindClaim)
+	saves := n.saves
+	for range 3 {
+		n.step(election.SaveFailed{Seq: n.saveSeq})
+	}
+	if n.saves != saves {
+		t.Errorf("%d saves at once after a failure, want none", n.saves-saves)
+	}
+	w.run(delay * 11 / 10)
+	if beats := strings.Count(n.kinds(), "heartbeat"); n.saves-saves != beats || beats == 0 {
+		t.Fatalf("%d saves with %d heartbeats", n.saves-saves, beats)
+	}
+	for _, p := range n.sent {
+		if p.Promise.Epoch != 0 || !p.Promise.Instance.IsZero() {
+			t.Error("tells a promise that is not stored")
+		}
+	}
+	n.clear()
+	n.step(election.Saved{Seq: n.saveSeq})
+	n.want(slave, "grant", "", false)
+}
+
+func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Reigned: heartbeat.MaxEpoch}))
+	n.until(master, 2*down)
+	w.run(3 * delay) // world fails on a packet that cannot be sent
+	x := w.fake(low).reigns(heartbeat.MaxEpoch)
+	x.send(heartbeat.KindHeartbeat)
+	x.serves().send(heartbeat.KindHeartbeat)
+	w.run(3 * delay)
+	n.is(master)
+	if n.guard.Epoch != heartbeat.MaxEpoch {
+		t.Errorf("epoch %d", n.guard.Epoch)
+	}
+
+	w = newWorld(t)
+	n = w.node(me, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
+	o := w.node(low, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
+	w.run(time.Duration(effort.Count(3, 20)) * down)
+	if n.state().Reigns() || o.state().Reigns() {
+		t.Error("the greatest epoch was granted twice")
+	}
+}
+
+// The list may be all that is left of the state. The peers accept no list from a master with a lower epoch.
+func TestNewEpochExceedsThatOfTheListOfVoters(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(1), saved(election.State{Unsure: true, Voters: heartbeat.Voters{Epoch: 50, Quorum: 1}}))
+	n.until(claiming, 10*time.Second)
+	w.run(flight)
+	if p := n.last(heartbeat.KindClaim); p.Epoch != 51 {
+		t.Errorf("claims epoch %d", p.Epoch)
+	}
+}
+
+// The same inputs give exactly the same outputs. Only the seed changes the jitter.
+func TestDeterminism(t *testing.T) {
+	run := func(seed uint64) uint64 {
+		w := newWorld(t)
+		for i := range 4 {
+			w.node(byte(0x30+3*i), quorum(3), func(c *election.Config, _ *election.State) { c.Seed += seed })
+		}
+		w.run(20 * time.Second)
+		w.one().step(election.Handover{})
+		w.run(20 * time.Second)
+		w.one().frozen = true
+		w.run(20 * time.Second)
+		h := fnv.New64a()
+		for _, n := range w.nodes {
+			fmt.Fprintf(h, "%v\n%v\n%v\n", n.sent, n.events, n.disk)
+		}
+		return h.Sum64()
+	}
+	first := run(0)
+	for range 5 {
+		if got := run(0); got != first {
+			t.Fatalf("hash %x, then %x", first, got)
+		}
+	}
+	if run(1) == first {
+		t.Error("another seed changes nothing")
+	}
+}
+
+// An input with an earlier time is handled at the machine's present time.
+func TestTimeNeverGoesBack(t *testing.T) {
+	w, n, _, _ := reigning(t)
+	until := n.guard.Until
+	out := n.m.Step(w.now-time.Hour, election.LogAt{})
+	if out.Guard.Until != until || n.state() != master {
+		t.Errorf("guard until %v, want %v", out.Guard.Until, until)
+	}
+	if n.m.WakeAt() != out.WakeAt {
+		t.Error("WakeAt is not what the last output said")
+	}
+}
+
+// Routine heartbeats allocate nothing, so that the garbage collector does not delay their loop.
+func TestNoAllocations(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		quorum uint8
+		master bool
+	}{{"slave", 0, false}, {"master", 0, true}, {"slave, quorum", 2, false}, {"master, quorum", 2, true}} {
+		t.Run(c.name, func(t *testing.T) {
+			cfg := config(me)
+			cfg.Quorum = c.quorum
+			m, err := election.New(cfg, election.State{}, 0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			now := time.Duration(0)
+			var seq uint64
+			var last uint64
+			var peers []heartbeat.Packet
+			for i := range byte(2) {
+				k := config(0x81 + i)
+				p := heartbeat.Packet{Kind: heartbeat.KindHeartbeat, State: slave, Flags: heartbeat.FlagCandidate,
+					Node: k.Node, Instance: k.Self,
+					Name: k.Name, Delay: delay, Retries: retries, Votes: 1, Quorum: c.quorum,
+					Heard: []heartbeat.Heard{{Instance: cfg.Self.Prefix()}}}
+				if i == 0 && !c.master {
+					p.State, p.Epoch, p.Asks, p.MaxEpoch = master, 5, 5, 5
+				}
+				peers = append(peers, p)
+			}
+			step := func(in election.Input) {
+				for {
+					out := m.Step(now, in)
+					for _, msg := range out.Send {
+						last = msg.Packet.Seq
+					}
+					barrier := uint64(0)
+					for _, e := range out.Events {
+						if e.Type == election.EventBarrier {
+							barrier = e.Epoch
+						}
+					}
+					switch {
+					case out.Save != nil:
+						in = election.Saved{Seq: out.SaveSeq}
+					case barrier > 0:
+						in = election.BarrierDone{Epoch: barrier}
+					default:
+						return
+					}
+				}
+			}
+			var wake election.Input = election.Wake{}
+			var from [2]netip.AddrPort
+			for i := range from {
+				from[i] = address(byte(i))
+			}
+			received := make([]election.Received, len(peers))
+			epoch := uint64(0)
+			round := func() { // of heartbeats: one's own, then each peer's
+				now = max(now, m.WakeAt())
+				step(wake)
+				seq++
+				for i := range peers {
+					p := &peers[i]
+					p.Seq = seq
+					p.Heard[0].Seq = uint32(last)
+					if epoch > 0 {
+						p.Promise = heartbeat.Sighting{Instance: cfg.Self, Epoch: epoch, Seq: last}
+					}
+					received[i] = election.Received{Packet: p, From: from[i]}
+					step(received[i])
+				}
+			}
+			for range 100 {
+				round()
+				if c.master && c.quorum > 0 {
+					epoch = m.View(now).Epoch
+				}
+			}
+			if got := m.View(now).State; got.Reigns() != c.master {
+				t.Fatalf("state %v", got)
+			}
+			if got := testing.AllocsPerRun(200, round); got != 0 {
+				t.Errorf("%v allocations in each round of heartbeats, want 0", got)
+			}
+		})
+	}
+}

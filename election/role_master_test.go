@@ -1,0 +1,190 @@
+package election
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func TestTermRecordsWhetherItWasWonInIsolation(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"packets have arrived", false, unchanged},
+		{"no packet has arrived", true, func(r *rig) { r.lastReceivedAt = 0 }},
+		{"the interface has no carrier", true, func(r *rig) { r.noCarrier = true }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.campaign(claimAfterSilence)
+			c.vary(r)
+
+			r.beginTerm()
+			c.check(t, "won in isolation", r.term.wonInIsolation)
+		})
+	}
+}
+
+func TestWinnerStartsItsWorkOnlyWithALeaseAndANetwork(t *testing.T) {
+	for _, c := range []rigCase[string]{
+		{"it has both", "master: state promoted", unchanged},
+		{"its lease has run out", "slave: state", func(r *rig) { r.now += r.timers.Lease }},
+		{"both peers fell silent", "slave: isolated state", func(r *rig) { r.silence(r.b, r.c) }},
+
+		// A stop ends a term that is opening, unless the peers need this copy. Then the handover begins, and waits.
+		{"it is being stopped with the only whole copy", "master: state promoted handover handover",
+			(*rig).stopWithOnlyWholeCopy},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.winWithAllVotes()
+			c.vary(r)
+			r.clearOutput()
+
+			r.startWork()
+			c.check(t, "state and events", r.state.String()+": "+r.eventTypes())
+		})
+	}
+}
+
+func TestTermEndsWithTheGuardThatTheCallerHasSeen(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.State]{
+		{"the guard is open", heartbeat.StateMaster, unchanged},
+		{"the guard has closed before the lease", heartbeat.StateStopping, func(r *rig) { r.mayWorkUntil = r.now }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithAllVotes()
+			c.vary(r)
+
+			r.stepDownIfLeaseExpired()
+			c.check(t, "state", r.state)
+		})
+	}
+}
+
+func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
+	const sentAt = time.Hour
+
+	for _, c := range []rigCase[time.Duration]{
+		{"no votes are needed", sentAt + rigDelay + rigDown*4/5, unchanged},
+		{"the latest heartbeat has no votes yet", sentAt + rigDown*4/5, (*rig).useQuorum},
+		{"RuleLease is off", sentAt + rigDelay + rigDown*11/10, func(r *rig) { r.cfg.Off = RuleLease }},
+		{"RuleGuard is off", math.MaxInt64, func(r *rig) { r.cfg.Off = RuleGuard }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			c.vary(r)
+
+			r.leadWithAllVotes()
+			r.now += rigDelay
+			r.sendEverywhere(heartbeat.KindHeartbeat)
+			c.check(t, "end of the lease", r.leaseUntil())
+		})
+	}
+}
+
+func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {
+	restartVoters := func(r *rig) {
+		for _, p := range r.peers {
+			p.Flags |= heartbeat.FlagEmbargo
+			p.votedOnSeq = 0
+		}
+	}
+
+	for _, c := range []rigCase[uint64]{
+		{"the voters are ready", 7, unchanged},
+		{"the voters have just started", 0, restartVoters},
+		{"they have just started, but it is forced", 7, func(r *rig) {
+			restartVoters(r)
+			r.term.forced = true
+		}},
+		{"a peer has long received nothing", 7 + epochGapForDeafPeer, func(r *rig) {
+			r.c.hearsNobody = true
+			r.c.firstHeardAt -= rigDown
+		}},
+		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleReEpoch }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			r.leadWithAllVotes()
+			r.learnEpochs(&heartbeat.Packet{MaxEpoch: 6})
+			c.vary(r)
+
+			r.tickTerm()
+			c.check(t, "next epoch", r.term.nextEpoch)
+		})
+	}
+}
+
+func TestMasterUsesAGreaterEpochOnlyOnceItIsStored(t *testing.T) {
+	for _, c := range []rigCase[uint64]{
+		{"the write is under way", 5, unchanged},
+		{"the write is done", 6, (*rig).storeState},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithAllVotes()
+			r.raiseTermEpoch()
+			c.vary(r)
+
+			r.tickTerm()
+			c.check(t, "requested epoch", r.requestedEpoch())
+		})
+	}
+}
+
+func TestForcedMasterBecomesNormalOnceItWorksWithAMajority(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"a majority votes for it", true, unchanged},
+		{"its work has not started", false, func(r *rig) { r.mayWorkUntil = 0 }},
+		{"other voters regard it as a stranger", false, (*rig).meetOtherVoters},
+		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleForced }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useQuorum()
+			r.leadWithAllVotes()
+			r.term.forced = true
+			c.vary(r)
+
+			r.endForcedTerm()
+			c.check(t, "needs votes", r.needsVotes())
+		})
+	}
+}
+
+func TestDemotedMasterBecomesASlaveOnlyAfterItsWorkHasStopped(t *testing.T) {
+	for _, c := range []rigCase[heartbeat.State]{
+		{"it works", heartbeat.StateStopping, unchanged},
+		{"its work has not started", heartbeat.StateSlave, (*rig).winWithAllVotes},
+		{"the rule is off", heartbeat.StateSlave, func(r *rig) { r.cfg.Off = RuleStopFirst }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithAllVotes()
+			c.vary(r)
+
+			r.loseMastership(CauseLease, "the lease ran out", heartbeat.InstanceID{})
+			c.check(t, "state", r.state)
+		})
+	}
+}
+
+func TestDemotionReportsHowLongAgoTheRightToWorkEnded(t *testing.T) {
+	for _, c := range []rigCase[time.Duration]{
+		{"the guard is still open", 0, unchanged},
+		{"the process was frozen", time.Minute, func(r *rig) { r.now = r.mayWorkUntil + time.Minute }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.leadWithAllVotes()
+			c.vary(r)
+			r.clearOutput()
+
+			r.loseMastership(CauseLease, "the lease ran out", heartbeat.InstanceID{})
+			c.check(t, "time since the end", r.event(EventLost).Ago)
+		})
+	}
+}

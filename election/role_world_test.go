@@ -1,0 +1,687 @@
+package election_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// A slave repeats a request that it forwards. The master reports one failure, and one start if it succeeds later.
+func TestRepeatedRequestForAHandoverIsReportedOnce(t *testing.T) {
+	w, n, a, b := reigning(t, signed)
+	n.holdWork = true
+	none := func(p *heartbeat.Packet) { p.Resigned = heartbeat.Resignation{Heir: id(0x77)} }
+	pass := func() {
+		for range 20 {
+			a.send(heartbeat.KindRequest, none)
+			w.run(50 * time.Millisecond)
+		}
+	}
+	count := func(want int) {
+		t.Helper()
+		begun, failed := countEvents(n, election.EventHandover), countEvents(n, election.EventHandoverFails)
+		if begun != want || failed != want {
+			t.Errorf("told of %d hand-overs and %d that failed, want %d", begun, failed, want)
+		}
+	}
+	n.clear()
+	pass()
+	count(1)
+	b.send(heartbeat.KindRequest, none) // The request of another slave is reported separately.
+	n.step(election.Handover{To: id(0x77)})
+	count(3)
+	w.run(200 * time.Millisecond)
+	pass() // So is the next request of the first slave.
+	count(4)
+	n.clear()
+	// The same request succeeds once the named peer is there.
+	c := w.slave(0x77)
+	c.p.Flags = heartbeat.FlagCandidate
+	c.send(heartbeat.KindHeartbeat)
+	a.send(heartbeat.KindRequest, none)
+	c.send(heartbeat.KindReady)
+	n.is(draining)
+	if countEvents(n, election.EventHandover) != 1 {
+		t.Errorf("told %q", n.eventTypes())
+	}
+}
+
+// If a master appears after all, the forced instance requests a handover from it.
+func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me)
+	w.run(delay)
+	n.step(election.Promote{Force: true})
+	n.clear()
+	m := w.fake(high).reigns(4)
+	m.send(heartbeat.KindHeartbeat)
+	n.want(slave, "withdraw request", "peer.joined state master", false)
+	if p := n.last(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
+		t.Errorf("asks for %v", p.Resigned.Heir)
+	}
+	// Two forced claims do not yield to each other: both were ordered.
+	w = newWorld(t)
+	n = w.node(me)
+	w.run(delay)
+	n.step(election.Promote{Force: true})
+	c := w.fake(low).claims(9)
+	c.p.Flags |= heartbeat.FlagForced
+	c.send(heartbeat.KindClaim)
+	n.is(claiming)
+}
+
+// The voter cannot grant a lower epoch any more, so the master's lease would run out.
+func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
+	w, n, a, b := reigning(t, quorum(2))
+	b.live, b.grants = false, false
+	a.grants = false
+	a.p.MaxEpoch = 40
+	a.send(heartbeat.KindHeartbeat) // a term with epoch 40 is known
+	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 41 {
+		t.Fatalf("asks for epoch %d, want 41", p.Asks)
+	}
+	a.p.Promise.Epoch = 50 // what it granted to a claim that failed
+	a.p.Promise.Seq = 0
+	a.send(heartbeat.KindHeartbeat)
+	w.run(flight)
+	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 51 {
+		t.Fatalf("asks for epoch %d, want 51", p.Asks)
+	}
+	a.grants = true
+	w.run(2 * delay)
+	n.is(master)
+	if n.guard.Epoch != 51 {
+		t.Errorf("reigns on under epoch %d, want 51", n.guard.Epoch)
+	}
+}
+
+// A store may have seen the rival's token, which may be the greater one.
+func TestMasterRaisesItsEpochAfterAnEqualRivalFallsSilent(t *testing.T) {
+	w, n, _, _ := reigning(t)
+	x := w.fake(low - 1).reigns(1)
+	x.send(heartbeat.KindHeartbeat)
+	w.run(2 * down)
+	n.is(master)
+	if n.guard.Epoch != 2 {
+		t.Errorf("reigns on under epoch %d, want 2", n.guard.Epoch)
+	}
+}
+
+func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
+	w, n, _ := following(t, quorum(2))
+	w.run(down)
+	c := w.fake(low).claims(8)
+	c.p.Quorum = 2
+	c.send(heartbeat.KindClaim)
+	if n.kinds() == "" || n.last(heartbeat.KindGrant).Promise.Instance != c.id() {
+		t.Fatal("no promise was given")
+	}
+	n.step(election.Promote{})
+	n.is(slave)
+
+	w = newWorld(t)
+	n = w.node(me, quorum(2), saved(election.State{Promise: 10 * down}))
+	w.run(2 * down)
+	n.is(slave)
+	n.step(election.Promote{})
+	n.is(slave)
+}
+
+func TestForcedPromoteOverridesAFault(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	clone := w.slave(low)
+	clone.p.Node, clone.p.Name, clone.p.Quorum = n.cfg.Node, n.cfg.Name, 2
+	n.until(fault, down)
+	n.step(election.Promote{Force: true})
+	n.is(claiming)
+	n.until(master, 2*delay)
+	w.run(2 * down)
+	n.is(master)
+}
+
+// An instance without a majority claims most of the time, so the operator's order usually arrives during a claim.
+func TestForcedPromoteWorksDuringAClaim(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	n.until(claiming, 2*down)
+	n.step(election.Promote{})
+	n.is(claiming)
+	n.step(election.Promote{Force: true})
+	n.until(master, 2*delay)
+	if !n.m.View(w.now).Forced {
+		t.Error("the view does not show that the term is forced")
+	}
+	w.run(2 * down)
+	n.is(master)
+}
+
+// The other voter claims again and again, so one of its claims may arrive while the forced one is still being saved.
+func TestForcedKeepsItsVote(t *testing.T) {
+	w, n, _ := following(t, quorum(2))
+	other := w.slave(low)
+	other.p.Quorum = 2
+	n.until(claiming, 3*down)
+	n.holdSave = true
+	n.step(election.Promote{Force: true})
+	other.claims(20).send(heartbeat.KindClaim)
+	n.is(claiming)
+	n.holdSave = false
+	n.step(election.Saved{Seq: n.saveSeq})
+	n.until(master, 2*delay)
+}
+
+func TestPassingHealthChecksDoNotPostponeAClaim(t *testing.T) {
+	w, n, _ := following(t)
+	w.slave(low) // goes first, so the turn is a slot away
+	w.run(down - 10*time.Millisecond)
+	for range 60 {
+		w.run(10 * time.Millisecond)
+		n.step(election.Health{OK: true})
+	}
+	if n.state() == slave {
+		t.Error("has not claimed 600 ms after its turn began")
+	}
+}
+
+// A firewall on a slave's own machine makes its sends fail. The window after a query is shorter than the pause between
+// two claims, so it must not run out between two failures: the real master would have to restart its work under a new
+// epoch, for a term of which nobody has heard.
+func TestClaimThatNeverLeftIsNotWon(t *testing.T) {
+	w, n, m := following(t)
+	withTraits(m).send(heartbeat.KindHeartbeat)
+	m.live = false
+	n.until(claiming, 2*down)
+	for end := w.now + 3*down; w.now < end; w.run(flight) {
+		for len(n.sent) > 0 {
+			seq := n.sent[0].Seq
+			n.sent = n.sent[1:]
+			n.step(election.SendFailed{Seq: seq})
+		}
+	}
+	if n.disk.Reigned != m.p.Epoch {
+		t.Errorf("a term with the epoch %d is recorded, though no claim was sent", n.disk.Reigned)
+	}
+	n.until(master, 3*down) // its packets leave again
+}
+
+// threeThatWait returns a master and two slaves that allow time for a hand-over when they are stopped.
+func threeThatWait(t *testing.T) (w *world, a *node, slaves []*node) {
+	w = mesh(t, 3, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
+	w.run(4 * down)
+	a = w.one()
+	for _, n := range w.nodes {
+		if n != a {
+			slaves = append(slaves, n)
+		}
+	}
+	return w, a, slaves
+}
+
+func (n *node) hasLeft() bool { return countEvents(n, election.EventStopped) > 0 }
+
+func TestStoppingSlaveLeavesAtOnceIfAnotherStays(t *testing.T) {
+	w, _, slaves := threeThatWait(t)
+	slaves[0].step(election.Stop{})
+	w.run(20 * flight)
+	if !slaves[0].hasLeft() {
+		t.Errorf("it has not left: %q", slaves[0].eventTypes())
+	}
+}
+
+func TestLastSlaveWaitsBrieflyForItsMasterToStop(t *testing.T) {
+	w, _, slaves := threeThatWait(t)
+	slaves[1].frozen = true
+	w.run(2 * down)
+	slaves[0].step(election.Stop{})
+	w.run(20 * flight)
+	if slaves[0].hasLeft() {
+		t.Fatal("it has left at once")
+	}
+	w.run(down)
+	if !slaves[0].hasLeft() {
+		t.Error("it still waits for a master that is not stopping")
+	}
+}
+
+func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
+	w, a, slaves := threeThatWait(t)
+	a.holdWork = true
+	for _, n := range w.nodes {
+		n.step(election.Stop{})
+	}
+	w.run(5 * down)
+	a.is(heartbeat.StateDraining)
+	if slaves[0].hasLeft() && slaves[1].hasLeft() {
+		t.Fatal("both slaves have left while the master drains")
+	}
+	a.step(election.WorkStopped{})
+	w.run(down)
+	for _, n := range w.nodes {
+		if !n.hasLeft() {
+			t.Errorf("%s has not left: %q", n.cfg.Name, n.eventTypes())
+		}
+	}
+}
+
+func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
+	for _, why := range []heartbeat.Reasons{
+		0, heartbeat.ReasonStarting, heartbeat.ReasonCommand, heartbeat.ReasonHealth,
+	} {
+		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
+			w, n, m := following(t)
+			b := w.fake(low)
+			b.p.Position, b.p.Flags = 1, heartbeat.FlagCandidate
+			if b.p.Reasons = why; why != 0 {
+				b.p.Traits, b.p.Flags = heartbeat.TraitTold|heartbeat.TraitReasons, b.p.Flags|heartbeat.FlagUnhealthy
+			}
+			b.send(heartbeat.KindHeartbeat)
+			m.send(heartbeat.KindHeartbeat)
+			v := n.m.View(w.now)
+			if got, want := v.Position, map[bool]int{true: 2, false: 1}[why == 0]; got != want {
+				t.Errorf("beside a slave with position 1 and reasons %b: place %d, want %d", why, got, want)
+			}
+			for _, p := range v.Peers {
+				if p.ID == b.id() && (p.Why != why || p.Eligible != (why != heartbeat.ReasonHealth)) {
+					t.Errorf("reasons %b: %+v", why, p)
+				}
+			}
+		})
+	}
+}
+
+// Earlier releases do not read the reasons, so the flag for an unhealthy instance is set too.
+func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
+	w, n, _ := following(t)
+	n.step(election.Readiness{Unready: heartbeat.ReasonDisk})
+	n.step(election.Health{OK: false})
+	w.run(2 * delay)
+	p := n.last(heartbeat.KindHeartbeat)
+	want := heartbeat.ReasonDisk | heartbeat.ReasonHealth
+	if p.Reasons != want || p.Why() != want || n.m.View(w.now).Why != want || !p.Flags.Has(heartbeat.FlagUnhealthy) {
+		t.Errorf("sent %b, flags %b; want reasons %b", p.Reasons, p.Flags, want)
+	}
+	n.step(election.Readiness{})
+	n.step(election.Health{OK: true})
+	w.run(2 * delay)
+	if p := n.last(heartbeat.KindHeartbeat); p.Why() != 0 || p.Flags.Has(heartbeat.FlagUnhealthy) {
+		t.Errorf("ready again: sent %b, flags %b", p.Reasons, p.Flags)
+	}
+}
+
+// The peers must not take a new master's service for working before its health check has passed.
+func TestNewMasterAwaitsItsCheck(t *testing.T) {
+	slaves, slave, _ := following(t)
+	slave.step(election.Readiness{AwaitsCheck: true})
+	slaves.run(2 * delay)
+	if got := slave.last(heartbeat.KindHeartbeat).Reasons; got != 0 {
+		t.Errorf("a slave sent the reasons %b", got)
+	}
+	w, n, _, _ := reigning(t)
+	for _, awaits := range []bool{true, false} {
+		n.step(election.Readiness{AwaitsCheck: awaits})
+		w.run(2 * delay)
+		if got := n.last(heartbeat.KindHeartbeat).Reasons.Has(heartbeat.ReasonStarting); got != awaits {
+			t.Errorf("the master awaits its check: %v; it says that it is starting: %v", awaits, got)
+		}
+	}
+}
+
+// A claim carries no reasons. So an instance that is not ready claims with the position 0, which ranks last.
+func TestUnreadyClaimsLast(t *testing.T) {
+	for why, want := range map[heartbeat.Reasons]uint16{0: 1, heartbeat.ReasonCommand: 0} {
+		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
+			w, n, _ := following(t, func(c *election.Config, _ *election.State) { c.Position = 1 })
+			n.step(election.Readiness{Unready: why})
+			n.until(claiming, 10*time.Second)
+			w.run(flight)
+			if got := n.last(heartbeat.KindClaim).Order.Position; got != want {
+				t.Errorf("reasons %b: it claims with position %d, want %d", why, got, want)
+			}
+		})
+	}
+}
+
+// Unless the operator names a successor, the master also chooses none that is less fit than itself.
+func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
+	w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	unready := func(why heartbeat.Reasons) {
+		for _, f := range []*fake{a, b} {
+			f.p.Traits, f.p.Reasons = heartbeat.TraitTold|heartbeat.TraitReasons, why
+			f.send(heartbeat.KindHeartbeat)
+		}
+		w.run(flight)
+		n.clear()
+	}
+	unready(heartbeat.ReasonDisk)
+	if err := n.m.CanHandOver(w.now, heartbeat.InstanceID{}); err != election.ErrNoHeir {
+		t.Errorf("to slaves without a disk: %v", err)
+	}
+	if n.step(election.Handover{}); n.eventTypes() != "handover handover.failed" {
+		t.Errorf("to slaves without a disk: %q", n.eventTypes())
+	}
+	unready(heartbeat.ReasonStarting)
+	n.step(election.Handover{To: b.id()})
+	if w.run(delay); strings.Contains(n.kinds(), "prepare") {
+		t.Error("a slave was asked that is still starting")
+	}
+	for range 5 * down / delay {
+		for _, f := range []*fake{a, b} {
+			f.send(heartbeat.KindHeartbeat)
+		}
+		w.run(delay)
+	}
+	if strings.Contains(n.kinds(), "prepare") || !strings.Contains(n.eventTypes(), "handover.failed") {
+		t.Errorf("a slave that never gets ready: sent %q, events %q; want that the master works on",
+			n.kinds(), n.eventTypes())
+	}
+	n.step(election.Handover{To: b.id()})
+	unready(0)
+	if w.run(delay); !strings.Contains(n.kinds(), "prepare") {
+		t.Error("a slave that is ready was not asked")
+	}
+}
+
+func TestMasterWorksOnUntilTheSuccessorsTestWriteIsDone(t *testing.T) {
+	w, a, b, _ := threeMembers(t)
+	b.holdSave = true
+	a.step(election.Handover{To: b.cfg.Self})
+	w.run(10 * time.Second)
+	a.is(heartbeat.StateMaster)
+	b.holdSave = false
+	b.step(election.Saved{Seq: b.saveSeq})
+	b.until(heartbeat.StateMaster, delay)
+}
+
+func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
+	w, a, b, _ := threeMembers(t)
+	b.holdSave = true
+	a.step(election.Handover{To: b.cfg.Self})
+	w.run(14 * time.Second)
+	a.is(heartbeat.StateMaster)
+	namesDisk := func(e election.Event) bool {
+		return e.Type == election.EventHandoverFails && strings.HasPrefix(e.Detail, "the disk of "+b.cfg.Name+" ")
+	}
+	if !slices.ContainsFunc(a.events, namesDisk) {
+		t.Errorf("the events are %+v", a.events)
+	}
+}
+
+func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
+	for _, order := range []election.Handover{{}, {To: id(low)}} {
+		t.Run(fmt.Sprint("named=", !order.To.IsZero()), func(t *testing.T) {
+			w, n, a, _ := reigning(t, waitsForSuccessor)
+			n.step(order)
+			w.run(700 * time.Millisecond)
+			a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
+			w.run(700 * time.Millisecond)
+			n.is(master)
+			for range 6 {
+				a.send(heartbeat.KindReady)
+				w.run(100 * time.Millisecond)
+			}
+			if n.state() == master || countEvents(n, election.EventHandoverFails) > 0 {
+				t.Errorf("after %+v the state is %v, with the events %q", order, n.state(), n.eventTypes())
+			}
+		})
+	}
+}
+
+func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
+	for name, tt := range map[string]struct {
+		order    election.Input
+		flags    heartbeat.Flags
+		within   time.Duration
+		want     heartbeat.State
+		failures int
+	}{
+		"switchover":               {election.Handover{To: id(low)}, 0, 2400 * time.Millisecond, master, 1},
+		"the successor is drained": {election.Handover{To: id(low)}, heartbeat.FlagDrained, delay / 4, master, 1},
+		"the master has to go":     {election.Drain{}, 0, delay / 2, slave, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, n, a, _ := reigning(t, waitsForSuccessor)
+			n.step(tt.order)
+			a.p.Flags |= tt.flags
+			a.send(heartbeat.KindHeartbeat)
+			w.run(tt.within)
+			if n.state() != tt.want || countEvents(n, election.EventHandoverFails) != tt.failures {
+				t.Errorf("the state is %v, with the events %q", n.state(), n.eventTypes())
+			}
+		})
+	}
+}
+
+func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down }
+
+// A slave repeats its request for less time than the master would wait for the first successor.
+func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
+	w, n, a, b := reigning(t, waitsForSuccessor, func(c *election.Config, _ *election.State) { c.Signed = true })
+	for failures, requester := range []*fake{a, b} {
+		for range 12 {
+			requester.send(heartbeat.KindRequest, func(p *heartbeat.Packet) { p.Resigned.Heir = requester.id() })
+			w.run(50 * time.Millisecond)
+		}
+		asked := n.last(heartbeat.KindPrepare).Resigned.Heir
+		if asked != requester.id() || countEvents(n, election.EventHandoverFails) != failures {
+			t.Errorf("%v is asked after a request of %v, with the events %q", asked, requester.id(), n.eventTypes())
+		}
+	}
+}
+
+func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
+	w, n, silent, witness := reigning(t, waitsForSuccessor)
+	silent.live = false
+	witness.p.Flags &^= heartbeat.FlagCandidate
+	w.run(2 * down)
+
+	n.step(election.Handover{})
+	w.run(delay)
+	if countEvents(n, election.EventHandoverFails) != 1 {
+		t.Errorf("the events are %q, want that the hand-over has failed", n.eventTypes())
+	}
+}
+
+func TestRequestForHandOverExpires(t *testing.T) {
+	w, n, _ := following(t, signed)
+	n.step(election.Request{To: n.cfg.Self})
+	w.run(2 * time.Second)
+	n.last(heartbeat.KindRequest)
+
+	n.clear()
+	w.run(time.Second)
+	if sent := n.kinds(); strings.Contains(sent, "request") {
+		t.Errorf("after 2 s it sends %q, want no request", sent)
+	}
+}
+
+// The successor of a planned change must be ready: the work goes on until then,
+// for as long as is allowed.
+func TestHandoverWaitsForSuccessor(t *testing.T) {
+	for name, flag := range map[string]heartbeat.Flags{
+		"copying": heartbeat.FlagCopying,
+		"embargo": heartbeat.FlagEmbargo,
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, order := range []election.Input{election.Stop{}, election.Drain{}, election.Handover{To: id(low)}} {
+				w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+				b.live = false
+				w.run(2 * down)
+				a.p.Flags |= flag
+				a.send(heartbeat.KindHeartbeat)
+				n.step(order)
+				for range 2 * retries {
+					a.send(heartbeat.KindReady) // as earlier versions do
+					w.run(delay)
+					n.is(master)
+				}
+				a.p.Flags &^= flag
+				a.send(heartbeat.KindHeartbeat)
+				w.run(n.m.Timers().Prepared)
+				a.send(heartbeat.KindReady)
+				if n.state() == master {
+					t.Errorf("%s, %T: %s is ready, and not taken", name, order, a.p.Name)
+				}
+			}
+			// If no successor gets ready, a drained master resigns after the wait, and an unhealthy one at once.
+			w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
+			w.run(2 * delay)
+			n.step(election.Drain{})
+			if took := n.until(slave, 5*down); took < 4*down {
+				t.Errorf("drained after %v, want to wait %v", took, 4*down)
+			}
+			w, n, a, b = reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
+			w.run(2 * delay)
+			n.step(election.Health{})
+			if took := n.until(slave, 5*down); took > delay {
+				t.Errorf("a master whose work fails goes after %v", took)
+			}
+		})
+	}
+}
+
+// If all instances are stopped at once, the last master has no voters. It does not wait for a successor, so that its
+// work has the rest of the lease to stop.
+func TestHandoverWaitsWhileVotesLast(t *testing.T) {
+	w, n, a, b := reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w.run(2 * delay)
+	for _, f := range []*fake{a, b} {
+		f.send(heartbeat.KindLeave)
+		f.live, f.grants = false, false
+	}
+	n.holdWork = true
+	n.step(election.Stop{})
+	n.is(draining)
+	w.run(n.m.Timers().Lease / 2)
+	n.is(draining)
+
+	// Voters that fall silent may be back at once, so the master waits until a quarter of its lease is left.
+	w, n, a, b = reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w.run(2 * delay)
+	a.send(heartbeat.KindLeave)
+	a.live, a.grants, b.live, b.grants = false, false, false, false
+	n.holdWork = true
+	n.step(election.Stop{})
+	n.is(master)
+	n.until(draining, down)
+	w.run(n.m.Timers().Lease / 8)
+	n.is(draining)
+}
+
+func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
+	prepare := func(n *node, m *fake) string {
+		n.clear()
+		m.send(heartbeat.KindPrepare, func(p *heartbeat.Packet) { p.Resigned.Heir = n.cfg.Self })
+		return n.kinds()
+	}
+	_, n, m := following(t)
+	n.copying(true)
+	if got := prepare(n, m); got != "" {
+		t.Errorf("answers %q while its copy is not whole", got)
+	}
+	n.copying(false)
+	if got := prepare(n, m); got != "ready" {
+		t.Errorf("answers %q, want ready", got)
+	}
+	_, n, m = following(t, quorum(2), saved(election.State{Promise: 4 * down}))
+	if got := prepare(n, m); strings.Contains(got, "ready") {
+		t.Errorf("answers %q in its embargo", got)
+	}
+}
+
+// The transfer of a snapshot can crowd out the master's heartbeats, while those of the successor still arrive.
+func TestHandoverWaitsForASuccessorThatMissesHeartbeats(t *testing.T) {
+	w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	b.live = false
+	w.run(2 * down)
+	a.deaf = true
+	w.run(down + delay)
+	n.step(election.Stop{})
+	w.run(down)
+	n.is(master)
+	a.deaf = false
+	a.send(heartbeat.KindHeartbeat)
+	w.run(n.m.Timers().Prepared)
+	a.send(heartbeat.KindReady)
+	if n.state() == master {
+		t.Error("the successor hears this master again, and is not taken")
+	}
+	if p := n.last(heartbeat.KindResign); p.Resigned.Heir != a.id() {
+		t.Errorf("names %v as its successor", p.Resigned.Heir)
+	}
+}
+
+// The whole cluster is being stopped, and the master has left. If the last copy of the cache is only in memory, its
+// instance waits for a peer to copy it. A copy on disk survives the stop.
+func TestLastInstanceLeavesAtOnceOnlyIfItsCacheIsOnDisk(t *testing.T) {
+	for _, kept := range []bool{true, false} {
+		t.Run(fmt.Sprint("kept=", kept), func(t *testing.T) {
+			_, n, m := following(t, func(c *election.Config, _ *election.State) {
+				c.Kept = kept
+				c.HandoverWait = 4 * down
+			})
+			n.copying(false)
+			m.send(heartbeat.KindLeave)
+			n.step(election.Stop{})
+			if left := countEvents(n, election.EventStopped) > 0; left != kept {
+				t.Errorf("has left = %v, want %v", left, kept)
+			}
+		})
+	}
+}
+
+func TestResignedMasterClaimsLastIfItsSuccessorFallsSilent(t *testing.T) {
+	_, n, a, b := reigning(t)
+	b.p.Flags = 0 // is there, and may not be master
+	n.step(election.Handover{To: a.id()})
+	a.send(heartbeat.KindReady)
+	n.is(slave)
+	a.live = false
+	took := n.until(claiming, 4*down)
+	if least := 3*delay + down; took < least || took > least+delay/2 {
+		t.Errorf("claims after %v, want %v", took, least)
+	}
+}
+
+func TestViewAndPacketsDistinguishAPauseFromAFailedCheck(t *testing.T) {
+	w, n, _, _ := reigning(t)
+	n.step(election.Handover{NoClaimFor: down, Reason: "the command fails too often"})
+	n.until(slave, down)
+	w.run(2 * delay)
+	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "the command fails too often" {
+		t.Errorf("view: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
+	}
+	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy | heartbeat.FlagPaused) {
+		t.Errorf("flags %b: others do not see the pause", f)
+	}
+	n.step(election.Resume{})
+	n.step(election.Health{OK: false})
+	w.run(2 * delay)
+	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "" {
+		t.Errorf("a failing check: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
+	}
+	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy) || f.Has(heartbeat.FlagPaused) {
+		t.Errorf("flags %b of a failing check", f)
+	}
+}
+
+// A check that runs only on the master cannot pass again on a slave, so its failure must end by itself.
+func TestMasterCheckEndsInPause(t *testing.T) {
+	w, n, _, _ := reigning(t)
+	n.step(election.Health{OK: false, NoClaimFor: 2 * down})
+	n.until(slave, down)
+	w.run(delay)
+	if v := n.m.View(w.now); v.PauseLeft < down || v.Pause != "the health check has failed" {
+		t.Errorf("the pause %q lasts %v", v.Pause, v.PauseLeft)
+	}
+	if w.run(2 * down); n.m.View(w.now).Unhealthy {
+		t.Error("the failure outlasts the pause")
+	}
+}

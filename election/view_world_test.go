@@ -1,0 +1,230 @@
+package election_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func TestViewOfMaster(t *testing.T) {
+	w, n, a, b := reigning(t)
+	b.p.Position = 1
+	b.send(heartbeat.KindHeartbeat)
+	a.p.Flags = 0
+	a.send(heartbeat.KindHeartbeat)
+	gone := w.fake(high + 1)
+	gone.send(heartbeat.KindHeartbeat)
+	gone.send(heartbeat.KindLeave)
+	v := n.m.View(w.now)
+	if v.State != master || v.Epoch != 1 || v.Position != 0 || v.GuardLeft <= 0 || !v.Follow.Instance.IsZero() ||
+		v.Forced {
+		t.Errorf("view %+v", v)
+	}
+	if len(v.Peers) != 2 {
+		t.Fatalf("%d peers, want 2: who left is not one", len(v.Peers))
+	}
+	for _, p := range v.Peers {
+		if !p.Confirmed || p.Votes != 1 || p.Age != 0 || p.Addr != address(p.ID[0]) {
+			t.Errorf("peer %+v", p)
+		}
+		switch p.ID {
+		case a.id():
+			if p.Eligible || p.Position != 0 {
+				t.Errorf("a witness: %+v", p)
+			}
+		case b.id():
+			if !p.Eligible || p.Position != 1 || p.Set != 1 || p.Name != b.p.Name {
+				t.Errorf("the next: %+v", p)
+			}
+		}
+	}
+	v.Peers[0].Name = "x" // shares nothing
+	if n.m.View(w.now).Peers[0].Name == "x" {
+		t.Error("the view shares memory with the machine")
+	}
+	w.run(3 * down)
+	a.live, b.live = false, false
+	w.run(2*down + delay)
+	if got := len(n.m.View(w.now).Peers); got != 0 {
+		t.Errorf("%d peers after a long silence, want none", got)
+	}
+}
+
+func TestViewOfSlave(t *testing.T) {
+	w, n, m := following(t, quorum(2))
+	o := w.fake(low)
+	o.p.Quorum = 2
+	o.send(heartbeat.KindHeartbeat)
+	m.send(heartbeat.KindHeartbeat)
+	w.run(delay / 4)
+	v := n.m.View(w.now)
+	if v.State != slave || v.Epoch != 0 || v.Position != 2 || v.GuardLeft != 0 || v.FollowAge != delay/4 ||
+		v.Follow != (heartbeat.Sighting{Instance: m.id(), Epoch: 7, Seq: m.p.Seq}) {
+		t.Errorf("view %+v", v)
+	}
+	if v.FollowLease != m.p.Lease() {
+		t.Errorf("the master's lease is %v, want %v", v.FollowLease, m.p.Lease())
+	}
+	n.step(election.Drain{})
+	if v := n.m.View(w.now); !v.Drained || v.Position != 0 {
+		t.Errorf("drained: %+v", v)
+	}
+	w.run(delay / 8)
+	n.step(election.Resume{})
+	if v := n.m.View(w.now); v.Drained || v.Position != 2 || !v.Unaware {
+		t.Errorf("resumed: %+v", v)
+	}
+	for _, f := range []*fake{o, m} {
+		if v := n.m.View(w.now); !v.Unaware {
+			t.Errorf("before all have answered: %+v", v)
+		}
+		f.send(heartbeat.KindHeartbeat)
+	}
+	if v := n.m.View(w.now); v.Unaware {
+		t.Errorf("after all have answered: %+v", v)
+	}
+	x := w.node(high+5, quorum(2))
+	if v := x.m.View(w.now); !v.Embargo || v.State != listening {
+		t.Errorf("a restarted voter: %+v", v)
+	}
+}
+
+func TestCanHandOver(t *testing.T) {
+	var nobody heartbeat.InstanceID
+	w, n, a, b := reigning(t)
+	a.p.Flags |= heartbeat.FlagUnhealthy
+	a.send(heartbeat.KindHeartbeat)
+	stranger := w.fake(high + 1)
+	stranger.deaf = true
+	stranger.send(heartbeat.KindHeartbeat)
+	for _, c := range []struct {
+		name string
+		to   heartbeat.InstanceID
+		want error
+	}{
+		{"anyone", nobody, nil},
+		{"a peer", b.id(), nil},
+		{"one that may not", a.id(), election.ErrNotEligible},
+		{"one that hears nobody", stranger.id(), election.ErrNoPeer},
+		{"one unknown", id(1), election.ErrNoPeer},
+		{"itself", n.cfg.Self, election.ErrNoPeer},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if got := n.m.CanHandOver(w.now, c.to); got != c.want {
+				t.Errorf("to %s: %v, want %v", c.name, got, c.want)
+			}
+		})
+	}
+	n.step(election.Handover{To: b.id()})
+	if got := n.m.CanHandOver(w.now, nobody); got != election.ErrBusy {
+		t.Errorf("while one is under way: %v", got)
+	}
+	n.step(election.Handover{To: a.id()}) // the first goes on
+	if n.eventTypes() != "peer.joined handover" {
+		t.Errorf("events %q, want one hand-over", n.eventTypes())
+	}
+	_, o, _ := following(t)
+	if got := o.m.CanHandOver(o.w.now, nobody); got != election.ErrNotMaster {
+		t.Errorf("of a slave: %v", got)
+	}
+}
+
+// A master that only others hear is known by its name, and is not missing.
+func TestViewOfMasterHeardByOthers(t *testing.T) {
+	w, n, m := following(t)
+	other := w.fake(low)
+	for i := range uint64(15 * down / delay) { // for longer than silent peers are remembered
+		w.run(delay)
+		other.send(heartbeat.KindHeartbeat, sees(m, m.p.Seq+1+i))
+	}
+	v := n.m.View(w.now)
+	known := slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
+		return p.ID == m.id() && p.Name == m.p.Name && p.Age > 2*down
+	})
+	if v.Follow.Instance != m.id() || !known || len(v.Missing) > 0 {
+		t.Errorf("view %+v", v)
+	}
+}
+
+// A peer that vanished without a goodbye is listed until it returns, an operator forgets it, or a day has passed.
+func TestViewOfMissing(t *testing.T) {
+	for name, c := range map[string]struct {
+		ends    func(n, other *node, f *fake) // how the silence began
+		returns func(w *world, n, other *node, f *fake)
+		missing bool
+	}{
+		"silent":    {nil, func(w *world, _, _ *node, _ *fake) { w.now += 23 * time.Hour; w.run(delay) }, true},
+		"for a day": {nil, func(w *world, _, _ *node, _ *fake) { w.now += 24 * time.Hour; w.run(delay) }, false},
+		"proved dead": {func(n, other *node, f *fake) {
+			n.step(election.Died{Obituary: f.obituary()})
+			other.step(election.Died{Obituary: f.obituary()})
+		}, nil, true},
+		"said goodbye": {func(_, _ *node, f *fake) { f.send(heartbeat.KindLeave) }, nil, false},
+		"returned": {nil, func(w *world, _, _ *node, f *fake) {
+			again := w.slave(f.id()[0])
+			again.p.Instance[1]++
+			w.run(delay)
+		}, false},
+		"returned with another id": {nil, func(w *world, _, _ *node, f *fake) {
+			w.slave(f.id()[0] + 1).p.Name = f.p.Name
+			w.run(delay)
+		}, false},
+		"forgotten": {nil, func(w *world, _, other *node, f *fake) {
+			other.step(election.Forget{Name: f.p.Name})
+			w.run(delay)
+		}, false},
+		"dead and forgotten": {func(n, other *node, f *fake) {
+			n.step(election.Died{Obituary: f.obituary()})
+			other.step(election.Died{Obituary: f.obituary()})
+			other.step(election.Forget{Name: f.p.Name})
+		}, nil, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			n, other := w.node(me), w.node(high)
+			f := w.slave(low)
+			f.p.Flags = heartbeat.FlagCandidate // there are no votes
+			w.run(2 * down)
+			f.live = false
+			if c.ends != nil {
+				c.ends(n, other, f)
+			}
+			for _, soon := range []bool{true, false} { // while it is a peer yet, and after
+				if w.run(11 * down); c.returns != nil && !soon {
+					c.returns(w, n, other, f)
+				}
+				if got := len(n.m.View(w.now).Missing) > 0; got != (c.missing || soon && c.returns != nil) {
+					t.Errorf("missing %v, soon %v", got, soon)
+				}
+			}
+		})
+	}
+}
+
+func TestMasterHasNoPlaceInTheOrderOfTakeover(t *testing.T) {
+	w, n, m := following(t)
+	m.p.Position = 1
+	m.send(heartbeat.KindHeartbeat)
+
+	v := n.m.View(w.now)
+	if v.Position != 1 || v.Peers[0].Position != 0 {
+		t.Errorf("the slave has the place %d and the master %d, want 1 and 0", v.Position, v.Peers[0].Position)
+	}
+}
+
+func TestViewNamesEachVoter(t *testing.T) {
+	w := newWorld(t)
+	n, peer := w.node(me, seatedAs(me, 5)), w.node(low, seatedAs(low, 5))
+	w.run(3 * delay)
+
+	var got []string
+	for _, voter := range n.m.View(w.now).Voters {
+		got = append(got, voter.Name)
+	}
+	if want := []string{n.cfg.Name, peer.cfg.Name, ""}; !slices.Equal(got, want) {
+		t.Errorf("the voters are %q, want %q", got, want)
+	}
+}

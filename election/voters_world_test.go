@@ -1,0 +1,707 @@
+package election_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+// The instance may have promised its vote to another one before it lost its state.
+func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
+	w := newWorld(t)
+	list := heartbeat.Voters{Epoch: 1, Quorum: 2}
+	a, b := w.voter(low, 2), w.voter(high, 2)
+	for _, node := range []heartbeat.NodeID{config(me).Node, a.p.Node, b.p.Node} {
+		list.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
+	}
+	for _, f := range []*fake{a, b} {
+		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1, list
+	}
+	n := w.node(me, quorum(2), saved(election.State{Unsure: true, Mark: 1, Reigned: 1}))
+	b.live, b.grants = false, false
+	w.run(3 * down)
+	if n.disk.Mark == 1 || !n.m.View(w.now).Unsure || n.m.View(w.now).State == master {
+		t.Errorf("mark %d, %+v: want a new mark, and no master by two votes of which one is in doubt",
+			n.disk.Mark, n.m.View(w.now))
+	}
+	b.live, b.grants = true, true // two others know what was promised
+	n.until(master, 3*down)
+	for range 5 {
+		a.p.Voters, b.p.Voters = n.disk.Voters, n.disk.Voters // they store what it changes
+		w.run(delay)
+	}
+	if n.m.View(w.now).Unsure {
+		t.Errorf("the master is still no voter: %+v", n.disk.Voters)
+	}
+}
+
+// A majority of the earlier list could elect a second master beside one of the later list.
+func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
+	w := newWorld(t)
+	a, x := w.voter(low, 2), w.voter(high, 2)
+	voters := func(epoch uint64, nodes ...heartbeat.NodeID) heartbeat.Voters {
+		list := heartbeat.Voters{Epoch: epoch, Quorum: 2}
+		for _, node := range nodes {
+			list.Add(heartbeat.Seat{Node: [4]byte(node[:4]), Mark: 1, Votes: 1})
+		}
+		return list
+	}
+	self, gone, other := config(me).Node, heartbeat.NodeID{98}, heartbeat.NodeID{99}
+	for _, f := range []*fake{a, x} {
+		f.p.Traits, f.p.Mark, f.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1
+	}
+	a.grants, a.p.Voters, x.p.Voters = false, voters(1, self, a.p.Node, gone), voters(3, a.p.Node, x.p.Node, other)
+	n := w.node(me, quorum(2), saved(election.State{Mark: 1, Reigned: 1, Voters: a.p.Voters}))
+	n.until(claiming, 9*down)
+	w.run(3 * flight) // x has voted, and is not listed
+	x.live, x.grants = false, false
+	a.p.Voters = voters(2, self, a.p.Node, x.p.Node) // now it is
+	a.send(heartbeat.KindHeartbeat)
+	if n.disk.Voters != a.p.Voters {
+		t.Fatalf("the claimer did not take the list of its voter: %+v", n.disk.Voters)
+	}
+	for range 20 {
+		if w.run(delay / 10); n.state().Reigns() {
+			t.Fatal("elected by a list that its own voter knows to be over")
+		}
+	}
+}
+
+func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
+	w, n, m := following(t, quorum(2), saved(election.State{Promise: 10 * down}))
+	w.run(11 * down)
+	m.send(heartbeat.KindHeartbeat)
+	if n.disk.Promise != down {
+		t.Errorf("stored a promise of %v, want %v", n.disk.Promise, down)
+	}
+	for _, c := range []struct{ promised, want time.Duration }{
+		{0, down},
+		{10 * down, 10 * down},
+		{down / 5, down / 5},
+	} {
+		t.Run(fmt.Sprintf("promised=%v", c.promised), func(t *testing.T) {
+			w := newWorld(t)
+			n := w.node(me, quorum(2), saved(election.State{Promise: c.promised}))
+			start := w.now
+			for n.m.View(w.now).Embargo {
+				w.run(delay / 100)
+			}
+			if took := w.now - start; took < c.want || took > c.want*11/10 {
+				t.Errorf("promised for %v: the embargo lasts %v, want %v", c.promised, took, c.want)
+			}
+		})
+	}
+}
+
+// During its embargo a voter grants no claim, but votes for a master, which checks whether the vote counts. A master
+// of the first release gets no vote, because it would count every one.
+func TestEmbargoedVoterRenews(t *testing.T) {
+	told := func(f *fake) { f.p.Traits = heartbeat.TraitTold }
+	for name, c := range map[string]struct {
+		change func(*fake)
+		want   bool
+	}{
+		"a reign":                      {func(f *fake) { told(f.reigns(7)) }, true},
+		"a claim":                      {func(f *fake) { told(f.claims(7)) }, false},
+		"a reign of the first release": {func(f *fake) { f.reigns(7) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			n := w.node(me, quorum(2))
+			f := w.fake(low)
+			f.p.Quorum = 2
+			c.change(f)
+			w.run(flight)
+			f.send(heartbeat.KindHeartbeat)
+			if got := strings.Contains(n.kinds(), "grant"); got != c.want {
+				t.Errorf("granted %v, want %v", got, c.want)
+			}
+		})
+	}
+}
+
+func TestVoterGrantsTheOldEpochUntilTheRaisedOneIsStored(t *testing.T) {
+	w, n, m := following(t, quorum(2))
+	w.run(down / 5)
+	m.send(heartbeat.KindHeartbeat)
+	n.holdSave = true
+	n.clear()
+	m.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Asks = 9 })
+	g := n.last(heartbeat.KindGrant)
+	if g.Promise.Instance != m.id() || g.Promise.Epoch != 7 || g.Promise.Seq != m.p.Seq {
+		t.Errorf("told %+v before epoch 9 is stored, want a vote for epoch 7", g.Promise)
+	}
+	n.clear()
+	n.step(election.Saved{Seq: n.saveSeq})
+	if g := n.last(heartbeat.KindGrant); g.Promise.Epoch != 9 {
+		t.Errorf("told %+v, want epoch 9", g.Promise)
+	}
+}
+
+// A voter that has stored the list, and whose vote may be with a claimer, does not allow the next step.
+func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	voter := func(id byte) *fake {
+		f := w.voter(id, 2)
+		f.p.Traits, f.p.Wish, f.p.Mark = heartbeat.TraitVoters, 1, uint16(id)
+		return f
+	}
+	voter(high) // keeps the lease, and never stores the list
+	leaving := voter(high + 1)
+	leaving.grants = false
+	n.until(master, 4*down)
+	w.run(down)
+	first := n.disk.Voters
+	leaving.p.Voters, leaving.p.Wish = first, 0
+	voter(high + 2)
+	if w.run(2 * down); first.Total() != 3 || n.disk.Voters != first {
+		t.Fatalf("the voters were %v, and are %v", first, n.disk.Voters)
+	}
+	leaving.grants = true
+	if w.run(down); n.disk.Voters == first {
+		t.Error("the voters do not change, although a majority has stored them and votes for the master")
+	}
+}
+
+// A voter that returns is not ready until it has its seat back, unless the master's release will never give it back.
+func TestJoining(t *testing.T) {
+	for _, lends := range []bool{true, false} {
+		t.Run(fmt.Sprint("lends=", lends), func(t *testing.T) {
+			w := newWorld(t)
+			n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: heartbeat.Version{Epoch: 1}}))
+			list := heartbeat.Voters{Epoch: 5, Quorum: 2}
+			voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2), w.voter(high+2, 2)}
+			for _, f := range voters {
+				list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
+			}
+			for i, f := range voters {
+				f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
+				f.p.Seniority = heartbeat.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
+			}
+			if w.run(2 * delay); !n.m.View(w.now).Joining {
+				t.Errorf("lends %v: it is ready in its embargo", lends)
+			}
+			if w.run(2 * down); n.m.View(w.now).Joining != lends {
+				t.Errorf("lends %v: Joining is %v", lends, !lends)
+			}
+		})
+	}
+}
+
+// A new voter does not count while it is listed beside the voter that it replaces, because the quorum is raised then.
+func TestJoiningLastsUntilTheLastStep(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2), saved(election.State{Mark: 1}))
+	voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2)}
+	own, dead := [4]byte(n.cfg.Node[:4]), [4]byte{9}
+	publish := func(number uint32, q uint8, others ...[4]byte) {
+		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
+		for _, node := range append(others, [4]byte(voters[0].p.Node[:4]), [4]byte(voters[1].p.Node[:4])) {
+			list.Add(heartbeat.Seat{Node: node, Mark: 1, Votes: 1})
+		}
+		for _, f := range voters {
+			f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
+			f.p.Seniority = heartbeat.Seniority{Sent: true, Served: true, Since: heartbeat.Version{Epoch: 1}}
+		}
+		w.run(2 * down)
+	}
+	publish(1, 2, dead)
+	if publish(2, 3, dead, own); !n.m.View(w.now).Joining {
+		t.Error("it counts as one of four voters, of which three are needed")
+	}
+	if publish(3, 2, own); n.m.View(w.now).Joining {
+		t.Error("it does not count after the last step")
+	}
+}
+
+// removalOf returns the input that removes n from the cluster for good.
+func removalOf(n *node) election.Members {
+	v := n.m.View(n.w.now)
+	return election.Members{Removals: []election.Removal{{Member: v.Member, Final: true, List: v.List}}}
+}
+
+func TestRemovedMasterHandsOverAndLosesItsSeat(t *testing.T) {
+	w, a, b, _ := threeMembers(t)
+	for _, n := range w.nodes {
+		n.step(removalOf(a))
+	}
+	b.until(heartbeat.StateMaster, down)
+	a.until(heartbeat.StateFault, 4*down)
+	if v := a.m.View(w.now); !v.Removed || !strings.Contains(v.Fault, "removed") {
+		t.Errorf("Removed is %v, and the fault is %q", v.Removed, v.Fault)
+	}
+	if voters := b.m.View(w.now).Voters; len(voters) != 2 {
+		t.Errorf("the voters are %+v, want the other two", voters)
+	}
+}
+
+// The master has not learned of the removal, so it keeps the member on the list of voters.
+func TestRemovedMemberVotesWhileItIsListed(t *testing.T) {
+	w, a, b, c := threeMembers(t)
+	b.step(removalOf(b))
+	c.frozen = true
+	w.run(3 * down)
+	a.is(heartbeat.StateMaster)
+	b.is(heartbeat.StateSlave)
+	if why := b.m.View(w.now).Pause; !strings.Contains(why, "removed") {
+		t.Errorf("the reason why it may not become master is %q", why)
+	}
+}
+
+// The member has not learned of its removal, so it claims.
+func TestRemovedMemberGetsNoVote(t *testing.T) {
+	for _, removed := range []bool{false, true} {
+		t.Run(fmt.Sprint("removed=", removed), func(t *testing.T) {
+			w, a, b, c := threeMembers(t)
+			c.step(election.Drain{})
+			if removed {
+				c.step(removalOf(b))
+			}
+			a.frozen = true
+			w.run(4 * down)
+			if b.state().Reigns() == removed {
+				t.Errorf("removed %v: the state is %v", removed, b.state())
+			}
+		})
+	}
+}
+
+func TestSilentMemberThatIsDeclaredGoneIsNotMissed(t *testing.T) {
+	w, a, _, c := threeMembers(t)
+	in := removalOf(c)
+	in.Removals[0].Final = false
+	c.frozen = true
+	w.run(2 * down)
+	if missing := a.m.View(w.now).Missing; len(missing) != 1 {
+		t.Fatalf("after the crash %q is missing", missing)
+	}
+	a.step(in)
+	if missing := a.m.View(w.now).Missing; len(missing) > 0 {
+		t.Errorf("after the removal %q is missing", missing)
+	}
+}
+
+func without(r election.Rules) option {
+	return func(c *election.Config, _ *election.State) { c.Off = r }
+}
+
+// A claim of the epoch 1 needs one more vote. Each case spoils that vote in one way.
+func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
+	for name, vote := range map[string]func(n *node, p *heartbeat.Packet){
+		"another epoch":    func(n *node, p *heartbeat.Packet) { p.Promise.Epoch = 2 },
+		"an old packet":    func(n *node, p *heartbeat.Packet) { p.Promise.Seq = 1 },
+		"a future packet":  func(n *node, p *heartbeat.Packet) { p.Promise.Seq = n.seq + 1 },
+		"somebody else":    func(n *node, p *heartbeat.Packet) { p.Promise.Instance = id(1) },
+		"no votes":         func(n *node, p *heartbeat.Packet) { p.Votes = 0 },
+		"not a voter":      func(n *node, p *heartbeat.Packet) { p.Node = heartbeat.NodeID{99} },
+		"the node's clone": func(n *node, p *heartbeat.Packet) { p.Node = n.cfg.Node },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			v := w.slave(high)
+			v.p.Quorum, v.p.Votes = 2, 1
+			n := w.node(me, quorum(2), func(c *election.Config, _ *election.State) {
+				c.Voters = []heartbeat.NodeID{c.Node, v.p.Node}
+			})
+			n.until(claiming, 3*down)
+			w.run(flight)
+			v.live = false
+			validVote := func(p *heartbeat.Packet) {
+				p.Promise = heartbeat.Sighting{Instance: n.cfg.Self, Epoch: 1, Seq: n.seq}
+			}
+			for range 2 {
+				v.send(heartbeat.KindGrant, validVote, func(p *heartbeat.Packet) { vote(n, p) })
+				w.run(delay * 3 / 4)
+			}
+			if n.state().Reigns() {
+				t.Fatal("the flawed vote has won the claim")
+			}
+			v.send(heartbeat.KindGrant, validVote)
+			w.run(delay * 3 / 4)
+			if !n.state().Reigns() && name != "another epoch" && name != "the node's clone" {
+				t.Errorf("state %v: the good vote was not counted", n.state())
+			}
+		})
+	}
+}
+
+// For the claimer's delay × retries, the voter neither votes for another instance nor claims.
+func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	c, o := w.fake(low), w.fake(high)
+	c.p.Quorum, o.p.Quorum, c.p.Retries = 2, 2, 9
+	w.run(down - delay/10)
+	c.send(heartbeat.KindHeartbeat) // goes first
+	w.run(delay/10 + 20*time.Millisecond)
+	n.clear()
+	c.claims(5).send(heartbeat.KindClaim)
+	if n.kinds() != "grant" {
+		t.Fatalf("sent %q", n.kinds())
+	}
+	w.run(8*delay + delay/2)
+	n.is(slave)
+	n.clear()
+	o.claims(9).send(heartbeat.KindClaim)
+	if n.kinds() != "refusal" {
+		t.Errorf("sent %q, want a refusal: the promise holds for 9s", n.kinds())
+	}
+	o.serves().send(heartbeat.KindWithdraw)
+	if took := n.until(claiming, down); took < delay/2 || took > delay {
+		t.Errorf("claims %v later, want when the 9s are over", took)
+	}
+}
+
+func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
+	for name, c := range map[string]struct {
+		say  func(m, o *fake)
+		free bool
+	}{
+		"stopping": {func(m, _ *fake) {
+			m.p.State, m.p.Epoch, m.p.Asks = stopping, 0, 0
+			m.send(heartbeat.KindHeartbeat)
+		}, false},
+		"slave":              {func(m, _ *fake) { m.serves().send(heartbeat.KindHeartbeat) }, true},
+		"an old resignation": {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 6)) }, false},
+		"a resignation":      {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w, n, m := following(t, quorum(2), without(election.RuleObject))
+			o := w.fake(low)
+			o.p.Quorum = 2
+			o.send(heartbeat.KindHeartbeat)
+			c.say(m, o)
+			n.clear()
+			o.claims(9).send(heartbeat.KindClaim)
+			if got := countKind(n, heartbeat.KindGrant) == 1; got != c.free {
+				t.Errorf("sent %q, want the vote free: %v", n.kinds(), c.free)
+			}
+		})
+	}
+	// An instance that withdraws its claim frees its own vote.
+	w, n := claimer(t, quorum(2))
+	c := w.fake(low)
+	c.p.Quorum = 2
+	c.claims(5).send(heartbeat.KindClaim)
+	n.want(slave, "withdraw grant", "peer.joined state", false)
+}
+
+func resignsAt(m *fake, epoch uint64) func(*heartbeat.Packet) {
+	return func(p *heartbeat.Packet) {
+		p.Resigned = heartbeat.Resignation{Instance: m.id(), Epoch: epoch}
+	}
+}
+
+func TestOldResignationDoesNotEndALaterTerm(t *testing.T) {
+	w, n, m := following(t)
+	w.fake(low).send(heartbeat.KindHeartbeat, resignsAt(m, 6))
+	if n.m.View(w.now).Follow.Instance != m.id() {
+		t.Error("the resignation of the epoch 6 has ended the term of the epoch 7")
+	}
+}
+
+func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	m, r, c := w.fake(high).reigns(7), w.slave(low), w.fake(low+1)
+	r.p.Quorum, c.p.Quorum = 2, 2
+	for i := range uint64(8) {
+		w.run(delay)
+		r.send(heartbeat.KindHeartbeat, sees(m, i+1))
+	}
+	c.send(heartbeat.KindHeartbeat)
+	n.clear()
+	c.claims(9).send(heartbeat.KindClaim)
+	if p := n.last(heartbeat.KindRefusal); p.Master.Instance != m.id() {
+		t.Error("the refusal does not name the master")
+	}
+	if n.disk.Granted != 0 {
+		t.Error("granted against a live master")
+	}
+}
+
+func TestNamedSuccessorDoesNotClaimDuringItsEmbargo(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2), saved(election.State{Promise: 3 * down}))
+	m := w.slave(high).reigns(7)
+	m.p.Quorum = 2
+	w.run(2 * down) // the embargo lasts on
+	m.live = false
+	n.clear()
+	m.serves().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
+	n.want(slave, "", "master", false)
+}
+
+// That is safe, because the voter has an embargo when it starts again.
+func TestVoteOfADeadVoterCountsUntilItExpires(t *testing.T) {
+	w, n, a, b := reigning(t, quorum(2))
+	b.live, b.grants = false, false
+	w.run(2 * down)
+	n.is(master)
+	n.clear()
+	a.live, a.grants = false, false
+	n.step(election.Died{Obituary: a.obituary()})
+	n.is(master)
+	w.run(down)
+	n.is(slave)
+}
+
+// A claim is repeated quickly at first, because a packet may be lost. Later it spares a network that may be overloaded.
+func TestUnansweredClaimBecomesRare(t *testing.T) {
+	w, n, m := following(t, quorum(2))
+	n.step(election.Died{Obituary: m.obituary()})
+	n.until(claiming, delay)
+	n.clear()
+	from := w.now
+	claims := func() (count int) {
+		for _, p := range n.sent {
+			if p.Kind == heartbeat.KindClaim {
+				count++
+			}
+		}
+		return count
+	}
+	w.run(delay / 20)
+	if got := claims(); got < 3 {
+		t.Errorf("%d claims in the first %v", got, w.now-from)
+	}
+	n.until(slave, 2*down)
+	if took := w.now - from; took < down-delay {
+		t.Errorf("withdrawn after %v", took)
+	}
+	if got := claims(); got > 40 {
+		t.Errorf("%d claims in %v that nobody answered", got, w.now-from)
+	}
+}
+
+func TestMasterWithoutVotesStepsDownExactlyWhenItsGuardEnds(t *testing.T) {
+	w, n, a, b := reigning(t, quorum(2))
+	a.live, b.live, a.grants, b.grants = false, false, false, false
+	w.run(delay)
+	until := n.guard.Until
+	n.until(slave, 2*down)
+	if late := w.now - until; late < 0 || late > flight {
+		t.Errorf("stops %v after its guard", late)
+	}
+}
+
+func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
+	w, n, _, _ := reigning(t)
+	x := w.slave(low - 1).reigns(1)
+	x.p.MaxEpoch = 40
+	w.run(2 * delay)
+	n.is(master)
+	if n.guard.Epoch != 1 {
+		t.Errorf("epoch %d while another master is heard", n.guard.Epoch)
+	}
+	x.serves()
+	w.run(2 * delay)
+	if n.guard.Epoch != 41 {
+		t.Errorf("epoch %d afterwards, want 41", n.guard.Epoch)
+	}
+}
+
+func TestClaimRaisesAnEpochThatARivalOrAVoterHasUsed(t *testing.T) {
+	w, n := claimer(t)
+	w.fake(high).claims(1).send(heartbeat.KindClaim)
+	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
+		t.Errorf("crossed: claims epoch %d, want 2", p.Epoch)
+	}
+	w, n = claimer(t, quorum(2))
+	v := w.fake(high)
+	v.p.Quorum = 2
+	v.send(heartbeat.KindRefusal, func(p *heartbeat.Packet) { p.Promise.Epoch = 1 })
+	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
+		t.Errorf("refused: claims epoch %d, want 2", p.Epoch)
+	}
+}
+
+// Two late packets of a process that was restarted are no clone.
+func TestLatePacketsAreNoClone(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	w.run(3 * delay)
+	old := w.fake(low)
+	old.p.Node, old.p.Name, old.p.Quorum = n.cfg.Node, n.cfg.Name, 2
+	old.deaf = true // it had ended before this instance started
+	old.send(heartbeat.KindHeartbeat)
+	w.run(2*delay + flight)
+	old.send(heartbeat.KindHeartbeat)
+	w.run(2 * delay)
+	if countEvents(n, election.EventClone) != 0 || n.state() == fault {
+		t.Error("two late packets are taken for a live instance")
+	}
+}
+
+func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
+	// A master that is drained during a maintenance resigns, and names no successor.
+	_, n, _, _ := reigning(t)
+	n.step(election.SetMaintenance{For: time.Hour})
+	n.step(election.Drain{})
+	n.is(slave)
+	if p := n.last(heartbeat.KindResign); !p.Resigned.Heir.IsZero() {
+		t.Error("names an heir in maintenance")
+	}
+	// A drain makes the master resign, although the handover that is under way finds no successor.
+	w, n, _, _ := reigning(t)
+	n.step(election.Handover{})
+	n.step(election.Drain{})
+	w.run(delay)
+	n.is(slave)
+	// A forced term is not ended by isolation.
+	w = newWorld(t)
+	n = w.node(me)
+	a, b := w.slave(low), w.slave(high)
+	w.run(delay)
+	n.step(election.Promote{Force: true})
+	w.asMaster(n)
+	a.live, b.live = false, false
+	w.run(3 * down)
+	n.is(master)
+	// The same version of maintenance stays as it is.
+	_, n, m := following(t)
+	o := n.w.fake(low)
+	o.p.Maintenance = heartbeat.Maintenance{Version: 3, Left: time.Minute}
+	o.send(heartbeat.KindHeartbeat)
+	m.p.Maintenance = heartbeat.Maintenance{Version: 3, Left: time.Hour}
+	m.send(heartbeat.KindHeartbeat)
+	if got := n.m.View(n.w.now).Maintenance; got > time.Minute {
+		t.Errorf("maintenance for %v", got)
+	}
+}
+
+func countKind(n *node, kind heartbeat.Kind) (count int) {
+	for _, p := range n.sent {
+		if p.Kind == kind {
+			count++
+		}
+	}
+	return count
+}
+
+func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
+	alone := newWorld(t)
+	n := alone.node(me, quorum(2))
+	alone.run(down + 2*delay)
+	want := "1 vote is heard, 2 votes are needed; " +
+		"if the others are surely dead, and not just out of reach: promote --force"
+	if got := n.m.View(alone.now).NoMajority; got != want {
+		t.Errorf("alone: %q, want %q", got, want)
+	}
+	n.step(election.Carrier{Up: false})
+	if got := n.m.View(alone.now).NoMajority; strings.Contains(got, "force") {
+		t.Errorf("cut off: %q", got)
+	}
+
+	w := newWorld(t)
+	seat := func(b byte, mark uint16) heartbeat.Seat {
+		node := config(b).Node
+		return heartbeat.Seat{Node: [4]byte(node[:4]), Mark: mark, Votes: 1}
+	}
+	list := heartbeat.Voters{
+		Epoch:  1,
+		Quorum: 2,
+		Seats:  [heartbeat.MaxSeats]heartbeat.Seat{seat(me, 1), seat(low, 2), seat(high, 3)},
+	}
+	n = w.node(me, quorum(2), saved(election.State{Reigned: 1, Mark: 1, Voters: list}))
+	anew := w.voter(low, 2)
+	anew.p.Traits, anew.p.Mark, anew.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
+	w.run(4 * down)
+	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
+	if got := n.m.View(w.now).NoMajority; !strings.HasPrefix(got, needsMaster) || !strings.Contains(got, "force") {
+		t.Errorf("beside a voter that was installed anew: %q", got)
+	}
+
+	w = newWorld(t)
+	n = w.node(me, quorum(2))
+	w.voter(low, 2).p.Flags |= heartbeat.FlagDrained
+	w.voter(high, 2).p.Flags |= heartbeat.FlagDrained
+	w.run(delay)
+	n.step(election.Drain{})
+	w.run(5 * down)
+	if got := n.m.View(w.now).NoMajority; got != "" {
+		t.Errorf("all are drained: %q, want nothing about votes", got)
+	}
+	var told string
+	for _, e := range n.events {
+		if e.Type == election.EventNoCandidate {
+			told = e.Detail
+		}
+	}
+	if want := "all instances are drained: resume one"; told != want {
+		t.Errorf("told %q, want %q", told, want)
+	}
+}
+
+func TestSlowDiskDelaysAClaimButDoesNotEndIt(t *testing.T) {
+	for _, q := range []uint8{0, 2} {
+		t.Run(fmt.Sprint("quorum=", q), func(t *testing.T) {
+			w := newWorld(t)
+			n := w.node(me, quorum(q))
+			n.holdSave = true
+			if q > 0 {
+				w.voter(low, q)
+			}
+			n.until(claiming, 10*time.Second)
+			w.run(2 * down)
+			if q > 0 {
+				n.is(claiming)
+				n.step(election.Saved{Seq: n.saveSeq})
+				n.holdSave = false
+			}
+			n.until(master, 2*delay)
+		})
+	}
+}
+
+func TestVoteForARivalEndsAClaimThatIsNotYetStored(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, quorum(2))
+	n.holdSave = true
+	c := w.fake(high)
+	c.p.Quorum, c.live = 2, true
+	n.until(claiming, 10*time.Second)
+	c.claims(n.disk.MaxEpoch + 5)
+	for range 3 * retries {
+		c.send(heartbeat.KindClaim)
+		w.run(delay)
+	}
+	n.clear()
+	n.step(election.Saved{Seq: n.saveSeq})
+	w.run(delay)
+	granted := false
+	for _, p := range n.sent {
+		granted = granted || p.Promise.Instance == c.id()
+		if granted && p.Promise.Instance != c.id() {
+			t.Fatalf("a %v gives the vote to %v while another has it", p.Kind, p.Promise.Instance)
+		}
+	}
+	if !granted {
+		t.Errorf("never votes: sent %q", n.kinds())
+	}
+}
+
+func TestVoteThatExpiresWhileItIsStoredIsNotSent(t *testing.T) {
+	for saveTime, wantGrant := range map[time.Duration]bool{delay: true, 2 * down: false} {
+		t.Run(fmt.Sprint("saveTime=", saveTime), func(t *testing.T) {
+			w := newWorld(t)
+			n, candidate := w.node(me, quorum(2), witness), w.voter(low, 2)
+			w.run(2 * down)
+
+			n.holdSave, candidate.live = true, false
+			candidate.claims(1).send(heartbeat.KindClaim)
+			w.run(saveTime)
+			n.clear()
+			n.step(election.Saved{Seq: n.saveSeq})
+
+			if sent := n.kinds(); strings.Contains(sent, "grant") != wantGrant {
+				t.Errorf("after a save of %v it sends %q, want a grant = %v", saveTime, sent, wantGrant)
+			}
+		})
+	}
+}
