@@ -18,6 +18,7 @@
 // the first line of another node. So what a master starts in order to act
 // counts as well: a process, for interlok-ha.
 //
-// It then counts the needless restarts after short pauses, beside keepalived.
-// -part pauses does only that, in about four minutes.
+// It then counts the needless restarts after short pauses, beside keepalived,
+// and the effects that such pauses repeat. -part pauses does only that, in about
+// six minutes, and -part repeats only prints the repeated effects.
 package main

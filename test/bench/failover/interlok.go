@@ -33,6 +33,8 @@ type interlok struct {
 
 	// database is true if the last node runs etcd as a witness database, in place of an instance. It needs asInit.
 	database bool
+	// deliveries is how many deliveries the command keeps in progress. With 0 it only stamps.
+	deliveries int
 }
 
 // instances returns how many nodes run an instance.
@@ -100,13 +102,21 @@ func (p interlok) start(c *cluster) error {
 			for _, kv := range set {
 				args = append(args, "--set", kv)
 			}
-			err = c.start(i, "interlok-ha", append(args, "--", c.actor, journalOf(c.dir, i))...)
+			err = c.start(i, "interlok-ha", append(append(args, "--"), p.command(c, i)...)...)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// command returns the service of a node.
+func (p interlok) command(c *cluster, node int) []string {
+	if p.deliveries > 0 {
+		return []string{c.self, roleVerb, roleDeliver, c.dir, fmt.Sprint(node), fmt.Sprint(p.deliveries)}
+	}
+	return []string{c.actor, journalOf(c.dir, node)}
 }
 
 const clusterName = "bench"

@@ -31,6 +31,7 @@ func init() {
 const (
 	roleVerb    = "role"
 	roleLibrary = "library"
+	roleDeliver = "deliverer"
 	roleFifo    = "fifo"
 	roleRaft    = "raft"
 	roleRedis   = "redis-writer"
@@ -70,6 +71,12 @@ func role(args []string) error {
 	switch args[1] {
 	case roleLibrary:
 		return library(dir, node, rest)
+	case roleDeliver:
+		deliveries, err := strconv.Atoi(arg(0))
+		if err != nil {
+			return err
+		}
+		return deliverer(dir, node, deliveries)
 	case roleFifo:
 		return fifo(dir, node, arg(0))
 	case roleRedis:
@@ -103,7 +110,7 @@ func benchmark(args []string) error {
 	runs := f.Int("runs", 5, "trials of each contender and fault")
 	all := f.Bool("all", false, "measure all settings of each contender")
 	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches")
-	part := f.String("part", "", "measure only the takeovers, or only the pauses")
+	part := f.String("part", "", "measure only the takeovers, the pauses, or the repeats of effects after pauses")
 	out := f.String("out", "", "folder for pauses.md and failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
 	busy := f.Bool("busy", false, "keep each core busy with an endless loop")
@@ -116,8 +123,8 @@ func benchmark(args []string) error {
 	if err != nil {
 		return err
 	}
-	if !slices.Contains([]string{"", "takeovers", "pauses"}, *part) {
-		return errors.New("-part is either takeovers or pauses")
+	if !slices.Contains([]string{"", "takeovers", "pauses", "repeats"}, *part) {
+		return errors.New("-part is takeovers, pauses or repeats")
 	}
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces need root")
@@ -163,7 +170,12 @@ func benchmark(args []string) error {
 			return err
 		}
 	}
-	if *part != "pauses" {
+	switch *part {
+	case "repeats":
+		var section string
+		section, err = b.countRepeats(ctx, *runs)
+		fmt.Print(section)
+	case "", "takeovers":
 		err = b.timeTakeovers(ctx, *runs, todo, missing)
 	}
 	wantsPauses := *part == "pauses" || *part == "" && *only == ""

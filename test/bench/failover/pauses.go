@@ -124,19 +124,20 @@ func (b *bench) countRestarts(ctx context.Context, runs int) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return b.reportPauses(h, all, missing)
+
+	// These clusters are not idle, so they run after the others.
+	repeats, err := b.countRepeats(ctx, runs)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return errors.Join(err, b.reportPauses(pausesPage(h, all, missing)+repeats, all))
 }
 
 // count starts a cluster, and makes each pause so many times.
 func (s *series) count(ctx context.Context, b *bench, runs int) error {
-	dir := filepath.Join(b.dir, s.c.slug+"-"+s.victim)
-	c := b.newCluster(dir)
+	c := b.newCluster(filepath.Join(b.dir, s.c.slug+"-"+s.victim))
 	defer c.close()
-	c.poll, c.lately, c.env = 100*time.Millisecond, 500*time.Millisecond, append(c.env, stamp.BeatVariable+"=100ms")
-	if err := errors.Join(makeRun(dir), s.start(c)); err != nil {
-		return err
-	}
-	if _, err := s.settle(ctx, c); err != nil {
+	if err := s.startSlowly(ctx, c); err != nil {
 		return err
 	}
 	for run := range runs {
@@ -149,14 +150,33 @@ func (s *series) count(ctx context.Context, b *bench, runs int) error {
 	return s.measure(ctx, c)
 }
 
+// startSlowly starts a cluster that stamps and is polled rarely, so that several can run at once, and lets it settle.
+func (s *series) startSlowly(ctx context.Context, c *cluster) error {
+	c.poll = 100 * time.Millisecond
+	c.lately = 500 * time.Millisecond
+	c.env = append(c.env, stamp.BeatVariable+"=100ms")
+	if err := errors.Join(makeRun(c.dir), s.start(c)); err != nil {
+		return err
+	}
+
+	_, err := s.settle(ctx, c)
+	return err
+}
+
+// awaitHealth returns the master, once it has acted alone for a second and the cluster is ready.
+func (s *series) awaitHealth(ctx context.Context, c *cluster) (master int, err error) {
+	err = c.until(ctx, "a healthy cluster", startLimit, func() (ok bool) {
+		master, ok = c.alone(c.lately)
+		return ok && boottime.Now()-c.log.began(master, c.lately) >= time.Second && s.c.peer.ready(c)
+	})
+	return master, err
+}
+
 // disturb makes one pause, which begins at the given part of the interval between two heartbeats if that is known.
 // It counts a restart if the service is another process afterwards, or if a second node has acted.
 func (s *series) disturb(ctx context.Context, c *cluster, length time.Duration, phase float64) error {
-	var master int
-	if err := c.until(ctx, "a healthy cluster", startLimit, func() (ok bool) {
-		master, ok = c.alone(c.lately)
-		return ok && boottime.Now()-c.log.began(master, c.lately) >= time.Second && s.c.peer.ready(c)
-	}); err != nil {
+	master, err := s.awaitHealth(ctx, c)
+	if err != nil {
 		return err
 	}
 	c.log.acts = [nodes + 1][]time.Duration{} // old lines would only slow each reading down

@@ -13,10 +13,9 @@ import (
 	"time"
 )
 
-// reportPauses prints the table of restarts, and writes pauses.md. It fails if a series is incomplete, or if the
+// reportPauses prints the page, and writes it to pauses.md. It fails if a series is incomplete, or if the
 // advised lease has not outlasted the promised pause.
-func (b *bench) reportPauses(h header, all []*series, missing []string) error {
-	page := pausesPage(h, all, missing)
+func (b *bench) reportPauses(page string, all []*series) error {
 	fmt.Println(page)
 	var faulty []error
 	if b.out != "" {
