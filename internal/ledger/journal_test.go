@@ -38,7 +38,20 @@ func TestJournalKeepsItsBytes(t *testing.T) {
 	}
 }
 
+const storedBatch = "\x80\x80\x3c\x00\x00\x00\x00\x00\x00\x00" + "\x80\x01" + "\x04rows\x017" + "\x02"
+
+func TestJournalOfABatchKeepsItsBytes(t *testing.T) {
+	want := Journal{Advanced: 128, FailedInner: Part{Workflow: "rows", ID: "7"}, Overflows: 2, Silent: true}
+	if b := want.Append(nil); string(b) != storedBatch {
+		t.Errorf("got %q, want %q", b, storedBatch)
+	}
+	if got, err := ParseJournal([]byte(storedBatch)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+}
+
 func FuzzJournal(f *testing.F) {
+	f.Add([]byte(storedBatch))
 	f.Add([]byte(storedJournal))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		j, err := ParseJournal(b)
@@ -64,6 +77,11 @@ func TestKeysNeverChange(t *testing.T) {
 }
 
 var lines = map[string]*Call{
+	"lease\t0\t\t\"\"\t\"\"\t\"\"\t\"\"\t0\t": {Op: OpLease},
+	"inner\t7\tpermanent\t\"rows\"\t\"r-1\"\t\"\"\t\"\"\t0\t": {
+		Op: OpInner, Delivery: 7, Mode: Permanent, Workflow: "rows", Message: "r-1",
+	},
+	"invalid\t0\t\t\"rows\"\t\"\"\t\"why\"\t\"\"\t0\t": {Op: OpInvalid, Workflow: "rows", Error: "why"},
 	"end\t7\tfailed\t\"(exhausted)\"\t\"refund\"\t\"\"\t\"\"\t0\t": {
 		Op: OpEnd, Delivery: 7, Mode: Failed, Exhausted: true, Owed: "refund",
 	},
