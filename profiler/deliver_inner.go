@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,9 @@ func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Co
 	sh.flight++
 	m := &message{shard: sh, id: id, workflow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
 	m.attempt = saturatingInc(sh.failed[id])
+	if a != nil && a.ordinal > 0 {
+		m.attempt = uint16(min(a.ordinal, math.MaxUint16))
+	}
 	m.scope = scope{Context: ctx, message: m, order: 1}
 	p.open.Add(1)
 

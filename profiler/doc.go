@@ -47,7 +47,8 @@
 //
 // Acknowledge the message to its source if the error is nil or permanent, and otherwise have it delivered again. If
 // your source does not deliver again, run [Step.Resume] too. [Graceful] lets a delivery finish during a planned stop.
-// [Remember] says for how long a done message has to be recognised.
+// [Remember] says for how long a done message has to be recognised. [Each] splits a message into parts, such as the
+// rows of a file, and [Attempts] sets a message aside that keeps failing.
 //
 // The adapters httphook.Middleware, franz.Consume and natshook.Consume call Deliver for HTTP, Kafka and NATS. Package
 // profilertest plays a takeover in a test. Choose package flow instead if the cluster is to store the input of the
@@ -63,7 +64,7 @@
 // Deliver and Effect instead.
 //
 // The files are:
-//   - deliver*.go: Deliver, Effect, Undo and Resume
+//   - deliver*.go: Deliver, Effect, Undo, Each and Resume
 //   - report_*.go: the hooks that only report
 //   - plugin_*.go: events, and the plugins that receive them
 //   - profiler.go, connect.go, step.go, scope.go, lease.go: what both kinds of hooks use

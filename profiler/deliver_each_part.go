@@ -1,0 +1,143 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.
+type partTry struct {
+	*item
+
+	// The mutex of the attempt guards the fields below.
+
+	// inner names the effects that the part's function has called, and running counts those that have not returned.
+	inner   []effectName
+	running int
+	// ended says that the part's function has returned.
+	ended bool
+}
+
+var (
+	errPartUnfinished = errors.New("the part returned while an effect was running; wait for its goroutine")
+	errPartIncomplete = fmt.Errorf("the cluster has refused a delivery inside the part; %w", delivery.ErrUnrecorded)
+)
+
+// partAround returns the part of this attempt to which ctx belongs, or nil.
+func (a *attempt) partAround(ctx context.Context) *partTry {
+	if e, _ := ctx.Value(effectKey{}).(*effect); e != nil && e.attempt == a {
+		return e.part
+	}
+	return nil
+}
+
+// tryPart implements partOwner.
+func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Context, key string) error) error {
+	e := &effect{effectName: effectName{it.name, it.id()}, attempt: a, part: &partTry{item: it}}
+
+	a.mu.Lock()
+	rejection := a.results[e.effectName].Error
+	awaitsUndo := a.awaitsUndo()
+	hasEnded := a.ended
+	a.mu.Unlock()
+
+	switch {
+	case hasEnded:
+		a.refuse(errUnfinished)
+		return errUnfinished
+	case rejection != "":
+		return Permanent(failure.Stored(rejection))
+	case awaitsUndo:
+		a.noteGivenUp(it.name)
+		return Permanent(errGivenUp)
+	}
+
+	err := e.run(ctx, func(ctx context.Context, key string) error { return e.closePart(fn(ctx, key)) })
+	a.forgetTry(e.part, err == nil)
+	return err
+}
+
+// closePart waits for the effects inside a part whose function has returned err, and returns the part's outcome. A done
+// part leaves no entry that could note missing work, so it fails if such work is known.
+func (e *effect) closePart(err error) error {
+	a := e.attempt
+	a.mu.Lock()
+	e.part.ended = true
+	unfinished := e.part.running > 0
+	for e.part.running > 0 {
+		a.idle.Wait()
+	}
+	a.mu.Unlock()
+
+	switch {
+	case err != nil:
+		return err
+	case unfinished:
+		return errPartUnfinished
+	case a.isIncomplete(e):
+		return errPartIncomplete
+	}
+	return nil
+}
+
+// forgetTry lets the next try of a part call its effects again. If the part is done, it also forgets their outcomes.
+func (a *attempt) forgetTry(try *partTry, isDone bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, n := range try.inner {
+		delete(a.called, n)
+		delete(a.failed, part{name: n.name, id: n.id})
+	}
+	if !isDone {
+		return
+	}
+
+	prefix := try.innerPrefix()
+	maps.DeleteFunc(a.results, func(n effectName, r ledger.Result) bool {
+		belongs := strings.HasPrefix(n.id, prefix)
+		if belongs {
+			a.resultBytes -= len(r.Value) + len(r.Error)
+		}
+		return belongs
+	})
+}
+
+// roomOf implements partOwner.
+func (a *attempt) roomOf(it *item) (entries, bytes int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	entries = 1
+	bytes = len(a.results[effectName{it.name, it.id()}].Error)
+	prefix := it.innerPrefix()
+	for n, r := range a.results {
+		if strings.HasPrefix(n.id, prefix) {
+			entries++
+			bytes += len(r.Value) + len(r.Error)
+		}
+	}
+	return entries, bytes
+}
+
+// keylessPartKey is the key under which the context of a part of a keyless request has the item's innerPrefix.
+type keylessPartKey struct{}
+
+// tryPart implements partOwner. The effects inside the part run again in each try, with their former keys.
+func (k *keyless) tryPart(ctx context.Context, it *item, fn func(ctx context.Context, key string) error) error {
+	key := k.beginEffect(ctx, it.name, it.id())
+	outer, _ := ctx.Value(keylessPartKey{}).(string)
+	return fn(context.WithValue(ctx, keylessPartKey{}, outer+it.innerPrefix()), key)
+}
+
+// roomOf implements partOwner, so that a request stops after as many rejections without a key as with one.
+func (*keyless) roomOf(*item) (entries, bytes int) { return 1, 0 }
+
+// whyRefused implements partOwner. The effects of a keyless request need no permission.
+func (*keyless) whyRefused() error { return nil }
