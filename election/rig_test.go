@@ -28,6 +28,8 @@ const quorumRigEpoch = 5
 // and is in contact with the slaves b and c. Tests that need only Step and View use a world instead.
 type rig struct {
 	*Machine
+	t *testing.T
+
 	b, c   *peer
 	d      *peer // d is a further peer, or the one that the test is about.
 	master *peer // master is the peer that was last passed to follow.
@@ -165,7 +167,7 @@ func newRig(t *testing.T, cfg Config, saved State, startedAt time.Duration) *rig
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &rig{Machine: m, lastTerm: saved.Reigned}
+	return &rig{Machine: m, t: t, lastTerm: saved.Reigned}
 }
 
 // settle turns a machine that has just started into a slave that is in contact with b and c.

@@ -171,7 +171,7 @@ func (n *node) step(in election.Input) {
 		n.log = l
 	}
 	w.steps++
-	out := n.m.Step(w.now, in)
+	out := n.m.CheckedStep(w.t, w.now, in)
 	n.wake, n.guard = out.WakeAt, out.Guard
 	if out.Holders != nil {
 		n.holders = *out.Holders
@@ -586,4 +586,13 @@ func threeMembers(t *testing.T) (w *world, a, b, c *node) {
 	a, b, c = w.node(1, at(1)), w.node(2, at(2)), w.node(3, at(3))
 	w.asMaster(a)
 	return w, a, b, c
+}
+
+func countKind(n *node, kind heartbeat.Kind) (count int) {
+	for _, p := range n.sent {
+		if p.Kind == kind {
+			count++
+		}
+	}
+	return count
 }

@@ -575,15 +575,6 @@ func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 	}
 }
 
-func countKind(n *node, kind heartbeat.Kind) (count int) {
-	for _, p := range n.sent {
-		if p.Kind == kind {
-			count++
-		}
-	}
-	return count
-}
-
 func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	alone := newWorld(t)
 	n := alone.node(me, quorum(2))
