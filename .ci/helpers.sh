@@ -13,6 +13,13 @@ full() { day_night '' -full; }
 # is_due PATHSPEC... is true at night, and by day if those files differ from the latest release's.
 is_due() { night || ! git -C "$ROOT" diff --quiet "$(<"$ROOT/test/compat/testdata/latest")" -- "$@"; }
 
+# not_due REASON ends a step that has nothing to check. The summary then says "not due" in place of "ok".
+not_due() {
+	echo "$1"
+	touch "$tmp.not-due"
+	exit 0
+}
+
 # need TOOL[:PACKAGE]... installs the Debian package of each tool that is missing. A tool is a command or a path.
 need() {
 	local tool missing=() sudo=()
