@@ -1,0 +1,74 @@
+package inspect
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// changesAtOnce is how many messages are changed in parallel, so that they share commits.
+const changesAtOnce = 16
+
+// selected is a message that is to be retried or cancelled.
+type selected struct {
+	ref admin.MessageRef
+	// isListed is true if a filter has found the message. Only then is the key of its parent known.
+	isListed bool
+	parent   string
+}
+
+// batches divides the messages into groups that can be changed in parallel. A run belongs in an earlier group than its
+// descendants, because a parent would mistake the cancel of its child for a failure.
+func batches(ctx context.Context, c *admin.Client, all []selected) (groups [][]admin.MessageRef, _ error) {
+	tree := ancestry{client: c, depths: map[string]int{}}
+	byDepth := map[int][]admin.MessageRef{}
+	for _, m := range all {
+		if !m.isListed && strings.Contains(m.ref.ID, "/") { // The id of each child has a slash.
+			m.parent = tree.lookUp(ctx, m.ref).Parent
+		}
+
+		depth := tree.depthBelow(ctx, m.parent)
+		if tree.err != nil {
+			return nil, tree.err
+		}
+		byDepth[depth] = append(byDepth[depth], m.ref)
+	}
+
+	for _, depth := range slices.Sorted(maps.Keys(byDepth)) {
+		groups = slices.AppendSeq(groups, slices.Chunk(byDepth[depth], changesAtOnce))
+	}
+	return groups, nil
+}
+
+// ancestry reads the stored parents of runs from an instance.
+type ancestry struct {
+	client *admin.Client
+	depths map[string]int // These are the results of depthBelow, so that each parent is requested once.
+	err    error          // This error has made a result unreliable.
+}
+
+// depthBelow returns how many ancestors a child of the run with this key has. The count ends at a run that is done or
+// forgotten, because that run reacts to nothing. So the past of a long chain of runs costs no requests.
+func (a *ancestry) depthBelow(ctx context.Context, key string) int {
+	if depth, isKnown := a.depths[key]; isKnown || key == "" {
+		return depth
+	}
+
+	a.depths[key] = 0
+	if m := a.lookUp(ctx, admin.MessageRef{ID: key}); m.Run && m.State != admin.MessageDone {
+		a.depths[key] = 1 + a.depthBelow(ctx, m.Parent)
+	}
+	return a.depths[key]
+}
+
+// lookUp returns a message, or the zero value if it cannot be found.
+func (a *ancestry) lookUp(ctx context.Context, ref admin.MessageRef) admin.Message {
+	detail, err := a.client.Message(ctx, ref, true)
+	if err != nil && !concernsOneMessage(err) {
+		a.err = err
+	}
+	return detail.Message
+}
