@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -26,20 +27,22 @@ func (m *machine) renews(epoch uint64, word heartbeat.CopyFlags, peer *machine) 
 	return said
 }
 
-// During a loan the register is never quiet, so that each vote rests on a write that names the borrower.
+// One write stores a loan, and the next one makes the register quiet again. From then on the master only reads.
 func TestLoan(t *testing.T) {
 	at, a, b := keeping(t)
 	if said := a.renews(1, 0, b); !said.Copy.Sole.IsZero() || strings.Contains(at.Value, "sole") {
 		t.Fatalf("without a loan the witness says %+v, and stores %s", said.Copy, at.Value)
 	}
 	lent := heartbeat.Copy{Flags: heartbeat.CopyCommits | heartbeat.CopyNone | heartbeat.CopyIntact, Sole: a.self()}
-	for _, word := range []heartbeat.CopyFlags{heartbeat.CopyBorrow, heartbeat.CopyBorrow, 0, 0} {
+	const borrow = heartbeat.CopyBorrow
+	for i, word := range []heartbeat.CopyFlags{borrow, borrow, borrow, 0, 0} {
 		before := at.Value
 		said := a.renews(1, word, b)
 		if said.Copy != lent || !said.Traits.Has(heartbeat.TraitSections) {
 			t.Errorf("after the word %b the witness says %+v, want %+v", word, said.Copy, lent)
 		}
-		if at.Value == before || parse(at.Value).Quiet != 0 || !strings.Contains(at.Value, `"sole":"YQAAAAAH"`) {
+		wrote, wantWrite := at.Value != before, i < 2
+		if wrote != wantWrite || !strings.Contains(at.Value, `"sole":"YQAAAAAH"`) {
 			t.Errorf("after the word %b the register went from %s to %s", word, before, at.Value)
 		}
 	}
@@ -49,6 +52,25 @@ func TestLoan(t *testing.T) {
 	a.renews(1, heartbeat.CopyReturn, b)
 	if r := parse(at.Value); r.Sole != nil || r.Quiet == 0 {
 		t.Errorf("after the return the register is %s", at.Value)
+	}
+}
+
+// A write that ends the loan has timed out. It must fail once the master has borrowed the vote again.
+func TestLateReturn(t *testing.T) {
+	at, a, b := keeping(t)
+	for range 3 {
+		a.renews(1, heartbeat.CopyBorrow, b)
+	}
+
+	a.word = heartbeat.CopyReturn
+	a.sends(1, true, b.id)
+	late := a.call()
+	a.v.Answered(a.now, late, State{}, context.DeadlineExceeded)
+
+	a.renews(1, heartbeat.CopyBorrow, b)
+	a.does(late)
+	if got := parse(at.Value).borrower(); got != a.self() {
+		t.Errorf("after the late write the borrower is %v, want %v", got, a.self())
 	}
 }
 

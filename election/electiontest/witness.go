@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
@@ -28,7 +30,14 @@ type store struct {
 
 	writeTime   time.Duration // how long a write locks the register
 	lockedUntil time.Duration // when the last of the waiting writes ends
+
+	holds      bool           // Writes that end a loan are held up.
+	held       []witness.Call // These writes have been held up.
+	release080 []*node        // These nodes write at each heartbeat of a loan, as release 0.8.0 does.
 }
+
+// hasLoan reports whether a value of the register names a borrower.
+func hasLoan(value string) bool { return strings.Contains(value, `"sole"`) }
 
 func newStore(s *sim) *store {
 	at := witness.State{Life: "0", Server: "first"}
@@ -80,6 +89,9 @@ func (st *store) Close() error { return nil }
 //	store full        it can be read, and not written
 //	store far         a new connection takes three seconds
 //	store keeps       it keeps each value that was ever written
+//	store hold        writes that end a loan are held up
+//	store release     those writes arrive
+//	store 0.8.0 NODE  that one renews a loan as release 0.8.0 does
 //	store stall       its standby gets nothing any more
 //	store failover    the standby takes over
 //	store back        it is as its standby, and does not tell that it was restored
@@ -122,6 +134,16 @@ func (st *store) act(verb string, nodes []*node) {
 		st.connect = 3 * time.Second
 	case "keeps":
 		st.at.Keeps = true
+	case "hold":
+		st.holds = true
+	case "release":
+		for _, c := range st.held {
+			st.swap(c)
+		}
+		st.holds = false
+		st.held = nil
+	case "0.8.0":
+		st.release080 = append(st.release080, nodes...)
 	case "gone":
 		st.gone = true
 	case "stall":
@@ -214,6 +236,9 @@ func (a *asker) next() {
 			if err != nil && s.now >= a.ready {
 				a.ready = s.now + st.connect
 			}
+			if hasLoan(at.Value) && slices.Contains(st.release080, n) {
+				at.Keeps = false
+			}
 			p := a.v.Answered(n.local(), c, at, err)
 			n.register = a.v.Register()
 			if p != nil {
@@ -226,6 +251,10 @@ func (a *asker) next() {
 	}
 	a.later(a.v.Patience(), func() { answer(witness.State{}, errDeadline) })
 	if st.gone || st.cut[n.spec.Name] || s.now < a.ready || st.full && c.Writes() {
+		return
+	}
+	if st.holds && hasLoan(c.Old) && !hasLoan(c.New) {
+		st.held = append(st.held, c)
 		return
 	}
 	arrival := s.now + s.upTo(st.slow) + s.upTo(st.hang)
