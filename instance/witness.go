@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/backoff"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -55,6 +56,7 @@ type witnessSender struct {
 	voter    *witness.Voter
 	reported witness.Forgetting // counts of writes that the database had forgotten at the last check
 	forgotAt time.Time          // when the database was last seen to have forgotten writes
+	streak   writeStreak
 }
 
 // openWitness prepares the witness, if one is configured.
@@ -77,6 +79,7 @@ func (n *Node) openWitness() error {
 		store:        n.cfg.Witness,
 		registerFile: filepath.Join(n.settings.StateDir, "witness"),
 		sent:         make(chan struct{}, 1),
+		streak:       writeStreak{lease: n.settings.Down()},
 	}
 
 	// The file remembers the id of the witness's row in the database from the last run. If it is missing, other
@@ -127,6 +130,8 @@ func (w *witnessSender) err() error {
 func (n *Node) runWitness(ctx context.Context) error {
 	w := n.witness
 	defer func() { _ = w.store.Close() }()
+
+	var demand witnessDemand
 	for ctx.Err() == nil {
 		view, err := n.manager.View()
 		if err != nil {
@@ -152,7 +157,10 @@ func (n *Node) runWitness(ctx context.Context) error {
 			continue
 		}
 
-		answer := w.query(ctx, call)
+		keys := n.keyring.Snapshot()
+		wanted := demand.update(n.settings, view, keys.Reloads+keys.FailedReloads)
+		answer := w.query(backoff.WithDemand(ctx, wanted), call)
+
 		w.mu.Lock()
 		master, name, epoch := w.voter.Master()
 		w.mu.Unlock()
@@ -213,6 +221,9 @@ func (w *witnessSender) query(ctx context.Context, call witness.Call) *heartbeat
 	register := w.voter.Register()
 	answer := w.voter.Answered(now(), call, st, err)
 	id := w.voter.Register()
+	if err == nil {
+		w.streak.note(time.Now(), st)
+	}
 	w.mu.Unlock()
 
 	// Store a new id of the witness's row for the next start.

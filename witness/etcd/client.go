@@ -17,6 +17,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/interlok-ha/interlok-ha/internal/backoff"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -64,7 +65,10 @@ func (s *Store) connect(ctx context.Context, server, addr string, cfg *tls.Confi
 
 	conn, err := t.NewClientConn(ctx, scheme, addr)
 	if cfg != nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
-		err = fmt.Errorf("the server ended the TLS handshake; if it has no TLS, write ?tls=false: %w", err)
+		err = s.access.WithTLSRemedy(fmt.Errorf("the server ended the TLS handshake, and may have no TLS: %w", err))
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		err = s.access.WithTLSRemedy(err)
 	}
 	return &client{ClientConn: conn, url: scheme + "://" + server}, err
 }
@@ -126,6 +130,9 @@ func (c *client) call(ctx context.Context, method string, message []byte) ([]byt
 // server without authentication needs none.
 func (c *client) authenticate(ctx context.Context, user, password string) error {
 	got, err := c.call(ctx, "Auth/Authenticate", field(field(nil, 1, user), 2, password))
+	if r, ok := errors.AsType[refusal](err); ok && strings.Contains(r.text, "authentication failed") {
+		err = backoff.PasswordError{Err: err}
+	}
 	if err != nil && !strings.Contains(err.Error(), "authentication is not enabled") {
 		return fmt.Errorf("user %s: %w", user, err)
 	}

@@ -17,3 +17,13 @@ func TestForgottenWritesAreAdviceForADay(t *testing.T) {
 		}
 	}
 }
+
+func TestFrequentWritesAreAdvice(t *testing.T) {
+	f := well()
+	for rate, want := range map[float64]bool{0: false, 4.7: true} {
+		f.WitnessWrites = rate
+		if got := findings(f.Status().Advice).has(admin.Finding{Code: adviceWitnessWrites}); got != want {
+			t.Errorf("at %v writes a second: advice %v, want %v", rate, got, want)
+		}
+	}
+}
