@@ -9,9 +9,8 @@ import (
 )
 
 // The story of a delivery is the history of its attempts. Only an operator reads it, but it competes for memory with
-// the ids of done messages, which prevent duplicates. A story cannot be removed later, because a write would change the
-// order of eviction. So this file decides at each write whether the story is stored, and looks ahead to the time when
-// the cache is full.
+// the ids of done messages, which prevent duplicates. Most stories stay with their messages. So this file decides at
+// each write whether the story is stored, and looks ahead to the time when the cache is full.
 
 const (
 	// storyShare limits the histories of attempts to 1/storyShare of the cache's memory. It applies if the cache may
@@ -37,8 +36,12 @@ type storyBudget struct {
 func (b *storyBudget) earn(size int64) { b.credit += size }
 
 // refund returns to the budget what a finished message's history of attempts has cost, because a new write has replaced
-// it.
-func (b *storyBudget) refund(story []byte) { b.credit += storyShare * int64(len(story)) }
+// it. Spare memory has cost nothing.
+func (b *storyBudget) refund(story []byte) {
+	if !ledger.IsSpareStory(story) {
+		b.credit += storyShare * int64(len(story))
+	}
+}
 
 // spend pays for storing a history of attempts, and reports whether the credit was enough. Credit beyond the size of
 // the cache expires, because the messages that have earned it are gone.
@@ -116,7 +119,7 @@ func (m *Mirror) put(msg *Message) (cache.Pos, error) {
 		return m.putEncoded(msg)
 	}
 
-	if m.hasRoomForStory(msg, m.encodedMemory(msg)) {
+	if m.hasRoomForStory(msg, m.encodedMemory(msg)) || m.moveStoryToSpareMemory(msg) {
 		at, err := m.putEncoded(msg)
 		if !errors.Is(err, cache.ErrNoMemory) { // the story must not keep a message from going on
 			return at, err

@@ -15,12 +15,13 @@ import (
 //	             plus 8 for a step, 16 if repeated
 //	    name, id, error: texts
 //	producers    like acts
-//	flags        number, left out if it is 0: 1 the story was dropped before
+//	flags        number, left out if it is 0: 1 the story was dropped before, 2 it uses spare memory
 //
 // An empty value stands for a story that was dropped. Readers skip further bytes and flags, because later versions may
 // add some.
 const (
 	storyDropped = 1
+	storySpare   = 2
 
 	actOutcomeMask = 7
 	actIsStep      = 8
@@ -32,7 +33,9 @@ var actOutcomes = [actOutcomeMask + 1]string{"", Failed, Completed, Permanent, S
 // DroppedStory returns what a store keeps in place of Record.EncodedStory if it has no room for that.
 func DroppedStory() []byte { return []byte{} }
 
-func (s *Story) encode() []byte {
+func (s *Story) encode() []byte { return s.encodeWithFlags(0) }
+
+func (s *Story) encodeWithFlags(flags uint64) []byte {
 	b := binary.AppendUvarint(make([]byte, 0, 128), uint64(len(s.Attempts)))
 	for _, a := range s.Attempts {
 		for _, n := range []int64{int64(a.Number), a.Began, a.Ended, int64(a.Omitted)} {
@@ -42,8 +45,9 @@ func (s *Story) encode() []byte {
 	}
 	b = appendActs(b, s.Producers)
 
-	if s.Dropped {
-		b = binary.AppendUvarint(b, storyDropped)
+	flags |= flagIf(s.Dropped, storyDropped)
+	if flags != 0 {
+		b = binary.AppendUvarint(b, flags)
 	}
 	return b
 }
@@ -60,9 +64,14 @@ func appendActs(b []byte, acts []Act) []byte {
 
 // parseStory decodes Record.EncodedStory. A damaged value counts as empty, because it must not keep its message from
 // running.
-func parseStory(b []byte) (s Story) {
+func parseStory(b []byte) Story {
+	s, _ := parseStoryWithFlags(b)
+	return s
+}
+
+func parseStoryWithFlags(b []byte) (s Story, flags uint64) {
 	if len(b) == 0 {
-		return Story{Dropped: b != nil}
+		return Story{Dropped: b != nil}, 0
 	}
 
 	r := reader{rest: b}
@@ -80,13 +89,14 @@ func parseStory(b []byte) (s Story) {
 	s.Producers = r.acts()
 
 	if len(r.rest) > 0 {
-		s.Dropped = r.number()&storyDropped != 0
+		flags = r.number()
+		s.Dropped = flags&storyDropped != 0
 	}
 
 	if r.damaged {
-		return Story{}
+		return Story{}, 0
 	}
-	return s
+	return s, flags
 }
 
 func (r *reader) acts() (all []Act) {

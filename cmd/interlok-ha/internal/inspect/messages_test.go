@@ -157,3 +157,11 @@ func TestMessagesInDoubtAreChangedOnlyByTheirIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchSaysThatErrorsWereDropped(t *testing.T) {
+	const want = "may have missed 3 messages"
+	_, got := runMessages(t, admin.MessagePage{ErrorsDropped: 3}, "json", "ls", "--search", "expired")
+	if !strings.Contains(got, want) {
+		t.Errorf("standard error is %q, want %q in it", got, want)
+	}
+}

@@ -1,0 +1,47 @@
+package mirror
+
+import "github.com/interlok-ha/interlok-ha/internal/ledger"
+
+// Operators search for the messages that are not done by the errors of their effects. So such a message keeps its story
+// beyond the share that stories have, but only in spare memory, which the cache reclaims before it evicts anything.
+
+// moveStoryToSpareMemory marks the story of a message as one that the cache may reclaim, and reports whether the
+// message may keep it so. In a long outage it shortens the story, so that the last errors of more messages fit.
+func (m *Mirror) moveStoryToSpareMemory(msg *Message) bool {
+	if msg.State == Done || !m.named.BorrowMemory() {
+		return false
+	}
+
+	story := ledger.SpareStory(msg.story, m.named.CanGrow(storyHeadroom))
+	if story == nil {
+		return false
+	}
+	msg.story = story
+	return m.encode(msg) == nil
+}
+
+// stripSpareStory is the argument for [cache.Cache.SetReclaimer].
+func stripSpareStory(value []byte, predates func(key string) bool) []byte {
+	if ID(value) == nil || State(value[stateOffset]) == Done {
+		return nil
+	}
+	msg, err := Unmarshal(value)
+	if err != nil || !msg.Delivered() {
+		return nil
+	}
+	if !ledger.IsSpareStory(msg.story) {
+		return value
+	}
+
+	// A note acknowledges only what was written before it, so the record has to carry that fact from now on.
+	if msg.State != InFlight && predates(acknowledgedPrefix+msg.Workflow) {
+		if r := msg.Record(); r.NeedsCheck() {
+			r.Acknowledged = true
+			msg.journal = r.Journal.Append(nil)
+		}
+	}
+
+	msg.dropStory()
+	stripped, _ := msg.MarshalBinary() // A message that was decoded can be encoded.
+	return stripped
+}
