@@ -61,6 +61,7 @@ func (l *Ledger) acknowledge(key string) {
 	// If the source had given up a message that is still in flight, the write counts as a change. That starts a new
 	// period in which the source can deliver the message again.
 	acknowledged.Tidied = !isLoose || r.State != StateInFlight
+	acknowledged.KeepsAge = !isLoose // Scripts select the messages in doubt by their age.
 
 	if l.store.Save(&acknowledged) == nil {
 		r = acknowledged

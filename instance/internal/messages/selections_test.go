@@ -1,0 +1,64 @@
+package messages
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestAcknowledgeChangesNoSelection(t *testing.T) {
+	m := newMaster(t)
+	m.charge("abandoned", io.EOF)
+	m.charge("cancelled", io.EOF)
+	m.must(m.cfg.Ledger.Cancel("cancelled"))
+
+	const age = 50 * time.Millisecond
+	time.Sleep(age)
+	m.clockOffset = 2 * stuck.StallTime
+	m.expectListed(delivery.StateInDoubt, "abandoned", "cancelled")
+	m.Acknowledge()
+	m.expectListed(delivery.StateInDoubt)
+
+	if got := m.List(t.Context(), admin.MessageQuery{OlderMs: age.Milliseconds(), Limit: 1}).Matches; got != 2 {
+		t.Errorf("%d messages are older than %v, want 2", got, age)
+	}
+	m.entries.Walk("", func(e *cache.Entry) bool {
+		entry := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
+		if isOrder := (admin.CacheQuery{Workflow: "orders"}).Fits(&entry); isOrder && e.Age < age {
+			t.Errorf("cache ls selects %s with the age %v, want only orders older than %v", e.Key, e.Age, age)
+		}
+		return true
+	})
+}
+
+func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
+	m := newMaster(t)
+	m.charge("kept", io.EOF)
+	m.charge("dropped", io.EOF)
+
+	// The story is the last field of a message, and follows its length.
+	e, _ := m.entries.Message("dropped")
+	stored, _ := decode(&e)
+	start := len(e.Value) - len(stored.Record().EncodedStory) - 1
+	m.entries.AmendMessage("dropped", append(e.Value[:start], byte(len(ledger.DroppedStory()))))
+
+	for _, tt := range []struct {
+		search, state string
+		want          int
+	}{
+		{"expired", "", 1},
+		{"expired", admin.MessageDone, 0},
+		{"dropped", "", 0},
+	} {
+		q := admin.MessageQuery{Search: tt.search, State: tt.state, Deep: true, Limit: 10}
+		if got := m.List(t.Context(), q).ErrorsDropped; got != tt.want {
+			t.Errorf("%+v may have missed %d messages, want %d", q, got, tt.want)
+		}
+	}
+}
