@@ -92,7 +92,7 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		l.canImportHook = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
 	}
 
-	var own []*source
+	var mainPackages []*source
 	var outside []string // packages that the main module imports from other modules and the standard library
 	byPath := map[string]*source{}
 	for _, p := range all {
@@ -103,11 +103,11 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 			continue
 		}
 		s := &source{listEntry: p}
-		own = append(own, s)
+		mainPackages = append(mainPackages, s)
 		byPath[p.ImportPath] = s
 	}
 
-	for _, s := range own {
+	for _, s := range mainPackages {
 		for _, path := range s.Imports {
 			isBuiltIn := path == "C" || path == "unsafe"
 			if byPath[path] == nil && !isBuiltIn && !slices.Contains(outside, path) {
@@ -127,11 +127,11 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		}
 		return os.Open(exports[path])
 	}
-	imp := &sourceImporter{own: byPath, other: importer.ForCompiler(l.fset, "gc", openExport)}
-	for _, s := range own {
+	imp := &sourceImporter{mainModule: byPath, compiled: importer.ForCompiler(l.fset, "gc", openExport)}
+	for _, s := range mainPackages {
 		l.typeCheck(s, imp)
 	}
-	return own, nil
+	return mainPackages, nil
 }
 
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
@@ -217,13 +217,13 @@ func (l *loader) typeCheck(s *source, imp types.Importer) {
 // sourceImporter is the types.Importer for the type check. It imports the main module's packages from source,
 // and all others from compiled export data.
 type sourceImporter struct {
-	own   map[string]*source
-	other types.Importer
+	mainModule map[string]*source // the main module's packages by their import paths
+	compiled   types.Importer     // imports all other packages
 }
 
 func (i *sourceImporter) Import(path string) (*types.Package, error) {
-	if s := i.own[path]; s != nil && s.types != nil {
+	if s := i.mainModule[path]; s != nil && s.types != nil {
 		return s.types, nil
 	}
-	return i.other.Import(path)
+	return i.compiled.Import(path)
 }

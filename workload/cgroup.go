@@ -32,11 +32,12 @@ func (c Cgroup) Check() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), c.twin().Check())
+	return errors.Join(f.Close(), c.secondCgroup().Check())
 }
 
-// twin returns the second cgroup that is managed together with this one. Its Dir is empty if there is none.
-func (c Cgroup) twin() Cgroup { return Cgroup{Dir: c.Twin} }
+// secondCgroup returns the other cgroup into which a daemon such as Docker may put the processes; see [Cgroup].Twin.
+// Its Dir is empty if there is none.
+func (c Cgroup) secondCgroup() Cgroup { return Cgroup{Dir: c.Twin} }
 
 // Empty reports whether there is no process in the cgroup and in the cgroups below it.
 func (c Cgroup) Empty() bool {
@@ -44,7 +45,8 @@ func (c Cgroup) Empty() bool {
 		return true
 	}
 	events, _, err := smallfile.Read(filepath.Join(c.Dir, "cgroup.events"))
-	return (errors.Is(err, fs.ErrNotExist) || bytes.Contains(events, []byte("populated 0"))) && c.twin().Empty()
+	isEmpty := errors.Is(err, fs.ErrNotExist) || bytes.Contains(events, []byte("populated 0"))
+	return isEmpty && c.secondCgroup().Empty()
 }
 
 // limit sets the maximum number of child cgroups. A limit of "0" keeps new containers from starting, because each needs
@@ -52,7 +54,7 @@ func (c Cgroup) Empty() bool {
 func (c Cgroup) limit(most string) {
 	if c.Dir != "" && c.Gate == "" {
 		_ = os.WriteFile(filepath.Join(c.Dir, "cgroup.max.descendants"), []byte(most), 0)
-		c.twin().limit(most)
+		c.secondCgroup().limit(most)
 	}
 }
 
@@ -72,7 +74,7 @@ func (c Cgroup) end(slow func()) (killed bool) {
 
 	_ = os.Remove(c.Gate) // fails if there is none
 	c.limit("0")
-	killed = c.twin().End()
+	killed = c.secondCgroup().End()
 	c.Twin = ""
 
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 50*time.Millisecond) {

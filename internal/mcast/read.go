@@ -152,7 +152,7 @@ func (c *sockets) read(ctx context.Context, conn *net.UDPConn, multicast bool, f
 		fails = 0
 		fn(buf[:n], from, multicast)
 		if multicast && c.rest.shouldPause(time.Now(), n) && !c.more() {
-			c.rest.held = 0
+			c.rest.bytesSincePause = 0
 			sleep(ctx, c.rest.every)
 		}
 	}
@@ -165,12 +165,12 @@ type rest struct {
 	every time.Duration // length of a pause, as in Config.Rest
 	most  int           // how many bytes of the socket's buffer may fill during a pause
 	since time.Time     // when the present measurement of the packet rate began
-	// wanted counts the valid packets since the current measurement of the packet rate began. Invalid packets
+	// validPackets counts the valid packets since the current measurement of the packet rate began. Invalid packets
 	// never cause reads to be batched.
-	wanted atomic.Int32
-	taken  int  // bytes of the socket's buffer that all packets of the present measurement needed
-	held   int  // bytes of the socket's buffer that the packets since the last pause needed
-	busy   bool // whether pauses are allowed, according to the last measurement
+	validPackets    atomic.Int32
+	windowBytes     int  // bytes of the socket's buffer that all packets of the present measurement needed
+	bytesSincePause int  // bytes of the socket's buffer that the packets since the last pause needed
+	busy            bool // whether pauses are allowed, according to the last measurement
 }
 
 const (
@@ -186,7 +186,7 @@ const (
 // high rate; see Config.Rest.
 func (c *Conn) Wanted() {
 	for s := range c.live {
-		s.rest.wanted.Add(1)
+		s.rest.validPackets.Add(1)
 	}
 }
 
@@ -196,14 +196,28 @@ func (r *rest) shouldPause(now time.Time, size int) bool {
 	if r.every == 0 {
 		return false
 	}
-	if size += perPacket; size >= readSize+perPacket {
+
+	size += perPacket
+	if size >= readSize+perPacket {
 		size = perLong
 	}
-	r.taken += size
-	r.held += size
-	if full := r.busy && r.held > r.most; full || now.Sub(r.since) >= pausesPerWindow*r.every {
-		r.busy = r.wanted.Swap(0) > pausesPerWindow*busyAt && !full && r.taken <= pausesPerWindow*r.most && now.Sub(r.since) < 2*pausesPerWindow*r.every
-		r.since, r.taken = now, 0
+	r.windowBytes += size
+	r.bytesSincePause += size
+
+	// The last decision stands until the window ends, unless the buffer fills too fast.
+	window := pausesPerWindow * r.every
+	elapsed := now.Sub(r.since)
+	isFull := r.busy && r.bytesSincePause > r.most
+	if !isFull && elapsed < window {
+		return r.busy
 	}
+
+	packets := r.validPackets.Swap(0)
+	isFrequent := packets > pausesPerWindow*busyAt && elapsed < 2*window
+	fitsBuffer := !isFull && r.windowBytes <= pausesPerWindow*r.most
+	r.busy = isFrequent && fitsBuffer
+
+	r.since = now
+	r.windowBytes = 0
 	return r.busy
 }

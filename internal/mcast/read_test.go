@@ -18,10 +18,10 @@ func TestRest(t *testing.T) {
 		for range packets {
 			at = at.Add(gap)
 			if wanted {
-				r.wanted.Add(1)
+				r.validPackets.Add(1)
 			}
 			if r.shouldPause(at, size) {
-				r.held = 0
+				r.bytesSincePause = 0
 				rests++
 			}
 		}
@@ -70,9 +70,9 @@ func TestNoRestInAFlood(t *testing.T) {
 		run := func(size int, gap, during time.Duration) (rests int) {
 			for end := at.Add(during); at.Before(end); {
 				at = at.Add(gap)
-				r.wanted.Add(1)
+				r.validPackets.Add(1)
 				if r.shouldPause(at, size) && at.Sub(ended) >= every { // what gathered was read
-					r.held, ended = 0, at
+					r.bytesSincePause, ended = 0, at
 					rests++
 				}
 			}
@@ -126,7 +126,7 @@ func TestRestOfASocket(t *testing.T) {
 	if err != nil || heard != waiting {
 		t.Errorf("heard %d of %d packets, %v", heard, waiting, err)
 	}
-	if s.rest.held != 0 {
+	if s.rest.bytesSincePause != 0 {
 		t.Error("no rest followed")
 	}
 }

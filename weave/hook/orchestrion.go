@@ -34,7 +34,8 @@ func Method(ctx context.Context, kind string, receiver, message any) (context.Co
 
 // Function is called at the start of a function that has a //profiler:step directive, and begins a profiler
 // step. It receives the function's name and the directive's arguments. The first argument, if any, replaces
-// that name as the name of the step.
+// that name as the name of the step. The later arguments may name the kind of the step, and "fence" among them requests
+// a publish fence. The default kind is [Producer] with a fence, and [Service] without one.
 func Function(ctx context.Context, name string, words ...string) (context.Context, *Span) {
 	if len(words) > 0 && words[0] != "" {
 		name = words[0]

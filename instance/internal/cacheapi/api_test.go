@@ -171,6 +171,8 @@ func TestCacheAPISlave(t *testing.T) {
 		}
 	})
 	b := openCache(t, "b", nil)
+
+	// Without a master, the slave refuses a put, and its statistics name no master.
 	if err := b.Put(t.Context(), cache.DefaultName, "k", nil, false); admin.KindOf(err) != admin.KindNotMaster ||
 		!strings.Contains(err.Error(), "no master is known") {
 		t.Errorf("a put without a master: %v", err)
@@ -178,12 +180,16 @@ func TestCacheAPISlave(t *testing.T) {
 	if got := b.Stats(); got.Role != admin.RoleSlave || got.Copy == nil || got.Copy.Of != "" {
 		t.Errorf("stats without a master: %+v", got)
 	}
+
+	// Instance a becomes master, and b follows it.
 	r := promote(t, a)
 	b.cfg.Status = func() admin.Status {
 		return admin.Status{Master: &admin.Master{Name: "a", ID: r.Instance.String(), Address: "192.0.2.7:2710"}}
 	}
 	b.cfg.Cache.Follow(r, a.cfg.Cache.Addr())
 	<-inStep
+
+	// A watcher on the slave receives the master's puts.
 	told := make(chan admin.CacheChange, 1)
 	ended := make(chan error, 1)
 	go func() {
@@ -192,7 +198,8 @@ func TestCacheAPISlave(t *testing.T) {
 			return false
 		})
 	}()
-	// Nobody says when the watcher is there, so there is always one more put.
+
+	// Watch does not signal that it has begun, so the master writes until a change arrives.
 	for i, seen := 0, false; !seen; i++ {
 		if err := a.Put(t.Context(), cache.DefaultName, fmt.Sprint("k", i), []byte("v"), true); err != nil {
 			t.Fatal(err)
@@ -203,7 +210,7 @@ func TestCacheAPISlave(t *testing.T) {
 		select {
 		case c := <-told:
 			if c.Op != admin.OpPut || c.State != "in-flight" || c.Size != 1 || c.Seq == 0 {
-				t.Errorf("told %+v", c)
+				t.Errorf("change = %+v, want a numbered put of 1 byte in flight", c)
 			}
 			seen = true
 		default:
@@ -212,6 +219,8 @@ func TestCacheAPISlave(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Errorf("watch: %v", err)
 	}
+
+	// Both instances report that the slave is in sync.
 	if got := b.Stats(); got.Copy == nil || got.Copy.Of != "a" || !got.Copy.Connected || got.Copy.Behind != 0 {
 		t.Errorf("stats of the slave: %+v", got.Copy)
 	}
@@ -220,16 +229,19 @@ func TestCacheAPISlave(t *testing.T) {
 		t.Errorf("stats of the master: %+v", got.Slaves)
 	}
 	for _, x := range []API{a, b} {
-		if got := cacheSection(x,
-			x.cfg.Status()); !slices.Equal(got.InSync, []string{"b"}) ||
-			got.Seq != a.cfg.Cache.Pos().N {
+		got := cacheSection(x, x.cfg.Status())
+		if !slices.Equal(got.InSync, []string{"b"}) || got.Seq != a.cfg.Cache.Pos().N {
 			t.Errorf("status: %+v", got)
 		}
 	}
+
+	// The slave serves reads from its own copy.
 	if list, err := b.List(cache.DefaultName, admin.CacheQuery{Limit: 1}); err != nil || len(list) != 1 ||
 		list[0].Key != "k0" {
 		t.Errorf("the slave's list: %+v, %v", list, err)
 	}
+
+	// The slave refuses each kind of write, and names the master's address.
 	for _, err := range []error{
 		b.Put(t.Context(), cache.DefaultName, "k", nil, false),
 		b.Remove(t.Context(), cache.DefaultName, "k0"),

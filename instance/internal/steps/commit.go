@@ -40,6 +40,9 @@ func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
 	if err := from.Wait(ctx); err != nil {
 		return s.notMasterError(err)
 	}
+
+	// Wait outlasts a deadline until the lease is renewed, so its nil still shows that this instance is master. A
+	// cancellation ends Wait without that proof, and must not be reported as a commit.
 	if err := ctx.Err(); errors.Is(err, context.Canceled) {
 		return err
 	}
