@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 // Check returns the error with which [Named.Open] would refuse a directory that exists: the instance's own, or the one
@@ -67,7 +69,7 @@ func checkInherit(dir string, _ time.Duration) (*os.File, error) {
 	if err := cmp.Or(errors.Join(checkDir(dir), checkFiles(dir)), checkWritable(lock)); err != nil {
 		return nil, err
 	}
-	if isLocked(lock) {
+	if statedir.IsInUse(dir) {
 		return nil, ErrRunning
 	}
 	return nil, checkWritable(filepath.Dir(dir))

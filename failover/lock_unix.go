@@ -52,16 +52,6 @@ func lockDir(name string, wait time.Duration) (*os.File, error) {
 	}
 }
 
-// isLocked reports whether a process has locked the file at the given path.
-func isLocked(name string) bool {
-	f, err := os.OpenFile(name, os.O_RDONLY|noFollow, 0)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
-}
-
 // checkWritable returns an error if the permissions keep the current user from writing to a file or directory.
 func checkWritable(name string) error {
 	if err := unix.Faccessat(unix.AT_FDCWD, name, unix.W_OK, unix.AT_EACCESS); errors.Is(err, unix.EACCES) {

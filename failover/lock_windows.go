@@ -20,8 +20,5 @@ func lockDir(name string, _ time.Duration) (*os.File, error) {
 	return f, nil
 }
 
-// isLocked returns false, because lockDir does not lock.
-func isLocked(string) bool { return false }
-
 // checkWritable returns nil, because only a write would show that on Windows.
 func checkWritable(string) error { return nil }

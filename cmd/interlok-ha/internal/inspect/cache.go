@@ -96,7 +96,7 @@ func shellWord(key string) string {
 	quoted := strconv.Quote(key)
 	inside := quoted[1 : len(quoted)-1]
 	if inside == key {
-		return "'" + strings.ReplaceAll(key, "'", `'\''`) + "'"
+		return escape.ShellWord(key)
 	}
 	return "$'" + strings.ReplaceAll(inside, "'", `\'`) + "'"
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -96,7 +97,7 @@ func (l *Leave) findStanding(ctx context.Context) error {
 		return conflict("leave out --purge, and delete the settings, the key and "+s.StateDir+" by hand",
 			"%s was not written by init or join", l.File)
 	}
-	if l.Instance != nil && !isInUse(s.StateDir) {
+	if l.Instance != nil && !statedir.IsInUse(s.StateDir) {
 		l.Instance = nil
 		if !l.Force {
 			return conflict("run this as the user of that instance; if it has other settings, add --force",
@@ -241,7 +242,7 @@ func (l *Leave) stop(ctx context.Context) error {
 		addSentence(&l.result.Done, "stopped and disabled %s", unit)
 	}
 
-	if l.Settings == nil || !isInUse(l.Settings.StateDir) {
+	if l.Settings == nil || !statedir.IsInUse(l.Settings.StateDir) {
 		return nil
 	}
 	if l.Purge || len(l.units) > 0 {
@@ -258,7 +259,7 @@ func (l *Leave) stop(ctx context.Context) error {
 // noteCutJobs adds a note about the jobs of timers that were interrupted on this machine. Its status normally reports
 // them, but no instance runs here after the machine has left.
 func (l *Leave) noteCutJobs(context.Context) error {
-	if l.Settings == nil || isInUse(l.Settings.StateDir) {
+	if l.Settings == nil || statedir.IsInUse(l.Settings.StateDir) {
 		return nil
 	}
 	if text := units.ReadJobs(l.Settings.StateDir).Stopped().CutOff(); text != "" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
 )
 
 // sections has the groups of settings in the file that init or join writes, in their order, each with its comment. Any
@@ -67,14 +68,14 @@ func settingsText(settings map[string]string) string {
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // Quote joins words for a shell.
-func Quote(words ...string) string { return quote(words, strings.NewReplacer(`'`, `'\''`)) }
+func Quote(words ...string) string { return quote(words, escape.ShellWord) }
 
-// quote joins words, and puts those with special characters in single quotes, within which inQuotes escapes them.
-func quote(words []string, inQuotes *strings.Replacer) string {
+// quote joins words, and passes those with special characters through inQuotes.
+func quote(words []string, inQuotes func(string) string) string {
 	quoted := slices.Clone(words)
 	for i, word := range words {
 		if !plainWord.MatchString(word) {
-			quoted[i] = "'" + inQuotes.Replace(word) + "'"
+			quoted[i] = inQuotes(word)
 		}
 	}
 	return strings.Join(quoted, " ")
@@ -83,7 +84,8 @@ func quote(words []string, inQuotes *strings.Replacer) string {
 // argsLine returns the line of /etc/default/interlok-ha for a command. systemd unquotes it twice: when it reads the
 // file, and when it splits $ARGS into words, where a backslash counts within single quotes too.
 func argsLine(command []string) string {
-	words := quote(command, strings.NewReplacer(`\`, `\\`, `'`, `\'`))
+	escapes := strings.NewReplacer(`\`, `\\`, `'`, `\'`)
+	words := quote(command, func(word string) string { return "'" + escapes.Replace(word) + "'" })
 	return `ARGS="-- ` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", `$`, `\$`).Replace(words) + `"`
 }
 

@@ -1,6 +1,6 @@
 //go:build unix
 
-package setup
+package statedir
 
 import (
 	"errors"
@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isInUse reports whether an instance has locked a state directory.
-func isInUse(stateDir string) bool {
+// IsInUse reports whether an instance has locked a state directory.
+func IsInUse(stateDir string) bool {
 	f, err := os.OpenFile(filepath.Join(stateDir, "lock"), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return false

@@ -1,5 +1,0 @@
-//go:build !unix
-
-package setup
-
-func isInUse(string) bool { return false }
