@@ -92,7 +92,7 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		l.canImportHook = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
 	}
 
-	var mainPackages []*source
+	var sources []*source
 	var outside []string // packages that the main module imports from other modules and the standard library
 	byPath := map[string]*source{}
 	for _, p := range all {
@@ -103,11 +103,11 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 			continue
 		}
 		s := &source{listEntry: p}
-		mainPackages = append(mainPackages, s)
+		sources = append(sources, s)
 		byPath[p.ImportPath] = s
 	}
 
-	for _, s := range mainPackages {
+	for _, s := range sources {
 		for _, path := range s.Imports {
 			isBuiltIn := path == "C" || path == "unsafe"
 			if byPath[path] == nil && !isBuiltIn && !slices.Contains(outside, path) {
@@ -128,10 +128,10 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 		return os.Open(exports[path])
 	}
 	imp := &sourceImporter{mainModule: byPath, compiled: importer.ForCompiler(l.fset, "gc", openExport)}
-	for _, s := range mainPackages {
+	for _, s := range sources {
 		l.typeCheck(s, imp)
 	}
-	return mainPackages, nil
+	return sources, nil
 }
 
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
