@@ -188,13 +188,20 @@ func TestHistoryOnAFullDisk(t *testing.T) {
 	h := open(dir, "a", heartbeat.InstanceID{1})
 	h.Observe(election.Event{Type: election.EventOpened, Epoch: 1})
 	h.Close()
-	if err := os.Symlink("/dev/full", filepath.Join(dir, "history.new")); err != nil {
+
+	// A directory with content stands in for the full disk, because not even root can write a file in its place.
+	obstacle := filepath.Join(dir, "history.new")
+	if err := os.MkdirAll(filepath.Join(obstacle, "content"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	h.Observe(election.Event{Type: election.EventEpoch, Epoch: 2})
 	<-h.disk.Post(func() {})
 	if n := kept(); n != 1 {
 		t.Errorf("%d terms are on the full disk, want the old one", n)
+	}
+
+	if err := os.RemoveAll(obstacle); err != nil {
+		t.Fatal(err)
 	}
 	h.Close()
 	if n := kept(); n != 2 {
