@@ -56,6 +56,7 @@ func TestFounderBehindNATIsFoundByItsAnnouncedAddress(t *testing.T) {
 	hidden := w.voter(high, 2)
 	w.run(4 * down)
 	n.is(heartbeat.StateSlave)
+
 	hidden.p.Cache = address(9)
 	n.until(heartbeat.StateMaster, 2*down)
 }
@@ -68,6 +69,7 @@ func TestJoinerFoundsOnlyByForce(t *testing.T) {
 	if got := w.promotions(); got != 0 {
 		t.Fatalf("%d instances have become master", got)
 	}
+
 	n.step(election.Promote{Force: true})
 	n.until(heartbeat.StateMaster, down)
 }
@@ -348,6 +350,7 @@ func TestFormerNameIsNotMissed(t *testing.T) {
 	if got := n.m.View(w.now).Missing; !slices.Equal(got, []string{old.cfg.Name}) {
 		t.Errorf("after the crash %q is missing", got)
 	}
+
 	w.node(low, seatedAs(low, 5), renamedAs(false), anotherInstance)
 	w.run(delay)
 	if got := n.m.View(w.now).Missing; len(got) > 0 {

@@ -20,7 +20,8 @@ func TestAnotherProcessOfTheMastersMachineIsNoHolder(t *testing.T) {
 	other.p.Quorum, other.p.Traits, other.p.Voters = own.Quorum, own.Traits, own.Voters
 	other.send(heartbeat.KindHeartbeat)
 	a.reports(false, a, b)
-	if w.run(delay); !slices.Equal(a.holders.Slaves, want) {
+	w.run(delay)
+	if !slices.Equal(a.holders.Slaves, want) {
 		t.Errorf("the slaves are %v, want %v", a.holders.Slaves, want)
 	}
 }
@@ -96,6 +97,7 @@ func TestOnlyVotersAreHolders(t *testing.T) {
 	if h := a.holders; h.Own != 1 || h.Quorum != 2 || !slices.Equal(h.Slaves, want) {
 		t.Errorf("the holders are %+v, want the slaves %v", h, want)
 	}
+
 	c.has(5, heartbeat.CopyIntact)
 	w.run(2 * delay)
 	if v := a.commit(); !v.Durable || !slices.Equal(v.InMemory, []string{c.cfg.Name}) {
@@ -121,6 +123,7 @@ func TestDamagedCopyDoesNotVouch(t *testing.T) {
 	if why := b.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
 		t.Errorf("the reason is %q", why)
 	}
+
 	b.step(election.Promote{Force: true})
 	b.until(heartbeat.StateMaster, down)
 	if !b.warned() {
@@ -206,6 +209,7 @@ func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
 	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
 		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, c.disk.Loan)
 	}
+
 	c.holdSave = false
 	c.step(election.Saved{Seq: c.saveSeq})
 	w.run(2 * flight)
@@ -218,6 +222,7 @@ func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
 	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
 		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, c.disk.Loan)
 	}
+
 	a.reports(false, a, b)
 	w.run(4 * flight)
 	if want := (election.Loan{Known: true}); c.disk.Loan != want {
@@ -277,6 +282,7 @@ func TestVotersWaitForACopy(t *testing.T) {
 	if spares := a.m.View(w.now).Spares; !slices.Equal(spares, []string{e.cfg.Name}) {
 		t.Fatalf("the spares are %v, want %s", spares, e.cfg.Name)
 	}
+
 	goesOn(a, d)
 	if spares := a.m.View(w.now).Spares; len(spares) > 0 {
 		t.Errorf("the spares are %v, want none", spares)
@@ -303,6 +309,7 @@ func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
 	a.step(election.Stop{})
 	w.run(down)
 	a.is(heartbeat.StateMaster)
+
 	a.reports(false, a, b)
 	b.until(heartbeat.StateMaster, delay)
 }
@@ -359,11 +366,12 @@ func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 	}
 }
 
+// A slave that may lack records waits for longer than the master's timeout, so that a better copy can go first.
 func TestTakeoverFromASilentMaster(t *testing.T) {
 	for name, tt := range map[string]struct {
 		outOfSync time.Duration // for how long the master was still heard after this slave had been in sync
-		set       time.Duration
-		peerHas   uint64
+		set       time.Duration // the setting promote.wait
+		peerHas   uint64        // the last record of another slave; this one has the record 5
 		waits     bool
 	}{
 		"in sync":             {peerHas: 5},

@@ -56,6 +56,7 @@ func TestSlaveReplacesACrashedMasterAfterItsTimeout(t *testing.T) {
 			if most := down + delay/10 + delay + 10*flight; took > most || took < down-delay {
 				t.Errorf("quorum %v: taken over after %v, want at most %v", options != nil, took, most)
 			}
+
 			w.run(time.Minute)
 			w.one()
 			if got := w.promotions(); got != 2 {
@@ -79,6 +80,7 @@ func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 	if len(w.masters()) != 0 {
 		t.Fatal("somebody reigns before the lease of the old instance ended")
 	}
+
 	w.run(20 * time.Second)
 	if m := w.one(); m != w.nodes[1] {
 		t.Errorf("%s is master, want the one that was there", m.cfg.Name)
@@ -118,6 +120,7 @@ func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	if got := len(w.masters()); got != 2 {
 		t.Fatalf("%d masters on two sides", got)
 	}
+
 	second := w.nodes[1]
 	w.cut = nil
 	healed := w.now
@@ -130,6 +133,7 @@ func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	if w.one() != second {
 		t.Error("the master with the lower epoch has stayed")
 	}
+
 	w.run(20 * time.Second)
 	if first.state() != slave || w.one().guard.Epoch != 2 {
 		t.Errorf("%v, epoch %d", first.state(), w.one().guard.Epoch)
@@ -163,6 +167,7 @@ func TestMinorityOfAPartitionLosesItsMaster(t *testing.T) {
 	if w.one() == old {
 		t.Error("the side without a majority reigns")
 	}
+
 	w.cut = nil
 	w.run(20 * time.Second)
 	old.is(slave)
@@ -181,23 +186,28 @@ func TestInstanceOutsideTheConfiguredVotersNeverBecomesMaster(t *testing.T) {
 	if v := mirror.m.View(w.now); v.State != slave || v.Position != 0 {
 		t.Errorf("alone: %v, position %d, want a slave in no line", v.State, v.Position)
 	}
+
 	a, b, c := w.node(0x40, quorum(2), among), w.node(0x50, quorum(2), among), w.node(0x60, quorum(2), among, witness)
 	w.run(20 * time.Second)
 	if m := w.one(); m != a && m != b {
 		t.Fatalf("%s is master, want a voter", m.cfg.Name)
 	}
+
 	m := w.one()
 	if err := m.m.CanHandOver(w.now, mirror.cfg.Self); !errors.Is(err, election.ErrNotEligible) {
 		t.Errorf("a hand-over to the mirror: %v", err)
 	}
+
 	m.step(election.Handover{To: mirror.cfg.Self})
 	w.run(5 * time.Second)
 	m.is(master)
+
 	a.frozen, b.frozen = true, true
 	w.run(20 * time.Second)
 	mirror.step(election.Promote{})
 	w.run(20 * time.Second)
 	mirror.is(slave)
+
 	b.frozen = false
 	w.run(20 * time.Second)
 	c.is(slave)
@@ -212,11 +222,13 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 	if w.one() != a {
 		t.Fatal("the first does not reign")
 	}
+
 	a.frozen = true
 	w.run(20 * time.Second)
 	if w.one() != b {
 		t.Error("the witness's vote does not count")
 	}
+
 	third.frozen = true
 	w.run(20 * time.Second)
 	if len(w.masters()) != 0 {
@@ -232,6 +244,7 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 	if w.one() != a {
 		t.Error("the preferred one does not reign alone")
 	}
+
 	b.frozen, a.frozen = false, true
 	w.run(30 * time.Second)
 	if len(w.masters()) != 0 {
@@ -263,11 +276,13 @@ func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
 			if w.one() != successor {
 				t.Errorf("quorum %v: %s reigns, want the one that was named", options != nil, w.one().cfg.Name)
 			}
+
 			w.run(20 * time.Second)
 			if w.one() != successor || w.promotions() != 2 || successor.guard.Epoch != 2 {
 				t.Errorf("%d promotions, epoch %d", w.promotions(), successor.guard.Epoch)
 			}
 			old.is(slave)
+
 			// A stop of the new master hands over just as quickly.
 			successor.step(election.Stop{})
 			w.run(20 * flight)
@@ -285,9 +300,11 @@ func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
 	a.live, b.live = false, false
 	w.run(delay)
 	n.is(slave)
+
 	n.step(election.Refused{Peer: a.id()})
 	w.run(50 * time.Second)
 	n.is(slave)
+
 	n.step(election.Resume{}) // ends the pause too
 	a.live = true
 	n.until(master, 20*time.Second)
@@ -299,6 +316,7 @@ func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
 	if !n.disk.Drained {
 		t.Error("drained is not saved")
 	}
+
 	x := w.node(me+1, saved(n.disk))
 	w.run(4 * down)
 	x.is(slave)
@@ -310,10 +328,12 @@ func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
 	n.step(election.Health{OK: false})
 	a.send(heartbeat.KindReady)
 	n.is(slave)
+
 	n.step(election.Health{OK: true})
 	if n.last(heartbeat.KindResign).Resigned.Heir != a.id() {
 		t.Error("the heir is not the one that agreed")
 	}
+
 	n.step(election.WorkStopped{}) // nothing stops
 	n.is(slave)
 }
@@ -332,6 +352,7 @@ func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
 		}
 	}
 	n.is(slave)
+
 	n.step(election.BarrierDone{Epoch: 1})
 	n.is(slave)
 }
@@ -346,6 +367,7 @@ func TestFirstHeartbeatsOfATermComeQuickly(t *testing.T) {
 	if got := len(n.sent); got < 3 {
 		t.Errorf("%d heartbeats in the first window, want 3", got)
 	}
+
 	w.run(delay)
 	n.clear()
 	w.run(10 * delay)
@@ -361,6 +383,7 @@ func TestWithdrawnClaimDoesNotCountAsATermAfterARestart(t *testing.T) {
 	w.run(flight)
 	m.send(heartbeat.KindHeartbeat) // it was silent for a while
 	n.is(slave)
+
 	again := w.node(low, saved(n.disk))
 	w.run(delay)
 	if p := again.last(heartbeat.KindHeartbeat); p.MaxEpoch > m.p.Epoch {
@@ -388,7 +411,8 @@ func TestNewEpochExceedsThatOfTheLog(t *testing.T) {
 	n := w.node(1)
 	n.step(election.LogAt{Log: pos(7, 5)})
 	w.run(20 * time.Second)
-	if n.is(heartbeat.StateMaster); n.guard.Epoch != 8 {
+	n.is(heartbeat.StateMaster)
+	if n.guard.Epoch != 8 {
 		t.Errorf("it reigns under epoch %d, want 8", n.guard.Epoch)
 	}
 }
@@ -408,10 +432,12 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 	if n.saves != saves {
 		t.Errorf("%d saves at once after a failure, want none", n.saves-saves)
 	}
+
 	w.run(delay * 11 / 10)
 	if beats := strings.Count(n.kinds(), "heartbeat"); n.saves-saves != beats || beats == 0 {
 		t.Fatalf("%d saves with %d heartbeats", n.saves-saves, beats)
 	}
+
 	for _, p := range n.sent {
 		if p.Promise.Epoch != 0 || !p.Promise.Instance.IsZero() {
 			t.Error("tells a promise that is not stored")
@@ -512,6 +538,7 @@ func TestNoAllocations(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			now := time.Duration(0)
 			var seq uint64
 			var last uint64

@@ -17,7 +17,8 @@ func TestHealthIsCheckedAgainAfterMaintenance(t *testing.T) {
 			n.step(election.Health{NoClaimFor: time.Hour, Recheck: 2 * down})
 			w.run(3 * down)
 			n.step(election.SetMaintenance{})
-			if w.run(down); recovers {
+			w.run(down)
+			if recovers {
 				n.step(election.Health{OK: true})
 			}
 			w.run(2 * down)

@@ -159,10 +159,7 @@ func TestUnsentClaimRestartsTheWaitForObjections(t *testing.T) {
 
 // The machine remembers its last 1,024 packets.
 func TestOnlyARecentPacketThatWasSentToEveryoneRenewsTheLease(t *testing.T) {
-	m, err := New(Config{Self: heartbeat.InstanceID{1}, Name: "a", Delay: time.Second, Retries: 5}, State{}, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := newRig(t, rigConfig(), State{}, time.Hour)
 	for range 1100 {
 		m.packetsInUse, m.recipients = 0, m.recipients[:0]
 		m.sendEverywhere(heartbeat.KindHeartbeat)
@@ -176,15 +173,18 @@ func TestOnlyARecentPacketThatWasSentToEveryoneRenewsTheLease(t *testing.T) {
 	if _, ok := m.sentAt(1100); ok {
 		t.Error("a packet that failed proves something")
 	}
+
 	m.state, m.term.epoch = heartbeat.StateMaster, 1
 	if got := m.leaseUntil(); got != m.now+m.timers.Lease {
 		t.Errorf("lease until %v, want it from the packet before", got)
 	}
+
 	m.now++
 	m.sendTo(heartbeat.KindGrant, netip.AddrPort{}) // one peer got it, not everyone
 	if got := m.leaseUntil(); got != m.now-1+m.timers.Lease {
 		t.Errorf("lease until %v, want it from the last heartbeat to everyone", got)
 	}
+
 	m.now--
 	for seq := range uint64(1100) {
 		m.handleSendFailed(seq)

@@ -9,10 +9,7 @@ import (
 )
 
 func TestOnlyTheLatestMastersAreRemembered(t *testing.T) {
-	m, err := New(Config{Self: heartbeat.InstanceID{1}, Name: "a", Delay: time.Second, Retries: 5}, State{}, time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
+	m := newRig(t, rigConfig(), State{}, time.Hour)
 	s := func(i byte, seq uint64) heartbeat.Sighting {
 		return heartbeat.Sighting{Instance: heartbeat.InstanceID{100, i}, Seq: seq}
 	}
@@ -22,9 +19,10 @@ func TestOnlyTheLatestMastersAreRemembered(t *testing.T) {
 	if len(m.masterSightings) != maxSightings {
 		t.Errorf("%d masters remembered, want %d", len(m.masterSightings), maxSightings)
 	}
+
 	m.storeSighting(s(39, 9))
 	if m.isNewSighting(s(39, 9)) || !m.isNewSighting(s(39, 10)) || !m.isNewSighting(s(0, 1)) {
-		t.Error("news are greater numbers than those remembered")
+		t.Error("want only a later packet, or one of a forgotten master, to count as new")
 	}
 }
 

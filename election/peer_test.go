@@ -17,6 +17,7 @@ func TestAcknowledgementFindsItsPacketBeyond32Bits(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			m.lastSentSeq = start - 1
 			for i := range time.Duration(5) {
 				m.now = time.Hour + i*time.Second

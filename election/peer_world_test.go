@@ -18,6 +18,7 @@ func TestMasterThatReturnsAfterASilenceIsReportedAgain(t *testing.T) {
 	if n.events[len(n.events)-1].Type != election.EventMaster || !n.events[len(n.events)-1].Peer.IsZero() {
 		t.Fatalf("events %q, want: no master", n.eventTypes())
 	}
+
 	n.clear()
 	m.send(heartbeat.KindHeartbeat)
 	n.want(slave, "", "peer.joined master", false)
@@ -76,6 +77,7 @@ func TestLargeClusterUnicastsClaimsToAllAndObjectionsToSome(t *testing.T) {
 	if n.kinds() != "heartbeat" || len(n.to[0]) != heartbeat.MaxHeard || !slices.Contains(n.to[0], claimer.addr) {
 		t.Errorf("to a claim beside a live master: %q, by unicast to %v", n.kinds(), n.to)
 	}
+
 	claimer.serves().send(heartbeat.KindLeave)
 	m.live = false
 	n.clear()
@@ -214,6 +216,7 @@ func TestNumberOfPeersIsLimitedAndConfirmedOnesStay(t *testing.T) {
 	if got := len(n.m.View(w.now).Peers); got != 64 {
 		t.Errorf("%d unconfirmed peers, want 64", got)
 	}
+
 	crowd(n, 2000, 2256, true)
 	v := n.m.View(w.now)
 	confirmed := 0
@@ -225,6 +228,7 @@ func TestNumberOfPeersIsLimitedAndConfirmedOnesStay(t *testing.T) {
 	if len(v.Peers) != 256 || confirmed != 256 {
 		t.Errorf("%d peers, %d confirmed, want 256: who hears us goes before strangers", len(v.Peers), confirmed)
 	}
+
 	crowd(n, 3000, 3100, true)
 	crowd(n, 5000, 5100, false)
 	for _, p := range n.m.View(w.now).Peers {
@@ -236,6 +240,7 @@ func TestNumberOfPeersIsLimitedAndConfirmedOnesStay(t *testing.T) {
 	if got := len(n.m.View(w.now).Peers); got != 0 {
 		t.Errorf("%d peers after a long silence", got)
 	}
+
 	crowd(n, 0, 1, true)
 	if got := len(n.m.View(w.now).Peers); got != 1 {
 		t.Errorf("%d peers after the table was forgotten, want 1", got)
@@ -310,18 +315,22 @@ func TestPeerIsConfirmedOnlyWhileItAcknowledgesARecentPacket(t *testing.T) {
 	if names(0) {
 		t.Error("confirmed by packet 0")
 	}
+
 	old := uint32(n.seq)
 	if !names(old) {
 		t.Error("not confirmed")
 	}
+
 	w.run(down - delay - delay/2)
 	if !names(old) {
 		t.Error("not confirmed by a packet sent within T_down")
 	}
+
 	w.run(delay)
 	if !names(old - 1) {
 		t.Error("an older packet took the proof back")
 	}
+
 	w.run(2 * delay)
 	if names(old) {
 		t.Error("confirmed by a packet that left longer ago than T_down")
@@ -344,16 +353,19 @@ func TestSaferSettingsOfAPeerAreReportedAndRespected(t *testing.T) {
 	if got, want := n.events[1].Detail, "delay 1s × 9, quorum 0; here 1s × 5, quorum 0"; got != want {
 		t.Errorf("tells %q, want %q", got, want)
 	}
+
 	// The longer lease decides how long a silent master is waited for.
 	f.reigns(3).send(heartbeat.KindHeartbeat)
 	w.run(8 * delay)
 	if n.m.View(w.now).Follow.Instance != f.id() {
 		t.Error("the master is given up before its own lease is over")
 	}
+
 	f.send(heartbeat.KindHeartbeat)
 	if took := n.until(claiming, 20*delay); took < 9*delay || took > 9*delay+delay/2 {
 		t.Errorf("claims after %v, want the master's own 9s", took)
 	}
+
 	// And two votes are too few beside a peer that goes by a greater quorum.
 	w = newWorld(t)
 	n = w.node(me, quorum(2))
@@ -368,18 +380,21 @@ func TestJumpOfMoreThanAThousandEpochsIsReported(t *testing.T) {
 	w, n, m := following(t)
 	m.reigns(1007).send(heartbeat.KindHeartbeat)
 	n.want(slave, "", "master", false)
+
 	n.clear()
 	m.reigns(2008).send(heartbeat.KindHeartbeat)
 	n.want(slave, "", "epoch.jump master", false)
 	if e := n.events[0]; e.Epoch != 2008 || e.Peer != m.id() {
 		t.Errorf("event %+v", e)
 	}
+
 	// A new start knows no epoch, so it cannot jump.
 	x := w.node(low)
 	m.reigns(9000).send(heartbeat.KindHeartbeat)
 	if countEvents(x, election.EventEpochJump) != 0 {
 		t.Error("alarm at the first epoch heard")
 	}
+
 	// An epoch of 2^63 or more is no packet at all.
 	m.p.Epoch = 1 << 63
 	p := m.p
@@ -422,9 +437,11 @@ func TestSilenceReturnAndGoodbyeOfAPeerAreEachReportedOnce(t *testing.T) {
 	if e := n.events[0]; e.Peer != a.id() || e.Addr != address(77) || e.Name != a.p.Name {
 		t.Errorf("event %+v", e)
 	}
+
 	n.clear()
 	a.send(heartbeat.KindHeartbeat)
 	n.want(master, "", "peer.joined", true)
+
 	n.step(election.Refused{Peer: a.id()}) // it is not silent
 	n.step(election.Refused{Peer: id(1)})  // nobody knows it
 	a.send(heartbeat.KindLeave)

@@ -64,6 +64,7 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	if p := n.last(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
 		t.Errorf("asks for %v", p.Resigned.Heir)
 	}
+
 	// Two forced claims do not yield to each other: both were ordered.
 	w = newWorld(t)
 	n = w.node(me)
@@ -85,6 +86,7 @@ func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
 	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 41 {
 		t.Fatalf("asks for epoch %d, want 41", p.Asks)
 	}
+
 	a.p.Promise.Epoch = 50 // what it granted to a claim that failed
 	a.p.Promise.Seq = 0
 	a.send(heartbeat.KindHeartbeat)
@@ -92,6 +94,7 @@ func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
 	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 51 {
 		t.Fatalf("asks for epoch %d, want 51", p.Asks)
 	}
+
 	a.grants = true
 	w.run(2 * delay)
 	n.is(master)
@@ -121,6 +124,7 @@ func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
 	if n.kinds() == "" || n.last(heartbeat.KindGrant).Promise.Instance != c.id() {
 		t.Fatal("no promise was given")
 	}
+
 	n.step(election.Promote{})
 	n.is(slave)
 
@@ -128,6 +132,7 @@ func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
 	n = w.node(me, quorum(2), saved(election.State{Promise: 10 * down}))
 	w.run(2 * down)
 	n.is(slave)
+
 	n.step(election.Promote{})
 	n.is(slave)
 }
@@ -140,6 +145,7 @@ func TestForcedPromoteOverridesAFault(t *testing.T) {
 	n.until(fault, down)
 	n.step(election.Promote{Force: true})
 	n.is(claiming)
+
 	n.until(master, 2*delay)
 	w.run(2 * down)
 	n.is(master)
@@ -152,11 +158,13 @@ func TestForcedPromoteWorksDuringAClaim(t *testing.T) {
 	n.until(claiming, 2*down)
 	n.step(election.Promote{})
 	n.is(claiming)
+
 	n.step(election.Promote{Force: true})
 	n.until(master, 2*delay)
 	if !n.m.View(w.now).Forced {
 		t.Error("the view does not show that the term is forced")
 	}
+
 	w.run(2 * down)
 	n.is(master)
 }
@@ -171,6 +179,7 @@ func TestForcedKeepsItsVote(t *testing.T) {
 	n.step(election.Promote{Force: true})
 	other.claims(20).send(heartbeat.KindClaim)
 	n.is(claiming)
+
 	n.holdSave = false
 	n.step(election.Saved{Seq: n.saveSeq})
 	n.until(master, 2*delay)
@@ -243,6 +252,7 @@ func TestLastSlaveWaitsBrieflyForItsMasterToStop(t *testing.T) {
 	if slaves[0].hasLeft() {
 		t.Fatal("it has left at once")
 	}
+
 	w.run(down)
 	if !slaves[0].hasLeft() {
 		t.Error("it still waits for a master that is not stopping")
@@ -260,6 +270,7 @@ func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
 	if slaves[0].hasLeft() && slaves[1].hasLeft() {
 		t.Fatal("both slaves have left while the master drains")
 	}
+
 	a.step(election.WorkStopped{})
 	w.run(down)
 	for _, n := range w.nodes {
@@ -277,7 +288,8 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 			w, n, m := following(t)
 			b := w.fake(low)
 			b.p.Position, b.p.Flags = 1, heartbeat.FlagCandidate
-			if b.p.Reasons = why; why != 0 {
+			b.p.Reasons = why
+			if why != 0 {
 				b.p.Traits, b.p.Flags = heartbeat.TraitTold|heartbeat.TraitReasons, b.p.Flags|heartbeat.FlagUnhealthy
 			}
 			b.send(heartbeat.KindHeartbeat)
@@ -286,6 +298,7 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 			if got, want := v.Position, map[bool]int{true: 2, false: 1}[why == 0]; got != want {
 				t.Errorf("beside a slave with position 1 and reasons %b: place %d, want %d", why, got, want)
 			}
+
 			for _, p := range v.Peers {
 				if p.ID == b.id() && (p.Why != why || p.Eligible != (why != heartbeat.ReasonHealth)) {
 					t.Errorf("reasons %b: %+v", why, p)
@@ -306,6 +319,7 @@ func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
 	if p.Reasons != want || p.Why() != want || n.m.View(w.now).Why != want || !p.Flags.Has(heartbeat.FlagUnhealthy) {
 		t.Errorf("sent %b, flags %b; want reasons %b", p.Reasons, p.Flags, want)
 	}
+
 	n.step(election.Readiness{})
 	n.step(election.Health{OK: true})
 	w.run(2 * delay)
@@ -322,6 +336,7 @@ func TestNewMasterAwaitsItsCheck(t *testing.T) {
 	if got := slave.last(heartbeat.KindHeartbeat).Reasons; got != 0 {
 		t.Errorf("a slave sent the reasons %b", got)
 	}
+
 	w, n, _, _ := reigning(t)
 	for _, awaits := range []bool{true, false} {
 		n.step(election.Readiness{AwaitsCheck: awaits})
@@ -362,14 +377,19 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	if err := n.m.CanHandOver(w.now, heartbeat.InstanceID{}); err != election.ErrNoHeir {
 		t.Errorf("to slaves without a disk: %v", err)
 	}
-	if n.step(election.Handover{}); n.eventTypes() != "handover handover.failed" {
+
+	n.step(election.Handover{})
+	if n.eventTypes() != "handover handover.failed" {
 		t.Errorf("to slaves without a disk: %q", n.eventTypes())
 	}
+
 	unready(heartbeat.ReasonStarting)
 	n.step(election.Handover{To: b.id()})
-	if w.run(delay); strings.Contains(n.kinds(), "prepare") {
+	w.run(delay)
+	if strings.Contains(n.kinds(), "prepare") {
 		t.Error("a slave was asked that is still starting")
 	}
+
 	for range 5 * down / delay {
 		for _, f := range []*fake{a, b} {
 			f.send(heartbeat.KindHeartbeat)
@@ -382,7 +402,8 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	}
 	n.step(election.Handover{To: b.id()})
 	unready(0)
-	if w.run(delay); !strings.Contains(n.kinds(), "prepare") {
+	w.run(delay)
+	if !strings.Contains(n.kinds(), "prepare") {
 		t.Error("a slave that is ready was not asked")
 	}
 }
@@ -393,6 +414,7 @@ func TestMasterWorksOnUntilTheSuccessorsTestWriteIsDone(t *testing.T) {
 	a.step(election.Handover{To: b.cfg.Self})
 	w.run(10 * time.Second)
 	a.is(heartbeat.StateMaster)
+
 	b.holdSave = false
 	b.step(election.Saved{Seq: b.saveSeq})
 	b.until(heartbeat.StateMaster, delay)
@@ -404,6 +426,7 @@ func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
 	a.step(election.Handover{To: b.cfg.Self})
 	w.run(14 * time.Second)
 	a.is(heartbeat.StateMaster)
+
 	namesDisk := func(e election.Event) bool {
 		return e.Type == election.EventHandoverFails && strings.HasPrefix(e.Detail, "the disk of "+b.cfg.Name+" ")
 	}
@@ -421,6 +444,7 @@ func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
 			a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
 			w.run(700 * time.Millisecond)
 			n.is(master)
+
 			for range 6 {
 				a.send(heartbeat.KindReady)
 				w.run(100 * time.Millisecond)
@@ -536,6 +560,7 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 			if took := n.until(slave, 5*down); took < 4*down {
 				t.Errorf("drained after %v, want to wait %v", took, 4*down)
 			}
+
 			w, n, a, b = reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
 			w.run(2 * delay)
@@ -559,6 +584,7 @@ func TestHandoverWaitsWhileVotesLast(t *testing.T) {
 	n.holdWork = true
 	n.step(election.Stop{})
 	n.is(draining)
+
 	w.run(n.m.Timers().Lease / 2)
 	n.is(draining)
 
@@ -570,6 +596,7 @@ func TestHandoverWaitsWhileVotesLast(t *testing.T) {
 	n.holdWork = true
 	n.step(election.Stop{})
 	n.is(master)
+
 	n.until(draining, down)
 	w.run(n.m.Timers().Lease / 8)
 	n.is(draining)
@@ -586,10 +613,12 @@ func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
 	if got := prepare(n, m); got != "" {
 		t.Errorf("answers %q while its copy is not whole", got)
 	}
+
 	n.copying(false)
 	if got := prepare(n, m); got != "ready" {
 		t.Errorf("answers %q, want ready", got)
 	}
+
 	_, n, m = following(t, quorum(2), saved(election.State{Promise: 4 * down}))
 	if got := prepare(n, m); strings.Contains(got, "ready") {
 		t.Errorf("answers %q in its embargo", got)
@@ -606,6 +635,7 @@ func TestHandoverWaitsForASuccessorThatMissesHeartbeats(t *testing.T) {
 	n.step(election.Stop{})
 	w.run(down)
 	n.is(master)
+
 	a.deaf = false
 	a.send(heartbeat.KindHeartbeat)
 	w.run(n.m.Timers().Prepared)
@@ -643,6 +673,7 @@ func TestResignedMasterClaimsLastIfItsSuccessorFallsSilent(t *testing.T) {
 	n.step(election.Handover{To: a.id()})
 	a.send(heartbeat.KindReady)
 	n.is(slave)
+
 	a.live = false
 	took := n.until(claiming, 4*down)
 	if least := 3*delay + down; took < least || took > least+delay/2 {
@@ -661,6 +692,7 @@ func TestViewAndPacketsDistinguishAPauseFromAFailedCheck(t *testing.T) {
 	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy | heartbeat.FlagPaused) {
 		t.Errorf("flags %b: others do not see the pause", f)
 	}
+
 	n.step(election.Resume{})
 	n.step(election.Health{OK: false})
 	w.run(2 * delay)
@@ -681,7 +713,9 @@ func TestMasterCheckEndsInPause(t *testing.T) {
 	if v := n.m.View(w.now); v.PauseLeft < down || v.Pause != "the health check has failed" {
 		t.Errorf("the pause %q lasts %v", v.Pause, v.PauseLeft)
 	}
-	if w.run(2 * down); n.m.View(w.now).Unhealthy {
+
+	w.run(2 * down)
+	if n.m.View(w.now).Unhealthy {
 		t.Error("the failure outlasts the pause")
 	}
 }

@@ -26,10 +26,12 @@ func TestViewOfMaster(t *testing.T) {
 	if len(v.Peers) != 2 {
 		t.Fatalf("%d peers, want 2: who left is not one", len(v.Peers))
 	}
+
 	for _, p := range v.Peers {
 		if !p.Confirmed || p.Votes != 1 || p.Age != 0 || p.Addr != address(p.ID[0]) {
 			t.Errorf("peer %+v", p)
 		}
+
 		switch p.ID {
 		case a.id():
 			if p.Eligible || p.Position != 0 {
@@ -45,6 +47,7 @@ func TestViewOfMaster(t *testing.T) {
 	if n.m.View(w.now).Peers[0].Name == "x" {
 		t.Error("the view shares memory with the machine")
 	}
+
 	w.run(3 * down)
 	a.live, b.live = false, false
 	w.run(2*down + delay)
@@ -68,15 +71,20 @@ func TestViewOfSlave(t *testing.T) {
 	if v.FollowLease != m.p.Lease() {
 		t.Errorf("the master's lease is %v, want %v", v.FollowLease, m.p.Lease())
 	}
+
+	// A drained slave has no place in the order of takeover.
 	n.step(election.Drain{})
 	if v := n.m.View(w.now); !v.Drained || v.Position != 0 {
 		t.Errorf("drained: %+v", v)
 	}
+
+	// After a resume the peers count as unaware of it, until each has acknowledged a new packet.
 	w.run(delay / 8)
 	n.step(election.Resume{})
 	if v := n.m.View(w.now); v.Drained || v.Position != 2 || !v.Unaware {
 		t.Errorf("resumed: %+v", v)
 	}
+
 	for _, f := range []*fake{o, m} {
 		if v := n.m.View(w.now); !v.Unaware {
 			t.Errorf("before all have answered: %+v", v)
@@ -86,6 +94,7 @@ func TestViewOfSlave(t *testing.T) {
 	if v := n.m.View(w.now); v.Unaware {
 		t.Errorf("after all have answered: %+v", v)
 	}
+
 	x := w.node(high+5, quorum(2))
 	if v := x.m.View(w.now); !v.Embargo || v.State != listening {
 		t.Errorf("a restarted voter: %+v", v)
@@ -122,10 +131,12 @@ func TestCanHandOver(t *testing.T) {
 	if got := n.m.CanHandOver(w.now, nobody); got != election.ErrBusy {
 		t.Errorf("while one is under way: %v", got)
 	}
+
 	n.step(election.Handover{To: a.id()}) // the first goes on
 	if n.eventTypes() != "peer.joined handover" {
 		t.Errorf("events %q, want one hand-over", n.eventTypes())
 	}
+
 	_, o, _ := following(t)
 	if got := o.m.CanHandOver(o.w.now, nobody); got != election.ErrNotMaster {
 		t.Errorf("of a slave: %v", got)
@@ -193,7 +204,8 @@ func TestViewOfMissing(t *testing.T) {
 				c.ends(n, other, f)
 			}
 			for _, soon := range []bool{true, false} { // while it is a peer yet, and after
-				if w.run(11 * down); c.returns != nil && !soon {
+				w.run(11 * down)
+				if c.returns != nil && !soon {
 					c.returns(w, n, other, f)
 				}
 				if got := len(n.m.View(w.now).Missing) > 0; got != (c.missing || soon && c.returns != nil) {

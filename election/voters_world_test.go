@@ -64,8 +64,10 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 	if n.disk.Voters != a.p.Voters {
 		t.Fatalf("the claimer did not take the list of its voter: %+v", n.disk.Voters)
 	}
+
 	for range 20 {
-		if w.run(delay / 10); n.state().Reigns() {
+		w.run(delay / 10)
+		if n.state().Reigns() {
 			t.Fatal("elected by a list that its own voter knows to be over")
 		}
 	}
@@ -78,6 +80,7 @@ func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
 	if n.disk.Promise != down {
 		t.Errorf("stored a promise of %v, want %v", n.disk.Promise, down)
 	}
+
 	for _, c := range []struct{ promised, want time.Duration }{
 		{0, down},
 		{10 * down, 10 * down},
@@ -135,6 +138,7 @@ func TestVoterGrantsTheOldEpochUntilTheRaisedOneIsStored(t *testing.T) {
 	if g.Promise.Instance != m.id() || g.Promise.Epoch != 7 || g.Promise.Seq != m.p.Seq {
 		t.Errorf("told %+v before epoch 9 is stored, want a vote for epoch 7", g.Promise)
 	}
+
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
 	if g := n.last(heartbeat.KindGrant); g.Promise.Epoch != 9 {
@@ -159,17 +163,20 @@ func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	first := n.disk.Voters
 	leaving.p.Voters, leaving.p.Wish = first, 0
 	voter(high + 2)
-	if w.run(2 * down); first.Total() != 3 || n.disk.Voters != first {
+	w.run(2 * down)
+	if first.Total() != 3 || n.disk.Voters != first {
 		t.Fatalf("the voters were %v, and are %v", first, n.disk.Voters)
 	}
+
 	leaving.grants = true
-	if w.run(down); n.disk.Voters == first {
+	w.run(down)
+	if n.disk.Voters == first {
 		t.Error("the voters do not change, although a majority has stored them and votes for the master")
 	}
 }
 
 // A voter that returns is not ready until it has its seat back, unless the master's release will never give it back.
-func TestJoining(t *testing.T) {
+func TestReturningVoterIsJoiningUntilItHasItsSeatBack(t *testing.T) {
 	for _, lends := range []bool{true, false} {
 		t.Run(fmt.Sprint("lends=", lends), func(t *testing.T) {
 			w := newWorld(t)
@@ -179,15 +186,21 @@ func TestJoining(t *testing.T) {
 			for _, f := range voters {
 				list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
 			}
+
+			// Three other instances have the seats. The first is the master, which sends a seniority only if its
+			// release lends seats and gives them back.
 			for i, f := range voters {
 				f.p.Traits, f.p.Wish, f.p.Mark, f.p.Voters = heartbeat.TraitVoters|heartbeat.TraitSections, 1, 1, list
 				f.p.Seniority = heartbeat.Seniority{Sent: lends || i > 0, Served: true, Since: list.Version()}
 			}
-			if w.run(2 * delay); !n.m.View(w.now).Joining {
-				t.Errorf("lends %v: it is ready in its embargo", lends)
+			w.run(2 * delay)
+			if !n.m.View(w.now).Joining {
+				t.Errorf("joining during the embargo = false, want true")
 			}
-			if w.run(2 * down); n.m.View(w.now).Joining != lends {
-				t.Errorf("lends %v: Joining is %v", lends, !lends)
+
+			w.run(2 * down)
+			if n.m.View(w.now).Joining != lends {
+				t.Errorf("joining after the embargo = %v, want %v", !lends, lends)
 			}
 		})
 	}
@@ -280,6 +293,7 @@ func TestSilentMemberThatIsDeclaredGoneIsNotMissed(t *testing.T) {
 	if missing := a.m.View(w.now).Missing; len(missing) != 1 {
 		t.Fatalf("after the crash %q is missing", missing)
 	}
+
 	a.step(in)
 	if missing := a.m.View(w.now).Missing; len(missing) > 0 {
 		t.Errorf("after the removal %q is missing", missing)
@@ -321,6 +335,7 @@ func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
 			if n.state().Reigns() {
 				t.Fatal("the flawed vote has won the claim")
 			}
+
 			v.send(heartbeat.KindGrant, validVote)
 			w.run(delay * 3 / 4)
 			if !n.state().Reigns() && name != "another epoch" && name != "the node's clone" {
@@ -344,13 +359,16 @@ func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 	if n.kinds() != "grant" {
 		t.Fatalf("sent %q", n.kinds())
 	}
+
 	w.run(8*delay + delay/2)
 	n.is(slave)
+
 	n.clear()
 	o.claims(9).send(heartbeat.KindClaim)
 	if n.kinds() != "refusal" {
 		t.Errorf("sent %q, want a refusal: the promise holds for 9s", n.kinds())
 	}
+
 	o.serves().send(heartbeat.KindWithdraw)
 	if took := n.until(claiming, down); took < delay/2 || took > delay {
 		t.Errorf("claims %v later, want when the 9s are over", took)
@@ -443,10 +461,12 @@ func TestVoteOfADeadVoterCountsUntilItExpires(t *testing.T) {
 	b.live, b.grants = false, false
 	w.run(2 * down)
 	n.is(master)
+
 	n.clear()
 	a.live, a.grants = false, false
 	n.step(election.Died{Obituary: a.obituary()})
 	n.is(master)
+
 	w.run(down)
 	n.is(slave)
 }
@@ -470,6 +490,7 @@ func TestUnansweredClaimBecomesRare(t *testing.T) {
 	if got := claims(); got < 3 {
 		t.Errorf("%d claims in the first %v", got, w.now-from)
 	}
+
 	n.until(slave, 2*down)
 	if took := w.now - from; took < down-delay {
 		t.Errorf("withdrawn after %v", took)
@@ -499,6 +520,7 @@ func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
 	if n.guard.Epoch != 1 {
 		t.Errorf("epoch %d while another master is heard", n.guard.Epoch)
 	}
+
 	x.serves()
 	w.run(2 * delay)
 	if n.guard.Epoch != 41 {
@@ -512,6 +534,7 @@ func TestClaimRaisesAnEpochThatARivalOrAVoterHasUsed(t *testing.T) {
 	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
 		t.Errorf("crossed: claims epoch %d, want 2", p.Epoch)
 	}
+
 	w, n = claimer(t, quorum(2))
 	v := w.fake(high)
 	v.p.Quorum = 2
@@ -547,12 +570,14 @@ func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 	if p := n.last(heartbeat.KindResign); !p.Resigned.Heir.IsZero() {
 		t.Error("names an heir in maintenance")
 	}
+
 	// A drain makes the master resign, although the handover that is under way finds no successor.
 	w, n, _, _ := reigning(t)
 	n.step(election.Handover{})
 	n.step(election.Drain{})
 	w.run(delay)
 	n.is(slave)
+
 	// A forced term is not ended by isolation.
 	w = newWorld(t)
 	n = w.node(me)
@@ -563,6 +588,7 @@ func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 	a.live, b.live = false, false
 	w.run(3 * down)
 	n.is(master)
+
 	// The same version of maintenance stays as it is.
 	_, n, m := following(t)
 	o := n.w.fake(low)
@@ -584,6 +610,7 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	if got := n.m.View(alone.now).NoMajority; got != want {
 		t.Errorf("alone: %q, want %q", got, want)
 	}
+
 	n.step(election.Carrier{Up: false})
 	if got := n.m.View(alone.now).NoMajority; strings.Contains(got, "force") {
 		t.Errorf("cut off: %q", got)
@@ -618,6 +645,7 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	if got := n.m.View(w.now).NoMajority; got != "" {
 		t.Errorf("all are drained: %q, want nothing about votes", got)
 	}
+
 	var told string
 	for _, e := range n.events {
 		if e.Type == election.EventNoCandidate {
