@@ -18,46 +18,64 @@ import (
 // each write holds the lock of the connection for a minute. Every method of the client waits for that lock,
 // ForceReconnect too. Only closing the socket ends such a write, and the client then reconnects by itself.
 
-// blockedTimeout is how long nothing may arrive from the server before a blocked write is ended. It is longer than
+// blockedTimeout is how long the server may show no sign of life before a blocked write is ended. It is longer than
 // pingTimeout, because a busy consumer may receive something only at each check. So a part of the silence may have
 // passed before the server has stopped.
 const blockedTimeout = pingTimeout + consumer.CheckInterval
 
-// endBlockedWrites closes the socket whenever the connection is blocked, and no message has arrived for timeout. It
-// returns when ctx has ended, and the connection is not blocked. socket is the present result of [socketToLeave].
-func endBlockedWrites(ctx context.Context, conn *nats.Conn, socket net.Conn, timeout time.Duration, log *slog.Logger) {
+// endBlockedWrites records the signs of life of the server, and closes the socket whenever the connection is blocked
+// after a silence of timeout. It returns when ctx has ended, and the connection is not blocked. socket is the present
+// result of [socketToLeave].
+func endBlockedWrites(
+	ctx context.Context, conn *nats.Conn, socket net.Conn, server *activity, timeout time.Duration, log *slog.Logger,
+) {
 	interval := timeout / 20
-	received := atomic.LoadUint64(&conn.InMsgs) // Conn.Stats would wait for the lock.
-	heardAt := time.Now()
+	var received uint64
+	var queue sendQueue
 
-	// answer is nil unless a call of socketToLeave is waiting for the lock.
+	// answer is nil unless a call of socketToLeave is waiting for the lock, which it has done since askedAt.
 	var answer chan net.Conn
+	var askedAt time.Time
 	for answer != nil || ctx.Err() == nil {
 		if answer == nil {
 			answer = make(chan net.Conn, 1)
+			askedAt = time.Now()
 			go func(answer chan<- net.Conn) { answer <- socketToLeave(conn) }(answer)
 		}
 
 		select {
 		case socket = <-answer:
 			answer = nil
+			if hasSlowWriteSucceeded(time.Since(askedAt), interval, conn.Opts.FlusherTimeout) {
+				server.note()
+			}
 			consumer.Sleep(ctx, interval)
 		case <-time.After(interval):
 		}
 
-		count := atomic.LoadUint64(&conn.InMsgs)
-		if count != received {
-			received = count
-			heardAt = time.Now()
+		receivedNow := atomic.LoadUint64(&conn.InMsgs) // Conn.Stats would wait for the lock.
+		queueNow := sendQueueOf(withoutTLS(socket))
+		if receivedNow != received || queueNow.hasAdvancedSince(queue) {
+			server.note()
 		}
+		received = receivedNow
+		queue = queueNow
 
 		isBlocked := answer != nil
-		if isBlocked && socket != nil && time.Since(heardAt) >= timeout {
+		if isBlocked && socket != nil && server.silence() >= timeout {
 			log.Warn("natshook: the server does not read, so the client tries another", "server", socket.RemoteAddr())
 			_ = socket.Close() // The client may have closed it too.
 			socket = nil
 		}
 	}
+}
+
+// hasSlowWriteSucceeded reports whether a wait for the lock shows that a write has blocked, and has ended before its
+// timeout. That is the only sign of progress if a custom dialer hides the send queue. The write may have begun an
+// interval before the wait, and a second interval allows for late timers.
+func hasSlowWriteSucceeded(waited, interval, writeTimeout time.Duration) bool {
+	mayHaveTimedOut := writeTimeout > 0 && waited+2*interval >= writeTimeout
+	return waited >= interval && !mayHaveTimedOut
 }
 
 // socketToLeave returns the socket of a connection that may change to another server, and otherwise nil. It waits for

@@ -50,6 +50,7 @@ func (s *stallingServer) Dial(string, string) (net.Conn, error) {
 
 // This test uses the real clock, because that of synctest stands still while a goroutine waits for a lock.
 func TestOnlyALongSilenceEndsABlockedWrite(t *testing.T) {
+	t.Parallel()
 	const one, two = "127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2"
 	const timeout = time.Second
 	for name, c := range map[string]struct {
@@ -80,7 +81,8 @@ func TestOnlyALongSilenceEndsABlockedWrite(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			var watcher sync.WaitGroup
 			socket := socketToLeave(conn)
-			watcher.Go(func() { endBlockedWrites(ctx, conn, socket, timeout, slog.New(slog.DiscardHandler)) })
+			log := slog.New(slog.DiscardHandler)
+			watcher.Go(func() { endBlockedWrites(ctx, conn, socket, newActivity(), timeout, log) })
 			defer watcher.Wait()
 			defer cancel()
 

@@ -36,8 +36,8 @@ func TestOptionsOfTheConnectionAreRespected(t *testing.T) {
 	}
 }
 
-// pausingServer answers only pings. On its first connection, it pauses before it answers the second one; the first ping
-// is part of the handshake.
+// pausingServer answers only pings. On its first connection, it pauses before it answers the second one and all
+// that follow; the first ping is part of the handshake.
 type pausingServer struct{ pause time.Duration }
 
 func (s *pausingServer) Dial(string, string) (net.Conn, error) {
@@ -49,37 +49,46 @@ func (s *pausingServer) Dial(string, string) (net.Conn, error) {
 		defer server.Close()
 		fmt.Fprint(server, "INFO {}\r\n")
 		pings := 0
+		resumesAt := time.Now()
 		for lines := bufio.NewScanner(server); lines.Scan(); {
 			if lines.Text() != "PING" {
 				continue
 			}
 			pings++
-			delay := time.Duration(0)
 			if pings == 2 {
-				delay = pause
+				resumesAt = time.Now().Add(pause)
 			}
 			// The server goes on reading, because a write to a pipe would block the client.
-			time.AfterFunc(delay, func() { fmt.Fprint(server, "PONG\r\n") })
+			time.AfterFunc(time.Until(resumesAt), func() { fmt.Fprint(server, "PONG\r\n") })
 		}
 	}()
 	return client, nil
 }
 
+// emptyTimerPool empties the sync.Pool in which the client keeps timers, because a timer must not enter or leave a
+// bubble of synctest. That takes two collections.
+func emptyTimerPool() {
+	runtime.GC()
+	runtime.GC()
+}
+
 func TestOnlyALongSilenceForcesAReconnect(t *testing.T) {
+	defer emptyTimerPool()
 	const one, two = "127.0.0.1:1", "127.0.0.1:1,127.0.0.1:2"
 	for name, c := range map[string]struct {
 		servers    string
 		pause      time.Duration
 		reconnects uint64
+		// advances is for how many seconds the program's writes advance.
+		advances int
 	}{
-		"a pause":         {two, 29 * time.Second, 0},
-		"a dead server":   {two, time.Hour, 1},
-		"the only server": {one, time.Hour, 0},
+		"a pause":          {two, 29 * time.Second, 0, 0},
+		"a dead server":    {two, time.Hour, 1, 0},
+		"the only server":  {one, time.Hour, 0, 0},
+		"a slow link":      {two, 100 * time.Second, 0, 100},
+		"a slow link dies": {two, time.Hour, 1, 40},
 	} {
-		// The client keeps timers in a sync.Pool, which must not pass them to another bubble. Two collections empty it.
-		runtime.GC()
-		runtime.GC()
-
+		emptyTimerPool()
 		synctest.Test(t, func(t *testing.T) {
 			conn, err := nats.Connect(c.servers, nats.SetCustomDialer(&pausingServer{c.pause}))
 			if err != nil {
@@ -87,13 +96,18 @@ func TestOnlyALongSilenceForcesAReconnect(t *testing.T) {
 			}
 			defer conn.Close()
 
-			began := time.Now()
-			leaveSilentServer(t.Context(), conn, slog.New(slog.DiscardHandler))
+			server := newActivity()
+			for second := range c.advances {
+				time.AfterFunc(time.Duration(second)*time.Second, server.note)
+			}
+
+			began := time.Now().Add(time.Duration(c.advances) * time.Second)
+			leaveSilentServer(t.Context(), conn, server, slog.New(slog.DiscardHandler))
 			synctest.Wait()
 
 			reconnects, took := conn.Stats().Reconnects, time.Since(began)
 			if reconnects != c.reconnects || took > 30*time.Second {
-				t.Errorf("%s: %d reconnects after %s, want %d within 30 s", name, reconnects, took, c.reconnects)
+				t.Errorf("%s: %d reconnects after a silence of %s, want %d within 30 s", name, reconnects, took, c.reconnects)
 			}
 		})
 	}
