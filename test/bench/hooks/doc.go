@@ -13,5 +13,8 @@
 // synchronous standby. It needs PostgreSQL's programs, and a disk under TMPDIR. With -sustain=10m, TestSustained keeps
 // up the full rate for that long. With -archive=10m, TestRemember does so with profiler.Remember.
 //
+// With -rows=1000000, TestRows checks that the cost of a part of profiler.Each does not grow with their number. With
+// -release=DIR, TestRelease compares the rate of Deliver with that of the source in DIR.
+//
 // TestNetwork puts a round trip of 1 ms between the copies. It needs root, ping, and netem or wirefilter.
 package hooks

@@ -21,6 +21,7 @@ const (
 	useRemember   = "Remember"
 	useMiddleware = "Middleware" // with one effect; the requests do not cross a network
 	useConsume    = "Consume"    // with one effect
+	useEach       = "Each"       // The turn is one message, and Callers is the limit of its parts.
 	useSerial     = "serial"     // the loop that the Kafka example of 0.4.0 had
 )
 
@@ -30,6 +31,7 @@ type load struct {
 	Effects int // of each message, with useDeliver
 	Callers int
 	For     time.Duration
+	Rows    int    // With useEach, the message has at least so many parts.
 	Again   bool   // in place of new messages, those of the last turn are delivered again, and checked
 	Profile string // file for a CPU profile of the program
 }
@@ -41,6 +43,9 @@ type result struct {
 	P50, P99 time.Duration // from the delivery of a message to its answer
 	CPU      time.Duration // of all processes, for one message
 	Err      string
+
+	// PeakMemory is the most bytes that the program has had resident. Only useEach sets it.
+	PeakMemory int
 }
 
 // parcel is a message, and counts its own last effect.

@@ -39,6 +39,8 @@ func TestMain(m *testing.M) {
 type system struct {
 	turn      func(load) result
 	processes func() []int
+	// replicated returns how many bytes the master of a cluster has sent to each slave.
+	replicated func() uint64
 	// fillTo adds done messages to a database until it has so many.
 	fillTo func(messages int)
 }
@@ -128,6 +130,12 @@ func contests(t *testing.T, postgres, run, embedded system) []contest {
 			row(run, "`Wrap`"+inRun, useWrap, 0),
 			row(embedded, "`Wrap`"+inHA, useWrap, 0),
 		}},
+		// A part costs one commit, because its end is committed together with the start of the next one.
+		{"parts", []int{1, 64}, []*contestant{
+			row(postgres, "PostgreSQL: an INSERT for each part", useWrap, 0),
+			row(run, "parts of `Each`"+inRun, useEach, 0),
+			row(embedded, "parts of `Each`"+inHA, useEach, 0),
+		}},
 		{"kafka", []int{partitions}, []*contestant{
 			row(run, "one record at a time", useSerial, 0),
 			row(run, "`Consume`", useConsume, 0),
@@ -209,6 +217,14 @@ func (c *contest) run(t *testing.T) {
 	}
 }
 
+// latency formats a latency for a table. Zero means that it was not measured.
+func latency(seconds float64) string {
+	if seconds == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.1f ms", seconds*1e3)
+}
+
 // print prints the tables in Markdown.
 func (c *contest) print() {
 	for _, callers := range c.callers {
@@ -224,11 +240,11 @@ func (c *contest) print() {
 				slices.Sort(values)
 				return values[len(values)/2]
 			}
-			fmt.Printf("| %s | %.1f | %.3f | %.1f ms | %.1f ms | %.0f µs |\n", row.name,
+			fmt.Printf("| %s | %.1f | %.3f | %s | %s | %.0f µs |\n", row.name,
 				of(func(r, _ result) float64 { return r.Rate }),
 				of(func(r, first result) float64 { return r.Rate / first.Rate }),
-				of(func(r, _ result) float64 { return r.P50.Seconds() * 1e3 }),
-				of(func(r, _ result) float64 { return r.P99.Seconds() * 1e3 }),
+				latency(of(func(r, _ result) float64 { return r.P50.Seconds() })),
+				latency(of(func(r, _ result) float64 { return r.P99.Seconds() })),
 				of(func(r, _ result) float64 { return r.CPU.Seconds() * 1e6 }))
 		}
 	}

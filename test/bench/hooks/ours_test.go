@@ -133,10 +133,15 @@ func turns(p *profiler.Profiler) func(load) result {
 		if handlers[l.Use] != nil {
 			return s.turn(l)
 		}
-		if l.Again { // consume has checked its records itself
+		if l.Again { // The functions below check their own outcome.
 			return result{}
 		}
-		r, err := consume(p, l)
+
+		play := consume
+		if l.Use == useEach {
+			play = split
+		}
+		r, err := play(p, l)
 		if err != nil {
 			r.Err = err.Error()
 		}
@@ -215,6 +220,8 @@ type cluster struct {
 	role string
 	// program is the interlok-ha to run, if it is not the one that is measured.
 	program string
+	// service is the test binary that plays the role, if it is not this one.
+	service string
 	network
 }
 
@@ -231,7 +238,7 @@ func (cl cluster) start(t *testing.T) system {
 		run := lab.Run{
 			Name:      name,
 			Program:   []string{cmp.Or(cl.program, lab.Binary()), "run"},
-			Command:   []string{os.Args[0], cl.role, control.Addr().String()},
+			Command:   []string{cmp.Or(cl.service, os.Args[0]), cl.role, control.Addr().String()},
 			Prefix:    cl.near.prefix(),
 			Interface: cl.near.card,
 		}
@@ -243,7 +250,8 @@ func (cl cluster) start(t *testing.T) system {
 		}
 		instances = append(instances, c.Run(run).PID)
 	}
-	c.Settled(time.Minute).WaitStatus("both slaves are in sync", time.Minute, func(s admin.Status) bool {
+	master := c.Settled(time.Minute)
+	master.WaitStatus("both slaves are in sync", time.Minute, func(s admin.Status) bool {
 		return len(s.Cache.InSync) == 2 && s.Cache.Commit == "disk"
 	})
 	_ = control.SetDeadline(time.Now().Add(time.Minute)) // only a closed listener causes an error
@@ -255,6 +263,13 @@ func (cl cluster) start(t *testing.T) system {
 	loads, results := json.NewEncoder(conn), json.NewDecoder(conn)
 	return system{
 		processes: func() []int { return slices.Concat(instances, c.Descendants()) },
+		replicated: func() uint64 {
+			stats, err := admin.NewClient(c.Socket(master.Name)).CacheStats(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			return stats.Counters["bytesSent"] / uint64(len(instances)-1)
+		},
 		turn: func(l load) (r result) {
 			if err := errors.Join(loads.Encode(l), results.Decode(&r)); err != nil {
 				r.Err = "the program does not answer: " + err.Error()
