@@ -27,6 +27,15 @@ type message struct {
 	config *jetstream.ConsumerConfig
 	// connErr is the connection's error at the last check before the delivery.
 	connErr error
+	slot    *slot
+}
+
+// outcome is the result of one try of a message.
+type outcome struct {
+	err  error
+	took time.Duration
+	// isSetAside says that the message waits for an operator, so that it must not be terminated.
+	isSetAside bool
 }
 
 // defaultID returns the header Nats-Msg-Id, or else an id from the stream's sequence number. That id includes the time,
@@ -70,13 +79,16 @@ func (r *reader) handle(ctx context.Context, m message) {
 	id := consumer.ID(r.workflow, m.Msg, r.ID, m.defaultID)
 	log := r.workflow.Log
 
-	took, err := r.deliver(ctx, m, id)
+	last := r.deliver(ctx, m, id)
+	err := last.err
 	switch {
+	case errors.Is(err, errSuperseded):
+		return
 	case err == nil:
 		limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), ackTimeout)
 		defer cancel()
 		err = r.durable.explainTimeout(m.DoubleAck(limited), m.connErr)
-	case consumer.IsFinal(err):
+	case consumer.IsFinal(err) && !last.isSetAside:
 		log.Warn("natshook: a message has failed for good, and is passed over", "id", id, "error", err)
 		err = m.Term()
 	case m.isLast():
@@ -93,7 +105,7 @@ func (r *reader) handle(ctx context.Context, m message) {
 	default:
 		log.Warn("natshook: a message has failed, and is tried again", "id", id, "error", err)
 		tries := int(m.meta.NumDelivered)
-		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, took/time.Duration(cap(r.slots))))
+		err = m.NakWithDelay(r.retries.pause(time.Now(), tries, last.took/time.Duration(cap(r.slots))))
 	}
 
 	// The handler itself has answered the message, which is no failure of the connection.
@@ -107,27 +119,41 @@ func (r *reader) handle(ctx context.Context, m message) {
 	}
 }
 
-// deliver returns the outcome of a message, and the duration of its last try. While the cluster refuses the message,
+// deliver returns the outcome of the last try of a message. While the cluster refuses the message or has set it aside,
 // deliver keeps it and tries again, because each return to the server counts against MaxDeliver.
-func (r *reader) deliver(ctx context.Context, m message, id string) (took time.Duration, err error) {
+func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 	defer m.keepInProgress()()
-	handle := func(ctx context.Context) error { return r.fn(ctx, m.Msg) }
 
-	err = ctx.Err()
-	goOn := err == nil
+	last := outcome{err: ctx.Err()}
+	goOn := last.err == nil
 	for tries := 1; goOn; tries++ {
-		began := time.Now()
-		err = r.workflow.Try(ctx, id, &delivery.Exchange{Last: m.isLast()}, handle)
-		took = time.Since(began)
-
-		keepsMessage := consumer.IsHandover(err) || (isRefusal(err, id) && tries < maxRefusals)
+		last = r.try(ctx, m, id)
+		keepsMessage := consumer.IsHandover(last.err) || (isRefusal(last.err, id) && tries < maxRefusals)
 		goOn = keepsMessage && consumer.Sleep(ctx, consumer.Pause(tries))
 	}
 
-	if err != nil && ctx.Err() != nil {
+	if last.isSetAside {
+		last = r.park(ctx, m, id, last)
+	}
+
+	if last.err != nil && ctx.Err() != nil {
 		<-r.stopped // Otherwise the open request would receive the message again.
 	}
-	return took, err
+	return last
+}
+
+// try delivers a message to the workflow once.
+func (r *reader) try(ctx context.Context, m message, id string) outcome {
+	began := time.Now()
+	exchange := &delivery.Exchange{Last: m.isLast()}
+
+	err := r.workflow.Try(ctx, id, exchange, func(ctx context.Context) error {
+		if err := m.slot.acquire(ctx); err != nil {
+			return fmt.Errorf("wait for the other handlers: %w; %w", err, delivery.ErrUnrecorded)
+		}
+		return r.fn(ctx, m.Msg)
+	})
+	return outcome{err: err, took: time.Since(began), isSetAside: exchange.SetAside}
 }
 
 // isRefusal reports whether the cluster has caused the failure of a try, and not the handler.

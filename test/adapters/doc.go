@@ -12,4 +12,7 @@
 // TestOperator takes franz.Consume and natshook.Consume through what the operator of a broker does. It uses three
 // servers of NATS and three brokers of kfake, and each consumer has only the least permissions. With -full the brokers
 // are Kafka 4, and the members of groups use both protocols.
+//
+// TestBatches needs -all or -full. It kills the master in the middle of profiler.Each under both consumers, and gets a
+// given-up message delivered again as `messages show` advises.
 package adapters

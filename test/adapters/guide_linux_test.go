@@ -24,17 +24,17 @@ func goFiles(t *testing.T, guide string, n int) (files [][]byte) {
 	return files
 }
 
-// TestGuidePrograms builds each program of docs/hooks.md and docs/brokers.md together with the handler of its page.
+// TestGuidePrograms builds each program of docs/hooks.md and docs/brokers.md together with their common handler.
 func TestGuidePrograms(t *testing.T) {
-	hooks, brokers := goFiles(t, "hooks.md", 2), goFiles(t, "brokers.md", 3)
+	hooks, brokers := goFiles(t, "hooks.md", 2), goFiles(t, "brokers.md", 2)
 	// Each program is built in a module that requires its imports.
 	programs := []struct {
 		name, module  string
 		handler, main []byte
 	}{
 		{"HTTP", "../..", hooks[0], hooks[1]},
-		{"Kafka", "../../profiler/franz", brokers[0], brokers[1]},
-		{"NATS", "../../profiler/natshook", brokers[0], brokers[2]},
+		{"Kafka", "../../profiler/franz", hooks[0], brokers[0]},
+		{"NATS", "../../profiler/natshook", hooks[0], brokers[1]},
 	}
 	for _, program := range programs {
 		t.Run(program.name, func(t *testing.T) {

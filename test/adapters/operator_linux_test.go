@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -151,6 +152,14 @@ var operations = []operation{
 	{"orders vanish behind a filter for all subjects", natsOnly, purgeBehindWholeFilter},
 	{"orders vanish behind a filter for one subject", natsOnly, purgeBehindPartialFilter},
 	{"a message waits for its BackOff", natsOnly, messageWaitsForBackOff},
+	{"given up in a work queue", natsOnly, givenUpOrderIsRetried(jetstream.WorkQueuePolicy)},
+	{"given up with interest retention", natsOnly, givenUpOrderIsRetried(jetstream.InterestPolicy)},
+	{"given up and cancelled", natsOnly, givenUpOrderIsCancelled},
+	{"given up beyond MaxDeliver in a work queue", natsOnly, givenUpOrderUsesUpMaxDeliver(jetstream.WorkQueuePolicy)},
+	{"given up beyond MaxDeliver with interest", natsOnly, givenUpOrderUsesUpMaxDeliver(jetstream.InterestPolicy)},
+	{"given up by an ordered consumer", natsOnly, orderedConsumerPassesGivenUpOrder},
+	{"given up in an ordered work queue", natsOnly, orderedQueueWaitsForGivenUpOrder},
+	{"given up and retried beside a slow order", natsOnly, retriedOrderWaitsForItsTurn},
 }
 
 // slowOperations run only with -full.

@@ -42,8 +42,11 @@ type trial struct {
 	broker     broker
 	line       line
 	log        func() string
+	cluster    *memory.Cluster
 	ledger     *ledger.Ledger
 	stop       func()
+	// options are those of the workflow.
+	options []profiler.StepOption
 	// atEnd makes the consumer skip what was published before its first start.
 	atEnd bool
 	// partition receives the next orders.
@@ -71,7 +74,10 @@ func newTrial(t *testing.T, kind, name string, log func() string) *trial {
 }
 
 // forget empties the cluster, so that only the broker's position prevents a repetition.
-func (s *trial) forget() { s.ledger = ledger.New(new(memory.Cluster).Promote(false)) }
+func (s *trial) forget() {
+	s.cluster = new(memory.Cluster)
+	s.ledger = ledger.New(s.cluster.Promote(false))
+}
 
 // Ledger and Observe make the trial the plugin of a master.
 func (s *trial) Ledger() *ledger.Ledger   { return s.ledger }
@@ -90,7 +96,7 @@ func (s *trial) run(workflow string, consume func(context.Context, *profiler.Ste
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() {
-		if err := consume(ctx, p.Workflow(workflow)); err != nil || ctx.Err() == nil {
+		if err := consume(ctx, p.Workflow(workflow, s.options...)); err != nil || ctx.Err() == nil {
 			s.t.Errorf("Consume has returned %v", err)
 		}
 	})

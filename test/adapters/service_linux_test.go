@@ -54,6 +54,8 @@ func serve(adapter string) {
 		serveHTTP(ctx, must(profiler.Connect(ctx)))
 	case "NATS":
 		consumeNATS(ctx, must(profiler.Connect(ctx)))
+	case "Batches":
+		consumeBatches(ctx, must(profiler.Connect(ctx)))
 	case "RabbitMQ":
 		consumeRabbitMQ(ctx, must(profiler.Connect(ctx)))
 	default:

@@ -1,0 +1,147 @@
+package natshook
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// This file parks the messages that the cluster has set aside for an operator, because they have used up their
+// profiler.Attempts or have rejected parts. The cluster stores no payload, and a stream with work-queue or interest
+// retention deletes a message that is terminated. Returning the message to the server would use up its MaxDeliver. So a
+// parked message stays in progress, and Consume tries it regularly until the operator has retried or cancelled it.
+
+// errSuperseded says that a parked delivery must not be answered. Either its message has arrived again, or its consumer
+// was deleted, so that an answer might reach another message with the same sequence number.
+var errSuperseded = errors.New("the delivery is superseded")
+
+// parking lists the parked messages. Its methods are safe for concurrent use.
+type parking struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// latest has the latest delivery of each parked message, by the stream's sequence number.
+	latest map[uint64]*jetstream.MsgMetadata
+	// created is the creation time of the consumer that has delivered them.
+	created time.Time
+}
+
+// add parks a delivery, and returns how many messages are now parked.
+func (p *parking) add(meta *jetstream.MsgMetadata) int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.latest[meta.Sequence.Stream] = meta
+	return len(p.latest)
+}
+
+// has reports whether a delivery is parked, and not superseded.
+func (p *parking) has(meta *jetstream.MsgMetadata) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.latest[meta.Sequence.Stream] == meta
+}
+
+func (p *parking) remove(meta *jetstream.MsgMetadata) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.latest[meta.Sequence.Stream] == meta {
+		delete(p.latest, meta.Sequence.Stream)
+	}
+}
+
+// noteConsumer forgets the deliveries of a former consumer. It is called before each request for messages.
+func (p *parking) noteConsumer(info *jetstream.ConsumerInfo) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.latest == nil || !info.Created.Equal(p.created) {
+		p.latest = map[uint64]*jetstream.MsgMetadata{}
+		p.created = info.Created
+	}
+}
+
+// check returns an error if the parked messages keep the server from delivering the others.
+func (p *parking) check(info *jetstream.ConsumerInfo) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if info.NumPending == 0 || !reachesMaxAckPending(len(p.latest), &info.Config) {
+		return nil
+	}
+	return fmt.Errorf("the consumer %s has reached its MaxAckPending of %d with messages that are set aside, and "+
+		"that the stream may delete if they are passed over; retry or cancel them, or raise that limit",
+		info.Name, info.Config.MaxAckPending)
+}
+
+func reachesMaxAckPending(messages int, c *jetstream.ConsumerConfig) bool {
+	return c.MaxAckPending > 0 && messages >= c.MaxAckPending
+}
+
+// park frees the slot of a message that is set aside, and waits until it has another outcome or ctx ends. If the
+// message would block the consumer, and the stream keeps it anyway, park returns a permanent error at once.
+func (r *reader) park(ctx context.Context, m message, id string, last outcome) outcome {
+	parked := r.parking.add(m.meta)
+	defer r.parking.remove(m.meta)
+
+	log := r.durable.log.With("id", id, "sequence", m.meta.Sequence.Stream)
+	if reachesMaxAckPending(parked, m.config) && r.streamKeepsTerminated(ctx) {
+		log.Warn("natshook: a message is set aside, and would block the consumer; after a retry, publish it again")
+		return outcome{err: profiler.Permanent(last.err)}
+	}
+	log.Warn("natshook: a message is set aside, and waits for a retry or cancel", "error", last.err)
+
+	for last.isSetAside || isRefusal(last.err, id) {
+		m.slot.release()
+		goesOn := consumer.Sleep(ctx, consumer.CheckInterval)
+		if !r.parking.has(m.meta) {
+			return outcome{err: errSuperseded}
+		}
+		if !goesOn {
+			break
+		}
+		last = r.try(ctx, m, id)
+	}
+	return last
+}
+
+// streamKeepsTerminated reports whether the stream is known to keep a message that its consumer has terminated.
+func (r *reader) streamKeepsTerminated(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, consumer.CheckTimeout)
+	defer cancel()
+
+	stream, err := r.durable.js.Stream(ctx, r.durable.stream)
+	return err == nil && stream.CachedInfo().Config.Retention == jetstream.LimitsPolicy
+}
+
+// slot is the place of one message in reader.slots. A parked message needs it only while its handler runs.
+type slot struct {
+	slots  chan struct{}
+	isHeld bool
+}
+
+// acquire waits for a place, unless the message has one.
+func (s *slot) acquire(ctx context.Context) error {
+	if s.isHeld {
+		return nil
+	}
+
+	select {
+	case s.slots <- struct{}{}:
+		s.isHeld = true
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// release frees the place, if the message has one.
+func (s *slot) release() {
+	if s.isHeld {
+		<-s.slots
+		s.isHeld = false
+	}
+}
