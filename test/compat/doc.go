@@ -44,6 +44,9 @@
 //     their version with each term, so that each version reads the journals, undos and archive of the other.
 //   - One fills a cache that memory limits, with messages that fail before they succeed. Today's code has to remember
 //     97 % as many ids as the release, and each version then opens the cache of the other.
+//   - One has runs of workflows with branches and waits that time out, which resume shortly before their deadlines.
+//   - One lets many messages fail under the memory limit of a pod, and prints what --search, --older-than and
+//     --newer-than select after `acknowledge`.
 //
 // Both builds have to print the same; of an error they print what errors.Is and IsPermanent find, but not its text.
 //

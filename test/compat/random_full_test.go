@@ -4,7 +4,6 @@ package compat
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -34,10 +33,7 @@ func compareFullCaches(t *testing.T, seed int, was, is randomBuild) {
 // fillCache returns how many ids the writer's cache remembers when it has been full for long. The reader then opens
 // that cache, and has to recognise its newest messages.
 func fillCache(t *testing.T, seed int, writer, reader randomBuild) (remembered int) {
-	builds := []randomBuild{writer, reader}
-	for i := range builds {
-		builds[i].command = append(slices.Clip(builds[i].command), "-full-cache")
-	}
+	builds := []randomBuild{writer.with("-full-cache"), reader.with("-full-cache")}
 	printed := playTerms(t, seed, leastMemory, builds)
 
 	const format = "the cache remembers %d ids\nplease kill\nplease finish\n"

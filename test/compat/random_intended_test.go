@@ -5,6 +5,27 @@ package compat
 // intended lists how today's random programs differ from those of a release on purpose. Each rule has its reason in a
 // comment, and has to occur. Keep it narrow, because the rest of a story is not compared once a rule has applied.
 var intended = []rule{
+	// The program checked a wait that was over against its deadline, as if the wait were new.
+	{
+		name:     "a stored timeout gives no run up",
+		releases: []string{release080},
+		was:      `the run is given up`,
+		is:       `the run returns .*timeout.* and nil`,
+	},
+	// Errors were dropped from a nearly empty cache. The comparison with 0.7.0 checks the number.
+	{
+		name:     "a search finds each failed message",
+		releases: []string{release080},
+		was:      `--search \w+ selects`,
+		is:       `--search \w+ selects`,
+	},
+	// The note that acknowledge stores was listed as a done message.
+	{
+		name:     "an acknowledgement is no message",
+		releases: []string{release080},
+		was:      `cache ls --state done selects 1$`,
+		is:       `selects 0$`,
+	},
 	// A handler that ended its context before each call of an undo never refunded.
 	{
 		name:     "an owed undo runs despite its ended context",

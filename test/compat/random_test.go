@@ -85,7 +85,15 @@ func compareRandomPrograms(t *testing.T, pair string) {
 	for seed := *firstSeed; seed < *firstSeed+*instances; seed++ {
 		start(fmt.Sprint("instances/", seed), func(t *testing.T) { c.compareOnInstances(t, seed) })
 
-		if (seed-*firstSeed)%instancesPerFullCache == 0 {
+		if (seed-*firstSeed)%instancesPerFullCache != 0 {
+			continue
+		}
+
+		start(fmt.Sprint("runs/", seed), func(t *testing.T) { c.compareRuns(t, seed) })
+		if release != release050 && release != release060 { // These releases store no errors of effects.
+			start(fmt.Sprint("outage/", seed), func(t *testing.T) { c.compareOutages(t, seed) })
+		}
+		if *all || release != release070 { // The latest release remembers more ids, so it is the harder test.
 			start(fmt.Sprint("full-cache/", seed), func(t *testing.T) { compareFullCaches(t, seed, c.was, c.is) })
 		}
 	}
@@ -105,7 +113,9 @@ func (c *contest) compareInMemory(t *testing.T) {
 }
 
 func (c *contest) compareOnInstances(t *testing.T, seed int) {
-	old, now, mixed := playSeed(t, seed, c.was, c.is)
+	// In turns, each version opens what the other has stored, and a command runs under the other's instance.
+	turns := []randomBuild{{c.was.command, c.is.binary}, {c.is.command, c.was.binary}}
+	old, now, mixed := playSeed(t, seed, hundredEntries, c.was, c.is, turns...)
 	if !t.Failed() {
 		c.expectEqual(t, old, now, "on real instances", "-seeds 0 -instances 1")
 		c.expectEqual(t, old, mixed, "when the versions take turns", "-seeds 0 -instances 1")
@@ -151,16 +161,17 @@ func (b randomBuild) inMemory(t *testing.T, first, n int, cycles string) string 
 	return out
 }
 
-// playSeed plays a seed on real instances with each version, and with both in turns. In turns, each version opens what
-// the other has stored, and a command runs under the other's instance.
-func playSeed(t *testing.T, seed int, was, is randomBuild) (old, now, mixed string) {
+// playSeed plays a seed on real instances with each version, and with the builds that take turns.
+func playSeed(
+	t *testing.T, seed int, limits []string, was, is randomBuild, turns ...randomBuild,
+) (old, now, mixed string) {
 	var plays sync.WaitGroup
 	start := func(name string, printed *string, builds ...randomBuild) {
-		plays.Go(func() { t.Run(name, func(t *testing.T) { *printed = playTerms(t, seed, hundredEntries, builds) }) })
+		plays.Go(func() { t.Run(name, func(t *testing.T) { *printed = playTerms(t, seed, limits, builds) }) })
 	}
 	start("was", &old, was)
 	start("is", &now, is)
-	start("mixed", &mixed, randomBuild{was.command, is.binary}, randomBuild{is.command, was.binary})
+	start("mixed", &mixed, turns...)
 	plays.Wait()
 	return old, now, mixed
 }

@@ -18,7 +18,9 @@ const (
 	invoices = 5000
 	// newestInvoices is how many of them every release has to remember.
 	newestInvoices = 500
-	workers        = 30
+	// abandonedInvoices is how many further ones stay in flight. Their errors must not displace done ids.
+	abandonedInvoices = 400
+	workers           = 30
 )
 
 // playFullCache fills the cache in the first term, with messages that fail before they succeed. In the second term it
@@ -26,6 +28,7 @@ const (
 func playFullCache(ctx context.Context, p *profiler.Profiler) {
 	billing := p.Workflow("invoices")
 	if *termNumber == 1 {
+		forInvoices(invoices-abandonedInvoices, func(id string) { abandon(ctx, billing, "x"+id) })
 		forInvoices(0, func(id string) { bill(ctx, billing, id) })
 		fmt.Printf("the cache remembers %d ids\n", listMessages("state=done&limit=1").Matches)
 		fmt.Println("please kill")
@@ -58,6 +61,15 @@ func forInvoices(first int, send func(id string)) {
 	}
 	close(ids)
 	senders.Wait()
+}
+
+// abandon delivers an invoice once, and its receiver fails with a long error.
+func abandon(ctx context.Context, billing *profiler.Step, id string) {
+	refuse := func(context.Context, string) (bool, error) { return false, errors.New(strings.Repeat("closed ", 60)) }
+	_ = billing.Deliver(ctx, id, func(ctx context.Context) error {
+		_, err := profiler.Effect(ctx, "mail", "", refuse)
+		return err
+	})
 }
 
 // bill delivers an invoice until it is done. Its receiver fails a drawn number of times, with errors of drawn lengths.

@@ -40,8 +40,13 @@ func playOnInstance() {
 	defer stop()
 
 	play := playTerm
-	if *fullCache {
+	switch {
+	case *fullCache:
 		play = playFullCache
+	case *withRuns:
+		play = playRuns
+	case *outage:
+		play = playOutage
 	}
 
 	if !isEmbedded() {
