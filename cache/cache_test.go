@@ -218,7 +218,7 @@ func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 
 func TestRunReportsABrokenListenerUnlessItsContextHasEnded(t *testing.T) {
 	for isStopped, want := range map[bool]error{false: net.ErrClosed, true: nil} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("isStopped=", isStopped), func(t *testing.T) {
 			// Run delivers all events before it returns, so a blocked callback keeps it from returning.
 			unblock := make(chan struct{})
 			a := socketlessMaster(t, func(cfg *Config) { cfg.OnEvent = func(Event) { <-unblock } })
@@ -256,10 +256,12 @@ func TestEncryptionCannotBeSwitchedOnOrOffWhileRunning(t *testing.T) {
 		{"switching off", [][32]byte{{1}}, nil, false},
 		{"changing the key", [][32]byte{{1}}, [][32]byte{{2}}, true},
 	} {
-		a := socketlessCache(t, func(cfg *Config) { cfg.Keys = tt.from })
-		if err := a.SetKeys(tt.to); (err == nil) != tt.allowed {
-			t.Errorf("%s = %v, want success = %v", tt.name, err, tt.allowed)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessCache(t, func(cfg *Config) { cfg.Keys = tt.from })
+			if err := a.SetKeys(tt.to); (err == nil) != tt.allowed {
+				t.Errorf("%s = %v, want success = %v", tt.name, err, tt.allowed)
+			}
+		})
 	}
 }
 

@@ -71,13 +71,15 @@ func TestOnlyKeysWithThePartPrefixAreExemptFromMaxInFlight(t *testing.T) {
 		{"part/", "work", ErrFull},
 		{"", "part/1", ErrFull},
 	} {
-		a := socketlessMaster(t, func(cfg *Config) {
-			cfg.MaxInFlight = 1
-			cfg.PartPrefix = tt.prefix
-		})
-		a.write("1", true, "first")
+		t.Run(fmt.Sprintf("prefix=%s,key=%s", tt.prefix, tt.key), func(t *testing.T) {
+			a := socketlessMaster(t, func(cfg *Config) {
+				cfg.MaxInFlight = 1
+				cfg.PartPrefix = tt.prefix
+			})
+			a.write("1", true, "first")
 
-		_, err := a.named().Write(t.Context(), tt.key, nil, true)
-		wantCallResult(t, fmt.Sprintf("Write of %q with the prefix %q", tt.key, tt.prefix), err, tt.want)
+			_, err := a.named().Write(t.Context(), tt.key, nil, true)
+			wantCallResult(t, fmt.Sprintf("Write of %q with the prefix %q", tt.key, tt.prefix), err, tt.want)
+		})
 	}
 }

@@ -239,9 +239,11 @@ func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
 	short.copyState = copyTooLarge
 
 	for name, c := range map[string]*Cache{"by its configuration": configured, "for lack of memory": short} {
-		if !c.Integrity().None {
-			t.Errorf("an instance without a copy %s claims to have one", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			if !c.Integrity().None {
+				t.Errorf("an instance without a copy %s claims to have one", name)
+			}
+		})
 	}
 }
 

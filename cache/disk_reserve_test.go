@@ -2,6 +2,7 @@ package cache
 
 import (
 	"bytes"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,11 +51,13 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 // A commit waits while room is reserved, so the room follows the size of the frames.
 func TestReservedRoomFollowsTheFrames(t *testing.T) {
 	for size, want := range map[int]int64{10: minPreallocation, 16 << 10: maxPreallocation} {
-		a, commit := hiding(t, nil)
-		a.write(strings.Repeat("v", size), false, "a")
-		commit()
-		if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.copyFileSize; room != want {
-			t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)
-		}
+		t.Run(fmt.Sprint("size=", size), func(t *testing.T) {
+			a, commit := hiding(t, nil)
+			a.write(strings.Repeat("v", size), false, "a")
+			commit()
+			if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.copyFileSize; room != want {
+				t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)
+			}
+		})
 	}
 }

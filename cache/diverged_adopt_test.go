@@ -3,6 +3,7 @@ package cache
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -60,14 +61,16 @@ func TestDivergedEntriesAreSentInFramesOfOneSegment(t *testing.T) {
 		{3, oplog.SegmentSize * 2 / 5, 2},
 		{1, oplog.SegmentSize + 1, 1},
 	} {
-		sink := new(divergedSink)
-		if err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(tt.count, tt.size)); err != nil {
-			t.Fatal(err)
-		}
+		t.Run(fmt.Sprintf("%d of %d bytes", tt.count, tt.size), func(t *testing.T) {
+			sink := new(divergedSink)
+			if err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(tt.count, tt.size)); err != nil {
+				t.Fatal(err)
+			}
 
-		if got := len(sink.bodies); got != tt.wantFrames {
-			t.Errorf("%d entries of %d bytes take %d frames, want %d", tt.count, tt.size, got, tt.wantFrames)
-		}
+			if got := len(sink.bodies); got != tt.wantFrames {
+				t.Errorf("%d entries of %d bytes take %d frames, want %d", tt.count, tt.size, got, tt.wantFrames)
+			}
+		})
 	}
 }
 
@@ -87,12 +90,14 @@ func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
 		"a truncated record":       valid[:len(valid)-1],
 		"a value without a header": (&oplog.Record{Op: oplog.OpDiverged}).Append([]byte{0}),
 	} {
-		m := newAdoptingMaster(t)
-		err := m.cache.adoptDiverged(slices.Concat(valid, tail))
+		t.Run(name, func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			err := m.cache.adoptDiverged(slices.Concat(valid, tail))
 
-		if !errors.Is(err, errMalformed) || m.listed() != "" {
-			t.Errorf("%s: error = %v, and listed = %q, want %v and none", name, err, m.listed(), errMalformed)
-		}
+			if !errors.Is(err, errMalformed) || m.listed() != "" {
+				t.Errorf("error = %v, and listed = %q, want %v and none", err, m.listed(), errMalformed)
+			}
+		})
 	}
 }
 
@@ -165,17 +170,19 @@ func TestAtTheLimitANewDivergedEntryHasToReplaceAFinishedOne(t *testing.T) {
 		{"an entry in flight", storeDiverged("other", "old", true), "other=old in flight", 1},
 		{"an older version in flight", storeDiverged("k", "old", true), "k=new", 0},
 	} {
-		m := newAdoptingMaster(t)
-		m.list(tt.listed)
-		m.defaultTable().divergedCount = maxDiverged
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			m.list(tt.listed)
+			m.defaultTable().divergedCount = maxDiverged
 
-		o := storeDiverged("k", "new", false)
-		o.originalRecord++
-		m.adopt(o)
-		if got := m.listed(); got != tt.want || m.refusals() != tt.wantRefusals {
-			t.Errorf("after %s: listed = %q with %d refusals, want %q with %d",
-				tt.name, got, m.refusals(), tt.want, tt.wantRefusals)
-		}
+			o := storeDiverged("k", "new", false)
+			o.originalRecord++
+			m.adopt(o)
+			if got := m.listed(); got != tt.want || m.refusals() != tt.wantRefusals {
+				t.Errorf("after %s: listed = %q with %d refusals, want %q with %d",
+					tt.name, got, m.refusals(), tt.want, tt.wantRefusals)
+			}
+		})
 	}
 }
 
@@ -185,22 +192,24 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 		"many entries":  divergedOfSize(evictionBatchSize+1, 1),
 		"large entries": divergedOfSize(3, oplog.SegmentSize*2/3),
 	} {
-		m := newAdoptingMaster(t)
-		mostPending := 0
-		m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
-			mostPending = max(mostPending, len(m.cache.pendingDiverged))
-			return nil, false
-		}
+		t.Run(name, func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			mostPending := 0
+			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+				mostPending = max(mostPending, len(m.cache.pendingDiverged))
+				return nil, false
+			}
 
-		m.adopt(all...)
-		if mostPending != 1 {
-			t.Errorf("%s: the first batch leaves %d pending, want 1", name, mostPending)
-		}
+			m.adopt(all...)
+			if mostPending != 1 {
+				t.Errorf("the first batch leaves %d pending, want 1", mostPending)
+			}
 
-		events := m.emitted(EventOrphans)
-		if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != storeTerm(1).Instance {
-			t.Errorf("%s: events = %+v, want one for %d entries of the former master", name, events, len(all))
-		}
+			events := m.emitted(EventOrphans)
+			if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != storeTerm(1).Instance {
+				t.Errorf("events = %+v, want one for %d entries of the former master", events, len(all))
+			}
+		})
 	}
 }
 

@@ -62,19 +62,21 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 		{"it is committed", 99, true, true, diverged},
 		{"it is not committed", 99, true, false, own},
 	} {
-		m := newAdoptingMaster(t, func(cfg *Config) { cfg.Quorum = tt.quorum })
-		a := m.addCache(archive.Name)
-		m.logWrite(a, storePromiseKey, own, tt.ownWrittenAt, false)
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, func(cfg *Config) { cfg.Quorum = tt.quorum })
+			a := m.addCache(archive.Name)
+			m.logWrite(a, storePromiseKey, own, tt.ownWrittenAt, false)
 
-		o := divergedOfArchive(storePromiseKey, diverged)
-		o.committed = tt.committed
-		m.adopt(o)
-		if got := string(a.peek(storePromiseKey).value()); got != tt.want {
-			t.Errorf("%s: the promise is %q, want %q", tt.name, got, tt.want)
-		}
-		if got := m.listed(); got != "" || len(m.emitted(EventOrphans)) > 0 {
-			t.Errorf("%s: the entry of the archive is listed (%q) or reported as diverged", tt.name, got)
-		}
+			o := divergedOfArchive(storePromiseKey, diverged)
+			o.committed = tt.committed
+			m.adopt(o)
+			if got := string(a.peek(storePromiseKey).value()); got != tt.want {
+				t.Errorf("the promise is %q, want %q", got, tt.want)
+			}
+			if got := m.listed(); got != "" || len(m.emitted(EventOrphans)) > 0 {
+				t.Errorf("the entry of the archive is listed (%q) or reported as diverged", got)
+			}
+		})
 	}
 }
 
@@ -98,17 +100,19 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		{"there is no summarizer", 101, true, nil, 0, "missing"},
 		{"there is no archive", 101, false, summarizer(true), 0, "missing"},
 	} {
-		m := newAdoptingMaster(t, storeWorkflows, doneWins)
-		m.cache.summarize = tt.summarize
-		m.clockOffset = tt.now.Milliseconds()
-		if tt.hasArchive {
-			m.addArchive()
-		}
-		m.evictMessageOf(tt.evictedAt)
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, storeWorkflows, doneWins)
+			m.cache.summarize = tt.summarize
+			m.clockOffset = tt.now.Milliseconds()
+			if tt.hasArchive {
+				m.addArchive()
+			}
+			m.evictMessageOf(tt.evictedAt)
 
-		m.adopt(storeDiverged("k", "done", false))
-		if got := m.current("k"); got != tt.want {
-			t.Errorf("%s: the entry is %q, want %q", tt.name, got, tt.want)
-		}
+			m.adopt(storeDiverged("k", "done", false))
+			if got := m.current("k"); got != tt.want {
+				t.Errorf("the entry is %q, want %q", got, tt.want)
+			}
+		})
 	}
 }

@@ -37,18 +37,20 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 
 func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 	for value, want := range map[string]int{"done": 0, "plain": 1} {
-		config := func(cfg *Config) { synchronous(cfg); doneWins(cfg) }
-		a, b := start(t, "a", config), start(t, "b", config)
-		a.promote(1)
-		a.lead(1, b)
-		b.Release()
-		b.promote(2)
-		a.write(value, false, "k")
-		a.returnTo(b)
-		await(t, "the event", func() bool { return a.saw(EventOrphans) > 0 })
-		if got := a.saw(EventMaybeLost); got != want {
-			t.Errorf("%s: %d warnings of a loss, want %d", value, got, want)
-		}
+		t.Run(value, func(t *testing.T) {
+			config := func(cfg *Config) { synchronous(cfg); doneWins(cfg) }
+			a, b := start(t, "a", config), start(t, "b", config)
+			a.promote(1)
+			a.lead(1, b)
+			b.Release()
+			b.promote(2)
+			a.write(value, false, "k")
+			a.returnTo(b)
+			await(t, "the event", func() bool { return a.saw(EventOrphans) > 0 })
+			if got := a.saw(EventMaybeLost); got != want {
+				t.Errorf("%s: %d warnings of a loss, want %d", value, got, want)
+			}
+		})
 	}
 }
 
@@ -59,17 +61,19 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			cfg.Caches, cfg.WorkflowOf = []Spec{{Name: DefaultName, MaxEntries: 1, Eternal: true}}, bytes.Clone
 		},
 	} {
-		a := opened(t, func(cfg *Config) { config(cfg); doneWins(cfg) })
-		a.mu1(func(r *replica) { r.clockOffset = 1000 })
-		a.promote(2)
-		a.write("done", false, "1", "2")
-		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}}, value: []byte("done")}
-		if err := a.adoptDiverged(o.append(nil)); err != nil {
-			t.Fatal(err)
-		}
-		if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
-			t.Errorf("%s: the orphan is not merely listed", name)
-		}
+		t.Run(name, func(t *testing.T) {
+			a := opened(t, func(cfg *Config) { config(cfg); doneWins(cfg) })
+			a.mu1(func(r *replica) { r.clockOffset = 1000 })
+			a.promote(2)
+			a.write("done", false, "1", "2")
+			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}}, value: []byte("done")}
+			if err := a.adoptDiverged(o.append(nil)); err != nil {
+				t.Fatal(err)
+			}
+			if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
+				t.Error("the orphan is not merely listed")
+			}
+		})
 	}
 }
 
@@ -81,22 +85,24 @@ func divergedMergesTo(value string, inFlight bool) func(*Config) {
 }
 
 func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
-	m := newAdoptingMaster(t, func(cfg *Config) {
-		cfg.Merge = func(current, _ []byte) ([]byte, bool) {
-			if current == nil {
-				return []byte("nil"), false
-			}
-			return []byte("(" + string(current) + ")"), false
-		}
-	})
-	m.finish("empty", "")
-	m.finish("present", "v")
-
 	for key, want := range map[string]string{"absent": "nil", "empty": "()", "present": "(v)"} {
-		m.adopt(storeDiverged(key, "diverged", false))
-		if got := m.current(key); got != want {
-			t.Errorf("for the %s entry, Merge has received %s, want %s", key, got, want)
-		}
+		t.Run(key, func(t *testing.T) {
+			m := newAdoptingMaster(t, func(cfg *Config) {
+				cfg.Merge = func(current, _ []byte) ([]byte, bool) {
+					if current == nil {
+						return []byte("nil"), false
+					}
+					return []byte("(" + string(current) + ")"), false
+				}
+			})
+			m.finish("empty", "")
+			m.finish("present", "v")
+
+			m.adopt(storeDiverged(key, "diverged", false))
+			if got := m.current(key); got != want {
+				t.Errorf("for the %s entry, Merge has received %s, want %s", key, got, want)
+			}
+		})
 	}
 }
 
@@ -111,13 +117,15 @@ func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 		{"only the current entry is in flight", storeCopy.begin, false, "merged in flight"},
 		{"neither is in flight", storeCopy.finish, false, "own"},
 	} {
-		m := newAdoptingMaster(t, divergedMergesTo("merged", true))
-		tt.write(m.storeCopy, "k", "own")
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, divergedMergesTo("merged", true))
+			tt.write(m.storeCopy, "k", "own")
 
-		m.adopt(storeDiverged("k", "diverged", tt.divergedInFlight))
-		if got := m.current("k"); got != tt.want {
-			t.Errorf("%s: the entry is %q, want %q", tt.name, got, tt.want)
-		}
+			m.adopt(storeDiverged("k", "diverged", tt.divergedInFlight))
+			if got := m.current("k"); got != tt.want {
+				t.Errorf("the entry is %q, want %q", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -157,14 +165,16 @@ func TestMergeAppliesOnlyToReplicatedMessagesOfTheDefaultCache(t *testing.T) {
 		{"a message in a map", asMaps(false), DefaultName, "message k", true},
 		{"an entry of a map", asMaps(false), DefaultName, "v", false},
 	} {
-		m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, false))
-		o := storeDiverged("k", tt.value, false)
-		o.table = tt.cache
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, false))
+			o := storeDiverged("k", tt.value, false)
+			o.table = tt.cache
 
-		m.adopt(o)
-		if got := m.tableNamed(tt.cache).peek("k") != nil; got != tt.wantMerged {
-			t.Errorf("%s: merged = %v, want %v", tt.name, got, tt.wantMerged)
-		}
+			m.adopt(o)
+			if got := m.tableNamed(tt.cache).peek("k") != nil; got != tt.wantMerged {
+				t.Errorf("merged = %v, want %v", got, tt.wantMerged)
+			}
+		})
 	}
 }
 
@@ -180,12 +190,14 @@ func TestDivergedEntryIsRestoredOnlyIfTheMergeYieldsItsValue(t *testing.T) {
 		{"the cache is unknown", divergedMergesTo("v", false), "unknown", "v", false},
 		{"an empty value is not merged", nil, DefaultName, "", false},
 	} {
-		m := newAdoptingMaster(t, tt.config)
-		o := storeDiverged("k", tt.value, false)
-		o.table = tt.cache
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, tt.config)
+			o := storeDiverged("k", tt.value, false)
+			o.table = tt.cache
 
-		if got := m.cache.isRestoredByMerge(m.replica, o); got != tt.want {
-			t.Errorf("%s: restored = %v, want %v", tt.name, got, tt.want)
-		}
+			if got := m.cache.isRestoredByMerge(m.replica, o); got != tt.want {
+				t.Errorf("restored = %v, want %v", got, tt.want)
+			}
+		})
 	}
 }

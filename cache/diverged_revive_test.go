@@ -360,13 +360,15 @@ func TestWriteIsUnacknowledgedOnlyIfItsWriterAwaitedAQuorumInVain(t *testing.T) 
 		{"an asynchronous write", withPrefixes, "k", false, false},
 		{"an asynchronous write without prefixes", func(cfg *Config) { cfg.Quorum = true }, "k", false, false},
 	} {
-		m := newAdoptingMaster(t, tt.config)
-		o := storeDiverged(tt.key, "v", true)
-		o.committed = tt.committed
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, tt.config)
+			o := storeDiverged(tt.key, "v", true)
+			o.committed = tt.committed
 
-		if got := m.cache.wasNeverAcknowledged(m.defaultTable(), o); got != tt.want {
-			t.Errorf("%s: never acknowledged = %v, want %v", tt.name, got, tt.want)
-		}
+			if got := m.cache.wasNeverAcknowledged(m.defaultTable(), o); got != tt.want {
+				t.Errorf("never acknowledged = %v, want %v", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -412,41 +414,47 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 		{"puts are not replicated", localPuts, nothing, notResumed},
 		{"updates are not replicated", localUpdates, nothing, notResumed},
 	} {
-		m := newAdoptingMaster(t, storeWorkflows, tt.config)
-		tt.history(m.storeCopy)
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, storeWorkflows, tt.config)
+			tt.history(m.storeCopy)
 
-		m.adopt(storeDiverged("k", "v", true))
-		if got := (outcome{m.current("k"), m.listed(), len(m.emitted(EventMaybeLost))}); got != tt.want {
-			t.Errorf("%s: outcome = %+v, want %+v", tt.name, got, tt.want)
-		}
+			m.adopt(storeDiverged("k", "v", true))
+			if got := (outcome{m.current("k"), m.listed(), len(m.emitted(EventMaybeLost))}); got != tt.want {
+				t.Errorf("outcome = %+v, want %+v", got, tt.want)
+			}
+		})
 	}
 }
 
 func TestWorkThatMayBeCompleteCausesOneWarningForAllItsEntries(t *testing.T) {
 	for inFlight, want := range map[bool]int{true: 1, false: 0} {
-		m := newAdoptingMaster(t, storeWorkflows)
-		m.loseTrack()
+		t.Run(fmt.Sprint("inFlight=", inFlight), func(t *testing.T) {
+			m := newAdoptingMaster(t, storeWorkflows)
+			m.loseTrack()
 
-		m.adopt(storeDiverged("1", "v", inFlight), storeDiverged("2", "v", inFlight))
-		if got := len(m.emitted(EventMaybeLost)); got != want {
-			t.Errorf("two entries with in flight = %v cause %d warnings, want %d", inFlight, got, want)
-		}
+			m.adopt(storeDiverged("1", "v", inFlight), storeDiverged("2", "v", inFlight))
+			if got := len(m.emitted(EventMaybeLost)); got != want {
+				t.Errorf("two entries with in flight = %v cause %d warnings, want %d", inFlight, got, want)
+			}
+		})
 	}
 }
 
 // This master has finished k in epoch 2, while the master of epoch 3 has begun it at 100 ms.
 func TestCompletionInAnOlderTermEndsWorkOnlyIfItsTimeIsLater(t *testing.T) {
 	for finishedAt, want := range map[int64]string{100: "v in flight", 101: "done"} {
-		m := newAdoptingMaster(t)
-		m.logWrite(m.defaultTable(), "k", "done", finishedAt, false)
-		m.beginTerm(4)
+		t.Run(fmt.Sprint("finishedAt=", finishedAt), func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			m.logWrite(m.defaultTable(), "k", "done", finishedAt, false)
+			m.beginTerm(4)
 
-		o := storeDiverged("k", "v", true)
-		o.term = storeTerm(3)
-		m.adopt(o)
-		if got := m.current("k"); got != want {
-			t.Errorf("after a completion at %d ms the entry is %q, want %q", finishedAt, got, want)
-		}
+			o := storeDiverged("k", "v", true)
+			o.term = storeTerm(3)
+			m.adopt(o)
+			if got := m.current("k"); got != want {
+				t.Errorf("after a completion at %d ms the entry is %q, want %q", finishedAt, got, want)
+			}
+		})
 	}
 }
 
@@ -497,18 +505,20 @@ func TestRevivalOfListedWorkStopsWhenTheRoleChanges(t *testing.T) {
 		"a seal":     func(m adoptingMaster) { m.cache.stopWrites() },
 		"a new term": func(m adoptingMaster) { m.addTerm(storeTerm(3), m.log.Last()) },
 	} {
-		m := newAdoptingMaster(t)
-		m.list(storeDiverged("1", "v", true))
-		m.list(storeDiverged("2", "v", true))
-		m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
-			change(m)
-			return nil, false
-		}
+		t.Run(name, func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			m.list(storeDiverged("1", "v", true))
+			m.list(storeDiverged("2", "v", true))
+			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
+				change(m)
+				return nil, false
+			}
 
-		m.adoptPending()
-		if got := m.defaultTable().len(); got != 1 || m.cache.revivedAllDiverged {
-			t.Errorf("after %s, %d are resumed and done = %v, want 1 and false", name, got, m.cache.revivedAllDiverged)
-		}
+			m.adoptPending()
+			if got := m.defaultTable().len(); got != 1 || m.cache.revivedAllDiverged {
+				t.Errorf("after %s, %d are resumed and done = %v, want 1 and false", name, got, m.cache.revivedAllDiverged)
+			}
+		})
 	}
 }
 
@@ -517,14 +527,16 @@ func TestRevivalSkipsUndeclaredCachesAndKeysWithoutDivergedEntries(t *testing.T)
 		"an undeclared cache": func(c storeCopy) { c.defaultTable().declaredInLog = false },
 		"a removed entry":     func(c storeCopy) { c.removeDiverged(c.defaultTable().diverged["k"][0]) },
 	} {
-		m := newAdoptingMaster(t)
-		m.list(storeDiverged("k", "v", true))
-		change(m.storeCopy)
+		t.Run(name, func(t *testing.T) {
+			m := newAdoptingMaster(t)
+			m.list(storeDiverged("k", "v", true))
+			change(m.storeCopy)
 
-		m.adoptPending()
-		if got := m.current("k"); got != "missing" {
-			t.Errorf("%s: the entry is %q, want it missing", name, got)
-		}
+			m.adoptPending()
+			if got := m.current("k"); got != "missing" {
+				t.Errorf("the entry is %q, want it missing", got)
+			}
+		})
 	}
 }
 
@@ -562,21 +574,23 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 		{name: "an entry of a map", config: withMaps("internal"), fork: 10, want: 1},
 		{name: "an entry of the internal cache", config: withMaps(DefaultName), fork: 10},
 	} {
-		m := newAdoptingMaster(t, tt.config)
-		m.addTerm(storeTerm(3), 20)
-		m.knownCommitPoint = tt.commitPoint
-		m.cache.stream.lastCommonRecord = tt.fork
-		m.cache.reliedFile.isSet.Store(tt.relied)
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, tt.config)
+			m.addTerm(storeTerm(3), 20)
+			m.knownCommitPoint = tt.commitPoint
+			m.cache.stream.lastCommonRecord = tt.fork
+			m.cache.reliedFile.isSet.Store(tt.relied)
 
-		o := storeDiverged("k", "v", tt.inFlight)
-		o.originalRecord = cmp.Or(tt.record, 15)
-		o.term = m.termAt(o.originalRecord)
-		o.workCompleted = tt.completed
+			o := storeDiverged("k", "v", tt.inFlight)
+			o.originalRecord = cmp.Or(tt.record, 15)
+			o.term = m.termAt(o.originalRecord)
+			o.workCompleted = tt.completed
 
-		m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o})
-		if got := len(m.emitted(EventMaybeLost)); got != tt.want {
-			t.Errorf("%s: %d warnings, want %d", tt.name, got, tt.want)
-		}
+			m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o})
+			if got := len(m.emitted(EventMaybeLost)); got != tt.want {
+				t.Errorf("%d warnings, want %d", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -598,14 +612,16 @@ func TestTermMayHaveCommitsAfterTheForkUnlessTheCopyKnowsBetter(t *testing.T) {
 		{"an own term with commits", termSpan{own, 20}, 20, 0, true},
 		{"an own term before the last promotion", termSpan{own, 15}, 0, 0, true},
 	} {
-		m := newAdoptingMaster(t, byQuorum)
-		m.terms = []termSpan{tt.span}
-		m.knownCommitPoint = tt.knownCommitPoint
-		m.cache.firstRecordAsMaster = 20
-		m.cache.commitPoint = tt.ownCommitPoint
+		t.Run(tt.name, func(t *testing.T) {
+			m := newAdoptingMaster(t, byQuorum)
+			m.terms = []termSpan{tt.span}
+			m.knownCommitPoint = tt.knownCommitPoint
+			m.cache.firstRecordAsMaster = 20
+			m.cache.commitPoint = tt.ownCommitPoint
 
-		if got := m.cache.committedTermsAfter(10)[tt.span.term]; got != tt.want {
-			t.Errorf("%s: may have commits = %v, want %v", tt.name, got, tt.want)
-		}
+			if got := m.cache.committedTermsAfter(10)[tt.span.term]; got != tt.want {
+				t.Errorf("may have commits = %v, want %v", got, tt.want)
+			}
+		})
 	}
 }

@@ -208,29 +208,29 @@ func TestMessageThatTheArchiveHasIsNotWrittenAgain(t *testing.T) {
 }
 
 func TestArchivedIDStandsOnlyForTheSameDeliveryOfNoLaterTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newSteppedArchiver(t)
-		m.finishMessage("orders", "id", "ok")
-		m.archiveMessage("id")
+	for name, c := range map[string]struct {
+		workflow, content, outcome string
+		later                      int64
+		want                       bool
+	}{
+		"the same":         {workflow: "orders", outcome: "ok", want: true},
+		"another workflow": {workflow: "mails", outcome: "ok"},
+		"another content":  {workflow: "orders", content: "changed", outcome: "ok"},
+		"another outcome":  {workflow: "orders", outcome: "failed"},
+		"written later":    {workflow: "orders", outcome: "ok", later: 1},
+	} {
+		runStepped(t, name, func(t *testing.T) {
+			m := newSteppedArchiver(t)
+			m.finishMessage("orders", "id", "ok")
+			m.archiveMessage("id")
 
-		for name, c := range map[string]struct {
-			workflow, content, outcome string
-			later                      int64
-			want                       bool
-		}{
-			"the same":         {workflow: "orders", outcome: "ok", want: true},
-			"another workflow": {workflow: "mails", outcome: "ok"},
-			"another content":  {workflow: "orders", content: "changed", outcome: "ok"},
-			"another outcome":  {workflow: "orders", outcome: "failed"},
-			"written later":    {workflow: "orders", outcome: "ok", later: 1},
-		} {
 			item := archive.Item{Workflow: c.workflow, Hash: archive.HashOf("id", c.content)}
 			item.Outcome = []byte(c.outcome)
 			if got := m.local.archive.hasItem(item, m.now()+c.later); got != c.want {
-				t.Errorf("%s: the archive has the item: %v, want %v", name, got, c.want)
+				t.Errorf("the archive has the item: %v, want %v", got, c.want)
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestSearchForNeighboursToArchiveIsBounded(t *testing.T) {

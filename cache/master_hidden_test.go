@@ -306,22 +306,23 @@ func TestCommitWakesWritersThatWaitForRoomOnlyIfItDropsVersions(t *testing.T) {
 }
 
 func TestListingAddsOnlyTheHiddenEntriesThatExistInItsCache(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m, _ := newSteppedHider(t)
-		m.write("old", false, "replaced")
-		m.beginPut("replaced", "new")
-		m.beginPut("created", "new")
+	for name, want := range map[string]int{DefaultName: 1, "other": 0} {
+		runStepped(t, name, func(t *testing.T) {
+			m, _ := newSteppedHider(t)
+			m.write("old", false, "replaced")
+			m.beginPut("replaced", "new")
+			m.beginPut("created", "new")
 
-		all := func(bucket, *Entry) bool { return true }
-		for name, want := range map[string]int{DefaultName: 1, "other": 0} {
+			all := func(bucket, *Entry) bool { return true }
+
 			if got := len(m.hiddenWrites.appendHiddenEntries(nil, m.local.tableNamed(name), all)); got != want {
 				t.Errorf("the cache %s has %d hidden entries, want %d", name, got, want)
 			}
 			if got := m.cacheNamed(name).Len(); got != want {
 				t.Errorf("the length of the cache %s is %d, want %d", name, got, want)
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestEvictionIsHiddenOnlyIfItIsLoggedBehindAHiddenWriteOfASynchronousCache(t *testing.T) {

@@ -55,7 +55,7 @@ func TestMalformedFrameFromASlaveEndsItsStream(t *testing.T) {
 
 func TestOnlyASlaveHasToKeepSendingFrames(t *testing.T) {
 	for kind, want := range map[connKind]bool{connSlave: true, connNewMaster: false} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("kind=", kind), func(t *testing.T) {
 			f := newSteppedMaster(t).connectAs(kind, 1)
 			if err := f.readAcks(steppedReader()); !errors.Is(err, io.EOF) {
 				t.Fatal(err)
@@ -317,7 +317,7 @@ func TestSenderSetsNoTimerUnlessItCollectsABatch(t *testing.T) {
 
 func TestLargeValueInFlightIsSentAsADeltaOnlyIfTheSlaveCanReadThat(t *testing.T) {
 	for acceptsDeltas, want := range map[bool]frame.Kind{true: frame.Repeat, false: frame.Live} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("acceptsDeltas=", acceptsDeltas), func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectSlave(1, func(h *hello) { h.acceptsDeltas = acceptsDeltas })
 			m.putSized("k", 8<<10, true)

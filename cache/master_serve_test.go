@@ -2,6 +2,7 @@ package cache
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -13,14 +14,16 @@ import (
 
 func TestStreamsThatEndWithTheCacheAreNotReportedAsBroken(t *testing.T) {
 	for closed, want := range map[bool]int{false: 1, true: 0} {
-		c := idleCache()
-		c.events.onEvent = func(Event) {}
-		c.closed = closed
+		t.Run(fmt.Sprint("closed=", closed), func(t *testing.T) {
+			c := idleCache()
+			c.events.onEvent = func(Event) {}
+			c.closed = closed
 
-		c.removeFollower(&follower{cache: c, kind: connSlave})
-		if len(c.events.queue) != want {
-			t.Errorf("with closed = %v the events are %+v, want %d", closed, c.events.queue, want)
-		}
+			c.removeFollower(&follower{cache: c, kind: connSlave})
+			if len(c.events.queue) != want {
+				t.Errorf("with closed = %v the events are %+v, want %d", closed, c.events.queue, want)
+			}
+		})
 	}
 }
 

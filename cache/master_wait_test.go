@@ -3,6 +3,7 @@ package cache
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -67,16 +68,18 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 	b.Cache.mu.Unlock()
 	at := a.Pos()
 	for key, records := range map[string]uint64{"k": 1, "": 0, strings.Repeat("k", MaxKey+1): 0} {
-		if err := a.named().Remove(t.Context(), key); err != nil {
-			t.Errorf("key of %d bytes: %v", len(key), err)
-		}
-		if err := a.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil { // longer than a record can say
-			t.Errorf("orphans of a long key: %v", err)
-		}
-		if wrote := a.Pos().N - at.N; wrote != records {
-			t.Errorf("key of %d bytes: %d records, want %d", len(key), wrote, records)
-		}
-		at = a.Pos()
+		t.Run(fmt.Sprintf("a key of %d bytes", len(key)), func(t *testing.T) {
+			if err := a.named().Remove(t.Context(), key); err != nil {
+				t.Errorf("key of %d bytes: %v", len(key), err)
+			}
+			if err := a.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil { // longer than a record can say
+				t.Errorf("orphans of a long key: %v", err)
+			}
+			if wrote := a.Pos().N - at.N; wrote != records {
+				t.Errorf("key of %d bytes: %d records, want %d", len(key), wrote, records)
+			}
+			at = a.Pos()
+		})
 	}
 }
 
@@ -253,9 +256,11 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 		"remove":      func() error { return a.named().Remove(t.Context(), "before") },
 		"drop orphan": func() error { return a.named().DropOrphan(t.Context(), "before") },
 	} {
-		if err := write(); !errors.Is(err, ErrNotMaster) {
-			t.Errorf("%s after the lease = %v, want ErrNotMaster", name, err)
-		}
+		t.Run(name, func(t *testing.T) {
+			if err := write(); !errors.Is(err, ErrNotMaster) {
+				t.Errorf("%s after the lease = %v, want ErrNotMaster", name, err)
+			}
+		})
 	}
 	if _, ok := a.named().Get("late"); ok {
 		t.Error("a put was refused and written all the same")

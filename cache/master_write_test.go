@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,15 +10,16 @@ import (
 )
 
 func TestLocalRemovalsStillReplicateEvictionsAndExpiry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newSteppedMaster(t, func(cfg *Config) { cfg.Caches[0].LocalRemovals = true })
-		for op, want := range map[oplog.Op]int{oplog.OpRemove: 0, oplog.OpEvict: 1, oplog.OpExpire: 1} {
+	for op, want := range map[oplog.Op]int{oplog.OpRemove: 0, oplog.OpEvict: 1, oplog.OpExpire: 1} {
+		runStepped(t, fmt.Sprint("op=", op), func(t *testing.T) {
+			m := newSteppedMaster(t, func(cfg *Config) { cfg.Caches[0].LocalRemovals = true })
+
 			m.logRemoval(m.defaultTable(), "k", op)
 			if got := m.countRecords(op); got != want {
 				t.Errorf("the log has %d records of operation %d, want %d", got, op, want)
 			}
-		}
-	})
+		})
+	}
 }
 
 func TestEvictionAfterTheSealIsNotLogged(t *testing.T) {

@@ -94,12 +94,14 @@ func TestPromiseSaysWhyThereCanBeNoArchive(t *testing.T) {
 		{"if its name is taken", caches(DefaultName, archive.Name), "rename that cache"},
 		{"at the limit of caches", caches(allIndexes...), "needs a cache of its own"},
 	} {
-		a := socketlessMaster(t, withOrdersWorkflow, tt.change)
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessMaster(t, withOrdersWorkflow, tt.change)
 
-		err := a.Archive().Promise("orders", time.Hour, 0)
-		if !strings.Contains(fmt.Sprint(err), tt.want) {
-			t.Errorf("Promise %s = %v, want an error with %q", tt.name, err, tt.want)
-		}
+			err := a.Archive().Promise("orders", time.Hour, 0)
+			if !strings.Contains(fmt.Sprint(err), tt.want) {
+				t.Errorf("Promise %s = %v, want an error with %q", tt.name, err, tt.want)
+			}
+		})
 	}
 }
 

@@ -77,15 +77,18 @@ func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 }
 
 func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
-	a.put("entry", "1")
-	a.put("order", string(testMessage("order", 0)))
-
-	blocks := a.named().Map().Blocks()
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
-		if _, found := blocks.Peek(key); found != want {
-			t.Errorf("Peek finds %q = %v, want %v", key, found, want)
-		}
+		t.Run(key, func(t *testing.T) {
+			a := socketlessMaster(t, asMaps(false))
+			a.put("entry", "1")
+			a.put("order", string(testMessage("order", 0)))
+
+			blocks := a.named().Map().Blocks()
+
+			if _, found := blocks.Peek(key); found != want {
+				t.Errorf("Peek finds %q = %v, want %v", key, found, want)
+			}
+		})
 	}
 }
 

@@ -27,14 +27,16 @@ func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
 		{"a limit of their own", ownLimit, 1},
 		{"maps", func(cfg *Config) { cfg.Maps = &Maps{MessageID: messageID} }, 1},
 	} {
-		a := start(t, "a", tt.change)
-		a.promote(1)
-		a.put("order", "id=order")
-		a.put("x", "1")
-		a.put("y", "2")
+		t.Run(tt.name, func(t *testing.T) {
+			a := start(t, "a", tt.change)
+			a.promote(1)
+			a.put("order", "id=order")
+			a.put("x", "1")
+			a.put("y", "2")
 
-		if got, _, _ := a.named().MessageFill(); got != tt.want {
-			t.Errorf("with %s, %d entries count towards the limit of messages, want %d", tt.name, got, tt.want)
-		}
+			if got, _, _ := a.named().MessageFill(); got != tt.want {
+				t.Errorf("with %s, %d entries count towards the limit of messages, want %d", tt.name, got, tt.want)
+			}
+		})
 	}
 }

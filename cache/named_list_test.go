@@ -199,20 +199,22 @@ func TestWalkInFlightOmitsEntriesThatEndBeforeTheirBatch(t *testing.T) {
 		{"small entries that are finished", walkBatchEntries + 1, 1, finish, walkBatchEntries},
 		{"large entries that are removed", 2, walkBatchBytes, remove, 1},
 	} {
-		a := socketlessMaster(t)
-		a.write(strings.Repeat("v", tt.size), true, numberedTestKeys(tt.entries)...)
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessMaster(t)
+			a.write(strings.Repeat("v", tt.size), true, numberedTestKeys(tt.entries)...)
 
-		visits := 0
-		a.named().WalkInFlight("", func(*Entry) bool {
-			visits++
-			for _, key := range a.named().InFlightKeys() {
-				wantCallResult(t, "the end of "+key, tt.end(a.named(), key), nil)
+			visits := 0
+			a.named().WalkInFlight("", func(*Entry) bool {
+				visits++
+				for _, key := range a.named().InFlightKeys() {
+					wantCallResult(t, "the end of "+key, tt.end(a.named(), key), nil)
+				}
+				return true
+			})
+			if visits != tt.want {
+				t.Errorf("the walk visits %d %s, want %d", visits, tt.name, tt.want)
 			}
-			return true
 		})
-		if visits != tt.want {
-			t.Errorf("the walk visits %d %s, want %d", visits, tt.name, tt.want)
-		}
 	}
 }
 
@@ -289,13 +291,15 @@ func TestListIsNarrowedByItsArguments(t *testing.T) {
 		{"with a limit that is not reached", "", 5, nil, []string{"a", "b", "c", "d"}},
 		{"with a filter and a limit", "", 2, notB, []string{"a", "c"}},
 	} {
-		var got []string
-		for _, e := range a.named().List(tt.after, tt.limit, tt.keep) {
-			got = append(got, e.Key)
-		}
-		if !slices.Equal(got, tt.want) {
-			t.Errorf("List %s = %q, want %q", tt.name, got, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			var got []string
+			for _, e := range a.named().List(tt.after, tt.limit, tt.keep) {
+				got = append(got, e.Key)
+			}
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("List %s = %q, want %q", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 

@@ -102,20 +102,22 @@ func TestMapWithMaxEntries(t *testing.T) {
 // A smaller limit at the next start costs the messages first, and with NoEviction no entry at all.
 func TestMapIsLoadedWhole(t *testing.T) {
 	for noEviction, entries := range map[bool]int{false: 300, true: 800} {
-		cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
-		asMaps(noEviction)(&cfg)
-		a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
-		a.promote(1)
-		for n := range entries {
-			a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
-		}
-		for n := range 200 {
-			a.put(fmt.Sprint(n), string(testMessage(fmt.Sprint(n), entrySize)))
-		}
-		a.stop()
-		if got := opened(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
-			t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
-		}
+		t.Run(fmt.Sprint("noEviction=", noEviction), func(t *testing.T) {
+			cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
+			asMaps(noEviction)(&cfg)
+			a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
+			a.promote(1)
+			for n := range entries {
+				a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
+			}
+			for n := range 200 {
+				a.put(fmt.Sprint(n), string(testMessage(fmt.Sprint(n), entrySize)))
+			}
+			a.stop()
+			if got := opened(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
+				t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
+			}
+		})
 	}
 }
 
@@ -278,9 +280,11 @@ func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
 
 	a := socketlessCache(t, asMaps(false), func(cfg *Config) { cfg.Maps.Internal = "other" })
 	for name, want := range map[string]bool{"other": true, DefaultName: false} {
-		if got := a.cacheNamed(name).IsInternal(); got != want {
-			t.Errorf("IsInternal of %s = %v, want %v", name, got, want)
-		}
+		t.Run(name, func(t *testing.T) {
+			if got := a.cacheNamed(name).IsInternal(); got != want {
+				t.Errorf("IsInternal of %s = %v, want %v", name, got, want)
+			}
+		})
 	}
 }
 
@@ -304,15 +308,18 @@ func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
 
 // Messages never evict the entries of a map.
 func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
-	a.write(strings.Repeat("v", 1<<20), false, "a", "b", "c")
-	a.write(string(testMessage("order", 900<<10)), true, "order")
-
-	// The limit is 6 MiB.
 	for factor, want := range map[int64]bool{3: true, 4: false} {
-		if got := a.named().CanGrow(factor); got != want {
-			t.Errorf("CanGrow(%d) = %v, want %v", factor, got, want)
-		}
+		t.Run(fmt.Sprint("factor=", factor), func(t *testing.T) {
+			a := socketlessMaster(t, asMaps(false))
+			a.write(strings.Repeat("v", 1<<20), false, "a", "b", "c")
+			a.write(string(testMessage("order", 900<<10)), true, "order")
+
+			// The limit is 6 MiB.
+
+			if got := a.named().CanGrow(factor); got != want {
+				t.Errorf("CanGrow(%d) = %v, want %v", factor, got, want)
+			}
+		})
 	}
 }
 
@@ -328,10 +335,12 @@ func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
 		{"another map", maps.cacheNamed("other").Map(), true},
 		{"a view without Config.Maps", socketlessMaster(t).named().Map(), true},
 	} {
-		wantCallResult(t, "Put", tt.view.Put(t.Context(), "order", testMessage("order", 0)), nil)
-		if _, found := tt.view.Get("order"); found != tt.want {
-			t.Errorf("%s shows the message = %v, want %v", tt.name, found, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			wantCallResult(t, "Put", tt.view.Put(t.Context(), "order", testMessage("order", 0)), nil)
+			if _, found := tt.view.Get("order"); found != tt.want {
+				t.Errorf("%s shows the message = %v, want %v", tt.name, found, tt.want)
+			}
+		})
 	}
 }
 
@@ -371,14 +380,16 @@ func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
 }
 
 func TestEntryReplacesOnlyAnotherEntry(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
-	a.put("entry", "1")
-	a.put("order", string(testMessage("order", 0)))
-
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
-		if got := a.named().Replaces(key, []byte("2")); got != want {
-			t.Errorf("Replaces(%q) = %v, want %v", key, got, want)
-		}
+		t.Run(key, func(t *testing.T) {
+			a := socketlessMaster(t, asMaps(false))
+			a.put("entry", "1")
+			a.put("order", string(testMessage("order", 0)))
+
+			if got := a.named().Replaces(key, []byte("2")); got != want {
+				t.Errorf("Replaces(%q) = %v, want %v", key, got, want)
+			}
+		})
 	}
 }
 

@@ -16,13 +16,15 @@ func TestNamedRejectsAnUnknownName(t *testing.T) {
 
 func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
 	for isSynchronous, want := range map[bool]uint64{false: 0, true: 1} {
-		a := socketlessMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
-		before := a.Pos()
+		t.Run(fmt.Sprint("isSynchronous=", isSynchronous), func(t *testing.T) {
+			a := socketlessMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
+			before := a.Pos()
 
-		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)
-		if got := a.Pos().N - before.N; got != want {
-			t.Errorf("with Synchronous = %v the removal logs %d records, want %d", isSynchronous, got, want)
-		}
+			wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)
+			if got := a.Pos().N - before.N; got != want {
+				t.Errorf("with Synchronous = %v the removal logs %d records, want %d", isSynchronous, got, want)
+			}
+		})
 	}
 }
 
@@ -97,17 +99,19 @@ func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
 		{"a local put", Spec{Synchronous: true, LocalPuts: true}, put, false},
 		{"a local removal", Spec{Synchronous: true, LocalRemovals: true}, remove, false},
 	} {
-		var events []EventType
-		a := socketlessMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
-			cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
-		})
-		a.write("1", false, "old")
+		t.Run(tt.name, func(t *testing.T) {
+			var events []EventType
+			a := socketlessMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
+				cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
+			})
+			a.write("1", false, "old")
 
-		tt.change(a)
-		a.Cache.events.run(impatientContext())
-		if got := slices.Contains(events, EventAlone); got != tt.want {
-			t.Errorf("%s causes EventAlone = %v, want %v", tt.name, got, tt.want)
-		}
+			tt.change(a)
+			a.Cache.events.run(impatientContext())
+			if got := slices.Contains(events, EventAlone); got != tt.want {
+				t.Errorf("%s causes EventAlone = %v, want %v", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 

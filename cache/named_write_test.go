@@ -84,7 +84,6 @@ func TestSwapInAMapComparesWithItsEntry(t *testing.T) {
 }
 
 func TestPutChecksTheSizesOfKeyAndValue(t *testing.T) {
-	n := socketlessMaster(t).named()
 	for _, tt := range []struct {
 		name       string
 		key, value int
@@ -95,8 +94,12 @@ func TestPutChecksTheSizesOfKeyAndValue(t *testing.T) {
 		{"a value that is too large", 1, MaxValue + 1, ErrTooLarge},
 		{"the greatest sizes", MaxKey, MaxValue, nil},
 	} {
-		err := n.Put(t.Context(), strings.Repeat("k", tt.key), make([]byte, tt.value))
-		wantCallResult(t, "Put with "+tt.name, err, tt.want)
+		t.Run(tt.name, func(t *testing.T) {
+			n := socketlessMaster(t).named()
+
+			err := n.Put(t.Context(), strings.Repeat("k", tt.key), make([]byte, tt.value))
+			wantCallResult(t, "Put with "+tt.name, err, tt.want)
+		})
 	}
 }
 
@@ -113,7 +116,7 @@ func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
 		{"an entry after a message", asMaps(false), message, "2", OpPut},
 		{"an entry after a message without maps", messagesApart, message, "2", OpUpdate},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			a := socketlessMaster(t, tt.change)
 			a.put("k", tt.first)
 			before := a.Visible()
@@ -164,17 +167,19 @@ func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
 		{"an update in flight", true, true, 1},
 		{"an update of a finished entry", false, false, 1},
 	} {
-		a := socketlessMaster(t)
-		a.write("1", tt.wasInFlight, "k")
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessMaster(t)
+			a.write("1", tt.wasInFlight, "k")
 
-		id := divergedID{table: DefaultName, key: "k", term: Reign{Instance: InstanceID{1}}}
-		a.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("diverged"), originalRecord: 1}
-		a.mu1(func(*replica) { a.adoptPendingDiverged() })
+			id := divergedID{table: DefaultName, key: "k", term: Reign{Instance: InstanceID{1}}}
+			a.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("diverged"), originalRecord: 1}
+			a.mu1(func(*replica) { a.adoptPendingDiverged() })
 
-		a.write("2", tt.isInFlight, "k")
-		if got := len(a.named().Orphans()); got != tt.want {
-			t.Errorf("diverged entries after %s = %d, want %d", tt.name, got, tt.want)
-		}
+			a.write("2", tt.isInFlight, "k")
+			if got := len(a.named().Orphans()); got != tt.want {
+				t.Errorf("diverged entries after %s = %d, want %d", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -263,7 +268,7 @@ func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
 		{"an asynchronous put", false, true, maxThrottlePause},
 		{"a synchronous put", true, true, 0},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			a := socketlessMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
 			value := strings.Repeat("v", 16<<10)
 			a.write(value, false, numberedTestKeys(60)...)

@@ -152,13 +152,15 @@ func TestRefusalOfAHelloNamesItsReason(t *testing.T) {
 		{"a slave of a slave", "test", 2, connSlave, false, errNoMaster},
 		{"a pull from a slave", "test", 2, connNewMaster, false, nil},
 	} {
-		s := newScriptedCache(t)
-		s.closed = tt.closed
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.closed = tt.closed
 
-		h := hello{cluster: clusterTag(tt.cluster), instance: InstanceID{tt.from}}
-		if err := s.checkHello(&h, tt.kind); !errors.Is(err, tt.want) {
-			t.Errorf("%s: checkHello = %v, want %v", tt.name, err, tt.want)
-		}
+			h := hello{cluster: clusterTag(tt.cluster), instance: InstanceID{tt.from}}
+			if err := s.checkHello(&h, tt.kind); !errors.Is(err, tt.want) {
+				t.Errorf("checkHello = %v, want %v", err, tt.want)
+			}
+		})
 	}
 }
 
@@ -173,17 +175,19 @@ func TestOnlyAQuestionWhoseWelcomeWasSentIsAnswered(t *testing.T) {
 		{"a question on a broken connection", modeAsk, true, 0},
 		{"a check of the file", modeCompare, false, 0},
 	} {
-		s := newScriptedCache(t, answersAndServes)
-		peer := newScriptedConn(peerSends(goodHello(func(h *hello) {
-			h.mode = tt.mode
-			h.term.Instance = h.instance
-		})))
-		peer.failNextWrite = tt.writeFails
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, answersAndServes)
+			peer := newScriptedConn(peerSends(goodHello(func(h *hello) {
+				h.mode = tt.mode
+				h.term.Instance = h.instance
+			})))
+			peer.failNextWrite = tt.writeFails
 
-		err := s.serveConn(t.Context(), secure.NewConn(peer, false))
-		if got := len(peer.received(frame.Answer)); got != tt.wantAnswers || (err != nil) != tt.writeFails {
-			t.Errorf("%s: got %d answers and the error %v, want %d answers", tt.name, got, err, tt.wantAnswers)
-		}
+			err := s.serveConn(t.Context(), secure.NewConn(peer, false))
+			if got := len(peer.received(frame.Answer)); got != tt.wantAnswers || (err != nil) != tt.writeFails {
+				t.Errorf("got %d answers and the error %v, want %d answers", got, err, tt.wantAnswers)
+			}
+		})
 	}
 }
 
@@ -198,14 +202,16 @@ func TestCallsEndAtAnotherFrameOrAFailedAnswer(t *testing.T) {
 		{"another frame", frame.New(frame.Ack, nil), false, io.EOF},
 		{"a failed answer", call, true, errScriptedWrite},
 	} {
-		s := newScriptedCache(t, answersAndServes)
-		peer := newScriptedConn(peerSends(tt.first, call))
-		peer.failNextWrite = tt.writeFails
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, answersAndServes)
+			peer := newScriptedConn(peerSends(tt.first, call))
+			peer.failNextWrite = tt.writeFails
 
-		conn := secure.NewConn(peer, false)
-		err := s.serveCalls(t.Context(), conn, frame.NewReader(conn, maxHello))
-		if got := len(peer.received(frame.Answer)); got != 0 || !errors.Is(err, tt.want) {
-			t.Errorf("after %s: got %d answers and the error %v, want none and %v", tt.name, got, err, tt.want)
-		}
+			conn := secure.NewConn(peer, false)
+			err := s.serveCalls(t.Context(), conn, frame.NewReader(conn, maxHello))
+			if got := len(peer.received(frame.Answer)); got != 0 || !errors.Is(err, tt.want) {
+				t.Errorf("after %s: got %d answers and the error %v, want none and %v", tt.name, got, err, tt.want)
+			}
+		})
 	}
 }

@@ -3,6 +3,7 @@ package cache
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -54,14 +55,16 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 		{"a refusal without a code", nil, false, frame.New(frame.Refuse, nil), errMalformed},
 		{"a short welcome", nil, false, frame.New(frame.Welcome, body[:20]), errMalformed},
 	} {
-		s := newScriptedCache(t, func(cfg *Config) { cfg.Keys = tt.keys })
-		peer := s.expectDial(2, peerSends(tt.reply))
-		peer.failNextWrite = tt.writeFails
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, func(cfg *Config) { cfg.Keys = tt.keys })
+			peer := s.expectDial(2, peerSends(tt.reply))
+			peer.failNextWrite = tt.writeFails
 
-		_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
-		if !errors.Is(err, tt.want) || !peer.isClosed() {
-			t.Errorf("%s: dial = %v, want %v and a closed connection", tt.name, err, tt.want)
-		}
+			_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+			if !errors.Is(err, tt.want) || !peer.isClosed() {
+				t.Errorf("dial = %v, want %v and a closed connection", err, tt.want)
+			}
+		})
 	}
 }
 
@@ -120,7 +123,7 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 		{"the detour is the same address", direct, none, false, []netip.AddrPort{direct}},
 		{"the caller has given up", detour, none, true, []netip.AddrPort{direct}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if tt.cancelled {
@@ -140,7 +143,7 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 
 			_, err := c.connect(ctx, direct)
 			if !slices.Equal(got, tt.want) || (err == nil) != tt.reachable.IsValid() {
-				t.Errorf("%s: dialled %v with the error %v, want %v", tt.name, got, err, tt.want)
+				t.Errorf("dialled %v with the error %v, want %v", got, err, tt.want)
 			}
 		})
 	}
@@ -217,7 +220,7 @@ func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
 
 func TestCallAfterAFailedCallUsesANewConnection(t *testing.T) {
 	for want, reply := range map[error][]byte{io.EOF: nil, errMalformed: frame.New(frame.Ack, nil)} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("want=", want), func(t *testing.T) {
 			s := newScriptedCaller(t)
 			s.expectCalls(scriptedMaster, peerSends(reply))
 			s.expectCalls(scriptedMaster, scriptedAnswer("new"))

@@ -489,18 +489,20 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 		{"a member that is not master yet", true, false, scriptedMaster, Reign{}, Reign{}},
 		{"a master with another instance's term", true, true, 2, Reign{}, Reign{}},
 	} {
-		s := newScriptedCache(t, func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
-		s.promisedTerm = tt.promised
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
+			s.promisedTerm = tt.promised
 
-		s.onPeerSeen(gossip.Member{
-			Instance: InstanceID{tt.member},
-			Addr:     scriptedAddr(tt.member),
-			Master:   tt.master,
-			Term:     gossipTerm(followedTerm),
+			s.onPeerSeen(gossip.Member{
+				Instance: InstanceID{tt.member},
+				Addr:     scriptedAddr(tt.member),
+				Master:   tt.master,
+				Term:     gossipTerm(followedTerm),
+			})
+			if got := s.Status().Following.Reign; got != tt.want {
+				t.Errorf("after seeing %s the slave follows %v, want %v", tt.name, got, tt.want)
+			}
 		})
-		if got := s.Status().Following.Reign; got != tt.want {
-			t.Errorf("after seeing %s the slave follows %v, want %v", tt.name, got, tt.want)
-		}
 	}
 }
 
@@ -523,17 +525,19 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 		{"during a pull", modePull, log, scriptedMaster, func(d *digest) { d.Hash++ }, false},
 		{"during a snapshot", modeFollow, snapshot, scriptedMaster, func(d *digest) { d.Hash++ }, false},
 	} {
-		s := newScriptedCache(t)
-		s.copyUpTo(3)
-		peer := s.openStream(tt.mode, tt.welcome)
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.copyUpTo(3)
+			peer := s.openStream(tt.mode, tt.welcome)
 
-		d, _ := s.local.digest()
-		tt.change(&d)
-		s.compareDigest(d.append(nil, InstanceID{tt.from}))
+			d, _ := s.local.digest()
+			tt.change(&d)
+			s.compareDigest(d.append(nil, InstanceID{tt.from}))
 
-		if damaged := s.copyState == copyDamaged; damaged != tt.want || peer.isClosed() != tt.want {
-			t.Errorf("%s: damaged = %v, stream closed = %v, want %v", tt.name, damaged, peer.isClosed(), tt.want)
-		}
+			if damaged := s.copyState == copyDamaged; damaged != tt.want || peer.isClosed() != tt.want {
+				t.Errorf("damaged = %v, stream closed = %v, want %v", damaged, peer.isClosed(), tt.want)
+			}
+		})
 	}
 }
 

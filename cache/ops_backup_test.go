@@ -275,21 +275,23 @@ func TestExportEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 }
 
 func TestExportSelectsCachesByNameAndNeverTheInternalOne(t *testing.T) {
-	a := openDiskRig(t, "", asMaps(false), func(cfg *Config) {
-		cfg.Caches = []Spec{{Name: "a"}, {Name: "b"}, {Name: "internal"}}
-		cfg.Maps.Internal = "internal"
-	})
-	a.promote(1)
-	for _, spec := range a.cfg.Caches {
-		named, err := a.Named(spec.Name)
-		a.check(err)
-		a.check(named.Put(t.Context(), "k", []byte("v")))
-	}
-
 	for name, want := range map[string]string{"": "a/k=v b/k=v", "b": "b/k=v", "internal": ""} {
-		if got := strings.Join(a.exported(name), " "); got != want {
-			t.Errorf("export of %q = %q, want %q", name, got, want)
-		}
+		t.Run("cache="+name, func(t *testing.T) {
+			a := openDiskRig(t, "", asMaps(false), func(cfg *Config) {
+				cfg.Caches = []Spec{{Name: "a"}, {Name: "b"}, {Name: "internal"}}
+				cfg.Maps.Internal = "internal"
+			})
+			a.promote(1)
+			for _, spec := range a.cfg.Caches {
+				named, err := a.Named(spec.Name)
+				a.check(err)
+				a.check(named.Put(t.Context(), "k", []byte("v")))
+			}
+
+			if got := strings.Join(a.exported(name), " "); got != want {
+				t.Errorf("export of %q = %q, want %q", name, got, want)
+			}
+		})
 	}
 }
 

@@ -306,10 +306,12 @@ func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
 		"only one before the start is": {at(10, 15), 11, 20, false},
 		"the peer has failed":          {ComparedCopy{Fault: "down"}, 10, 20, true},
 	} {
-		result := Comparison{Copies: []ComparedCopy{at(10, 20), c.peer}}
-		if all := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || all != c.all {
-			t.Errorf("%s: record %d, complete: %v; want %d and %v", name, result.Seq, all, c.want, c.all)
-		}
+		t.Run(name, func(t *testing.T) {
+			result := Comparison{Copies: []ComparedCopy{at(10, 20), c.peer}}
+			if all := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || all != c.all {
+				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, all, c.want, c.all)
+			}
+		})
 	}
 }
 

@@ -92,10 +92,12 @@ func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
 func TestReadFileReportsATornWriteButNotPreallocatedSpace(t *testing.T) {
 	whole := backupAndCopy(t)["copy"]
 	for tail, torn := range map[string]bool{string(make([]byte, 4096)): false, string(whole[16:40]): true} {
-		got, info, err := readContent(t, t.TempDir(), slices.Concat(whole, []byte(tail)))
-		if got == "" || err != nil || info.Torn != torn {
-			t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
-		}
+		t.Run(fmt.Sprint("torn=", torn), func(t *testing.T) {
+			got, info, err := readContent(t, t.TempDir(), slices.Concat(whole, []byte(tail)))
+			if got == "" || err != nil || info.Torn != torn {
+				t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
+			}
+		})
 	}
 }
 

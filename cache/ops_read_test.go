@@ -3,6 +3,7 @@ package cache
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -58,9 +59,11 @@ func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
 func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {
 	file := bytes.NewReader(madeLog(11, madePut("k", "v")))
 	for loadErr, want := range map[error]bool{io.EOF: false, frame.ErrChecksum: false, errMalformed: true} {
-		if damaged, _ := classifyUnreadRest(file, 0, loadErr); damaged != want {
-			t.Errorf("after the error %q the file counts as damaged: %v, want %v", loadErr, damaged, want)
-		}
+		t.Run(fmt.Sprint("loadErr=", loadErr), func(t *testing.T) {
+			if damaged, _ := classifyUnreadRest(file, 0, loadErr); damaged != want {
+				t.Errorf("after the error %q the file counts as damaged: %v, want %v", loadErr, damaged, want)
+			}
+		})
 	}
 }
 

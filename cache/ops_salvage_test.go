@@ -237,8 +237,10 @@ func TestSalvagedChangeIsOutdatedByALaterWriteButNotByAMove(t *testing.T) {
 		"a message that has moved":        {message, "message m shared", 12, false},
 		"a message that has changed":      {message, "message m other", 12, true},
 	} {
-		if got := c.change.Outdated([]byte(c.value), c.n); got != c.outdated {
-			t.Errorf("%s: outdated: %v, want %v", name, got, c.outdated)
-		}
+		t.Run(name, func(t *testing.T) {
+			if got := c.change.Outdated([]byte(c.value), c.n); got != c.outdated {
+				t.Errorf("outdated: %v, want %v", got, c.outdated)
+			}
+		})
 	}
 }

@@ -133,7 +133,7 @@ func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T
 		{"nothing", log, peerSends(), false},
 		{"some records and an end", log, peerSends(scriptedLive(1, 3), frame.New(frame.End, nil)), false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			s := newScriptedCache(t)
 			offer, _ := s.welcomedBy(modePull, tt.welcome, tt.frames)
 
@@ -200,16 +200,18 @@ func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {
 		{"a witness", true, false, 0, room},
 		{"a witness without a copy", true, true, 0, 0},
 	} {
-		s := newScriptedCache(t, func(cfg *Config) {
-			cfg.Follower = tt.follower
-			cfg.NoCopy = tt.noCopy
-		})
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, func(cfg *Config) {
+				cfg.Follower = tt.follower
+				cfg.NoCopy = tt.noCopy
+			})
 
-		h := s.newHello(modeFollow, followedTerm)
-		if h.memoryLimit != tt.wantLimit || h.witnessLimit != tt.wantWitness {
-			t.Errorf("limits of %s = %d and %d, want %d and %d",
-				tt.name, h.memoryLimit, h.witnessLimit, tt.wantLimit, tt.wantWitness)
-		}
+			h := s.newHello(modeFollow, followedTerm)
+			if h.memoryLimit != tt.wantLimit || h.witnessLimit != tt.wantWitness {
+				t.Errorf("limits of %s = %d and %d, want %d and %d",
+					tt.name, h.memoryLimit, h.witnessLimit, tt.wantLimit, tt.wantWitness)
+			}
+		})
 	}
 }
 

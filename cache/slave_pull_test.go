@@ -3,6 +3,7 @@ package cache
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -36,7 +37,7 @@ func TestPullsBeginWhenTheMasterHasBeenLostForASecond(t *testing.T) {
 		{"a broken stream", io.EOF, firstPullDelay},
 		{"a silent stream", os.ErrDeadlineExceeded, 0},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			c := idleSlave()
 			c.onMasterLost(tt.err)
 			time.Sleep(firstPullDelay / 2)
@@ -80,25 +81,29 @@ func TestHelloIsStaleIfAPullHasChangedTheCopy(t *testing.T) {
 		{"new records", func(c *Cache) { c.local.log.Restart(7) }, errStaleOffer},
 		{"a damaged frame", func(c *Cache) { c.detachAfterError() }, errStaleOffer},
 	} {
-		c := idleSlave()
-		c.startPulls(0)
-		tt.change(c)
+		t.Run(tt.name, func(t *testing.T) {
+			c := idleSlave()
+			c.startPulls(0)
+			tt.change(c)
 
-		err := c.onMasterAccepted(t.Context(), &hello{})
-		if !errors.Is(err, tt.want) || c.pull.wanted {
-			t.Errorf("after %s: got error %v and pulls %+v, want %v and no pulls", tt.name, err, c.pull, tt.want)
-		}
+			err := c.onMasterAccepted(t.Context(), &hello{})
+			if !errors.Is(err, tt.want) || c.pull.wanted {
+				t.Errorf("after %s: got error %v and pulls %+v, want %v and no pulls", tt.name, err, c.pull, tt.want)
+			}
+		})
 	}
 }
 
 func TestStoppingThePullsDetachesOnlyAStreamFromASlave(t *testing.T) {
 	for pulledTerm, want := range map[Reign]streamState{followedTerm: stateDisconnected, {}: stateCatchingUp} {
-		c := idleSlave()
-		c.stream = stream{state: stateCatchingUp, pulledTerm: pulledTerm}
-		c.stopPulls()
-		if c.stream.state != want {
-			t.Errorf("state of a stream that pulls the term %v = %d, want %d", pulledTerm, c.stream.state, want)
-		}
+		t.Run(fmt.Sprint("epoch=", pulledTerm.Epoch), func(t *testing.T) {
+			c := idleSlave()
+			c.stream = stream{state: stateCatchingUp, pulledTerm: pulledTerm}
+			c.stopPulls()
+			if c.stream.state != want {
+				t.Errorf("state of a stream that pulls the term %v = %d, want %d", pulledTerm, c.stream.state, want)
+			}
+		})
 	}
 }
 
@@ -109,12 +114,14 @@ func TestStateOfTheCopyDecidesAboutPulls(t *testing.T) {
 		copyDamaged:        stuckForSnapshot,
 		copyTooLarge:       stuckForMemory,
 	} {
-		c := idleSlave()
-		c.copyState = state
-		allowed, stuck := c.mayPull(followedTerm)
-		if stuck != want || allowed != (want == "") {
-			t.Errorf("mayPull in state %d = %v, %q, want the reason %q", state, allowed, stuck, want)
-		}
+		t.Run(fmt.Sprint("state=", state), func(t *testing.T) {
+			c := idleSlave()
+			c.copyState = state
+			allowed, stuck := c.mayPull(followedTerm)
+			if stuck != want || allowed != (want == "") {
+				t.Errorf("mayPull in state %d = %v, %q, want the reason %q", state, allowed, stuck, want)
+			}
+		})
 	}
 }
 
@@ -129,13 +136,15 @@ func TestTimeWithoutNewRecordsIsReportedOnlyBetweenPulls(t *testing.T) {
 		{"during a pull", "b", followedTerm, 0},
 		{"between pulls", "b", Reign{}, 3 * time.Second},
 	} {
-		c := idleSlave()
-		c.pull.sourceName = tt.through
-		c.pull.lastRecordsAt = 2 * time.Second
-		c.stream.pulledTerm = tt.pulledTerm
-		if got := c.unchangedDespitePulls(5 * time.Second); got != tt.want {
-			t.Errorf("%s the time without new records is %v, want %v", tt.name, got, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			c := idleSlave()
+			c.pull.sourceName = tt.through
+			c.pull.lastRecordsAt = 2 * time.Second
+			c.stream.pulledTerm = tt.pulledTerm
+			if got := c.unchangedDespitePulls(5 * time.Second); got != tt.want {
+				t.Errorf("%s the time without new records is %v, want %v", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -224,15 +233,17 @@ func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
 		{"a full memory", pullrule.Memory, fill},
 		{"a peer in a later epoch", pullrule.SameEpoch, func(s *scriptedCache) { s.stream.epoch++ }},
 	} {
-		for off, want := range map[pullrule.Rule]error{"": errOldMaster, tt.rule: nil} {
-			s, _ := newCutOffSlave(t, withPullRuleOff(off))
-			s.openPull()
-			tt.prepare(s)
+		t.Run(tt.name, func(t *testing.T) {
+			for off, want := range map[pullrule.Rule]error{"": errOldMaster, tt.rule: nil} {
+				s, _ := newCutOffSlave(t, withPullRuleOff(off))
+				s.openPull()
+				tt.prepare(s)
 
-			if _, err := s.handle(scriptedLive(4, 4)); !errors.Is(err, want) {
-				t.Errorf("a pulled frame with %s and the rule %q off: got %v, want %v", tt.name, off, err, want)
+				if _, err := s.handle(scriptedLive(4, 4)); !errors.Is(err, want) {
+					t.Errorf("a pulled frame with %s and the rule %q off: got %v, want %v", tt.name, off, err, want)
+				}
 			}
-		}
+		})
 	}
 }
 
@@ -245,25 +256,29 @@ func TestOutdatedHelloIsAcceptedIfItsRuleIsSwitchedOff(t *testing.T) {
 
 func TestPullKeepsTheTimeOfTheLastConfirmedAck(t *testing.T) {
 	for off, want := range map[pullrule.Rule]time.Duration{"": time.Second, pullrule.StaysSure: 0} {
-		s, _ := newCutOffSlave(t, withPullRuleOff(off))
-		s.stream.confirmedAckAt = time.Second
-		s.openPull()
+		t.Run(fmt.Sprint("off=", off), func(t *testing.T) {
+			s, _ := newCutOffSlave(t, withPullRuleOff(off))
+			s.stream.confirmedAckAt = time.Second
+			s.openPull()
 
-		if got := s.stream.confirmedAckAt; got != want {
-			t.Errorf("time of the confirmed ack with the rule %q off = %v, want %v", off, got, want)
-		}
+			if got := s.stream.confirmedAckAt; got != want {
+				t.Errorf("time of the confirmed ack with the rule %q off = %v, want %v", off, got, want)
+			}
+		})
 	}
 }
 
 func TestPullDoesNotMakeACopyIntact(t *testing.T) {
 	for off, want := range map[pullrule.Rule]bool{"": false, pullrule.NotInSync: true} {
-		s, _ := newCutOffSlave(t, withPullRuleOff(off))
-		s.openPull()
-		s.mustHandle(scriptedLive(4, 4))
+		t.Run(fmt.Sprint("off=", off), func(t *testing.T) {
+			s, _ := newCutOffSlave(t, withPullRuleOff(off))
+			s.openPull()
+			s.mustHandle(scriptedLive(4, 4))
 
-		if got := s.Integrity().Intact; got != want {
-			t.Errorf("intact with the rule %q off = %v, want %v", off, got, want)
-		}
+			if got := s.Integrity().Intact; got != want {
+				t.Errorf("intact with the rule %q off = %v, want %v", off, got, want)
+			}
+		})
 	}
 }
 
@@ -387,7 +402,7 @@ func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
 
 func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
 	for off, want := range map[pullrule.Rule]int{"": 0, pullrule.NoSnapshot: 1} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			s.expectPosition(2, 5)
 			peer := s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
@@ -416,7 +431,7 @@ func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
 
 func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 	for off, want := range map[pullrule.Rule]Reign{"": {}, pullrule.NoTerm: {Instance: InstanceID{1}}} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			peer := s.expectPosition(2, 3)
 
@@ -443,7 +458,7 @@ func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
 		{"a peer in another term", "", laterTerm, false},
 		{"a peer in another term, with the rule off", pullrule.SameTerm, laterTerm, true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, tt.name, func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(tt.off))
 			s.expectDial(2, peerWelcomes(tt.welcome))
 

@@ -3,6 +3,7 @@ package cache
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -43,15 +44,17 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 		{"an end from the master", modeFollow, []peerStep{peerSends(first, second, end)}, errMalformed, nil},
 		{"a pull", modePull, []peerStep{peerSends(first), peerSends(second), peerSends(end)}, nil, nil},
 	} {
-		s := newScriptedCache(t)
-		link, peer := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 5), tt.steps...)
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			link, peer := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 5), tt.steps...)
 
-		if err := s.copyFrom(t.Context(), link); !errors.Is(err, tt.wantErr) || s.Pos().N != 5 {
-			t.Errorf("%s: got %v at record %d, want %v at record 5", tt.name, err, s.Pos().N, tt.wantErr)
-		}
-		if got := peer.acknowledged(); !slices.Equal(got, tt.wantAcks) {
-			t.Errorf("%s: acks = %v, want %v", tt.name, got, tt.wantAcks)
-		}
+			if err := s.copyFrom(t.Context(), link); !errors.Is(err, tt.wantErr) || s.Pos().N != 5 {
+				t.Errorf("got %v at record %d, want %v at record 5", err, s.Pos().N, tt.wantErr)
+			}
+			if got := peer.acknowledged(); !slices.Equal(got, tt.wantAcks) {
+				t.Errorf("acks = %v, want %v", got, tt.wantAcks)
+			}
+		})
 	}
 }
 
@@ -75,17 +78,19 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 		{"a pull", modePull, false, false},
 		{"a replaced stream", modeFollow, true, false},
 	} {
-		s := newScriptedCache(t)
-		link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
-		s.attachStream(link)
-		if tt.replaced {
-			s.openStream(modeFollow, scriptedWelcome(2, 3))
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
+			s.attachStream(link)
+			if tt.replaced {
+				s.openStream(modeFollow, scriptedWelcome(2, 3))
+			}
 
-		_ = s.receive(link.conn, link.frames, tt.mode)
-		if got := s.stream.acker != nil; got != tt.want {
-			t.Errorf("%s has provided an acker = %v, want %v", tt.name, got, tt.want)
-		}
+			_ = s.receive(link.conn, link.frames, tt.mode)
+			if got := s.stream.acker != nil; got != tt.want {
+				t.Errorf("%s has provided an acker = %v, want %v", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -120,22 +125,24 @@ func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 
 func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
 	for mode, want := range map[streamMode][]int{modeFollow: {1, 0}, modePull: {0, 0}} {
-		s := newScriptedCache(t)
-		s.openStream(mode, scriptedWelcome(scriptedMaster, 5))
-		s.mustHandle(scriptedLive(1, 3))
-		s.addScriptedDiverged()
+		t.Run(fmt.Sprint("mode=", mode), func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.openStream(mode, scriptedWelcome(scriptedMaster, 5))
+			s.mustHandle(scriptedLive(1, 3))
+			s.addScriptedDiverged()
 
-		var got []int
-		for _, n := range []uint64{4, 5} {
-			diverged, err := s.handle(scriptedLive(n, n))
-			if err != nil {
-				t.Fatal(err)
+			var got []int
+			for _, n := range []uint64{4, 5} {
+				diverged, err := s.handle(scriptedLive(n, n))
+				if err != nil {
+					t.Fatal(err)
+				}
+				got = append(got, len(diverged))
 			}
-			got = append(got, len(diverged))
-		}
-		if !slices.Equal(got, want) {
-			t.Errorf("diverged entries sent after each frame in mode %d = %v, want %v", mode, got, want)
-		}
+			if !slices.Equal(got, want) {
+				t.Errorf("diverged entries sent after each frame in mode %d = %v, want %v", mode, got, want)
+			}
+		})
 	}
 }
 
@@ -155,13 +162,15 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 		{"a ping of a newer epoch", other, scriptedPing(3, 6, digest{}), nil},
 		{"older records of the promised master", Reign{2, followedTerm.Instance}, scriptedLive(7, 7), nil},
 	} {
-		s := newScriptedCache(t)
-		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
-		s.promisedTerm = tt.promised
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
+			s.promisedTerm = tt.promised
 
-		if _, err := s.handle(tt.frame); !errors.Is(err, tt.want) {
-			t.Errorf("%s: got %v, want %v", tt.name, err, tt.want)
-		}
+			if _, err := s.handle(tt.frame); !errors.Is(err, tt.want) {
+				t.Errorf("got %v, want %v", err, tt.want)
+			}
+		})
 	}
 }
 
@@ -189,17 +198,19 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 		"too few records":              scriptedBatch(frame.Live, next, scriptedRecords(4, 4)),
 		"a ping without a digest":      scriptedBatch(frame.Ping, next, make([]byte, 8)),
 	} {
-		s := newScriptedCache(t)
-		s.copyUpTo(3)
-		s.Follow(followedTerm, scriptedAddr(scriptedMaster))
-		s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 9))
+		t.Run(name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.copyUpTo(3)
+			s.Follow(followedTerm, scriptedAddr(scriptedMaster))
+			s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 9))
 
-		if _, err := s.handle(malformed); !errors.Is(err, errMalformed) || s.copyState != copyDamaged {
-			t.Errorf("%s: got %v and the state %d, want %v and a damaged copy", name, err, s.copyState, errMalformed)
-		}
-		if got := s.Status().Following; got.Connected || got.Behind != 6 {
-			t.Errorf("%s: following = %+v, want a disconnected slave that is 6 records behind", name, got)
-		}
+			if _, err := s.handle(malformed); !errors.Is(err, errMalformed) || s.copyState != copyDamaged {
+				t.Errorf("got %v and the state %d, want %v and a damaged copy", err, s.copyState, errMalformed)
+			}
+			if got := s.Status().Following; got.Connected || got.Behind != 6 {
+				t.Errorf("following = %+v, want a disconnected slave that is 6 records behind", got)
+			}
+		})
 	}
 }
 
@@ -218,15 +229,17 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 		{"another record", log, 4, func(d *digest) { d.Hash++ }, nil},
 		{"an incomplete snapshot", scriptedSnapshotWelcome(scriptedMaster, 3), 3, func(*digest) {}, nil},
 	} {
-		s := newScriptedCache(t)
-		s.copyUpTo(3)
-		s.openStream(modeFollow, tt.welcome)
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.copyUpTo(3)
+			s.openStream(modeFollow, tt.welcome)
 
-		d, _ := s.local.digest()
-		tt.change(&d)
-		if _, err := s.handle(scriptedPing(1, tt.last, d)); !errors.Is(err, tt.want) {
-			t.Errorf("a ping with %s: got %v, want %v", tt.name, err, tt.want)
-		}
+			d, _ := s.local.digest()
+			tt.change(&d)
+			if _, err := s.handle(scriptedPing(1, tt.last, d)); !errors.Is(err, tt.want) {
+				t.Errorf("a ping with %s: got %v, want %v", tt.name, err, tt.want)
+			}
+		})
 	}
 }
 
@@ -276,14 +289,16 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 		{"a malformed frame", modeFollow, scriptedLive(5, 5), errMalformed, copyDamaged},
 		{"records for a new master", modePull, scriptedLive(4, 4), nil, copyUsable},
 	} {
-		s := newScriptedCache(t)
-		s.copyUpTo(3)
-		s.limitToLargeEntries(2)
-		addLargeEntries(s.local, 5)
-		s.openStream(tt.mode, scriptedWelcome(scriptedMaster, 4))
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t)
+			s.copyUpTo(3)
+			s.limitToLargeEntries(2)
+			addLargeEntries(s.local, 5)
+			s.openStream(tt.mode, scriptedWelcome(scriptedMaster, 4))
 
-		if _, err := s.handle(tt.frame); !errors.Is(err, tt.wantErr) || s.copyState != tt.wantState {
-			t.Errorf("%s: got %v and the state %d, want %v and %d", tt.name, err, s.copyState, tt.wantErr, tt.wantState)
-		}
+			if _, err := s.handle(tt.frame); !errors.Is(err, tt.wantErr) || s.copyState != tt.wantState {
+				t.Errorf("got %v and the state %d, want %v and %d", err, s.copyState, tt.wantErr, tt.wantState)
+			}
+		})
 	}
 }

@@ -161,23 +161,24 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 		{"too large a snapshot of maps", true, 3, 5, true, 3},
 		{"too large maps without a snapshot", true, 5, 0, true, 5},
 	} {
-		s := newScriptedCache(t, func(cfg *Config) {
-			if tt.maps {
-				cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
+		t.Run(tt.name, func(t *testing.T) {
+			s := newScriptedCache(t, func(cfg *Config) {
+				if tt.maps {
+					cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
+				}
+			})
+			s.limitToLargeEntries(2)
+			addLargeEntries(s.local, tt.old)
+			if tt.snapshot > 0 {
+				s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 9))
+				addLargeEntries(s.stream.incomingSnapshot, tt.snapshot)
+			}
+
+			stopped := s.stopIfTooLarge()
+			if left := s.local.totals().entries; stopped != tt.wantStop || left != tt.wantOld {
+				t.Errorf("stopped = %v with %d old entries, want %v with %d", stopped, left, tt.wantStop, tt.wantOld)
 			}
 		})
-		s.limitToLargeEntries(2)
-		addLargeEntries(s.local, tt.old)
-		if tt.snapshot > 0 {
-			s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 9))
-			addLargeEntries(s.stream.incomingSnapshot, tt.snapshot)
-		}
-
-		stopped := s.stopIfTooLarge()
-		if left := s.local.totals().entries; stopped != tt.wantStop || left != tt.wantOld {
-			t.Errorf("%s: stopped = %v with %d old entries, want %v with %d",
-				tt.name, stopped, left, tt.wantStop, tt.wantOld)
-		}
 	}
 }
 

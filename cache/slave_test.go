@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
@@ -92,7 +93,7 @@ func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 
 func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
 	for lasts, wantDials := range map[time.Duration]int{maxRetryPause / 2: 1, 2 * maxRetryPause: 2} {
-		synctest.Test(t, func(t *testing.T) {
+		runStepped(t, fmt.Sprint("lasts=", lasts), func(t *testing.T) {
 			s := newScriptedCache(t)
 			s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(scriptedMaster, 3)), peerWaits(lasts))
 			s.followFor(lasts)
@@ -206,14 +207,16 @@ func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *te
 
 func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
 	for resumes, want := range map[bool]int{true: 3, false: 0} {
-		s := newInterruptedSlave(t)
-		w := scriptedSnapshotWelcome(scriptedMaster, 6)
-		w.resumesSnapshot = resumes
-		s.openStream(modeFollow, w)
+		t.Run(fmt.Sprint("resumes=", resumes), func(t *testing.T) {
+			s := newInterruptedSlave(t)
+			w := scriptedSnapshotWelcome(scriptedMaster, 6)
+			w.resumesSnapshot = resumes
+			s.openStream(modeFollow, w)
 
-		if got := s.stream.incomingSnapshot.totals().entries; got != want {
-			t.Errorf("entries kept if the sender can resume is %v = %d, want %d", resumes, got, want)
-		}
+			if got := s.stream.incomingSnapshot.totals().entries; got != want {
+				t.Errorf("entries kept if the sender can resume is %v = %d, want %d", resumes, got, want)
+			}
+		})
 	}
 }
 
@@ -234,15 +237,17 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 		{"a snapshot", scriptedSnapshotWelcome(2, 6), true},
 		{"log records", scriptedWelcome(2, 6), false},
 	} {
-		s := newInterruptedSlave(t)
-		replaced, peer := s.welcomedBy(modePull, tt.welcome)
+		t.Run(tt.name, func(t *testing.T) {
+			s := newInterruptedSlave(t)
+			replaced, peer := s.welcomedBy(modePull, tt.welcome)
 
-		if err := s.requestCopy(replaced); !errors.Is(err, errOldMaster) || len(peer.written) > 0 {
-			t.Errorf("%s: requestCopy = %v after sending %x, want %v", tt.name, err, peer.written, errOldMaster)
-		}
-		if kept := s.partialSnapshot != nil; kept != tt.wantKept {
-			t.Errorf("after an offer of %s the partial snapshot is kept = %v, want %v", tt.name, kept, tt.wantKept)
-		}
+			if err := s.requestCopy(replaced); !errors.Is(err, errOldMaster) || len(peer.written) > 0 {
+				t.Errorf("requestCopy = %v after sending %x, want %v", err, peer.written, errOldMaster)
+			}
+			if kept := s.partialSnapshot != nil; kept != tt.wantKept {
+				t.Errorf("after an offer of %s the partial snapshot is kept = %v, want %v", tt.name, kept, tt.wantKept)
+			}
+		})
 	}
 }
 
@@ -274,14 +279,16 @@ func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 		{"a copy that awaits a snapshot", copyAwaitsSnapshot, stateSnapshot, 0},
 		{"a stream without entries", copyUsable, stateNoCopy, 0},
 	} {
-		c := idleCache()
-		c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5}
-		c.copyState = tt.copy
-		c.stream.state = tt.stream
+		t.Run(tt.name, func(t *testing.T) {
+			c := idleCache()
+			c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5}
+			c.copyState = tt.copy
+			c.stream.state = tt.stream
 
-		if got := c.lastRecordSafeOnDisk(); got != tt.want {
-			t.Errorf("last record on disk with %s = %d, want %d", tt.name, got, tt.want)
-		}
+			if got := c.lastRecordSafeOnDisk(); got != tt.want {
+				t.Errorf("last record on disk with %s = %d, want %d", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 

@@ -41,12 +41,14 @@ func TestStatusShowsACacheAsFullAtEitherLimit(t *testing.T) {
 		{"at the limit of entries", strings.Split("abcdefg", ""), 1, true},
 		{"near the limit of memory", strings.Split("abcdef", ""), 950 << 10, true},
 	} {
-		a := socketlessMaster(t, withDefaultSpec(Spec{MaxEntries: 7}))
-		a.write(strings.Repeat("v", tt.size), false, tt.keys...)
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessMaster(t, withDefaultSpec(Spec{MaxEntries: 7}))
+			a.write(strings.Repeat("v", tt.size), false, tt.keys...)
 
-		if got := a.Status().Caches[0].Full; got != tt.want {
-			t.Errorf("Full %s = %v, want %v", tt.name, got, tt.want)
-		}
+			if got := a.Status().Caches[0].Full; got != tt.want {
+				t.Errorf("Full %s = %v, want %v", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -80,14 +82,16 @@ func TestStatusCountsTheRecordsThatASlavesCopyLacks(t *testing.T) {
 		{"ahead of the master's last report", -1, false, 0},
 		{"without a copy", 3, true, 0},
 	} {
-		a := socketlessMaster(t)
-		a.Follow(Reign{Epoch: 2, Instance: InstanceID{1}}, netip.AddrPort{})
-		a.cfg.NoCopy = tt.noCopy
-		a.stream.masterLastRecord = uint64(int(a.Pos().N) + tt.ahead)
+		t.Run(tt.name, func(t *testing.T) {
+			a := socketlessMaster(t)
+			a.Follow(Reign{Epoch: 2, Instance: InstanceID{1}}, netip.AddrPort{})
+			a.cfg.NoCopy = tt.noCopy
+			a.stream.masterLastRecord = uint64(int(a.Pos().N) + tt.ahead)
 
-		if got := a.Status().Following.Behind; got != tt.want {
-			t.Errorf("Behind of a slave %s = %d, want %d", tt.name, got, tt.want)
-		}
+			if got := a.Status().Following.Behind; got != tt.want {
+				t.Errorf("Behind of a slave %s = %d, want %d", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 

@@ -51,16 +51,18 @@ func TestEntryIsArchivedAheadOnlyWhileItAndItsSegmentAreUnchanged(t *testing.T) 
 		{"the segment is rewritten", func(c storeCopy) { c.addSegment("s", 0) }, false},
 		{"the segment is removed", func(c storeCopy) { c.archive.remove(c.archive.peek("s")) }, false},
 	} {
-		c := newStoreCopy(t)
-		a := c.addArchive()
-		e := c.finish("o-1", "first")
-		segment := c.addSegment("s", 0, archive.HashOf("o-1", ""))
-		a.archived.ahead[e.slot] = archivedEntry{e.recordNumber, segment.recordNumber, segment.slot}
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t)
+			a := c.addArchive()
+			e := c.finish("o-1", "first")
+			segment := c.addSegment("s", 0, archive.HashOf("o-1", ""))
+			a.archived.ahead[e.slot] = archivedEntry{e.recordNumber, segment.recordNumber, segment.slot}
 
-		tt.change(c)
-		if got := a.isArchivedAhead(c.defaultTable().peek("o-1")); got != tt.want {
-			t.Errorf("%s: archived ahead = %v, want %v", tt.name, got, tt.want)
-		}
+			tt.change(c)
+			if got := a.isArchivedAhead(c.defaultTable().peek("o-1")); got != tt.want {
+				t.Errorf("archived ahead = %v, want %v", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -91,14 +93,16 @@ func TestOnlyTheFirstPromiseOfAWorkflowEndsTheAdviceToDeclareOne(t *testing.T) {
 		storePromiseKey:            true,
 		"segment":                  true,
 	} {
-		c := newStoreCopy(t)
-		a := c.addArchive()
-		c.defaultTable().hasEvictedUndeclared = true
+		t.Run(key, func(t *testing.T) {
+			c := newStoreCopy(t)
+			a := c.addArchive()
+			c.defaultTable().hasEvictedUndeclared = true
 
-		c.logWrite(a, key, "0 0", 0, false)
-		if got := c.defaultTable().hasEvictedUndeclared; got != wantAdvice {
-			t.Errorf("advice after a put of %s = %v, want %v", key, got, wantAdvice)
-		}
+			c.logWrite(a, key, "0 0", 0, false)
+			if got := c.defaultTable().hasEvictedUndeclared; got != wantAdvice {
+				t.Errorf("advice after a put of %s = %v, want %v", key, got, wantAdvice)
+			}
+		})
 	}
 }
 
@@ -121,15 +125,17 @@ func TestRemovalByAMasterThatIgnoresTheArchiveIsALoss(t *testing.T) {
 		{"a newer master", oplog.Record{Op: oplog.OpEvict, WrittenAt: 10, Flags: oplog.FlagKnowsArchive}, false},
 		{"an eviction that is not after the promise", oplog.Record{Op: oplog.OpEvict}, false},
 	} {
-		c := newStoreCopy(t, storeWorkflows)
-		a := c.addArchive()
-		c.finish("o-1", "orders:done")
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, storeWorkflows)
+			a := c.addArchive()
+			c.finish("o-1", "orders:done")
 
-		tt.rec.Key = []byte("o-1")
-		c.logRecord(tt.rec)
-		if losses := a.archived.TakeLosses(10, "a"); (len(losses) > 0) != tt.wantLoss {
-			t.Errorf("%s: %d losses are noted, want a loss = %v", tt.name, len(losses), tt.wantLoss)
-		}
+			tt.rec.Key = []byte("o-1")
+			c.logRecord(tt.rec)
+			if losses := a.archived.TakeLosses(10, "a"); (len(losses) > 0) != tt.wantLoss {
+				t.Errorf("%d losses are noted, want a loss = %v", len(losses), tt.wantLoss)
+			}
+		})
 	}
 }
 

@@ -3,6 +3,7 @@ package cache
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"strconv"
 	"testing"
 
@@ -31,16 +32,18 @@ func TestDivergedRecordWithoutAWholeHeaderIsMalformed(t *testing.T) {
 
 func TestDivergedEntryStaysPendingUntilTheLogHasItsVersionOrANewerOne(t *testing.T) {
 	for logged, wantPending := range map[uint64]int{4: 1, 5: 0, 6: 0} {
-		c := newStoreCopy(t)
-		own := storeDiverged("k", "own", false)
-		c.pendingDiverged = map[divergedID]*divergedEntry{own.divergedID: own}
+		t.Run(fmt.Sprint("logged=", logged), func(t *testing.T) {
+			c := newStoreCopy(t)
+			own := storeDiverged("k", "own", false)
+			c.pendingDiverged = map[divergedID]*divergedEntry{own.divergedID: own}
 
-		o := storeDiverged("k", "logged", false)
-		o.originalRecord = logged
-		c.list(o)
-		if got := len(c.pendingDiverged); got != wantPending {
-			t.Errorf("after version %d of version 5 is logged, %d are pending, want %d", logged, got, wantPending)
-		}
+			o := storeDiverged("k", "logged", false)
+			o.originalRecord = logged
+			c.list(o)
+			if got := len(c.pendingDiverged); got != wantPending {
+				t.Errorf("after version %d of version 5 is logged, %d are pending, want %d", logged, got, wantPending)
+			}
+		})
 	}
 }
 
@@ -56,16 +59,18 @@ func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
 		{"a newer version", 6, false, "k=second"},
 		{"a tombstone", 6, true, "k=first"},
 	} {
-		c := newStoreCopy(t)
-		c.list(storeDiverged("k", "first", false))
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t)
+			c.list(storeDiverged("k", "first", false))
 
-		second := storeDiverged("k", "second", false)
-		second.originalRecord = tt.record
-		second.dropped = tt.dropped
-		c.list(second)
-		if got := c.listed(); got != tt.want {
-			t.Errorf("after %s: listed = %q, want %q", tt.name, got, tt.want)
-		}
+			second := storeDiverged("k", "second", false)
+			second.originalRecord = tt.record
+			second.dropped = tt.dropped
+			c.list(second)
+			if got := c.listed(); got != tt.want {
+				t.Errorf("after %s: listed = %q, want %q", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -126,15 +131,17 @@ func TestEvictionQueueDoesNotGrowWithObsoleteDivergedEntries(t *testing.T) {
 			c.list(o)
 		},
 	} {
-		c := newStoreCopy(t)
-		c.maxTombstones = rounds
-		for n := range rounds {
-			round(c, n)
-		}
+		t.Run(name, func(t *testing.T) {
+			c := newStoreCopy(t)
+			c.maxTombstones = rounds
+			for n := range rounds {
+				round(c, n)
+			}
 
-		if got := len(c.divergedEvictionOrder); got > 10 {
-			t.Errorf("%d of %d %s entries are still queued, want at most 10", got, rounds, name)
-		}
+			if got := len(c.divergedEvictionOrder); got > 10 {
+				t.Errorf("%d of %d %s entries are still queued, want at most 10", got, rounds, name)
+			}
+		})
 	}
 }
 
@@ -254,10 +261,12 @@ func TestLogIsNotSearchedIfItCannotShowCompletedWork(t *testing.T) {
 		{"the logs share no record", true, 0},
 		{"no entry is in flight", false, 1},
 	} {
-		all := []*divergedEntry{storeDiverged("k", "v", tt.inFlight)}
-		if !newStoreCopy(t).markCompletedDiverged(all, newStoreCopy(t).replica, tt.fork, storeGiveUp) {
-			t.Errorf("%s: the search has paused, want no search", tt.name)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			all := []*divergedEntry{storeDiverged("k", "v", tt.inFlight)}
+			if !newStoreCopy(t).markCompletedDiverged(all, newStoreCopy(t).replica, tt.fork, storeGiveUp) {
+				t.Error("the search has paused, want no search")
+			}
+		})
 	}
 }
 
@@ -298,15 +307,17 @@ func TestWorkFromBeforeTheForkIsCompletedIfTheNewerCopyProvablyLacksIt(t *testin
 			unfinished,
 		},
 	} {
-		old, newer := newStoreCopy(t), newStoreCopy(t)
-		old.begin("k", "begun")
-		fork := old.log.Last()
-		old.begin("k", "step")
+		t.Run(tt.name, func(t *testing.T) {
+			old, newer := newStoreCopy(t), newStoreCopy(t)
+			old.begin("k", "begun")
+			fork := old.log.Last()
+			old.begin("k", "step")
 
-		tt.change(old, newer)
-		if got := old.divergedFrom(newer, fork); got != tt.want {
-			t.Errorf("%s: diverged = %q, want %q", tt.name, got, tt.want)
-		}
+			tt.change(old, newer)
+			if got := old.divergedFrom(newer, fork); got != tt.want {
+				t.Errorf("diverged = %q, want %q", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -333,12 +344,14 @@ func TestOnlyAWriteBeginsFinishedWorkAgain(t *testing.T) {
 }
 
 func TestDivergedMessageBelongsToTheAlternateKeyIfAMapEntryHasItsID(t *testing.T) {
-	c := newStoreCopy(t, asMaps(false))
-	c.finish("id", "an entry")
-
 	for value, want := range map[string]string{"message id": alternateKey("id"), "another entry": "id"} {
-		if got := c.defaultTable().keyOfDiverged(storeDiverged("id", value, false)); got != want {
-			t.Errorf("key of the diverged value %q = %q, want %q", value, got, want)
-		}
+		t.Run(value, func(t *testing.T) {
+			c := newStoreCopy(t, asMaps(false))
+			c.finish("id", "an entry")
+
+			if got := c.defaultTable().keyOfDiverged(storeDiverged("id", value, false)); got != want {
+				t.Errorf("key of the diverged value %q = %q, want %q", value, got, want)
+			}
+		})
 	}
 }

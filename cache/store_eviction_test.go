@@ -141,15 +141,17 @@ func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 		{"a plain cache", nil, "busy0"},
 		{"a map", asMaps(false), "quiet"},
 	} {
-		c := newStoreCopy(t, storeWorkflows, tt.config)
-		c.finish("quiet", "quiet:done")
-		for n := range 8 {
-			c.finish(fmt.Sprint("busy", n), "busy:done")
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, storeWorkflows, tt.config)
+			c.finish("quiet", "quiet:done")
+			for n := range 8 {
+				c.finish(fmt.Sprint("busy", n), "busy:done")
+			}
 
-		if got := c.defaultTable().entryToEvict().key(); got != tt.want {
-			t.Errorf("%s evicts %q first, want %q", tt.name, got, tt.want)
-		}
+			if got := c.defaultTable().entryToEvict().key(); got != tt.want {
+				t.Errorf("%s evicts %q first, want %q", tt.name, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -163,12 +165,14 @@ func TestVictimForMemoryIsTheOlderOfEntryAndMessageExceptInAMap(t *testing.T) {
 		{"a plain cache", messagesApart, "e1 m1", "e1"},
 		{"a map", asMaps(false), "m1 e1", "e1"},
 	} {
-		c := newStoreCopy(t, tt.config)
-		c.fill(tt.keys)
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config)
+			c.fill(tt.keys)
 
-		if got := c.defaultTable().victimForMemory().key(); got != tt.want {
-			t.Errorf("%s with %q evicts %q, want %q", tt.name, tt.keys, got, tt.want)
-		}
+			if got := c.defaultTable().victimForMemory().key(); got != tt.want {
+				t.Errorf("%s with %q evicts %q, want %q", tt.name, tt.keys, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -194,12 +198,14 @@ func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
 		{"a plain cache", messagesApart, 2},
 		{"a map", asMaps(false), 1},
 	} {
-		c := newStoreCopy(t, tt.config)
-		c.fill("f1 e1 m1")
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config)
+			c.fill("f1 e1 m1")
 
-		if got, want := c.defaultTable().evictableMemory(), tt.wantEntries*storeFillMemory; got != want {
-			t.Errorf("evictable memory of %s = %d, want %d", tt.name, got, want)
-		}
+			if got, want := c.defaultTable().evictableMemory(), tt.wantEntries*storeFillMemory; got != want {
+				t.Errorf("evictable memory of %s = %d, want %d", tt.name, got, want)
+			}
+		})
 	}
 }
 
@@ -225,18 +231,20 @@ func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 		{"an archived message", storeWorkflows, "orders:done", oplog.FlagDeclared, all, sinceEviction, false},
 		{"a message that would have expired", expiring, "orders:done", 0, all, sinceEviction, false},
 	} {
-		c := newStoreCopy(t, tt.config)
-		x := c.defaultTable()
-		c.finish("stays", "plain")
-		c.logWrite(x, "k", tt.evicted, 1000, false)
-		c.logRecord(oplog.Record{Op: oplog.OpEvict, Flags: tt.flags, Key: []byte("k")})
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config)
+			x := c.defaultTable()
+			c.finish("stays", "plain")
+			c.logWrite(x, "k", tt.evicted, 1000, false)
+			c.logRecord(oplog.Record{Op: oplog.OpEvict, Flags: tt.flags, Key: []byte("k")})
 
-		if got, forgets := x.retention(5000); got != tt.want || forgets != tt.wantForgets {
-			t.Errorf("%s: retention = %v, %v, want %v, %v", tt.name, got, forgets, tt.want, tt.wantForgets)
-		}
-		if got := x.completeRetention(5000); got != tt.wantComplete {
-			t.Errorf("%s: complete retention = %v, want %v", tt.name, got, tt.wantComplete)
-		}
+			if got, forgets := x.retention(5000); got != tt.want || forgets != tt.wantForgets {
+				t.Errorf("retention = %v, %v, want %v, %v", got, forgets, tt.want, tt.wantForgets)
+			}
+			if got := x.completeRetention(5000); got != tt.wantComplete {
+				t.Errorf("complete retention = %v, want %v", got, tt.wantComplete)
+			}
+		})
 	}
 }
 
@@ -273,12 +281,14 @@ func TestTableIsFullOfMessagesAtItsLimit(t *testing.T) {
 		{"a map", asMaps(false), 2, "e1 e2 m1", false},
 		{"a map", asMaps(false), 2, "m1 m2", true},
 	} {
-		c := newStoreCopy(t, tt.config, func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
-		c.fill(tt.keys)
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config, func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
+			c.fill(tt.keys)
 
-		if got := c.defaultTable().isFullOfMessages(); got != tt.want {
-			t.Errorf("%s with %q and the limit %d: full = %v, want %v", tt.name, tt.keys, tt.limit, got, tt.want)
-		}
+			if got := c.defaultTable().isFullOfMessages(); got != tt.want {
+				t.Errorf("%s with %q and the limit %d: full = %v, want %v", tt.name, tt.keys, tt.limit, got, tt.want)
+			}
+		})
 	}
 }
 
@@ -293,12 +303,14 @@ func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
 		{"no limit", false, 0, false},
 		{"no eviction", true, 1, false},
 	} {
-		c := newStoreCopy(t, asMaps(tt.noEviction), func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
-		c.fill("e1 e2 m1")
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, asMaps(tt.noEviction), func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
+			c.fill("e1 e2 m1")
 
-		if got := c.defaultTable().victimForCountLimit() != nil; got != tt.wantVictim {
-			t.Errorf("%s: evicts = %v, want %v", tt.name, got, tt.wantVictim)
-		}
+			if got := c.defaultTable().victimForCountLimit() != nil; got != tt.wantVictim {
+				t.Errorf("evicts = %v, want %v", got, tt.wantVictim)
+			}
+		})
 	}
 }
 
@@ -337,16 +349,18 @@ func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
 		{"a map entry goes if the messages are not enough", asMaps(false), "m1 e1 e2", 1, "e2", 1},
 		{"a map without eviction keeps its entries", asMaps(true), "m1 e1 e2", 1, "e1 e2", 0},
 	} {
-		c := newStoreCopy(t, tt.config)
-		c.fill(tt.keys)
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config)
+			c.fill(tt.keys)
 
-		c.trimToFit(tt.room * storeFillMemory)
-		if got := storeKeys(c.defaultTable()); got != tt.want {
-			t.Errorf("%s: the cache has %q, want %q", tt.name, got, tt.want)
-		}
-		if got := c.trimmedMapEntries; got != tt.wantMapEntries {
-			t.Errorf("%s: %d map entries count as lost, want %d", tt.name, got, tt.wantMapEntries)
-		}
+			c.trimToFit(tt.room * storeFillMemory)
+			if got := storeKeys(c.defaultTable()); got != tt.want {
+				t.Errorf("the cache has %q, want %q", got, tt.want)
+			}
+			if got := c.trimmedMapEntries; got != tt.wantMapEntries {
+				t.Errorf("%d map entries count as lost, want %d", got, tt.wantMapEntries)
+			}
+		})
 	}
 }
 
@@ -362,15 +376,17 @@ func TestFullestTableIsTheLargestThatMayBeEvictedFrom(t *testing.T) {
 		{"any cache, with maps", asMaps(false), true, DefaultName},
 		{"only partly replicated caches", nil, false, "partial"},
 	} {
-		c := newStoreCopy(t, tt.config)
-		c.logWrite(c.addCache(archive.Name), "k", strings.Repeat("v", 300), 0, false)
-		c.finish("k", strings.Repeat("v", 200))
-		partial := c.addCache("partial")
-		partial.partlyReplicated = true
-		c.logWrite(partial, "k", strings.Repeat("v", 100), 0, false)
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, tt.config)
+			c.logWrite(c.addCache(archive.Name), "k", strings.Repeat("v", 300), 0, false)
+			c.finish("k", strings.Repeat("v", 200))
+			partial := c.addCache("partial")
+			partial.partlyReplicated = true
+			c.logWrite(partial, "k", strings.Repeat("v", 100), 0, false)
 
-		if got := c.fullestTable(tt.anyCache); got != c.tableNamed(tt.want) {
-			t.Errorf("%s: the fullest table is not %s", tt.name, tt.want)
-		}
+			if got := c.fullestTable(tt.anyCache); got != c.tableNamed(tt.want) {
+				t.Errorf("the fullest table is not %s", tt.want)
+			}
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -42,8 +43,10 @@ func TestReadPeriodAdvancesOnlyWithIdleExpiry(t *testing.T) {
 		{Spec{TimeToIdle: 8 * time.Second, Eternal: true}, 0},
 		{Spec{TimeToLive: 8 * time.Second}, 0},
 	} {
-		if got := newTable(tt.spec).readPeriod(3000); got != tt.want {
-			t.Errorf("period after 3 s with %+v = %d, want %d", tt.spec, got, tt.want)
-		}
+		t.Run(fmt.Sprintf("idle=%v,eternal=%v", tt.spec.TimeToIdle, tt.spec.Eternal), func(t *testing.T) {
+			if got := newTable(tt.spec).readPeriod(3000); got != tt.want {
+				t.Errorf("period after 3 s with %+v = %d, want %d", tt.spec, got, tt.want)
+			}
+		})
 	}
 }

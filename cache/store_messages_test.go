@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -15,7 +16,6 @@ func TestAlternateKeysOfLongIDsAreValidAndDistinct(t *testing.T) {
 }
 
 func TestValueIsAMessageOnlyUnderItsOwnIDInTheDefaultCache(t *testing.T) {
-	c := newStoreCopy(t, asMaps(false))
 	for _, tt := range []struct {
 		cache, key, value string
 		want              bool
@@ -26,29 +26,35 @@ func TestValueIsAMessageOnlyUnderItsOwnIDInTheDefaultCache(t *testing.T) {
 		{DefaultName, alternateKeySuffix, "an entry", false},
 		{"other", "id", "message id", false},
 	} {
-		inTable := c.tableNamed(tt.cache).isMessage(tt.key, []byte(tt.value))
-		identity := c.maps.identify(tt.cache, tt.key, []byte(tt.value))
-		if inTable != tt.want || identity.isMessage != tt.want {
-			t.Errorf("%q under %q in %s: message = %v for the table and %v for the identity, want %v",
-				tt.value, tt.key, tt.cache, inTable, identity.isMessage, tt.want)
-		}
+		t.Run(tt.cache+","+tt.key+","+tt.value, func(t *testing.T) {
+			c := newStoreCopy(t, asMaps(false))
+
+			inTable := c.tableNamed(tt.cache).isMessage(tt.key, []byte(tt.value))
+			identity := c.maps.identify(tt.cache, tt.key, []byte(tt.value))
+			if inTable != tt.want || identity.isMessage != tt.want {
+				t.Errorf("%q under %q in %s: message = %v for the table and %v for the identity, want %v",
+					tt.value, tt.key, tt.cache, inTable, identity.isMessage, tt.want)
+			}
+		})
 	}
 }
 
 func TestMessageAvoidsOnlyAFinishedMapEntryAndOnlyOnce(t *testing.T) {
-	c := newStoreCopy(t, asMaps(false))
-	c.finish("finished", "an entry")
-	c.begin("begun", "an entry")
-	c.finish(alternateKey("suffixed"), "an entry")
-
 	for id, want := range map[string]string{
 		"finished":               alternateKey("finished"),
 		"begun":                  "begun",
 		alternateKey("suffixed"): alternateKey("suffixed"),
 	} {
-		if got := c.defaultTable().messageKey(id); got != want {
-			t.Errorf("key of the message %q = %q, want %q", id, got, want)
-		}
+		t.Run(fmt.Sprintf("%q", id), func(t *testing.T) {
+			c := newStoreCopy(t, asMaps(false))
+			c.finish("finished", "an entry")
+			c.begin("begun", "an entry")
+			c.finish(alternateKey("suffixed"), "an entry")
+
+			if got := c.defaultTable().messageKey(id); got != want {
+				t.Errorf("key of the message %q = %q, want %q", id, got, want)
+			}
+		})
 	}
 }
 

@@ -23,9 +23,11 @@ func TestCopyIsTooOldOnlyIfItEndsBeforeATruncatedHistory(t *testing.T) {
 		{"it has no term", full, nil, false},
 		{"the newer history is complete", full[:maxRememberedTerms-1], storeHistory(8, 2), false},
 	} {
-		if got := tooOldToCompare(tt.newer, tt.older); got != tt.want {
-			t.Errorf("%s: too old = %v, want %v", tt.name, got, tt.want)
-		}
+		t.Run(tt.name, func(t *testing.T) {
+			if got := tooOldToCompare(tt.newer, tt.older); got != tt.want {
+				t.Errorf("too old = %v, want %v", got, tt.want)
+			}
+		})
 	}
 }
 
@@ -67,17 +69,19 @@ func TestResumedSnapshotsCannotAddTablesWithoutLimit(t *testing.T) {
 
 func TestCacheLosesItsEntriesOnlyIfItsIndexIsReassigned(t *testing.T) {
 	for name, want := range map[string]string{DefaultName: "k", "successor": ""} {
-		c := newStoreCopy(t)
-		c.finish("k", "v")
+		t.Run(name, func(t *testing.T) {
+			c := newStoreCopy(t)
+			c.finish("k", "v")
 
-		c.logRecord(oplog.Record{Op: oplog.OpDeclare, Key: []byte(name)})
-		x := c.defaultTable()
-		if x == nil || !x.configuredLocally {
-			t.Fatalf("after a declaration of %s the configured cache is gone", name)
-		}
-		if got := storeKeys(x); got != want {
-			t.Errorf("after a declaration of %s the default cache has %q, want %q", name, got, want)
-		}
+			c.logRecord(oplog.Record{Op: oplog.OpDeclare, Key: []byte(name)})
+			x := c.defaultTable()
+			if x == nil || !x.configuredLocally {
+				t.Fatalf("after a declaration of %s the configured cache is gone", name)
+			}
+			if got := storeKeys(x); got != want {
+				t.Errorf("after a declaration of %s the default cache has %q, want %q", name, got, want)
+			}
+		})
 	}
 }
 
@@ -128,15 +132,17 @@ func TestMalformedLogRecordsAreRejected(t *testing.T) {
 		{"fewer records than announced", put, 2},
 		{"a truncated record after a whole batch", puts[:len(puts)-1], prefetchBatch + 1},
 	} {
-		c := newStoreCopy(t)
-		last := c.log.Last()
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t)
+			last := c.log.Last()
 
-		if err := c.applyRecords(tt.records, tt.count); !errors.Is(err, errMalformed) {
-			t.Errorf("%s: error = %v, want %v", tt.name, err, errMalformed)
-		}
-		if c.log.Last() != last {
-			t.Errorf("%s: the log has grown", tt.name)
-		}
+			if err := c.applyRecords(tt.records, tt.count); !errors.Is(err, errMalformed) {
+				t.Errorf("error = %v, want %v", err, errMalformed)
+			}
+			if c.log.Last() != last {
+				t.Error("the log has grown")
+			}
+		})
 	}
 }
 
@@ -152,9 +158,11 @@ func TestMalformedSnapshotRecordsAreRejected(t *testing.T) {
 		"a truncated record number": make([]byte, 7),
 		"a removal":                 (&oplog.Record{Op: oplog.OpRemove, Key: []byte("k")}).Append(make([]byte, 8)),
 	} {
-		if _, err := newStoreCopy(t).applyEncoded(records, 0); !errors.Is(err, errMalformed) {
-			t.Errorf("%s: error = %v, want %v", name, err, errMalformed)
-		}
+		t.Run(name, func(t *testing.T) {
+			if _, err := newStoreCopy(t).applyEncoded(records, 0); !errors.Is(err, errMalformed) {
+				t.Errorf("error = %v, want %v", err, errMalformed)
+			}
+		})
 	}
 }
 

@@ -291,14 +291,16 @@ func TestEntryKeepsItsMemoryUnlessTheValueDoesNotFitOrWastesIt(t *testing.T) {
 		{"a smaller finished message", "orders:", capacity / 2, false, false},
 		{"a finished message of the same size", "orders:", capacity, false, true},
 	} {
-		c := newStoreCopy(t, storeWorkflows)
-		old := c.begin("k", strings.Repeat("v", capacity))
+		t.Run(tt.name, func(t *testing.T) {
+			c := newStoreCopy(t, storeWorkflows)
+			old := c.begin("k", strings.Repeat("v", capacity))
 
-		value := tt.prefix + strings.Repeat("w", tt.size-len(tt.prefix))
-		e := c.logWrite(c.defaultTable(), "k", value, 0, tt.inFlight)
-		if reused := e == old; reused != tt.wantReused {
-			t.Errorf("%s: reused = %v, want %v", tt.name, reused, tt.wantReused)
-		}
+			value := tt.prefix + strings.Repeat("w", tt.size-len(tt.prefix))
+			e := c.logWrite(c.defaultTable(), "k", value, 0, tt.inFlight)
+			if reused := e == old; reused != tt.wantReused {
+				t.Errorf("reused = %v, want %v", reused, tt.wantReused)
+			}
+		})
 	}
 }
 
@@ -440,12 +442,14 @@ func TestFinishedEntryDoesNotStandForTheSameValueInFlight(t *testing.T) {
 		{true, false, true},
 		{true, true, true},
 	} {
-		x := newTable(Spec{})
-		x.set(nil, "k", []byte("v"), 1, 0, tt.storedInFlight)
+		t.Run(fmt.Sprintf("stored=%v,sought=%v", tt.storedInFlight, tt.soughtInFlight), func(t *testing.T) {
+			x := newTable(Spec{})
+			x.set(nil, "k", []byte("v"), 1, 0, tt.storedInFlight)
 
-		if got := x.hasValue("k", []byte("v"), tt.soughtInFlight); got != tt.want {
-			t.Errorf("%+v: has the value = %v", tt, got)
-		}
+			if got := x.hasValue("k", []byte("v"), tt.soughtInFlight); got != tt.want {
+				t.Errorf("%+v: has the value = %v", tt, got)
+			}
+		})
 	}
 }
 

@@ -31,8 +31,10 @@ func TestTextOfADeathNoticeOmitsItsSecret(t *testing.T) {
 		{}: "none",
 		{Instance: id, Secret: [32]byte{7}, Age: time.Second}: id.String() + " died 1s ago",
 	} {
-		if got := notice.String(); got != want {
-			t.Errorf("text of the notice = %q, want %q", got, want)
-		}
+		t.Run(want, func(t *testing.T) {
+			if got := notice.String(); got != want {
+				t.Errorf("text of the notice = %q, want %q", got, want)
+			}
+		})
 	}
 }
