@@ -37,7 +37,7 @@ func TestFollow(t *testing.T) {
 	if err := a.named().Remove(t.Context(), "before"); err != nil {
 		t.Fatal(err)
 	}
-	same(t, a, b, c)
+	awaitSameCopy(t, a, b, c)
 	e, ok := c.named().Get("flying")
 	if !ok || !e.InFlight || string(e.Value) != "x" {
 		t.Fatalf("flying = %+v, %v", e, ok)
@@ -53,7 +53,7 @@ func TestSynchronousPutIsHeldByAll(t *testing.T) {
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
-	await(t, "both in sync", func() bool { return a.saw(EventInStep) == 2 })
+	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
 	for n := range 200 {
 		key := fmt.Sprint("key", n)
 		a.put(key, "v")
@@ -85,8 +85,8 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 			a.put(fmt.Sprint("key", n+5000), "new")
 		}
 	}
-	same(t, a, b)
-	if b.saw(EventSnapshot) == 0 {
+	awaitSameCopy(t, a, b)
+	if b.countEvents(EventSnapshot) == 0 {
 		t.Fatal("there was no snapshot")
 	}
 }
@@ -97,11 +97,11 @@ func TestTakeOverAndOrphans(t *testing.T) {
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
 	a.put("common", "1")
-	same(t, a, b, c)
+	awaitSameCopy(t, a, b, c)
 	// b is cut off from the next writes; c has them, and a barrier brings them.
 	b.Release()
 	a.put("late", "2")
-	same(t, a, c)
+	awaitSameCopy(t, a, c)
 	c.Release()
 	a.put("alone", "3") // only a has this
 	a.put("common", "a's")
@@ -121,7 +121,7 @@ func TestTakeOverAndOrphans(t *testing.T) {
 	for _, i := range []*instance{a, b, c} {
 		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 2 })
 	}
-	same(t, b, a, c)
+	awaitSameCopy(t, b, a, c)
 	got := map[string]string{}
 	for _, o := range c.named().Orphans() {
 		got[o.Key] = string(o.Value)
@@ -199,11 +199,11 @@ func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			before := socketlessMaster(t, durableIn(dir))
+			before := openMaster(t, durableIn(dir))
 			before.disk.save(false)
 			wantCallResult(t, "Close", before.Close(), nil)
 
-			after := socketlessCache(t, durableIn(dir), tt.change)
+			after := openCache(t, durableIn(dir), tt.change)
 
 			_, err := os.Stat(filepath.Join(dir, intactFileName))
 			if hasFile := !errors.Is(err, fs.ErrNotExist); hasFile != tt.wantFile {
@@ -218,10 +218,10 @@ func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 
 func TestRunReportsABrokenListenerUnlessItsContextHasEnded(t *testing.T) {
 	for isStopped, want := range map[bool]error{false: net.ErrClosed, true: nil} {
-		runStepped(t, fmt.Sprint("isStopped=", isStopped), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("isStopped=", isStopped), func(t *testing.T) {
 			// Run delivers all events before it returns, so a blocked callback keeps it from returning.
 			unblock := make(chan struct{})
-			a := socketlessMaster(t, func(cfg *Config) { cfg.OnEvent = func(Event) { <-unblock } })
+			a := openMaster(t, func(cfg *Config) { cfg.OnEvent = func(Event) { <-unblock } })
 			a.emit(Event{Type: EventMember})
 
 			ctx, cancel := context.WithCancel(t.Context())
@@ -233,13 +233,13 @@ func TestRunReportsABrokenListenerUnlessItsContextHasEnded(t *testing.T) {
 				cancel()
 			}
 			close(unblock)
-			ends(t, done, want)
+			awaitResult(t, done, want)
 		})
 	}
 }
 
 func TestWritesFailWithErrClosedAfterTheShutdown(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.shutDown()
 
 	wantCallResult(t, "Put", a.named().Put(t.Context(), "k", nil), ErrClosed)
@@ -257,7 +257,7 @@ func TestEncryptionCannotBeSwitchedOnOrOffWhileRunning(t *testing.T) {
 		{"changing the key", [][32]byte{{1}}, [][32]byte{{2}}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessCache(t, func(cfg *Config) { cfg.Keys = tt.from })
+			a := openCache(t, func(cfg *Config) { cfg.Keys = tt.from })
 			if err := a.SetKeys(tt.to); (err == nil) != tt.allowed {
 				t.Errorf("%s = %v, want success = %v", tt.name, err, tt.allowed)
 			}
@@ -267,7 +267,7 @@ func TestEncryptionCannotBeSwitchedOnOrOffWhileRunning(t *testing.T) {
 
 func TestLeaseIsMeasuredByTheHostsClockByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, func(cfg *Config) { cfg.Lease = func() time.Duration { return 0 } })
+		a := openMaster(t, func(cfg *Config) { cfg.Lease = func() time.Duration { return 0 } })
 		time.Sleep(time.Second)
 
 		wantCallResult(t, "Put with an expired lease", a.named().Put(t.Context(), "k", nil), ErrNotMaster)
@@ -275,7 +275,7 @@ func TestLeaseIsMeasuredByTheHostsClockByDefault(t *testing.T) {
 }
 
 func TestLongLoopYieldsTheLockToOtherCallers(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
@@ -310,7 +310,7 @@ func TestRotation(t *testing.T) {
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	opened := func(n int) func() bool {
-		return func() bool { return b.saw(EventConnected) == n && a.saw(EventInStep) == n }
+		return func() bool { return b.countEvents(EventConnected) == n && a.countEvents(EventInStep) == n }
 	}
 	await(t, "b is in sync", opened(1))
 	for _, step := range []struct {
@@ -322,7 +322,7 @@ func TestRotation(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.put("key", "v")
-		same(t, a, b)
+		awaitSameCopy(t, a, b)
 	}
 	if !opened(1)() {
 		t.Error("a stream ended whose key is accepted")

@@ -55,7 +55,7 @@ func TestOpenNamesTheInvalidSetting(t *testing.T) {
 }
 
 func TestOpenAcceptsNamesOfTheGreatestLength(t *testing.T) {
-	socketlessCache(t, func(cfg *Config) {
+	openCache(t, func(cfg *Config) {
 		cfg.Cluster = strings.Repeat("c", 63)
 		cfg.Name = strings.Repeat("n", 63)
 		cfg.Caches = []Spec{{Name: strings.Repeat("n", 255)}}
@@ -72,7 +72,7 @@ func TestOnlyKeysWithThePartPrefixAreExemptFromMaxInFlight(t *testing.T) {
 		{"", "part/1", ErrFull},
 	} {
 		t.Run(fmt.Sprintf("prefix=%s,key=%s", tt.prefix, tt.key), func(t *testing.T) {
-			a := socketlessMaster(t, func(cfg *Config) {
+			a := openMaster(t, func(cfg *Config) {
 				cfg.MaxInFlight = 1
 				cfg.PartPrefix = tt.prefix
 			})

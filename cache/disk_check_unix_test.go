@@ -12,7 +12,7 @@ import (
 )
 
 func TestFileThatASnapshotReplacesDuringItsCheckIsNotReportedAsDamaged(t *testing.T) {
-	a := notRun(t, t.TempDir())
+	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
 	a.disk.save(true)
@@ -29,9 +29,9 @@ func TestFileThatASnapshotReplacesDuringItsCheckIsNotReportedAsDamaged(t *testin
 		t.Fatal(err)
 	}
 
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	a.setReplica(newReplica(&a.cfg))
-	a.Cache.mu.Unlock()
+	a.mu.Unlock()
 	_ = pipe.Close()
 
 	if err := <-checked; err != nil {

@@ -18,10 +18,10 @@ func TestFailingSync(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the test relies on Linux, where the null device accepts writes and refuses fdatasync")
 	}
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	before := a.pendingPut("a", "1")
 	commit()
-	ends(t, before, nil)
+	awaitResult(t, before, nil)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestFailingSync(t *testing.T) {
 	}
 	restarted := func(want string) {
 		t.Helper()
-		b := opened(t, durableIn(crashed(t, a.cfg.Dir)))
+		b := openCache(t, durableIn(dirAfterCrash(t, a.cfg.Dir)))
 		b.wantVisible(map[string]string{"a": want})
 		if !b.Integrity().Intact {
 			t.Errorf("the copy with the value %s is not intact", want)
@@ -47,7 +47,7 @@ func TestFailingSync(t *testing.T) {
 	restarted("1")
 
 	commit()
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 	restarted("2")
 	if fault := a.Status().DiskFault; fault != "" {
 		t.Errorf("the status still reports %q", fault)
@@ -82,8 +82,8 @@ func TestCompactionUnderLoad(t *testing.T) {
 	}
 	all.Wait()
 	for _, i := range []*instance{a, b} {
-		dir := crashed(t, i.cfg.Dir)
-		c := opened(t, durableIn(dir))
+		dir := dirAfterCrash(t, i.cfg.Dir)
+		c := openCache(t, withDefaultMemory, durableIn(dir))
 		if n := c.named().Len(); n != writers*(puts+1) || !c.Integrity().Intact {
 			t.Errorf("the disk of %s has %d entries, want %d; %+v", i.cfg.Name, n, writers*(puts+1), c.Integrity())
 		}
@@ -103,7 +103,7 @@ func BenchmarkDurablePut(b *testing.B) {
 			var all sync.WaitGroup
 			for w := range writers {
 				all.Go(func() {
-					for i, key := w, name(w); i < b.N; i += writers {
+					for i, key := w, numberedKey(w); i < b.N; i += writers {
 						if err := n.Put(b.Context(), key, value); err != nil {
 							b.Error(err)
 							return

@@ -10,24 +10,24 @@ import (
 // On Linux the null device accepts writes, but can be neither truncated nor synced.
 
 func TestOnlyTheFirstWriteOfTheIntactFileIsSynced(t *testing.T) {
-	a := savedDiskRig(t, rigDurable)
+	a := savedMaster(t, withDurableCommits)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
-	a.check(err)
-	a.check(a.disk.intactFile.Close())
+	a.must(err)
+	a.must(a.disk.intactFile.Close())
 	a.disk.intactFile = null
 
-	a.written()
+	a.writeRecord()
 	a.disk.save(false)
 	a.wantDiskFault("")
 }
 
 func TestInstanceStaysDurableIfALaterIntactFileCannotBeSynced(t *testing.T) {
-	a := savedDiskRig(t, rigDurable, rigDowngraded)
+	a := savedMaster(t, withDurableCommits, afterDowngrade)
 	a.disk.closeFiles()
-	a.check(os.Remove(a.path(intactFileName)))
-	a.check(os.Symlink(os.DevNull, a.path(intactFileName)))
+	a.must(os.Remove(a.path(intactFileName)))
+	a.must(os.Symlink(os.DevNull, a.path(intactFileName)))
 
-	a.written()
+	a.writeRecord()
 	a.disk.save(false)
 	if got := a.Integrity(); !got.Durable || got.Fault == "" {
 		t.Errorf("integrity = %+v, want it durable and with an error", got)
@@ -35,13 +35,13 @@ func TestInstanceStaysDurableIfALaterIntactFileCannotBeSynced(t *testing.T) {
 }
 
 func TestDiskReportsAFailedFirstWriteOfTheIntactFile(t *testing.T) {
-	a := openDiskRig(t, t.TempDir(), rigDurable)
+	a := openOnFakeDisk(t, t.TempDir(), withDurableCommits)
 	a.promote(1)
 
 	// A pipe with a reader can be opened, but cannot be written at an offset.
-	a.check(unix.Mkfifo(a.path(intactFileName), 0o600))
+	a.must(unix.Mkfifo(a.path(intactFileName), 0o600))
 	reader, err := os.OpenFile(a.path(intactFileName), os.O_RDWR, 0)
-	a.check(err)
+	a.must(err)
 	defer func() { _ = reader.Close() }()
 
 	a.disk.save(false)
@@ -49,7 +49,7 @@ func TestDiskReportsAFailedFirstWriteOfTheIntactFile(t *testing.T) {
 }
 
 func TestSnapshotIsNotSyncedUntilItsDirectoryIs(t *testing.T) {
-	a := openDiskRig(t, t.TempDir())
+	a := openOnFakeDisk(t, t.TempDir())
 	a.promote(1)
 
 	// The paths of the files are cleaned, so only the directory itself cannot be opened under this name.

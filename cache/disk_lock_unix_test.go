@@ -33,7 +33,7 @@ func TestUnopenedFileIsSetAside(t *testing.T) {
 	if err := os.Symlink(copyFileName, filepath.Join(dir, copyFileName)); err != nil {
 		t.Fatal(err)
 	}
-	a := notRun(t, dir)
+	a := openCache(t, keptIn(dir))
 	a.promote(1)
 	a.disk.save(true)
 	if files := a.SetAside(); len(files) != 1 {

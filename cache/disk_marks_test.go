@@ -18,7 +18,7 @@ func TestIntactAfterRestart(t *testing.T) {
 	// A change returns what a file has instead of b, or nil if it is deleted.
 	type change func(b []byte, between int) []byte
 	deleted := func([]byte, int) []byte { return nil }
-	flipped := func(b []byte, _ int) []byte { return flip(b, len(b)-6) }
+	flipped := func(b []byte, _ int) []byte { return flipBit(b, len(b)-6) }
 	for name, c := range map[string]struct {
 		file   string
 		change change
@@ -34,7 +34,7 @@ func TestIntactAfterRestart(t *testing.T) {
 		"intact deleted":           {intactFileName, deleted, false},
 		"intact cut short":         {intactFileName, func(b []byte, _ int) []byte { return b[:len(b)-1] }, false},
 		"intact with flipped bit":  {intactFileName, flipped, false},
-		"intact of a later format": {intactFileName, func(b []byte, _ int) []byte { return flip(b, 7) }, false},
+		"intact of a later format": {intactFileName, func(b []byte, _ int) []byte { return flipBit(b, 7) }, false},
 	} {
 		for _, how := range []struct{ durable, graceful bool }{{true, true}, {true, false}, {false, true}, {}} {
 			t.Run(fmt.Sprintf("%s, %+v", name, how), func(t *testing.T) {
@@ -48,7 +48,7 @@ func TestIntactAfterRestart(t *testing.T) {
 					}
 				}
 				want := c.intact && (how.durable || how.graceful)
-				if got := opened(t, keptBy(dir, how.durable)).Integrity(); got.Intact != want {
+				if got := openCache(t, keptBy(dir, how.durable)).Integrity(); got.Intact != want {
 					t.Errorf("%+v, want intact %v", got, want)
 				}
 			})
@@ -79,15 +79,15 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				a.promote(2)
 				a.put("k", "v")
 				await(t, "the file \"intact\" follows the setting", func() (ok bool) {
-					a.mu1(func(*replica) { ok = !is || a.disk.intactFileSaysDurable })
+					a.withReplica(func(*replica) { ok = !is || a.disk.intactFileSaysDurable })
 					return ok
 				})
 				want := Integrity{Intact: is, Durable: is}
-				if got := opened(t, keptBy(crashed(t, dir), is)).Integrity(); got != want {
+				if got := openCache(t, keptBy(dirAfterCrash(t, dir), is)).Integrity(); got != want {
 					t.Errorf("after a crash: %+v, want %+v", got, want)
 				}
 				a.stop()
-				if got := opened(t, keptBy(dir, is)).Integrity(); !got.Intact {
+				if got := openCache(t, keptBy(dir, is)).Integrity(); !got.Intact {
 					t.Errorf("after a graceful stop: %+v", got)
 				}
 			})
@@ -100,7 +100,7 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
 			dir, between := twoWrites(t, durable, true)
-			a := start(t, "a", keptBy(crashed(t, dir), durable))
+			a := start(t, "a", keptBy(dirAfterCrash(t, dir), durable))
 			if err := os.Truncate(filepath.Join(dir, copyFileName), int64(between)); err != nil {
 				t.Fatal(err)
 			}
@@ -114,7 +114,7 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 			a.lead(2, b)
 			a.put("k", "v")
 			b.stop()
-			if got := opened(t, keptBy(dir, durable)).Integrity(); !got.Intact {
+			if got := openCache(t, keptBy(dir, durable)).Integrity(); !got.Intact {
 				t.Errorf("after it has caught up: %+v", got)
 			}
 		})
@@ -128,7 +128,7 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 		keptBy(dir, true)(cfg)
 		cfg.Downgraded = true
 	}
-	if got := opened(t, downgraded).Integrity(); got.Intact || got.Durable {
+	if got := openCache(t, downgraded).Integrity(); got.Intact || got.Durable {
 		t.Errorf("integrity after a downgrade = %+v, want neither intact nor durable", got)
 	}
 	if _, err := os.Stat(filepath.Join(dir, intactFileName)); err == nil {
@@ -138,7 +138,7 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 
 // A voter that has lost both files still says that it is durable, so that the others wait for a whole disk.
 func TestDurableWithoutFiles(t *testing.T) {
-	if got := opened(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
+	if got := openCache(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
 		t.Errorf("integrity without files = %+v, want durable but not intact", got)
 	}
 }
@@ -157,7 +157,7 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 	want := func(when string, relied bool) {
 		t.Helper()
 		for i, running := range []*instance{a, b} {
-			now, later := running.Integrity().Relied, opened(t, in(crashed(t, dirs[i]))).Integrity().Relied
+			now, later := running.Integrity().Relied, openCache(t, in(dirAfterCrash(t, dirs[i]))).Integrity().Relied
 			if now != relied || later != relied {
 				t.Errorf("%s, copy %d: relied %v, and %v after a crash, want %v", when, i, now, later, relied)
 			}
@@ -171,7 +171,7 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	want("after a plain put", false)
-	if err := a.Held(t.Context(), a.written()); err != nil {
+	if err := a.Held(t.Context(), a.writeRecord()); err != nil {
 		t.Fatal(err)
 	}
 	want("after a fence", true)
@@ -200,7 +200,7 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 	dirA, dirB := t.TempDir(), t.TempDir()
 	a, b := start(t, "a", in(dirA)), start(t, "b", in(dirB))
 	fence := func() bool {
-		if err := a.HeldOrAlone(t.Context(), a.written()); err != nil {
+		if err := a.HeldOrAlone(t.Context(), a.writeRecord()); err != nil {
 			t.Fatal(err)
 		}
 		return a.Integrity().Relied
@@ -213,13 +213,13 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 	if !fence() {
 		t.Error("a commit in memory is not noted")
 	}
-	afterCrash := crashed(t, dirB)
+	afterCrash := dirAfterCrash(t, dirB)
 	b.stop()
-	if opened(t, in(dirB)).Integrity().Relied {
+	if openCache(t, in(dirB)).Integrity().Relied {
 		t.Error("the note outlasts a graceful stop")
 	}
 	start(t, "b", in(afterCrash)).stop()
-	if !opened(t, in(afterCrash)).Integrity().Relied {
+	if !openCache(t, in(afterCrash)).Integrity().Relied {
 		t.Error("the note is gone after a crash and a graceful stop, without a master in between")
 	}
 }
@@ -233,9 +233,9 @@ func dirWithMark(t *testing.T, name string, content []byte) string {
 }
 
 func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
-	configured := idleCache()
+	configured := openCache(t).Cache
 	configured.cfg.NoCopy = true
-	short := idleCache()
+	short := openCache(t).Cache
 	short.copyState = copyTooLarge
 
 	for name, c := range map[string]*Cache{"by its configuration": configured, "for lack of memory": short} {
@@ -263,7 +263,7 @@ func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 		"damaged":                     {madeDamage(mark(true, 11)), false, []string{"the file intact is damaged"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := openDiskRig(t, dirWithMark(t, intactFileName, c.file), rigDurable)
+			a := openOnFakeDisk(t, dirWithMark(t, intactFileName, c.file), withDurableCommits)
 			a.wantDiskEvents(c.events...)
 			if got := a.Integrity().Intact; got != c.intact {
 				t.Errorf("intact: %v, want %v", got, c.intact)
@@ -274,7 +274,7 @@ func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 
 func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) {
 	outdated := positionFile{Durable: true, Pos: Pos{1, 11}}.marshal()
-	a := openDiskRig(t, dirWithMark(t, intactFileName, outdated), rigDurable, rigDowngraded)
+	a := openOnFakeDisk(t, dirWithMark(t, intactFileName, outdated), withDurableCommits, afterDowngrade)
 	if a.Integrity().Durable {
 		t.Error("the instance trusts the file that an old release has left")
 	}
@@ -287,7 +287,7 @@ func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) 
 }
 
 func TestDurableCopyWakesItsDiskOnlyWhenItBecomesIntact(t *testing.T) {
-	a := openDiskRig(t, t.TempDir(), rigDurable)
+	a := openOnFakeDisk(t, t.TempDir(), withDurableCommits)
 	a.becomeIntact()
 	select {
 	case <-a.disk.wake:
@@ -303,7 +303,7 @@ func TestDurableCopyWakesItsDiskOnlyWhenItBecomesIntact(t *testing.T) {
 
 func TestRemovingAMissingIntactFileSucceeds(t *testing.T) {
 	d := disk{dir: t.TempDir()}
-	wantRigError(t, d.removeIntactFile(), "")
+	wantErrorText(t, d.removeIntactFile(), "")
 }
 
 func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
@@ -311,13 +311,13 @@ func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
 		config        func(*Config)
 		last, written bool
 	}{
-		"durable":                {rigDurable, false, true},
+		"durable":                {withDurableCommits, false, true},
 		"a quorum":               {byQuorum, false, false},
 		"a quorum, at the stop":  {byQuorum, true, true},
-		"no quorum, at the stop": {rigDefaults, true, false},
+		"no quorum, at the stop": {nil, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := savedDiskRig(t, c.config)
+			a := savedMaster(t, c.config)
 			a.disk.save(c.last)
 			if got := a.hasFile(intactFileName); got != c.written {
 				t.Errorf("the file was written: %v, want %v", got, c.written)
@@ -327,17 +327,17 @@ func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
 }
 
 func TestIntactFileIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testing.T) {
-	a := savedDiskRig(t, byQuorum)
-	a.written()
+	a := savedMaster(t, byQuorum)
+	a.writeRecord()
 
-	a.check(a.disk.writeIntactFile())
+	a.must(a.disk.writeIntactFile())
 	if a.hasFile(intactFileName) {
 		t.Error("the file vouches for a copy that lacks the last record")
 	}
 }
 
 func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
-	a := savedDiskRig(t, rigDurable)
+	a := savedMaster(t, withDurableCommits)
 	a.disk.intactFile = a.readOnly(a.disk.intactFile)
 
 	a.disk.save(false)
@@ -345,7 +345,7 @@ func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
 }
 
 func TestIntactFileReplacesALongerDamagedOne(t *testing.T) {
-	a := openDiskRig(t, dirWithMark(t, intactFileName, make([]byte, 100)), rigDurable)
+	a := openOnFakeDisk(t, dirWithMark(t, intactFileName, make([]byte, 100)), withDurableCommits)
 	a.promote(2)
 
 	a.disk.save(false)
@@ -355,8 +355,8 @@ func TestIntactFileReplacesALongerDamagedOne(t *testing.T) {
 }
 
 func TestDiskReportsWhyTheIntactFileCannotBeOpened(t *testing.T) {
-	a := openDiskRig(t, t.TempDir(), rigDurable)
-	a.block(intactFileName)
+	a := openOnFakeDisk(t, t.TempDir(), withDurableCommits)
+	a.blockFile(intactFileName)
 	a.promote(1)
 
 	a.disk.save(false)
@@ -374,7 +374,7 @@ func TestStoredCommitPointCountsOnlyForItsOwnLog(t *testing.T) {
 		"damaged":        {madeDamage(positionFile{Pos: Pos{1, 10}}.marshal()), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := openDiskRig(t, dirWithMark(t, committedFileName, c.file), byQuorum)
+			a := openOnFakeDisk(t, dirWithMark(t, committedFileName, c.file), byQuorum)
 			if got := a.local.knownCommitPoint; got != c.want {
 				t.Errorf("commit point = %d, want %d", got, c.want)
 			}
@@ -391,11 +391,11 @@ func TestCommitPointIsStoredWithAQuorumAfterAnIntervalOrAtTheStop(t *testing.T) 
 		"within the interval": {byQuorum, commitPointInterval - 1, false, false},
 		"after the interval":  {byQuorum, commitPointInterval, false, true},
 		"at the stop":         {byQuorum, 0, true, true},
-		"without a quorum":    {rigDefaults, commitPointInterval, true, false},
+		"without a quorum":    {nil, commitPointInterval, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := savedDiskRig(t, c.config)
+				a := savedMaster(t, c.config)
 				time.Sleep(c.wait)
 
 				a.disk.save(c.last)
@@ -408,9 +408,9 @@ func TestCommitPointIsStoredWithAQuorumAfterAnIntervalOrAtTheStop(t *testing.T) 
 }
 
 func TestCommitPointIsNotStoredAgainIfItIsUnchangedOrUnknown(t *testing.T) {
-	a := savedDiskRig(t, byQuorum)
+	a := savedMaster(t, byQuorum)
 	a.disk.storeCommitPoint(true)
-	a.check(os.Remove(a.path(committedFileName)))
+	a.must(os.Remove(a.path(committedFileName)))
 
 	a.disk.storeCommitPoint(true)
 	if a.hasFile(committedFileName) {
@@ -425,11 +425,11 @@ func TestCommitPointIsNotStoredAgainIfItIsUnchangedOrUnknown(t *testing.T) {
 }
 
 func TestSynchronousCacheIgnoresTheReliedFile(t *testing.T) {
-	if openDiskRig(t, dirWithMark(t, reliedFileName, nil), synchronous).Integrity().Relied {
+	if openOnFakeDisk(t, dirWithMark(t, reliedFileName, nil), synchronous).Integrity().Relied {
 		t.Error("the file of an earlier start counts for a synchronous cache")
 	}
 
-	a := openDiskRig(t, t.TempDir(), synchronous)
+	a := openOnFakeDisk(t, t.TempDir(), synchronous)
 	a.ensureReliedFile()
 	if a.hasFile(reliedFileName) {
 		t.Error("a synchronous cache has created the file")
@@ -438,7 +438,7 @@ func TestSynchronousCacheIgnoresTheReliedFile(t *testing.T) {
 
 func TestReliedFileOfAnEarlierStartIsNotWrittenAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := openDiskRig(t, dirWithMark(t, reliedFileName, []byte("earlier")))
+		a := openOnFakeDisk(t, dirWithMark(t, reliedFileName, []byte("earlier")))
 		a.ensureReliedFile()
 		if got := string(read(t, a.path(reliedFileName))); got != "earlier" {
 			t.Errorf("the file has %q, want it unchanged", got)
@@ -449,7 +449,7 @@ func TestReliedFileOfAnEarlierStartIsNotWrittenAgain(t *testing.T) {
 func TestCacheWithoutADirectoryNotesRelianceOnlyInMemory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	synctest.Test(t, func(t *testing.T) {
-		a := openDiskRig(t, "")
+		a := openCache(t, withLogOfOneMiB)
 		a.ensureReliedFile()
 		if !a.Integrity().Relied {
 			t.Error("the reliance was not noted")
@@ -462,11 +462,11 @@ func TestCacheWithoutADirectoryNotesRelianceOnlyInMemory(t *testing.T) {
 
 func TestFailureToCreateTheReliedFileIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := openDiskRig(t, t.TempDir())
-		a.block(reliedFileName)
+		a := openOnFakeDisk(t, t.TempDir())
+		a.blockFile(reliedFileName)
 
 		a.ensureReliedFile()
-		if got := a.logged.String(); !strings.Contains(got, "may lose entries unnoticed") {
+		if got := a.log.String(); !strings.Contains(got, "may lose entries unnoticed") {
 			t.Errorf("log = %q, want a warning", got)
 		}
 	})
@@ -479,10 +479,10 @@ func TestStopRemovesTheReliedFileOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *te
 		"a quorum":               {quorum: true, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := savedDiskRig(t, func(cfg *Config) { cfg.Quorum = c.quorum })
+			a := savedMaster(t, func(cfg *Config) { cfg.Quorum = c.quorum })
 			write(t, a.path(reliedFileName), nil)
 			if c.unsaved {
-				a.written()
+				a.writeRecord()
 			}
 
 			a.disk.removeReliedFile()

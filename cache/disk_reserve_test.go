@@ -11,7 +11,7 @@ import (
 // A power cut has left a sector of the last frame unwritten. That is no damage, unless the frame was acknowledged.
 func TestTornFrameInReservedRoom(t *testing.T) {
 	dir := t.TempDir()
-	a := opened(t, keptBy(dir, true))
+	a := openCache(t, withDefaultMemory, keptBy(dir, true))
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(false)
@@ -32,7 +32,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 		"after it was synced": {func(b []byte) { clear(b[start:second]) }, true, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			after := crashed(t, dir)
+			after := dirAfterCrash(t, dir)
 			b := append(read(t, filepath.Join(after, copyFileName))[:a.disk.copyFileSize],
 				make([]byte, maxPreallocation)...)
 			c.change(b)
@@ -40,7 +40,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 			if !c.acknowledged {
 				write(t, filepath.Join(after, intactFileName), early)
 			}
-			again := opened(t, keptBy(after, true))
+			again := openCache(t, withDefaultMemory, keptBy(after, true))
 			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloadedEntries == c.intact {
 				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloadedEntries, c.intact)
 			}
@@ -52,7 +52,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 func TestReservedRoomFollowsTheFrames(t *testing.T) {
 	for size, want := range map[int]int64{10: minPreallocation, 16 << 10: maxPreallocation} {
 		t.Run(fmt.Sprint("size=", size), func(t *testing.T) {
-			a, commit := hiding(t, nil)
+			a, commit := openHidingMaster(t, nil)
 			a.write(strings.Repeat("v", size), false, "a")
 			commit()
 			if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.copyFileSize; room != want {

@@ -4,13 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
@@ -20,31 +17,12 @@ import (
 
 // refusals returns how many diverged entries the events report as refused.
 func (m adoptingMaster) refusals() (count int) {
-	for _, e := range m.emitted(EventOrphans) {
+	for _, e := range m.cache.emitted(EventOrphans) {
 		if strings.HasPrefix(e.Detail, "refused") {
 			count += e.Count
 		}
 	}
 	return count
-}
-
-// divergedSink is a connection whose first writes fail. It keeps the body of each frame that is written after those.
-type divergedSink struct {
-	net.Conn
-	failures int
-	bodies   [][]byte
-}
-
-func (s *divergedSink) SetWriteDeadline(time.Time) error { return nil }
-
-func (s *divergedSink) Write(b []byte) (int, error) {
-	if s.failures > 0 {
-		s.failures--
-		return 0, io.ErrClosedPipe
-	}
-
-	s.bodies = append(s.bodies, b[frame.HeaderSize:])
-	return len(b), nil
 }
 
 // divergedOfSize returns count finished diverged entries with different keys, and values of this size.
@@ -62,12 +40,12 @@ func TestDivergedEntriesAreSentInFramesOfOneSegment(t *testing.T) {
 		{1, oplog.SegmentSize + 1, 1},
 	} {
 		t.Run(fmt.Sprintf("%d of %d bytes", tt.count, tt.size), func(t *testing.T) {
-			sink := new(divergedSink)
+			sink := newScriptedConn()
 			if err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(tt.count, tt.size)); err != nil {
 				t.Fatal(err)
 			}
 
-			if got := len(sink.bodies); got != tt.wantFrames {
+			if got := len(sink.received(frame.Orphans)); got != tt.wantFrames {
 				t.Errorf("%d entries of %d bytes take %d frames, want %d", tt.count, tt.size, got, tt.wantFrames)
 			}
 		})
@@ -75,11 +53,12 @@ func TestDivergedEntriesAreSentInFramesOfOneSegment(t *testing.T) {
 }
 
 func TestSendingOfDivergedEntriesEndsAtTheFirstError(t *testing.T) {
-	sink := &divergedSink{failures: 1}
+	sink := newScriptedConn()
+	sink.failNextWrite = true
 	err := sendDiverged(secure.NewConn(sink, false), divergedOfSize(2, oplog.SegmentSize))
 
-	if !errors.Is(err, io.ErrClosedPipe) || len(sink.bodies) > 0 {
-		t.Errorf("error = %v, and %d frames follow, want %v and none", err, len(sink.bodies), io.ErrClosedPipe)
+	if !errors.Is(err, errScriptedWrite) || len(sink.written) > 0 {
+		t.Errorf("error = %v, and %d bytes follow, want %v and none", err, len(sink.written), errScriptedWrite)
 	}
 }
 
@@ -205,7 +184,7 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 				t.Errorf("the first batch leaves %d pending, want 1", mostPending)
 			}
 
-			events := m.emitted(EventOrphans)
+			events := m.cache.emitted(EventOrphans)
 			if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != storeTerm(1).Instance {
 				t.Errorf("events = %+v, want one for %d entries of the former master", events, len(all))
 			}

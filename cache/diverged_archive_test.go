@@ -10,7 +10,7 @@ import (
 
 // A record of a slave's own would take the number of the master's next one.
 func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
-	a := opened(t, func(*Config) {})
+	a := openCache(t)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	note := &divergedEntry{
@@ -73,7 +73,7 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 			if got := string(a.peek(storePromiseKey).value()); got != tt.want {
 				t.Errorf("the promise is %q, want %q", got, tt.want)
 			}
-			if got := m.listed(); got != "" || len(m.emitted(EventOrphans)) > 0 {
+			if got := m.listed(); got != "" || len(m.cache.emitted(EventOrphans)) > 0 {
 				t.Errorf("the entry of the archive is listed (%q) or reported as diverged", got)
 			}
 		})

@@ -19,7 +19,7 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	a.write("plain", false, "plain")
 	a.write("again", true, "begun again")
 	a.returnTo(b)
-	same(t, b, a)
+	awaitSameCopy(t, b, a)
 	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again"}
 	if got := b.contents(); !maps.Equal(got, want) || !slices.Equal(b.flying(), []string{"begun again=again*"}) {
 		t.Errorf("the entries are %v, and in flight are %q", got, b.flying())
@@ -29,7 +29,7 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.promote(3)
-	b.mu1(func(*replica) { b.adoptPendingDiverged() })
+	b.withReplica(func(*replica) { b.adoptPendingDiverged() })
 	if _, ok := b.named().Get("only a"); ok {
 		t.Error("the next term has restored an entry that was removed after the merge")
 	}
@@ -46,8 +46,8 @@ func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 			b.promote(2)
 			a.write(value, false, "k")
 			a.returnTo(b)
-			await(t, "the event", func() bool { return a.saw(EventOrphans) > 0 })
-			if got := a.saw(EventMaybeLost); got != want {
+			await(t, "the event", func() bool { return a.countEvents(EventOrphans) > 0 })
+			if got := a.countEvents(EventMaybeLost); got != want {
 				t.Errorf("%s: %d warnings of a loss, want %d", value, got, want)
 			}
 		})
@@ -62,11 +62,12 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := opened(t, func(cfg *Config) { config(cfg); doneWins(cfg) })
-			a.mu1(func(r *replica) { r.clockOffset = 1000 })
+			a := openCache(t, withDefaultMemory, func(cfg *Config) { config(cfg); doneWins(cfg) })
+			a.withReplica(func(r *replica) { r.clockOffset = 1000 })
 			a.promote(2)
 			a.write("done", false, "1", "2")
-			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}}, value: []byte("done")}
+			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}},
+				value: []byte("done")}
 			if err := a.adoptDiverged(o.append(nil)); err != nil {
 				t.Fatal(err)
 			}

@@ -26,7 +26,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	b.Follow(a.term(1), a.Addr())
 	begin(a, "both", "begun")
 	a.put("again", "of yesterday")
-	same(t, a, b)
+	awaitSameCopy(t, a, b)
 	b.Release()
 	b.promote(2)
 	begin(a, "only a", "1")
@@ -40,7 +40,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	a.Follow(b.term(2), b.Addr())
 	want := []string{"again=of today*", "both=begun*", "only a=1*", "only b=1", "removed=1*"}
 	await(t, "a's entries on b", func() bool { return slices.Equal(b.flying(), want) })
-	same(t, b, a)
+	awaitSameCopy(t, b, a)
 	if e, _ := b.named().Get("done by b"); e.InFlight || string(e.Value) != "done" {
 		t.Errorf("what b has finished is in flight again: %+v", e)
 	}
@@ -49,7 +49,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	if err := b.named().Remove(t.Context(), "removed"); err != nil {
 		t.Fatal(err)
 	}
-	same(t, b, a)
+	awaitSameCopy(t, b, a)
 	for _, i := range []*instance{a, b} {
 		var left []string
 		for _, o := range i.named().Orphans() {
@@ -85,7 +85,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 	adopt(1, "finished", false)
 	adopt(2, "in flight", true)
 	adopt(2, "in flight", true) // another slave has it too
-	same(t, a, b)
+	awaitSameCopy(t, a, b)
 	for _, i := range []*instance{a, b} {
 		if all := i.named().Orphans(); len(all) != 1 || string(all[0].Value) != "finished" {
 			t.Errorf("%s has the diverged entries %+v", i.cfg.Name, all)
@@ -97,7 +97,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
-	a.mu1(func(r *replica) {
+	a.withReplica(func(r *replica) {
 		o := &divergedEntry{divergedID: divergedID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"),
 			originalRecord: 5,
 			inFlight:       true}
@@ -157,7 +157,7 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	a.put("backup", "daily")
-	same(t, a, b)
+	awaitSameCopy(t, a, b)
 	b.Release()
 	b.promote(2)
 	for _, key := range []string{"backup", "other"} {
@@ -302,8 +302,8 @@ func TestLostTerms(t *testing.T) {
 			tt.write(a)
 			b.promote(3)
 			a.Follow(b.term(3), b.Addr())
-			await(t, "the entry has diverged", func() bool { return a.saw(EventOrphans) > 0 })
-			if got := a.saw(EventMaybeLost); got != tt.want {
+			await(t, "the entry has diverged", func() bool { return a.countEvents(EventOrphans) > 0 })
+			if got := a.countEvents(EventMaybeLost); got != tt.want {
 				t.Errorf("%d warnings of a loss, want %d", got, tt.want)
 			}
 		})
@@ -326,7 +326,7 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 		v, _ := b.disk.readPositionFile(committedFileName)
 		return v.Pos.N >= want
 	})
-	if got := opened(t, durableIn(crashed(t, dir))).local.knownCommitPoint; got < want {
+	if got := openCache(t, durableIn(dirAfterCrash(t, dir))).local.knownCommitPoint; got < want {
 		t.Errorf("after a crash the commit point is %d, want at least %d", got, want)
 	}
 }
@@ -419,7 +419,7 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 			tt.history(m.storeCopy)
 
 			m.adopt(storeDiverged("k", "v", true))
-			if got := (outcome{m.current("k"), m.listed(), len(m.emitted(EventMaybeLost))}); got != tt.want {
+			if got := (outcome{m.current("k"), m.listed(), len(m.cache.emitted(EventMaybeLost))}); got != tt.want {
 				t.Errorf("outcome = %+v, want %+v", got, tt.want)
 			}
 		})
@@ -433,7 +433,7 @@ func TestWorkThatMayBeCompleteCausesOneWarningForAllItsEntries(t *testing.T) {
 			m.loseTrack()
 
 			m.adopt(storeDiverged("1", "v", inFlight), storeDiverged("2", "v", inFlight))
-			if got := len(m.emitted(EventMaybeLost)); got != want {
+			if got := len(m.cache.emitted(EventMaybeLost)); got != want {
 				t.Errorf("two entries with in flight = %v cause %d warnings, want %d", inFlight, got, want)
 			}
 		})
@@ -516,7 +516,8 @@ func TestRevivalOfListedWorkStopsWhenTheRoleChanges(t *testing.T) {
 
 			m.adoptPending()
 			if got := m.defaultTable().len(); got != 1 || m.cache.revivedAllDiverged {
-				t.Errorf("after %s, %d are resumed and done = %v, want 1 and false", name, got, m.cache.revivedAllDiverged)
+				t.Errorf("after %s, %d are resumed and done = %v, want 1 and false",
+					name, got, m.cache.revivedAllDiverged)
 			}
 		})
 	}
@@ -587,7 +588,7 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 			o.workCompleted = tt.completed
 
 			m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o})
-			if got := len(m.emitted(EventMaybeLost)); got != tt.want {
+			if got := len(m.cache.emitted(EventMaybeLost)); got != tt.want {
 				t.Errorf("%d warnings, want %d", got, tt.want)
 			}
 		})

@@ -22,7 +22,7 @@ const (
 // archive keeps each one whole. The master does not run, so the test evicts by itself.
 func withLargeMessages(t *testing.T) (*instance, *table) {
 	t.Helper()
-	a := notRun(t, "")
+	a := openCache(t)
 	a.cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	messages := a.local.tableNamed(DefaultName)
 	messages.workflowShares.workflowOf = a.cfg.WorkflowOf
@@ -68,7 +68,7 @@ func TestBatchOfEvictionsEndsAfterLargeWritesToTheArchive(t *testing.T) {
 
 // newSteppedArchiver returns a master that remembers the workflow "orders" for an hour. Its messages have the form
 // "workflow id outcome", and nothing has to remain of one without an outcome.
-func newSteppedArchiver(t *testing.T) steppedMaster {
+func newSteppedArchiver(t *testing.T) *instance {
 	t.Helper()
 	m := newSteppedMaster(t, func(cfg *Config) {
 		cfg.Caches = append(cfg.Caches, Spec{Name: "other", Eternal: true})
@@ -94,21 +94,21 @@ func newSteppedArchiver(t *testing.T) steppedMaster {
 }
 
 // finishMessage writes a finished message under its id.
-func (m steppedMaster) finishMessage(workflow, id, outcome string) {
-	m.t.Helper()
-	m.put(id, workflow+" "+id+" "+outcome)
+func (i *instance) finishMessage(workflow, id, outcome string) {
+	i.t.Helper()
+	i.put(id, workflow+" "+id+" "+outcome)
 }
 
 // archiveMessage does what precedes the eviction of a message, and returns the flags for that.
-func (m steppedMaster) archiveMessage(id string) uint8 {
-	return m.archiveBeforeRemoval(m.defaultTable(), m.defaultTable().peek(id))
+func (i *instance) archiveMessage(id string) uint8 {
+	return i.archiveBeforeRemoval(i.defaultTable(), i.defaultTable().peek(id))
 }
 
-func (m steppedMaster) isArchived(id string) bool { return len(m.Archive().Find(id)) > 0 }
+func (i *instance) isArchived(id string) bool { return len(i.Archive().Find(id)) > 0 }
 
 // loggedLoss returns the note that says which ids of the workflow "orders" were dropped too early, or "".
-func (m steppedMaster) loggedLoss() string {
-	e, _ := m.cacheNamed(archive.Name).Get("forgot/orders")
+func (i *instance) loggedLoss() string {
+	e, _ := i.cacheNamed(archive.Name).Get("forgot/orders")
 	return string(e.Value)
 }
 
@@ -129,7 +129,7 @@ func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
 			workflow: "orders", outcome: "ok", writtenAfter: 30 * time.Minute, flags: declared, archived: true,
 		},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			time.Sleep(c.writtenAfter)
 			m.finishMessage(c.workflow, "id", c.outcome)
@@ -144,12 +144,12 @@ func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
 }
 
 func TestArchivingNeedsAnArchiveASummarizerAndAMasterThatWrites(t *testing.T) {
-	for name, change := range map[string]func(steppedMaster){
-		"no archive":    func(m steppedMaster) { m.local.discardTable(m.local.archive) },
-		"no summarizer": func(m steppedMaster) { m.Archive().SetSummarizer(nil) },
-		"sealed":        func(m steppedMaster) { m.Seal() },
+	for name, change := range map[string]func(*instance){
+		"no archive":    func(m *instance) { m.local.discardTable(m.local.archive) },
+		"no summarizer": func(m *instance) { m.Archive().SetSummarizer(nil) },
+		"sealed":        func(m *instance) { m.Seal() },
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			m.finishMessage("orders", "id", "ok")
 			change(m)
@@ -219,7 +219,7 @@ func TestArchivedIDStandsOnlyForTheSameDeliveryOfNoLaterTime(t *testing.T) {
 		"another outcome":  {workflow: "orders", outcome: "failed"},
 		"written later":    {workflow: "orders", outcome: "ok", later: 1},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			m.finishMessage("orders", "id", "ok")
 			m.archiveMessage("id")
@@ -246,7 +246,7 @@ func TestSearchForNeighboursToArchiveIsBounded(t *testing.T) {
 		"many with nothing to keep":  {"orders", "", maxArchiveSkips, false, 1},
 		"a full segment":             {"orders", "ok", archive.SegmentHashes, false, archive.SegmentHashes},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			m.finishMessage("orders", "first", "ok")
 			for i := range c.between {
@@ -283,7 +283,7 @@ func TestNeighbourIsArchivedOnlyOnce(t *testing.T) {
 func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
 	size := entryMemory(1, 1)
 
-	runStepped(t, "plain cache", func(t *testing.T) {
+	runInBubble(t, "plain cache", func(t *testing.T) {
 		m := newSteppedMaster(t)
 		m.put("k", "v")
 		if b := m.archiveBudget(); b.Records != size || b.Others != 0 || b.MapLimit != 0 {
@@ -291,7 +291,7 @@ func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
 		}
 	})
 
-	runStepped(t, "maps", func(t *testing.T) {
+	runInBubble(t, "maps", func(t *testing.T) {
 		m := newSteppedMaster(t, asMaps(false))
 		m.put("k", "v")
 		reserve := m.sharedMemoryLimit / messageShareDivisor
@@ -324,24 +324,24 @@ func TestArchiveBudgetListsTheMachinesThatKeepACopy(t *testing.T) {
 }
 
 func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
-	shrinkMemory := func(m steppedMaster) { m.smallestMemoryLimit = 1 }
+	shrinkMemory := func(m *instance) { m.smallestMemoryLimit = 1 }
 
 	// Two million real entries would take too long, so only their counts are raised.
-	addManyEntries := func(m steppedMaster) {
+	addManyEntries := func(m *instance) {
 		m.local.archive.slots.usedCount += archive.MaxSegments
 		m.local.archive.messages.finishedCount += archive.MaxSegments
 	}
 
 	for name, c := range map[string]struct {
-		change func(steppedMaster)
+		change func(*instance)
 		cause  archive.Cause
 	}{
-		"it fits":          {func(steppedMaster) {}, ""},
+		"it fits":          {func(*instance) {}, ""},
 		"too much memory":  {shrinkMemory, archive.NoMemory},
 		"too many entries": {addManyEntries, archive.TooManySegments},
-		"sealed":           {func(m steppedMaster) { shrinkMemory(m); m.Seal() }, ""},
+		"sealed":           {func(m *instance) { shrinkMemory(m); m.Seal() }, ""},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			m.finishMessage("orders", "id", "ok")
 			m.archiveMessage("id")
@@ -364,14 +364,14 @@ func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
 
 func TestNotedLossIsLoggedOnlyByAMasterThatHasDeclaredTheArchive(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(steppedMaster)
+		change func(*instance)
 		want   bool
 	}{
-		"master":     {func(steppedMaster) {}, true},
-		"slave":      {func(m steppedMaster) { m.Release() }, false},
-		"undeclared": {func(m steppedMaster) { m.local.archive.declaredInLog = false }, false},
+		"master":     {func(*instance) {}, true},
+		"slave":      {func(m *instance) { m.Release() }, false},
+		"undeclared": {func(m *instance) { m.local.archive.declaredInLog = false }, false},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedArchiver(t)
 			m.finishMessage("orders", "id", "ok")
 			m.local.noteDropped(m.defaultTable(), m.defaultTable().peek("id"), archive.NoMemory, "")

@@ -21,18 +21,18 @@ func TestOnlyVotersCount(t *testing.T) {
 	a.awaitAck(spare)
 	a.wantUncommitted("only a spare has it")
 	a.lead(1, voter)
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 
 	v := withVoters(spare)
 	v.Seq = 2
 	a.SetVoters(v)
 	spare.Release()
-	await(t, "the new voter is out of sync", func() bool { return a.saw(EventOutOfStep) > 0 })
+	await(t, "the new voter is out of sync", func() bool { return a.countEvents(EventOutOfStep) > 0 })
 	put = a.pendingPut("k", "w")
 	a.awaitAck(voter)
 	a.wantUncommitted("only a former voter has it")
 	a.lead(1, spare)
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 }
 
 func TestVotesOfTheMasterAlone(t *testing.T) {
@@ -49,13 +49,13 @@ func TestVotesOfTheMasterAlone(t *testing.T) {
 		"forced":                 {Voters{Seq: 1, Quorum: 2, Own: 1, Forced: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := opened(t, durableIn(t.TempDir()))
+			a := openCache(t, durableIn(t.TempDir()))
 			a.SetVoters(c.voters)
 			a.promote(1)
 			put := a.pendingPut("k", "v") // in each case it waits for the master's disk
 			a.disk.save(false)
 			if c.commits {
-				ends(t, put, nil)
+				awaitResult(t, put, nil)
 			} else {
 				a.wantUncommitted("the votes are no quorum")
 			}
@@ -66,19 +66,19 @@ func TestVotesOfTheMasterAlone(t *testing.T) {
 // A master and a slave have an entry of the last term on disk. That does not commit it, until both have a record of
 // the new term there too.
 func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
-	a := opened(t, durableIn(t.TempDir()))
+	a := openCache(t, durableIn(t.TempDir()))
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
 	a.promote(1)
 	put := a.pendingPut("k", "v")
 	a.disk.save(false)
 	inherited := a.Pos().N
 	a.Release()
-	ends(t, put, ErrOutcome)
+	awaitResult(t, put, ErrOutcome)
 
 	a.promote(2)
 	slave := &follower{cache: a.Cache, votes: 1}
 	keeps := func(n uint64) (counted uint64) {
-		a.mu1(func(*replica) {
+		a.withReplica(func(*replica) {
 			a.followers[slave] = struct{}{}
 			slave.advanceVotedRecord(n)
 			a.releaseCommitted()
@@ -96,7 +96,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 		t.Errorf("the master shows %q, which is not committed", e.Value)
 	}
 	keeps(a.Pos().N)
-	ends(t, term, nil)
+	awaitResult(t, term, nil)
 	if _, ok := a.named().Get("k"); !ok {
 		t.Error("the entry is committed with the new term, and still hidden")
 	}
@@ -115,7 +115,7 @@ func TestCommitsReport(t *testing.T) {
 	put := a.pendingPut("k", "v")
 	await(t, "votes are needed", func() bool { return a.Commits().Needed })
 	a.lead(1, b)
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 	await(t, "the copies keep up", func() bool {
 		c := a.Commits()
 		return !c.Lagging && !c.Needed && slices.Contains(c.Complete, b.Instance())
@@ -128,12 +128,12 @@ func TestCommitsReport(t *testing.T) {
 
 // Even in memory, a master that goes on alone acknowledges only what outlasts its crash.
 func TestLentVotesCountForTheDisk(t *testing.T) {
-	a := opened(t, keptBy(t.TempDir(), false))
+	a := openCache(t, keptBy(t.TempDir(), false))
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
 	a.promote(1)
 	put := a.pendingPut("k", "v")
 	a.disk.save(false)
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 }
 
 // Work that does not read the cache must not keep the other copy from taking over.
@@ -148,17 +148,17 @@ func TestOnlyReadersBorrow(t *testing.T) {
 	read := a.waiting(a.AwaitTerm)
 	await(t, "the votes are needed", func() bool { return a.Commits().Needed })
 	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
-	ends(t, read, nil)
+	awaitResult(t, read, nil)
 }
 
 // The value that a swap has found may be a write of the last master that the next one lacks.
 func TestSwapRefusalWaitsForTheTerm(t *testing.T) {
-	a := opened(t, byQuorum)
+	a := openCache(t, byQuorum)
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
 	a.promote(1)
 	swap := a.waiting(func(ctx context.Context) error { return a.named().Swap(ctx, "k", []byte("old"), nil) })
 	a.SetVoters(Voters{Seq: 2, Quorum: 1, Own: 1})
-	ends(t, swap, ErrChanged)
+	awaitResult(t, swap, ErrChanged)
 }
 
 // The borrowed votes never come, as if the witness hung.
@@ -194,12 +194,12 @@ func TestCommitDoesNotWaitForAWitness(t *testing.T) {
 
 func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 	for _, ownDiskHangs := range []bool{true, false} {
-		a := opened(t, durableIn(t.TempDir()))
+		a := openCache(t, durableIn(t.TempDir()))
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
 		f := &follower{cache: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
-		a.mu1(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
+		a.withReplica(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {
 			f.lastRecordVotedFor = f.Acked
@@ -207,7 +207,7 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 			a.disk.save(false)
 		}
 		for range 3 {
-			a.mu1(func(*replica) { a.openedAt = a.openedAt.Add(-time.Minute); a.releaseCommitted() })
+			a.withReplica(func(*replica) { a.openedAt = a.openedAt.Add(-time.Minute); a.releaseCommitted() })
 		}
 		if got := a.Commits(); !got.Lagging || got.Needed == ownDiskHangs {
 			t.Errorf("its own disk hangs: %v; %+v", ownDiskHangs, got)
@@ -231,19 +231,19 @@ func TestNewVotersCountOnlyOnTheOpenStreamsOfSlaves(t *testing.T) {
 }
 
 func TestOnlyAMasterWithAQuorumReportsCommits(t *testing.T) {
-	runStepped(t, "no quorum", func(t *testing.T) {
+	runInBubble(t, "no quorum", func(t *testing.T) {
 		m := newSteppedMaster(t, synchronous)
 		m.SetVoters(steppedVoters())
 		m.takeEvents(EventCommits)
 
 		m.slaveInSync(1)
-		m.wantEvents(EventCommits, 0, "after a slave has caught up")
+		m.wantNewEvents(EventCommits, 0, "after a slave has caught up")
 		if got := m.Commits(); got.Seq != 0 {
 			t.Errorf("Commits = %+v, want nothing", got)
 		}
 	})
 
-	runStepped(t, "former master", func(t *testing.T) {
+	runInBubble(t, "former master", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
 		m.Release()
 		if got := m.Commits(); got.Seq != 0 {
@@ -258,7 +258,7 @@ func TestCopyIsReportedOnceAsCompleteWhenItHasTheTermOnDisk(t *testing.T) {
 		f := m.connectSlave(1)
 		want := func(when string, events int, complete ...InstanceID) {
 			t.Helper()
-			m.wantEvents(EventCommits, events, when)
+			m.wantNewEvents(EventCommits, events, when)
 			if got := m.Commits().Complete; !slices.Equal(got, complete) {
 				t.Errorf("%s the complete copies are %v, want %v", when, got, complete)
 			}
@@ -312,7 +312,7 @@ func TestCommitWaitsForAWitnessUnlessAQuorumAndAnotherSlaveReplaceIt(t *testing.
 		"no other slave":           {config: byQuorum},
 		"no quorum":                {config: synchronous, anotherSlave: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			m.SetVoters(alone())
 			witness := m.slaveInSync(2, steppedWitness)
@@ -363,7 +363,7 @@ func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
 		m.takeEvents(EventCommits)
 		want := func(when string, events int, lagging, needed bool) {
 			t.Helper()
-			m.wantEvents(EventCommits, events, when)
+			m.wantNewEvents(EventCommits, events, when)
 			if got := m.Commits(); got.Lagging != lagging || got.Needed != needed {
 				t.Errorf("%s Commits = %+v, want Lagging %v and Needed %v", when, got, lagging, needed)
 			}
@@ -393,19 +393,19 @@ func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
 }
 
 func TestVotesAreNeededOnlyForAWriteThatMayCommitWithoutSlaves(t *testing.T) {
-	put := func(m steppedMaster) { m.beginPut("k", "v") }
-	abandonPut := func(m steppedMaster) {
+	put := func(m *instance) { m.beginPut("k", "v") }
+	abandonPut := func(m *instance) {
 		call := m.startCall(func(ctx context.Context) error { return m.named().Put(ctx, "k", nil) })
 		call.cancel()
 		call.wantResult(context.Canceled)
 	}
-	removeAbsentKey := func(m steppedMaster) {
+	removeAbsentKey := func(m *instance) {
 		m.startCall(func(ctx context.Context) error { return m.named().Remove(ctx, "k") })
 	}
 
 	for name, c := range map[string]struct {
 		config func(*Config)
-		write  func(steppedMaster)
+		write  func(*instance)
 		want   bool
 	}{
 		"a put":                          {write: put, want: true},
@@ -414,7 +414,7 @@ func TestVotesAreNeededOnlyForAWriteThatMayCommitWithoutSlaves(t *testing.T) {
 		"a put that has to block":        {config: blocking, write: put},
 		"a put before the master's sync": {config: steppedDurable, write: put},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, byQuorum, c.config)
 			c.write(m)
 
@@ -439,8 +439,8 @@ func TestSlavesInSyncHoldUpCommitsOnlyAfterATimeoutWithoutProgress(t *testing.T)
 		}
 
 		m.resetCommitState()
-		first := m.written().N
-		m.written()
+		first := m.writeRecord().N
+		m.writeRecord()
 		want("at first", false)
 		time.Sleep(steppedTimeout + 1)
 		want("after the timeout", true)
@@ -471,13 +471,13 @@ func TestLagBeginsWithASlowRecordAndEndsWithAQuickOne(t *testing.T) {
 		"a lag ends with a quick record":  {lagged: true, stored: probe, after: steppedTimeout},
 		"a lag ends with the whole log":   {lagged: true, stored: wholeLog, after: slow},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, byQuorum)
 			f := m.slaveInSync(1)
 			f.inSync = !c.outOfSync
 			m.quorum.lagging = c.lagged
-			m.quorum.lagProbeRecord = m.written().N
-			m.written()
+			m.quorum.lagProbeRecord = m.writeRecord().N
+			m.writeRecord()
 
 			f.advanceVotedRecord(f.Acked + c.stored)
 			if got := m.slavesLag(m.uptime() + c.after); got != c.want {
@@ -488,24 +488,24 @@ func TestLagBeginsWithASlowRecordAndEndsWithAQuickOne(t *testing.T) {
 }
 
 func TestAwaitTermWaitsOnlyOnASynchronousMasterWithAQuorum(t *testing.T) {
-	runStepped(t, "no quorum", func(t *testing.T) {
+	runInBubble(t, "no quorum", func(t *testing.T) {
 		m := newSteppedMaster(t, blocking)
 		m.startCall(m.AwaitTerm).wantResult(nil)
 	})
 
-	runStepped(t, "asynchronous", func(t *testing.T) {
+	runInBubble(t, "asynchronous", func(t *testing.T) {
 		m := newSteppedMaster(t, func(cfg *Config) { cfg.Quorum = true })
 		m.startCall(m.AwaitTerm).wantResult(nil)
 	})
 
-	runStepped(t, "slave", func(t *testing.T) {
+	runInBubble(t, "slave", func(t *testing.T) {
 		m := newSteppedCache(t, byQuorum)
 		m.startCall(m.AwaitTerm).wantResult(nil)
 	})
 }
 
 func TestAwaitTermFailsWhenTheTermOrTheLeaseEnds(t *testing.T) {
-	runStepped(t, "term", func(t *testing.T) {
+	runInBubble(t, "term", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
 		read := m.startCall(m.AwaitTerm)
 		read.wantBlocked()
@@ -513,7 +513,7 @@ func TestAwaitTermFailsWhenTheTermOrTheLeaseEnds(t *testing.T) {
 		read.wantResult(ErrNotMaster)
 	})
 
-	runStepped(t, "lease", func(t *testing.T) {
+	runInBubble(t, "lease", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, steppedLease)
 		m.slaveInSync(1)
 		m.startCall(m.AwaitTerm).wantResult(nil)
@@ -533,7 +533,7 @@ func TestReadWaitsForLentVotesOnlyIfTheyCanCommit(t *testing.T) {
 		"none can be lent":    {voters: Voters{Quorum: 1, Own: 1}},
 		"puts have to block":  {config: blocking, voters: Voters{Quorum: 2, Own: 1, Lendable: 1}},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, byQuorum, c.config)
 			m.SetVoters(c.voters)
 			if got := m.expectsLentVotes(m.uptime()); got != c.want {
@@ -544,7 +544,7 @@ func TestReadWaitsForLentVotesOnlyIfTheyCanCommit(t *testing.T) {
 }
 
 func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
-	runStepped(t, "the slaves are lost", func(t *testing.T) {
+	runInBubble(t, "the slaves are lost", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, blocking)
 		m.SetVoters(alone())
 		read := m.startCall(m.AwaitTerm)
@@ -555,13 +555,13 @@ func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
 		read.wantResult(nil)
 	})
 
-	runStepped(t, "the votes are missing too", func(t *testing.T) {
+	runInBubble(t, "the votes are missing too", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, blocking)
 		m.letPass(steppedTimeout + 1)
 		m.startCall(m.AwaitTerm).wantResult(ErrNoReplica)
 	})
 
-	runStepped(t, "a slave is in sync", func(t *testing.T) {
+	runInBubble(t, "a slave is in sync", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, blocking)
 		f := m.connectSlave(1)
 		f.handleAck(m.Pos().N, 1, 0)

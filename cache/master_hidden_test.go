@@ -24,7 +24,7 @@ func TestHiddenWrites(t *testing.T) {
 		for _, first := range []string{"", "2", "2!"} {
 			for _, second := range []string{"", "3", "3!"} {
 				t.Run(fmt.Sprint(before, ",", first, ",", second), func(t *testing.T) {
-					a, commit := hiding(t, nil)
+					a, commit := openHidingMaster(t, nil)
 					calls := a.pendingWrites(visible(before))
 					commit()
 					calls = append(calls, a.pendingWrites(map[string]string{"a": first})...)
@@ -32,7 +32,7 @@ func TestHiddenWrites(t *testing.T) {
 					between := a.Pos().N
 					calls = append(calls, a.pendingWrites(map[string]string{"a": second})...)
 					a.wantVisible(visible(before))
-					a.mu1(func(*replica) { // the disk has only the first of the two
+					a.withReplica(func(*replica) { // the disk has only the first of the two
 						a.disk.syncedUpTo = between
 						a.releaseCommitted()
 					})
@@ -40,7 +40,7 @@ func TestHiddenWrites(t *testing.T) {
 					commit()
 					a.wantVisible(visible(second))
 					for _, call := range calls {
-						ends(t, call, nil)
+						awaitResult(t, call, nil)
 					}
 					if h := a.hiddenWrites; h.memory != 0 || len(h.committedByKey) != 0 {
 						t.Errorf("%d versions with %d bytes are left", len(h.committedByKey), h.memory)
@@ -52,11 +52,11 @@ func TestHiddenWrites(t *testing.T) {
 }
 
 func TestAbandonedPutStaysHidden(t *testing.T) {
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	put := a.waiting(func(context.Context) error { return a.named().Put(ctx, "a", []byte("1")) })
 	cancel()
-	ends(t, put, context.Canceled)
+	awaitResult(t, put, context.Canceled)
 	a.wantVisible(map[string]string{})
 	commit()
 	a.wantVisible(map[string]string{"a": "1"})
@@ -64,7 +64,7 @@ func TestAbandonedPutStaysHidden(t *testing.T) {
 
 // Write does not wait, so its caller reads it back at once, whatever is hidden before and after it.
 func TestWriteAfterHiddenPut(t *testing.T) {
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	a.pendingWrites(map[string]string{"a": "1", "b": "1"})
 	at, err := a.named().Write(t.Context(), "a", []byte("2"), false)
 	if err != nil {
@@ -73,7 +73,7 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 	a.wantVisible(map[string]string{"a": "2"})
 	a.pendingPut("a", "3")
 	a.wantVisible(map[string]string{"a": "2"})
-	a.mu1(func(*replica) {
+	a.withReplica(func(*replica) {
 		a.disk.syncedUpTo = at.N
 		a.releaseCommitted()
 	})
@@ -84,13 +84,13 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 
 // ErrChanged is a read of the value that was compared, so it must wait until that value is committed.
 func TestSwapMismatchWaitsForTheCommit(t *testing.T) {
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	create := func(ctx context.Context) error { return a.named().Swap(ctx, "a", nil, []byte("2")) }
 	put := a.pendingPut("a", "1")
 	swap := a.waiting(create)
 	commit()
-	ends(t, put, nil)
-	ends(t, swap, ErrChanged)
+	awaitResult(t, put, nil)
+	awaitResult(t, swap, ErrChanged)
 
 	a.pendingPut("b", "1")
 	if err := create(t.Context()); !errors.Is(err, ErrChanged) {
@@ -99,11 +99,11 @@ func TestSwapMismatchWaitsForTheCommit(t *testing.T) {
 	a.pendingPut("a", "3")
 	swap = a.waiting(create)
 	a.Release()
-	ends(t, swap, ErrNotMaster)
+	awaitResult(t, swap, ErrNotMaster)
 }
 
 func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	a.pendingPut("a", "1") // a watcher that begins now has not seen this either
 	seen := make(chan string, 2)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -121,10 +121,10 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		})
 	}()
 	await(t, "the watcher waits", func() (waits bool) {
-		a.mu1(func(*replica) { waits = a.logChanged.signalled != nil })
+		a.withReplica(func(*replica) { waits = a.logChanged.signalled != nil })
 		return waits
 	})
-	a.mu1(func(*replica) {
+	a.withReplica(func(*replica) {
 		a.disk.syncedUpTo = first
 		a.releaseCommitted()
 	})
@@ -136,13 +136,13 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		t.Errorf("the second change is of %q", key)
 	}
 	cancel()
-	ends(t, watch, nil)
+	awaitResult(t, watch, nil)
 }
 
 // Callers that give up do not end the hiding. When the replaced values fill Config.RingBytes, writes wait.
 func TestHiddenVersionsAreBounded(t *testing.T) {
 	const limit, size = 1 << 20, 100 << 10
-	a, commit := hiding(t, func(cfg *Config) { cfg.RingBytes = limit })
+	a, commit := openHidingMaster(t, func(cfg *Config) { cfg.RingBytes = limit })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 100 {
@@ -163,7 +163,7 @@ func TestHiddenVersionsAreBounded(t *testing.T) {
 		commit()
 		return len(put) > 0
 	})
-	ends(t, put, nil)
+	awaitResult(t, put, nil)
 	a.wantVisible(map[string]string{"a": "1"})
 }
 
@@ -179,7 +179,7 @@ func TestDeposedMasterHidesNothing(t *testing.T) {
 				a.lead(1, b)
 			}
 			a.Release()
-			ends(t, put, ErrOutcome)
+			awaitResult(t, put, ErrOutcome)
 			b.SetVoters(withVoters(a))
 			b.promote(2)
 			b.lead(2, a)
@@ -190,16 +190,16 @@ func TestDeposedMasterHidesNothing(t *testing.T) {
 }
 
 func TestEvictionByHiddenPutIsHidden(t *testing.T) {
-	a, commit := hiding(t, func(c *Config) { c.Caches[0].MaxEntries = 1 })
+	a, commit := openHidingMaster(t, func(c *Config) { c.Caches[0].MaxEntries = 1 })
 	first := a.pendingPut("old", "1")
 	commit()
-	ends(t, first, nil)
+	awaitResult(t, first, nil)
 	second := a.pendingPut("new", "2")
 	if _, ok := a.named().Get("old"); !ok {
 		t.Error("a put that is not committed has evicted an entry for readers")
 	}
 	commit()
-	ends(t, second, nil)
+	awaitResult(t, second, nil)
 	if _, ok := a.named().Get("old"); ok || a.named().Len() != 1 {
 		t.Errorf("%d entries after the commit, the old one among them: %v", a.named().Len(), ok)
 	}
@@ -207,7 +207,7 @@ func TestEvictionByHiddenPutIsHidden(t *testing.T) {
 
 // newSteppedHider returns a master with a quorum, and the slave whose acks commit. Beside the synchronous default cache
 // it has the asynchronous cache "other".
-func newSteppedHider(t *testing.T, changes ...func(*Config)) (steppedMaster, *follower) {
+func newSteppedHider(t *testing.T, changes ...func(*Config)) (*instance, *follower) {
 	t.Helper()
 	addOther := func(cfg *Config) { cfg.Caches = append(cfg.Caches, Spec{Name: "other", Eternal: true}) }
 	m := newSteppedMaster(t, append([]func(*Config){byQuorum, addOther}, changes...)...)
@@ -268,7 +268,7 @@ func TestCommitKeepsOnlyALimitedNumberOfSmallVersionsForReuse(t *testing.T) {
 		"large": {puts: 2, size: maxFreeVersionBytes + 1, want: 0},
 		"many":  {puts: maxFreeVersions + 1, size: 1, want: maxFreeVersions},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m, f := newSteppedHider(t)
 			for i := range c.puts {
 				m.putSized(fmt.Sprint(i), c.size, false)
@@ -291,7 +291,7 @@ func TestCommitWakesWritersThatWaitForRoomOnlyIfItDropsVersions(t *testing.T) {
 		m, f := newSteppedHider(t)
 		freed := m.roomFreed.next()
 
-		m.written()
+		m.writeRecord()
 		m.ackAll(f)
 		if m.roomFreed.next() != freed {
 			t.Error("the commit of a visible write has woken the writers")
@@ -307,7 +307,7 @@ func TestCommitWakesWritersThatWaitForRoomOnlyIfItDropsVersions(t *testing.T) {
 
 func TestListingAddsOnlyTheHiddenEntriesThatExistInItsCache(t *testing.T) {
 	for name, want := range map[string]int{DefaultName: 1, "other": 0} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m, _ := newSteppedHider(t)
 			m.write("old", false, "replaced")
 			m.beginPut("replaced", "new")
@@ -335,7 +335,7 @@ func TestEvictionIsHiddenOnlyIfItIsLoggedBehindAHiddenWriteOfASynchronousCache(t
 		"asynchronous":          {cache: "other", hiddenWrite: true},
 		"not logged":            {cache: DefaultName, hiddenWrite: true, sealed: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m, _ := newSteppedHider(t)
 			table := m.local.tableNamed(c.cache)
 			m.putWithoutLimits(table, "k", nil, m.now(), false)
@@ -389,14 +389,14 @@ func TestKeyMayBeInFlightIfItsCommittedVersionIs(t *testing.T) {
 
 func TestWatcherThatWaitsForACommitEndsWithItsCopyOrContext(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(steppedMaster)
+		change func(*instance)
 		want   error
 	}{
-		"shutdown": {func(m steppedMaster) { m.closed = true }, ErrClosed},
-		"snapshot": {func(m steppedMaster) { m.local = newReplica(&m.cfg) }, ErrLagged},
+		"shutdown": {func(m *instance) { m.closed = true }, ErrClosed},
+		"snapshot": {func(m *instance) { m.local = newReplica(&m.cfg) }, ErrLagged},
 		"context":  {},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m, _ := newSteppedHider(t)
 			n, _ := m.beginPut("a", "v")
 			watch := m.startCall(func(ctx context.Context) error {
@@ -411,7 +411,7 @@ func TestWatcherThatWaitsForACommitEndsWithItsCopyOrContext(t *testing.T) {
 			if c.change == nil {
 				watch.cancel()
 			} else {
-				m.mu1(func(*replica) {
+				m.withReplica(func(*replica) {
 					c.change(m)
 					m.logChanged.broadcast()
 				})
@@ -422,7 +422,7 @@ func TestWatcherThatWaitsForACommitEndsWithItsCopyOrContext(t *testing.T) {
 }
 
 func TestWithoutAQuorumAWatcherGetsTheChangesThatItHasRead(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	c.closed = true
 	if visible, err := c.awaitVisible(t.Context(), c.local, []Change{{N: 1}}); visible != 1 || err != nil {
 		t.Errorf("%d changes are visible, with the error %v, want 1 and nil", visible, err)

@@ -20,7 +20,8 @@ func BenchmarkLock(b *testing.B) {
 	value := make([]byte, 200)
 	open := func(b *testing.B, spec Spec) (*Cache, *table) {
 		spec.Name = DefaultName
-		c, err := Open(Config{Cluster: "bench", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Caches: []Spec{spec}, MaxBytes: 4 << 30})
+		c, err := Open(Config{Cluster: "bench", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"),
+			Caches: []Spec{spec}, MaxBytes: 4 << 30})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -40,7 +41,7 @@ func BenchmarkLock(b *testing.B) {
 			i := 0
 			return func() bool {
 				i++
-				t.set(nil, name(many+i), value, 1, 1, false)
+				t.set(nil, numberedKey(many+i), value, 1, 1, false)
 				return i < many
 			}
 		}},
@@ -54,7 +55,7 @@ func BenchmarkLock(b *testing.B) {
 		}},
 		{"evict what was used", Spec{}, func(c *Cache, t *table) func() bool {
 			for i := range many {
-				t.get(name(i))
+				t.get(numberedKey(i))
 			}
 			t.spec.MaxEntries = many / 2
 			return func() bool { return c.evictToLimits(t) }
@@ -110,7 +111,7 @@ func BenchmarkLock(b *testing.B) {
 			for b.Loop() {
 				c, t := open(b, tt.spec)
 				for i := range many {
-					t.set(nil, name(i), value, uint64(i+1), 1, false)
+					t.set(nil, numberedKey(i), value, uint64(i+1), 1, false)
 				}
 				next := tt.each(c, t)
 				runtime.GC()

@@ -19,7 +19,7 @@ import (
 // A few large values can fill the log between two of the periodic checks, so each of them checks the slaves' lag.
 func TestLargePutIsThrottledBetweenThePeriodicChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := idleCache()
+		c := openCache(t).Cache
 		c.followers[&follower{cache: c}] = struct{}{} // This slave has acknowledged nothing.
 		large := int(c.local.log.Limit / 64)
 		for range 60 {
@@ -44,9 +44,9 @@ func TestMalformedFrameFromASlaveEndsItsStream(t *testing.T) {
 		"short nack":           {steppedFrame(frame.Nack, 1), errMalformed},
 		"short diverged entry": {frame.New(frame.Orphans, []byte{5}), errMalformed},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			f := newSteppedMaster(t).connectSlave(1)
-			if err := f.readAcks(steppedReader(c.input)); !errors.Is(err, c.want) || !f.closed {
+			if err := f.readAcks(readerOf(c.input)); !errors.Is(err, c.want) || !f.closed {
 				t.Errorf("error = %v, closed = %v, want %v and true", err, f.closed, c.want)
 			}
 		})
@@ -55,12 +55,12 @@ func TestMalformedFrameFromASlaveEndsItsStream(t *testing.T) {
 
 func TestOnlyASlaveHasToKeepSendingFrames(t *testing.T) {
 	for kind, want := range map[connKind]bool{connSlave: true, connNewMaster: false} {
-		runStepped(t, fmt.Sprint("kind=", kind), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("kind=", kind), func(t *testing.T) {
 			f := newSteppedMaster(t).connectAs(kind, 1)
-			if err := f.readAcks(steppedReader()); !errors.Is(err, io.EOF) {
+			if err := f.readAcks(readerOf()); !errors.Is(err, io.EOF) {
 				t.Fatal(err)
 			}
-			if got := steppedConnOf(f).readDeadline.After(time.Now()); got != want {
+			if got := connOf(f).readDeadline.After(time.Now()); got != want {
 				t.Errorf("reads from a receiver of kind %d time out: %v, want %v", kind, got, want)
 			}
 		})
@@ -73,7 +73,7 @@ func TestDurableSlaveVotesOnlyForTheRecordsOnItsDisk(t *testing.T) {
 		f := m.connectSlave(1)
 		last := m.Pos().N
 
-		if err := f.readAcks(steppedReader(steppedFrame(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
+		if err := f.readAcks(readerOf(steppedFrame(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
 			t.Fatal(err)
 		}
 		if f.lastRecordVotedFor != last-1 {
@@ -92,7 +92,7 @@ func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
 		"older term":       {epoch: 1},
 		"planned handover": {epoch: 3, sealed: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			m.promote(2)
 			f := m.connectSlave(1)
@@ -101,10 +101,10 @@ func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
 			}
 
 			// The last two numbers are the id of the term's master.
-			if err := f.readAcks(steppedReader(steppedFrame(frame.Nack, c.epoch, 7, 7))); err != nil {
+			if err := f.readAcks(readerOf(steppedFrame(frame.Nack, c.epoch, 7, 7))); err != nil {
 				t.Fatal(err)
 			}
-			m.wantEvents(EventDeposed, c.want, "after the nack")
+			m.wantNewEvents(EventDeposed, c.want, "after the nack")
 		})
 	}
 }
@@ -121,7 +121,7 @@ func TestAckCountsOnlyFromAnOpenSlaveAndWithinTheLog(t *testing.T) {
 		"closed stream":       {kind: connSlave, closed: true, n: 3, acked: 2},
 		"peer that pulls":     {kind: connNewMaster, n: 3, acked: 2},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectAs(c.kind, 1) // It has the two records of the promotion.
 			f.closed = c.closed
@@ -139,8 +139,8 @@ func TestSlaveOwesAnAckUntilItHasAcknowledgedAllThatWasSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.slaveInSync(1)
-		first := m.written()
-		m.written()
+		first := m.writeRecord()
+		m.writeRecord()
 		m.markSent(f)
 
 		m.ackUpTo(f, first.N)
@@ -160,11 +160,11 @@ func TestAckWakesOnlyASleepingSenderWithRecordsToSend(t *testing.T) {
 		"sleeping without one":   {sleeps: true},
 		"busy":                   {newRecord: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.slaveInSync(1)
 			if c.newRecord {
-				m.written()
+				m.writeRecord()
 			}
 			f.senderSleeps = c.sleeps
 			f.wakeAtBytes = math.MaxInt64
@@ -178,10 +178,10 @@ func TestAckWakesOnlyASleepingSenderWithRecordsToSend(t *testing.T) {
 }
 
 // wantSent checks the kinds of the frames that the sender has written since the last check.
-func (m steppedMaster) wantSent(f *follower, when string, want ...frame.Kind) {
-	m.t.Helper()
-	if got := steppedConnOf(f).takeFrames(); !slices.Equal(got, want) {
-		m.t.Errorf("%s the sender has written frames of the kinds %v, want %v", when, got, want)
+func (i *instance) wantSent(f *follower, when string, want ...frame.Kind) {
+	i.t.Helper()
+	if got := connOf(f).takeFrames(); !slices.Equal(got, want) {
+		i.t.Errorf("%s the sender has written frames of the kinds %v, want %v", when, got, want)
 	}
 }
 
@@ -195,7 +195,7 @@ func TestIdleStreamGetsAPingInEachInterval(t *testing.T) {
 		"asynchronous":   {interval: time.Second},
 		"without a copy": {noCopy: true, interval: time.Second},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			f := m.connectSlave(1, func(h *hello) { h.noCopy = c.noCopy })
 			m.startCall(f.send)
@@ -229,7 +229,7 @@ func TestWriteDoesNotWakeTheSenderToASlaveWithoutACopy(t *testing.T) {
 }
 
 func TestSenderEndsWithItsStream(t *testing.T) {
-	runStepped(t, "closed", func(t *testing.T) {
+	runInBubble(t, "closed", func(t *testing.T) {
 		m := newSteppedMaster(t)
 		sender := m.startCall(m.connectSlave(1).send)
 		sender.wantBlocked()
@@ -237,15 +237,15 @@ func TestSenderEndsWithItsStream(t *testing.T) {
 		sender.wantResult(nil)
 	})
 
-	runStepped(t, "failed write", func(t *testing.T) {
+	runInBubble(t, "failed write", func(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.connectSlave(1)
-		steppedConnOf(f).writeErr = io.ErrClosedPipe
+		connOf(f).failNextWrite = true
 		m.put("k", "v")
-		m.startCall(f.send).wantResult(io.ErrClosedPipe)
+		m.startCall(f.send).wantResult(errScriptedWrite)
 	})
 
-	runStepped(t, "complete pull", func(t *testing.T) {
+	runInBubble(t, "complete pull", func(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.connectAs(connNewMaster, 1)
 		m.put("k", "v")
@@ -261,7 +261,7 @@ func TestSentFrameStartsTheTimeoutsForTheWriteAndTheAck(t *testing.T) {
 		m.put("k", "v")
 
 		m.startCall(f.send)
-		if got := time.Until(steppedConnOf(f).writeDeadline); got != writeTimeout {
+		if got := time.Until(connOf(f).writeDeadline); got != writeTimeout {
 			t.Errorf("the write times out after %v, want %v", got, writeTimeout)
 		}
 		if f.unackedSince != m.uptime() {
@@ -288,24 +288,24 @@ func TestSmallBatchBehindAnUnacknowledgedFrameIsSentAfterItsDelay(t *testing.T) 
 }
 
 func TestSenderSetsNoTimerUnlessItCollectsABatch(t *testing.T) {
-	for name, connect := range map[string]func(steppedMaster) *follower{
-		"idle": func(m steppedMaster) *follower { return m.slaveInSync(1) },
-		"without a copy": func(m steppedMaster) *follower {
+	for name, connect := range map[string]func(*instance) *follower{
+		"idle": func(m *instance) *follower { return m.slaveInSync(1) },
+		"without a copy": func(m *instance) *follower {
 			return m.connectSlave(1, func(h *hello) { h.noCopy = true })
 		},
-		"puts wait for an ack": func(m steppedMaster) *follower {
+		"puts wait for an ack": func(m *instance) *follower {
 			f := m.slaveInSync(1)
 			m.beginPut("k", "v")
 			return f
 		},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, synchronous)
 			f := connect(m)
 			m.startCall(f.send)
 
 			// The sender sets this field again if it wakes up.
-			m.mu1(func(*replica) { f.senderSleeps = false })
+			m.withReplica(func(*replica) { f.senderSleeps = false })
 			time.Sleep(2 * maxBatchDelay)
 			synctest.Wait()
 			if f.senderSleeps {
@@ -317,7 +317,7 @@ func TestSenderSetsNoTimerUnlessItCollectsABatch(t *testing.T) {
 
 func TestLargeValueInFlightIsSentAsADeltaOnlyIfTheSlaveCanReadThat(t *testing.T) {
 	for acceptsDeltas, want := range map[bool]frame.Kind{true: frame.Repeat, false: frame.Live} {
-		runStepped(t, fmt.Sprint("acceptsDeltas=", acceptsDeltas), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("acceptsDeltas=", acceptsDeltas), func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectSlave(1, func(h *hello) { h.acceptsDeltas = acceptsDeltas })
 			m.putSized("k", 8<<10, true)
@@ -337,7 +337,7 @@ func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
 		var got []frame.Kind
 		for range 4 {
 			m.put("k", "v")
-			m.mu1(func(*replica) { got = append(got, f.nextFrame(false, false).kind) })
+			m.withReplica(func(*replica) { got = append(got, f.nextFrame(false, false).kind) })
 		}
 		if want := []frame.Kind{frame.Live, frame.Snapshot, frame.Live, frame.Snapped}; !slices.Equal(got, want) {
 			t.Errorf("the frames are of the kinds %v, want %v", got, want)
@@ -361,10 +361,10 @@ func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 		"witness, full batch, puts wait":     {hello: steppedWitness, size: batchBytes, putWaits: true, sent: true},
 		"witness, small batch after a delay": {hello: steppedWitness, size: 1, flush: true, sent: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, synchronous)
 			f := m.slaveInSync(1, c.hello)
-			m.written()
+			m.writeRecord()
 			if c.putWaits {
 				m.beginPut("awaited", "v")
 			}
@@ -382,7 +382,7 @@ func TestBatchDelayBeginsOnlyWithItsFirstRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
 		f := m.slaveInSync(1)
-		m.written()
+		m.writeRecord()
 		m.markSent(f)
 
 		f.nextFrame(false, false)
@@ -399,7 +399,7 @@ func TestSlaveThatTheLogHasOvertakenIsCutOff(t *testing.T) {
 		m.local.log.Restart(m.Pos().N + 1)
 
 		f.nextFrame(false, false)
-		m.wantEvents(EventBroken, 1, "after the cut")
+		m.wantNewEvents(EventBroken, 1, "after the cut")
 		if !f.closed || m.counters.Cuts != 1 {
 			t.Errorf("closed = %v with %d cuts, want true and 1", f.closed, m.counters.Cuts)
 		}
@@ -416,7 +416,7 @@ func TestFrameClosesTheCommitGroupIfTheCommitDependsOnItsReceiver(t *testing.T) 
 		"disk beside a slave": {kind: connDisk, slaveInSync: true},
 		"peer that pulls":     {kind: connNewMaster},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, blocking)
 			if c.slaveInSync {
 				m.slaveInSync(1)
@@ -444,12 +444,12 @@ func TestBusySlaveIsPingedForTheCommitPointOnlyWhenItHasAllRecords(t *testing.T)
 		"not in sync": {config: byQuorum, outOfSync: true},
 		"no quorum":   {config: synchronous},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			f := m.slaveInSync(1)
 			f.inSync = !c.outOfSync
 			if c.behind {
-				m.written()
+				m.writeRecord()
 			}
 
 			if got := f.needsCommitPing(); got != c.want {
@@ -460,10 +460,10 @@ func TestBusySlaveIsPingedForTheCommitPointOnlyWhenItHasAllRecords(t *testing.T)
 }
 
 // appendLargeRecords appends records of a 64th of the log's limit. The log is full with 60 of them.
-func (m steppedMaster) appendLargeRecords(count int) (size int) {
-	value := make([]byte, m.local.log.Limit/64)
+func (i *instance) appendLargeRecords(count int) (size int) {
+	value := make([]byte, i.local.log.Limit/64)
 	for range count {
-		m.local.log.Append(&oplog.Record{Op: oplog.OpPut, Value: value})
+		i.local.log.Append(&oplog.Record{Op: oplog.OpPut, Value: value})
 	}
 	return len(value)
 }
@@ -483,7 +483,7 @@ func TestPutIsThrottledByHowFarASlaveLags(t *testing.T) {
 		"by half during a snapshot":     {records: 60, lag: 35, snapshot: true},
 		"by most of it with a snapshot": {records: 60, lag: 50, snapshot: true, throttled: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectSlave(1, func(h *hello) { h.needsSnapshot = c.snapshot })
 			size := m.appendLargeRecords(c.records)
@@ -547,7 +547,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			await(t, "the same log", func() bool { return a.Pos() == b.Pos() })
-			same(t, a, b)
+			awaitSameCopy(t, a, b)
 			if got := b.Status().Counters.BytesReceived; got > 1<<20 {
 				t.Errorf("the slave has received %d KiB, want less than 1 MiB of the 20 MiB in the log", got>>10)
 			}

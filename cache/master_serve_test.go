@@ -3,7 +3,6 @@ package cache
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -15,7 +14,7 @@ import (
 func TestStreamsThatEndWithTheCacheAreNotReportedAsBroken(t *testing.T) {
 	for closed, want := range map[bool]int{false: 1, true: 0} {
 		t.Run(fmt.Sprint("closed=", closed), func(t *testing.T) {
-			c := idleCache()
+			c := openCache(t).Cache
 			c.events.onEvent = func(Event) {}
 			c.closed = closed
 
@@ -29,18 +28,20 @@ func TestStreamsThatEndWithTheCacheAreNotReportedAsBroken(t *testing.T) {
 
 func TestPullEndsIfItsHandshakeFails(t *testing.T) {
 	for name, c := range map[string]struct {
-		writeErr error
-		input    []byte
-		want     error
+		writeFails bool
+		input      []byte
+		want       error
 	}{
-		"the welcome cannot be sent": {writeErr: io.ErrClosedPipe, want: io.ErrClosedPipe},
+		"the welcome cannot be sent": {writeFails: true, want: errScriptedWrite},
 		"the peer requests nothing":  {input: steppedFrame(frame.Ack, 1, 1), want: errMalformed},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
-			conn := secure.NewConn(&steppedConn{writeErr: c.writeErr}, false)
+			peer := newScriptedConn()
+			peer.failNextWrite = c.writeFails
+			conn := secure.NewConn(peer, false)
 
-			err := m.serveFollower(t.Context(), conn, steppedReader(c.input), m.helloOf(1), connNewMaster)
+			err := m.serveFollower(t.Context(), conn, readerOf(c.input), m.helloOf(1), connNewMaster)
 			if !errors.Is(err, c.want) || len(m.followers) != 0 {
 				t.Errorf("error = %v with %d streams left, want %v and none", err, len(m.followers), c.want)
 			}
@@ -62,7 +63,7 @@ func TestOnlyASlaveThatDeclaresNoRoomIsAWitness(t *testing.T) {
 		"some room":               {nil, false},
 		"too old to declare room": {firstRelease, false},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			if got := newSteppedMaster(t).connectSlave(1, c.hello).isWitness; got != c.want {
 				t.Errorf("the slave is a witness: %v, want %v", got, c.want)
 			}
@@ -79,16 +80,16 @@ func TestOnlyStreamsOfSlavesAreAnnounced(t *testing.T) {
 		"pull":       {kind: connNewMaster, streams: 1},
 		"comparison": {kind: connComparison},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectAs(c.kind, 1)
-			m.wantEvents(EventConnected, c.events, "after the hello")
+			m.wantNewEvents(EventConnected, c.events, "after the hello")
 			if len(m.followers) != c.streams {
 				t.Errorf("%d streams are registered, want %d", len(m.followers), c.streams)
 			}
 
 			m.removeFollower(f)
-			m.wantEvents(EventBroken, c.events, "after the end")
+			m.wantNewEvents(EventBroken, c.events, "after the end")
 		})
 	}
 }
@@ -113,7 +114,7 @@ func TestSnapshotIsSentOnlyIfTheSlavesLogCannotBeContinued(t *testing.T) {
 		"the next record is dropped":   {func(h *hello) { h.lastRecord -= 2 }, true},
 		"it wants no copy":             {func(h *hello) { h.lastRecord -= 2; h.noCopy = true }, false},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			m.local.log.Restart(m.Pos().N)
 			m.put("k", "v")
@@ -147,14 +148,14 @@ func TestLogBeforeAllRememberedTermsCountsAsCommon(t *testing.T) {
 func TestBrokenStreamIsKeptOnlyWhileSynchronousPutsWaitForIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		config  func(*Config)
-		connect func(steppedMaster, byte, ...func(*hello)) *follower
+		connect func(*instance, byte, ...func(*hello)) *follower
 		want    int
 	}{
-		"in sync":      {synchronous, steppedMaster.slaveInSync, 1},
-		"not in sync":  {synchronous, steppedMaster.connectSlave, 0},
-		"asynchronous": {nil, steppedMaster.slaveInSync, 0},
+		"in sync":      {synchronous, (*instance).slaveInSync, 1},
+		"not in sync":  {synchronous, (*instance).connectSlave, 0},
+		"asynchronous": {nil, (*instance).slaveInSync, 0},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			m.removeFollower(c.connect(m, 1))
 			if len(m.followers) != c.want || m.slavesInSync != c.want {

@@ -16,7 +16,7 @@ func TestCacheWithAnyLocalOperationIsDeclaredAsPartlyReplicated(t *testing.T) {
 		{Name: "updates", LocalUpdates: true},
 		{Name: "removals", LocalRemovals: true},
 	} {
-		runStepped(t, spec.Name, func(t *testing.T) {
+		runInBubble(t, spec.Name, func(t *testing.T) {
 			m := newSteppedMaster(t, func(cfg *Config) { cfg.Caches = []Spec{spec} })
 			if !m.local.tableNamed(spec.Name).partlyReplicated {
 				t.Error("the cache is declared as fully replicated")
@@ -33,7 +33,7 @@ func TestNewMasterDeclaresOnlyItsCachesWhoseReplicationHasChanged(t *testing.T) 
 		"unchanged": {partial: false, want: 0},
 		"changed":   {partial: true, want: 1},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedCache(t)
 			err := errors.Join(m.local.declare(0, DefaultName, c.partial), m.local.declare(1, "foreign", true))
 			if err != nil {
@@ -102,7 +102,7 @@ func TestOnlyANewerTermDeposesAMasterThatWrites(t *testing.T) {
 		"older term":       {epoch: 1, staysMaster: true},
 		"planned handover": {epoch: 3, sealed: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
 			m.promote(2)
 			if c.sealed {
@@ -110,7 +110,7 @@ func TestOnlyANewerTermDeposesAMasterThatWrites(t *testing.T) {
 			}
 
 			m.connectAs(connNewMaster, 1, func(h *hello) { h.term = Reign{Epoch: c.epoch, Instance: h.instance} })
-			m.wantEvents(EventDeposed, c.deposed, "after the hello")
+			m.wantNewEvents(EventDeposed, c.deposed, "after the hello")
 			if m.isMaster != c.staysMaster {
 				t.Errorf("still master = %v, want %v", m.isMaster, c.staysMaster)
 			}
@@ -133,15 +133,15 @@ func TestAsynchronousPutIsRefusedAfterTheLeaseHasExpired(t *testing.T) {
 func TestDiskIsWokenForUnsyncedRecordsOnlyIfLentVotesNeedIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		lent    int
-		prepare func(steppedMaster)
+		prepare func(*instance)
 		want    bool
 	}{
-		"votes are lent":    {1, func(steppedMaster) {}, true},
-		"no votes are lent": {0, func(steppedMaster) {}, false},
-		"all is synced":     {1, steppedMaster.syncDisk, false},
-		"former master":     {1, func(m steppedMaster) { m.Release() }, false},
+		"votes are lent":    {1, func(*instance) {}, true},
+		"no votes are lent": {0, func(*instance) {}, false},
+		"all is synced":     {1, (*instance).syncDisk, false},
+		"former master":     {1, func(m *instance) { m.Release() }, false},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, byQuorum)
 			m.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lent: c.lent})
 			m.attachDisk()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -36,7 +37,7 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 			if waited := errors.Is(err, context.DeadlineExceeded); waited != tt.waits || !tt.waits && err != nil {
 				t.Fatalf("put: %v", err)
 			}
-			await(t, "the event", func() bool { return a.saw(EventAlone) == 1 })
+			await(t, "the event", func() bool { return a.countEvents(EventAlone) == 1 })
 			if err := a.Flush(t.Context()); !errors.Is(err, ErrNoReplica) {
 				t.Fatalf("flush: %v", err)
 			}
@@ -54,7 +55,7 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 	if err := a.named().Put(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
-	b.Cache.mu.Lock() // it takes nothing in
+	b.mu.Lock() // it takes nothing in
 	for _, which := range []string{"first", "second"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		if err := a.named().Remove(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
@@ -65,14 +66,15 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 		}
 		cancel()
 	}
-	b.Cache.mu.Unlock()
+	b.mu.Unlock()
 	at := a.Pos()
 	for key, records := range map[string]uint64{"k": 1, "": 0, strings.Repeat("k", MaxKey+1): 0} {
 		t.Run(fmt.Sprintf("a key of %d bytes", len(key)), func(t *testing.T) {
 			if err := a.named().Remove(t.Context(), key); err != nil {
 				t.Errorf("key of %d bytes: %v", len(key), err)
 			}
-			if err := a.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil { // longer than a record can say
+			// This key is too long for the length field of a record.
+			if err := a.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil {
 				t.Errorf("orphans of a long key: %v", err)
 			}
 			if wrote := a.Pos().N - at.N; wrote != records {
@@ -89,7 +91,7 @@ func TestMinInStep(t *testing.T) {
 	a, b, c := start(t, "a", two), start(t, "b", two), start(t, "c", two)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	done := make(chan error, 1)
 	go func() { done <- a.named().Put(t.Context(), "k", nil) }()
 	await(t, "the put at b", func() bool { _, ok := b.named().Get("k"); return ok })
@@ -115,19 +117,19 @@ func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
-	await(t, "both in sync", func() bool { return a.saw(EventInStep) == 2 })
+	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
 	b.stop()
 	a.put("k", "v")
 	if _, ok := c.named().Get("k"); !ok {
 		t.Fatal("c does not hold it")
 	}
-	await(t, "b out of sync", func() bool { return a.saw(EventOutOfStep) == 1 })
+	await(t, "b out of sync", func() bool { return a.countEvents(EventOutOfStep) == 1 })
 	a.put("l", "v")
 	await(t, "c to hear the new set", func() bool {
 		_, sync, sure := c.Standing()
 		return sync && sure > c.cfg.Now()
 	})
-	c.mu1(func(r *replica) {
+	c.withReplica(func(r *replica) {
 		if len(r.inSync) != 1 || r.inSync[0] != c.Instance() {
 			t.Fatalf("in sync: %v", r.inSync)
 		}
@@ -186,7 +188,7 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 	b := start(t, "b", synchronous)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 100 {
@@ -195,7 +197,7 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 		}
 		await(t, "b to hold it", func() bool { return b.Pos() == a.Pos() })
 	}
-	a.mu1(func(*replica) {
+	a.withReplica(func(*replica) {
 		if len(a.putGroups) != 0 {
 			t.Errorf("nobody waits, and %d groups are kept", len(a.putGroups))
 		}
@@ -205,7 +207,7 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 // Without a slave in sync no ack will come, so only watchSlaves can notice that the put needs lent votes.
 func TestWaitingPutWakesTheWatcherOnlyWithoutSlaves(t *testing.T) {
 	for slavesInSync, want := range []bool{true, false} {
-		c := idleCache()
+		c := openCache(t).Cache
 		c.slavesInSync = slavesInSync
 		c.joinCommitGroup(1)
 		if woken := len(c.wakeSlaveWatcher) > 0; woken != want {
@@ -228,25 +230,25 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 	b := start(t, "b", synchronous)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "b in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	a.put("before", "v")
 
-	b.Cache.mu.Lock() // so that it acknowledges nothing
+	b.mu.Lock() // so that it acknowledges nothing
 	put := make(chan error, 1)
 	go func() { put <- a.named().Put(t.Context(), "under way", nil) }()
 	await(t, "the put to wait", func() (waits bool) {
-		a.mu1(func(*replica) { waits = len(a.putGroups) > 0 })
+		a.withReplica(func(*replica) { waits = len(a.putGroups) > 0 })
 		return waits
 	})
 	ended := a.now()
 	until.Store(int64(boottime.Now()))
 	await(t, "the next look at the lease", func() bool { return a.now() > ended })
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	for f := range a.followers {
 		a.removeInSync(f, "it follows another master")
 	}
-	a.Cache.mu.Unlock()
-	b.Cache.mu.Unlock()
+	a.mu.Unlock()
+	b.mu.Unlock()
 	if err := <-put; !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
 		t.Errorf("the put that was under way: %v", err)
 	}
@@ -268,8 +270,8 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 }
 
 // startHeld starts a call of Held.
-func (m steppedMaster) startHeld(at Pos) steppedCall {
-	return m.startCall(func(ctx context.Context) error { return m.Held(ctx, at) })
+func (i *instance) startHeld(at Pos) steppedCall {
+	return i.startCall(func(ctx context.Context) error { return i.Held(ctx, at) })
 }
 
 func TestFailedFenceKeepsItsErrorAfterTheLeaseHasExpired(t *testing.T) {
@@ -349,15 +351,15 @@ func TestPutLeavesTheCommitStateToTheAckWhileTheSlavesKeepUp(t *testing.T) {
 }
 
 func TestFenceWakesTheWatcherUnlessTheSlavesKeepUp(t *testing.T) {
-	lendVote := func(m steppedMaster, f *follower) {
+	lendVote := func(m *instance, f *follower) {
 		m.removeInSync(f, "it does not answer")
 		m.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lendable: 1})
 	}
-	lag := func(m steppedMaster, _ *follower) { m.quorum.lagging = true }
+	lag := func(m *instance, _ *follower) { m.quorum.lagging = true }
 
 	for name, c := range map[string]struct {
 		config func(*Config)
-		change func(steppedMaster, *follower)
+		change func(*instance, *follower)
 		want   bool
 	}{
 		"they keep up":    {config: byQuorum},
@@ -366,7 +368,7 @@ func TestFenceWakesTheWatcherUnlessTheSlavesKeepUp(t *testing.T) {
 		"no quorum":       {config: synchronous, want: true},
 		"asynchronous":    {config: func(cfg *Config) { cfg.Quorum = true }, want: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			f := m.slaveInSync(1)
 			if c.change != nil {
@@ -374,7 +376,7 @@ func TestFenceWakesTheWatcherUnlessTheSlavesKeepUp(t *testing.T) {
 			}
 			m.takeSignal(m.wakeSlaveWatcher)
 
-			m.startHeld(m.written()).wantBlocked()
+			m.startHeld(m.writeRecord()).wantBlocked()
 			if got := m.takeSignal(m.wakeSlaveWatcher); got != c.want {
 				t.Errorf("the watcher was woken: %v, want %v", got, c.want)
 			}
@@ -397,7 +399,7 @@ func TestFormerMasterCommitsNothing(t *testing.T) {
 func TestHeldRejectsAPositionOfAnotherEpoch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
-		at := m.written()
+		at := m.writeRecord()
 		m.slaveInSync(1)
 
 		m.startHeld(at).wantResult(nil)
@@ -422,16 +424,16 @@ func TestFlushFailsAtOnceIfTheSlavesInSyncHaveNoVotes(t *testing.T) {
 }
 
 func TestFlushWithoutAQuorumNeedsOnlyTheAcksOfTheSlavesInSync(t *testing.T) {
-	for name, change := range map[string]func(steppedMaster){
-		"the disk has not synced": steppedMaster.attachDisk,
-		"puts need two slaves":    func(m steppedMaster) { m.cfg.MinInStep = 2 },
-		"the votes are too few":   func(m steppedMaster) { m.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1}) },
+	for name, change := range map[string]func(*instance){
+		"the disk has not synced": (*instance).attachDisk,
+		"puts need two slaves":    func(m *instance) { m.cfg.MinInStep = 2 },
+		"the votes are too few":   func(m *instance) { m.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1}) },
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, blocking)
 			change(m)
 			f := m.slaveInSync(1)
-			m.written()
+			m.writeRecord()
 
 			flush := m.startCall(m.Flush)
 			flush.wantBlocked()
@@ -446,7 +448,7 @@ func TestLossOfTheLastSlaveFailsAFlushAndLeavesHeldOrAloneToTheDisk(t *testing.T
 		m := newSteppedMaster(t, synchronous)
 		m.attachDisk()
 		f := m.slaveInSync(1)
-		at := m.written()
+		at := m.writeRecord()
 		wantDiskWoken := func(when string, want bool) {
 			t.Helper()
 			if got := m.takeSignal(m.disk.wake); got != want {
@@ -458,7 +460,7 @@ func TestLossOfTheLastSlaveFailsAFlushAndLeavesHeldOrAloneToTheDisk(t *testing.T
 		held := m.startCall(func(ctx context.Context) error { return m.HeldOrAlone(ctx, at) })
 		wantDiskWoken("with a slave", false)
 
-		m.mu1(func(*replica) { m.removeInSync(f, "it does not answer") })
+		m.withReplica(func(*replica) { m.removeInSync(f, "it does not answer") })
 		flush.wantResult(ErrNoReplica)
 		held.wantBlocked()
 		wantDiskWoken("without a slave", true)
@@ -474,7 +476,7 @@ func TestAckedWaitsForTheNamedSlaveUntilItsContextEnds(t *testing.T) {
 		m := newSteppedMaster(t)
 		named := m.slaveInSync(1)
 		other := m.slaveInSync(2)
-		at := m.written()
+		at := m.writeRecord()
 		acked := func(ctx context.Context) error { return m.Acked(ctx, named.Instance, at.N) }
 		patient := m.startCall(acked)
 		impatient := m.startCall(acked)
@@ -489,76 +491,99 @@ func TestAckedWaitsForTheNamedSlaveUntilItsContextEnds(t *testing.T) {
 	})
 }
 
-// Held speaks of copies, whether puts wait for them or not.
+// Held waits for a slave's copy of a record, also in a cache whose puts do not wait.
 func TestHeld(t *testing.T) {
 	system.Test(t)
-	for name, change := range map[string]func(*Config){
+	for name, option := range map[string]func(*Config){
 		"asynchronous": func(cfg *Config) { cfg.SocketTimeout = 200 * time.Millisecond },
 		"synchronous":  synchronous,
 		"blocking":     blocking,
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := start(t, "a", change), start(t, "b", change)
-			a.promote(1)
-			if err := a.Held(t.Context(), a.Pos()); !errors.Is(err, ErrNoReplica) {
-				t.Fatalf("with no slave: %v", err)
-			}
-			b.Follow(a.term(1), a.Addr())
-			await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
-
-			done := make(chan error, 1)
-			held := func() Pos {
-				t.Helper()
-				at, err := a.named().Write(t.Context(), "k", []byte("v"), true)
-				if err != nil {
-					t.Fatal(err)
-				}
-				go func() { done <- a.Held(t.Context(), at) }()
-				await(t, "the call to wait", func() bool {
-					a.Cache.mu.Lock()
-					defer a.Cache.mu.Unlock()
-					return len(a.fenceGroups) == 1
-				})
-				return at
-			}
-			b.Cache.mu.Lock() // it takes nothing in
-			written := held()
-			b.Cache.mu.Unlock()
-			if err := <-done; err != nil {
-				t.Fatal(err)
-			}
-			if at := b.Pos(); at.Less(written) {
-				t.Fatalf("record %v is held by a slave that is at %v", written, at)
-			}
-			b.Cache.mu.Lock()
-			before := time.Now()
-			held()
-			err := <-done
-			b.Cache.mu.Unlock()
-			if took := time.Since(before); took > 2*time.Second { // 3 s for who waits for nothing
-				t.Errorf("a silent slave was waited for %v, with a socket timeout of 200 ms", took)
-			}
-			if !errors.Is(err, ErrNoReplica) {
-				t.Fatalf("of a slave that does not answer: %v", err)
-			}
-			await(t, "in sync again", func() bool { return a.saw(EventInStep) == 2 })
-			b.Cache.mu.Lock()
-			held()
-			a.Follow(b.term(2), b.Addr())
-			err = <-done
-			b.Cache.mu.Unlock()
-			if !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
-				t.Fatalf("deposed: %v", err)
-			}
-			a.promote(3)
-			lost := Pos{Epoch: 1, N: a.Pos().N + 100} // as if the log had been cut back since
-			for _, at := range []Pos{written, lost} {
-				if err := a.Held(t.Context(), at); !errors.Is(err, ErrNotMaster) {
-					t.Fatalf("of an earlier term, %v: %v", at, err)
-				}
-			}
+			t.Run("no slave", func(t *testing.T) { heldFailsWithoutASlave(t, option) })
+			t.Run("a slow slave", func(t *testing.T) { heldWaitsForASlowSlave(t, option) })
+			t.Run("a silent slave", func(t *testing.T) { heldGivesUpOnASilentSlave(t, option) })
+			t.Run("a deposed master", func(t *testing.T) { heldEndsWithTheTerm(t, option) })
+			t.Run("an earlier term", func(t *testing.T) { heldRejectsAnEarlierTerm(t, option) })
 		})
 	}
+}
+
+func heldFailsWithoutASlave(t *testing.T, option func(*Config)) {
+	master := start(t, "a", option)
+	master.promote(1)
+	wantCallResult(t, "Held", master.Held(t.Context(), master.Pos()), ErrNoReplica)
+}
+
+func heldWaitsForASlowSlave(t *testing.T, option func(*Config)) {
+	master, slave, resume := startWithPausedSlave(t, option)
+	written, result := master.pendingHeld()
+
+	resume()
+	awaitResult(t, result, nil)
+	if at := slave.Pos(); at.Less(written) {
+		t.Errorf("after Held the slave is at %v, want at least %v", at, written)
+	}
+}
+
+func heldGivesUpOnASilentSlave(t *testing.T, option func(*Config)) {
+	master, _, resume := startWithPausedSlave(t, option)
+	began := time.Now()
+	_, result := master.pendingHeld()
+	awaitResult(t, result, ErrNoReplica)
+
+	// A silent slave gets 3 s only while no call waits for it.
+	if took := time.Since(began); took > 2*time.Second {
+		t.Errorf("Held took %v, want about the socket timeout of %v", took, master.cfg.SocketTimeout)
+	}
+
+	resume()
+	await(t, "the slave is in sync again", func() bool { return master.countEvents(EventInStep) == 2 })
+}
+
+func heldEndsWithTheTerm(t *testing.T, option func(*Config)) {
+	master, slave, _ := startWithPausedSlave(t, option)
+	_, result := master.pendingHeld()
+
+	master.Follow(slave.term(2), slave.Addr())
+	if err := <-result; !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
+		t.Errorf("Held = %v, want both %v and %v", err, ErrNotMaster, ErrOutcome)
+	}
+}
+
+func heldRejectsAnEarlierTerm(t *testing.T, option func(*Config)) {
+	master, slave, resume := startWithPausedSlave(t, option)
+	resume()
+	written := master.writeRecord()
+	wantCallResult(t, "Held in the record's term", master.Held(t.Context(), written), nil)
+
+	master.Follow(slave.term(2), slave.Addr())
+	master.promote(3)
+
+	cutOff := Pos{Epoch: 1, N: master.Pos().N + 100}
+	wantCallResult(t, "Held for a record that is still in the log", master.Held(t.Context(), written), ErrNotMaster)
+	wantCallResult(t, "Held for a record that was cut off the log", master.Held(t.Context(), cutOff), ErrNotMaster)
+}
+
+// startWithPausedSlave runs a master and a slave in sync. The slave applies no records until resume is called.
+func startWithPausedSlave(t *testing.T, option func(*Config)) (master, slave *instance, resume func()) {
+	t.Helper()
+	master = start(t, "a", option)
+	slave = start(t, "b", option)
+	master.promote(1)
+	master.lead(1, slave)
+
+	slave.mu.Lock()
+	resume = sync.OnceFunc(slave.mu.Unlock)
+	t.Cleanup(resume)
+	return master, slave, resume
+}
+
+// pendingHeld writes a record, and returns when a call of Held waits for it. The channel delivers the call's result.
+func (i *instance) pendingHeld() (Pos, <-chan error) {
+	i.t.Helper()
+	at := i.writeRecord()
+	return at, i.waiting(func(ctx context.Context) error { return i.Held(ctx, at) })
 }
 
 func TestWriteDoesNotWaitForRoom(t *testing.T) {
@@ -569,7 +594,14 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 		key      string
 		inFlight bool
 		want     error
-	}{{"one", true, nil}, {"two", true, ErrFull}, {"one", true, nil}, {"two", false, nil}, {"one", false, nil}, {"two", true, nil}} {
+	}{
+		{"one", true, nil},
+		{"two", true, ErrFull},
+		{"one", true, nil},
+		{"two", false, nil},
+		{"one", false, nil},
+		{"two", true, nil},
+	} {
 		at, err := n.Write(t.Context(), tt.key, nil, tt.inFlight)
 		if !errors.Is(err, tt.want) || (err == nil) != (at == a.Pos()) {
 			t.Fatalf("%s, in flight %v: at %v, %v, want %v", tt.key, tt.inFlight, at, err, tt.want)
@@ -583,25 +615,25 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	await(t, "all acknowledged", func() bool { return a.Flush(t.Context()) == nil })
 	sent := func() (n uint64) {
-		a.Cache.mu.Lock()
-		defer a.Cache.mu.Unlock()
+		a.mu.Lock()
+		defer a.mu.Unlock()
 		for f := range a.followers {
 			n = f.cursor.LastRead()
 		}
 		return n
 	}
-	b.Cache.mu.Lock()
-	defer b.Cache.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	a.put("k", "v")
 	await(t, "the first", func() bool { return sent() == a.Pos().N })
 	a.put("k", "v")
 	await(t, "the second, late", func() bool { return sent() == a.Pos().N })
 	// More than batchBytes goes at once. The timer cannot be told from that here,
 	// so look at what the sender sleeps for.
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	for f := range a.followers {
 		a.Cache.putGroups = []*commitGroup{{}} // puts wait: one frame is on its way, whatever comes meanwhile
 		a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 2*batchBytes)})
@@ -623,7 +655,7 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 			}
 		}
 	}
-	a.Cache.mu.Unlock()
+	a.mu.Unlock()
 }
 
 // A sender that waited for an ack does not sleep through the next put: until the
@@ -633,7 +665,7 @@ func TestPutsAfterAnAckAreSentAtOnce(t *testing.T) {
 	a, b := start(t, "a", minute), start(t, "b", minute)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for i := range 200 {
@@ -673,7 +705,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 		"forced":                 {voters: forced, held: onDisk, heldOrAlone: onDisk},
 	} {
 		t.Run(name, func(t *testing.T) {
-			a := opened(t, func(cfg *Config) {
+			a := openCache(t, func(cfg *Config) {
 				cfg.Quorum = c.voters.Seq > 0
 				if !c.noDisk {
 					cfg.Dir = t.TempDir()
@@ -685,7 +717,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 			a.promote(1)
 			try := func(name string, hold func(context.Context, Pos) error, want string) {
 				a.SetVoters(c.voters)
-				at := a.written()
+				at := a.writeRecord()
 				call := func(ctx context.Context) error { return hold(ctx, at) }
 				if want == refused || want == atOnce {
 					err := call(t.Context())
@@ -702,7 +734,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 					}
 					a.SetVoters(lent)
 				}
-				ends(t, done, nil)
+				awaitResult(t, done, nil)
 			}
 			try("Held", a.Held, c.held)
 			try("HeldOrAlone", a.HeldOrAlone, c.heldOrAlone)
@@ -726,13 +758,13 @@ func TestHeldNeedsALoan(t *testing.T) {
 	if a.Commits().Needed {
 		t.Error("the master needs a loan for an asynchronous put")
 	}
-	at := a.written()
+	at := a.writeRecord()
 	held := a.waiting(func(ctx context.Context) error { return a.Held(ctx, at) })
 	if !a.Commits().Needed {
 		t.Error("the master needs no loan for a fence")
 	}
 	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1}) // the lender has fallen silent
-	ends(t, held, ErrNoReplica)
+	awaitResult(t, held, ErrNoReplica)
 }
 
 func TestHeldCountsOnlyVoters(t *testing.T) {
@@ -744,28 +776,28 @@ func TestHeldCountsOnlyVoters(t *testing.T) {
 	a.SetVoters(withVoters(voter))
 	a.promote(1)
 	a.lead(1, spare)
-	if err := a.HeldOrAlone(t.Context(), a.written()); !errors.Is(err, ErrNoReplica) {
+	if err := a.HeldOrAlone(t.Context(), a.writeRecord()); !errors.Is(err, ErrNoReplica) {
 		t.Errorf("with a spare in sync: %v", err)
 	}
 	a.lead(1, voter)
-	at := a.written()
+	at := a.writeRecord()
 	if err := a.Held(t.Context(), at); err != nil || voter.Pos().Less(at) {
 		t.Errorf("with a voter in sync: %v; the write is at %v, and the voter at %v", err, at, voter.Pos())
 	}
 }
 
 func TestHoldEnds(t *testing.T) {
-	a, _ := hiding(t, nil)
-	at := a.written()
+	a, _ := openHidingMaster(t, nil)
+	at := a.writeRecord()
 	ctx, cancel := context.WithCancel(t.Context())
 	held := a.waiting(func(context.Context) error { return a.Held(ctx, at) })
 	cancel()
-	ends(t, held, context.Canceled)
+	awaitResult(t, held, context.Canceled)
 
 	hold := func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) }
 	held = a.waiting(hold)
 	a.Release()
-	ends(t, held, ErrNotMaster)
+	awaitResult(t, held, ErrNotMaster)
 	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) {
 		t.Errorf("after the term: %v", err)
 	}
@@ -778,10 +810,10 @@ func TestHoldEnds(t *testing.T) {
 
 func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
 	dir, _ := brokenDir(t)
-	a := opened(t, keptIn(dir))
+	a := openCache(t, keptIn(dir))
 	a.promote(1)
-	at := a.written()
+	at := a.writeRecord()
 	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })
 	a.disk.save(false)
-	ends(t, held, ErrNoReplica)
+	awaitResult(t, held, ErrNoReplica)
 }

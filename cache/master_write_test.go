@@ -11,7 +11,7 @@ import (
 
 func TestLocalRemovalsStillReplicateEvictionsAndExpiry(t *testing.T) {
 	for op, want := range map[oplog.Op]int{oplog.OpRemove: 0, oplog.OpEvict: 1, oplog.OpExpire: 1} {
-		runStepped(t, fmt.Sprint("op=", op), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("op=", op), func(t *testing.T) {
 			m := newSteppedMaster(t, func(cfg *Config) { cfg.Caches[0].LocalRemovals = true })
 
 			m.logRemoval(m.defaultTable(), "k", op)
@@ -44,7 +44,7 @@ func TestReadOfAReplicatedFinishedEntryIsLoggedOnceInAPeriod(t *testing.T) {
 		"in flight":      {inFlight: true},
 		"not replicated": {local: true},
 	} {
-		runStepped(t, name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			spec := Spec{Name: DefaultName, TimeToIdle: 8 * time.Second, LocalPuts: c.local}
 			m := newSteppedMaster(t, func(cfg *Config) { cfg.Caches = []Spec{spec} })
 			m.write("v", c.inFlight, "k")

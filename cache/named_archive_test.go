@@ -41,7 +41,7 @@ func (i *instance) wantArchivedIn(id string, want ...string) {
 }
 
 func TestOnlyAMasterCreatesTheArchiveAndOnlyOnce(t *testing.T) {
-	a := socketlessCache(t)
+	a := openCache(t)
 	a.Archive().Create()
 	wantKeysInAnyOrder(t, "Names on a slave", a.Names(), DefaultName)
 
@@ -58,7 +58,7 @@ func TestOnlyAMasterCreatesTheArchiveAndOnlyOnce(t *testing.T) {
 
 func TestMissingOrEmptyArchiveRemembersNothing(t *testing.T) {
 	for _, exists := range []bool{false, true} {
-		a := socketlessMaster(t)
+		a := openMaster(t)
 		if exists {
 			a.Archive().Create()
 		}
@@ -95,7 +95,7 @@ func TestPromiseSaysWhyThereCanBeNoArchive(t *testing.T) {
 		{"at the limit of caches", caches(allIndexes...), "needs a cache of its own"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessMaster(t, withOrdersWorkflow, tt.change)
+			a := openMaster(t, withOrdersWorkflow, tt.change)
 
 			err := a.Archive().Promise("orders", time.Hour, 0)
 			if !strings.Contains(fmt.Sprint(err), tt.want) {
@@ -106,7 +106,7 @@ func TestPromiseSaysWhyThereCanBeNoArchive(t *testing.T) {
 }
 
 func TestPromiseCreatesNoArchiveOnASlaveOrWithoutATime(t *testing.T) {
-	a := socketlessCache(t, withOrdersWorkflow)
+	a := openCache(t, withOrdersWorkflow)
 	wantCallResult(t, "Promise on a slave", a.Archive().Promise("orders", time.Hour, 0), nil)
 	wantKeysInAnyOrder(t, "Names on a slave", a.Names(), DefaultName)
 
@@ -117,7 +117,7 @@ func TestPromiseCreatesNoArchiveOnASlaveOrWithoutATime(t *testing.T) {
 
 func TestPromiseWithoutATimeRenewsTheLatestOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withOrdersWorkflow)
+		a := openMaster(t, withOrdersWorkflow)
 		wantCallResult(t, "Promise", a.Archive().Promise("orders", time.Hour, 0), nil)
 
 		time.Sleep(50 * time.Minute)
@@ -132,7 +132,7 @@ func TestPromiseWithoutATimeRenewsTheLatestOne(t *testing.T) {
 
 func TestLongerPromiseReplacesTheLongestAtTheLimitOfPromises(t *testing.T) {
 	const limit = 8
-	a := socketlessMaster(t, withOrdersWorkflow)
+	a := openMaster(t, withOrdersWorkflow)
 	for hours := range time.Duration(limit + 1) {
 		wantCallResult(t, "Promise", a.Archive().Promise("orders", (hours+1)*time.Hour, 0), nil)
 	}
@@ -145,7 +145,7 @@ func TestLongerPromiseReplacesTheLongestAtTheLimitOfPromises(t *testing.T) {
 }
 
 func TestArchiveRemovesOneIDOfOneWorkflow(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.importArchivedIDs("orders", "1", "2")
 	a.importArchivedIDs("refunds", "1")
 
@@ -155,7 +155,7 @@ func TestArchiveRemovesOneIDOfOneWorkflow(t *testing.T) {
 }
 
 func TestOnlyAMasterRemovesAnIDFromTheArchive(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.importArchivedIDs("orders", "1")
 	a.Release()
 
@@ -166,7 +166,7 @@ func TestOnlyAMasterRemovesAnIDFromTheArchive(t *testing.T) {
 // A slave does not know how much memory its peers have.
 func TestOnlyAMasterForecastsThatTheArchiveRunsOutOfMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withOrdersWorkflow)
+		a := openMaster(t, withOrdersWorkflow)
 		for range 100 {
 			wantCallResult(t, "Promise", a.Archive().Promise("orders", 24*time.Hour, 1_000_000), nil)
 			time.Sleep(time.Minute)
@@ -185,7 +185,7 @@ func TestOnlyAMasterForecastsThatTheArchiveRunsOutOfMemory(t *testing.T) {
 
 // A resumed snapshot leaves the archive's table without an index, if its new sender has no archive.
 func TestMasterDeclaresAnArchiveThatItsLogLacks(t *testing.T) {
-	a := socketlessMaster(t, withOrdersWorkflow)
+	a := openMaster(t, withOrdersWorkflow)
 	a.Archive().Create()
 	a.local.archive.declaredInLog = false
 	a.local.tablesByIndex = a.local.tablesByIndex[:1]

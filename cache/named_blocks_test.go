@@ -16,7 +16,7 @@ func keysInAllBlocks(n *Named, wanted func(key string) bool) (keys []string) {
 }
 
 func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	keys := numberedTestKeys(slotsPerPage)
 	a.write("1", false, keys...)
 
@@ -32,7 +32,7 @@ func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
 }
 
 func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
-	a := socketlessMaster(t, byQuorum, withOtherCache)
+	a := openMaster(t, byQuorum, withOtherCache)
 
 	// There are two blocks, and the first one needs two batches.
 	keys := numberedTestKeys(slotsPerPage)
@@ -54,7 +54,7 @@ func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
 }
 
 func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("1", false, "wanted", "wanted and removed", "unwanted", "unwanted and removed")
 	a.removeUncommitted("wanted and removed")
 	a.removeUncommitted("unwanted and removed")
@@ -65,7 +65,7 @@ func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
 
 // An entry that is removed before its batch is copied is not visited. That shows where a batch ends.
 func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write(strings.Repeat("v", walkBatchBytes), false, "first", "second")
 
 	var got []string
@@ -79,7 +79,7 @@ func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
 		t.Run(key, func(t *testing.T) {
-			a := socketlessMaster(t, asMaps(false))
+			a := openMaster(t, asMaps(false))
 			a.put("entry", "1")
 			a.put("order", string(testMessage("order", 0)))
 
@@ -93,7 +93,7 @@ func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
 }
 
 func TestWorkflowIsListedUntilTheRemovalOfItsLastRunIsCommitted(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("1", false, "flow/ending/1", "flow/busy/1", "flow/busy/2", "no run")
 	for _, key := range []string{"flow/ending/1", "flow/busy/1", "no run"} {
 		a.removeUncommitted(key)

@@ -90,7 +90,7 @@ func (i *instance) wantChanges(cur *FlightCursor, want string) {
 
 func TestFlightChanges(t *testing.T) {
 	t.Parallel()
-	a, commit := hiding(t, nil)
+	a, commit := openHidingMaster(t, nil)
 	write := func(key string, inFlight bool) {
 		if _, err := a.named().Write(t.Context(), key, nil, inFlight); err != nil {
 			t.Fatal(err)
@@ -137,7 +137,7 @@ func keysWalkedAfter(n *Named, after string) (keys []string) {
 }
 
 func TestWalkEndsWhenItsCallbackReturnsFalse(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("1", false, numberedTestKeys(2*walkBatchEntries)...)
 
 	visits := 0
@@ -151,7 +151,7 @@ func TestWalkEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 }
 
 func TestWalkVisitsEachEntryOnceWhileRemovalsAreUncommitted(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	keys := numberedTestKeys(3 * walkBatchEntries)
 	a.write("1", false, keys...)
 	for _, key := range keys[:100] {
@@ -162,7 +162,7 @@ func TestWalkVisitsEachEntryOnceWhileRemovalsAreUncommitted(t *testing.T) {
 }
 
 func TestWalkResumesAfterTheGivenKey(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("1", false, "a", "b", "c", "d")
 	a.removeUncommitted("b")
 
@@ -176,7 +176,7 @@ func TestWalkResumesAfterTheGivenKey(t *testing.T) {
 
 func TestWalkScansOnlyAPartOfALargeIndexUnderOneLock(t *testing.T) {
 	const entries = 2 * walkBatchEntries
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("1", false, numberedTestKeys(entries)...)
 
 	if found, _ := a.named().nextBatch(nil, 0, walkStart("")); len(found) == entries {
@@ -200,7 +200,7 @@ func TestWalkInFlightOmitsEntriesThatEndBeforeTheirBatch(t *testing.T) {
 		{"large entries that are removed", 2, walkBatchBytes, remove, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessMaster(t)
+			a := openMaster(t)
 			a.write(strings.Repeat("v", tt.size), true, numberedTestKeys(tt.entries)...)
 
 			visits := 0
@@ -219,7 +219,7 @@ func TestWalkInFlightOmitsEntriesThatEndBeforeTheirBatch(t *testing.T) {
 }
 
 func TestWalkInFlightExceptSkipsByTheCommittedValue(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("keep", true, "kept")
 	a.write("skip", true, "skipped", "changing")
 	err := a.named().PutInFlight(impatientContext(), "changing", []byte("keep"))
@@ -235,7 +235,7 @@ func TestWalkInFlightExceptSkipsByTheCommittedValue(t *testing.T) {
 }
 
 func TestWalkInFlightExceptDoesNotCopyASkippedValue(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("1", true, "k")
 	stored := a.named().table().peek("k").value()
 
@@ -255,7 +255,7 @@ func TestWalkInFlightExceptDoesNotCopyASkippedValue(t *testing.T) {
 }
 
 func TestScanOfEntriesInFlightIgnoresThoseThatEndMeanwhile(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("running", true, "first", "removed", "finished")
 	entries := a.named().table()
 
@@ -275,7 +275,7 @@ func TestScanOfEntriesInFlightIgnoresThoseThatEndMeanwhile(t *testing.T) {
 }
 
 func TestListIsNarrowedByItsArguments(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("1", false, "d", "b", "c", "a")
 	notB := func(e *Entry) bool { return e.Key != "b" }
 
@@ -304,7 +304,7 @@ func TestListIsNarrowedByItsArguments(t *testing.T) {
 }
 
 func TestKeyStaysInFlightUntilItsEndIsCommitted(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("1", true, "finished", "removed", "updated")
 	a.putUncommitted("finished", "2")
 	a.removeUncommitted("removed")
@@ -316,7 +316,7 @@ func TestKeyStaysInFlightUntilItsEndIsCommitted(t *testing.T) {
 }
 
 func TestKeysWithPrefixListsCommittedAndUncommittedKeys(t *testing.T) {
-	a := socketlessMaster(t, byQuorum)
+	a := openMaster(t, byQuorum)
 	a.write("1", false, "run/1", "other/run/2")
 	a.commitWithOwnVote()
 	a.putUncommitted("run/3", "1")

@@ -56,7 +56,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 				if held, most := a.memory(); held > most {
 					t.Errorf("%d bytes are held, more than %d", held, most)
 				}
-				same(t, a, b)
+				awaitSameCopy(t, a, b)
 			})
 		}
 	}
@@ -64,7 +64,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 
 // A full map can still be changed and emptied, and messages in flight make a put fail rather than evict.
 func TestFullMap(t *testing.T) {
-	a, ctx := opened(t, asMaps(true)), t.Context()
+	a, ctx := openCache(t, asMaps(true)), t.Context()
 	a.promote(1)
 	m := a.named().Map()
 	if err := fillMap(a, m); !errors.Is(err, ErrFull) {
@@ -75,7 +75,7 @@ func TestFullMap(t *testing.T) {
 		t.Error(err)
 	}
 
-	b := opened(t, asMaps(false))
+	b := openCache(t, asMaps(false))
 	b.promote(1)
 	for n := range 200 {
 		if _, err := b.named().Write(ctx, fmt.Sprint(n), testMessage(fmt.Sprint(n), entrySize), true); err != nil {
@@ -88,7 +88,7 @@ func TestFullMap(t *testing.T) {
 }
 
 func TestMapWithMaxEntries(t *testing.T) {
-	a := opened(t, func(cfg *Config) { asMaps(true)(cfg); cfg.Caches[0].MaxEntries = 2 })
+	a := openCache(t, func(cfg *Config) { asMaps(true)(cfg); cfg.Caches[0].MaxEntries = 2 })
 	a.promote(1)
 	for _, id := range []string{"m1", "m2", "m3"} {
 		a.put(id, string(testMessage(id, 0)))
@@ -114,7 +114,7 @@ func TestMapIsLoadedWhole(t *testing.T) {
 				a.put(fmt.Sprint(n), string(testMessage(fmt.Sprint(n), entrySize)))
 			}
 			a.stop()
-			if got := opened(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
+			if got := openCache(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
 				t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
 			}
 		})
@@ -132,7 +132,7 @@ func TestEvictionsAtTheStartCount(t *testing.T) {
 		a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
 	}
 	a.stop()
-	b := opened(t, func(c *Config) { *c = cfg })
+	b := openCache(t, func(c *Config) { *c = cfg })
 	b.promote(2)
 	if left, evicted := b.named().Len(), int(b.Status().Maps.Evicted.Count); evicted == 0 || left+evicted != entries {
 		t.Errorf("%d of %d entries are left, and %d count as evicted", left, entries, evicted)
@@ -153,7 +153,7 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 			}
 			want := func(entry string, size int, inFlight bool) {
 				t.Helper()
-				same(t, a, b)
+				awaitSameCopy(t, a, b)
 				for _, i := range []*instance{a, b} {
 					e, _ := i.named().Map().Get(id)
 					msg, _ := i.named().Message(id)
@@ -187,7 +187,7 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 
 // The import of a cache.aside asks Replaces, so that it restores an entry beside a message, and the other way round.
 func TestReplaces(t *testing.T) {
-	a := opened(t, asMaps(false))
+	a := openCache(t, asMaps(false))
 	a.promote(1)
 	values := func(id string) [2][]byte { return [2][]byte{[]byte("paid"), testMessage(id, 0)} }
 	for kept, id := range []string{"entry", "message"} {
@@ -202,11 +202,11 @@ func TestReplaces(t *testing.T) {
 
 // A master of an earlier release writes a message under its id, and leaves the alternate key alone.
 func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
-	a := opened(t, asMaps(false))
+	a := openCache(t, asMaps(false))
 	a.promote(1)
 	a.put("o", "paid")
 	_, _ = a.named().Write(t.Context(), "o", testMessage("o", 1), true)
-	a.mu1(func(r *replica) { r.tables[0].set(r.tables[0].peek("o"), "o", testMessage("o", 2), 0, 0, false) })
+	a.withReplica(func(r *replica) { r.tables[0].set(r.tables[0].peek("o"), "o", testMessage("o", 2), 0, 0, false) })
 	if e, _ := a.named().Message("o"); e.InFlight {
 		t.Error("the outdated message counts")
 	}
@@ -217,7 +217,7 @@ func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 }
 
 func TestWatchFromAListing(t *testing.T) {
-	a := opened(t, asMaps(false))
+	a := openCache(t, asMaps(false))
 	a.promote(1)
 	m := a.named().Map()
 	a.put("listed", "1")
@@ -261,7 +261,7 @@ func TestGreeting(t *testing.T) {
 
 // An import has the key under which a message was stored at another time.
 func TestMessageIsWrittenByItsID(t *testing.T) {
-	a := opened(t, asMaps(false))
+	a := openCache(t, asMaps(false))
 	a.promote(1)
 	a.put("o", string(testMessage("o", 1)))
 	if !a.named().Replaces(alternateKey("o"), testMessage("o", 2)) {
@@ -274,11 +274,11 @@ func TestMessageIsWrittenByItsID(t *testing.T) {
 }
 
 func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
-	if socketlessCache(t).named().IsInternal() {
+	if openCache(t).named().IsInternal() {
 		t.Error("a cache is internal without Config.Maps")
 	}
 
-	a := socketlessCache(t, asMaps(false), func(cfg *Config) { cfg.Maps.Internal = "other" })
+	a := openCache(t, asMaps(false), func(cfg *Config) { cfg.Maps.Internal = "other" })
 	for name, want := range map[string]bool{"other": true, DefaultName: false} {
 		t.Run(name, func(t *testing.T) {
 			if got := a.cacheNamed(name).IsInternal(); got != want {
@@ -289,7 +289,7 @@ func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
 }
 
 func TestReserveForMessagesTakesAnEighthOfTheRoomOfMaps(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false), func(cfg *Config) { cfg.Maps.Reserve = false })
+	a := openMaster(t, asMaps(false), func(cfg *Config) { cfg.Maps.Reserve = false })
 	want := a.Status().Maps.Room / 8 * 7
 
 	a.named().ReserveForMessages()
@@ -299,7 +299,7 @@ func TestReserveForMessagesTakesAnEighthOfTheRoomOfMaps(t *testing.T) {
 }
 
 func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(false))
 
 	// Six of these entries fit into the memory, but not into the room of the maps.
 	a.write(strings.Repeat("v", 900<<10), false, numberedTestKeys(6)...)
@@ -310,7 +310,7 @@ func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
 func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
 	for factor, want := range map[int64]bool{3: true, 4: false} {
 		t.Run(fmt.Sprint("factor=", factor), func(t *testing.T) {
-			a := socketlessMaster(t, asMaps(false))
+			a := openMaster(t, asMaps(false))
 			a.write(strings.Repeat("v", 1<<20), false, "a", "b", "c")
 			a.write(string(testMessage("order", 900<<10)), true, "order")
 
@@ -324,7 +324,7 @@ func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
 }
 
 func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
-	maps := socketlessMaster(t, asMaps(false))
+	maps := openMaster(t, asMaps(false))
 	for _, tt := range []struct {
 		name string
 		view *Named
@@ -333,7 +333,7 @@ func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
 		{"the default cache", maps.named(), true},
 		{"its map", maps.named().Map(), false},
 		{"another map", maps.cacheNamed("other").Map(), true},
-		{"a view without Config.Maps", socketlessMaster(t).named().Map(), true},
+		{"a view without Config.Maps", openMaster(t).named().Map(), true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			wantCallResult(t, "Put", tt.view.Put(t.Context(), "order", testMessage("order", 0)), nil)
@@ -345,7 +345,7 @@ func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
 }
 
 func TestMapRemovesItsEntriesButNoMessage(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(false))
 	a.put("entry", "1")
 	a.put("order", string(testMessage("order", 0)))
 
@@ -359,7 +359,7 @@ func TestMapRemovesItsEntriesButNoMessage(t *testing.T) {
 }
 
 func TestMessageIsStoredBesideAnEntryWithItsKey(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(false))
 	a.put("k", "entry")
 	a.put("k", string(testMessage("k", 0)))
 
@@ -372,7 +372,7 @@ func TestMessageIsStoredBesideAnEntryWithItsKey(t *testing.T) {
 }
 
 func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
-	a := socketlessMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(false))
 	a.put("k", string(testMessage("k", 0)))
 
 	wantCallResult(t, "Swap in the cache", a.named().Swap(t.Context(), "k", nil, []byte("1")), ErrChanged)
@@ -382,7 +382,7 @@ func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
 func TestEntryReplacesOnlyAnotherEntry(t *testing.T) {
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
 		t.Run(key, func(t *testing.T) {
-			a := socketlessMaster(t, asMaps(false))
+			a := openMaster(t, asMaps(false))
 			a.put("entry", "1")
 			a.put("order", string(testMessage("order", 0)))
 
@@ -395,7 +395,7 @@ func TestEntryReplacesOnlyAnotherEntry(t *testing.T) {
 
 func TestHasMessageIgnoresExpiredAndUncommittedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, TimeToLive: time.Minute}))
+		a := openMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, TimeToLive: time.Minute}))
 		a.write("1", false, "expired")
 		a.write("1", true, "running")
 		time.Sleep(time.Minute)
@@ -413,7 +413,7 @@ func TestHasMessageIgnoresExpiredAndUncommittedMessages(t *testing.T) {
 }
 
 func TestHasMessageDoesNotCopyAMessageInFlight(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write(strings.Repeat("v", 1000), true, "order")
 	n := a.named()
 

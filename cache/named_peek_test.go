@@ -18,7 +18,7 @@ func TestPeekingAtAMessageDoesNotDelayItsEviction(t *testing.T) {
 }
 
 func TestPeekingFindsNoMessageWhoseFirstWriteIsNotCommitted(t *testing.T) {
-	a := notRun(t, "")
+	a := openCache(t)
 	a.promote(1)
 	a.put("order", "1")
 	a.hideWrite(a.local.tableNamed(DefaultName), "order", nil, a.Pos().N, a.now())

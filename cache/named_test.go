@@ -10,14 +10,14 @@ import (
 )
 
 func TestNamedRejectsAnUnknownName(t *testing.T) {
-	_, err := idleCache().Named("unknown")
+	_, err := openCache(t).Named("unknown")
 	wantCallResult(t, "Named", err, ErrUnknown)
 }
 
 func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
 	for isSynchronous, want := range map[bool]uint64{false: 0, true: 1} {
 		t.Run(fmt.Sprint("isSynchronous=", isSynchronous), func(t *testing.T) {
-			a := socketlessMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
+			a := openMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
 			before := a.Pos()
 
 			wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)
@@ -30,7 +30,7 @@ func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
 
 func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
+		a := openMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
 		a.put("a", "1")
 		time.Sleep(time.Minute)
 
@@ -46,7 +46,7 @@ func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
 func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		a := socketlessMaster(t, func(cfg *Config) {
+		a := openMaster(t, func(cfg *Config) {
 			cfg.Now = func() time.Duration { return time.Since(began) }
 			cfg.Lease = func() time.Duration { return time.Second }
 		})
@@ -61,7 +61,7 @@ func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
 }
 
 func TestAsynchronousCacheWaitsForNoCommit(t *testing.T) {
-	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{}))
+	a := openMaster(t, byQuorum, withDefaultSpec(Spec{}))
 	n := a.named()
 
 	wantCallResult(t, "Put", n.Put(impatientContext(), "k", []byte("1")), nil)
@@ -70,7 +70,7 @@ func TestAsynchronousCacheWaitsForNoCommit(t *testing.T) {
 }
 
 func TestChangesThatNeedNoCommitAreVisibleAtOnce(t *testing.T) {
-	a := socketlessMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, LocalPuts: true, LocalRemovals: true}))
+	a := openMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, LocalPuts: true, LocalRemovals: true}))
 
 	a.put("a", "local")
 	a.wantVisible(map[string]string{"a": "local"})
@@ -101,13 +101,13 @@ func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var events []EventType
-			a := socketlessMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
+			a := openMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
 				cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
 			})
 			a.write("1", false, "old")
 
 			tt.change(a)
-			a.Cache.events.run(impatientContext())
+			a.events.run(impatientContext())
 			if got := slices.Contains(events, EventAlone); got != tt.want {
 				t.Errorf("%s causes EventAlone = %v, want %v", tt.name, got, tt.want)
 			}
@@ -132,7 +132,8 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
-	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} { // in flight: neither makes room for another cache
+	// The entries are in flight, so neither cache can be dropped to make room for another.
+	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} {
 		x, err := a.Cache.Named(name)
 		if err != nil {
 			t.Fatal(err)

@@ -23,7 +23,7 @@ func (i *instance) blockedWatcher(ctx context.Context) <-chan error {
 
 func TestWatchOfANamedCacheOmitsOtherCaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withDefaultSpec(Spec{}), withOtherCache)
+		a := openMaster(t, withDefaultSpec(Spec{}), withOtherCache)
 		before := a.Visible()
 		wantCallResult(t, "Put", a.cacheNamed("other").Put(t.Context(), "foreign", nil), nil)
 		a.put("own", "1")
@@ -36,7 +36,7 @@ func TestWatchOfANamedCacheOmitsOtherCaches(t *testing.T) {
 
 func TestWatcherThatFallsBehindTheLogGetsErrLagged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withLogOfOneMiB)
+		a := openMaster(t, withLogOfOneMiB)
 		before := a.Visible()
 		a.put("k", "1")
 
@@ -47,7 +47,7 @@ func TestWatcherThatFallsBehindTheLogGetsErrLagged(t *testing.T) {
 
 func TestWatchOfAClosedCacheGetsErrClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t)
+		a := openMaster(t)
 		a.shutDown()
 
 		wantCallResult(t, "Watch", a.Watch(t.Context(), func([]Change) {}), ErrClosed)
@@ -57,7 +57,7 @@ func TestWatchOfAClosedCacheGetsErrClosed(t *testing.T) {
 func TestWatcherThatWaitsForACommitEndsWithItsContext(t *testing.T) {
 	for _, isLagged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
+			a := openMaster(t, byQuorum, withLogOfOneMiB)
 			a.putUncommitted("k", "1")
 			if isLagged {
 				a.overflowSmallLog()
@@ -66,38 +66,38 @@ func TestWatcherThatWaitsForACommitEndsWithItsContext(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			done := a.blockedWatcher(ctx)
 			cancel()
-			ends(t, done, nil)
+			awaitResult(t, done, nil)
 		})
 	}
 }
 
 func TestWatcherThatWaitsForACommitFailsAtTheShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, byQuorum)
+		a := openMaster(t, byQuorum)
 		a.putUncommitted("k", "1")
 		done := a.blockedWatcher(t.Context())
 
 		a.shutDown()
-		ends(t, done, ErrClosed)
+		awaitResult(t, done, ErrClosed)
 	})
 }
 
 // Before the commit, a new listing would have the same position, and the next watch would fail again.
 func TestLagIsReportedOnlyWhenANewListingWouldHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
+		a := openMaster(t, byQuorum, withLogOfOneMiB)
 		a.putUncommitted("k", "1")
 		a.overflowSmallLog()
 		done := a.blockedWatcher(t.Context())
 
 		a.commitWithOwnVote()
-		ends(t, done, ErrLagged)
+		awaitResult(t, done, ErrLagged)
 	})
 }
 
 func TestLaggedWatcherStopsWaitingAtTheShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
+		a := openMaster(t, byQuorum, withLogOfOneMiB)
 		a.putUncommitted("k", "1")
 		a.overflowSmallLog()
 		done := a.blockedWatcher(t.Context())

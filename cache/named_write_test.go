@@ -95,7 +95,7 @@ func TestPutChecksTheSizesOfKeyAndValue(t *testing.T) {
 		{"the greatest sizes", MaxKey, MaxValue, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			n := socketlessMaster(t).named()
+			n := openMaster(t).named()
 
 			err := n.Put(t.Context(), strings.Repeat("k", tt.key), make([]byte, tt.value))
 			wantCallResult(t, "Put with "+tt.name, err, tt.want)
@@ -116,8 +116,8 @@ func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
 		{"an entry after a message", asMaps(false), message, "2", OpPut},
 		{"an entry after a message without maps", messagesApart, message, "2", OpUpdate},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
-			a := socketlessMaster(t, tt.change)
+		runInBubble(t, tt.name, func(t *testing.T) {
+			a := openMaster(t, tt.change)
 			a.put("k", tt.first)
 			before := a.Visible()
 			a.put("k", tt.second)
@@ -132,7 +132,7 @@ func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
 
 func TestLogSaysWhetherAPutIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t)
+		a := openMaster(t)
 		before := a.Visible()
 		a.write("1", true, "k")
 		a.write("2", false, "k")
@@ -146,7 +146,7 @@ func TestLogSaysWhetherAPutIsInFlight(t *testing.T) {
 
 func TestSwapDistinguishesAnEmptyValueFromAMissingOrExpiredEntry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
+		a := openMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
 		n := a.named()
 		a.put("k", "")
 		wantCallResult(t, "Swap that expects no entry", n.Swap(t.Context(), "k", nil, nil), ErrChanged)
@@ -168,12 +168,12 @@ func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
 		{"an update of a finished entry", false, false, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessMaster(t)
+			a := openMaster(t)
 			a.write("1", tt.wasInFlight, "k")
 
 			id := divergedID{table: DefaultName, key: "k", term: Reign{Instance: InstanceID{1}}}
 			a.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("diverged"), originalRecord: 1}
-			a.mu1(func(*replica) { a.adoptPendingDiverged() })
+			a.withReplica(func(*replica) { a.adoptPendingDiverged() })
 
 			a.write("2", tt.isInFlight, "k")
 			if got := len(a.named().Orphans()); got != tt.want {
@@ -187,7 +187,7 @@ func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
 // key of the entry in flight is "running".
 func waitingForRoomInFlight(t *testing.T) (*instance, <-chan error) {
 	t.Helper()
-	a := socketlessMaster(t, func(cfg *Config) { cfg.MaxInFlight = 1 })
+	a := openMaster(t, func(cfg *Config) { cfg.MaxInFlight = 1 })
 	a.write("1", true, "running")
 	return a, blockedInBubble(t, func() error { return a.named().PutInFlight(t.Context(), "next", nil) })
 }
@@ -196,7 +196,7 @@ func TestFinishedEntryMakesRoomForAWaitingPut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, done := waitingForRoomInFlight(t)
 		a.put("running", "done")
-		ends(t, done, nil)
+		awaitResult(t, done, nil)
 	})
 }
 
@@ -211,13 +211,13 @@ func TestPutThatWaitsForRoomFailsWhenWritesEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, done := waitingForRoomInFlight(t)
 		a.Seal()
-		ends(t, done, ErrNotMaster)
+		awaitResult(t, done, ErrNotMaster)
 	})
 }
 
 // Write hides nothing, so it needs no memory for the value that it replaces.
 func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) {
-	a := socketlessMaster(t, byQuorum, withLogOfOneMiB)
+	a := openMaster(t, byQuorum, withLogOfOneMiB)
 	a.write(strings.Repeat("v", 1<<20), false, "large")
 	a.putUncommitted("large", "1")
 
@@ -229,7 +229,7 @@ func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) 
 
 func TestPutEvictsAsManyBatchesAsTheLimitRequires(t *testing.T) {
 	const limit = 10
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	a.write("1", false, numberedTestKeys(3*evictionBatchSize)...)
 
 	// A new master can have a lower limit than the one that has written the entries.
@@ -244,7 +244,7 @@ func TestPutEvictsAsManyBatchesAsTheLimitRequires(t *testing.T) {
 // A durable master delays only the writes that no caller waits for.
 func TestDurableMasterPassesOnAPutWithoutDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, durableIn(t.TempDir()), withDefaultSpec(Spec{}))
+		a := openMaster(t, durableIn(t.TempDir()), withDefaultSpec(Spec{}))
 		received := 0
 		blockedInBubble(t, func() error {
 			return a.Watch(t.Context(), func(changes []Change) { received += len(changes) })
@@ -268,8 +268,8 @@ func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
 		{"an asynchronous put", false, true, maxThrottlePause},
 		{"a synchronous put", true, true, 0},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
-			a := socketlessMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
+		runInBubble(t, tt.name, func(t *testing.T) {
+			a := openMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
 			value := strings.Repeat("v", 16<<10)
 			a.write(value, false, numberedTestKeys(60)...)
 			if tt.isLagging {
@@ -281,7 +281,7 @@ func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
 			go func() { done <- a.named().Put(t.Context(), "k", []byte(value)) }()
 			synctest.Wait()
 			a.commitWithOwnVote()
-			ends(t, done, nil)
+			awaitResult(t, done, nil)
 
 			if got := time.Since(began); got != tt.want {
 				t.Errorf("%s takes %v, want %v", tt.name, got, tt.want)

@@ -33,7 +33,7 @@ func TestCallsAreServedWithoutAFollower(t *testing.T) {
 			if !errors.Is(err, c.want) || err == nil && string(answer) != "re: hello" {
 				t.Errorf("the call returns %q and %v, want the error %v", answer, err, c.want)
 			}
-			a.mu1(func(*replica) {
+			a.withReplica(func(*replica) {
 				if len(a.followers) != 1 {
 					t.Errorf("the master has %d followers, want only its slave", len(a.followers))
 				}
@@ -69,7 +69,7 @@ func TestConnectionWithAnInvalidStartIsNotWelcomed(t *testing.T) {
 		{"another version", nil, stream(frame.Hello, append([]byte{7}, body[1:]...)), errVersion},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, answersAndServes, func(cfg *Config) { cfg.Keys = tt.keys })
+			s := openCache(t, withID(1), answersAndServes, func(cfg *Config) { cfg.Keys = tt.keys })
 			peer := newScriptedConn(peerSends(tt.sent))
 
 			if err := s.serveConn(t.Context(), secure.NewConn(peer, false)); !errors.Is(err, tt.want) {
@@ -83,7 +83,7 @@ func TestConnectionWithAnInvalidStartIsNotWelcomed(t *testing.T) {
 }
 
 func TestPlaintextThatIsForbiddenDuringTheHandshakeIsRefused(t *testing.T) {
-	s := newScriptedCache(t, answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA, {}} })
+	s := openCache(t, withID(1), answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA, {}} })
 	forbid := func() {
 		if err := s.SetKeys([][32]byte{keyA}); err != nil {
 			t.Error(err)
@@ -99,7 +99,7 @@ func TestPlaintextThatIsForbiddenDuringTheHandshakeIsRefused(t *testing.T) {
 
 func TestHelloDecidesWhatAConnectionReceives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t, answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA} })
+		s := openCache(t, withID(1), answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA} })
 		near, far := net.Pipe()
 		go func() { _, _ = dialled(t, far, "test", keyA) }()
 
@@ -153,7 +153,7 @@ func TestRefusalOfAHelloNamesItsReason(t *testing.T) {
 		{"a pull from a slave", "test", 2, connNewMaster, false, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.closed = tt.closed
 
 			h := hello{cluster: clusterTag(tt.cluster), instance: InstanceID{tt.from}}
@@ -176,7 +176,7 @@ func TestOnlyAQuestionWhoseWelcomeWasSentIsAnswered(t *testing.T) {
 		{"a check of the file", modeCompare, false, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, answersAndServes)
+			s := openCache(t, withID(1), answersAndServes)
 			peer := newScriptedConn(peerSends(goodHello(func(h *hello) {
 				h.mode = tt.mode
 				h.term.Instance = h.instance
@@ -203,7 +203,7 @@ func TestCallsEndAtAnotherFrameOrAFailedAnswer(t *testing.T) {
 		{"a failed answer", call, true, errScriptedWrite},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, answersAndServes)
+			s := openCache(t, withID(1), answersAndServes)
 			peer := newScriptedConn(peerSends(tt.first, call))
 			peer.failNextWrite = tt.writeFails
 

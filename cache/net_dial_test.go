@@ -23,7 +23,7 @@ import (
 // One that has no answer, as those of an earlier release, is passed over.
 func TestAsk(t *testing.T) {
 	system.MostlyWaits(t)
-	a, _, _ := three(t, func(cfg *Config) {
+	a, _, _ := startThree(t, func(cfg *Config) {
 		if name := cfg.Name; name != "c" {
 			cfg.Answer = func() []byte { return []byte("I am " + name) }
 		}
@@ -56,7 +56,7 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 		{"a short welcome", nil, false, frame.New(frame.Welcome, body[:20]), errMalformed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, func(cfg *Config) { cfg.Keys = tt.keys })
+			s := openCache(t, withID(1), func(cfg *Config) { cfg.Keys = tt.keys })
 			peer := s.expectDial(2, peerSends(tt.reply))
 			peer.failNextWrite = tt.writeFails
 
@@ -69,7 +69,7 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 }
 
 func TestCacheThatHasShutDownOpensNoSession(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)))
 	s.shutDown()
 
@@ -82,8 +82,8 @@ func TestCacheThatHasShutDownOpensNoSession(t *testing.T) {
 func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		withKey := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
-		s := newScriptedCache(t, withKey)
-		peer := newScriptedCache(t, withKey)
+		s := openCache(t, withID(1), withKey)
+		peer := openCache(t, withID(1), withKey)
 		near, far := net.Pipe()
 		s.expectDialOn(2, near)
 
@@ -123,7 +123,7 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 		{"the detour is the same address", direct, none, false, []netip.AddrPort{direct}},
 		{"the caller has given up", detour, none, true, []netip.AddrPort{direct}},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
+		runInBubble(t, tt.name, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if tt.cancelled {
@@ -131,7 +131,7 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 			}
 
 			var got []netip.AddrPort
-			c := idleCache()
+			c := openCache(t).Cache
 			c.cfg.Detour = func(netip.AddrPort) netip.AddrPort { return tt.detour }
 			c.dialer = port.NewDialer(func(_ context.Context, to netip.AddrPort) (net.Conn, error) {
 				got = append(got, to)
@@ -153,7 +153,7 @@ func scriptedAnswer(text string) peerStep { return peerSends(frame.New(frame.Ans
 
 func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.meet(n, 2, 3, 4) // Peer 4 refuses the connection.
 		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)), scriptedAnswer("two"))
 		s.expectDial(3, peerWelcomes(scriptedWelcome(3, 3)), peerSends(scriptedLive(1, 3)))
@@ -169,8 +169,8 @@ func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 }
 
 // newScriptedCaller returns a slave with room for a single connection for calls, so that each call finds the last one.
-func newScriptedCaller(t *testing.T) *scriptedCache {
-	s := newScriptedCache(t)
+func newScriptedCaller(t *testing.T) *instance {
+	s := openCache(t, withID(1))
 	s.idleCallSessions = make(chan *session, 1)
 	s.idleCallSessions <- nil
 	s.Follow(followedTerm, scriptedAddr(scriptedMaster))
@@ -178,14 +178,14 @@ func newScriptedCaller(t *testing.T) *scriptedCache {
 }
 
 // expectCalls makes a peer accept a connection, and perform the steps after its welcome.
-func (s *scriptedCache) expectCalls(id byte, steps ...peerStep) *scriptedConn {
-	return s.expectDial(id, append([]peerStep{peerWelcomes(scriptedWelcome(id, 3))}, steps...)...)
+func (i *instance) expectCalls(id byte, steps ...peerStep) *scriptedConn {
+	return i.expectDial(id, append([]peerStep{peerWelcomes(scriptedWelcome(id, 3))}, steps...)...)
 }
 
-func (s *scriptedCache) wantAnswer(want string) {
-	s.t.Helper()
-	if got, err := s.Call(s.t.Context(), nil); err != nil || string(got) != want {
-		s.t.Errorf("Call = %q, %v, want %q", got, err, want)
+func (i *instance) wantAnswer(want string) {
+	i.t.Helper()
+	if got, err := i.Call(i.t.Context(), nil); err != nil || string(got) != want {
+		i.t.Errorf("Call = %q, %v, want %q", got, err, want)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
 
 func TestCallAfterAFailedCallUsesANewConnection(t *testing.T) {
 	for want, reply := range map[error][]byte{io.EOF: nil, errMalformed: frame.New(frame.Ack, nil)} {
-		runStepped(t, fmt.Sprint("want=", want), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("want=", want), func(t *testing.T) {
 			s := newScriptedCaller(t)
 			s.expectCalls(scriptedMaster, peerSends(reply))
 			s.expectCalls(scriptedMaster, scriptedAnswer("new"))
@@ -252,9 +252,9 @@ func TestCallThatIsCancelledAsItsAnswerArrivesLeavesNoClosedConnection(t *testin
 }
 
 func TestCallWithoutAMasterDialsNobody(t *testing.T) {
-	s := newScriptedCache(t)
-	if _, err := s.Call(t.Context(), nil); err == nil || len(s.dialedAt) > 0 {
-		t.Errorf("Call = %v after the dials %v, want an error and no dial", err, s.dialedAt)
+	s := openCache(t, withID(1))
+	if _, err := s.Call(t.Context(), nil); err == nil || len(s.network.dialedAt) > 0 {
+		t.Errorf("Call = %v after the dials %v, want an error and no dial", err, s.network.dialedAt)
 	}
 }
 
@@ -271,7 +271,7 @@ func TestCallToAMasterOfAnOldReleaseReturnsErrNoCalls(t *testing.T) {
 
 func TestClosedPortWithoutAnAddressUsesThatFromGossip(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.meet(n, 2)
 		for range 2 {
 			_, _ = s.connect(t.Context(), scriptedAddr(2))

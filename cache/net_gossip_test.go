@@ -79,7 +79,8 @@ func TestGossipLinkLocal(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		var all []*gossipNode
 		for _, ip := range []string{"fe80::1%eth9", "fe80::2%eth9", "fe80::3%eth9"} {
-			all = append(all, gossipStart(t, n.at(netip.MustParseAddr(ip)), byte(len(all)+1), gossipPeers("[fe80::1%eth9]:7000")))
+			all = append(all, gossipStart(t, n.at(netip.MustParseAddr(ip)), byte(len(all)+1),
+				gossipPeers("[fe80::1%eth9]:7000")))
 		}
 		gossipPass(3 * time.Second)
 		all[0].wantSees(2, 3)
@@ -267,7 +268,8 @@ func TestGossipForeign(t *testing.T) {
 		{"other key", func(c *Config) { c.Keys = gossipKeys(1) }, func(c *Config) { c.Keys = gossipKeys(2) }},
 		{"no key", func(c *Config) { c.Keys = gossipKeys(1) }, nil},
 		{"key of its own", nil, func(c *Config) { c.Keys = gossipKeys(2) }},
-		{"other cluster, same key", func(c *Config) { c.Keys = gossipKeys(1) }, func(c *Config) { c.Keys, c.Cluster = gossipKeys(1), "other" }},
+		{"other cluster, same key", func(c *Config) { c.Keys = gossipKeys(1) },
+			func(c *Config) { c.Keys, c.Cluster = gossipKeys(1), "other" }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			gossipBubble(t, func(t *testing.T, n *gossipNet) {
@@ -299,7 +301,8 @@ func TestGossipRotation(t *testing.T) {
 			}))
 		}
 		gossipPass(2 * time.Second)
-		for _, keys := range [][]byte{{0, 1}, {1, 0}, {1}, {1, 2}, {2, 1}, {2}, {2, 3, 4}, {4, 2, 3}, {4, 3}, {3, 4}, {3}} {
+		for _, keys := range [][]byte{{0, 1}, {1, 0}, {1}, {1, 2}, {2, 1}, {2}, {2, 3, 4}, {4, 2, 3}, {4, 3}, {3, 4},
+			{3}} {
 			for _, x := range all {
 				if err := x.SetKeys(gossipKeys(keys...)); err != nil {
 					t.Fatal(err)
@@ -356,11 +359,13 @@ func TestGossipMany(t *testing.T) {
 // What an instance sets reaches those that know it already, and no more than gossip can carry.
 func TestAbout(t *testing.T) {
 	system.MostlyWaits(t)
-	a, b, c := three(t, nil)
+	a, b, c := startThree(t, nil)
 	texts := map[string]string{"blue": "blue", strings.Repeat("x", 1000): strings.Repeat("x", 200)}
 	for text, want := range texts {
 		b.SetAbout(text)
-		await(t, "the others read it", func() bool { return a.About(b.Instance()) == want && c.About(b.Instance()) == want })
+		await(t, "the others read it", func() bool {
+			return a.About(b.Instance()) == want && c.About(b.Instance()) == want
+		})
 	}
 	if got := a.About(InstanceID{1}); got != "" {
 		t.Errorf("one that is not there has set %q", got)
@@ -468,8 +473,8 @@ func TestBeaconOnLoopback(t *testing.T) {
 }
 
 func TestMasterAdvertisesItsOwnTerm(t *testing.T) {
-	s := newScriptedCache(t)
-	own := s.mustPromote(4)
+	s := openCache(t, withID(1))
+	own := s.promote(4)
 	if master, term := s.gossipRole(); !master || term != gossipTerm(own) {
 		t.Errorf("gossipRole = %v, %v, want true, %v", master, term, own)
 	}
@@ -490,7 +495,7 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 		{"a master with another instance's term", true, true, 2, Reign{}, Reign{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
+			s := openCache(t, withID(1), func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
 			s.promisedTerm = tt.promised
 
 			s.onPeerSeen(gossip.Member{
@@ -526,7 +531,7 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 		{"during a snapshot", modeFollow, snapshot, scriptedMaster, func(d *digest) { d.Hash++ }, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.copyUpTo(3)
 			peer := s.openStream(tt.mode, tt.welcome)
 

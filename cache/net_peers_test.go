@@ -19,7 +19,7 @@ func TestPortIsClosedOnlyIfItsDetourFailsToo(t *testing.T) {
 	refuse := func(context.Context, netip.AddrPort) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
 
 	synctest.Test(t, func(t *testing.T) {
-		c := idleCache()
+		c := openCache(t).Cache
 		c.dialer = port.NewDialer(refuse)
 		for range 2 {
 			_, _ = c.dialer.Dial(t.Context(), direct)

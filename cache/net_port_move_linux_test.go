@@ -90,7 +90,7 @@ func TestMove(t *testing.T) {
 	}
 	cancel()
 	n := <-puts
-	same(t, a, b, c)
+	awaitSameCopy(t, a, b, c)
 	if got := a.named().Len(); got != n {
 		t.Errorf("%d entries after %d puts", got, n)
 	}
@@ -105,7 +105,8 @@ func TestMove(t *testing.T) {
 		t.Error("a does not hold what b has put")
 	}
 	for _, x := range all {
-		if lost := x.saw(EventLost) + x.saw(EventMaybeLost) + x.saw(EventOrphans) + x.saw(EventResync); lost > 0 {
+		if lost := x.countEvents(EventLost) + x.countEvents(EventMaybeLost) + x.countEvents(EventOrphans) +
+			x.countEvents(EventResync); lost > 0 {
 			t.Errorf("%s: %d events tell of a loss", x.cfg.Name, lost)
 		}
 	}
@@ -132,7 +133,7 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 	}
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
-	await(t, "b is in sync", func() bool { return a.saw(EventInStep) == 1 })
+	await(t, "b is in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	a.stop()
 	if err := a.Move(on(22)); err == nil {
 		t.Error("moved after its end")

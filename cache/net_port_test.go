@@ -170,9 +170,10 @@ func TestPortAcceptFails(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n := newGossipNet()
 				h := n.host(1)
-				log := &gossipLog{}
+				log := &logBuffer{}
 				c, err := Open(Config{
-					Cluster: "test", Name: "a", Bind: h.addr(), Network: &gossipFailing{gossipHost: h, fails: tt.fails}, Log: zerolog.New(log),
+					Cluster: "test", Name: "a", Bind: h.addr(), Network: &gossipFailing{gossipHost: h, fails: tt.fails},
+					Log: zerolog.New(log),
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -208,7 +209,7 @@ func TestPortAcceptFails(t *testing.T) {
 }
 
 func TestAcceptAtFailsIfTheAddressIsInUse(t *testing.T) {
-	a := notRun(t, "")
+	a := openCache(t)
 	if err := a.AcceptAt(t.Context(), a.Addr().Addr()); err == nil {
 		t.Error("AcceptAt the cache's own address = nil, want an error")
 	}
@@ -216,7 +217,7 @@ func TestAcceptAtFailsIfTheAddressIsInUse(t *testing.T) {
 
 func TestWarningIsLoggedOnceAMinuteForEachSubject(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		for _, tt := range []struct {
 			after   time.Duration
 			subject string
@@ -261,7 +262,8 @@ func TestRejectLog(t *testing.T) {
 		if n := lines(); n != 6 {
 			t.Errorf("%d lines for one address, want 6", n)
 		}
-		if want := (Counters{RefusedKey: 30, RefusedCluster: 10, RefusedMalformed: 30, RefusedTooLarge: 10, RefusedSlow: 10, RefusedBusy: 20}); c != want {
+		if want := (Counters{RefusedKey: 30, RefusedCluster: 10, RefusedMalformed: 30, RefusedTooLarge: 10,
+			RefusedSlow: 10, RefusedBusy: 20}); c != want {
 			t.Errorf("counted %+v, want %+v", c, want)
 		}
 		l.reject(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 2}, os.ErrDeadlineExceeded)

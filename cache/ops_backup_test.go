@@ -33,7 +33,7 @@ func (b *interruptedBuffer) Write(p []byte) (int, error) {
 
 func TestBackupIsOfOnePosition(t *testing.T) {
 	system.MostlyWaits(t)
-	a := opened(t, func(cfg *Config) { cfg.Cluster = "former" })
+	a := openCache(t, func(cfg *Config) { cfg.Cluster = "former" })
 	a.promote(1)
 	fill := func(letter string) {
 		for n := range 9 {
@@ -54,7 +54,7 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 	if err := restoreBackup(file.Bytes(), cfg); err != nil {
 		t.Fatal(err)
 	}
-	b := opened(t, durableIn(cfg.Dir))
+	b := openCache(t, durableIn(cfg.Dir))
 	if !maps.Equal(b.contents(), want) || b.Pos().Epoch != 77 || !b.Integrity().Intact {
 		t.Errorf("the restored copy at %v differs, or is not intact: %+v", b.Pos(), b.Integrity())
 	}
@@ -71,7 +71,7 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 }
 
 func TestBackupHasOnlyCommittedEntries(t *testing.T) {
-	a := opened(t, byQuorum)
+	a := openCache(t, byQuorum)
 	var file bytes.Buffer
 	if err := a.Backup(t.Context(), &file, 0); !errors.Is(err, ErrNotInSync) {
 		t.Errorf("without a master: %v", err)
@@ -103,7 +103,7 @@ func FuzzBackup(f *testing.F) {
 	f.Add(append(bytes.Clone(good), 0))
 	for at := range good {
 		f.Add(good[:at])
-		f.Add(flip(good, at))
+		f.Add(flipBit(good, at))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		dir := t.TempDir()
@@ -112,7 +112,8 @@ func FuzzBackup(f *testing.F) {
 			if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 				t.Fatalf("a damaged file: %v, and %v is left", err, left)
 			}
-		} else if e := notRun(t, dir).local.tableNamed(DefaultName).peek("k"); e == nil || string(e.value()) != "v" {
+		} else if e := openCache(t, keptIn(dir)).local.tableNamed(DefaultName).peek("k"); e == nil ||
+			string(e.value()) != "v" {
 			t.Fatalf("the entry is not restored: %v", err)
 		}
 	})
@@ -154,8 +155,8 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 }
 
 // exported returns the entries that Export passes to its callback, each as cache/key=value.
-func (r *diskRig) exported(name string) (all []string) {
-	r.Export(name, func(cache string, e *Entry) bool {
+func (i *instance) exported(name string) (all []string) {
+	i.Export(name, func(cache string, e *Entry) bool {
 		all = append(all, cache+"/"+e.Key+"="+string(e.Value))
 		return true
 	})
@@ -172,17 +173,17 @@ func TestMasterWithoutALeaseTakesNoBackup(t *testing.T) {
 
 func TestBackupWithAQuorumNeedsTheCommitOfItsOwnLastRecord(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(a *diskRig, view *pointInTimeView)
+		change func(a *instance, view *pointInTimeView)
 		err    error
 		took   time.Duration
 	}{
-		"committed": {func(*diskRig, *pointInTimeView) {}, nil, 0},
+		"committed": {func(*instance, *pointInTimeView) {}, nil, 0},
 		"another master's record has that number": {
-			func(_ *diskRig, view *pointInTimeView) { view.term.Instance = InstanceID{9} },
+			func(_ *instance, view *pointInTimeView) { view.term.Instance = InstanceID{9} },
 			ErrNotInSync, backupCommitTimeout,
 		},
 		"the master has stepped down before the commit": {
-			func(a *diskRig, view *pointInTimeView) {
+			func(a *instance, view *pointInTimeView) {
 				view.lastRecord++
 				a.Release()
 			},
@@ -191,7 +192,7 @@ func TestBackupWithAQuorumNeedsTheCommitOfItsOwnLastRecord(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				a := openDiskRig(t, "", byQuorum)
+				a := openCache(t, withLogOfOneMiB, byQuorum)
 				a.SetVoters(alone())
 				a.promote(1)
 				view := a.openView()
@@ -209,18 +210,18 @@ func TestBackupWithAQuorumNeedsTheCommitOfItsOwnLastRecord(t *testing.T) {
 }
 
 func TestBackupFillsEachFrameUpToASegment(t *testing.T) {
-	a := openDiskRig(t, "")
+	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
 	a.writeSegments(1)
 	a.write("v", false, "a", "b")
 
 	var file bytes.Buffer
-	a.check(a.Backup(t.Context(), &file, 0))
+	a.must(a.Backup(t.Context(), &file, 0))
 	reader, err := NewBackupReader(&file)
-	a.check(err)
+	a.must(err)
 
 	var sizes []int
-	a.check(reader.eachSnapshot(func(body []byte) error {
+	a.must(reader.eachSnapshot(func(body []byte) error {
 		sizes = append(sizes, len(body))
 		return nil
 	}))
@@ -237,15 +238,15 @@ func TestBackupStopsAtTheFirstErrorOfItsWriter(t *testing.T) {
 	defer view.close()
 
 	reader, writer := io.Pipe()
-	_ = reader.CloseWithError(errRigDisk)
-	wantRigError(t, view.writeBackup(writer, BackupHeader{}), errRigDisk.Error())
+	_ = reader.CloseWithError(errBrokenDisk)
+	wantErrorText(t, view.writeBackup(writer, BackupHeader{}), errBrokenDisk.Error())
 	if view.tables[0].entries[1] == nil {
 		t.Error("the backup has gone on to the last entry")
 	}
 }
 
 func TestExportListsFinishedEntriesThenPartsThenTheOthersInFlight(t *testing.T) {
-	a := openDiskRig(t, "")
+	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
 	a.write("v", true, "run", PartPrefix+"page")
 	a.write("v", false, "finished")
@@ -277,15 +278,15 @@ func TestExportEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 func TestExportSelectsCachesByNameAndNeverTheInternalOne(t *testing.T) {
 	for name, want := range map[string]string{"": "a/k=v b/k=v", "b": "b/k=v", "internal": ""} {
 		t.Run("cache="+name, func(t *testing.T) {
-			a := openDiskRig(t, "", asMaps(false), func(cfg *Config) {
+			a := openCache(t, withLogOfOneMiB, asMaps(false), func(cfg *Config) {
 				cfg.Caches = []Spec{{Name: "a"}, {Name: "b"}, {Name: "internal"}}
 				cfg.Maps.Internal = "internal"
 			})
 			a.promote(1)
 			for _, spec := range a.cfg.Caches {
 				named, err := a.Named(spec.Name)
-				a.check(err)
-				a.check(named.Put(t.Context(), "k", []byte("v")))
+				a.must(err)
+				a.must(named.Put(t.Context(), "k", []byte("v")))
 			}
 
 			if got := strings.Join(a.exported(name), " "); got != want {
@@ -297,7 +298,9 @@ func TestExportSelectsCachesByNameAndNeverTheInternalOne(t *testing.T) {
 
 func TestExportOmitsExpiredEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := openDiskRig(t, "", func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, TimeToLive: time.Hour}} })
+		a := openCache(t, withLogOfOneMiB, func(cfg *Config) {
+			cfg.Caches = []Spec{{Name: DefaultName, TimeToLive: time.Hour}}
+		})
 		a.promote(1)
 		a.write("v", false, "k")
 
@@ -310,16 +313,16 @@ func TestExportOmitsExpiredEntries(t *testing.T) {
 
 func TestExportHasOnlyTheCommittedVersionOfAKeyInACacheThatStillExists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := savedDiskRig(t, rigDurable)
+		a := savedMaster(t, withDurableCommits)
 		for _, value := range []string{"2", "3"} {
 			_, err := a.named().BeginPut(t.Context(), "first", []byte(value), false)
-			a.check(err)
+			a.must(err)
 		}
 		if got, want := a.exported(""), []string{DefaultName + "/first=1"}; !slices.Equal(got, want) {
 			t.Errorf("export = %q, want %q", got, want)
 		}
 
-		a.check(a.local.declare(0, "successor", false))
+		a.must(a.local.declare(0, "successor", false))
 		if got := a.exported(""); len(got) > 0 {
 			t.Errorf("export after another cache has taken the index = %q, want nothing", got)
 		}

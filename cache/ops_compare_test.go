@@ -19,7 +19,7 @@ import (
 
 // plant changes one copy behind the log's back.
 func (i *instance) plant(key, value string) {
-	i.mu1(func(r *replica) {
+	i.withReplica(func(r *replica) {
 		t := r.tables[0]
 		e := t.get(key)
 		switch {
@@ -57,14 +57,15 @@ func (a *Comparison) text() string {
 
 func TestCompare(t *testing.T) {
 	system.MostlyWaits(t)
-	a, b, c := three(t, nil)
+	a, b, c := startThree(t, nil)
 	for i := range 1000 {
 		a.put(fmt.Sprintf("k%03d", i), "value")
 	}
-	same(t, a, b, c)
+	awaitSameCopy(t, a, b, c)
 	for _, i := range []*instance{a, b, c} {
 		got := i.compare()
-		if len(got.Copies) != 3 || got.text() != "equal true" || got.Copies[0].Digest == "" || got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
+		if len(got.Copies) != 3 || got.text() != "equal true" || got.Copies[0].Digest == "" ||
+			got.Copies[0].Entries != 1000 || got.Seq != a.Pos().N {
 			t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
 		}
 	}
@@ -113,11 +114,11 @@ func rememberFew(t *testing.T) {
 // too, and make no difference.
 func TestCompareMany(t *testing.T) {
 	rememberFew(t)
-	a, b, c := three(t, nil)
+	a, b, c := startThree(t, nil)
 	for i := range 10_000 { // more than one frame of numbers
 		a.put(fmt.Sprintf("k%04d", i), "value")
 	}
-	same(t, a, b, c)
+	awaitSameCopy(t, a, b, c)
 	b.plant("k0001", "other value")
 	if got := a.compare().text(); got != "equal false; k0001 a5 b11 c5" {
 		t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
@@ -139,7 +140,7 @@ func TestCompareManyUnderLoad(t *testing.T) {
 }
 
 func compareUnderLoad(t *testing.T) {
-	a, b, c := three(t, nil)
+	a, b, c := startThree(t, nil)
 	for i := range 3000 {
 		a.put(fmt.Sprintf("k%04d", i), "value")
 	}
@@ -167,7 +168,8 @@ func compareUnderLoad(t *testing.T) {
 	b.plant("k0001", "another")
 	planted := b.Pos().N // A copy that lags could compare at a record from before the change.
 	await(t, "c is past the change", func() bool { return c.Pos().N > planted })
-	for i, want := range map[*instance]string{a: "equal false; k0001 a5 b7 c5", b: "equal false; k0001 b7 a5 c5", c: "equal false; k0001 c5 a5 b7"} {
+	for i, want := range map[*instance]string{a: "equal false; k0001 a5 b7 c5", b: "equal false; k0001 b7 a5 c5",
+		c: "equal false; k0001 c5 a5 b7"} {
 		if got := i.compare().text(); got != want {
 			t.Errorf("%s: %.1000s, want %s", i.cfg.Name, got, want)
 		}
@@ -250,10 +252,10 @@ func rigPeerAt(last uint64, frames ...[]byte) []byte {
 }
 
 // searchPeer searches for the differences to one peer, whose digest differs at the present position.
-func (r *diskRig) searchPeer() *Comparison {
+func (i *instance) searchPeer() *Comparison {
 	copies := []ComparedCopy{{Instance: "a", Digest: "1"}, {Instance: "b", Digest: "2"}}
-	result := &Comparison{Seq: r.Pos().N, Copies: copies}
-	r.named().findDifferences(r.t.Context(), result)
+	result := &Comparison{Seq: i.Pos().N, Copies: copies}
+	i.named().findDifferences(i.t.Context(), result)
 	return result
 }
 
@@ -268,10 +270,10 @@ func TestCompareRefusesACacheWhoseCopiesNeedNotBeEqual(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := comparingRig(t)
-			a.mu1(c.change)
+			a.withReplica(c.change)
 
 			_, err := a.named().Compare(t.Context())
-			wantRigError(t, err, c.err)
+			wantErrorText(t, err, c.err)
 		})
 	}
 }
@@ -283,8 +285,8 @@ func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 	var peer ComparedCopy
 	for try := range 2 {
 		a.named().fetchDigests(t.Context(), &peer)
-		if peer.Fault != errRigPeer.Error() {
-			t.Errorf("error after try %d = %q, want %q", try, peer.Fault, errRigPeer)
+		if peer.Fault != errPeerDown.Error() {
+			t.Errorf("error after try %d = %q, want %q", try, peer.Fault, errPeerDown)
 		}
 	}
 }
@@ -317,17 +319,17 @@ func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
 
 func TestSearchListsAnEntryThatThePeerLacksUnlessItHasChangedHereSince(t *testing.T) {
 	for name, c := range map[string]struct {
-		meanwhile func(a *diskRig)
+		meanwhile func(a *instance)
 		want      string
 	}{
-		"unchanged": {func(*diskRig) {}, "equal false; k a1 b-"},
-		"updated":   {func(a *diskRig) { a.write("w", false, "k") }, "equal false"},
-		"removed":   {func(a *diskRig) { a.check(a.named().Remove(a.t.Context(), "k")) }, "equal false"},
+		"unchanged": {func(*instance) {}, "equal false; k a1 b-"},
+		"updated":   {func(a *instance) { a.write("w", false, "k") }, "equal false"},
+		"removed":   {func(a *instance) { a.must(a.named().Remove(a.t.Context(), "k")) }, "equal false"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := comparingRig(t)
 			gone, _ := appendRecordNumbers(nil, []uint64{a.local.tables[0].peek("k").contentHash()})
-			a.dialRigPeer(func() []byte {
+			a.answerDialsWith(func() []byte {
 				c.meanwhile(a)
 				return rigPeerAt(a.Pos().N, frame.New(frame.Gone, gone), frame.New(frame.End, nil))
 			})
@@ -363,7 +365,7 @@ func TestSearchListsAnEntryOfThePeerOnlyIfItDiffersForGood(t *testing.T) {
 
 func TestSearchDoesNotListAnEntryThatHasArrivedHereMeanwhile(t *testing.T) {
 	a := comparingRig(t)
-	a.dialRigPeer(func() []byte {
+	a.answerDialsWith(func() []byte {
 		a.write("v", false, "late")
 		entry := madeEntry(a.Pos().N, madePut("late", "v"))
 		return rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil))
@@ -419,7 +421,7 @@ func TestSearchWaitsForBothCopiesAndReportsWhyItWasInterrupted(t *testing.T) {
 		answers [][]byte
 		fault   string
 	}{
-		"the peer is down":        {[][]byte{nil}, errRigPeer.Error()},
+		"the peer is down":        {[][]byte{nil}, errPeerDown.Error()},
 		"the peer catches up":     {[][]byte{rigPeerAt(1), rigPeerAt(ahead, end)}, ""},
 		"the peer stays behind":   {[][]byte{rigPeerAt(1, end)}, "did not catch up"},
 		"this copy stays behind":  {[][]byte{rigPeerAt(ahead, madeSnapshotEnd(ahead), end)}, "did not catch up"},
@@ -431,7 +433,7 @@ func TestSearchWaitsForBothCopiesAndReportsWhyItWasInterrupted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := comparingRig(t)
 				a.answerDials(c.answers...)
-				if got := a.searchPeer().Copies[1].Fault; !rigTextMatches(got, c.fault) {
+				if got := a.searchPeer().Copies[1].Fault; !textMatches(got, c.fault) {
 					t.Errorf("error of the peer = %q, want %q", got, c.fault)
 				}
 			})
@@ -461,7 +463,7 @@ func TestComparisonIsEqualOnlyIfEachPeerThatHasCaughtUpAgrees(t *testing.T) {
 		a.put("k", "v")
 		a.lead(1, b, c)
 		await(t, "a has found its peers", func() bool { return a.Status().Members == len(all) })
-		same(t, a, b, c)
+		awaitSameCopy(t, a, b, c)
 
 		b.plant("k", "other")
 		result := a.compare()

@@ -24,7 +24,7 @@ func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
 		err  string
 	}{
 		"an empty file":               {nil, "neither a backup nor"},
-		"a copy of a later format":    {flip(madeCopy(), len(diskMagic)-1), "a later release"},
+		"a copy of a later format":    {flipBit(madeCopy(), len(diskMagic)-1), "a later release"},
 		"a damaged copy":              {madeCopy(madeDamage(madeLog(11, madePut("k", "v")))), "damaged after"},
 		"an unfinished snapshot":      {slices.Concat(madeHead("test"), madeWelcome()), "cut short after"},
 		"a whole backup":              {backup(entry), ""},
@@ -36,7 +36,7 @@ func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ReadFile(openMadeCopy(t, c.file, os.O_RDONLY), ignoreReadEntry)
-			wantRigError(t, err, c.err)
+			wantErrorText(t, err, c.err)
 		})
 	}
 }
@@ -53,7 +53,7 @@ func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
 	_ = file.Close()
 	_, statErr := file.Stat()
 	_, err := readCopyFile(file, ignoreReadEntry)
-	wantRigError(t, err, statErr.Error())
+	wantErrorText(t, err, statErr.Error())
 }
 
 func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {

@@ -33,7 +33,7 @@ func TestBackupReaderSaysWhatIsWrongWithAFile(t *testing.T) {
 	}{
 		"whole":                {parts, ""},
 		"another kind of file": {[][]byte{madeCopy()}, "this is not a backup"},
-		"a later format":       {[][]byte{flip(head, len(backupMagic)-1), names}, "a later release"},
+		"a later format":       {[][]byte{flipBit(head, len(backupMagic)-1), names}, "a later release"},
 		"cut in the header":    {[][]byte{head[:20]}, "cut short after byte 0"},
 		"cut after the header": {[][]byte{head}, "cut short after byte 64"},
 		"cut in a frame":       {[][]byte{head, names, entries[:12]}, "cut short after byte"},
@@ -45,13 +45,13 @@ func TestBackupReaderSaysWhatIsWrongWithAFile(t *testing.T) {
 		"bytes after the end":  {[][]byte{head, names, entries, end, {0}}, "damaged after"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			wantRigError(t, verifyMadeBackup(bytes.NewReader(slices.Concat(c.parts...))), c.err)
+			wantErrorText(t, verifyMadeBackup(bytes.NewReader(slices.Concat(c.parts...))), c.err)
 		})
 	}
 }
 
 func TestBackupReaderDoesNotBlameTheFileForAFailedRead(t *testing.T) {
-	wantRigError(t, verifyMadeBackup(iotest.ErrReader(errRigDisk)), errRigDisk.Error())
+	wantErrorText(t, verifyMadeBackup(iotest.ErrReader(errBrokenDisk)), errBrokenDisk.Error())
 }
 
 func TestFailedRestoreLeavesNoCopy(t *testing.T) {
@@ -73,7 +73,7 @@ func TestFailedRestoreLeavesNoCopy(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			wantRigError(t, restoreBackup(c.file, Config{Dir: dir, MaxBytes: lowestMaxBytes}), c.err)
+			wantErrorText(t, restoreBackup(c.file, Config{Dir: dir, MaxBytes: lowestMaxBytes}), c.err)
 			if _, err := os.Stat(filepath.Join(dir, copyFileName)); err == nil {
 				t.Error("the directory has a copy")
 			}
@@ -85,8 +85,8 @@ func TestRestoreOfADamagedBackupRemovesWhatItHasWritten(t *testing.T) {
 	dir := t.TempDir()
 	file := madeDamage(slices.Concat(madeBackup(BackupHeader{}, madeEntry(1, madePut("k", "v")))...))
 
-	wantRigError(t, restoreBackup(file, Config{Dir: dir, MaxBytes: lowestMaxBytes}), "damaged")
-	if left := directory(t, dir); len(left) > 0 {
+	wantErrorText(t, restoreBackup(file, Config{Dir: dir, MaxBytes: lowestMaxBytes}), "damaged")
+	if left := filesIn(t, dir); len(left) > 0 {
 		t.Errorf("%d files are left, want none", len(left))
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // A log that has all of a file has lost nothing, and one that shares no term with it has lost all.
 func TestSalvage(t *testing.T) {
-	a := notRun(t, t.TempDir())
+	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	if err := a.named().PutInFlight(t.Context(), "payout", []byte("begun")); err != nil {
 		t.Fatal(err)
@@ -45,7 +45,7 @@ func TestSalvage(t *testing.T) {
 func TestSalvageByIdentity(t *testing.T) {
 	const steps = 4
 	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
-		a := opened(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
+		a := openCache(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
 		a.promote(1)
 		var states [][2]string // the entry and the message after each step; empty: there is none
 		var ends []uint64
@@ -94,7 +94,7 @@ func TestSalvageByIdentity(t *testing.T) {
 }
 
 func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
-	a := notRun(t, t.TempDir())
+	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
 	a.disk.save(true)
@@ -211,12 +211,12 @@ func TestSalvageFailsAtAnUnreadablePartOnlyIfItHasFoundNothingBefore(t *testing.
 	}{
 		"an entry":           {madeCopy(frame.New(frame.Snapshot, madeEntry(5, madePut("k", "v")))), ""},
 		"a removed entry":    {madeCopy(log), ""},
-		"nothing":            {madeCopy(), errRigDisk.Error()},
-		"a malformed record": {madeCopy(frame.New(frame.Live, append(madeBatch(11), 1))), errRigDisk.Error()},
+		"nothing":            {madeCopy(), errBrokenDisk.Error()},
+		"a malformed record": {madeCopy(frame.New(frame.Live, append(madeBatch(11), 1))), errBrokenDisk.Error()},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, _, err := Salvage(io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errRigDisk)), nil, 0)
-			wantRigError(t, err, c.err)
+			_, _, err := Salvage(io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)), nil, 0)
+			wantErrorText(t, err, c.err)
 		})
 	}
 }

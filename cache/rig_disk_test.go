@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rs/zerolog"
 
@@ -24,46 +23,43 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 )
 
-var errRigDisk = errors.New("the disk is broken")
+var errBrokenDisk = errors.New("the disk is broken")
 
-// diskRig is a cache that is not run, so that its test decides when the disk is written. The syncs of its files are
-// only counted. Their hook is global, so a test with a diskRig must not run in parallel.
-type diskRig struct {
-	*instance
-	logged bytes.Buffer
-	syncs  map[string]int          // number of syncs by the name of the file
-	onSync map[string]func() error // runs in place of the next sync of a file
-}
-
-// openDiskRig opens a cache in dir, on a volume with plenty of room.
-func openDiskRig(t *testing.T, dir string, changes ...func(*Config)) *diskRig {
+// openOnFakeDisk is openCache with files in dir, on a volume that has plenty of room and only counts syncs. The hook
+// for syncs is global, so the test must not run in parallel.
+func openOnFakeDisk(t *testing.T, dir string, options ...func(*Config)) *instance {
 	t.Helper()
-	r := &diskRig{syncs: map[string]int{}, onSync: map[string]func() error{}}
+	syncs := map[string]int{}
+	onSync := map[string]func() error{}
 
 	previous := fileio.Intercept
-	fileio.Intercept = r.sync
 	t.Cleanup(func() { fileio.Intercept = previous })
+	fileio.Intercept = func(f *os.File, _ func(*os.File) error) error {
+		name := filepath.Base(f.Name())
+		syncs[name]++
 
-	r.instance = opened(t, func(cfg *Config) {
-		cfg.Dir = dir
-		cfg.MaxBytes = lowestMaxBytes
-		cfg.RingBytes = 1 << 20
-		cfg.Log = zerolog.New(&r.logged).Level(zerolog.WarnLevel)
-		cfg.OnEvent = func(Event) {} // The events stay in their queue.
-		for _, change := range changes {
-			change(cfg)
+		hook := onSync[name]
+		if hook == nil {
+			return nil
 		}
-	})
-	if r.disk != nil {
-		r.disk.freeSpace = func(string) (int64, bool) { return 1 << 40, true }
+		delete(onSync, name)
+		return hook()
 	}
-	return r
+
+	onlyWarnings := func(cfg *Config) { cfg.Log = cfg.Log.Level(zerolog.WarnLevel) }
+	i := openCache(t, keptIn(dir), withLogOfOneMiB, onlyWarnings, combined(options...))
+	i.syncs = syncs
+	i.onSync = onSync
+	if i.disk != nil {
+		i.disk.freeSpace = func(string) (int64, bool) { return 1 << 40, true }
+	}
+	return i
 }
 
-// savedDiskRig returns a master that is the only voter, and whose file has the entry first=1.
-func savedDiskRig(t *testing.T, changes ...func(*Config)) *diskRig {
+// savedMaster returns a master that is the only voter, and whose file has the entry first=1.
+func savedMaster(t *testing.T, changes ...func(*Config)) *instance {
 	t.Helper()
-	r := openDiskRig(t, t.TempDir(), changes...)
+	r := openOnFakeDisk(t, t.TempDir(), changes...)
 	r.SetVoters(alone())
 	r.promote(1)
 	r.write("1", false, "first")
@@ -71,152 +67,96 @@ func savedDiskRig(t *testing.T, changes ...func(*Config)) *diskRig {
 	return r
 }
 
-func (r *diskRig) sync(f *os.File, _ func(*os.File) error) error {
-	name := filepath.Base(f.Name())
-	r.syncs[name]++
+func (i *instance) failNextSync(name string) { i.onSync[name] = func() error { return errBrokenDisk } }
 
-	hook := r.onSync[name]
-	if hook == nil {
-		return nil
-	}
-	delete(r.onSync, name)
-	return hook()
-}
+func (i *instance) path(name string) string { return filepath.Join(i.cfg.Dir, name) }
 
-func (r *diskRig) failNextSync(name string) { r.onSync[name] = func() error { return errRigDisk } }
-
-func (r *diskRig) check(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
-func (r *diskRig) path(name string) string { return filepath.Join(r.cfg.Dir, name) }
-
-func (r *diskRig) hasFile(name string) bool {
-	_, err := os.Lstat(r.path(name))
+func (i *instance) hasFile(name string) bool {
+	_, err := os.Lstat(i.path(name))
 	return err == nil
 }
 
-func (r *diskRig) fileSize(name string) int64 {
-	r.t.Helper()
-	info, err := os.Stat(r.path(name))
-	r.check(err)
+func (i *instance) fileSize(name string) int64 {
+	i.t.Helper()
+	info, err := os.Stat(i.path(name))
+	i.must(err)
 	return info.Size()
 }
 
-// block puts a directory in the place of a file, so that not even root can write, remove or replace that file.
-func (r *diskRig) block(name string) {
-	r.t.Helper()
-	r.check(os.RemoveAll(r.path(name)))
-	r.check(os.MkdirAll(filepath.Join(r.path(name), "content"), 0o700))
+// blockFile puts a directory in the place of a file, so that not even root can write, remove or replace that file.
+func (i *instance) blockFile(name string) {
+	i.t.Helper()
+	i.must(os.RemoveAll(i.path(name)))
+	i.must(os.MkdirAll(filepath.Join(i.path(name), "content"), 0o700))
 }
 
 // readOnly closes a file, and returns a handle of it on which writes fail.
-func (r *diskRig) readOnly(f *os.File) *os.File {
-	r.t.Helper()
-	r.check(f.Close())
+func (i *instance) readOnly(f *os.File) *os.File {
+	i.t.Helper()
+	i.must(f.Close())
 	again, err := os.Open(f.Name())
-	r.check(err)
+	i.must(err)
 	return again
 }
 
 // wantDiskEvents expects one EventDisk with each of the texts since the last call, and no others.
-func (r *diskRig) wantDiskEvents(texts ...string) {
-	r.t.Helper()
+func (i *instance) wantDiskEvents(texts ...string) {
+	i.t.Helper()
 	var got []string
-	for _, e := range r.Cache.events.queue {
+	for _, e := range i.events.queue {
 		if e.Type == EventDisk {
 			got = append(got, e.Detail)
 		}
 	}
-	r.Cache.events.queue = nil
+	i.events.queue = nil
 
 	if !slices.EqualFunc(got, texts, strings.Contains) {
-		r.t.Errorf("events of the disk = %q, want %q", got, texts)
+		i.t.Errorf("events of the disk = %q, want %q", got, texts)
 	}
 }
 
-func (r *diskRig) wantDiskFault(text string) {
-	r.t.Helper()
-	if got := r.Status().DiskFault; !rigTextMatches(got, text) {
-		r.t.Errorf("error of the disk = %q, want %q", got, text)
+func (i *instance) wantDiskFault(text string) {
+	i.t.Helper()
+	if got := i.Status().DiskFault; !textMatches(got, text) {
+		i.t.Errorf("error of the disk = %q, want %q", got, text)
 	}
 }
 
 // loadCopy returns the copy that a restart would load now, or nil if there is no file. Damage ends the test.
-func (r *diskRig) loadCopy() *replica {
-	r.t.Helper()
-	loaded, err := (&disk{cache: r.Cache}).loadFile(r.path(copyFileName))
-	r.check(err)
+func (i *instance) loadCopy() *replica {
+	i.t.Helper()
+	loaded, err := (&disk{cache: i.Cache}).loadFile(i.path(copyFileName))
+	i.must(err)
 	return loaded
 }
 
-func (r *diskRig) wantCompleteFile() {
-	r.t.Helper()
-	if loaded := r.loadCopy(); loaded == nil || sumsOf(loaded) != r.sums() {
-		r.t.Error("the file differs from the copy in memory")
+func (i *instance) wantCompleteFile() {
+	i.t.Helper()
+	if loaded := i.loadCopy(); loaded == nil || sumsOf(loaded) != i.sums() {
+		i.t.Error("the file differs from the copy in memory")
 	}
 }
 
-// step writes one frame, or begins a snapshot.
-func (r *diskRig) step() {
-	r.t.Helper()
+// writeOneFrame writes one frame, or begins a snapshot.
+func (i *instance) writeOneFrame() {
+	i.t.Helper()
 	var err error
-	r.mu1(func(local *replica) { _, err = r.disk.writeNextFrame(local.log.Last()) })
-	r.check(err)
+	i.withReplica(func(local *replica) { _, err = i.disk.writeNextFrame(local.log.Last()) })
+	i.must(err)
 }
 
-func (r *diskRig) makeCompactionDue() { r.disk.snapshotBytes -= 2 * compactAfterBytes }
+func (i *instance) makeCompactionDue() { i.disk.snapshotBytes -= 2 * compactAfterBytes }
 
 // writeSegments writes entries that each fill a segment of the log. The log in memory has room for three of them.
-func (r *diskRig) writeSegments(count int) {
-	r.t.Helper()
+func (i *instance) writeSegments(count int) {
+	i.t.Helper()
 	for range count {
-		r.write(strings.Repeat("v", oplog.SegmentSize), false, fmt.Sprint("large", r.Pos().N))
+		i.write(strings.Repeat("v", oplog.SegmentSize), false, fmt.Sprint("large", i.Pos().N))
 	}
 }
 
 // replaceCopy replaces the copy in memory, as a snapshot from a master does.
-func (r *diskRig) replaceCopy(with *replica) { r.mu1(func(*replica) { r.setReplica(with) }) }
-
-// rigTextMatches reports whether got contains want. An empty want matches only an empty text.
-func rigTextMatches(got, want string) bool {
-	if want == "" {
-		return got == ""
-	}
-	return strings.Contains(got, want)
-}
-
-// wantRigError expects an error that contains the text, or no error if the text is empty.
-func wantRigError(t *testing.T, err error, text string) {
-	t.Helper()
-	got := ""
-	if err != nil {
-		got = err.Error()
-	}
-	if !rigTextMatches(got, text) {
-		t.Errorf("error = %v, want %q", err, text)
-	}
-}
-
-// rigConn is a connection to a peer whose answer is fixed. It keeps what was sent.
-type rigConn struct {
-	net.Conn
-	answer bytes.Reader
-	sent   bytes.Buffer
-}
-
-func (c *rigConn) Read(b []byte) (int, error) { return c.answer.Read(b) }
-
-func (c *rigConn) Write(b []byte) (int, error) { return c.sent.Write(b) }
-
-func (c *rigConn) Close() error { return nil }
-
-func (c *rigConn) SetDeadline(time.Time) error { return nil }
-
-func (c *rigConn) SetWriteDeadline(time.Time) error { return nil }
+func (i *instance) replaceCopy(with *replica) { i.withReplica(func(*replica) { i.setReplica(with) }) }
 
 // The functions below make the parts of a cache file. Its log has the one term madeTerm.
 
@@ -268,7 +208,7 @@ func madeCopy(frames ...[]byte) []byte {
 }
 
 // madeDamage returns the bytes with a flipped bit at their end.
-func madeDamage(b []byte) []byte { return flip(b, len(b)-1) }
+func madeDamage(b []byte) []byte { return flipBit(b, len(b)-1) }
 
 // madeDir returns a new directory whose cache.copy has the given content.
 func madeDir(t *testing.T, content []byte) string {
@@ -289,9 +229,8 @@ func openMadeCopy(t *testing.T, content []byte, flag int) *os.File {
 	return file
 }
 
-// directory is what the files of a directory have, and when they were written. The lock
-// has nothing.
-func directory(t *testing.T, dir string) map[string]string {
+// filesIn returns the modification time and the content of each file in dir. It omits empty files, such as the lock.
+func filesIn(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	list, err := os.ReadDir(dir)
 	if err != nil {
@@ -310,8 +249,8 @@ func directory(t *testing.T, dir string) map[string]string {
 	return all
 }
 
-// readable are the entries that can be read of a file.
-func readable(t *testing.T, file []byte) map[string]string {
+// readableEntries returns the entries that ReadCopy finds in a file.
+func readableEntries(t *testing.T, file []byte) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	err := ReadCopy(bytes.NewReader(file), func(cache string, e *Entry) error {
@@ -324,8 +263,8 @@ func readable(t *testing.T, file []byte) map[string]string {
 	return all
 }
 
-// crashed returns a new directory with the files that dir has now, as a crash would leave them.
-func crashed(t *testing.T, dir string) string {
+// dirAfterCrash returns a new directory with the files that dir has now, as a crash would leave them.
+func dirAfterCrash(t *testing.T, dir string) string {
 	t.Helper()
 	to := t.TempDir()
 	// The order matters, as the files may be growing.
@@ -340,15 +279,15 @@ func crashed(t *testing.T, dir string) string {
 // twoWrites leaves a copy with two writes in a new directory, and returns the size of cache.copy between them.
 func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 	dir = t.TempDir()
-	a := opened(t, keptBy(dir, durable))
+	a := openCache(t, keptBy(dir, durable))
 	a.SetVoters(alone())
 	a.promote(1)
-	a.written()
+	a.writeRecord()
 	a.disk.save(false)
 	between = int(a.disk.copyFileSize)
-	a.written()
+	a.writeRecord()
 	a.disk.save(graceful)
-	dir = crashed(t, dir)
+	dir = dirAfterCrash(t, dir)
 	if err := os.Truncate(filepath.Join(dir, copyFileName), a.disk.copyFileSize); err != nil { // without the zeros
 		t.Fatal(err)
 	}
@@ -364,21 +303,11 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
-func flip(b []byte, at int) []byte {
+// flipBit returns a copy of b in which one bit of a byte is inverted.
+func flipBit(b []byte, at int) []byte {
 	b = bytes.Clone(b)
 	b[at] ^= 4
 	return b
-}
-
-// notRun is a cache that only its test has save.
-func notRun(t *testing.T, dir string) *instance {
-	t.Helper()
-	c, err := Open(Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: dir})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return &instance{Cache: c, t: t}
 }
 
 func write(t *testing.T, name string, b []byte) {
@@ -411,25 +340,23 @@ func restoreBackup(file []byte, cfg Config) error {
 	return b.Restore(cfg, 77)
 }
 
-var errRigPeer = errors.New("the peer is down")
+var errPeerDown = errors.New("the peer is down")
 
-// dialRigPeer replaces the network. Each connection receives what answer returns, and fails if that is nil.
-func (r *diskRig) dialRigPeer(answer func() []byte) {
-	r.dialer = port.NewDialer(func(context.Context, netip.AddrPort) (net.Conn, error) {
+// answerDialsWith replaces the network. Each connection receives what answer returns, and fails if that is nil.
+func (i *instance) answerDialsWith(answer func() []byte) {
+	i.dialer = port.NewDialer(func(context.Context, netip.AddrPort) (net.Conn, error) {
 		b := answer()
 		if b == nil {
-			return nil, errRigPeer
+			return nil, errPeerDown
 		}
 
-		conn := &rigConn{}
-		conn.answer.Reset(b)
-		return conn, nil
+		return newScriptedConn(peerSends(b)), nil
 	})
 }
 
 // answerDials makes the connections receive these answers in turn. The last one is repeated.
-func (r *diskRig) answerDials(answers ...[]byte) {
-	r.dialRigPeer(func() []byte {
+func (i *instance) answerDials(answers ...[]byte) {
+	i.answerDialsWith(func() []byte {
 		answer := answers[0]
 		if len(answers) > 1 {
 			answers = answers[1:]
@@ -439,9 +366,9 @@ func (r *diskRig) answerDials(answers ...[]byte) {
 }
 
 // comparingRig returns a master without a file, and with the entry k=v.
-func comparingRig(t *testing.T) *diskRig {
+func comparingRig(t *testing.T) *instance {
 	t.Helper()
-	a := openDiskRig(t, "")
+	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
 	a.write("v", false, "k")
 	return a

@@ -3,12 +3,10 @@ package cache
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"net"
 	"net/netip"
 	"runtime"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -39,13 +37,14 @@ func newGossipNet() *gossipNet {
 	return &gossipNet{hosts: map[netip.Addr]*gossipHost{}, cut: map[netip.Addr]bool{}}
 }
 
-// host is the i-th one; its earlier sockets are gone.
+// host returns a new host with the address 10.0.0.i, which replaces an earlier one at that address.
 func (n *gossipNet) host(i byte) *gossipHost { return n.at(netip.AddrFrom4([4]byte{10, 0, 0, i})) }
 
 func (n *gossipNet) at(ip netip.Addr) *gossipHost {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := &gossipHost{net: n, ip: ip, in: make(chan gossipDatagram, 256), conns: make(chan net.Conn, 16), shut: make(chan struct{}), closed: make(chan struct{})}
+	h := &gossipHost{net: n, ip: ip, in: make(chan gossipDatagram, 256), conns: make(chan net.Conn, 16),
+		shut: make(chan struct{}), closed: make(chan struct{})}
 	n.hosts[h.ip] = h
 	return h
 }
@@ -56,7 +55,7 @@ func (n *gossipNet) setCut(i byte, cut bool) {
 	n.cut[netip.AddrFrom4([4]byte{10, 0, 0, i})] = cut
 }
 
-// to is the host there, if a way leads to it.
+// to returns the host with an address, or nil if the sender cannot reach it.
 func (n *gossipNet) to(from *gossipHost, to netip.Addr) *gossipHost {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -198,41 +197,12 @@ func (p gossipPackets) SetReadDeadline(time.Time) error { return errors.ErrUnsup
 
 func (p gossipPackets) SetWriteDeadline(time.Time) error { return errors.ErrUnsupported }
 
-// gossipLog collects log lines.
-type gossipLog struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *gossipLog) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(p)
-}
-
-// warnings are the lines of that level, each once.
-func (l *gossipLog) warnings(t *testing.T) (list []string) {
-	t.Helper()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for line := range strings.Lines(l.buf.String()) {
-		var f struct{ Level string }
-		if err := json.Unmarshal([]byte(line), &f); err != nil {
-			t.Fatalf("log line %q: %v", line, err)
-		}
-		if f.Level != "debug" && f.Level != "info" {
-			list = append(list, line)
-		}
-	}
-	return list
-}
-
-// gossipNode is a cache of which only its gossip is looked at, running.
+// gossipNode is a running cache for the tests of gossip.
 type gossipNode struct {
 	*Cache
 	t    *testing.T
 	host *gossipHost // nil: real sockets
-	log  *gossipLog
+	log  *logBuffer
 	stop func()
 
 	network roaming // passes on to host
@@ -246,13 +216,14 @@ type gossipNode struct {
 // gossipStart starts one. It ends with the test, or in a bubble by its stop.
 func gossipStart(t *testing.T, n Network, id byte, change func(*Config), before ...func(*gossipNode)) *gossipNode {
 	t.Helper()
-	x := &gossipNode{t: t, log: &gossipLog{}, present: map[InstanceID]Event{}, goneN: map[InstanceID]int{}}
+	x := &gossipNode{t: t, log: &logBuffer{}, present: map[InstanceID]Event{}, goneN: map[InstanceID]int{}}
 	if x.host, _ = n.(*gossipHost); x.host != nil {
 		x.network.Store(x.host)
 		n = &x.network
 	}
 	cfg := Config{
-		Cluster: "test", Name: "node-" + string('a'+rune(id)-1), Instance: InstanceID{id}, Bind: netip.MustParseAddrPort("127.0.0.1:0"),
+		Cluster: "test", Name: "node-" +
+			string('a'+rune(id)-1), Instance: InstanceID{id}, Bind: netip.MustParseAddrPort("127.0.0.1:0"),
 		Network: n, Log: zerolog.New(x.log), OnEvent: func(e Event) {
 			x.mu.Lock()
 			defer x.mu.Unlock()
@@ -375,8 +346,8 @@ func gossipUntil(t *testing.T, what string, ok func() bool) {
 // the time for which package secure protects a new connection.
 const haste = 4
 
-// hasty is this host's sockets, where who comes in has a part of the time that
-// it would have. For tests that wait until it is over, and not for how long.
+// hasty is this host's network with shortened deadlines on accepted connections. It is for tests that wait for a
+// timeout, but do not measure it.
 type hasty struct{ port.Host }
 
 func (h hasty) Listen(bind netip.AddrPort) (net.Listener, net.PacketConn, error) {
@@ -432,36 +403,12 @@ func dialled(t *testing.T, raw net.Conn, cluster string, keys ...[32]byte) (*sec
 	return c, err
 }
 
-// lines is a log that tests can read while it is written.
-type lines struct {
-	mu sync.Mutex // guards b
-	b  bytes.Buffer
-}
-
-func (l *lines) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(b)
-}
-
-// refused is how many lines tell of a refusal.
-func (l *lines) refused() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.Count(l.b.String(), "Refused")
-}
-
-func (l *lines) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
-// forgets fails the test unless all goroutines of some visits end. What gossip
-// does at that moment is fewer than one for each visit.
-func forgets(t *testing.T, goroutines, visits int) {
+// awaitGoroutinesEnd fails the test unless the goroutines that have served some connections end. It tolerates fewer
+// than one for each connection, because gossip starts goroutines too.
+func awaitGoroutinesEnd(t *testing.T, goroutines, visits int) {
 	t.Helper()
-	for end := time.Now().Add(10 * time.Second); runtime.NumGoroutine() >= goroutines+visits; time.Sleep(time.Millisecond) {
+	end := time.Now().Add(10 * time.Second)
+	for ; runtime.NumGoroutine() >= goroutines+visits; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			b := make([]byte, 1<<20)
 			t.Fatalf("%d goroutines, %d before:\n%s", runtime.NumGoroutine(), goroutines, b[:runtime.Stack(b, true)])
@@ -470,30 +417,13 @@ func forgets(t *testing.T, goroutines, visits int) {
 }
 
 func goodHello(edit func(*hello)) []byte {
-	h := hello{mode: modeFollow, cluster: clusterTag("test"), instance: InstanceID{0xee}, name: "stranger", addr: "127.0.0.1:9"}
+	h := hello{mode: modeFollow, cluster: clusterTag("test"), instance: InstanceID{0xee}, name: "stranger",
+		addr: "127.0.0.1:9"}
 	if edit != nil {
 		edit(&h)
 	}
 	return append([]byte(streamMagic), frame.New(frame.Hello, h.marshal())...)
 }
-
-// script is a connection that says what is in it, and takes everything.
-type script struct {
-	net.Conn
-	in *bytes.Reader
-}
-
-func (s *script) Read(b []byte) (int, error) { return s.in.Read(b) }
-
-func (s *script) Write(b []byte) (int, error) { return len(b), nil }
-
-func (s *script) SetDeadline(time.Time) error { return nil }
-
-func (s *script) SetReadDeadline(time.Time) error { return nil }
-
-func (s *script) SetWriteDeadline(time.Time) error { return nil }
-
-func (s *script) Close() error { return nil }
 
 // roam gives a node another address in place of the one it has.
 func (x *gossipNode) roam(to byte) {

@@ -2,6 +2,23 @@ package cache
 
 import "bytes"
 
+// combined returns an option that applies several options in their order. It skips those that are nil.
+func combined(options ...func(*Config)) func(*Config) {
+	return func(cfg *Config) {
+		for _, option := range options {
+			if option != nil {
+				option(cfg)
+			}
+		}
+	}
+}
+
+// withID replaces the random id of the instance.
+func withID(id byte) func(*Config) { return func(cfg *Config) { cfg.Instance = InstanceID{id} } }
+
+// withDefaultMemory gives the cache the memory that it has in production, in place of the least that is allowed.
+func withDefaultMemory(cfg *Config) { cfg.MaxBytes = DefaultMaxBytes() }
+
 // keptBy is byQuorum with a disk, on which it commits if durable is true.
 func keptBy(dir string, durable bool) func(*Config) {
 	return func(cfg *Config) {
@@ -10,6 +27,7 @@ func keptBy(dir string, durable bool) func(*Config) {
 	}
 }
 
+// keptIn makes the cache keep its copy in a directory.
 func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir } }
 
 // doneWins is a configuration in which the value "done" replaces all others, except for "again" and "plain".
@@ -38,6 +56,7 @@ func durableIn(dir string) func(*Config) {
 	}
 }
 
+// synchronous makes the default cache synchronous.
 func synchronous(cfg *Config) {
 	cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}}
 }
@@ -57,11 +76,13 @@ func asMaps(noEviction bool) func(*Config) {
 	}
 }
 
+// blocking makes the default cache synchronous, and its puts wait while no slave is in sync.
 func blocking(cfg *Config) {
 	synchronous(cfg)
 	cfg.WhenAlone = AloneBlock
 }
 
+// messagesApart limits the default cache to 2 entries and 20 messages. A value that begins with "message" is a message.
 func messagesApart(cfg *Config) {
 	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 2, Eternal: true}}
 	cfg.MaxMessages, cfg.MaxBytes = 20, lowestMaxBytes
@@ -73,13 +94,12 @@ func messagesApart(cfg *Config) {
 	}
 }
 
-func rigDowngraded(cfg *Config) { cfg.Downgraded = true }
+func afterDowngrade(cfg *Config) { cfg.Downgraded = true }
 
-func rigDefaults(*Config) {}
+// withDurableCommits is durableIn for a cache that has its directory already.
+func withDurableCommits(cfg *Config) { durableIn(cfg.Dir)(cfg) }
 
-func rigDurable(cfg *Config) { durableIn(cfg.Dir)(cfg) }
-
-func rigUnkept(cfg *Config) { cfg.Unkept = true }
+func withUnkeptCopy(cfg *Config) { cfg.Unkept = true }
 
 // withDefaultSpec configures the default cache, as the only one.
 func withDefaultSpec(spec Spec) func(*Config) {

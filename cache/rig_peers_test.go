@@ -14,18 +14,14 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
-	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
-
-// This file has a cache whose peers are scripts in memory. A test decides what each peer sends, and when.
 
 // peerStep is one action of a scripted peer. It runs when the cache has read all earlier bytes, and waits for more.
 type peerStep func(*scriptedConn) []byte
@@ -59,14 +55,19 @@ func whileReading(do func()) peerStep {
 
 var errScriptedWrite = errors.New("the write has failed")
 
-// scriptedConn is a connection to a peer that performs its steps, and then hangs up. It ignores deadlines.
+// scriptedConn is a connection to a peer that performs its steps, and then hangs up. It keeps what the cache writes. It
+// records deadlines, but does not enforce them.
 type scriptedConn struct {
-	script
+	net.Conn
 
-	steps         []peerStep
-	unread        []byte
+	steps  []peerStep
+	unread []byte
+
+	mu            sync.Mutex // guards the fields of this group
+	readDeadline  time.Time
+	writeDeadline time.Time
 	written       []byte
-	failNextWrite bool
+	failNextWrite bool // makes the next write return errScriptedWrite
 
 	closeOnce sync.Once
 	closed    chan struct{}
@@ -96,6 +97,9 @@ func (c *scriptedConn) Read(b []byte) (int, error) {
 }
 
 func (c *scriptedConn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
 	if c.failNextWrite {
 		c.failNextWrite = false
 		return 0, errScriptedWrite
@@ -103,6 +107,22 @@ func (c *scriptedConn) Write(b []byte) (int, error) {
 
 	c.written = append(c.written, b...)
 	return len(b), nil
+}
+
+func (c *scriptedConn) SetDeadline(time.Time) error { return nil }
+
+func (c *scriptedConn) SetReadDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readDeadline = t
+	return nil
+}
+
+func (c *scriptedConn) SetWriteDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writeDeadline = t
+	return nil
 }
 
 func (c *scriptedConn) Close() error {
@@ -133,6 +153,24 @@ func (c *scriptedConn) received(want frame.Kind) (bodies [][]byte) {
 	}
 }
 
+// takeFrames waits until the sender is blocked, and returns the kinds of the frames that it has written since the last
+// call.
+func (c *scriptedConn) takeFrames() (kinds []frame.Kind) {
+	synctest.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	frames := readerOf(c.written)
+	c.written = nil
+	for {
+		kind, _, err := frames.Next()
+		if err != nil {
+			return kinds
+		}
+		kinds = append(kinds, kind)
+	}
+}
+
 // receivedHello returns the hello that the cache has sent.
 func (c *scriptedConn) receivedHello(t *testing.T) (h hello) {
 	t.Helper()
@@ -146,41 +184,6 @@ func (c *scriptedConn) receivedHello(t *testing.T) (h hello) {
 	return h
 }
 
-// scriptedCache is an opened cache with the id 1. It does not run, so the test calls its methods and starts its loops.
-type scriptedCache struct {
-	*Cache
-	t   *testing.T
-	log *lines
-
-	dialMu   sync.Mutex // guards the fields below
-	expected map[netip.AddrPort][]net.Conn
-	dialedAt map[netip.AddrPort][]time.Duration
-}
-
-func newScriptedCache(t *testing.T, changes ...func(*Config)) *scriptedCache {
-	t.Helper()
-	s := &scriptedCache{
-		t:        t,
-		log:      &lines{},
-		expected: map[netip.AddrPort][]net.Conn{},
-		dialedAt: map[netip.AddrPort][]time.Duration{},
-	}
-
-	s.Cache = opened(t, func(cfg *Config) {
-		cfg.Instance = InstanceID{1}
-		cfg.Network = newGossipNet().host(1)
-		cfg.MaxBytes = lowestMaxBytes
-		cfg.Log = zerolog.New(s.log)
-		cfg.OnEvent = func(Event) {}
-		for _, change := range changes {
-			change(cfg)
-		}
-	}).Cache
-
-	s.dialer = port.NewDialer(s.dialScript)
-	return s
-}
-
 // scriptedMaster is the id of the master of followedTerm.
 const scriptedMaster = 9
 
@@ -190,79 +193,84 @@ func scriptedAddr(id byte) netip.AddrPort {
 }
 
 // expectDial makes a peer accept one more connection. A peer refuses the connections that it does not expect.
-func (s *scriptedCache) expectDial(id byte, steps ...peerStep) *scriptedConn {
+func (i *instance) expectDial(id byte, steps ...peerStep) *scriptedConn {
 	conn := newScriptedConn(steps...)
-	s.expectDialOn(id, conn)
+	i.expectDialOn(id, conn)
 	return conn
 }
 
-func (s *scriptedCache) expectDialOn(id byte, conn net.Conn) {
-	s.dialMu.Lock()
-	defer s.dialMu.Unlock()
-	s.expected[scriptedAddr(id)] = append(s.expected[scriptedAddr(id)], conn)
+func (i *instance) expectDialOn(id byte, conn net.Conn) {
+	i.network.mu.Lock()
+	defer i.network.mu.Unlock()
+	i.network.expected[scriptedAddr(id)] = append(i.network.expected[scriptedAddr(id)], conn)
 }
 
-func (s *scriptedCache) dialScript(_ context.Context, to netip.AddrPort) (net.Conn, error) {
-	s.dialMu.Lock()
-	defer s.dialMu.Unlock()
-	s.dialedAt[to] = append(s.dialedAt[to], s.uptime())
+// scriptedNetwork is a Network on which a cache reaches only the connections that the test has prepared.
+type scriptedNetwork struct {
+	Network
+	began time.Time
 
-	conns := s.expected[to]
+	mu       sync.Mutex // guards the fields below
+	expected map[netip.AddrPort][]net.Conn
+	dialedAt map[netip.AddrPort][]time.Duration
+}
+
+func newScriptedNetwork() *scriptedNetwork {
+	return &scriptedNetwork{
+		Network:  newGossipNet().host(1),
+		began:    time.Now(),
+		expected: map[netip.AddrPort][]net.Conn{},
+		dialedAt: map[netip.AddrPort][]time.Duration{},
+	}
+}
+
+func (n *scriptedNetwork) Dial(_ context.Context, to netip.AddrPort) (net.Conn, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dialedAt[to] = append(n.dialedAt[to], time.Since(n.began))
+
+	conns := n.expected[to]
 	if len(conns) == 0 {
 		return nil, syscall.ECONNREFUSED
 	}
-	s.expected[to] = conns[1:]
+	n.expected[to] = conns[1:]
 	return conns[0], nil
 }
 
 // dials returns the times at which the cache has dialled a peer.
-func (s *scriptedCache) dials(id byte) []time.Duration {
-	s.dialMu.Lock()
-	defer s.dialMu.Unlock()
-	return slices.Clone(s.dialedAt[scriptedAddr(id)])
+func (i *instance) dials(id byte) []time.Duration {
+	i.network.mu.Lock()
+	defer i.network.mu.Unlock()
+	return slices.Clone(i.network.dialedAt[scriptedAddr(id)])
 }
 
-func (s *scriptedCache) wantDials(id byte, want int) {
-	s.t.Helper()
-	if got := len(s.dials(id)); got != want {
-		s.t.Errorf("peer %d was dialled %d times, want %d", id, got, want)
-	}
-}
-
-// emitted returns the events of one type that the cache has emitted.
-func (s *scriptedCache) emitted(typ EventType) []Event {
-	s.events.mu.Lock()
-	defer s.events.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(s.events.queue), func(e Event) bool { return e.Type != typ })
-}
-
-func (s *scriptedCache) wantEvents(typ EventType, want int) {
-	s.t.Helper()
-	if got := s.emitted(typ); len(got) != want {
-		s.t.Errorf("events of the type %v = %+v, want %d of them", typ, got, want)
+func (i *instance) wantDials(id byte, want int) {
+	i.t.Helper()
+	if got := len(i.dials(id)); got != want {
+		i.t.Errorf("peer %d was dialled %d times, want %d", id, got, want)
 	}
 }
 
 // meet makes gossip list these peers. It runs real gossip until they have joined, and keeps the list of members.
-func (s *scriptedCache) meet(n *gossipNet, ids ...byte) {
-	s.t.Helper()
-	own := gossipStart(s.t, n.host(1), 1, nil)
+func (i *instance) meet(n *gossipNet, ids ...byte) {
+	i.t.Helper()
+	own := gossipStart(i.t, n.host(1), 1, nil)
 	for _, id := range ids {
-		peer := gossipStart(s.t, n.host(id), id, gossipPeers(scriptedAddr(1).String()))
+		peer := gossipStart(i.t, n.host(id), id, gossipPeers(scriptedAddr(1).String()))
 		defer peer.stop()
 	}
 
 	gossipPass(2 * time.Second)
 	own.wantSees(ids...)
 	own.stop()
-	s.gossip = own.gossip
+	i.gossip = own.gossip
 }
 
 // runLoop runs one of the cache's loops until the test ends.
-func (s *scriptedCache) runLoop(loop func(context.Context)) {
+func (i *instance) runLoop(loop func(context.Context)) {
 	var running sync.WaitGroup
-	running.Go(func() { loop(s.t.Context()) })
-	s.t.Cleanup(running.Wait)
+	running.Go(func() { loop(i.t.Context()) })
+	i.t.Cleanup(running.Wait)
 }
 
 // networkWithRuleOff is a network on which the cache ignores one rule for pulls.
@@ -347,63 +355,63 @@ func scriptedSnapshotWelcome(id byte, last uint64) welcome {
 }
 
 // copyUpTo adds the next records of the master's log to the cache's copy.
-func (s *scriptedCache) copyUpTo(last uint64) {
-	s.t.Helper()
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (i *instance) copyUpTo(last uint64) {
+	i.t.Helper()
+	i.mu.Lock()
+	defer i.mu.Unlock()
 
-	first := s.local.log.Last() + 1
-	if err := s.local.applyRecords(scriptedRecords(first, last), last-first+1); err != nil {
-		s.t.Error(err)
+	first := i.local.log.Last() + 1
+	if err := i.local.applyRecords(scriptedRecords(first, last), last-first+1); err != nil {
+		i.t.Error(err)
 	}
 }
 
 // welcomedBy returns a session whose handshake has ended with w, and the peer's end of that session.
-func (s *scriptedCache) welcomedBy(mode streamMode, w welcome, steps ...peerStep) (*session, *scriptedConn) {
+func (i *instance) welcomedBy(mode streamMode, w welcome, steps ...peerStep) (*session, *scriptedConn) {
 	peer := newScriptedConn(steps...)
 	conn := secure.NewConn(peer, false)
 	return &session{
 		conn:       conn,
 		frames:     frame.NewReader(conn, oplog.MaxFrame),
 		addr:       scriptedAddr(w.instance[0]),
-		hello:      s.newHello(mode, followedTerm),
+		hello:      i.newHello(mode, followedTerm),
 		lastUsedAt: time.Now(),
 		welcome:    w,
 	}, peer
 }
 
 // openStream makes a new session the cache's stream, and returns the peer's end. The test then calls handle.
-func (s *scriptedCache) openStream(mode streamMode, w welcome) *scriptedConn {
-	s.t.Helper()
-	link, peer := s.welcomedBy(mode, w)
-	s.attachStream(link)
-	if err := s.requestCopy(link); err != nil {
-		s.t.Fatal(err)
+func (i *instance) openStream(mode streamMode, w welcome) *scriptedConn {
+	i.t.Helper()
+	link, peer := i.welcomedBy(mode, w)
+	i.attachStream(link)
+	if err := i.requestCopy(link); err != nil {
+		i.t.Fatal(err)
 	}
 	return peer
 }
 
 // handle passes a frame to the cache as if it had arrived on the open stream.
-func (s *scriptedCache) handle(whole []byte) (diverged []*divergedEntry, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (i *instance) handle(whole []byte) (diverged []*divergedEntry, err error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	kind := frame.Kind(whole[frame.HeaderSize-1])
-	_, diverged, err = s.handleFrame(s.stream.conn, kind, whole[frame.HeaderSize:])
+	_, diverged, err = i.handleFrame(i.stream.conn, kind, whole[frame.HeaderSize:])
 	return diverged, err
 }
 
-func (s *scriptedCache) mustHandle(frames ...[]byte) {
-	s.t.Helper()
+func (i *instance) mustHandle(frames ...[]byte) {
+	i.t.Helper()
 	for _, whole := range frames {
-		if _, err := s.handle(whole); err != nil {
-			s.t.Fatal(err)
+		if _, err := i.handle(whole); err != nil {
+			i.t.Fatal(err)
 		}
 	}
 }
 
 // limitToLargeEntries lowers the memory limit for entries to a little more than n of those that addLargeEntries adds.
-func (s *scriptedCache) limitToLargeEntries(n int64) {
-	s.cfg.MaxBytes = s.cfg.RingBytes + 2*(n*entryMemory(2, scriptedLargeValue)+1000)
+func (i *instance) limitToLargeEntries(n int64) {
+	i.cfg.MaxBytes = i.cfg.RingBytes + 2*(n*entryMemory(2, scriptedLargeValue)+1000)
 }
 
 const scriptedLargeValue = 10 << 10
@@ -417,32 +425,22 @@ func addLargeEntries(r *replica, count uint64) {
 // followedTerm is the term of the master in these tests.
 var followedTerm = Reign{Epoch: 1, Instance: InstanceID{9}}
 
-// mustPromote makes the cache master, and returns its term.
-func (s *scriptedCache) mustPromote(epoch uint64) Reign {
-	s.t.Helper()
-	term := Reign{epoch, s.Instance()}
-	if err := s.Promote(term); err != nil {
-		s.t.Fatal(err)
-	}
-	return term
-}
-
 // expectPull makes a peer offer the master's log up to a record, and send all of it from the record first on.
-func (s *scriptedCache) expectPull(id byte, first, last uint64) *scriptedConn {
+func (i *instance) expectPull(id byte, first, last uint64) *scriptedConn {
 	records := peerSends(scriptedLive(first, last), frame.New(frame.End, nil))
-	return s.expectDial(id, peerWelcomes(scriptedWelcome(id, last)), records)
+	return i.expectDial(id, peerWelcomes(scriptedWelcome(id, last)), records)
 }
 
-func (s *scriptedCache) wantLogged(text string, want int) {
-	s.t.Helper()
-	if got := strings.Count(s.log.String(), text); got != want {
-		s.t.Errorf("%q was logged %d times, want %d; the log is:\n%s", text, got, want, s.log)
+func (i *instance) wantLogged(text string, want int) {
+	i.t.Helper()
+	if got := strings.Count(i.log.String(), text); got != want {
+		i.t.Errorf("%q was logged %d times, want %d; the log is:\n%s", text, got, want, i.log)
 	}
 }
 
 // newInterruptedSlave returns a slave whose stream has broken after the entries 3, 4 and 5 of a snapshot.
-func newInterruptedSlave(t *testing.T) *scriptedCache {
-	s := newScriptedCache(t)
+func newInterruptedSlave(t *testing.T) *instance {
+	s := openCache(t, withID(1))
 	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
 	s.mustHandle(scriptedEntries(3, 4, 5))
 	s.streamClosed(s.stream.conn)

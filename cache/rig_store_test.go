@@ -19,11 +19,7 @@ type storeCopy struct {
 // storeConfig returns a configuration with an eternal default cache, after applying the changes that are not nil.
 func storeConfig(changes ...func(*Config)) Config {
 	cfg := Config{Caches: []Spec{{Name: DefaultName, Eternal: true}}, MaxBytes: lowestMaxBytes, RingBytes: 4 << 20}
-	for _, change := range changes {
-		if change != nil {
-			change(&cfg)
-		}
-	}
+	combined(changes...)(&cfg)
 	return cfg
 }
 

@@ -1,8 +1,10 @@
 package cache
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,14 +28,50 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// instance is one running cache of a test.
+// instance is a cache under test. [openCache] returns one that does not run, and [start] one that runs on loopback.
 type instance struct {
 	*Cache
-	t    *testing.T
-	stop func()
+	t *testing.T
 
-	mu     sync.Mutex
-	events []Event
+	// These fields are set by openCache.
+	log     *logBuffer       // everything that the cache has logged
+	network *scriptedNetwork // the peers that the cache can dial
+
+	// These fields are set by openOnFakeDisk.
+	syncs  map[string]int          // the number of syncs by the name of the file
+	onSync map[string]func() error // runs in place of the next sync of a file
+
+	// These fields are set by start.
+	stop        func()     // ends Run, and waits for it
+	deliveredMu sync.Mutex // guards delivered
+	delivered   []Event    // the events that Config.OnEvent has received
+}
+
+// openCache returns a cache that has no sockets and does not run, so that only the test changes its state. Its events
+// stay in their queue. Its peers are scripts; see [instance.expectDial]. With the option [keptIn] it has files, which
+// it writes when the test calls disk.save. The options are in rig_options_test.go.
+func openCache(t *testing.T, options ...func(*Config)) *instance {
+	t.Helper()
+	i := &instance{t: t, log: new(logBuffer), network: newScriptedNetwork()}
+	cfg := Config{
+		Cluster:  "test",
+		Name:     "a",
+		Bind:     netip.MustParseAddrPort("127.0.0.1:0"),
+		Network:  i.network,
+		MaxBytes: lowestMaxBytes,
+		Log:      zerolog.New(i.log),
+		OnEvent:  func(Event) {},
+	}
+	combined(options...)(&cfg)
+
+	c, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+
+	i.Cache = c
+	return i
 }
 
 // start opens and runs a cache on loopback; it ends with the test.
@@ -44,9 +82,9 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 		Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Second,
 		Log: zerolog.New(zerolog.NewTestWriter(t)).Level(zerolog.WarnLevel),
 		OnEvent: func(e Event) {
-			i.mu.Lock()
-			defer i.mu.Unlock()
-			i.events = append(i.events, e)
+			i.deliveredMu.Lock()
+			defer i.deliveredMu.Unlock()
+			i.delivered = append(i.delivered, e)
 		},
 	}
 	if change != nil {
@@ -70,20 +108,12 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 	return i
 }
 
-// idleCache returns a cache without sockets, files or goroutines, for a test that calls its methods itself.
-func idleCache() *Cache {
-	return newCache(Config{
-		Caches:    []Spec{{Name: DefaultName, Eternal: true}},
-		MaxBytes:  lowestMaxBytes,
-		RingBytes: 1 << 20,
-	})
-}
-
-func (i *instance) saw(typ EventType) int {
-	i.mu.Lock()
-	defer i.mu.Unlock()
+// countEvents returns how many events of a type a running cache has delivered.
+func (i *instance) countEvents(typ EventType) int {
+	i.deliveredMu.Lock()
+	defer i.deliveredMu.Unlock()
 	n := 0
-	for _, e := range i.events {
+	for _, e := range i.delivered {
 		if e.Type == typ {
 			n++
 		}
@@ -94,11 +124,14 @@ func (i *instance) saw(typ EventType) int {
 // term returns a term of this instance.
 func (i *instance) term(epoch uint64) Reign { return Reign{Epoch: epoch, Instance: i.Instance()} }
 
-func (i *instance) promote(epoch uint64) {
+// promote makes the cache master, and returns its term.
+func (i *instance) promote(epoch uint64) Reign {
 	i.t.Helper()
-	if err := i.Promote(i.term(epoch)); err != nil {
+	term := i.term(epoch)
+	if err := i.Promote(term); err != nil {
 		i.t.Fatal(err)
 	}
+	return term
 }
 
 func (i *instance) named() *Named {
@@ -135,10 +168,11 @@ func await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func same(t *testing.T, a *instance, others ...*instance) {
+// awaitSameCopy waits until the others have reached the position of a, and checks that their entries equal those of a.
+func awaitSameCopy(t *testing.T, a *instance, others ...*instance) {
 	t.Helper()
 	for _, b := range others {
-		// A record of who is in sync may come at any time, so both in one look.
+		// The master may log the list of slaves in sync at any time, so position and digest are read together.
 		var x, y sums
 		await(t, b.cfg.Name+" reaches "+a.cfg.Name, func() bool {
 			x, y = a.sums(), b.sums()
@@ -160,13 +194,14 @@ type sums struct {
 }
 
 func (i *instance) sums() (s sums) {
-	i.mu1(func(r *replica) { s = sumsOf(r) })
+	i.withReplica(func(r *replica) { s = sumsOf(r) })
 	return s
 }
 
-func (i *instance) mu1(f func(*replica)) {
-	i.Cache.mu.Lock()
-	defer i.Cache.mu.Unlock()
+// withReplica calls f with the cache's copy, under the cache's lock.
+func (i *instance) withReplica(f func(*replica)) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	f(i.local)
 }
 
@@ -175,29 +210,17 @@ func sumsOf(r *replica) sums {
 	return sums{d, contents}
 }
 
-// socketlessCache returns a cache on a simulated network. It is not run, so only the test changes its state.
-func socketlessCache(t *testing.T, changes ...func(*Config)) *instance {
-	t.Helper()
-	return opened(t, func(cfg *Config) {
-		cfg.Network = newGossipNet().host(1)
-		cfg.MaxBytes = lowestMaxBytes
-		for _, change := range changes {
-			change(cfg)
-		}
-	})
-}
-
-// socketlessMaster is like socketlessCache, but returns a master. With Config.Quorum it has too few votes, so it
+// openMaster is like openCache, but returns a master. With Config.Quorum it has too few votes, so it
 // commits only when the test calls commitWithOwnVote.
-func socketlessMaster(t *testing.T, changes ...func(*Config)) *instance {
+func openMaster(t *testing.T, changes ...func(*Config)) *instance {
 	t.Helper()
-	a := socketlessCache(t, changes...)
+	a := openCache(t, changes...)
 	a.SetVoters(withVoters())
 	a.promote(1)
 	return a
 }
 
-// commitWithOwnVote makes a socketlessMaster commit its whole log. Later writes stay uncommitted again.
+// commitWithOwnVote makes a master from openMaster commit its whole log. Later writes stay uncommitted again.
 func (i *instance) commitWithOwnVote() {
 	i.SetVoters(alone())
 	i.SetVoters(withVoters())
@@ -270,12 +293,12 @@ func changesReportedAfter(t *testing.T, n *Named, at Pos) (all []Change) {
 	})
 
 	cancel()
-	ends(t, done, nil)
+	awaitResult(t, done, nil)
 	return all
 }
 
-// flying are the keys in flight, with their values; a star marks those that a deposed
-// master had too.
+// flying returns the entries in flight as sorted texts KEY=VALUE. A star marks those that were restored from a diverged
+// entry.
 func (i *instance) flying() (all []string) {
 	i.named().WalkInFlight("", func(e *Entry) bool {
 		mark := ""
@@ -287,19 +310,6 @@ func (i *instance) flying() (all []string) {
 	})
 	slices.Sort(all)
 	return all
-}
-
-// opened returns a cache that is not run. So it writes to its disk only when the test calls disk.save.
-func opened(t *testing.T, change func(*Config)) *instance {
-	t.Helper()
-	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0")}
-	change(&cfg)
-	c, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	return &instance{Cache: c, t: t}
 }
 
 // alone returns voters of which the master's own vote is a quorum.
@@ -334,13 +344,13 @@ func (i *instance) awaitAck(slave *instance) {
 }
 
 func (i *instance) readCommitPoint() (n uint64) {
-	i.mu1(func(*replica) { n = i.commitPoint })
+	i.withReplica(func(*replica) { n = i.commitPoint })
 	return n
 }
 
 // waiters returns how many calls wait for a commit.
 func (i *instance) waiters() (n int) {
-	i.mu1(func(*replica) {
+	i.withReplica(func(*replica) {
 		for _, g := range slices.Concat(i.putGroups, i.fenceGroups) {
 			n += g.waiters
 		}
@@ -367,8 +377,8 @@ func (i *instance) pendingPut(key, value string) <-chan error {
 	return i.waiting(func(ctx context.Context) error { return i.named().Put(ctx, key, []byte(value)) })
 }
 
-// ends checks the result of a call that [instance.waiting] has started.
-func ends(t *testing.T, done <-chan error, want error) {
+// awaitResult checks the result of a call that [instance.waiting] has started.
+func awaitResult(t *testing.T, done <-chan error, want error) {
 	t.Helper()
 	select {
 	case err := <-done:
@@ -387,14 +397,9 @@ func (i *instance) wantUncommitted(why string) {
 	}
 }
 
-// hiding returns a master whose writes are committed when the test calls commit, and not before.
-func hiding(t *testing.T, change func(*Config)) (a *instance, commit func()) {
-	a = opened(t, func(cfg *Config) {
-		durableIn(t.TempDir())(cfg)
-		if change != nil {
-			change(cfg)
-		}
-	})
+// openHidingMaster returns a master whose writes are committed when the test calls commit, and not before.
+func openHidingMaster(t *testing.T, change func(*Config)) (a *instance, commit func()) {
+	a = openCache(t, withDefaultMemory, durableIn(t.TempDir()), change)
 	a.SetVoters(alone())
 	a.promote(1)
 	commit = func() { a.disk.save(false) }
@@ -462,9 +467,9 @@ func testMessage(id string, size int) []byte {
 	return append([]byte("message "+id+" "), make([]byte, size)...)
 }
 
-// three are a master and two slaves that know each other. Pings are rare, so that
-// no slave finds out by itself that its copy is another.
-func three(t *testing.T, change func(*Config)) (a, b, c *instance) {
+// startThree runs a master and two slaves that know each other. Pings are rare, so that no slave notices by itself that
+// its copy differs.
+func startThree(t *testing.T, change func(*Config)) (a, b, c *instance) {
 	t.Helper()
 	conf := func(peers ...*instance) func(*Config) {
 		return func(cfg *Config) {
@@ -499,7 +504,7 @@ func (i *instance) compare() *Comparison {
 	return a
 }
 
-func gossipHex(t testing.TB, s string) []byte {
+func fromHex(t testing.TB, s string) []byte {
 	t.Helper()
 	b, err := hex.DecodeString(strings.Join(strings.Fields(s), ""))
 	if err != nil {
@@ -526,13 +531,14 @@ func (i *instance) returnTo(m *instance) []string {
 	return m.flying()
 }
 
-// memory is what the entries of an instance have, and may have.
+// memory returns how many bytes the entries use, and their limit.
 func (i *instance) memory() (held, most int64) {
-	i.mu1(func(r *replica) { held = r.totals().memory })
+	i.withReplica(func(r *replica) { held = r.totals().memory })
 	return held, i.cfg.entryMemoryLimit()
 }
 
-func (i *instance) written() Pos {
+// writeRecord adds a record to the log without waiting for its commit, and returns its position.
+func (i *instance) writeRecord() Pos {
 	i.t.Helper()
 	at, err := i.named().Write(i.t.Context(), "k", []byte("v"), true)
 	if err != nil {
@@ -549,11 +555,125 @@ func numberedTestKeys(count int) (keys []string) {
 	return keys
 }
 
-func name(i int) string {
+// numberedKey returns a key of 16 bytes that ends in the number i.
+func numberedKey(i int) string {
 	b := []byte("key:000000000000")
 	for at := len(b) - 1; i > 0; at-- {
 		b[at] = '0' + byte(i%10)
 		i /= 10
 	}
 	return string(b)
+}
+
+// logBuffer is a log that tests can read while it is written.
+type logBuffer struct {
+	mu sync.Mutex // guards b
+	b  bytes.Buffer
+}
+
+func (l *logBuffer) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(b)
+}
+
+// refused returns how many lines report a refused connection.
+func (l *logBuffer) refused() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.b.String(), "Refused")
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+// warnings returns the lines above the level info.
+func (l *logBuffer) warnings(t *testing.T) (list []string) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for line := range strings.Lines(l.b.String()) {
+		var f struct{ Level string }
+		if err := json.Unmarshal([]byte(line), &f); err != nil {
+			t.Fatalf("log line %q: %v", line, err)
+		}
+		if f.Level != "debug" && f.Level != "info" {
+			list = append(list, line)
+		}
+	}
+	return list
+}
+
+// runInBubble runs a subtest in a bubble of its own.
+func runInBubble(t *testing.T, name string, test func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
+
+// emitted returns the events of one type that the cache has emitted.
+func (i *instance) emitted(typ EventType) []Event {
+	i.events.mu.Lock()
+	defer i.events.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(i.events.queue), func(e Event) bool { return e.Type != typ })
+}
+
+func (i *instance) wantEvents(typ EventType, want int) {
+	i.t.Helper()
+	if got := i.emitted(typ); len(got) != want {
+		i.t.Errorf("events of the type %v = %+v, want %d of them", typ, got, want)
+	}
+}
+
+// takeEvents empties the queue of events, and returns those of one type.
+func (i *instance) takeEvents(typ EventType) (taken []Event) {
+	q := i.events
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	for _, e := range q.queue {
+		if e.Type == typ {
+			taken = append(taken, e)
+		}
+	}
+	q.queue = nil
+	return taken
+}
+
+// wantNewEvents checks how many events of a type were emitted since the queue was last emptied, and empties it.
+func (i *instance) wantNewEvents(typ EventType, want int, when string) {
+	i.t.Helper()
+	if got := i.takeEvents(typ); len(got) != want {
+		i.t.Errorf("%s there are %d events %v, want %d", when, len(got), typ, want)
+	}
+}
+
+// must ends the test if err is not nil.
+func (i *instance) must(err error) {
+	i.t.Helper()
+	if err != nil {
+		i.t.Fatal(err)
+	}
+}
+
+// textMatches reports whether got contains want. An empty want matches only an empty text.
+func textMatches(got, want string) bool {
+	if want == "" {
+		return got == ""
+	}
+	return strings.Contains(got, want)
+}
+
+// wantErrorText expects an error that contains the text, or no error if the text is empty.
+func wantErrorText(t *testing.T, err error, text string) {
+	t.Helper()
+	got := ""
+	if err != nil {
+		got = err.Error()
+	}
+	if !textMatches(got, text) {
+		t.Errorf("error = %v, want %q", err, text)
+	}
 }

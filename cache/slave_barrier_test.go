@@ -16,20 +16,20 @@ import (
 const barrierWarning = "Could not fetch all log records"
 
 // wantBarrier runs a Barrier for epoch 2 with these peers, and checks the last record that it reaches.
-func (s *scriptedCache) wantBarrier(want uint64, ids ...byte) {
-	s.t.Helper()
+func (i *instance) wantBarrier(want uint64, ids ...byte) {
+	i.t.Helper()
 	var peers []netip.AddrPort
 	for _, id := range ids {
 		peers = append(peers, scriptedAddr(id))
 	}
 
-	if got, err := s.Barrier(s.t.Context(), 2, peers); err != nil || got.N != want {
-		s.t.Errorf("Barrier = %v, %v, want record %d", got, err, want)
+	if got, err := i.Barrier(i.t.Context(), 2, peers); err != nil || got.N != want {
+		i.t.Errorf("Barrier = %v, %v, want record %d", got, err, want)
 	}
 }
 
 func TestBarrierPromisesItsOwnTerm(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.wantBarrier(0)
 	if got, want := s.Promised(), (Reign{2, s.Instance()}); got != want {
 		t.Errorf("Promised = %v, want %v", got, want)
@@ -38,7 +38,7 @@ func TestBarrierPromisesItsOwnTerm(t *testing.T) {
 
 func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.expectPull(2, 1, 5)
 		s.wantBarrier(5, 2, 3)
 
@@ -52,7 +52,7 @@ func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 
 func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		quick := s.expectPull(2, 1, 3)
 		slow := s.expectPull(3, 1, 5)
 		slow.steps = append([]peerStep{peerWaits(barrierAnswerTimeout / 4)}, slow.steps...)
@@ -67,7 +67,7 @@ func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
 
 func TestCancelledBarrierClosesItsSessionsAndReportsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		answered := s.expectPull(2, 1, 5)
 		s.expectDial(3, peerWaits(time.Hour))
 
@@ -94,7 +94,7 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScriptedCache(t, func(cfg *Config) {
+				s := openCache(t, withID(1), func(cfg *Config) {
 					cfg.Quorum = tt.quorum
 					cfg.Caches = []Spec{{Name: DefaultName, Synchronous: tt.synchronous}}
 				})
@@ -109,7 +109,7 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 
 func TestBarrierTurnsToTheNextPeerIfATransferBringsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)))
 		s.expectPull(3, 1, 4)
 		s.expectPull(3, 1, 4)
@@ -133,8 +133,8 @@ func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T
 		{"nothing", log, peerSends(), false},
 		{"some records and an end", log, peerSends(scriptedLive(1, 3), frame.New(frame.End, nil)), false},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+		runInBubble(t, tt.name, func(t *testing.T) {
+			s := openCache(t, withID(1))
 			offer, _ := s.welcomedBy(modePull, tt.welcome, tt.frames)
 
 			again := s.pullFromNewestPeer(t.Context(), []*session{offer}, followedTerm)
@@ -149,7 +149,7 @@ func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		offer, _ := s.welcomedBy(modePull, scriptedWelcome(2, 5), peerSends(scriptedLive(1, 3)), whileReading(cancel))
 
 		if again := s.pullFromNewestPeer(ctx, []*session{offer}, followedTerm); len(again) > 0 {
@@ -160,14 +160,14 @@ func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
 }
 
 func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
-	for name, outdate := range map[string]func(*scriptedCache){
-		"new records":    func(s *scriptedCache) { s.copyUpTo(4) },
-		"a damaged copy": func(s *scriptedCache) { s.copyState = copyDamaged },
-		"a long wait":    func(*scriptedCache) { time.Sleep(secure.HandshakeTimeout) },
+	for name, outdate := range map[string]func(*instance){
+		"new records":    func(s *instance) { s.copyUpTo(4) },
+		"a damaged copy": func(s *instance) { s.copyState = copyDamaged },
+		"a long wait":    func(*instance) { time.Sleep(secure.HandshakeTimeout) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScriptedCache(t)
+				s := openCache(t, withID(1))
 				s.copyUpTo(3)
 				offer, peer := s.welcomedBy(modePull, scriptedWelcome(2, 5))
 				outdate(s)
@@ -183,7 +183,7 @@ func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
 }
 
 func TestDamagedCopyHasNoPositionAfterABarrier(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.copyUpTo(3)
 	s.copyState = copyDamaged
 	s.wantBarrier(0)
@@ -201,7 +201,7 @@ func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {
 		{"a witness without a copy", true, true, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, func(cfg *Config) {
+			s := openCache(t, withID(1), func(cfg *Config) {
 				cfg.Follower = tt.follower
 				cfg.NoCopy = tt.noCopy
 			})
@@ -216,7 +216,7 @@ func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {
 }
 
 func TestOnlyAHelloToTheMasterHasAGreetingAndDeclinesEntries(t *testing.T) {
-	s := newScriptedCache(t, func(cfg *Config) {
+	s := openCache(t, withID(1), func(cfg *Config) {
 		cfg.Greeting = "hi"
 		cfg.NoCopy = true
 	})

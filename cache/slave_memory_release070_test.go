@@ -37,7 +37,7 @@ func TestMasterShrinksNoEntryBesideASlaveOfRelease070(t *testing.T) {
 			a.write(string(make([]byte, 400)), true, "o-17")
 			a.write(string(make([]byte, 100)), false, "o-17")
 
-			a.mu1(func(r *replica) {
+			a.withReplica(func(r *replica) {
 				got := r.tableNamed(DefaultName).peek("o-17").capacity
 				if got != c.want {
 					t.Errorf("the finished message has room for %d bytes, want %d", got, c.want)

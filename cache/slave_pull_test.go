@@ -19,9 +19,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/pullrule"
 )
 
-// idleSlave returns an idleCache that follows a master.
-func idleSlave() *Cache {
-	c := idleCache()
+// idleSlave returns a cache that follows a master.
+func idleSlave(t *testing.T) *Cache {
+	c := openCache(t).Cache
 	c.masterTerm = followedTerm
 	c.promisedTerm = followedTerm
 	c.masterAddr = netip.MustParseAddrPort("127.0.0.1:1")
@@ -37,8 +37,8 @@ func TestPullsBeginWhenTheMasterHasBeenLostForASecond(t *testing.T) {
 		{"a broken stream", io.EOF, firstPullDelay},
 		{"a silent stream", os.ErrDeadlineExceeded, 0},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
-			c := idleSlave()
+		runInBubble(t, tt.name, func(t *testing.T) {
+			c := idleSlave(t)
 			c.onMasterLost(tt.err)
 			time.Sleep(firstPullDelay / 2)
 			c.onMasterLost(io.EOF) // A further failed dial must not postpone the pulls.
@@ -51,7 +51,7 @@ func TestPullsBeginWhenTheMasterHasBeenLostForASecond(t *testing.T) {
 }
 
 func TestNoPullBeginsForAMasterThatIsNoLongerFollowed(t *testing.T) {
-	c := idleSlave()
+	c := idleSlave(t)
 	c.unfollow()
 	c.onMasterLost(context.Canceled)
 	if c.pull.wanted {
@@ -60,7 +60,7 @@ func TestNoPullBeginsForAMasterThatIsNoLongerFollowed(t *testing.T) {
 }
 
 func TestLateWelcomeOfAFormerMasterLeavesThePulls(t *testing.T) {
-	c := idleSlave()
+	c := idleSlave(t)
 	c.startPulls(0)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -82,7 +82,7 @@ func TestHelloIsStaleIfAPullHasChangedTheCopy(t *testing.T) {
 		{"a damaged frame", func(c *Cache) { c.detachAfterError() }, errStaleOffer},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := idleSlave()
+			c := idleSlave(t)
 			c.startPulls(0)
 			tt.change(c)
 
@@ -97,7 +97,7 @@ func TestHelloIsStaleIfAPullHasChangedTheCopy(t *testing.T) {
 func TestStoppingThePullsDetachesOnlyAStreamFromASlave(t *testing.T) {
 	for pulledTerm, want := range map[Reign]streamState{followedTerm: stateDisconnected, {}: stateCatchingUp} {
 		t.Run(fmt.Sprint("epoch=", pulledTerm.Epoch), func(t *testing.T) {
-			c := idleSlave()
+			c := idleSlave(t)
 			c.stream = stream{state: stateCatchingUp, pulledTerm: pulledTerm}
 			c.stopPulls()
 			if c.stream.state != want {
@@ -115,7 +115,7 @@ func TestStateOfTheCopyDecidesAboutPulls(t *testing.T) {
 		copyTooLarge:       stuckForMemory,
 	} {
 		t.Run(fmt.Sprint("state=", state), func(t *testing.T) {
-			c := idleSlave()
+			c := idleSlave(t)
 			c.copyState = state
 			allowed, stuck := c.mayPull(followedTerm)
 			if stuck != want || allowed != (want == "") {
@@ -137,7 +137,7 @@ func TestTimeWithoutNewRecordsIsReportedOnlyBetweenPulls(t *testing.T) {
 		{"between pulls", "b", Reign{}, 3 * time.Second},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := idleSlave()
+			c := idleSlave(t)
 			c.pull.sourceName = tt.through
 			c.pull.lastRecordsAt = 2 * time.Second
 			c.stream.pulledTerm = tt.pulledTerm
@@ -149,7 +149,7 @@ func TestTimeWithoutNewRecordsIsReportedOnlyBetweenPulls(t *testing.T) {
 }
 
 func TestCancelledPullLeavesTheStatusAlone(t *testing.T) {
-	c := idleSlave()
+	c := idleSlave(t)
 	c.copyState = copyDamaged
 	ctx, cancel := context.WithCancel(t.Context())
 
@@ -171,7 +171,7 @@ func TestPeerThatFailsAfterItsFirstAnswerIsNoSource(t *testing.T) {
 	peer.promote(1)
 	peer.put("k", "v")
 
-	a := notRun(t, "")
+	a := openCache(t)
 	dials := 0
 	a.dialer = port.NewDialer(func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
 		dials++
@@ -189,8 +189,8 @@ func TestPeerThatFailsAfterItsFirstAnswerIsNoSource(t *testing.T) {
 }
 
 // newCutOffSlave returns a slave that has three records of a master that it cannot reach, and a puller for it.
-func newCutOffSlave(t *testing.T, changes ...func(*Config)) (*scriptedCache, *puller) {
-	s := newScriptedCache(t, changes...)
+func newCutOffSlave(t *testing.T, changes ...func(*Config)) (*instance, *puller) {
+	s := openCache(t, withID(1), combined(changes...))
 	s.copyUpTo(3)
 	s.FollowRelayed(followedTerm)
 	return s, newPuller(s.Cache, s.disabledPullRule())
@@ -201,23 +201,23 @@ func scriptedMember(id byte) *gossip.Member {
 }
 
 // expectPosition makes a peer answer one request for its position.
-func (s *scriptedCache) expectPosition(id byte, last uint64) *scriptedConn {
-	return s.expectDial(id, peerWelcomes(scriptedWelcome(id, last)))
+func (i *instance) expectPosition(id byte, last uint64) *scriptedConn {
+	return i.expectDial(id, peerWelcomes(scriptedWelcome(id, last)))
 }
 
 // openPull makes a pull from another slave the cache's stream.
-func (s *scriptedCache) openPull() {
-	s.t.Helper()
-	link, _ := s.welcomedBy(modePull, scriptedWelcome(2, 4))
+func (i *instance) openPull() {
+	i.t.Helper()
+	link, _ := i.welcomedBy(modePull, scriptedWelcome(2, 4))
 	link.pulledTerm = followedTerm
-	s.attachStream(link)
-	if err := s.requestCopy(link); err != nil {
-		s.t.Fatal(err)
+	i.attachStream(link)
+	if err := i.requestCopy(link); err != nil {
+		i.t.Fatal(err)
 	}
 }
 
 func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
-	fill := func(s *scriptedCache) {
+	fill := func(s *instance) {
 		s.limitToLargeEntries(2)
 		addLargeEntries(s.local, 4)
 	}
@@ -225,13 +225,13 @@ func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		rule    pullrule.Rule
-		prepare func(*scriptedCache)
+		prepare func(*instance)
 	}{
-		{"a newer promise", pullrule.Promise, func(s *scriptedCache) { s.promisedTerm.Epoch++ }},
-		{"no copy", pullrule.Usable, func(s *scriptedCache) { s.cfg.NoCopy = true }},
-		{"a damaged copy", pullrule.Usable, func(s *scriptedCache) { s.copyState = copyDamaged }},
+		{"a newer promise", pullrule.Promise, func(s *instance) { s.promisedTerm.Epoch++ }},
+		{"no copy", pullrule.Usable, func(s *instance) { s.cfg.NoCopy = true }},
+		{"a damaged copy", pullrule.Usable, func(s *instance) { s.copyState = copyDamaged }},
 		{"a full memory", pullrule.Memory, fill},
-		{"a peer in a later epoch", pullrule.SameEpoch, func(s *scriptedCache) { s.stream.epoch++ }},
+		{"a peer in a later epoch", pullrule.SameEpoch, func(s *instance) { s.stream.epoch++ }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for off, want := range map[pullrule.Rule]error{"": errOldMaster, tt.rule: nil} {
@@ -402,7 +402,7 @@ func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
 
 func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
 	for off, want := range map[pullrule.Rule]int{"": 0, pullrule.NoSnapshot: 1} {
-		runStepped(t, fmt.Sprint("off=", off), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			s.expectPosition(2, 5)
 			peer := s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
@@ -431,7 +431,7 @@ func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
 
 func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 	for off, want := range map[pullrule.Rule]Reign{"": {}, pullrule.NoTerm: {Instance: InstanceID{1}}} {
-		runStepped(t, fmt.Sprint("off=", off), func(t *testing.T) {
+		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			peer := s.expectPosition(2, 3)
 
@@ -458,7 +458,7 @@ func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
 		{"a peer in another term", "", laterTerm, false},
 		{"a peer in another term, with the rule off", pullrule.SameTerm, laterTerm, true},
 	} {
-		runStepped(t, tt.name, func(t *testing.T) {
+		runInBubble(t, tt.name, func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(tt.off))
 			s.expectDial(2, peerWelcomes(tt.welcome))
 

@@ -21,9 +21,9 @@ func scriptedPing(epoch, last uint64, d digest) []byte {
 }
 
 // addScriptedDiverged gives the cache a diverged entry that its master does not have.
-func (s *scriptedCache) addScriptedDiverged() {
+func (i *instance) addScriptedDiverged() {
 	id := divergedID{table: DefaultName, key: "diverged", term: followedTerm}
-	s.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 7}
+	i.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 7}
 }
 
 func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
@@ -45,7 +45,7 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 		{"a pull", modePull, []peerStep{peerSends(first), peerSends(second), peerSends(end)}, nil, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			link, peer := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 5), tt.steps...)
 
 			if err := s.copyFrom(t.Context(), link); !errors.Is(err, tt.wantErr) || s.Pos().N != 5 {
@@ -59,7 +59,7 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 }
 
 func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	replaced, _ := s.welcomedBy(modePull, scriptedWelcome(2, 3), peerSends(frame.New(frame.End, nil)))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 
@@ -79,7 +79,7 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 		{"a replaced stream", modeFollow, true, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
 			s.attachStream(link)
 			if tt.replaced {
@@ -96,7 +96,7 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 
 func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		long := scriptedEntries(4, 5)
 		link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5),
 			peerSends(scriptedEntries(3)), peerWaits(time.Second), peerSends(long[:len(long)/2]))
@@ -110,7 +110,7 @@ func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
 
 func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 	for _, hasDiverged := range []bool{false, true} {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		if hasDiverged {
 			s.addScriptedDiverged()
 		}
@@ -126,7 +126,7 @@ func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
 	for mode, want := range map[streamMode][]int{modeFollow: {1, 0}, modePull: {0, 0}} {
 		t.Run(fmt.Sprint("mode=", mode), func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.openStream(mode, scriptedWelcome(scriptedMaster, 5))
 			s.mustHandle(scriptedLive(1, 3))
 			s.addScriptedDiverged()
@@ -163,7 +163,7 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 		{"older records of the promised master", Reign{2, followedTerm.Instance}, scriptedLive(7, 7), nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
 			s.promisedTerm = tt.promised
 
@@ -175,7 +175,7 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 }
 
 func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	replaced, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3), peerSends(scriptedPing(5, 0, digest{})))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 
@@ -199,7 +199,7 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 		"a ping without a digest":      scriptedBatch(frame.Ping, next, make([]byte, 8)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.copyUpTo(3)
 			s.Follow(followedTerm, scriptedAddr(scriptedMaster))
 			s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 9))
@@ -230,7 +230,7 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 		{"an incomplete snapshot", scriptedSnapshotWelcome(scriptedMaster, 3), 3, func(*digest) {}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.copyUpTo(3)
 			s.openStream(modeFollow, tt.welcome)
 
@@ -244,7 +244,7 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 }
 
 func TestRecordsOfATermMakeTheSlaveRefuseOlderMasters(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 	s.mustHandle(scriptedLive(1, 3))
 
@@ -254,7 +254,7 @@ func TestRecordsOfATermMakeTheSlaveRefuseOlderMasters(t *testing.T) {
 }
 
 func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.copyUpTo(3)
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 5))
 
@@ -267,7 +267,7 @@ func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.
 }
 
 func TestLongLogOfTheOldCopyDoesNotEndASnapshot(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.copyUpTo(5)
 	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3))
 
@@ -290,7 +290,7 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 		{"records for a new master", modePull, scriptedLive(4, 4), nil, copyUsable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t)
+			s := openCache(t, withID(1))
 			s.copyUpTo(3)
 			s.limitToLargeEntries(2)
 			addLargeEntries(s.local, 5)

@@ -20,7 +20,7 @@ import (
 
 func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
 	for _, kind := range []frame.Kind{frame.Snapshot, frame.Snapped} {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
 
 		if _, err := s.handle(frame.New(kind, make([]byte, 7))); !errors.Is(err, errMalformed) {
@@ -34,7 +34,7 @@ func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
 
 func TestProgressOfASnapshotIsReportedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 7))
 		for n := uint64(3); n <= 7; n++ {
 			time.Sleep(time.Second / 2)
@@ -52,8 +52,8 @@ func TestProgressOfASnapshotIsReportedOnceASecond(t *testing.T) {
 }
 
 // newDivergedSlave returns a slave that has all entries of a snapshot. Only its old copy has the entry of record 5.
-func newDivergedSlave(t *testing.T) *scriptedCache {
-	s := newScriptedCache(t)
+func newDivergedSlave(t *testing.T) *instance {
+	s := openCache(t, withID(1))
 	s.copyUpTo(5)
 
 	w := scriptedSnapshotWelcome(scriptedMaster, 4)
@@ -73,7 +73,7 @@ func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
 }
 
 func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
 	s.mustHandle(scriptedEntries(5, 3, 4), scriptedSnapshotEnd(5))
 
@@ -109,7 +109,7 @@ func TestSnapshotIsNotInstalledIfAnyPauseEndsItsStream(t *testing.T) {
 }
 
 func TestDurableSlaveWritesANewCopyAtOnce(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	c.cfg.Durable = true
 	c.disk = &disk{wake: newSignal()}
 
@@ -162,7 +162,7 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 		{"too large maps without a snapshot", true, 5, 0, true, 5},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := newScriptedCache(t, func(cfg *Config) {
+			s := openCache(t, withID(1), func(cfg *Config) {
 				if tt.maps {
 					cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
 				}
@@ -191,7 +191,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 		"promoted": func(a *instance) error {
 			err := a.Promote(a.term(3))
 			for i := range many / 2 {
-				err = errors.Join(err, a.named().Remove(a.t.Context(), name(i)))
+				err = errors.Join(err, a.named().Remove(a.t.Context(), numberedKey(i)))
 			}
 			return err
 		},
@@ -199,8 +199,8 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			by := InstanceID{9}
 			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, term: Reign{3, by}}
 			f, _, err := a.addFollower(nil, &h, connNewMaster)
-			a.Cache.mu.Lock()
-			defer a.Cache.mu.Unlock()
+			a.mu.Lock()
+			defer a.mu.Unlock()
 			delete(a.followers, f) // nobody is there
 			return err
 		},
@@ -214,10 +214,10 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			defer other.Close()
 			done := make(chan error, 1)
 			var had *replica
-			a.mu1(func(r *replica) {
+			a.withReplica(func(r *replica) {
 				had = r
 				for i := range many {
-					r.tables[0].set(nil, name(i), nil, 1, 1, false)
+					r.tables[0].set(nil, numberedKey(i), nil, 1, 1, false)
 				}
 				a.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: InstanceID{8}, epoch: 2}
 				a.stream.incomingSnapshot = newReplica(&a.cfg)
@@ -231,7 +231,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
-			a.mu1(func(now *replica) {
+			a.withReplica(func(now *replica) {
 				if now != had {
 					t.Error("it took the place of what was there")
 				}
@@ -242,7 +242,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 
 // What stands behind a damage in a file is still there when the file is set aside.
 func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
-	a := notRun(t, t.TempDir())
+	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	for n := range 5 {
 		a.put(fmt.Sprint("k", n), "value")
@@ -250,9 +250,9 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 	}
 	dir := t.TempDir()
 	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
-	damaged := flip(file, bytes.Index(file, []byte("k2value")))
+	damaged := flipBit(file, bytes.Index(file, []byte("k2value")))
 	write(t, filepath.Join(dir, copyFileName), damaged)
-	b := notRun(t, dir)
+	b := openCache(t, keptIn(dir))
 	b.promote(2)
 	b.disk.save(true)
 	if files := b.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), damaged) {
@@ -268,15 +268,15 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	ended := make(chan error)
 	go func() { ended <- a.Watch(context.Background(), func([]Change) {}) }()
 	await(t, "a watcher", func() bool {
-		a.Cache.mu.Lock()
-		defer a.Cache.mu.Unlock()
+		a.mu.Lock()
+		defer a.mu.Unlock()
 		return a.logChanged.signalled != nil
 	})
 	a.Release()
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	a.cfg.MaxBytes = a.cfg.RingBytes // nothing fits
 	gone := a.stopIfTooLarge()
-	a.Cache.mu.Unlock()
+	a.mu.Unlock()
 	if err := <-ended; !gone || !errors.Is(err, ErrLagged) {
 		t.Errorf("given up: %v, the watcher ended with %v", gone, err)
 	}
@@ -318,16 +318,16 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
 		t.Fatal(err)
 	}
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	a.logDiverged([]*divergedEntry{{
 		divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
 		value:      []byte("was"), originalRecord: 5, inFlight: true}})
-	a.Cache.mu.Unlock()
+	a.mu.Unlock()
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")
 	}
 	a.put("flight", "done")
-	a.mu1(func(r *replica) {
+	a.withReplica(func(r *replica) {
 		if m := r.tables[0].savedDigests; len(m) != 1 ||
 			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].replicatedEntries,
 				Hash: r.tables[0].contentDigest}) {
@@ -338,18 +338,18 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 
 // A master that had given up its copy for want of memory keeps the file that still has it.
 func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
-	a := notRun(t, t.TempDir())
+	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
 	a.disk.save(true)
 	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	a.Release()
-	a.Cache.mu.Lock()
+	a.mu.Lock()
 	most := a.cfg.MaxBytes
 	a.cfg.MaxBytes = a.cfg.RingBytes
 	a.stopIfTooLarge()
 	a.cfg.MaxBytes = most
-	a.Cache.mu.Unlock()
+	a.mu.Unlock()
 	a.disk.save(true)
 	a.promote(2)
 	a.put("other", "v")

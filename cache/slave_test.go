@@ -15,28 +15,28 @@ import (
 )
 
 // followFor follows the scripted master, and waits while the follow loop runs.
-func (s *scriptedCache) followFor(d time.Duration) {
-	s.Follow(followedTerm, scriptedAddr(scriptedMaster))
-	s.runLoop(s.runFollowLoop)
+func (i *instance) followFor(d time.Duration) {
+	i.Follow(followedTerm, scriptedAddr(scriptedMaster))
+	i.runLoop(i.runFollowLoop)
 	gossipPass(d)
 }
 
 func TestSlaveDialsNoMasterWithoutAnAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.FollowRelayed(followedTerm)
 		s.runLoop(s.runFollowLoop)
 		synctest.Wait()
 
-		if len(s.dialedAt) > 0 {
-			t.Errorf("dials = %v, want none", s.dialedAt)
+		if len(s.network.dialedAt) > 0 {
+			t.Errorf("dials = %v, want none", s.network.dialedAt)
 		}
 	})
 }
 
 func TestSlaveDialsNoMasterOlderThanItsPromise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.promisedTerm = Reign{2, InstanceID{2}}
 		s.followFor(time.Second)
 		s.wantDials(scriptedMaster, 0)
@@ -45,7 +45,7 @@ func TestSlaveDialsNoMasterOlderThanItsPromise(t *testing.T) {
 
 func TestSlaveThatLacksMemoryRequestsTheEntriesAgainLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.copyState = copyTooLarge
 		s.copyRetryAt = outOfMemoryRetry
 
@@ -65,7 +65,7 @@ func TestSlaveThatLacksMemoryRequestsTheEntriesAgainLater(t *testing.T) {
 
 func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.followFor(10 * maxRetryPause)
 
 		s.Follow(Reign{2, InstanceID{2}}, scriptedAddr(2))
@@ -78,7 +78,7 @@ func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 
 func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		pull := whileReading(func() { s.copyUpTo(3) })
 		s.expectDial(scriptedMaster, pull, peerWelcomes(scriptedWelcome(scriptedMaster, 3)))
 		second := s.expectDial(scriptedMaster, peerWaits(time.Hour))
@@ -93,8 +93,8 @@ func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 
 func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
 	for lasts, wantDials := range map[time.Duration]int{maxRetryPause / 2: 1, 2 * maxRetryPause: 2} {
-		runStepped(t, fmt.Sprint("lasts=", lasts), func(t *testing.T) {
-			s := newScriptedCache(t)
+		runInBubble(t, fmt.Sprint("lasts=", lasts), func(t *testing.T) {
+			s := openCache(t, withID(1))
 			s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(scriptedMaster, 3)), peerWaits(lasts))
 			s.followFor(lasts)
 
@@ -112,7 +112,7 @@ func TestSlaveReportsTheDeathNoticeOfItsMaster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.expectDial(scriptedMaster, peerSends(notice))
 		s.followFor(0)
 
@@ -125,7 +125,7 @@ func TestSlaveReportsTheDeathNoticeOfItsMaster(t *testing.T) {
 
 func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.followFor(0)
 		s.wantEvents(EventRefused, 1)
 		s.wantEvents(EventBroken, 0)
@@ -134,7 +134,7 @@ func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
 
 func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(2, 3)), peerSends(scriptedLive(1, 3)))
 		s.followFor(0)
 
@@ -146,7 +146,7 @@ func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) 
 
 func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCache(t)
+		s := openCache(t, withID(1))
 		w := scriptedWelcome(scriptedMaster, 3)
 		w.greeting = "hi"
 		s.expectDial(scriptedMaster, peerWelcomes(w), peerSends(scriptedLive(1, 3)))
@@ -166,7 +166,7 @@ func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 }
 
 func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	late, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -179,7 +179,7 @@ func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
 }
 
 func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
-	s := newScriptedCache(t)
+	s := openCache(t, withID(1))
 	w := scriptedSnapshotWelcome(scriptedMaster, 3)
 	for len(w.caches) <= MaxCaches {
 		w.caches = append(w.caches, w.caches[0])
@@ -193,7 +193,7 @@ func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
 
 // A master up to release 0.1.0 offers a snapshot to such an instance too, and waits for its request.
 func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *testing.T) {
-	s := newScriptedCache(t, func(cfg *Config) { cfg.NoCopy = true })
+	s := openCache(t, withID(1), func(cfg *Config) { cfg.NoCopy = true })
 	frames := peerSends(scriptedEntries(3), scriptedSnapshotEnd(3), frame.New(frame.End, nil))
 	link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3), frames)
 
@@ -252,7 +252,7 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 }
 
 func TestDurableSlaveAcknowledgesTheRecordOnItsDisk(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	c.cfg.Durable = true
 	c.cfg.Now = c.uptime
 	master := newScriptedConn()
@@ -280,7 +280,7 @@ func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 		{"a stream without entries", copyUsable, stateNoCopy, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := idleCache()
+			c := openCache(t).Cache
 			c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5}
 			c.copyState = tt.copy
 			c.stream.state = tt.stream
@@ -293,7 +293,7 @@ func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 }
 
 func TestRetryTimeIsIgnoredOnceTheCopyIsUsable(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	c.copyRetryAt = time.Hour
 	if c.keepsNoCopy() {
 		t.Error("keepsNoCopy = true, want false")

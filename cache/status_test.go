@@ -10,7 +10,7 @@ import (
 
 func TestStatusShowsAStallOnlyWhileTheMasterWaitsForACommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := socketlessMaster(t, byQuorum)
+		a := openMaster(t, byQuorum)
 		wantAfterASecond := func(situation string, want time.Duration) {
 			t.Helper()
 			time.Sleep(time.Second)
@@ -42,7 +42,7 @@ func TestStatusShowsACacheAsFullAtEitherLimit(t *testing.T) {
 		{"near the limit of memory", strings.Split("abcdef", ""), 950 << 10, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessMaster(t, withDefaultSpec(Spec{MaxEntries: 7}))
+			a := openMaster(t, withDefaultSpec(Spec{MaxEntries: 7}))
 			a.write(strings.Repeat("v", tt.size), false, tt.keys...)
 
 			if got := a.Status().Caches[0].Full; got != tt.want {
@@ -53,7 +53,7 @@ func TestStatusShowsACacheAsFullAtEitherLimit(t *testing.T) {
 }
 
 func TestStatusListsOnlySlavesAsFollowers(t *testing.T) {
-	a := socketlessMaster(t)
+	a := openMaster(t)
 	for name, kind := range map[string]connKind{"slave": connSlave, "successor": connNewMaster, "disk": connDisk} {
 		a.followers[&follower{cache: a.Cache, kind: kind, Follower: Follower{Name: name}}] = struct{}{}
 	}
@@ -64,7 +64,7 @@ func TestStatusListsOnlySlavesAsFollowers(t *testing.T) {
 }
 
 func TestStatusDescribesNoStreamWithoutAMaster(t *testing.T) {
-	a := socketlessCache(t, func(cfg *Config) { cfg.NoCopy = true })
+	a := openCache(t, func(cfg *Config) { cfg.NoCopy = true })
 
 	if got := a.Status().Following; got != (Following{}) {
 		t.Errorf("Following = %+v, want the zero value", got)
@@ -83,7 +83,7 @@ func TestStatusCountsTheRecordsThatASlavesCopyLacks(t *testing.T) {
 		{"without a copy", 3, true, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := socketlessMaster(t)
+			a := openMaster(t)
 			a.Follow(Reign{Epoch: 2, Instance: InstanceID{1}}, netip.AddrPort{})
 			a.cfg.NoCopy = tt.noCopy
 			a.stream.masterLastRecord = uint64(int(a.Pos().N) + tt.ahead)
@@ -96,7 +96,7 @@ func TestStatusCountsTheRecordsThatASlavesCopyLacks(t *testing.T) {
 }
 
 func TestSlaveGreetingsOmitsSilentAndDisconnectedSlaves(t *testing.T) {
-	c := idleCache()
+	c := openCache(t).Cache
 	for _, f := range []*follower{{greeting: "connected"}, {greeting: "gone", closed: true}, {}} {
 		c.followers[f] = struct{}{}
 	}

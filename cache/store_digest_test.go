@@ -7,7 +7,7 @@ const gossipDigHex = "01 bb000000000000000000000000000000 0000000000000001 " +
 
 func TestDigestBytes(t *testing.T) {
 	d, id := digest{Pos{1, 2}, 3, 0xff00000000000004}, InstanceID{0xbb}
-	b := gossipHex(t, gossipDigHex)
+	b := fromHex(t, gossipDigHex)
 	if got := d.append(nil, id); string(got) != string(b) || len(b) != digestSize {
 		t.Errorf("written %x, want %x", got, b)
 	}
@@ -22,7 +22,7 @@ func TestDigestBytes(t *testing.T) {
 }
 
 func FuzzDigest(f *testing.F) {
-	f.Add(gossipHex(f, gossipDigHex))
+	f.Add(fromHex(f, gossipDigHex))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if id, d, err := parseDigest(b); err == nil && string(d.append(nil, id)) != string(b[:digestSize]) {
 			t.Errorf("%x comes back as %x", b, d.append(nil, id))

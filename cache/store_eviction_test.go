@@ -47,7 +47,7 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 			kept := func(cfg *Config) { messagesApart(cfg); cfg.Dir = dir }
 			a, b := start(t, "a", messagesApart), start(t, "b", kept)
 			if way == "disk" {
-				a = opened(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
+				a = openCache(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
 			}
 			a.promote(1)
 			for n := range 20 {
@@ -56,11 +56,11 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 			a.write("plain", false, "old", "new")
 			if way == "disk" {
 				a.disk.save(true)
-				dir = crashed(t, dir)
-				b = opened(t, kept)
+				dir = dirAfterCrash(t, dir)
+				b = openCache(t, kept)
 			} else {
 				if way == "snapshot" {
-					b.mu1(func(*replica) { b.copyState = copyDamaged })
+					b.withReplica(func(*replica) { b.copyState = copyDamaged })
 				}
 				a.lead(1, b)
 			}
@@ -81,7 +81,7 @@ func TestRetention(t *testing.T) {
 	a.promote(1)
 	a.lead(1, b)
 	for n := range 25 { // one message each hour, of which 20 are kept
-		a.mu1(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
+		a.withReplica(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
 		a.put(fmt.Sprint("m", n), "message")
 		a.awaitAck(b)
 		for _, i := range []*instance{a, b} {

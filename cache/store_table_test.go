@@ -119,7 +119,7 @@ func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	for _, k := range []string{"a", "b", "c", "a"} {
 		a.put(k, k)
 	}
-	same(t, a, b)
+	awaitSameCopy(t, a, b)
 	a.stop()
 	b.promote(2)
 	b.put("d", "d")
@@ -141,7 +141,8 @@ func TestExpiry(t *testing.T) {
 		{"to idle, used", Spec{TimeToIdle: time.Second}, 700, 1700},
 		{"both", Spec{TimeToIdle: time.Second, TimeToLive: 1500 * time.Millisecond}, 700, 1500},
 		{"eternal", Spec{TimeToIdle: time.Second, TimeToLive: time.Second, Eternal: true}, 0, 0},
-		{"longer than the wheel", Spec{TimeToLive: 5 * wheelSize * wheelTick * time.Millisecond / 2}, 0, 5 * wheelSize * wheelTick / 2},
+		{"longer than the wheel", Spec{TimeToLive: 5 * wheelSize * wheelTick * time.Millisecond / 2}, 0,
+			5 * wheelSize * wheelTick / 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			x := newTable(tt.spec)
@@ -176,7 +177,8 @@ func TestExpiry(t *testing.T) {
 // What is removed does not stay in memory until it would have expired.
 func TestTheWheelForgets(t *testing.T) {
 	for name, change := range map[string]func(x *table, i int){
-		"older":   func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, int64(1000-i), false)) }, // as in a snapshot
+		// A snapshot can bring older entries after newer ones.
+		"older":   func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, int64(1000-i), false)) },
 		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, false)) },
 		"evicted": func(x *table, i int) {
 			x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
@@ -263,12 +265,12 @@ func BenchmarkTable(b *testing.B) {
 			value := make([]byte, 200)
 			order := rand.New(rand.NewPCG(1, 2))
 			for i := range keys {
-				t.set(nil, name(i), value, uint64(i), 1, false)
+				t.set(nil, numberedKey(i), value, uint64(i), 1, false)
 			}
 			n := uint64(0)
 			for b.Loop() {
 				n++
-				key := name(order.IntN(keys))
+				key := numberedKey(order.IntN(keys))
 				t.set(t.get(key), key, value, n, 1, false)
 			}
 		})
