@@ -18,16 +18,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
+// Slaves refuse writes, and receive the master's puts and removals from before and after they connect.
 func TestFollow(t *testing.T) {
 	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
 	if err := b.named().Put(t.Context(), "k", nil); !errors.Is(err, ErrNotMaster) {
 		t.Fatalf("put on a slave: %v", err)
 	}
+
 	a.promote(1)
 	a.put("before", "1")
 	for _, s := range []*instance{b, c} {
 		s.Follow(a.term(1), a.Addr())
 	}
+
 	for n := range 1000 {
 		a.put(fmt.Sprint("key", n%100), fmt.Sprint(n))
 	}
@@ -37,23 +40,25 @@ func TestFollow(t *testing.T) {
 	if err := a.named().Remove(t.Context(), "before"); err != nil {
 		t.Fatal(err)
 	}
+
 	awaitSameCopy(t, a, b, c)
 	e, ok := c.named().Get("flying")
 	if !ok || !e.InFlight || string(e.Value) != "x" {
 		t.Fatalf("flying = %+v, %v", e, ok)
 	}
 	if _, ok := c.named().Get("before"); ok {
-		t.Fatal("removed, and still there")
+		t.Fatal("the slave still has the removed entry")
 	}
 }
 
 func TestSynchronousPutIsHeldByAll(t *testing.T) {
-	sync := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true, Synchronous: true}} }
-	a, b, c := start(t, "a", sync), start(t, "b", sync), start(t, "c", sync)
+	a, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
 	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
+
+	// Each slave has the entry as soon as its put returns.
 	for n := range 200 {
 		key := fmt.Sprint("key", n)
 		a.put(key, "v")
@@ -72,9 +77,12 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 	small := func(cfg *Config) { cfg.RingBytes = 1 << 20 }
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(1)
+
+	// The entries overflow the log in memory, so the slave needs a snapshot.
 	for n := range 20000 {
 		a.put(fmt.Sprint("key", n), fmt.Sprintf("%0200d", n))
 	}
+
 	b.Follow(a.term(1), a.Addr())
 	for n := range 20000 {
 		if n%3 == 0 {
@@ -85,12 +93,14 @@ func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 			a.put(fmt.Sprint("key", n+5000), "new")
 		}
 	}
+
 	awaitSameCopy(t, a, b)
 	if b.countEvents(EventSnapshot) == 0 {
 		t.Fatal("there was no snapshot")
 	}
 }
 
+// A successor fetches what another slave has received. What only the old master has becomes diverged entries.
 func TestTakeOverAndOrphans(t *testing.T) {
 	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
 	a.promote(1)
@@ -98,13 +108,17 @@ func TestTakeOverAndOrphans(t *testing.T) {
 	c.Follow(a.term(1), a.Addr())
 	a.put("common", "1")
 	awaitSameCopy(t, a, b, c)
+
 	// b is cut off from the next writes; c has them, and a barrier brings them.
 	b.Release()
 	a.put("late", "2")
 	awaitSameCopy(t, a, c)
+
+	// Only a has the next two writes.
 	c.Release()
-	a.put("alone", "3") // only a has this
+	a.put("alone", "3")
 	a.put("common", "a's")
+
 	if _, err := b.Barrier(t.Context(), 2, []netip.AddrPort{c.Addr()}); err != nil {
 		t.Fatal(err)
 	}
@@ -112,16 +126,21 @@ func TestTakeOverAndOrphans(t *testing.T) {
 	if e, ok := b.named().Get("late"); !ok || string(e.Value) != "2" {
 		t.Fatalf("late = %v, %v", e, ok)
 	}
+
+	// The old master returns as a slave.
 	c.Follow(b.term(2), b.Addr())
 	b.put("common", "b's")
 	a.Follow(b.term(2), b.Addr())
 	if err := a.named().Put(t.Context(), "x", nil); !errors.Is(err, ErrNotMaster) {
 		t.Fatalf("put on a deposed master: %v", err)
 	}
+
+	// Each instance lists its two writes as diverged, and the successor's value stays current.
 	for _, i := range []*instance{a, b, c} {
 		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 2 })
 	}
 	awaitSameCopy(t, b, a, c)
+
 	got := map[string]string{}
 	for _, o := range c.named().Orphans() {
 		got[o.Key] = string(o.Value)
@@ -302,17 +321,20 @@ func TestFullEventQueueAcceptsOnlyTheEventsOfTheElection(t *testing.T) {
 	}
 }
 
-// TestRotation: streams go on for as long as their key is among the keys.
+// A stream stays open during a rotation of keys for as long as its key is accepted.
 func TestRotation(t *testing.T) {
 	system.MostlyWaits(t)
 	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
 	a, b := start(t, "a", keyed), start(t, "b", keyed)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
+
 	opened := func(n int) func() bool {
 		return func() bool { return b.countEvents(EventConnected) == n && a.countEvents(EventInStep) == n }
 	}
 	await(t, "b is in sync", opened(1))
+
+	// Both instances first accept key B, and then prefer it.
 	for _, step := range []struct {
 		of   *instance
 		keys [][32]byte
@@ -327,6 +349,8 @@ func TestRotation(t *testing.T) {
 	if !opened(1)() {
 		t.Error("a stream ended whose key is accepted")
 	}
+
+	// The master drops key A, with which the stream was opened.
 	if err := a.SetKeys([][32]byte{keyB}); err != nil {
 		t.Fatal(err)
 	}

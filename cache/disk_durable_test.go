@@ -62,6 +62,8 @@ func TestCompactionUnderLoad(t *testing.T) {
 	a.SetVoters(withVoters(b))
 	a.promote(1)
 	a.lead(1, b)
+
+	// The writers together write enough for one compaction.
 	const puts = compactAfterBytes / size / writers * 5 / 4
 	var all sync.WaitGroup
 	for w := range writers {
@@ -81,6 +83,7 @@ func TestCompactionUnderLoad(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	for _, i := range []*instance{a, b} {
 		dir := dirAfterCrash(t, i.cfg.Dir)
 		c := openCache(t, withDefaultMemory, durableIn(dir))

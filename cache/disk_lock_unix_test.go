@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// Two caches would spoil each other's copy.
+// A second cache cannot open a directory that is in use. A stop or a failed Open releases the directory.
 func TestOneDirectoryEach(t *testing.T) {
 	dir := t.TempDir()
 	a := start(t, "a", keptIn(dir))

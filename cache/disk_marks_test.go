@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
+// A copy is intact after a restart only if its files are undamaged, and it was durable or has stopped gracefully.
 func TestIntactAfterRestart(t *testing.T) {
 	system.MostlyWaits(t)
 	// A change returns what a file has instead of b, or nil if it is deleted.
@@ -47,6 +48,7 @@ func TestIntactAfterRestart(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
+
 				want := c.intact && (how.durable || how.graceful)
 				if got := openCache(t, keptBy(dir, how.durable)).Integrity(); got.Intact != want {
 					t.Errorf("%+v, want intact %v", got, want)
@@ -56,6 +58,7 @@ func TestIntactAfterRestart(t *testing.T) {
 	}
 }
 
+// The file "intact" keeps its released format.
 func TestVoucherBytes(t *testing.T) {
 	want := "ILHINTA1\x01" + "\x00\x00\x00\x00\x00\x00\x00\x03" + "\x00\x00\x00\x00\x00\x00\x01\x02" +
 		"\xd4\x7d\xcd\xf3"
@@ -75,6 +78,7 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 				if got := a.Integrity(); !got.Intact || got.Durable && !is {
 					t.Errorf("at the start: %+v", got)
 				}
+
 				a.SetVoters(alone())
 				a.promote(2)
 				a.put("k", "v")
@@ -82,10 +86,12 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 					a.withReplica(func(*replica) { ok = !is || a.disk.intactFileSaysDurable })
 					return ok
 				})
+
 				want := Integrity{Intact: is, Durable: is}
 				if got := openCache(t, keptBy(dirAfterCrash(t, dir), is)).Integrity(); got != want {
 					t.Errorf("after a crash: %+v, want %+v", got, want)
 				}
+
 				a.stop()
 				if got := openCache(t, keptBy(dir, is)).Integrity(); !got.Intact {
 					t.Errorf("after a graceful stop: %+v", got)
@@ -95,12 +101,14 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 	}
 }
 
-// A copy that has lost records stays without proof through restarts, until it has caught up with a master.
+// A copy that has lost records is not intact, even after restarts, until it has caught up with a master.
 func TestIntactAgainAfterCatchingUp(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
 			dir, between := twoWrites(t, durable, true)
 			a := start(t, "a", keptBy(dirAfterCrash(t, dir), durable))
+
+			// Instance a has both writes, and b loses the second.
 			if err := os.Truncate(filepath.Join(dir, copyFileName), int64(between)); err != nil {
 				t.Fatal(err)
 			}
@@ -109,6 +117,7 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 			if b.Integrity().Intact {
 				t.Error("a graceful stop has made the copy intact")
 			}
+
 			a.SetVoters(withVoters(b))
 			a.promote(2)
 			a.lead(2, b)
@@ -152,8 +161,10 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 			cfg.SocketTimeout = time.Minute
 		}
 	}
+
 	dirs := []string{t.TempDir(), t.TempDir()}
 	a, b := start(t, "a", in(dirs[0])), start(t, "b", in(dirs[1]))
+
 	want := func(when string, relied bool) {
 		t.Helper()
 		for i, running := range []*instance{a, b} {
@@ -163,14 +174,17 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 			}
 		}
 	}
+
 	a.SetVoters(withVoters(b))
 	a.promote(1)
 	a.lead(1, b)
+
 	a.put("plain", "v")
 	if err := a.Flush(t.Context()); err != nil { // as a hand-over does
 		t.Fatal(err)
 	}
 	want("after a plain put", false)
+
 	if err := a.Held(t.Context(), a.writeRecord()); err != nil {
 		t.Fatal(err)
 	}
@@ -192,11 +206,13 @@ func TestRelianceAfterAFullDisk(t *testing.T) {
 	await(t, "the note is written", func() bool { _, err := os.Stat(name); return err == nil })
 }
 
-// Without a quorum the note says that the instance has crashed since, unless it has committed alone on its disk.
+// Without a quorum, Integrity.Relied is set once a fence has relied on a copy in memory. A graceful stop clears it,
+// unless the instance has crashed before.
 func TestRelianceWithoutAQuorum(t *testing.T) {
 	in := func(dir string) func(*Config) {
 		return func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute }
 	}
+
 	dirA, dirB := t.TempDir(), t.TempDir()
 	a, b := start(t, "a", in(dirA)), start(t, "b", in(dirB))
 	fence := func() bool {
@@ -205,19 +221,23 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 		}
 		return a.Integrity().Relied
 	}
+
 	a.promote(1)
 	if fence() {
 		t.Error("a commit on the master's disk is noted")
 	}
+
 	a.lead(1, b)
 	if !fence() {
 		t.Error("a commit in memory is not noted")
 	}
+
 	afterCrash := dirAfterCrash(t, dirB)
 	b.stop()
 	if openCache(t, in(dirB)).Integrity().Relied {
 		t.Error("the note outlasts a graceful stop")
 	}
+
 	start(t, "b", in(afterCrash)).stop()
 	if !openCache(t, in(afterCrash)).Integrity().Relied {
 		t.Error("the note is gone after a crash and a graceful stop, without a master in between")

@@ -15,11 +15,14 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(false)
+
+	// Note where the last frame begins, and what the file "intact" says before that frame is synced.
 	start, early := a.disk.copyFileSize, read(t, filepath.Join(dir, intactFileName))
 	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
 		t.Fatal(err)
 	}
 	a.disk.save(false)
+
 	second := (start/sectorSize + 1) * sectorSize
 	for name, c := range map[string]struct {
 		change       func(b []byte)
@@ -40,6 +43,7 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 			if !c.acknowledged {
 				write(t, filepath.Join(after, intactFileName), early)
 			}
+
 			again := openCache(t, withDefaultMemory, keptBy(after, true))
 			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloadedEntries == c.intact {
 				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloadedEntries, c.intact)

@@ -54,6 +54,7 @@ func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 	}
 }
 
+// A diverged entry is only listed if it was never acknowledged, or is older than an evicted message.
 func TestOrphansThatAreNotMerged(t *testing.T) {
 	for name, config := range map[string]func(*Config){
 		"never acknowledged": byQuorum,
@@ -66,11 +67,13 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			a.withReplica(func(r *replica) { r.clockOffset = 1000 })
 			a.promote(2)
 			a.write("done", false, "1", "2")
+
 			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}},
 				value: []byte("done")}
 			if err := a.adoptDiverged(o.append(nil)); err != nil {
 				t.Fatal(err)
 			}
+
 			if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
 				t.Error("the orphan is not merely listed")
 			}

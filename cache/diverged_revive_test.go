@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// The network is split, and both masters work. What the one that gives way had in
-// flight is in flight on the other one, unless that has finished it since.
+// Two masters work during a partition. Afterwards the deposed master's entries in flight are restored on the other one,
+// unless that has finished them since.
 func TestDivergedEntriesInFlight(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	begin := func(i *instance, key, value string) {
@@ -66,13 +66,14 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	}
 }
 
-// What one deposed master had in flight ends when the key is finished here already. What
-// another one had finished is nobody's work: it stays, for somebody to look at.
+// If the master has finished a key, it drops a diverged entry in flight for that key. It keeps a finished diverged
+// entry, so that an operator can inspect it.
 func TestFinishedOrphanStays(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(3)
 	b.Follow(a.term(3), a.Addr())
 	a.put("k", "of a")
+
 	adopt := func(from byte, value string, inFlight bool) {
 		t.Helper()
 		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}},
@@ -82,9 +83,11 @@ func TestFinishedOrphanStays(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	adopt(1, "finished", false)
 	adopt(2, "in flight", true)
 	adopt(2, "in flight", true) // another slave has it too
+
 	awaitSameCopy(t, a, b)
 	for _, i := range []*instance{a, b} {
 		if all := i.named().Orphans(); len(all) != 1 || string(all[0].Value) != "finished" {
@@ -93,7 +96,7 @@ func TestFinishedOrphanStays(t *testing.T) {
 	}
 }
 
-// A master of an earlier release keeps them as orphans alone.
+// A new master restores the diverged entries in flight that a master of an earlier release has only listed.
 func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
@@ -111,11 +114,12 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	}
 }
 
-// A walk over what is in flight goes on behind any entry, and meets each once,
-// whatever else is put, finished and removed.
+// WalkInFlight can be resumed after any key, and visits each entry in flight exactly once.
 func TestWalkInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
+
+	// A third of the entries is finished, a third stays in flight, and a third is removed.
 	want := map[string]bool{}
 	for n := range 3000 {
 		key := fmt.Sprint("k", n)
@@ -133,6 +137,8 @@ func TestWalkInFlight(t *testing.T) {
 			}
 		}
 	}
+
+	// Walk in pages of 700 entries.
 	for after, more := "", true; more; {
 		n := 0
 		more = false
@@ -151,13 +157,15 @@ func TestWalkInFlight(t *testing.T) {
 	}
 }
 
-// A deposed master had put an entry in flight again, with the value that the finished entry has.
+// A deposed master's entry in flight is restored even if the successor has a finished entry with the same value.
 func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	a.put("backup", "daily")
 	awaitSameCopy(t, a, b)
+
+	// Instance b takes over, while a keeps writing.
 	b.Release()
 	b.promote(2)
 	for _, key := range []string{"backup", "other"} {
@@ -165,6 +173,7 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	a.Follow(b.term(2), b.Addr())
 	await(t, "a's entries on b", func() bool { return len(b.flying()) > 0 })
 	if got, want := b.flying(), []string{"backup=daily*", "other=daily*"}; !slices.Equal(got, want) {
@@ -179,16 +188,19 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 		cfg.Caches, cfg.RingBytes = []Spec{{Name: DefaultName, MaxEntries: 10}}, 4<<20
 		cfg.OnEvent = func(e Event) { warned.CompareAndSwap(false, e.Type == EventMaybeLost) }
 	})
+
 	a.promote(2)
 	a.put("o-1", "done")
 	for n := range 100 {
 		a.put(fmt.Sprint("later-", n), string(make([]byte, 100_000)))
 	}
+
 	o := &divergedEntry{divergedID: divergedID{DefaultName, "o-1", Reign{1, InstanceID{9}}},
 		originalRecord: 5, inFlight: true}
 	if err := a.adoptDiverged(o.append(nil)); err != nil {
 		t.Fatal(err)
 	}
+
 	if flying, listed := a.flying(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {
 		t.Fatalf("in flight are %q, and %d are listed", flying, len(listed))
 	}
@@ -229,6 +241,8 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 	}
 }
 
+// Diverged work is restored only if its writer may have acted on it. Work whose writer waited for a commit in vain is
+// only listed. The writer of a run waits even in an asynchronous cache.
 func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 	system.MostlyWaits(t)
 	async := func(cfg *Config) { cfg.Quorum, cfg.RunPrefix = true, "run/" }
@@ -245,11 +259,14 @@ func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 			a, b := start(t, "a", tt.config), start(t, "b", tt.config)
 			a.promote(1)
 			a.lead(1, b)
+
+			// Instance b takes over. The voters decide whether a still commits its writes.
 			b.Release()
 			await(t, "b has left", func() bool { return len(a.Status().Followers) == 0 })
 			b.promote(2)
 			a.write("a", true, "k", "run/1")
 			a.SetVoters(tt.voters)
+
 			a.returnTo(b)
 			b.promote(3)
 			if got, listed := b.flying(), len(b.named().Orphans()); !slices.Equal(got, tt.want) || listed != 2 {
@@ -259,7 +276,7 @@ func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 	}
 }
 
-// a and b share the first term. Then a writes without b, and later takes the copy of b, which went on without a.
+// A deposed master warns of a loss only if a caller may have relied on the writes that its successor lacks.
 func TestLostTerms(t *testing.T) {
 	commitAlone := func(a *instance) {
 		a.promote(2)
@@ -296,10 +313,14 @@ func TestLostTerms(t *testing.T) {
 			a.SetVoters(alone())
 			a.lead(1, b)
 			a.awaitAck(b)
-			a.SetVoters(withVoters()) // the record that b has left is not committed
+
+			// Instance b leaves. Without a quorum, the record of its leaving stays uncommitted.
+			a.SetVoters(withVoters())
 			b.Release()
 			await(t, "b has left", func() bool { return len(a.Status().Followers) == 0 })
 			tt.write(a)
+
+			// Instance b takes over without those writes, and a follows it.
 			b.promote(3)
 			a.Follow(b.term(3), b.Addr())
 			await(t, "the entry has diverged", func() bool { return a.countEvents(EventOrphans) > 0 })
@@ -319,6 +340,7 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 	a.SetVoters(withVoters(b))
 	a.promote(1)
 	a.lead(1, b)
+
 	a.put("k", "v")
 	want := a.Pos().N
 	await(t, "the commit point is stored", func() bool {
@@ -326,6 +348,7 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 		v, _ := b.disk.readPositionFile(committedFileName)
 		return v.Pos.N >= want
 	})
+
 	if got := openCache(t, durableIn(dirAfterCrash(t, dir))).local.knownCommitPoint; got < want {
 		t.Errorf("after a crash the commit point is %d, want at least %d", got, want)
 	}

@@ -35,6 +35,7 @@ func TestOnlyVotersCount(t *testing.T) {
 	awaitResult(t, put, nil)
 }
 
+// A master without slaves commits only if its own and its borrowed votes are a quorum, or its term was forced.
 func TestVotesOfTheMasterAlone(t *testing.T) {
 	for name, c := range map[string]struct {
 		voters  Voters
@@ -52,6 +53,7 @@ func TestVotesOfTheMasterAlone(t *testing.T) {
 			a := openCache(t, durableIn(t.TempDir()))
 			a.SetVoters(c.voters)
 			a.promote(1)
+
 			put := a.pendingPut("k", "v") // in each case it waits for the master's disk
 			a.disk.save(false)
 			if c.commits {
@@ -108,10 +110,14 @@ func TestCommitsReport(t *testing.T) {
 	a, b := start(t, "a", byQuorum), start(t, "b", byQuorum)
 	a.SetVoters(withVoters(b))
 	a.promote(1)
+
+	// Without a slave the commits lag, but nobody waits for them.
 	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
 	if c := a.Commits(); c.Needed || c.Seq != 1 || !slices.Equal(c.Complete, []InstanceID{a.Instance()}) {
 		t.Errorf("without a slave and a caller: %+v", c)
 	}
+
+	// A waiting put makes the master need votes, until the slave connects.
 	put := a.pendingPut("k", "v")
 	await(t, "votes are needed", func() bool { return a.Commits().Needed })
 	a.lead(1, b)
@@ -120,6 +126,7 @@ func TestCommitsReport(t *testing.T) {
 		c := a.Commits()
 		return !c.Lagging && !c.Needed && slices.Contains(c.Complete, b.Instance())
 	})
+
 	a.Release()
 	if c := a.Commits(); c.Seq != 0 {
 		t.Errorf("after the term: %+v", c)
@@ -136,7 +143,8 @@ func TestLentVotesCountForTheDisk(t *testing.T) {
 	awaitResult(t, put, nil)
 }
 
-// Work that does not read the cache must not keep the other copy from taking over.
+// A master borrows votes for a read, but not for AwaitSlaves. A loan keeps the other copy from taking over, so work
+// that does not read the cache must not cause one.
 func TestOnlyReadersBorrow(t *testing.T) {
 	system.MostlyWaits(t)
 	a := start(t, "a", byQuorum)
@@ -192,20 +200,26 @@ func TestCommitDoesNotWaitForAWitness(t *testing.T) {
 	}
 }
 
+// Borrowed votes replace a slave that lags. They do not help a master whose own disk hangs.
 func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 	for _, ownDiskHangs := range []bool{true, false} {
 		a := openCache(t, durableIn(t.TempDir()))
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
 		a.disk.save(false)
+
 		f := &follower{cache: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
 		a.withReplica(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
+
+		// The put gets either the vote of the slave or that of the master's disk.
 		a.pendingPut("k", "v")
 		if f.Acked = a.Pos().N; ownDiskHangs {
 			f.lastRecordVotedFor = f.Acked
 		} else {
 			a.disk.save(false)
 		}
+
+		// Three minutes pass.
 		for range 3 {
 			a.withReplica(func(*replica) { a.openedAt = a.openedAt.Add(-time.Minute); a.releaseCommitted() })
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// TestHiddenWrites takes one key through each pair of changes between absent, finished and in flight.
+// Readers see only committed writes. One key goes through each pair of changes between absent (""), finished ("1") and
+// in flight ("1!").
 func TestHiddenWrites(t *testing.T) {
 	system.MostlyWaits(t)
 	visible := func(value string) map[string]string {
@@ -20,6 +21,7 @@ func TestHiddenWrites(t *testing.T) {
 		maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
 		return all
 	}
+
 	for _, before := range []string{"", "1", "1!"} {
 		for _, first := range []string{"", "2", "2!"} {
 			for _, second := range []string{"", "3", "3!"} {
@@ -27,18 +29,24 @@ func TestHiddenWrites(t *testing.T) {
 					a, commit := openHidingMaster(t, nil)
 					calls := a.pendingWrites(visible(before))
 					commit()
+
+					// Two uncommitted writes change nothing for readers.
 					calls = append(calls, a.pendingWrites(map[string]string{"a": first})...)
 					a.wantVisible(visible(before))
 					between := a.Pos().N
 					calls = append(calls, a.pendingWrites(map[string]string{"a": second})...)
 					a.wantVisible(visible(before))
-					a.withReplica(func(*replica) { // the disk has only the first of the two
+
+					// The disk syncs only the first of the two.
+					a.withReplica(func(*replica) {
 						a.disk.syncedUpTo = between
 						a.releaseCommitted()
 					})
 					a.wantVisible(visible(first))
+
 					commit()
 					a.wantVisible(visible(second))
+
 					for _, call := range calls {
 						awaitResult(t, call, nil)
 					}
@@ -71,13 +79,17 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.wantVisible(map[string]string{"a": "2"})
+
 	a.pendingPut("a", "3")
 	a.wantVisible(map[string]string{"a": "2"})
+
+	// The commit reaches the Write, but not the put after it.
 	a.withReplica(func(*replica) {
 		a.disk.syncedUpTo = at.N
 		a.releaseCommitted()
 	})
 	a.wantVisible(map[string]string{"a": "2", "b": "1"})
+
 	commit()
 	a.wantVisible(map[string]string{"a": "3", "b": "1"})
 }
@@ -110,6 +122,7 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 	watch := make(chan error, 1)
 	first := a.Pos().N
 	a.pendingPut("b", "1")
+
 	go func() {
 		watch <- a.named().Watch(ctx, func(changes []Change) {
 			for _, ch := range changes {
@@ -124,6 +137,8 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 		a.withReplica(func(*replica) { waits = a.logChanged.signalled != nil })
 		return waits
 	})
+
+	// Only the first put is committed.
 	a.withReplica(func(*replica) {
 		a.disk.syncedUpTo = first
 		a.releaseCommitted()
@@ -131,10 +146,12 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 	if key := <-seen; key != "a" {
 		t.Errorf("the first change is of %q", key)
 	}
+
 	commit()
 	if key := <-seen; key != "b" {
 		t.Errorf("the second change is of %q", key)
 	}
+
 	cancel()
 	awaitResult(t, watch, nil)
 }
@@ -143,6 +160,7 @@ func TestWatchShowsOnlyCommittedWrites(t *testing.T) {
 func TestHiddenVersionsAreBounded(t *testing.T) {
 	const limit, size = 1 << 20, 100 << 10
 	a, commit := openHidingMaster(t, func(cfg *Config) { cfg.RingBytes = limit })
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 100 {
@@ -153,10 +171,13 @@ func TestHiddenVersionsAreBounded(t *testing.T) {
 	if m := a.hiddenWrites.memory; m < limit || m > limit+size+2*versionOverhead {
 		t.Errorf("the hidden versions take %d bytes, want %d and one more version at most", m, limit)
 	}
+
 	full := a.Pos()
 	if err := a.named().Remove(ctx, "a"); !errors.Is(err, context.Canceled) || a.Pos() != full {
 		t.Errorf("a removal at the limit: %v, and the log went from %v to %v", err, full, a.Pos())
 	}
+
+	// A commit frees the hidden versions.
 	put := make(chan error, 1)
 	go func() { put <- a.named().Put(t.Context(), "a", []byte("1")) }()
 	await(t, "the put finds room", func() bool {
@@ -174,12 +195,15 @@ func TestDeposedMasterHidesNothing(t *testing.T) {
 			a, b := start(t, "a", byQuorum), start(t, "b", byQuorum)
 			a.SetVoters(withVoters())
 			a.promote(1)
+
 			put := a.pendingPut("a", "1")
 			if received {
 				a.lead(1, b)
 			}
+
 			a.Release()
 			awaitResult(t, put, ErrOutcome)
+
 			b.SetVoters(withVoters(a))
 			b.promote(2)
 			b.lead(2, a)

@@ -10,11 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkLock tells how long each thing that looks at many entries has the
-// cache's lock at a time, with 1,000,000 entries: the election waits for it before
-// each step. That should be below 10 ms. What counts is the processor's time of
-// this thread; on a virtual machine what others took of it too. Run it with
-// -benchtime=1x.
+// BenchmarkLock measures how long each operation on 1,000,000 entries holds the cache's lock at a time. That should
+// stay below 10 ms, because the election needs the lock before each step. The figure is the thread's processor time,
+// which on a virtual machine includes stolen time. Run it with -benchtime=1x.
 func BenchmarkLock(b *testing.B) {
 	const many = 1_000_000
 	value := make([]byte, 200)

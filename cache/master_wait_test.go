@@ -16,7 +16,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// alone is a put on a master that has no slave in sync.
+// Without a slave in sync, Config.WhenAlone decides whether a synchronous put returns or waits. Flush fails in both
+// cases.
 func TestPutsWithNoSlaveInStep(t *testing.T) {
 	system.MostlyWaits(t)
 	for _, tt := range []struct {
@@ -31,12 +32,14 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			a := start(t, "a", tt.change)
 			a.promote(1)
+
 			ctx, cancel := context.WithTimeout(t.Context(), tt.limit)
 			defer cancel()
 			err := a.named().Put(ctx, "k", nil)
 			if waited := errors.Is(err, context.DeadlineExceeded); waited != tt.waits || !tt.waits && err != nil {
 				t.Fatalf("put: %v", err)
 			}
+
 			await(t, "the event", func() bool { return a.countEvents(EventAlone) == 1 })
 			if err := a.Flush(t.Context()); !errors.Is(err, ErrNoReplica) {
 				t.Fatalf("flush: %v", err)
@@ -45,17 +48,18 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 	}
 }
 
-// Whoever removes what is not there any more waits for the removal that took
-// it: if that is lost, the entry is back.
+// The removal of a missing key waits for a commit too. An earlier removal may be uncommitted, and if that were lost,
+// the entry would return.
 func TestRemoveOfTheAbsent(t *testing.T) {
-	block := func(cfg *Config) { synchronous(cfg); cfg.WhenAlone = AloneBlock }
-	a, b := start(t, "a", block), start(t, "b", block)
+	a, b := start(t, "a", blocking), start(t, "b", blocking)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	if err := a.named().Put(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
-	b.mu.Lock() // it takes nothing in
+
+	// The slave applies no records while its lock is held.
+	b.mu.Lock()
 	for _, which := range []string{"first", "second"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		if err := a.named().Remove(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
@@ -67,6 +71,8 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 		cancel()
 	}
 	b.mu.Unlock()
+
+	// Such a removal is logged, unless no entry can have its key.
 	at := a.Pos()
 	for key, records := range map[string]uint64{"k": 1, "": 0, strings.Repeat("k", MaxKey+1): 0} {
 		t.Run(fmt.Sprintf("a key of %d bytes", len(key)), func(t *testing.T) {
@@ -85,13 +91,14 @@ func TestRemoveOfTheAbsent(t *testing.T) {
 	}
 }
 
-// With a quorum of three of five, two slaves must hold a put.
+// With MinInStep set to 2, a put returns only when two slaves have it.
 func TestMinInStep(t *testing.T) {
 	two := func(cfg *Config) { synchronous(cfg); cfg.WhenAlone, cfg.MinInStep = AloneBlock, 2 }
 	a, b, c := start(t, "a", two), start(t, "b", two), start(t, "c", two)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+
 	done := make(chan error, 1)
 	go func() { done <- a.named().Put(t.Context(), "k", nil) }()
 	await(t, "the put at b", func() bool { _, ok := b.named().Get("k"); return ok })
@@ -100,6 +107,7 @@ func TestMinInStep(t *testing.T) {
 		t.Fatalf("returned with one copy: %v", err)
 	default:
 	}
+
 	c.Follow(a.term(1), a.Addr())
 	if err := <-done; err != nil {
 		t.Fatal(err)
@@ -118,22 +126,26 @@ func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
 	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
+
 	b.stop()
 	a.put("k", "v")
 	if _, ok := c.named().Get("k"); !ok {
 		t.Fatal("c does not hold it")
 	}
+
 	await(t, "b out of sync", func() bool { return a.countEvents(EventOutOfStep) == 1 })
 	a.put("l", "v")
 	await(t, "c to hear the new set", func() bool {
 		_, sync, sure := c.Standing()
 		return sync && sure > c.cfg.Now()
 	})
+
 	c.withReplica(func(r *replica) {
 		if len(r.inSync) != 1 || r.inSync[0] != c.Instance() {
 			t.Fatalf("in sync: %v", r.inSync)
 		}
 	})
+
 	if _, _, sure := a.Standing(); sure != 0 {
 		t.Fatal("a master is surely in sync with itself")
 	}
@@ -153,12 +165,14 @@ func TestADeposedMastersPutsFail(t *testing.T) {
 	}
 }
 
+// At MaxInFlight an entry in flight can be rewritten, but a new one waits until another is finished.
 func TestInFlightHasItsOwnBound(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) {
 		cfg.MaxInFlight = 1
 		cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 1, Eternal: true}}
 	})
 	a.promote(1)
+
 	n := a.named()
 	if err := n.PutInFlight(t.Context(), "one", nil); err != nil {
 		t.Fatal(err)
@@ -166,11 +180,13 @@ func TestInFlightHasItsOwnBound(t *testing.T) {
 	if err := n.PutInFlight(t.Context(), "one", []byte("again")); err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := n.PutInFlight(ctx, "two", nil); !errors.Is(err, ErrFull) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)
 	}
+
 	done := make(chan error, 1)
 	go func() { done <- n.PutInFlight(t.Context(), "two", nil) }()
 	if err := n.Put(t.Context(), "one", []byte("done")); err != nil {
@@ -181,14 +197,15 @@ func TestInFlightHasItsOwnBound(t *testing.T) {
 	}
 }
 
-// A put that timed out leaves nothing behind, however often one tries again: not
-// even if a slave in sync holds it, but one more is needed.
+// Puts whose callers gave up leave no commit groups behind, even if one of the two required slaves has acknowledged
+// them.
 func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { synchronous(cfg); cfg.WhenAlone, cfg.MinInStep = AloneBlock, 2 })
 	b := start(t, "b", synchronous)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	for range 100 {
@@ -197,6 +214,7 @@ func TestPutsThatTimedOutLeaveNothing(t *testing.T) {
 		}
 		await(t, "b to hold it", func() bool { return b.Pos() == a.Pos() })
 	}
+
 	a.withReplica(func(*replica) {
 		if len(a.putGroups) != 0 {
 			t.Errorf("nobody waits, and %d groups are kept", len(a.putGroups))
@@ -590,6 +608,8 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.MaxInFlight = 1 })
 	a.promote(1)
 	n := a.named()
+
+	// The writes build on each other. Only one entry may be in flight.
 	for _, tt := range []struct {
 		key      string
 		inFlight bool
@@ -609,14 +629,15 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 	}
 }
 
-// What waits for an ack is a small frame: it is held back no longer than
-// maxBatchDelay, also when no ack comes.
+// While an ack is outstanding, the master delays a small frame, but sends it after maxBatchDelay. It sends a large
+// frame at once, unless puts wait for the previous one.
 func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	await(t, "in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	await(t, "all acknowledged", func() bool { return a.Flush(t.Context()) == nil })
+
 	sent := func() (n uint64) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -625,26 +646,33 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 		}
 		return n
 	}
+
+	// The slave sends no acks while its lock is held.
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	a.put("k", "v")
 	await(t, "the first", func() bool { return sent() == a.Pos().N })
 	a.put("k", "v")
 	await(t, "the second, late", func() bool { return sent() == a.Pos().N })
-	// More than batchBytes goes at once. The timer cannot be told from that here,
-	// so look at what the sender sleeps for.
+
+	// From outside, a frame that is sent at once looks like one that the timer has released. So the test calls
+	// nextFrame itself.
 	a.mu.Lock()
 	for f := range a.followers {
-		a.Cache.putGroups = []*commitGroup{{}} // puts wait: one frame is on its way, whatever comes meanwhile
+		// A put waits.
+		a.Cache.putGroups = []*commitGroup{{}}
 		a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 2*batchBytes)})
 		if f.nextFrame(false, true).kind != 0 {
 			t.Error("a second frame is sent while puts wait for the first")
 		}
+
 		a.Cache.putGroups = nil
 		if f.nextFrame(false, false).kind == 0 {
-			t.Error("more than holdSize is held back")
+			t.Error("more than batchBytes is held back")
 		}
-		for i, want := range []bool{false, true} { // too little, and enough with the first
+
+		// The first record is too small to be sent, and the second fills the batch.
+		for i, want := range []bool{false, true} {
 			a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, i*batchBytes)})
 			sent := f.nextFrame(false, false).kind != 0
 			if sent != want {
@@ -683,6 +711,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 		onDisk  = "waits for the master's disk"
 		onLoan  = "waits for a loan"
 	)
+
 	two := Voters{Seq: 1, Quorum: 2, Own: 1}
 	lendable := Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1}
 	lent := Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1, Lent: 1}
@@ -715,6 +744,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 				}
 			})
 			a.promote(1)
+
 			try := func(name string, hold func(context.Context, Pos) error, want string) {
 				a.SetVoters(c.voters)
 				at := a.writeRecord()
@@ -726,6 +756,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 					}
 					return
 				}
+
 				done := a.waiting(call)
 				a.disk.save(false)
 				if want == onLoan {
@@ -736,6 +767,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 				}
 				awaitResult(t, done, nil)
 			}
+
 			try("Held", a.Held, c.held)
 			try("HeldOrAlone", a.HeldOrAlone, c.heldOrAlone)
 			try("Flush", func(ctx context.Context, _ Pos) error { return a.Flush(ctx) }, refused)
@@ -753,16 +785,19 @@ func TestHeldNeedsALoan(t *testing.T) {
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 	a.promote(1)
 	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
+
 	a.put("k", "v")
 	a.dropSilentSlaves()
 	if a.Commits().Needed {
 		t.Error("the master needs a loan for an asynchronous put")
 	}
+
 	at := a.writeRecord()
 	held := a.waiting(func(ctx context.Context) error { return a.Held(ctx, at) })
 	if !a.Commits().Needed {
 		t.Error("the master needs no loan for a fence")
 	}
+
 	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1}) // the lender has fallen silent
 	awaitResult(t, held, ErrNoReplica)
 }

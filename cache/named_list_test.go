@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// A walk in parts, each behind the entry where the last one ended, meets what is
-// there all the while exactly once, whatever comes, goes and moves meanwhile.
+// A walk in pages visits each lasting entry exactly once, although entries are added, removed and rewritten between the
+// pages.
 func TestWalkInParts(t *testing.T) {
 	const stay = 5000
 	a := start(t, "a", func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}} })
@@ -18,6 +18,7 @@ func TestWalkInParts(t *testing.T) {
 		a.put(fmt.Sprint("stays", i), "v")
 		a.put(fmt.Sprint("goes", i), "v")
 	}
+
 	seen := map[string]int{}
 	after, parts := "", 0
 	for more := true; more; parts++ {
@@ -30,20 +31,24 @@ func TestWalkInParts(t *testing.T) {
 			more = met == 700
 			return !more
 		})
-		for i := range 500 { // the entry where it ended may be among them
+
+		// The removals may include the entry at which the page has ended.
+		for i := range 500 {
 			n := parts*500 + i
 			_ = a.named().Remove(t.Context(), fmt.Sprint("goes", n))
 			a.put(fmt.Sprint("comes", n), "v")
-			a.put(fmt.Sprint("stays", n%stay), fmt.Sprintf("%0200d", n)) // to other memory
+			// The longer value moves the entry in memory.
+			a.put(fmt.Sprint("stays", n%stay), fmt.Sprintf("%0200d", n))
 		}
 	}
+
 	for i := range stay {
 		if n := seen[fmt.Sprint("stays", i)]; n != 1 {
 			t.Fatalf("stays%d came %d times in %d parts", i, n, parts)
 		}
 	}
 	if parts < 10 {
-		t.Errorf("%d parts", parts)
+		t.Errorf("the walk took %d pages, want at least 10", parts)
 	}
 }
 
@@ -56,7 +61,7 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 	}
 }
 
-// An orphan's value is the caller's.
+// A caller may change the values that Orphans and OrphansOf return, without changing the cache.
 func TestOrphansAreCopies(t *testing.T) {
 	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
 	id := divergedID{key: "k", term: Reign{Epoch: 1}}
@@ -64,14 +69,17 @@ func TestOrphansAreCopies(t *testing.T) {
 	if err := x.addDiverged(x.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
+
 	n := &Named{cache: newCache(Config{}), name: x.tables[0].spec.Name}
 	n.cache.local = x
+
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
 		if got := list(); len(got) != 1 || string(got[0].Value) != "v" {
 			t.Errorf("diverged entries after a change of their copies = %+v, want one with the value v", got)
 		}
 	}
+
 	if got := n.OrphansOf("other"); len(got) != 0 {
 		t.Errorf("diverged entries of another key = %+v, want none", got)
 	}

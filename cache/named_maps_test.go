@@ -24,6 +24,7 @@ func fillMap(i *instance, m *Named) (err error) {
 	return err
 }
 
+// However many messages are written, no entry of a full map is evicted for them.
 func TestMessagesNeverCostAnEntry(t *testing.T) {
 	system.MostlyWaits(t)
 	for _, noEviction := range []bool{false, true} {
@@ -32,6 +33,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 				a, b := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
 				a.promote(1)
 				b.Follow(a.term(1), a.Addr())
+
 				m, _ := a.Named(name)
 				if err := fillMap(a, m); errors.Is(err, ErrMapFull) != noEviction {
 					t.Fatalf("the put into a full map returned %v", err)
@@ -40,6 +42,8 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 				if before.Evicted.Count+before.Refused.Count != 1 || entries < 280 {
 					t.Errorf("%d entries, and the status is %+v", entries, before)
 				}
+
+				// Write messages until those in flight fill the memory.
 				var err error
 				flying := 0
 				for n := 0; err == nil; n++ { // 20 finished messages for each one that stays in flight
@@ -50,6 +54,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 				if !errors.Is(err, ErrNoMemory) || flying < 10 {
 					t.Errorf("after %d messages in flight: %v", flying, err)
 				}
+
 				if now := m.Map().Len(); now != entries || a.Status().Maps.Evicted.Count != before.Evicted.Count {
 					t.Errorf("the map had %d entries, and has %d", entries, now)
 				}
@@ -113,6 +118,7 @@ func TestMapIsLoadedWhole(t *testing.T) {
 			for n := range 200 {
 				a.put(fmt.Sprint(n), string(testMessage(fmt.Sprint(n), entrySize)))
 			}
+
 			a.stop()
 			if got := openCache(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
 				t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
@@ -139,18 +145,22 @@ func TestEvictionsAtTheStartCount(t *testing.T) {
 	}
 }
 
+// An entry of a map and a message may have the same key. Writing or removing one does not affect the other.
 func TestEntryAndMessageWithOneKey(t *testing.T) {
 	for _, id := range []string{"o-17", strings.Repeat("x", MaxKey)} {
 		for _, messageFirst := range []bool{false, true} {
 			a, b, ctx := start(t, "a", asMaps(false)), start(t, "b", asMaps(false)), t.Context()
 			a.promote(1)
 			b.Follow(a.term(1), a.Addr())
+
 			all, m := a.named(), a.named().Map()
 			report := func(size int, inFlight bool) {
 				if _, err := all.Write(ctx, id, testMessage(id, size), inFlight); err != nil {
 					t.Fatal(err)
 				}
 			}
+
+			// want checks on both instances the entry's value, and the message's size and state.
 			want := func(entry string, size int, inFlight bool) {
 				t.Helper()
 				awaitSameCopy(t, a, b)
@@ -166,11 +176,13 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 					}
 				}
 			}
+
 			if messageFirst {
 				report(1, true)
 				_ = m.Remove(ctx, id)
 				want("", 1, true)
 			}
+
 			if err := m.Swap(ctx, id, nil, []byte("paid")); err != nil {
 				t.Fatal(err)
 			}
@@ -178,6 +190,7 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 				report(1, true)
 			}
 			want("paid", 1, true)
+
 			_ = m.Remove(ctx, id)
 			report(2, false)
 			want("", 2, false)
@@ -216,6 +229,7 @@ func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 	}
 }
 
+// A watcher that begins at the position of a listing receives the map's later changes, and no messages.
 func TestWatchFromAListing(t *testing.T) {
 	a := openCache(t, asMaps(false))
 	a.promote(1)
@@ -224,6 +238,7 @@ func TestWatchFromAListing(t *testing.T) {
 	list, at := m.Listing()
 	a.put("m", string(testMessage("m", 0)))
 	a.put("between", "2")
+
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	err := m.WatchFrom(ctx, at, func(changes []Change) {
@@ -234,6 +249,8 @@ func TestWatchFromAListing(t *testing.T) {
 	if err != nil {
 		t.Error(err)
 	}
+
+	// A position that is not in this log is refused.
 	for _, foreign := range []Pos{{Epoch: 2, N: at.N}, {Epoch: 1, N: at.N + 100}} {
 		if err := m.WatchFrom(ctx, foreign, nil); !errors.Is(err, ErrLagged) {
 			t.Errorf("from %v: %v", foreign, err)

@@ -115,8 +115,8 @@ func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
 	}
 }
 
-// A log that knows as many caches as it can under other names has no index for
-// this one: a removal must not take another's.
+// If the log already has MaxCaches other caches, a further one gets no index. A removal from it fails, and does not
+// affect another cache.
 func TestRemoveFromTheUndeclared(t *testing.T) {
 	full := func(cfg *Config) {
 		cfg.Caches = nil
@@ -128,10 +128,12 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 		full(cfg)
 		cfg.Caches[MaxCaches-1] = Spec{Name: "mine", Eternal: true, Synchronous: true}
 	}
+
 	a, b, c := start(t, "a", full), start(t, "b", other), start(t, "c", full)
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	c.Follow(a.term(1), a.Addr())
+
 	// The entries are in flight, so neither cache can be dropped to make room for another.
 	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} {
 		x, err := a.Cache.Named(name)
@@ -147,6 +149,8 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// Only the new master has the cache "mine".
 	b.promote(2)
 	c.Follow(b.term(2), b.Addr())
 	mine, err := b.Cache.Named("mine")
@@ -156,6 +160,7 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 	if err := mine.Remove(t.Context(), "k"); !errors.Is(err, ErrUnknown) {
 		t.Errorf("removal from a cache that the log cannot name: %v", err)
 	}
+
 	if err := b.Acked(t.Context(), c.Instance(), b.Pos().N); err != nil {
 		t.Fatal(err)
 	}

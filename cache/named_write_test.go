@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// Each of many who count in one entry by Swap adds one, and none is lost.
+// Swap writes only if the entry has the expected value, so concurrent increments are never lost.
 func TestSwap(t *testing.T) {
 	a := start(t, "a", nil)
 	n := a.named()
 	if err := n.Swap(t.Context(), "n", nil, []byte("0")); !errors.Is(err, ErrNotMaster) {
 		t.Errorf("on a slave: %v", err)
 	}
+
 	a.promote(1)
 	if err := n.Swap(t.Context(), "n", []byte("0"), []byte("1")); !errors.Is(err, ErrChanged) {
 		t.Errorf("of an entry that is not there: %v", err)
@@ -28,6 +29,7 @@ func TestSwap(t *testing.T) {
 	if err := n.Swap(t.Context(), "n", nil, []byte("0")); !errors.Is(err, ErrChanged) {
 		t.Errorf("of none, where there is one: %v", err)
 	}
+
 	const workers, times = 8, 200
 	var wg sync.WaitGroup
 	for range workers {
@@ -45,6 +47,7 @@ func TestSwap(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	if got, _ := n.Get("n"); string(got.Value) != strconv.Itoa(workers*times) {
 		t.Errorf("counted to %s, want %d", got.Value, workers*times)

@@ -29,10 +29,12 @@ func TestCallsAreServedWithoutAFollower(t *testing.T) {
 			a, b := start(t, "a", change), start(t, "b", change)
 			a.promote(1)
 			a.lead(1, b)
+
 			answer, err := b.Call(t.Context(), []byte("hello"))
 			if !errors.Is(err, c.want) || err == nil && string(answer) != "re: hello" {
 				t.Errorf("the call returns %q and %v, want the error %v", answer, err, c.want)
 			}
+
 			a.withReplica(func(*replica) {
 				if len(a.followers) != 1 {
 					t.Errorf("the master has %d followers, want only its slave", len(a.followers))

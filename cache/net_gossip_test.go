@@ -82,16 +82,19 @@ func TestGossipLinkLocal(t *testing.T) {
 			all = append(all, gossipStart(t, n.at(netip.MustParseAddr(ip)), byte(len(all)+1),
 				gossipPeers("[fe80::1%eth9]:7000")))
 		}
+
 		gossipPass(3 * time.Second)
 		all[0].wantSees(2, 3)
 		all[1].wantSees(1, 3)
 		if got := all[1].see(3).Addr; got != all[2].host.addr() {
 			t.Errorf("told %v, which is at %v", got, all[2].host.addr())
 		}
+
 		all[0].Learn(all[1].host.addr())
 		if all[0].seeks(port.Unzoned(all[1].host.addr())) {
 			t.Error("a member is learned anew")
 		}
+
 		for _, x := range all {
 			x.stop()
 		}
@@ -101,6 +104,7 @@ func TestGossipLinkLocal(t *testing.T) {
 // At equal positions, copies that differ are found also without a ping.
 func TestGossipDigest(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
+		// Instance a is an empty slave of b, and b has an entry that is not in its log.
 		a := gossipStart(t, n.host(1), 1, nil, func(x *gossipNode) {
 			end, _ := net.Pipe()
 			x.stream = stream{state: stateCaughtUp, mode: modeFollow, sender: InstanceID{2}}
@@ -110,6 +114,7 @@ func TestGossipDigest(t *testing.T) {
 			x.local.tablesByIndex = x.local.tables
 			x.local.tables[0].set(nil, "key", nil, 1, 0, false)
 		})
+
 		gossipPass(2 * pushPullInterval)
 		a.stop()
 		b.stop()
@@ -119,8 +124,8 @@ func TestGossipDigest(t *testing.T) {
 	})
 }
 
-// A cluster that was parted for long, so that all memory in memberlist is
-// gone, comes together again, whoever was named in the configuration.
+// Members find each other again after a partition so long that memberlist has forgotten them, even without configured
+// peers.
 func TestGossipRejoin(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
@@ -128,34 +133,39 @@ func TestGossipRejoin(t *testing.T) {
 		a.Learn(b.host.addr())
 		gossipPass(time.Second)
 		a.wantSees(2)
+
 		n.setCut(2, true)
 		gossipPass(time.Hour)
 		a.wantSees()
 		b.wantSees()
+
 		n.setCut(2, false)
 		gossipPass(35 * time.Second) // the longest pause, and a dial
 		a.wantSees(2)
 		b.wantSees(1)
 		if a.seeks(b.host.addr()) || b.seeks(a.host.addr()) {
-			t.Error("who is there is still to be joined")
+			t.Error("a present member is still being sought")
 		}
+
+		// A dial to an unreachable address does not delay the stop.
 		n.setCut(9, true)
 		a.Learn(n.host(9).addr())
 		gossipPass(time.Second)
 		begun := time.Now()
 		b.stop()
-		a.stop()                                                    // its dial to nowhere does not hold it up
+		a.stop()
 		if took := time.Since(begun); took > 620*time.Millisecond { // each may wait 310 ms for its goodbye
 			t.Errorf("stop took %v", took)
 		}
+
 		if w := append(a.log.warnings(t), b.log.warnings(t)...); len(w) > 0 {
 			t.Errorf("warnings: %s", w)
 		}
 	})
 }
 
-// The pauses between vain tries grow, and are never under a second; an address
-// that is told of is tried at once the first time, and more often than others.
+// An absent peer is dialled with growing pauses of at least a second, and without warnings. A newly learned address is
+// dialled at once.
 func TestGossipPace(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, gossipPeers("10.0.0.9:7000"))
@@ -164,15 +174,18 @@ func TestGossipPace(t *testing.T) {
 		if len(vain) < 15 || len(vain) > 40 {
 			t.Errorf("%d dials in ten minutes to a peer that is not there", len(vain))
 		}
+
 		a.Learn(n.host(8).addr())
 		gossipPass(time.Millisecond)
 		if got := len(a.host.dials()); got != len(vain)+1 {
 			t.Errorf("%d dials at once for an address that was learned", got-len(vain))
 		}
+
 		a.stop()
 		if w := a.log.warnings(t); len(w) > 0 {
 			t.Errorf("that a peer is away is no warning: %s", w)
 		}
+
 		for i := range len(vain) - 1 {
 			if gap := vain[i+1].Sub(vain[i]); gap < time.Second {
 				t.Errorf("dial %d came %v after the one before", i+1, gap)
@@ -197,6 +210,7 @@ func TestGossipSettled(t *testing.T) {
 	})
 }
 
+// An unreachable address that is learned again each second is still dialled only every few seconds.
 func TestGossipLearnAgain(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
@@ -212,7 +226,7 @@ func TestGossipLearnAgain(t *testing.T) {
 	})
 }
 
-// Who said goodbye is not dialled any more; who vanished is.
+// A member that has left gracefully is not dialled again, but one that has vanished is.
 func TestGossipGoodbye(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -228,9 +242,11 @@ func TestGossipGoodbye(t *testing.T) {
 				b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 				gossipPass(2 * time.Second)
 				a.wantSees(2)
+
 				tt.end(b)
 				gossipPass(30 * time.Second)
 				a.wantSees()
+
 				before := len(a.host.dials())
 				gossipPass(10 * time.Minute)
 				a.stop()
@@ -242,8 +258,7 @@ func TestGossipGoodbye(t *testing.T) {
 	}
 }
 
-// The same address with another instance is a restart: the old one goes, the
-// new one is there.
+// A member that restarts at the same address replaces its former instance.
 func TestGossipRestart(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
@@ -259,6 +274,7 @@ func TestGossipRestart(t *testing.T) {
 	})
 }
 
+// Instances with different cluster names or keys do not become members of each other's gossip.
 func TestGossipForeign(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -280,6 +296,7 @@ func TestGossipForeign(t *testing.T) {
 						tt.b(c)
 					}
 				})
+
 				gossipPass(time.Minute)
 				a.wantSees()
 				b.wantSees()
@@ -290,8 +307,8 @@ func TestGossipForeign(t *testing.T) {
 	}
 }
 
-// The three sweeps of a rotation: accept both, use the new one, drop the old
-// one. Nobody is lost at any time. The first rotation introduces a key: 0 is none.
+// No member is lost while keys are rotated in three rounds: accept both, use the new one, drop the old one. Key 0
+// stands for no key.
 func TestGossipRotation(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		var all []*gossipNode
@@ -301,6 +318,7 @@ func TestGossipRotation(t *testing.T) {
 			}))
 		}
 		gossipPass(2 * time.Second)
+
 		for _, keys := range [][]byte{{0, 1}, {1, 0}, {1}, {1, 2}, {2, 1}, {2}, {2, 3, 4}, {4, 2, 3}, {4, 3}, {3, 4},
 			{3}} {
 			for _, x := range all {
@@ -310,6 +328,7 @@ func TestGossipRotation(t *testing.T) {
 				gossipPass(5 * time.Second)
 			}
 		}
+
 		all[0].wantSees(2, 3)
 		all[1].wantSees(1, 3)
 		all[2].wantSees(1, 2)
@@ -318,17 +337,21 @@ func TestGossipRotation(t *testing.T) {
 				t.Errorf("%s warned during the rotation: %s", x.cfg.Name, w)
 			}
 		}
-		if err := all[0].SetKeys(gossipKeys(9)); err != nil { // dropped too early
+
+		// A member that skips these rounds loses the others.
+		if err := all[0].SetKeys(gossipKeys(9)); err != nil {
 			t.Fatal(err)
 		}
 		gossipPass(10 * time.Second)
 		all[0].wantSees()
+
 		for _, x := range all {
 			x.stop()
 		}
 	})
 }
 
+// Each of 24 members finds all others through two configured peers, and loses none.
 func TestGossipMany(t *testing.T) {
 	effort.Bulky(t)
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
@@ -337,6 +360,7 @@ func TestGossipMany(t *testing.T) {
 		for i := range byte(many) {
 			all = append(all, gossipStart(t, n.host(i+1), i+1, gossipPeers("10.0.0.1:7000", "10.0.0.2:7000")))
 		}
+
 		gossipPass(2 * time.Minute)
 		for i, x := range all {
 			want := []byte{}
@@ -350,13 +374,14 @@ func TestGossipMany(t *testing.T) {
 				t.Errorf("%s lost %v", x.cfg.Name, x.goneN)
 			}
 		}
+
 		for _, x := range all {
 			x.stop()
 		}
 	})
 }
 
-// What an instance sets reaches those that know it already, and no more than gossip can carry.
+// A text from SetAbout reaches the existing members, cut to 200 bytes.
 func TestAbout(t *testing.T) {
 	system.MostlyWaits(t)
 	a, b, c := startThree(t, nil)
@@ -416,6 +441,7 @@ func (e *gossipGroupEnd) Run(ctx context.Context, fn func([]byte, netip.AddrPort
 
 func (e *gossipGroupEnd) Close() error { return nil }
 
+// Instances without configured peers find each other by multicast beacons, if they have the same key.
 func TestBeaconJoins(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		group := &gossipGroup{}
@@ -424,24 +450,28 @@ func TestBeaconJoins(t *testing.T) {
 				c.Keys, c.Beacon = gossipKeys(keys...), &Beacon{}
 			}, func(x *gossipNode) { x.beacon.Open = group.open })
 		}
+
+		// Instances a and b have key 5, and c has key 6.
 		a, b, c := start(1, 5), start(2, 5), start(3, 6)
 		gossipPass(30 * time.Second)
 		a.wantSees(2)
 		b.wantSees(1)
 		c.wantSees()
+
 		if got := c.host.dials(); len(got) > 0 {
 			t.Errorf("one without the key dialled %d times", len(got))
 		}
 		if a.Status().Counters.RefusedKey == 0 {
 			t.Error("the foreign beacon is not counted")
 		}
+
 		for _, x := range []*gossipNode{a, b, c} {
 			x.stop()
 		}
 	})
 }
 
-// TestBeaconOnLoopback is the same on real sockets.
+// Two instances find each other by beacons on real sockets.
 func TestBeaconOnLoopback(t *testing.T) {
 	gossipLeaks(t)
 	lo := ""
@@ -457,16 +487,19 @@ func TestBeaconOnLoopback(t *testing.T) {
 	if lo == "" {
 		t.Skip("no loopback interface")
 	}
+
 	r := rand.Uint32()
 	group := Beacon{
 		Group: netip.AddrFrom4([4]byte{239, byte(r >> 16), byte(r >> 8), byte(r)}), Interface: lo, TTL: 1,
 		Port: system.FreePort(t),
 	}
+
 	change := func(c *Config) { c.Beacon, c.Keys = &group, gossipKeys(3) }
 	a := gossipStart(t, port.Host{}, 1, change)
 	defer a.stop()
 	b := gossipStart(t, port.Host{}, 2, change)
 	defer b.stop()
+
 	gossipUntil(t, "both see each other", func() bool { return len(a.sees()) == 1 && len(b.sees()) == 1 })
 	a.wantSees(2)
 	b.wantSees(1)
@@ -546,13 +579,12 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 	}
 }
 
-// Who moves says goodbye from there, and comes back at once. If nobody hears
-// that, the others first have to find out that it is gone. Later it is one like
-// all: if it dies it is looked for.
+// The others find a member at its new address, and that takes longer if its goodbye is lost. If the member dies later,
+// they seek it at the new address.
 func TestGossipMove(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		unmet time.Duration // it is not heard after the move
+		unmet time.Duration // how long the member is cut off after its move
 		most  time.Duration
 	}{
 		{"goodbye", 0, 4 * time.Second},
@@ -566,6 +598,8 @@ func TestGossipMove(t *testing.T) {
 				c.Learn(a.host.addr()) // and nobody names it to c again
 				gossipPass(3 * time.Second)
 				c.wantSees(1, 2)
+
+				// Member c moves twice.
 				for to := byte(13); to < 15; to++ {
 					was := c.host.addr()
 					n.setCut(to, tt.unmet > 0)
@@ -573,12 +607,14 @@ func TestGossipMove(t *testing.T) {
 					gossipPass(tt.unmet)
 					n.setCut(to, false)
 					gossipPass(tt.most)
+
 					if c.Learn(was); !c.seeks(was) {
 						t.Error("whoever has the old address now cannot be learnt of")
 					}
 					if c.Learn(c.host.addr()); c.seeks(c.host.addr()) {
 						t.Error("its own address is learnt")
 					}
+
 					c.wantSees(1, 2)
 					for _, x := range []*gossipNode{a, b} {
 						x.wantSees(1+2-x.cfg.Instance[0], 3)
@@ -587,6 +623,7 @@ func TestGossipMove(t *testing.T) {
 						}
 					}
 				}
+
 				c.die()
 				gossipPass(30 * time.Second)
 				a.wantSees(2)

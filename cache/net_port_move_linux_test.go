@@ -17,9 +17,8 @@ import (
 // on is an address of this host, of which Linux has many.
 func on(i byte) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 91, i}) }
 
-// A slave moves, then the master, while puts go on. Gossip alone tells where
-// they are, the roles stay, what was acknowledged is everywhere, and is sent
-// once: no copy is fetched anew. Then a slave that moved is the master.
+// A slave and then the master change their addresses during puts. They find each other by gossip, keep their roles,
+// lose no acknowledged put, and need no snapshot. At the end, a slave that has moved becomes master.
 func TestMove(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
@@ -112,7 +111,7 @@ func TestMove(t *testing.T) {
 	}
 }
 
-// What cannot be had is no harm; a port in use is another one.
+// A failed Move leaves the cache at its address. If only the port is in use at the new address, Move chooses another.
 func TestMoveToWhatIsInUse(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
 	was := a.Addr()
@@ -122,6 +121,7 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 	if a.Addr() != was {
 		t.Errorf("is at %v after a move that failed, was at %v", a.Addr(), was)
 	}
+
 	l, p, err := port.Host{}.Listen(netip.AddrPortFrom(on(21), was.Port()))
 	if err != nil {
 		t.Fatal(err)
@@ -131,16 +131,18 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 	if err := a.Move(on(21)); err != nil {
 		t.Fatal(err)
 	}
+
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	await(t, "b is in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+
 	a.stop()
 	if err := a.Move(on(22)); err == nil {
 		t.Error("moved after its end")
 	}
 }
 
-// The port of a further address is not in the way where that becomes the only one.
+// A cache keeps its port when it moves to an address at which AcceptAt already listens.
 func TestMoveToFurtherAddress(t *testing.T) {
 	a := start(t, "a", nil)
 	was := a.Addr().Port()

@@ -23,7 +23,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 )
 
-// Who says nothing is shut out in time, and keeps nobody else out.
+// Silent connections are closed after the handshake's timeout, and do not keep a new connection out.
 func TestPortSilence(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		x := gossipStart(t, n.host(1), 1, nil)
@@ -37,6 +37,8 @@ func TestPortSilence(t *testing.T) {
 			gossipPass(time.Microsecond)
 			return c
 		}
+
+		// Silent connections take all places, and are still too new to be displaced.
 		var silent []net.Conn
 		for range secure.MaxUnauthenticated {
 			silent = append(silent, dial())
@@ -47,16 +49,20 @@ func TestPortSilence(t *testing.T) {
 		if got := x.Status().Counters.RefusedBusy; got != 1 {
 			t.Errorf("RefusedBusy is %d, want 1", got)
 		}
+
+		// A second later, a new connection displaces one of them.
 		gossipPass(time.Second)
 		if _, err := dial().Write([]byte(streamMagic)); err != nil {
-			t.Errorf("who speaks is kept out by who does not: %v", err)
+			t.Errorf("write on a new connection = %v, want nil", err)
 		}
+
 		gossipPass(2 * secure.HandshakeTimeout)
 		for _, c := range silent {
 			if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a silent one: %v", err)
 			}
 		}
+
 		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxUnauthenticated {
 			t.Errorf("with the one that was pushed out and the one that said too little: %+v", got)
 		}
@@ -72,6 +78,8 @@ func TestPortLimitsGossip(t *testing.T) {
 		x := gossipStart(t, n.host(1), 1, nil)
 		defer x.stop()
 		from := n.host(2)
+
+		// crowd opens connections that send one byte of gossip, and returns how many of them stay open.
 		crowd := func(size int) (open int) {
 			var ended atomic.Int64
 			for range size {
@@ -88,15 +96,18 @@ func TestPortLimitsGossip(t *testing.T) {
 			}
 			return size - int(ended.Load())
 		}
+
 		const many = 10 * secure.MaxUnauthenticated
 		if open := crowd(many); open != secure.MaxUnauthenticated {
 			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxUnauthenticated)
 		}
+
 		gossipPass(time.Minute)
 		if open := crowd(secure.MaxUnauthenticated); open != secure.MaxUnauthenticated {
 			t.Errorf("after the first crowd has ended, %d connections are open, want %d",
 				open, secure.MaxUnauthenticated)
 		}
+
 		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
 			t.Errorf("RefusedBusy is %d, want %d", got, want)
 		}
@@ -149,6 +160,7 @@ func (l failingListener) Accept() (net.Conn, error) {
 	return l.gossipListener.Accept()
 }
 
+// Run outlasts temporary errors of Accept with few warnings, and returns a permanent error.
 func TestPortAcceptFails(t *testing.T) {
 	repeat := func(err error, n int) (list []error) {
 		for range n {
@@ -178,6 +190,7 @@ func TestPortAcceptFails(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+
 				ctx, cancel := context.WithCancel(t.Context())
 				done := make(chan error, 1)
 				go func() { done <- c.Run(ctx) }()
@@ -188,6 +201,7 @@ func TestPortAcceptFails(t *testing.T) {
 					cancel()
 					return
 				}
+
 				gossipPass(30 * time.Minute)
 				conn, err := n.host(2).Dial(ctx, h.addr())
 				if err != nil {
@@ -199,6 +213,7 @@ func TestPortAcceptFails(t *testing.T) {
 				if most := len(tt.fails)/10 + 2; len(log.warnings(t)) > most {
 					t.Errorf("%d lines for %d failures", len(log.warnings(t)), len(tt.fails))
 				}
+
 				cancel()
 				if err := <-done; err != nil {
 					t.Error(err)
@@ -236,6 +251,7 @@ func TestWarningIsLoggedOnceAMinuteForEachSubject(t *testing.T) {
 	})
 }
 
+// Each refusal is counted. It is logged once a minute for each address and cause, up to maxWarnings lines.
 func TestRejectLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -246,6 +262,7 @@ func TestRejectLog(t *testing.T) {
 			out.Reset()
 			return n
 		}
+
 		a := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
 		known := []error{
 			secure.ErrWrongKey, secure.ErrNeedsKey, secure.ErrHasNoKey,
@@ -256,9 +273,11 @@ func TestRejectLog(t *testing.T) {
 			for _, err := range known {
 				l.reject(a, fmt.Errorf("from somebody: %w", err))
 			}
-			l.reject(a, net.ErrClosed) // broke by itself
+			// A closed connection is not a refusal.
+			l.reject(a, net.ErrClosed)
 		}
-		// One of each cause: three are about keys, three are malformed.
+
+		// The eleven errors have six causes.
 		if n := lines(); n != 6 {
 			t.Errorf("%d lines for one address, want 6", n)
 		}
@@ -266,16 +285,19 @@ func TestRejectLog(t *testing.T) {
 			RefusedSlow: 10, RefusedBusy: 20}); c != want {
 			t.Errorf("counted %+v, want %+v", c, want)
 		}
+
 		l.reject(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 2}, os.ErrDeadlineExceeded)
 		if n := lines(); n != 0 {
 			t.Errorf("%d lines for another port of the same address", n)
 		}
+
 		for i := range 1000 {
 			l.reject(&net.TCPAddr{IP: net.IPv4(198, 18, byte(i>>8), byte(i)), Port: 1}, os.ErrDeadlineExceeded)
 		}
 		if n := lines(); n != maxWarnings-6 {
 			t.Errorf("%d lines for 1,000 addresses, want %d", n, maxWarnings-6)
 		}
+
 		time.Sleep(warnInterval)
 		l.reject(a, os.ErrDeadlineExceeded)
 		if n := lines(); n != 1 {

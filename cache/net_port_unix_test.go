@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A copy that is handed to a process must not make the listener block: no
-// Close would end its Accept then, and no stop its process.
+// Passing a copy of the listener to a process must not make the listener blocking. Close could then not interrupt
+// Accept, and the instance would never stop.
 func TestListenerFileKeepsTheListenerNonBlocking(t *testing.T) {
 	c := start(t, "a", nil)
 	f, err := c.ListenerFile()

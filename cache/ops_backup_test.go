@@ -76,9 +76,12 @@ func TestBackupHasOnlyCommittedEntries(t *testing.T) {
 	if err := a.Backup(t.Context(), &file, 0); !errors.Is(err, ErrNotInSync) {
 		t.Errorf("without a master: %v", err)
 	}
+
 	a.promote(1)
 	a.SetVoters(alone())
 	a.put("k", "committed")
+
+	// The master loses its quorum, so the next put stays uncommitted.
 	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1})
 	a.pendingPut("k", "pending")
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
@@ -86,6 +89,7 @@ func TestBackupHasOnlyCommittedEntries(t *testing.T) {
 	if err := a.Backup(ctx, &file, 0); !errors.Is(err, ErrNotInSync) || file.Len() > 0 {
 		t.Errorf("without a quorum: %v, %d bytes", err, file.Len())
 	}
+
 	var got string
 	a.Export("", func(_ string, e *Entry) bool { got += string(e.Value); return true })
 	if got != "committed" {
@@ -139,14 +143,17 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 					t.Errorf("%s the slave is in sync: %v, and its backup returns %v", when, got, err)
 				}
 			}
+
 			a.promote(1)
 			a.put("k", "v")
 			want(false, "before it connects")
+
 			a.lead(1, b)
 			if b.synchronous {
 				await(t, "the master's confirmation", func() bool { return b.Status().Following.InStep })
 			}
 			want(true, "when the master lists it,")
+
 			a.stop()
 			await(t, "the end of the stream", func() bool { return !b.Status().Following.Connected })
 			want(false, "without its master")

@@ -55,6 +55,7 @@ func (a *Comparison) text() string {
 	return b.String()
 }
 
+// Compare finds equal copies equal, and otherwise lists each differing key with its version on each instance.
 func TestCompare(t *testing.T) {
 	system.MostlyWaits(t)
 	a, b, c := startThree(t, nil)
@@ -62,6 +63,7 @@ func TestCompare(t *testing.T) {
 		a.put(fmt.Sprintf("k%03d", i), "value")
 	}
 	awaitSameCopy(t, a, b, c)
+
 	for _, i := range []*instance{a, b, c} {
 		got := i.compare()
 		if len(got.Copies) != 3 || got.text() != "equal true" || got.Copies[0].Digest == "" ||
@@ -69,11 +71,15 @@ func TestCompare(t *testing.T) {
 			t.Fatalf("%s: comparison = %+v, want 3 equal copies of 1000 entries at %v", i.cfg.Name, got, a.Pos())
 		}
 	}
+
+	// The slaves' copies are altered without a record. An empty value removes the entry.
 	b.plant("k001", "other value")
 	b.plant("k002", "")
 	c.plant("k001", "")
 	c.plant("new", "x")
 	c.plant("k003", "VALUE") // of the same size
+
+	// In these texts "b11" is a value of 11 bytes on b, and "c-" is a missing entry on c.
 	for _, tt := range []struct {
 		asked *instance
 		want  string
@@ -85,13 +91,14 @@ func TestCompare(t *testing.T) {
 			t.Errorf("%s: %s\nwant %s", tt.asked.cfg.Name, text, tt.want)
 		}
 	}
+
 	i := slices.IndexFunc(a.compare().Differing, func(d Difference) bool { return d.Key == "k003" })
 	if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
 		t.Errorf("another value of the same size: %+v", d)
 	}
 }
 
-// A dead process is no fault once its successor answers, but a clone on another machine is.
+// A comparison omits a dead instance whose restart has answered. It keeps one with the same name at another address.
 func TestCompareAfterRestart(t *testing.T) {
 	a := Comparison{Equal: true, Copies: []ComparedCopy{
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
@@ -110,8 +117,8 @@ func rememberFew(t *testing.T) {
 	t.Cleanup(func() { maxReusedEntries = was }) // when the instances are closed
 }
 
-// Of a cache with more entries than a sender remembers, those that are alike are sent
-// too, and make no difference.
+// If a cache has more entries than the sender remembers, equal entries are sent too. They are not reported as
+// different.
 func TestCompareMany(t *testing.T) {
 	rememberFew(t)
 	a, b, c := startThree(t, nil)
@@ -125,8 +132,7 @@ func TestCompareMany(t *testing.T) {
 	}
 }
 
-// While the master writes, the copies are compared at a record that all have had,
-// and only what differs for good is named.
+// While the master writes, the copies are compared at a common record, and only lasting differences are reported.
 func TestCompareUnderLoad(t *testing.T) {
 	system.MostlyWaits(t)
 	compareUnderLoad(t)
@@ -176,13 +182,15 @@ func compareUnderLoad(t *testing.T) {
 	}
 }
 
-// A released instance refuses the version of a hello that compares, and of no other.
+// Only a hello that compares has a newer version. Compare explains a refusal of that version as an older release.
 func TestCompareOlder(t *testing.T) {
 	for m := modeFollow; m <= modeCompare; m++ {
 		if v := (hello{mode: m}).marshal()[0]; (v == protocolVersion) != (m != modeCompare) {
 			t.Errorf("mode %d has version %d", m, v)
 		}
 	}
+
+	// A peer gives these answers in turn.
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -195,6 +203,7 @@ func TestCompareOlder(t *testing.T) {
 		{frame.New(frame.Refuse, []byte{refusalCode(errVersion)}), "older release"},
 		{frame.New(frame.Welcome, welcome{}.marshal()), "malformed"}, // without any digest
 	}
+
 	go func() {
 		for _, a := range answers {
 			conn, err := l.Accept()
@@ -206,6 +215,7 @@ func TestCompareOlder(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
+
 	a := start(t, "a", nil)
 	a.promote(1)
 	for _, answer := range answers {

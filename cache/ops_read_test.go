@@ -82,11 +82,14 @@ func (f *growingFile) ReadAt(b []byte, at int64) (int, error) {
 func TestFrameThatAppearsInPartsIsNoDamage(t *testing.T) {
 	whole := frame.New(frame.Live, []byte("some records"))
 	for _, preallocated := range []int{0, 100} {
+		// state returns what some reads see while this many bytes of the frame are written.
 		state := func(written, reads int) [][]byte {
 			content := make([]byte, max(written, preallocated))
 			copy(content, whole[:written])
 			return slices.Repeat([][]byte{content}, reads)
 		}
+
+		// The frame is first absent, then partly written, and then whole.
 		for part := range len(whole) {
 			for before := range 8 {
 				for during := range 12 {

@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
-// A log that has all of a file has lost nothing, and one that shares no term with it has lost all.
+// Salvage finds nothing if the cluster's log contains the whole file, and everything if the two share no term.
 func TestSalvage(t *testing.T) {
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
@@ -24,19 +24,22 @@ func TestSalvage(t *testing.T) {
 	}
 	a.disk.save(true)
 	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+
 	if err := a.named().Remove(t.Context(), "payout"); err != nil {
 		t.Fatal(err)
 	}
 	if lost, _, err := Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
 		t.Errorf("a whole log has lost %+v, %v", lost, err)
 	}
+
 	other := []Term{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
 	lost, shared, err := Salvage(bytes.NewReader(file), other, 100)
 	if len(lost) != 1 || !lost[0].InFlight || lost[0].Existed || shared != 0 || err != nil {
 		t.Errorf("another log has lost %+v after record %d, %v", lost, shared, err)
 	}
+
 	if _, _, err := Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
-		t.Error("any text is a copy")
+		t.Error("Salvage accepts a file that is not a copy of a cache")
 	}
 }
 
@@ -47,9 +50,12 @@ func TestSalvageByIdentity(t *testing.T) {
 	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
 		a := openCache(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
 		a.promote(1)
+
 		var states [][2]string // the entry and the message after each step; empty: there is none
 		var ends []uint64
 		var now [2]string
+
+		// Each step has two bits in story. They choose the entry (0) or the message (1), and a put or a removal.
 		for step := range steps {
 			kind, removes := story>>(2*step)&1, story>>(2*step)&2 != 0
 			now[kind] = [2]string{fmt.Sprint("paid ", step), string(testMessage("o", step))}[kind]
@@ -64,6 +70,7 @@ func TestSalvageByIdentity(t *testing.T) {
 			default:
 				now[kind] = ""
 			}
+
 			if err == nil {
 				err = a.disk.writePending() // the first step is in the snapshot
 			}
@@ -72,6 +79,7 @@ func TestSalvageByIdentity(t *testing.T) {
 			}
 			states, ends = append(states, now), append(ends, a.Pos().N)
 		}
+
 		file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 		for step, got := range states {
 			lost, _, err := a.cfg.Maps.Salvage(bytes.NewReader(file), a.Terms(), ends[step])

@@ -182,9 +182,8 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 	}
 }
 
-// While a slave compares a whole snapshot with what it had, it may become master,
-// or promise itself to a new one. Then the snapshot does not take its place: what
-// it held counts by then.
+// A slave releases its lock now and then while it compares a complete snapshot with its old copy. If it is promoted
+// meanwhile, or answers a new master, the old copy stays.
 func TestSnapshotThatComesTooLate(t *testing.T) {
 	const many = 300_000
 	for what, overtake := range map[string]func(a *instance) error{
@@ -209,9 +208,11 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			a := start(t, "a", func(cfg *Config) { cfg.Caches, cfg.MaxBytes = []Spec{{Name: DefaultName}}, 4<<30 })
 			a.promote(1)
 			a.Release()
+
 			end, other := net.Pipe()
 			conn := secure.NewConn(end, true)
 			defer other.Close()
+
 			done := make(chan error, 1)
 			var had *replica
 			a.withReplica(func(r *replica) {
@@ -219,28 +220,32 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				for i := range many {
 					r.tables[0].set(nil, numberedKey(i), nil, 1, 1, false)
 				}
+
 				a.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: InstanceID{8}, epoch: 2}
 				a.stream.incomingSnapshot = newReplica(&a.cfg)
 				a.stream.incomingSnapshot.log.Restart(1)
-				go func() { done <- overtake(a) }() // gets the lock in a pause
+
+				// The goroutine gets the lock in a pause of the comparison.
+				go func() { done <- overtake(a) }()
 				runtime.Gosched()
 				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8)); !errors.Is(err, errOldMaster) {
 					t.Errorf("the snapshot: %v", err)
 				}
 			})
+
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
 			a.withReplica(func(now *replica) {
 				if now != had {
-					t.Error("it took the place of what was there")
+					t.Error("the snapshot has replaced the old copy")
 				}
 			})
 		})
 	}
 }
 
-// What stands behind a damage in a file is still there when the file is set aside.
+// A damaged file is set aside whole, including the entries after the damage.
 func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
@@ -248,10 +253,12 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 		a.put(fmt.Sprint("k", n), "value")
 		a.disk.save(true)
 	}
+
 	dir := t.TempDir()
 	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 	damaged := flipBit(file, bytes.Index(file, []byte("k2value")))
 	write(t, filepath.Join(dir, copyFileName), damaged)
+
 	b := openCache(t, keptIn(dir))
 	b.promote(2)
 	b.disk.save(true)
@@ -260,11 +267,12 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 	}
 }
 
-// A watcher of an instance that gives up its copy for want of memory lists anew.
+// A watcher gets ErrLagged when its instance discards the copy for lack of memory.
 func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	a.put("k", "v")
+
 	ended := make(chan error)
 	go func() { ended <- a.Watch(context.Background(), func([]Change) {}) }()
 	await(t, "a watcher", func() bool {
@@ -272,17 +280,20 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 		defer a.mu.Unlock()
 		return a.logChanged.signalled != nil
 	})
+
 	a.Release()
 	a.mu.Lock()
 	a.cfg.MaxBytes = a.cfg.RingBytes // nothing fits
 	gone := a.stopIfTooLarge()
 	a.mu.Unlock()
+
 	if err := <-ended; !gone || !errors.Is(err, ErrLagged) {
 		t.Errorf("given up: %v, the watcher ended with %v", gone, err)
 	}
 }
 
-// While a new copy comes the old one gives way, but not what is in flight there.
+// If the old copy and a snapshot do not fit together, the slave continues the snapshot, and keeps the old entries in
+// flight.
 func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes })
 	a.promote(1)
@@ -294,39 +305,47 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 		a.put(fmt.Sprint("k", n), value)
 	}
 	a.Release()
+
 	c := a.Cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
+
+	// The snapshot exceeds the limit by a quarter, as when the master evicts while it sends.
 	b := newReplica(&c.cfg)
-	for n := 0; ; n++ { // somewhat more than the master keeps: it evicts while it sends
+	for n := 0; ; n++ {
 		if held := b.totals().memory; held > c.cfg.entryMemoryLimit()+c.cfg.entryMemoryLimit()/4 {
 			break
 		}
 		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
 	}
+
 	c.stream = stream{state: stateSnapshot, incomingSnapshot: b}
 	if c.stopIfTooLarge() || c.stream.incomingSnapshot == nil || c.local.tables[0].peek("flight") == nil {
 		t.Error("the copy is given up, or what was in flight")
 	}
 }
 
-// The digest of a record is that of what stands behind it, also if an entry ended with it
-// of which a deposed master had another state.
+// The digest that is saved for a record describes the entries after that record, even if the record also drops a
+// diverged entry.
 func TestDigestOfARecordThatSettles(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {
 		t.Fatal(err)
 	}
+
 	a.mu.Lock()
 	a.logDiverged([]*divergedEntry{{
 		divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
 		value:      []byte("was"), originalRecord: 5, inFlight: true}})
 	a.mu.Unlock()
+
+	// The put that finishes the entry has to be the record whose digest is saved.
 	for n := a.Pos().N; n < saveDigestEvery-1; n++ {
 		a.put("k", "v")
 	}
 	a.put("flight", "done")
+
 	a.withReplica(func(r *replica) {
 		if m := r.tables[0].savedDigests; len(m) != 1 ||
 			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].replicatedEntries,
@@ -343,6 +362,8 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a.put("k", "v")
 	a.disk.save(true)
 	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+
+	// The instance discards its copy, because for a moment nothing fits.
 	a.Release()
 	a.mu.Lock()
 	most := a.cfg.MaxBytes
@@ -351,6 +372,7 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a.cfg.MaxBytes = most
 	a.mu.Unlock()
 	a.disk.save(true)
+
 	a.promote(2)
 	a.put("other", "v")
 	a.disk.save(true)

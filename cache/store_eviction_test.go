@@ -40,6 +40,8 @@ func TestMessagesWithTheirOwnLimitKeepToTheMemory(t *testing.T) {
 	}
 }
 
+// A successor evicts the oldest entries and messages first, whether its copy came from the stream, a snapshot or the
+// disk.
 func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 	for _, way := range []string{"stream", "snapshot", "disk"} {
 		t.Run(way, func(t *testing.T) {
@@ -49,11 +51,13 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 			if way == "disk" {
 				a = openCache(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
 			}
+
 			a.promote(1)
 			for n := range 20 {
 				a.put(fmt.Sprint("m", n), "message")
 			}
 			a.write("plain", false, "old", "new")
+
 			if way == "disk" {
 				a.disk.save(true)
 				dir = dirAfterCrash(t, dir)
@@ -64,6 +68,7 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 				}
 				a.lead(1, b)
 			}
+
 			b.promote(2)
 			b.put("newer", "plain")
 			for n := range 20 {
@@ -76,6 +81,7 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 	}
 }
 
+// Master and slave both report how far back they remember messages, and whether they have evicted any.
 func TestRetention(t *testing.T) {
 	a, b := start(t, "a", messagesApart), start(t, "b", messagesApart)
 	a.promote(1)

@@ -11,7 +11,7 @@ import (
 func TestIndex(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x, want := new(index), map[string]*entry{}
-		// Few keys, and parts forced to be few: so that probes run into each other.
+		// There are few keys, so that the same ones are added and removed repeatedly.
 		key := rapid.Custom(func(t *rapid.T) string { return fmt.Sprint(rapid.IntRange(0, 2000).Draw(t, "key")) })
 		for range rapid.IntRange(1, 4000).Draw(t, "steps") {
 			k := key.Draw(t, "k")
@@ -27,11 +27,13 @@ func TestIndex(t *testing.T) {
 				want[k] = e
 			}
 		}
+
 		for k, e := range want {
 			if x.get(k) != e {
 				t.Fatalf("%s is lost", k)
 			}
 		}
+
 		used := 0
 		for i := range x.shards {
 			used += x.shards[i].usedBuckets
@@ -42,7 +44,7 @@ func TestIndex(t *testing.T) {
 	})
 }
 
-// TestIndexRunsOver has one part only, so that every probe meets others.
+// Removals keep the other entries reachable when all keys fall into one shard, where their probes collide.
 func TestIndexRunsOver(t *testing.T) {
 	var p shard
 	x := new(index)
@@ -54,10 +56,12 @@ func TestIndexRunsOver(t *testing.T) {
 			all = append(all, e)
 		}
 	}
+
 	p = x.shards[7]
 	if p.usedBuckets != 300 {
 		t.Fatalf("%d in the part", p.usedBuckets)
 	}
+
 	for i, e := range all {
 		x.remove(e)
 		for j, o := range all {

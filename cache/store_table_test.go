@@ -17,32 +17,38 @@ func TestEvictsTheLeastRecentlyUsed(t *testing.T) {
 	for _, k := range []string{"a", "b", "c"} {
 		a.put(k, k)
 	}
+
 	a.named().Get("a")
 	if err := a.named().PutInFlight(t.Context(), "flying", nil); err != nil {
 		t.Fatal(err)
 	}
-	a.put("d", "d") // b goes
+
+	// Entry d evicts b, and e evicts a. The entry in flight does not count.
+	a.put("d", "d")
 	a.put("c", "again")
-	a.put("e", "e") // a goes
+	a.put("e", "e")
+
 	got := fmt.Sprint(a.contents())
 	if want := "map[c:again d:d e:e flying:]"; got != want {
 		t.Fatalf("%s, want %s", got, want)
 	}
 	if n := a.Status().Counters.Evictions; n != 2 {
-		t.Fatalf("%d evictions", n)
+		t.Fatalf("%d evictions, want 2", n)
 	}
 }
 
-// Whatever is used again and again, in a great table too the least recently used
-// goes: against a list that is put right at each use.
+// After random removals, reads and writes, a table evicts in the same order as a plain list of the least recently used
+// keys.
 func TestEvictsInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		most := rapid.IntRange(1, 300).Draw(t, "most")
 		x := newTable(Spec{MaxEntries: most, Eternal: true})
+
 		var order []string // the least recently used first
 		used := func(key string) {
 			order = append(slices.DeleteFunc(order, func(k string) bool { return k == key }), key)
 		}
+
 		flying := map[string]bool{}
 		keys := rapid.StringMatching("[a-z]{1,2}")
 		for range rapid.IntRange(1, 1000).Draw(t, "steps") {
@@ -72,6 +78,7 @@ func TestEvictsInOrder(t *testing.T) {
 					used(key)
 				}
 			}
+
 			for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 				if e.key() != order[0] {
 					t.Fatalf("%q goes, and %q was not used for longer", e.key(), order[0])
@@ -79,6 +86,7 @@ func TestEvictsInOrder(t *testing.T) {
 				x.remove(e)
 				order = order[1:]
 			}
+
 			if e := x.slots.oldest(); e != nil && e.key() != order[0] {
 				t.Fatalf("%q would go, and %q was not used for longer", e.key(), order[0])
 			}
@@ -97,12 +105,14 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 		put(n)
 		x.get(fmt.Sprint(n))
 	}
+
 	for n := 6000; n < 11_000; n++ {
 		put(n)
 		for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 			x.remove(e)
 		}
 	}
+
 	for n := range 11_000 {
 		if there := x.peek(fmt.Sprint(n)) != nil; there != (n >= 1000) {
 			t.Fatalf("entry %d is there: %v", n, there)
@@ -110,7 +120,7 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 	}
 }
 
-// What a slave updated is not the next to go when it is master.
+// A replicated update counts as a use, so a successor does not evict that entry first.
 func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	few := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 3, Eternal: true}} }
 	a, b := start(t, "a", few), start(t, "b", few)
@@ -128,13 +138,14 @@ func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	}
 }
 
+// A finished entry expires within three ticks after its time to live or to idle. An entry in flight never expires.
 func TestExpiry(t *testing.T) {
 	now := int64(0)
 	for _, tt := range []struct {
 		name string
 		spec Spec
-		use  int64 // of the entry, in ms after it was written; 0: none
-		ends int64
+		use  int64 // when the entry is read, in ms after its write; 0 means never
+		ends int64 // when the entry expires, in ms; 0 means never
 	}{
 		{"to live", Spec{TimeToLive: time.Second}, 500, 1000},
 		{"to idle", Spec{TimeToIdle: time.Second}, 0, 1000},
@@ -148,10 +159,12 @@ func TestExpiry(t *testing.T) {
 			x := newTable(tt.spec)
 			x.set(nil, "k", nil, 1, now, false)
 			x.set(nil, "flying", nil, 2, now, true)
+
 			for ms := int64(0); ms < 3*wheelSize*wheelTick; ms += 50 {
 				if ms == tt.use && ms > 0 {
 					x.get("k").usedAt = ms
 				}
+
 				ended := false
 				x.sweepExpired(ms, func(e *entry) {
 					if e.key() != "k" {
@@ -160,6 +173,7 @@ func TestExpiry(t *testing.T) {
 					ended = true
 					x.remove(e)
 				})
+
 				if ended {
 					if tt.ends == 0 || ms < tt.ends || ms > tt.ends+3*wheelTick {
 						t.Fatalf("ended at %d, want %d", ms, tt.ends)
@@ -174,7 +188,7 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-// What is removed does not stay in memory until it would have expired.
+// The expiry wheel forgets an entry when that is removed, and not only when it would have expired.
 func TestTheWheelForgets(t *testing.T) {
 	for name, change := range map[string]func(x *table, i int){
 		// A snapshot can bring older entries after newer ones.
@@ -197,6 +211,7 @@ func TestTheWheelForgets(t *testing.T) {
 					t.Fatalf("after %d: %d in the wheel, %d entries", i, listed, x.len())
 				}
 			}
+
 			x.sweepExpired(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
 			listed := len(slices.Concat(x.expiryWheel.slotsByTick[:]...))
 			if x.len() != 0 || listed != 0 || x.memory != 0 {
@@ -206,8 +221,7 @@ func TestTheWheelForgets(t *testing.T) {
 	}
 }
 
-// An empty value has no place: behind a key that fills its memory begins that of
-// another.
+// An empty value is nil. If the key fills the entry's memory, a slice behind it would point into another allocation.
 func TestEmptyValue(t *testing.T) {
 	for size := range 100 {
 		e := newEntry(strings.Repeat("k", size), 0)
@@ -244,10 +258,12 @@ func TestTheWheelKeepsNoEmptyLists(t *testing.T) {
 	for i := range entries {
 		x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
 	}
+
 	for now := int64(0); now < time.Hour.Milliseconds(); now += wheelTick {
 		for !x.sweepExpired(now, nil) {
 		}
 	}
+
 	room := 0
 	for _, list := range x.expiryWheel.slotsByTick {
 		room += cap(list)
@@ -257,7 +273,7 @@ func TestTheWheelKeepsNoEmptyLists(t *testing.T) {
 	}
 }
 
-// BenchmarkTable is what a table costs a put, beside nothing else.
+// BenchmarkTable measures the table's share of a put.
 func BenchmarkTable(b *testing.B) {
 	for _, keys := range []int{1_000, 100_000} {
 		b.Run(fmt.Sprint(keys), func(b *testing.B) {
