@@ -127,7 +127,7 @@ func TestMapIsLoadedWhole(t *testing.T) {
 	}
 }
 
-// What a smaller limit costs a map at the start is counted like any other eviction.
+// The entries that a map loses at a restart with less memory are counted as evictions.
 func TestEvictionsAtTheStartCount(t *testing.T) {
 	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
 	asMaps(false)(&cfg)

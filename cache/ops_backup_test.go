@@ -33,7 +33,7 @@ func (b *interruptedBuffer) Write(p []byte) (int, error) {
 
 func TestBackupIsOfOnePosition(t *testing.T) {
 	system.MostlyWaits(t)
-	a := openCache(t, func(cfg *Config) { cfg.Cluster = "former" })
+	a := openCache(t, withDefaultMemory, func(cfg *Config) { cfg.Cluster = "former" })
 	a.promote(1)
 	fill := func(letter string) {
 		for n := range 9 {
@@ -54,7 +54,7 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 	if err := restoreBackup(file.Bytes(), cfg); err != nil {
 		t.Fatal(err)
 	}
-	b := openCache(t, durableIn(cfg.Dir))
+	b := openCache(t, withDefaultMemory, durableIn(cfg.Dir))
 	if !maps.Equal(b.contents(), want) || b.Pos().Epoch != 77 || !b.Integrity().Intact {
 		t.Errorf("the restored copy at %v differs, or is not intact: %+v", b.Pos(), b.Integrity())
 	}

@@ -268,6 +268,7 @@ func (x *gossipNode) die() {
 	x.stop()
 }
 
+// sees returns the ids of the peers that are present according to the node's events.
 func (x *gossipNode) sees() (ids []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -288,7 +289,7 @@ func (x *gossipNode) see(id byte) (m gossip.Member) {
 	return m
 }
 
-// wantSees fails unless the node is told of just these, and its list agrees.
+// wantSees checks that the node's events and its list of members both show exactly these peers.
 func (x *gossipNode) wantSees(ids ...byte) {
 	x.t.Helper()
 	if got := x.sees(); !bytes.Equal(got, ids) {
