@@ -224,9 +224,9 @@ func TestPortAcceptFails(t *testing.T) {
 }
 
 func TestAcceptAtFailsIfTheAddressIsInUse(t *testing.T) {
-	a := openCache(t)
-	if err := a.AcceptAt(t.Context(), a.Addr().Addr()); err == nil {
-		t.Error("AcceptAt the cache's own address = nil, want an error")
+	a := start(t, "a", nil)
+	if err := a.AcceptAt(t.Context(), a.Addr().Addr()); !errors.Is(err, syscall.EADDRINUSE) {
+		t.Errorf("AcceptAt the cache's own address = %v, want %v", err, syscall.EADDRINUSE)
 	}
 }
 
