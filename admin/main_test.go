@@ -114,7 +114,13 @@ func (*fakeNode) Profile(context.Context) (Profile, error) {
 	return Profile{Instance: "a", Steps: rows}, nil
 }
 
-func (n *fakeNode) Acknowledge(context.Context) error { return n.order("acknowledge") }
+func (n *fakeNode) AcknowledgeAll(context.Context) ([]string, error) {
+	return nil, n.order("acknowledge")
+}
+
+func (n *fakeNode) AcknowledgeMessages(_ context.Context, keys []string) ([]string, error) {
+	return keys, n.order("acknowledge messages")
+}
 
 func (*fakeNode) Members() Members { return Members{Members: []Member{}} }
 

@@ -20,6 +20,9 @@ func TestAcknowledge(t *testing.T) {
 	if err != nil || hasProblem(st, admin.ProblemNotify) {
 		t.Errorf("after the acknowledgement: %v, %v", st.Problems, err)
 	}
+	if !slices.Contains(st.Cleared, admin.ProblemNotify) {
+		t.Errorf("the answer names %q as cleared, want notify among them", st.Cleared)
+	}
 }
 
 func TestLossIsAProblem(t *testing.T) {
@@ -43,7 +46,7 @@ func TestLossIsAProblem(t *testing.T) {
 		if hasProblem(status(), admin.ProblemEntriesLost) != tt.problem || advised() == tt.problem {
 			t.Errorf("after %+v: %v, advice %v", tt, status().Problems, status().Advice)
 		}
-		err := api{Node: n}.Acknowledge(t.Context())
+		_, err := api{Node: n}.AcknowledgeAll(t.Context())
 		if err != nil || hasProblem(status(), admin.ProblemEntriesLost) || advised() {
 			t.Errorf("after the acknowledgement: %v, %v", status().Problems, err)
 		}

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"errors"
 	"testing"
@@ -39,7 +40,8 @@ func TestSwitchoverToNobody(t *testing.T) {
 var (
 	_ interface {
 		admin.Node
-		admin.Acknowledger
+		AcknowledgeAll(context.Context) ([]string, error)
+		AcknowledgeMessages(context.Context, []string) ([]string, error)
 		admin.Forgetter
 		admin.Historian
 		admin.Waiter

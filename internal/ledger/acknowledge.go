@@ -30,32 +30,50 @@ func (l *Ledger) IsAcknowledged(workflow string, written uint64) bool {
 
 // Acknowledge ends the advice about messages that may be half done or have effects in doubt, because an operator has
 // checked them. It empties the lists of such messages, and updates the records with these keys. It does not wait for
-// the commit.
-func (l *Ledger) Acknowledge(keys iter.Seq[string]) {
+// the commit, and does nothing unless the instance is master.
+func (l *Ledger) Acknowledge(keys iter.Seq[string]) (isMaster bool) {
 	if l.leaseLeft(l.term.Load()) == 0 {
-		return
+		return false
 	}
 
 	defer l.loose.reset() // the next search lists the half-done messages that are new, or could not be cleared
 	l.doubts.reset(true)
 	for key := range keys {
-		l.acknowledge(key)
+		_ = l.AcknowledgeOne(key) // after an error the advice stays
 	}
+	return true
 }
 
-// acknowledge stores in one record that an operator has checked its message, unless a delivery of it is in progress.
-func (l *Ledger) acknowledge(key string) {
+// AcknowledgeOne ends the advice about one message, and stores that in its record unless that was evicted. It does not
+// wait for the commit.
+func (l *Ledger) AcknowledgeOne(key string) error {
 	l.store.Lock()
 	defer l.store.Unlock()
-
-	r := l.load(key)
-	isLoose := r.HasLooseEnd()
-	hasDoubt := r.NeedsCheck() || r.HasOverruledCancel()
-	if l.Holds(key) || (!isLoose && !hasDoubt) {
-		return
+	if l.Holds(key) {
+		return ErrBusy
 	}
 
-	acknowledged := r
+	r := l.load(key)
+	err := l.saveAcknowledged(&r)
+	l.doubts.update(&r, r.Age)
+	if err == nil {
+		l.loose.mu.Lock()
+		defer l.loose.mu.Unlock()
+		l.loose.forget(key)
+	}
+	return err
+}
+
+// saveAcknowledged stores in a record that an operator has checked its message. After an error r is unchanged.
+func (l *Ledger) saveAcknowledged(r *Record) error {
+	isLoose := r.HasLooseEnd()
+	hasDoubt := r.NeedsCheck() || r.HasOverruledCancel()
+	if !isLoose && !hasDoubt && !r.IsPartlyDone() {
+		return nil
+	}
+
+	acknowledged := *r
+	acknowledged.Advanced = 0
 	acknowledged.Acknowledged = r.Acknowledged || hasDoubt
 	acknowledged.dropLooseEnd()
 	// If the source had given up a message that is still in flight, the write counts as a change. That starts a new
@@ -63,8 +81,9 @@ func (l *Ledger) acknowledge(key string) {
 	acknowledged.Tidied = !isLoose || r.State != StateInFlight
 	acknowledged.KeepsAge = !isLoose // Scripts select the messages in doubt by their age.
 
-	if l.store.Save(&acknowledged) == nil {
-		r = acknowledged
+	if err := l.store.Save(&acknowledged); err != nil {
+		return err
 	}
-	l.doubts.update(&r, r.Age)
+	*r = acknowledged
+	return nil
 }

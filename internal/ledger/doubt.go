@@ -76,12 +76,15 @@ type Doubt struct {
 	Effect, EffectKey string
 	// Replaced is the result of [Record.IsReplaced], and Overruled that of [Record.HasOverruledCancel].
 	Replaced, Overruled bool
+	// PartlyDone says that no effect needs a check, and that the message is listed for [Record.IsPartlyDone].
+	PartlyDone bool
 }
 
 // Doubt returns what the advice to the operator says about this record. at is when the message last changed. If several
 // effects may have happened, it prefers one that was interrupted to one that has failed.
 func (r *Record) Doubt(at time.Time) Doubt {
 	d := Doubt{Key: r.Key, Workflow: r.Workflow, At: at, Replaced: r.IsReplaced(), Overruled: r.HasOverruledCancel()}
+	d.PartlyDone = r.IsPartlyDone() && !r.NeedsCheck()
 
 	effects := r.EffectsInDoubt()
 	if len(effects) > 0 {
@@ -106,7 +109,7 @@ type doubtList struct {
 // update adds a record to the list if an operator should check it, and otherwise removes it. age is the time since its
 // message has changed.
 func (list *doubtList) update(r *Record, age time.Duration) {
-	belongs := r.State != StateInFlight && (r.NeedsCheck() || r.HasOverruledCancel())
+	belongs := r.State != StateInFlight && (r.NeedsCheck() || r.HasOverruledCancel() || r.IsPartlyDone())
 
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -116,9 +119,12 @@ func (list *doubtList) update(r *Record, age time.Duration) {
 		return
 	}
 
-	if len(list.doubts) < maxDoubts {
-		list.doubts[r.Key] = r.Doubt(time.Now().Add(-age))
-	} else {
+	switch d := r.Doubt(time.Now().Add(-age)); {
+	case d.PartlyDone && len(list.doubts) >= maxDoubts/10:
+		// Batches can fail by the thousand, and must leave room for the effects in doubt.
+	case len(list.doubts) < maxDoubts:
+		list.doubts[r.Key] = d
+	default:
 		list.overflowed = true
 	}
 }

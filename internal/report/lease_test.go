@@ -132,7 +132,7 @@ func TestExcludedDeliveryIsNotRenewed(t *testing.T) {
 
 			s.serve(time.Second)
 			if n := first.excluded.Load(); n != 1 || !first.Until().Equal(before) {
-				t.Errorf("%q: excluded %d times with the expiry %v, want once with %v", answer, n, first.Until(), before)
+				t.Errorf("%q: excluded %d times, expires at %v, want once and %v", answer, n, first.Until(), before)
 			}
 			if n := other.excluded.Load(); n != wantOther {
 				t.Errorf("%q: the other delivery is excluded %d times, want %d", answer, n, wantOther)

@@ -90,12 +90,31 @@ func ignoreLimit(ctx context.Context) error {
 	return nil
 }
 
+// failAfter returns a handler that calls another, and then fails while the receiver is down.
+func failAfter(handler func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := handler(ctx); err != nil || !world.Has("down") {
+			return err
+		}
+		return errDown
+	}
+}
+
+// oneRow returns a handler that delivers a row with the given result.
+func oneRow(result error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return rows.Deliver(ctx, profiler.ID(ctx)+"#1", func(context.Context) error { return result })
+	}
+}
+
 var handlers = map[string]func(context.Context) error{
 	"mutex":         shareMutex,
 	"channel":       shareChannel,
 	"group-mutex":   cancellable(shareMutex),
 	"group-channel": cancellable(shareChannel),
-	"long":          ignoreLimit,
+	"long":          failAfter(ignoreLimit),
+	"partial":       failAfter(oneRow(nil)),
+	"rejected":      oneRow(profiler.Permanent(errors.New("rejected"))),
 }
 
 func main() {
