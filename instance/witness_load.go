@@ -19,7 +19,7 @@ type witnessDemand struct {
 
 // update returns how urgently the witness's vote is wanted. reloads is how often the instance was reloaded.
 func (d *witnessDemand) update(s *config.Settings, v election.View, reloads uint64) backoff.Demand {
-	// A silent peer counts as lost early, so that the witness can replace its vote before the master's lease ends.
+	// A silent peer counts as lost early, because a database that was away needs a lease before it votes again.
 	silence := max(s.Down()/2, 2*s.Every())
 
 	votes := s.Election.Votes

@@ -27,7 +27,7 @@ func TestLateReturnOfQuietLoan(t *testing.T) {
 	inParallel(t, effort.Count(2, 10), func(seed uint64) *Scenario {
 		return parse(loneMaster+`36s store hold
 			36s start b
-			46s crash b
+			38s crash b
 			56s expect commits yes
 			56s crash a
 			57s store release
