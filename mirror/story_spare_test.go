@@ -1,0 +1,105 @@
+package mirror
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// peek returns the record of a message, without delaying its eviction.
+func (n *tinyNode) peek(id string) *ledger.Record {
+	return new((&ledgerStore{mirror: n.mirror}).Peek(id))
+}
+
+// failOrders lets the orders with the ids from 0 to count-1 fail three times each, and cancels the odd ones.
+func (n *tinyNode) failOrders(count int) {
+	for i := range count {
+		for range 3 {
+			_ = n.ship(fmt.Sprint(i), errTooMany) // The tests read the error from the record.
+		}
+		if i%2 == 1 {
+			succeeds(n.t, n.mirror.ledger.Cancel(fmt.Sprint(i)))
+		}
+	}
+}
+
+func TestLastErrorsStayUntilTheirMemoryIsNeeded(t *testing.T) {
+	const orders = 240
+	withSmallMemory(t, 0, func(a *tinyNode) {
+		a.failOrders(orders)
+		for i := range orders {
+			attempts := a.peek(fmt.Sprint(i)).Story().Attempts
+			if acts := attempts[len(attempts)-1].Acts; len(acts) != 1 || acts[0].Error != errTooMany.Error() {
+				a.t.Fatalf("the last attempt of order %d has %+v, want the error of its effect", i, acts)
+			}
+		}
+
+		a.mirror.ledger.AcknowledgeEnded("orders")
+		time.Sleep(time.Second)
+		began := time.Now()
+		for i := 0; a.Status().Counters.Evictions == 0; i++ {
+			succeeds(a.t, a.ship(fmt.Sprint("done-", i), nil))
+		}
+
+		// The first orders have stories within the share that all stories have, or were just evicted.
+		for i := 20; i < orders; i++ {
+			r := a.peek(fmt.Sprint(i))
+			if len(r.EncodedStory) > 0 || r.Age < time.Since(began)+time.Second || r.Acknowledged != (i%2 == 1) {
+				a.t.Fatalf("at the first eviction order %d is %+v, want it unchanged but for its story", i, r)
+			}
+		}
+	})
+}
+
+// A write that drops a story leaves its memory with the entry, unless the cache reclaims that too.
+func TestErrorsLeaveRoomForMessagesInFlight(t *testing.T) {
+	withSmallMemory(t, 0, func(a *tinyNode) {
+		count := 0
+		for ; a.mirror.named.CanDouble() && errors.Is(a.ship(fmt.Sprint(count), errTooMany), errTooMany); count++ {
+			_ = a.ship(fmt.Sprint(count/2), errTooMany)
+		}
+
+		var needed int64
+		for i := range count {
+			msg, _ := a.mirror.Get(fmt.Sprint(i))
+			msg.dropStory()
+			value, _ := msg.MarshalBinary()
+			needed += int64(len(value) + entryOverhead)
+		}
+		if used := a.mirror.cacheFill().Bytes; 10*used > 11*needed {
+			t.Errorf("when new work is refused, %d messages take %d bytes, want about %d", count, used, needed)
+		}
+	})
+}
+
+func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
+	few := func(cfg *cache.Config) { cfg.Caches[0].MaxEntries = 4 }
+	withTinyMaster(t, few, func(t *testing.T, c *tinyCluster, a *tinyNode) {
+		b := c.start("b")
+		c.follow(a)
+		for i := range 4 {
+			succeeds(t, a.ship(fmt.Sprint(i), nil))
+			time.Sleep(time.Second)
+		}
+
+		value, _ := Message{ID: "0", Workflow: "orders", State: Done, Step: "amended"}.MarshalBinary()
+		a.mirror.named.AmendMessage("0", value)
+		time.Sleep(time.Second)
+		for _, n := range []*tinyNode{a, b} {
+			if got, age := n.mirror.named.PeekMessage("0"); !bytes.Equal(got, value) || age < 4*time.Second {
+				t.Errorf("a copy has %q with the age %v, want %q and 5 s", got, age, value)
+			}
+		}
+
+		c.elect(b)
+		succeeds(t, b.ship("4", nil))
+		if got := b.peek("0"); got.State != ledger.StateNew {
+			t.Errorf("the successor keeps %+v, want the oldest message evicted", got)
+		}
+	})
+}
