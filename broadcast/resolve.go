@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (
@@ -110,7 +112,7 @@ func (s *Service) follow(ctx context.Context, n *name) {
 		}
 		failed = err != nil
 		wait -= lookupPause + rand.N(wait/5) - wait/10 // vary the time by ± 10%, so that the instances do not send their DNS queries at the same time
-		if !sleep(ctx, lookupPause, nil) || !sleep(ctx, wait, n.again) {
+		if !timing.Sleep(ctx, lookupPause) || !timing.SleepOrWake(ctx, n.again, wait) {
 			return
 		}
 	}
@@ -145,15 +147,4 @@ func (s *Service) lookup(ctx context.Context, n *name) error {
 		s.publish()
 	}
 	return nil
-}
-
-// sleep waits for the duration d, or until it is woken through the channel. It returns false if ctx is
-// cancelled.
-func sleep(ctx context.Context, d time.Duration, again <-chan struct{}) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	case <-again:
-	}
-	return ctx.Err() == nil
 }

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // eventQueue passes events to Config.OnEvent, one at a time and in order. Senders never wait. When maxEvents are
@@ -59,7 +59,7 @@ func (e *eventQueue) run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			timing.Sleep(ctx, e.wake, time.Hour)
+			timing.SleepOrWake(ctx, e.wake, time.Hour)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // clients has the client for each socket, so that all calls share its connections.
@@ -63,7 +64,7 @@ func Run(ctx context.Context, workflows ...Definition) error {
 		}
 
 		// This instance is no longer master. If the process keeps running, poll until it is master again.
-		pause(ctx, 100*time.Millisecond)
+		timing.Sleep(ctx, 100*time.Millisecond)
 	}
 	return nil
 }

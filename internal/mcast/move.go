@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (
@@ -49,7 +51,7 @@ func (c *Conn) watch(ctx context.Context, l *link, s *sockets) (to Interface) {
 			}
 		}
 		warned = !there
-		sleep(ctx, lookPause)
+		timing.Sleep(ctx, lookPause)
 	}
 }
 
@@ -106,7 +108,7 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 		}
 
 		// Try again soon, because a new IPv6 address is usable only after a check for duplicates.
-		if !sleep(ctx, lookPause) {
+		if !timing.Sleep(ctx, lookPause) {
 			return nil
 		}
 
@@ -117,15 +119,5 @@ func (c *Conn) move(ctx context.Context, l *link, s *sockets, to Interface) erro
 				break
 			}
 		}
-	}
-}
-
-// sleep waits for the duration d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // This file is about the link to the configured peers. A machine in a cloud often has its default route on a
@@ -141,7 +143,7 @@ func (c *Conn) watchForPeers(ctx context.Context, l *link, s *sockets) {
 		case time.Since(gone) >= c.every:
 			return
 		}
-		sleep(ctx, lookPause)
+		timing.Sleep(ctx, lookPause)
 	}
 }
 

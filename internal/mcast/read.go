@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (
@@ -146,14 +148,14 @@ func (c *sockets) read(ctx context.Context, conn *net.UDPConn, multicast bool, f
 			if fails++; fails >= maxFails || errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("cannot receive heartbeats on %v: %w", conn.LocalAddr(), err)
 			}
-			sleep(ctx, pause)
+			timing.Sleep(ctx, pause)
 			continue
 		}
 		fails = 0
 		fn(buf[:n], from, multicast)
 		if multicast && c.rest.shouldPause(time.Now(), n) && !c.more() {
 			c.rest.bytesSincePause = 0
-			sleep(ctx, c.rest.every)
+			timing.Sleep(ctx, c.rest.every)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // header begins a beacon. The fields by offset and size:
@@ -90,7 +90,7 @@ func (b *Beacon) Run(ctx context.Context) {
 		if err := b.runOnce(ctx); ctx.Err() == nil {
 			b.Warn("beacon").Err(err).
 				Msg("Cache beacon has no network, so this cache cannot announce itself by multicast; trying again")
-			timing.Sleep(ctx, nil, timing.Jitter(retryPause))
+			timing.Sleep(ctx, timing.Jitter(retryPause))
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (b *Beacon) send(ctx context.Context, conn Conn) {
 		if err := conn.Multicast(b.datagram()); err != nil && ctx.Err() == nil {
 			b.Log.Debug().Err(err).Msg("Cache beacon was not sent")
 		}
-		timing.Sleep(ctx, nil, pause*4/5+rand.N(pause*2/5))
+		timing.Sleep(ctx, pause*4/5+rand.N(pause*2/5))
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
-	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // These constants configure memberlist. With them, a silent member becomes suspect within a second, and counts as dead
@@ -220,7 +220,7 @@ func (g *Gossip) runMemberlist(ctx context.Context) error {
 			// Broadcast this instance's new metadata. The tiny timeout keeps UpdateNode from waiting until
 			// the broadcast is sent.
 			_ = m.UpdateNode(time.Nanosecond)
-			timing.Sleep(ctx, nil, gossipInterval) // limits the updates if the role changes often
+			timing.Sleep(ctx, gossipInterval) // limits the updates if the role changes often
 		}
 	}
 

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
-	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // memberlist does not retry a join, and forgets members that stay unreachable, so a network partition would
@@ -151,7 +151,7 @@ func (g *Gossip) runJoinLoop(ctx context.Context, m *memberlist.Memberlist) {
 	for ctx.Err() == nil {
 		name, pause := g.nextTarget()
 		if name == "" {
-			timing.Sleep(ctx, g.joinDue, pause)
+			timing.SleepOrWake(ctx, g.joinDue, pause)
 			continue
 		}
 
@@ -161,7 +161,7 @@ func (g *Gossip) runJoinLoop(ctx context.Context, m *memberlist.Memberlist) {
 		})
 
 		if known := len(g.Members()); known > 0 {
-			timing.Sleep(ctx, nil, timing.Jitter(time.Duration(known)*joinPace))
+			timing.Sleep(ctx, timing.Jitter(time.Duration(known)*joinPace))
 		}
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/interlok-ha/interlok-ha/cache/internal/timing"
 	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (
@@ -132,7 +132,7 @@ func (p *Port) backOff(ctx context.Context, what string, err error, fails int) b
 	}
 
 	p.warn(what).Err(err).Msgf("The cache cannot %s at the moment; trying again", what)
-	timing.Sleep(ctx, nil, min(minErrorPause<<min(fails, 10), maxErrorPause))
+	timing.Sleep(ctx, min(minErrorPause<<min(fails, 10), maxErrorPause))
 	return true
 }
 

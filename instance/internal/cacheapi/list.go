@@ -8,19 +8,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/internal/cacheentry"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// describe converts a cache entry to the form that the API returns, without the value.
-func describe(e *cache.Entry) admin.CacheEntry {
-	d := admin.DescribeEntry(e.Key, e.Value, e.InFlight)
-	d.Seq = e.N
-	d.AgeMs = e.Age.Milliseconds()
-	if o := e.Orphan; o != nil {
-		d.Orphan = &admin.Orphan{Epoch: o.Epoch, Seq: o.N, Master: e.From.String()}
-	}
-	return d
-}
+func describe(e *cache.Entry) admin.CacheEntry { return cacheentry.Describe(e) }
 
 // List returns the entries of a cache that match the query. They are sorted by key, or in the internal order
 // of the cache if the query asks for that.

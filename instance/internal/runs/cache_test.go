@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -188,7 +189,7 @@ func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 		return fmt.Sprint(b.Problems())
 	}
 	for began := time.Now(); !strings.Contains(problems(), `cache rm "flow-part/schedule/report"`); {
-		if !pause(t.Context(), time.Millisecond) || time.Since(began) > time.Minute {
+		if !timing.Sleep(t.Context(), time.Millisecond) || time.Since(began) > time.Minute {
 			t.Fatalf("the problems are %s", problems())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 func (l *lab) succeed(err error) {
@@ -31,7 +32,7 @@ func TestChildCompensatesBeforeItsParent(t *testing.T) {
 					failure = nap(ctx)
 				}
 				_, err := flow.Step(ctx, "undo", func(ctx context.Context) (int, error) {
-					if pause(ctx, time.Duration(depth)*5*time.Second) {
+					if timing.Sleep(ctx, time.Duration(depth)*5*time.Second) {
 						undone <- depth
 					}
 					return 0, ctx.Err()

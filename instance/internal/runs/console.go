@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -26,7 +27,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 
 	key := keyOf(r)
 	for began := time.Now(); !e.store.has(key) && !e.Leads() && time.Since(began) < replicationWait; {
-		if !pause(ctx, pollEvery) {
+		if !timing.Sleep(ctx, pollEvery) {
 			break
 		}
 	}

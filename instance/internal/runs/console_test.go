@@ -10,12 +10,16 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/flow"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 func TestProgramReadsListsAndCancelsRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		step := func(ctx context.Context, name string, d time.Duration, err error, o ...flow.StepOption) error {
-			_, err = flow.Step(ctx, name, func(ctx context.Context) (int, error) { pause(ctx, d); return 7, err }, o...)
+			_, err = flow.Step(ctx, name, func(ctx context.Context) (int, error) {
+				timing.Sleep(ctx, d)
+				return 7, err
+			}, o...)
 			return err
 		}
 		w := flow.Define("w", func(ctx context.Context, phase string) (_ int, err error) {

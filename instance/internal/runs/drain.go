@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // AwaitSteps returns a channel that is closed once no step is in progress, or the term has ended. Call it after Drain.
@@ -34,7 +35,7 @@ func (e *Engine) AwaitSteps() <-chan struct{} {
 	go func() {
 		defer close(done)
 		for t.ctx.Err() == nil && t.hasSteps() {
-			pause(t.ctx, pollEvery)
+			timing.Sleep(t.ctx, pollEvery)
 		}
 	}()
 	return done

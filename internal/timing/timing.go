@@ -1,0 +1,25 @@
+// Package timing has the pauses of background loops.
+package timing
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+)
+
+// Sleep waits until d has passed or ctx ends. It returns false if ctx has ended.
+func Sleep(ctx context.Context, d time.Duration) bool { return SleepOrWake(ctx, nil, d) }
+
+// SleepOrWake is like [Sleep], but also returns when something arrives on the channel wake.
+func SleepOrWake(ctx context.Context, wake <-chan struct{}, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-wake:
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// Jitter returns a random duration from d to 1.5 d, so that instances which start together do not act at the same
+// times.
+func Jitter(d time.Duration) time.Duration { return d + rand.N(d/2+1) }
