@@ -53,7 +53,7 @@ func FuzzCheckpoint(f *testing.F) {
 		if got := r.beginPart(part); got != Completed {
 			t.Errorf("a second start is answered with %q, want %q", got, Completed)
 		}
-		if got, want := len(r.Checkpoints()), len(r.checkpoints); got != want {
+		if got, want := len(r.current().Checkpoints()), len(r.checkpoints); got != want {
 			t.Errorf("%d checkpoints can be read, want %d", got, want)
 		}
 	})
