@@ -3,71 +3,23 @@
 package hooks
 
 import (
-	"context"
-	"crypto/rand"
 	"flag"
 	"fmt"
-	"os"
+	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/bench/hooks/internal/rows"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 var manyRows = flag.Int("rows", 0, "how many rows the large message of TestRows has; 0 skips it")
 
-// split delivers one message whose rows are the parts of profiler.Each, and counts each part as a message. It stores
-// nothing about a row, so that the program's memory is that of Each.
+// split plays a turn of useEach, and counts each part as a message.
 func split(p *profiler.Profiler, l load) (result, error) {
-	began := time.Now()
-	read := 0
-	rows := func(yield func(map[string]string, error) bool) {
-		for read < l.Rows || time.Since(began) < l.For {
-			read++
-			if !yield(map[string]string{"line": strconv.Itoa(read), "item": "kettle", "price": "24.90"}, nil) {
-				return
-			}
-		}
-	}
-
-	var posted, sumOfLines atomic.Int64
-	post := func(_ context.Context, _ string, row map[string]string) error {
-		line, err := strconv.ParseInt(row["line"], 10, 64)
-		posted.Add(1)
-		sumOfLines.Add(line)
-		return err
-	}
-
-	err := p.Workflow("files").Deliver(context.Background(), rand.Text(), func(ctx context.Context) error {
-		return profiler.Each(ctx, "post", rows, l.Callers, post)
-	})
-	if err != nil {
-		return result{}, err
-	}
-	r := result{Messages: read, Rate: float64(read) / time.Since(began).Seconds()}
-
-	if n := int64(read); posted.Load() != n || sumOfLines.Load() != n*(n+1)/2 {
-		return r, fmt.Errorf("%d rows were posted %d times, and not once each", n, posted.Load())
-	}
-	r.PeakMemory, err = peakMemory()
-	return r, err
-}
-
-// peakMemory returns the greatest resident memory that this process has had, in bytes. That includes its code.
-func peakMemory() (int, error) {
-	status, err := os.ReadFile("/proc/self/status")
-	if err != nil {
-		return 0, err
-	}
-
-	_, value, _ := strings.Cut(string(status), "VmHWM:")
-	var kibibytes int
-	_, err = fmt.Sscan(value, &kibibytes)
-	return kibibytes << 10, err
+	r, err := rows.Split(p, rows.Load{Callers: l.Callers, Rows: l.Rows, For: l.For})
+	return result{Messages: r.Messages, Rate: r.Rate}, err
 }
 
 // TestRows compares the cost of a row in a large message with that in messages of 10,000 rows. Those run before and
@@ -78,9 +30,12 @@ func TestRows(t *testing.T) {
 	}
 	needDisk(t)
 	const fewRows, limit = 10_000, 64
-	run := cluster{role: "bench-command"}.start(t)
 
-	fmt.Println("\n| rows | time for a row | CPU for a row | bytes of a row to each slave | peak memory of the program |")
+	lean := filepath.Join(t.TempDir(), "lean")
+	lab.Do(t, ".", "go", "build", "-o", lean, "./internal/rows/lean")
+	run := cluster{role: "bench-command", service: lean}.start(t)
+
+	fmt.Println("\n| rows | time for a row | CPU for a row | bytes of a row to each slave | program's peak memory |")
 	fmt.Println("|---|---|---|---|---|")
 	play := func(rows int) (seconds, bytes float64) {
 		cpuBefore := run.cpu()

@@ -44,7 +44,7 @@ type result struct {
 	CPU      time.Duration // of all processes, for one message
 	Err      string
 
-	// PeakMemory is the most bytes that the program has had resident. Only useEach sets it.
+	// PeakMemory is the most bytes that the program has had resident. Only TestRows measures it.
 	PeakMemory int
 }
 

@@ -220,7 +220,7 @@ type cluster struct {
 	role string
 	// program is the interlok-ha to run, if it is not the one that is measured.
 	program string
-	// service is the test binary that plays the role, if it is not this one.
+	// service is the program that plays the role, if it is not the test's binary.
 	service string
 	network
 }
