@@ -2,6 +2,7 @@ package election_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -83,5 +84,16 @@ func TestLatestTermSurvivesARestart(t *testing.T) {
 				t.Errorf("epoch of the latest term = %d, want 8", got)
 			}
 		})
+	}
+}
+
+func TestOperatorsOrdersSurviveARestart(t *testing.T) {
+	w, n, _ := following(t)
+	n.step(election.Drain{})
+	n.step(election.SetMaintenance{For: time.Hour})
+
+	view := n.restart().m.View(w.now)
+	if !view.Drained || view.Maintenance != time.Hour {
+		t.Errorf("drained = %v and maintenance = %v, want true and 1h", view.Drained, view.Maintenance)
 	}
 }
