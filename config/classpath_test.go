@@ -41,6 +41,9 @@ func TestFilesOnTheClassPath(t *testing.T) {
 		if c := s.Cache; c.MaxEntries != 10 || c.MaxMessages != 100_000 {
 			t.Errorf("in %q: %d entries, %d messages", dirs, c.MaxEntries, c.MaxMessages)
 		}
+		if row := s.Shown(cacheEntries); row.Value != "10" || !strings.Contains(row.Meaning, "100000 finished") {
+			t.Errorf("config show has %+v, want the value 10, explained with the limit of messages", row)
+		}
 	}
 	s := load(t, map[string]string{"bootstrap.properties": "", "config/ehcache.xml": "<config/>"})
 	if len(s.Warnings) > 0 {
