@@ -3,6 +3,7 @@ package instance
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -69,7 +70,18 @@ func TestRunPositions(t *testing.T) {
 		t.Errorf("the compared copies are %+v, want those of a and %s", copies, want)
 	}
 
-	if _, err := client.Switchover(ctx, "", 0); err != nil {
+	listed, err := client.Members(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if own := listed.Members[0]; own.Name != "a" || !strings.HasPrefix(own.Address, "127.0.0.1:") {
+		t.Errorf("the first member is %+v, want a at 127.0.0.1", own)
+	}
+
+	if _, err := client.Switchover(ctx, "c", 0); admin.KindOf(err) != admin.KindUnknown {
+		t.Errorf("switchover to c = %v, want an error about an unknown instance", err)
+	}
+	if _, err := client.Switchover(ctx, "b", 0); err != nil {
 		t.Fatal(err)
 	}
 	next := expect(t, "b's mastership", b.masters)
