@@ -3,6 +3,7 @@ package inspect
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -11,39 +12,51 @@ import (
 )
 
 func (in *Inspector) cacheExportCmd() *cobra.Command {
-	return in.cacheCommand(&cobra.Command{
-		Use:   "export [--cache NAME]",
+	var prefix string
+	cmd := in.cacheCommand(&cobra.Command{
+		Use:   "export [--cache NAME] [--prefix TEXT]",
 		Short: "Print all entries as JSON, one on each line",
 		Long: `Print all entries of all caches, or of one, for cache import: one JSON object on
 each line. Values that are not text are in base64. A slave prints its own copy.
-All entries are of one moment. To guard against losing the cluster, use backup.`,
-		Example: `  interlok-ha cache export >cache.jsonl`,
+All entries are of one moment. To guard against losing the cluster, use backup.
+
+With --prefix, a selected run of a workflow is printed with its whole journal.`,
+		Example: `  interlok-ha cache export >cache.jsonl
+  interlok-ha cache export --prefix stock/ >stock.jsonl`,
 	}, func(cmd *cobra.Command, c *admin.Client, _ string, s admin.CacheStats) error {
 		if s.Copy != nil && s.Copy.NoCopy {
 			return fmt.Errorf("%s keeps no copy of the cache, so the export would be empty; run it on the master, %s",
 				s.Instance, s.Copy.Of)
 		}
 
-		if err := in.export(cmd.Context(), c, s.Caches); err != nil {
+		out := in.Out
+		if prefix != "" {
+			out = &prefixFilter{prefix: prefix, out: out}
+		}
+
+		if err := export(cmd.Context(), c, s.Caches, out); err != nil {
 			return fmt.Errorf("the export is not complete: %w", err)
 		}
 		in.Note(screen.CopyText(s.Copy))
 		return nil
 	})
+
+	cmd.Flags().StringVar(&prefix, "prefix", "", prefixHelp)
+	return cmd
 }
 
 // export prints the given caches, which are either a single one or all. All caches are requested at once, so that they
 // show the same moment. An instance of release 0.2.0 does not know that request, and is then asked for one cache at a
 // time.
-func (in *Inspector) export(ctx context.Context, c *admin.Client, caches []admin.NamedCache) error {
+func export(ctx context.Context, c *admin.Client, caches []admin.NamedCache, out io.Writer) error {
 	if len(caches) > 1 {
-		if err := c.CacheExportAll(ctx, in.Out); admin.KindOf(err) != admin.KindUnknown {
+		if err := c.CacheExportAll(ctx, out); admin.KindOf(err) != admin.KindUnknown {
 			return err
 		}
 	}
 
 	for _, n := range caches {
-		if err := c.CacheExport(ctx, n.Name, in.Out); err != nil {
+		if err := c.CacheExport(ctx, n.Name, out); err != nil {
 			return err
 		}
 	}
