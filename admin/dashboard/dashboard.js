@@ -1,4 +1,4 @@
-// The dashboard: it polls the status, the history and the messages in flight, and follows the
+// The dashboard: it polls the status, the history, the cache and the messages in flight, and follows the
 // events. Whatever comes from outside is set as text, never as HTML.
 "use strict";
 
@@ -34,7 +34,7 @@ const make = (tag, kind, ...inside) => {
 const nameOf = (name) => make("span", "", ...visible(name, harmless).split(/(?<=[_./:@])(?=\p{L})|(?<=\p{Ll}{2})(?=\p{Lu})/u)
   .flatMap((word, i) => i ? [make("wbr", ""), word] : [word]));
 const list = (id, items) => at(id).replaceChildren(...items.map((item) => make("li", "", item)));
-const count = (n, one, many) => n + " " + (n === 1 ? one : many || one + "s");
+const count = (n, one, many) => n.toLocaleString() + " " + (n === 1 ? one : many || one + "s");
 const clock = (when) => {
   const t = new Date(when), today = t.toDateString() === new Date().toDateString();
   if (Math.abs(t - Date.now()) > 6 * day) return t.toLocaleString();
@@ -48,6 +48,7 @@ const span = (ms) => {
   return hours < 48 ? hours + " h" + (minutes % 60 ? " " + minutes % 60 + " min" : "") : Math.round(hours / 24) + " days";
 };
 const headers = () => at("token").value ? { Authorization: "Bearer " + at("token").value } : {};
+const query = (fields) => new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
 
 async function ask(path, options) {
   const response = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(patience), ...options });
@@ -57,6 +58,17 @@ async function ask(path, options) {
     throw Object.assign(failed, { mend: problem.mend, needsToken: response.status === 401 });
   }
   return response.json();
+}
+
+// explain returns a sentence about a failed request.
+const explain = (failed) => failed.message + (failed.mend && !failed.needsToken ? "; " + failed.mend : "") +
+  (failed.needsToken ? ". Enter it at the bottom of the page" : "") + ".";
+
+// messageLink returns a link to the page of a message.
+function messageLink(label, key, encoding, workflow) {
+  const link = make("a", "", label);
+  link.href = "#" + query({ id: key, idEncoding: encoding, workflow });
+  return link;
 }
 
 // rows fills a table, and hides its empty columns. A phone shows the heading beside each cell.
@@ -86,15 +98,76 @@ function show(status) {
   text("role", roleOf(me));
   text("master", says + (master && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
-  at("problems-box").hidden = !(status.problems || []).length;
-  list("problems", (status.problems || []).map((p) => p.text));
-  at("advice-box").hidden = !(status.advice || []).length;
-  list("advice", (status.advice || []).map((p) => p.text));
+  drawFindings("problems", status.problems || []);
+  drawFindings("advice", status.advice || []);
   instances(status);
   votes(status);
   details(status);
   choices(status);
   if (changed || !master && Date.now() - drawn > 1.5 * every) lookAtHistory();
+}
+
+// A finding names a message as: the message "ID" of the workflow "NAME". The pattern matches other quoted texts too,
+// so that it never begins inside one.
+const quotedName = /(the messages? |such as |(?<="), )?("(?:[^"\\]|\\.)*")(?: of the workflow ("(?:[^"\\]|\\.)*"))?/g;
+const longestQuoted = { id: 200, workflow: 64 }; // The status cuts a name off after this many characters.
+
+// statesByCode has the states of the messages that a finding can be about, by its code.
+const statesByCode = {
+  "in-flight": ["unfinished", "in-flight"], unfinished: ["unfinished"], "in-doubt": ["in-doubt"],
+  "cancel-overruled": [], workflow: ["given-up", "running"], "runs-wait": ["queued"],
+};
+
+// unquote returns the name in a string that Go has quoted, or "" if the name may be cut off or cannot be decoded.
+function unquote(quoted, longest) {
+  try {
+    const name = JSON.parse(quoted);
+    return [...name].length < longest ? name : "";
+  } catch {
+    return "";
+  }
+}
+
+// withMessageLinks splits the text of a finding into plain pieces, and links to the messages that it names.
+function withMessageLinks(words) {
+  const pieces = [];
+  let end = 0;
+  for (const match of words.matchAll(quotedName)) {
+    const [, lead, quotedId, quotedWorkflow] = match;
+    const id = lead && unquote(quotedId, longestQuoted.id);
+    if (!id) continue;
+
+    const start = match.index + lead.length;
+    pieces.push(words.slice(end, start), messageLink(quotedId, id, "", unquote(quotedWorkflow, longestQuoted.workflow)));
+    end = start + quotedId.length;
+  }
+  return [...pieces, words.slice(end)];
+}
+
+function stateLink(state) {
+  const link = make("a", "", "list " + state);
+  link.href = "#" + query({ state });
+  return link;
+}
+
+// findingOf returns the text of a finding with links: to each message that it names, and to the list that it
+// recommends. If it has neither, its code decides on the lists.
+function findingOf(finding) {
+  if (!statesByCode[finding.code]) return finding.text;
+
+  const pieces = withMessageLinks(finding.text);
+  const recommended = finding.text.replace(quotedName, "").match(/(?<=messages ls --state )[a-z-]+/g);
+  const states = recommended || (pieces.length > 1 ? [] : statesByCode[finding.code]);
+  return make("span", "", ...pieces, ...states.flatMap((state) => [" · ", stateLink(state)]));
+}
+
+// drawFindings lists the problems or the advice. It leaves an unchanged list alone, so that a link keeps the focus.
+function drawFindings(id, findings) {
+  const now = JSON.stringify(findings);
+  if (at(id).dataset.drawn === now) return;
+  at(id).dataset.drawn = now;
+  at(id + "-box").hidden = !findings.length;
+  list(id, findings.map(findingOf));
 }
 
 const isWitness = (i) => i.candidate === false;
@@ -149,17 +222,13 @@ function votes(status) {
 function details(status) {
   const me = status.instance, set = status.settings, cache = status.cache, work = status.workload, packets = status.packets || { dropped: {} };
   const dropped = Object.entries(packets.dropped).filter(([cause, n]) => n && cause !== "own" && cause !== "duplicate").map(([cause, n]) => n + " " + cause);
-  text("flying", cache ? cache.inFlight : "none kept");
+  text("flying", cache?.inFlight ? cache.inFlight.toLocaleString() + " in flight" : "");
   at("facts").replaceChildren(...facts([
     ["State", me.state + " since " + new Date(me.since).toLocaleString()],
     ["Epoch", me.epoch],
     ["Design", set.design + (set.timeoutMs ? ", ping " + span(set.delayMs) + ", timeout " + span(set.timeoutMs) : ", heartbeat " + span(set.delayMs) + " × " + set.retries) + (set.authenticated ? ", signed" : "")],
     ["Command", work && (work.command || []).join(" ")],
     ["", work && work.state + (work.restarts ? ", " + count(work.restarts, "restart") : "") + (work.lastExit ? "; ended last at " + clock(work.lastExit.time) + ": " + work.lastExit.result : "")],
-    ["Cache", cache && count(cache.entries, "entry", "entries") + (!cache.copy ? cache.inSync.length ? ", in sync: " + cache.inSync.join(", ") : ", no slave in sync" :
-      cache.copy.connected ? cache.copy.behind ? ", " + count(cache.copy.behind, "record") + " behind the master" : ", follows the master" :
-      !cache.copy.through ? ", does not follow the master" :
-      ", mirrored through " + cache.copy.through + (cache.copy.unchangedMs ? ", but no record has arrived for " + span(cache.copy.unchangedMs) : ""))],
     ["Heartbeats", packets.sent === undefined ? "" : packets.sent + " sent, " + packets.received + " received" + (dropped.length ? ", dropped: " + dropped.join(", ") : "")],
   ]));
 }
@@ -337,6 +406,7 @@ function drawFlights(page) {
     doubtsOf(e, page.copy).join(", "), (e.published || []).join(", "), span(e.ageMs),
   ]));
   at("flights-table").hidden = !at("flights").rows.length;
+  at("flights-box").hidden = at("flights-table").hidden;
   text("flights-note", flightsNote(page, at("flights").rows.length));
 }
 
@@ -351,8 +421,75 @@ async function lookAtFlights() {
   } catch (failed) {
     flights = null;
     at("flights-table").hidden = true;
+    at("flights-box").hidden = !!failed.needsToken; // The search already asks for the token.
     text("flights-note", "The list is not shown: " + failed.message + ".");
   }
+}
+
+function sizeOf(bytes) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.max(0, units.findLastIndex((_, i) => bytes >= 1024 ** i));
+  return (bytes / 1024 ** power).toFixed(power ? 1 : 0) + "\u00a0" + units[power];
+}
+
+const entriesOf = (c) =>
+  count(c.entries, "entry", "entries") + (c.inFlight ? ", " + c.inFlight.toLocaleString() + " in flight" : "");
+
+// limitOf says how many entries a cache keeps besides those in flight.
+function limitOf(c) {
+  if (!c.maxEntries) return "limited only by memory";
+  if (!c.maxMessages) return "keeps up to " + count(c.maxEntries, "finished entry", "finished entries");
+  return "keeps up to " + count(c.maxEntries, "plain entry", "plain entries") + " and " + count(c.maxMessages, "finished message");
+}
+
+// memoryOf returns the memory of all caches against the limit that they share. Releases up to 0.8.0 report neither.
+function memoryOf({ memoryBytes = 0, maxMemoryBytes }) {
+  if (!maxMemoryBytes) return "";
+  const meter = Object.assign(make("meter", ""), { max: maxMemoryBytes, value: memoryBytes, ariaLabel: "Memory in use" });
+  return make("span", "", meter, sizeOf(memoryBytes) + " of " + sizeOf(maxMemoryBytes) + " for all entries");
+}
+
+// lagOf says how far a copy is behind. It accepts a slave's own report, or the master's report about a slave.
+function lagOf(copy) {
+  if (copy.noCopy) return "keeps no copy";
+  if (copy.snapshot) return make("span", "busy", "fetches all entries");
+  if (copy.connected === false && !copy.through) return make("span", "bad", "not connected to the master");
+  if (copy.connected === false) {
+    const pause = copy.unchangedMs ? ", but no record has arrived for " + span(copy.unchangedMs) : "";
+    return make("span", "busy", "mirrored through " + copy.through + pause);
+  }
+
+  const behind = count(copy.behind, "record") + " behind";
+  return copy.inStep ? make("span", "good", "in sync, " + behind) : make("span", "busy", "out of sync, " + behind);
+}
+
+// copiesOf returns the copies that an instance knows of: its own on a slave, and those of all peers on the master.
+function copiesOf(stats) {
+  if (stats.copy) return [{ ...stats.copy, name: stats.instance }];
+  const absent = known.peers.filter((peer) => !stats.slaves.some((slave) => slave.id === peer.id));
+  return [...stats.slaves, ...absent.map(({ name }) => ({ name, connected: false }))];
+}
+
+async function lookAtCache() {
+  if (!known?.cache) return;
+  try {
+    const stats = await ask("v1/cache", { headers: headers() });
+    at("caches").replaceChildren(...facts([
+      ...stats.caches.map((c) => [c.name, entriesOf(c) + " · " + sizeOf(c.bytes) + " of data · " + limitOf(c)]),
+      ["Memory", memoryOf(stats)],
+      ...copiesOf(stats).map((copy) => ["Copy on " + copy.name, lagOf(copy)]),
+    ]));
+    text("cache-note", stats.copy ? "The master's page shows all copies." : "");
+  } catch (failed) {
+    // A visitor without the token sees only what the status says.
+    const { cache, instance } = known;
+    at("caches").replaceChildren(...facts([
+      [cache.name, entriesOf(cache)],
+      ["Copy on " + instance.name, cache.copy && lagOf(cache.copy)],
+    ]));
+    text("cache-note", "The limits are not shown: " + explain(failed));
+  }
+  at("cache-box").hidden = false;
 }
 
 async function follow() {
@@ -438,6 +575,6 @@ async function round(look, pause) {
   if (!document.hidden) await look();
   setTimeout(round, pause, look, pause);
 }
-round(look, every);
+round(look, every).then(() => round(lookAtCache, 2 * every));
 round(lookAtHistory, historyEvery);
 follow();

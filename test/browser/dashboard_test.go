@@ -81,6 +81,7 @@ func look(t *testing.T, design, urlA, urlB string) {
 		t.Errorf("the id of a message has become %s images", got)
 	}
 	see(pageB, "instances", "place 1")
+	lookAtCache(t, pageA, pageB)
 	pageA.fits()
 	pageA.picture(design + " master")
 	if got := pageA.eval("document.getElementById('switchover').disabled"); got != "true" {
@@ -213,6 +214,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	p.picture("dead slave")
 	master.KillHard()
 	p.see("master", "no master")
+	p.see("caches", "not connected to the master")
 	lab.Wait(t, "the gap is drawn", soon, func() bool { return p.eval("!!document.querySelector('#chart > .gap:last-child')") == "true" })
 	p.see("problems", "votes")
 	p.picture("no master")

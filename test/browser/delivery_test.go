@@ -44,8 +44,11 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 	var p *page
 	for _, i := range []*lab.Instance{a, b} {
 		p = chromium.open(url(t, i))
-		p.see("flights-note", "lists above")
+		p.see("flying", "1 in flight")
 		p.see("found", "ship")
+		if p.eval("lookAtFlights().then(() => at('flights-title').checkVisibility())") != "false" {
+			t.Errorf("%s shows a heading for further messages in flight, although there are none", i.Name)
+		}
 		p.fits()
 		p.picture("shipping " + i.Name)
 		if strings.Contains(p.eval("at('found').innerText"), "doubt") {
@@ -55,7 +58,15 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 			t.Errorf("%s refers to the master in a row: %s", i.Name, row)
 		}
 	}
-	p.see("flights-note", "This is a copy")
+
+	// A message that the search does not find is listed below it.
+	p.write("search", "nothing")
+	p.see("flights", "o-17")
+	if got := p.eval("document.body.innerText"); !strings.Contains(got, "Only the master's page") {
+		t.Errorf("the slave's page lacks the note below the messages in flight:\n%s", got)
+	}
+	p.write("search", "")
+
 	a.Signal(syscall.SIGKILL)
 	p.see("found", "awaits next delivery")
 	p.see("found", "in doubt: ship")

@@ -98,6 +98,7 @@ func TestMessages(t *testing.T) {
 
 	master := chrome.open(url(t, a) + "/" + p.eval("location.hash"))
 	master.see("message-note", "need the token")
+	master.see("problems", "list given-up")
 	master.write("token", token)
 	lab.Wait(t, "the button works", soon, func() bool {
 		return master.eval("document.getElementById('retry').disabled") == "false"

@@ -38,6 +38,9 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 	out.Field("log", fmt.Sprintf("record %d of epoch %d, %s kept for slaves that lag", s.Seq, s.Epoch,
 		screen.SizeText(s.RingBytes)))
 	out.Field("address", fmt.Sprintf("%s, %s", s.Address, screen.Count(s.Members, "member", "members")))
+	if s.MaxMemoryBytes > 0 {
+		out.Field("memory", screen.SizeText(s.MemoryBytes)+" of "+screen.SizeText(s.MaxMemoryBytes)+" for all entries")
+	}
 
 	var counted []string
 	for _, name := range slices.Sorted(maps.Keys(s.Counters)) {

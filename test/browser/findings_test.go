@@ -1,0 +1,80 @@
+//go:build linux
+
+package browser
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// failAfterTwoRows is the handler of a file whose third row cannot be read.
+func failAfterTwoRows(ctx context.Context) error {
+	rows := func(yield func(int, error) bool) {
+		if yield(1, nil) && yield(2, nil) {
+			yield(0, errors.New("input/output error"))
+		}
+	}
+	return profiler.Each(ctx, "rows", rows, 1, func(context.Context, string, int) error { return nil })
+}
+
+func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
+	if !*browser {
+		t.Skip("needs -browser, and chromium")
+	}
+
+	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	a := c.Run(lab.Run{Name: "a"})
+	a.WaitState(admin.StateMaster, soon)
+	t.Setenv("INTERLOK_HA_SOCKET", c.Socket("a"))
+	program, err := profiler.Connect(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	const id = `注文 &#+%\` + hostile
+	files := program.Workflow("files", profiler.Attempts(1))
+	for _, file := range []string{id + "1", id + "2"} {
+		_ = files.Deliver(t.Context(), file, failAfterTwoRows) // The page has to show this error.
+	}
+	if err := files.Deliver(t.Context(), "empty.csv", func(context.Context) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+
+	p := startChromium(t).open(url(t, a))
+	p.see("problems", "list unfinished")
+	p.see("found", "2 done")
+	p.fits()
+	p.picture("problem")
+
+	p.eval("document.querySelector('#problems a[href^=\"#id\"]').click()")
+	p.see("message-title", id)
+	p.see("message-facts", "2 done")
+	p.picture("parts")
+
+	p.eval("document.querySelector('#problems a[href^=\"#state\"]').click()")
+	lab.Wait(t, "only the two files are listed", soon, func() bool { return p.number("at('found').rows.length") == 2 })
+	if got := p.faults(url(t, a)); len(got) > 0 {
+		t.Errorf("the page has the faults %q, want none", got)
+	}
+
+	const several = `{ code: 'cancel-overruled', text: 'the messages "a", "b" were cancelled' }`
+	if got := p.eval("findingOf(" + several + ").querySelectorAll('a').length"); got != "2" {
+		t.Errorf("advice about two messages has %s links, want 2", got)
+	}
+
+	// An id that the status cannot spell out must not become a link to another message.
+	for _, id := range []string{"\xff", strings.Repeat("x", 300)} {
+		text := quote(fmt.Sprintf("the message %.200q hangs", id))
+		got := p.eval("findingOf({ code: 'unfinished', text: " + text + " }).querySelector('a').hash")
+		if got != "#state=unfinished" {
+			t.Errorf("%s links to %s, want the list of unfinished messages", text, got)
+		}
+	}
+}
