@@ -107,7 +107,8 @@ func TestOnlyALongSilenceForcesAReconnect(t *testing.T) {
 
 			reconnects, took := conn.Stats().Reconnects, time.Since(began)
 			if reconnects != c.reconnects || took > 30*time.Second {
-				t.Errorf("%s: %d reconnects after a silence of %s, want %d within 30 s", name, reconnects, took, c.reconnects)
+				t.Errorf("%s: %d reconnects after a silence of %s, want %d within 30 s",
+					name, reconnects, took, c.reconnects)
 			}
 		})
 	}

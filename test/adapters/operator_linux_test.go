@@ -165,6 +165,8 @@ var operations = []operation{
 // slowOperations run only with -full.
 var slowOperations = []operation{
 	{"a server freezes", natsOnly, serverFreezes},
+	{"a server freezes under a slow publisher", natsOnly, serverFreezesUnderPublisher(10_000)},
+	{"a server freezes under a fast publisher", natsOnly, serverFreezesUnderPublisher(500_000)},
 	{"a server is killed", natsOnly, serverIsKilled},
 	{"a transaction stays open", kafkaOnly, transactionStaysOpen},
 	{"two deployments have one InstanceID", []string{serverSide}, deploymentsShareID},

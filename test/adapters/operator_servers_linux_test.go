@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"syscall"
@@ -66,6 +67,18 @@ var (
 	// The client leaves the server by itself, while Consume is still waiting for the answer to its own ping.
 	pingedServerFreezes = serverFails(system.Freeze, nats.PingInterval(2*time.Second))
 )
+
+// serverFreezesUnderPublisher lets the program publish so many bytes a second, which the frozen server's kernel
+// acknowledges for a while. The plain dialer lets Consume see the socket's send queue.
+func serverFreezesUnderPublisher(rate int) func(*trial) {
+	publish := func(conn *nats.Conn) {
+		for ; !conn.IsClosed(); time.Sleep(time.Second / 10) {
+			_ = conn.Publish("$JS.ACK.unused", make([]byte, rate/10)) // The user may publish to few subjects.
+		}
+	}
+	begin := nats.ConnectHandler(func(conn *nats.Conn) { go publish(conn) })
+	return serverFails(system.Freeze, nats.SetCustomDialer(new(net.Dialer)), begin)
+}
 
 func passwordIsWrong(s *trial) {
 	n := ownNATS(s, 1, "")
