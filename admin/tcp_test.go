@@ -211,6 +211,7 @@ func TestWhoMayWhat(t *testing.T) {
 			if want := map[bool]int{true: 400, false: tt.change}[tt.change == 200]; true { // without a body
 				check("POST", "/v1/maintenance", want)
 				check("POST", "/v1/forget", want)
+				check("POST", acknowledgeMessagesPath, want)
 				check("POST", "/v1/members/rm", want)
 				check("POST", "/v1/fence/confirm", want)
 			}
