@@ -211,20 +211,28 @@ func TestSalvageCountsSnapshotEntriesBeyondTheFilesLogAsShared(t *testing.T) {
 	}
 }
 
-func TestSalvageFailsAtAnUnreadablePartOnlyIfItHasFoundNothingBefore(t *testing.T) {
+func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 	log := madeLog(11, madePut("k", "v"), oplog.Record{Op: oplog.OpRemove, Key: []byte("k")})
 	for name, c := range map[string]struct {
-		file []byte
-		err  string
+		file  []byte
+		found int
 	}{
-		"an entry":           {madeCopy(frame.New(frame.Snapshot, madeEntry(5, madePut("k", "v")))), ""},
-		"a removed entry":    {madeCopy(log), ""},
-		"nothing":            {madeCopy(), errBrokenDisk.Error()},
-		"a malformed record": {madeCopy(frame.New(frame.Live, append(madeBatch(11), 1))), errBrokenDisk.Error()},
+		"an entry":           {madeCopy(frame.New(frame.Snapshot, madeEntry(5, madePut("k", "v")))), 1},
+		"a removed entry":    {madeCopy(log), 0},
+		"nothing":            {madeCopy(), 0},
+		"a malformed record": {madeCopy(frame.New(frame.Live, append(madeBatch(11), 1))), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, _, err := Salvage(io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)), nil, 0)
-			wantErrorText(t, err, c.err)
+			open := func() io.Reader { return io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)) }
+			lost, _, err := Salvage(open(), nil, 0)
+			wantErrorText(t, err, errBrokenDisk.Error())
+
+			read := 0
+			err = ReadCopy(open(), func(string, *Entry) error { read++; return nil })
+			wantErrorText(t, err, errBrokenDisk.Error())
+			if len(lost) != c.found || read != c.found {
+				t.Errorf("Salvage finds %d entries and ReadCopy %d, want %d", len(lost), read, c.found)
+			}
 		})
 	}
 }

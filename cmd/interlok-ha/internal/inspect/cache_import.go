@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -178,7 +179,8 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	}
 
 	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
-	if err != nil {
+	readErr, isUnreadable := errors.AsType[*fs.PathError](err)
+	if err != nil && !isUnreadable {
 		return &admin.Error{
 			Kind:   admin.KindRefused,
 			Detail: err.Error() + "; nothing was imported",
@@ -193,7 +195,12 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 			return err
 		}
 	}
-	return i.flush(ctx)
+
+	if err := i.flush(ctx); err != nil || !isUnreadable {
+		return err
+	}
+	return fmt.Errorf("the file was not read to its end: %w (%s written before this error); "+
+		"keep the file, copy it to a working disk, and import that copy", readErr, i.writtenText())
 }
 
 // keyIfUnchanged is for an entry s that was changed in a salvaged cache file, and whose change the cluster has lost. It

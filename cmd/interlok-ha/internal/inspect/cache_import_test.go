@@ -1,0 +1,76 @@
+package inspect
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/iotest"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/test/system"
+)
+
+// madeCacheFile returns the bytes of a cache.copy with 152 entries.
+func madeCacheFile(t *testing.T) []byte {
+	backup, err := os.ReadFile(writeBackup(t))
+	must(t, err)
+	reader, err := cache.NewBackupReader(bytes.NewReader(backup))
+	must(t, err)
+
+	dir := t.TempDir()
+	must(t, reader.Restore(cache.Config{Cluster: "file", Dir: dir}, 2))
+	file, err := os.ReadFile(filepath.Join(dir, "cache.copy"))
+	must(t, err)
+	return file
+}
+
+// emptyCluster returns the client of an instance that accepts each imported line.
+func emptyCluster(t *testing.T) *admin.Client {
+	socket := filepath.Join(system.SocketDir(t), "s")
+	listener, err := net.Listen("unix", socket)
+	must(t, err)
+
+	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		lines, _ := io.ReadAll(r.Body)
+		_, _ = fmt.Fprintf(w, `{"written":%d}`, bytes.Count(lines, []byte("\n")))
+	}))
+	must(t, s.Listener.Close())
+	s.Listener = listener
+	s.Start()
+	t.Cleanup(s.Close)
+	return admin.NewClient(socket)
+}
+
+func TestImportFailsAfterAReadErrorButNotAtAnEarlyEnd(t *testing.T) {
+	file := madeCacheFile(t)
+	client := emptyCluster(t)
+	failure := &fs.PathError{Op: "read", Path: "/dev/stdin", Err: syscall.EIO}
+
+	for _, tt := range []struct {
+		size    int
+		end     error
+		written int
+		says    string
+	}{
+		{len(file) - 1, io.EOF, 152, "<nil>"},
+		{len(file) - 1, failure, 152, "(152 entries written before this error); keep the file"},
+		{20, failure, 0, "(0 entries written before this error); keep the file"},
+	} {
+		i := importer{client: client}
+		err := i.readAside(t.Context(), io.MultiReader(bytes.NewReader(file[:tt.size]), iotest.ErrReader(tt.end)))
+		if i.written != tt.written || !strings.Contains(fmt.Sprint(err), tt.says) {
+			t.Errorf("%v after %d bytes gives %d entries and %v, want %d and %q",
+				tt.end, tt.size, i.written, err, tt.written, tt.says)
+		}
+	}
+}
