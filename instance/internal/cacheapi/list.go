@@ -12,8 +12,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-func describe(e *cache.Entry) admin.CacheEntry { return cacheentry.Describe(e) }
-
 // List returns the entries of a cache that match the query. They are sorted by key, or in the internal order
 // of the cache if the query asks for that.
 func (a API) List(name string, q admin.CacheQuery) ([]admin.CacheEntry, error) {
@@ -145,7 +143,7 @@ func (l *entryPage) add(e *cache.Entry, q *admin.CacheQuery) {
 		return
 	}
 
-	if d := describe(e); q.Fits(&d) {
+	if d := cacheentry.Describe(e); q.Fits(&d) {
 		l.entries = append(l.entries, pageEntry{e.Key, cmp.Or(string(mirror.ID(e.Value)), e.Key), d})
 	}
 
