@@ -106,12 +106,17 @@ func KindOf(err error) Kind {
 
 // Problem is an error in the format of RFC 9457, as the API sends it.
 type Problem struct {
-	Type   string `json:"type"`
-	Title  string `json:"title"`
-	Status int    `json:"status"`
+	// Type is a URI for the kind of error.
+	Type string `json:"type"`
+	// Title is a short text that is the same for all errors of this kind.
+	Title string `json:"title"`
+	// Status is the HTTP status code.
+	Status int `json:"status"`
+	// Detail is the error's message.
 	Detail string `json:"detail"`
-	// Kind classifies the error, and Mend says how to fix it. Both are extensions to RFC 9457.
-	Kind Kind   `json:"kind"`
+	// Kind classifies the error. It is an extension to RFC 9457.
+	Kind Kind `json:"kind"`
+	// Mend says how to fix the error.
 	Mend string `json:"mend,omitempty"`
 	// Taken is the number of steps or lines in the request that were accepted before the error.
 	Taken *int `json:"taken,omitempty"`

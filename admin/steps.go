@@ -55,13 +55,15 @@ const (
 // Step is a report that one step in the processing of a message has begun or ended.
 type Step struct {
 	// ID is the id of the message.
-	ID   string `json:"id"`
+	ID string `json:"id"`
+	// Kind says whether the step is the whole workflow, a producer that publishes, or a step without such an effect.
 	Kind string `json:"kind"`
 	// Step is the name of the step. If Kind is [StepWorkflow], it is the name of the workflow.
 	Step string `json:"step"`
 	// Instance distinguishes steps with the same name. It may be empty.
 	Instance string `json:"instance,omitempty"`
-	Phase    string `json:"phase"`
+	// Phase says whether the report is about the step's start, its success or its failure.
+	Phase string `json:"phase"`
 	// Error says why the step failed.
 	Error string `json:"error,omitempty"`
 	// TookUs is how many microseconds the step has taken, up to a year. Only the report of an end can have it.

@@ -127,7 +127,11 @@ func TestReference(t *testing.T) {
 			if slices.Contains(s.Required, field) {
 				title = "**" + title + "**"
 			}
-			page += Row(title, s.Properties[field].String(), comments[strings.ToLower(name)+"."+field])
+			meaning := comments[strings.ToLower(name)+"."+field]
+			if meaning == "" {
+				t.Errorf("the field %s of admin.%s has no comment for the reference", field, name)
+			}
+			page += Row(title, s.Properties[field].String(), meaning)
 		}
 	}
 	Generated(t, "docs/reference/http.md", page)
