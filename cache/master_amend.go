@@ -1,13 +1,26 @@
 package cache
 
-import "github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+import (
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/amend"
+)
 
 // An amendment replaces the value of an entry, but keeps its age, its expiry and its place in the order of eviction.
 
-// AmendMessage is called by package mirror, and programs do not need it. It replaces the value of a message without
-// changing its age or its expiry, and does not wait for slaves. The value may be only slightly larger, because no limit
-// is checked. AmendMessage returns zero if it has written nothing; the caller can then use [Named.Write].
-func (n *Named) AmendMessage(id string, value []byte) Pos {
+// Amender is for package mirror. Programs cannot use it, because its types are internal.
+func (n *Named) Amender(cfg amend.Config) amend.Store {
+	n.cache.mu.Lock()
+	defer n.cache.mu.Unlock()
+
+	n.cache.reclaimer.strip = cfg.Strip
+	return amender{n}
+}
+
+// amender keeps the methods of [amend.Store] out of the public API of Named.
+type amender struct{ *Named }
+
+// Amend implements [amend.Store].
+func (n amender) Amend(id string, value []byte) bool {
 	c := &n.cache.master
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -15,12 +28,12 @@ func (n *Named) AmendMessage(id string, value []byte) Pos {
 	t := n.table()
 	e := t.peek(t.messageKey(id))
 	if len(value) > MaxValue || !c.mayAmend(t, e) {
-		return Pos{}
+		return false
 	}
 
-	c.amend(t, e, value)
+	c.amendAndLog(t, e, value)
 	c.wakeReaders()
-	return c.local.pos()
+	return true
 }
 
 // mayAmend reports whether this instance may amend an entry, which can be nil.
@@ -29,8 +42,8 @@ func (c *master) mayAmend(t *table, e *entry) bool {
 	return replicates && e != nil && c.hiddenWrites.committedVersion(t, e.key()) == nil
 }
 
-// amend logs and stores an amendment.
-func (c *master) amend(t *table, e *entry, value []byte) {
+// amendAndLog logs and stores an amendment.
+func (c *master) amendAndLog(t *table, e *entry, value []byte) {
 	r := e.putRecord(t.cacheIndex)
 	r.Op = oplog.OpUpdate
 	r.Flags |= oplog.FlagAmends
@@ -38,22 +51,4 @@ func (c *master) amend(t *table, e *entry, value []byte) {
 
 	c.local.saveDigests(c.local.log.Last())
 	t.amend(e, value, c.local.log.Append(&r))
-}
-
-// amend replaces e by an entry with this value and record number, which takes no more memory than it needs.
-func (t *table) amend(e *entry, value []byte, n uint64) {
-	t.updateDigest(e, -1)
-	t.bytes += int64(len(value)) - int64(e.size)
-
-	header := *e
-	header.capacity = uint32(len(value))
-	header.recordNumber = n
-
-	amended := t.reallocate(e, len(value))
-	*amended = header
-	amended.setValue(value)
-	amended.setChecksum()
-
-	t.updateDigest(amended, 1)
-	t.slots.noteChange(amended.slot)
 }

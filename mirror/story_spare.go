@@ -8,7 +8,7 @@ import "github.com/interlok-ha/interlok-ha/internal/ledger"
 // moveStoryToSpareMemory marks the story of a message as one that the cache may reclaim, and reports whether the
 // message may keep it so. In a long outage it shortens the story, so that the last errors of more messages fit.
 func (m *Mirror) moveStoryToSpareMemory(msg *Message) bool {
-	if msg.State == Done || !m.named.BorrowMemory() {
+	if msg.State == Done || !m.amender.BorrowMemory() {
 		return false
 	}
 
@@ -20,7 +20,7 @@ func (m *Mirror) moveStoryToSpareMemory(msg *Message) bool {
 	return m.encode(msg) == nil
 }
 
-// stripSpareStory is the argument for [cache.Cache.SetReclaimer].
+// stripSpareStory returns a message without a story that uses spare memory; see amend.Config.Strip.
 func stripSpareStory(value []byte, predates func(key string) bool) []byte {
 	if ID(value) == nil || State(value[stateOffset]) == Done {
 		return nil

@@ -77,6 +77,49 @@ func TestErrorsLeaveRoomForMessagesInFlight(t *testing.T) {
 	})
 }
 
+func TestSuccessorReclaimsWhatItsPredecessorHasBorrowed(t *testing.T) {
+	const orders = 20
+	small := func(cfg *cache.Config) {
+		cfg.Caches[0].MaxEntries = 0
+		cfg.MaxBytes = 16 << 20
+	}
+	withTinyMaster(t, small, func(t *testing.T, c *tinyCluster, a *tinyNode) {
+		b := c.start("b")
+		c.follow(a)
+
+		addBallast := func(master *tinyNode) {
+			_, err := master.mirror.named.Write(t.Context(), fmt.Sprint(master.Pos()), make([]byte, 256<<10), false)
+			succeeds(t, err)
+			time.Sleep(10 * time.Millisecond)
+		}
+		wantSpare := func(want int) {
+			t.Helper()
+			time.Sleep(time.Second)
+			for _, n := range []*tinyNode{a, b} {
+				spare := 0
+				for i := range orders {
+					if ledger.IsSpareStory(n.peek(fmt.Sprint(i)).EncodedStory) {
+						spare++
+					}
+				}
+				if spare != want {
+					t.Fatalf("%d stories use spare memory on %s, want %d", spare, n.cfg.Name, want)
+				}
+			}
+		}
+
+		addBallast(a) // The first eviction takes this entry, and no order.
+		a.failOrders(orders)
+		wantSpare(orders / 2) // The stories of the orders in flight fit into their share.
+
+		c.elect(b)
+		for b.Status().Counters.Evictions == 0 {
+			addBallast(b)
+		}
+		wantSpare(0)
+	})
+}
+
 func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
 	few := func(cfg *cache.Config) { cfg.Caches[0].MaxEntries = 4 }
 	withTinyMaster(t, few, func(t *testing.T, c *tinyCluster, a *tinyNode) {
@@ -88,7 +131,7 @@ func TestAmendedMessageKeepsItsAgeAndItsTurnOnEachCopy(t *testing.T) {
 		}
 
 		value, _ := Message{ID: "0", Workflow: "orders", State: Done, Step: "amended"}.MarshalBinary()
-		a.mirror.named.AmendMessage("0", value)
+		a.mirror.amender.Amend("0", value)
 		time.Sleep(time.Second)
 		for _, n := range []*tinyNode{a, b} {
 			if got, age := n.mirror.named.PeekMessage("0"); !bytes.Equal(got, value) || age < 4*time.Second {

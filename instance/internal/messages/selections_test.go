@@ -46,7 +46,10 @@ func TestSearchCountsTheMessagesWhoseErrorsWereDropped(t *testing.T) {
 	e, _ := m.entries.Message("dropped")
 	stored, _ := decode(&e)
 	start := len(e.Value) - len(stored.Record().EncodedStory) - 1
-	m.entries.AmendMessage("dropped", append(e.Value[:start], byte(len(ledger.DroppedStory()))))
+	stripped := append(e.Value[:start:start], byte(len(ledger.DroppedStory())))
+	if _, err := m.entries.Write(t.Context(), "dropped", stripped, e.InFlight); err != nil {
+		t.Fatal(err)
+	}
 
 	for _, tt := range []struct {
 		search, state string

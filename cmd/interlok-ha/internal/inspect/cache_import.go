@@ -200,7 +200,9 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 		return err
 	}
 	return fmt.Errorf("the file was not read to its end: %w (%s written before this error); "+
-		"keep the file, copy it to a working disk, and import that copy", readErr, i.writtenText())
+		"keep the file, copy it to a working disk, and import that copy; "+
+		"the entries written so far then stay as they are, even if the rest of the file has changed them",
+		readErr, i.writtenText())
 }
 
 // keyIfUnchanged is for an entry s that was changed in a salvaged cache file, and whose change the cluster has lost. It
