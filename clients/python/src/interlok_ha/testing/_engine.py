@@ -25,6 +25,10 @@ MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
 
+# All engines share these numbers. If a test ends before its last report is answered, that report is sent again, and
+# can reach the engine of the next test.
+_attempt_numbers = itertools.count(1)
+
 Post = Callable[[Json], None]  # passes a task to a program, and does not block
 
 
@@ -115,7 +119,6 @@ class Engine:
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
         self.closed = False
         self._place, self._replay = place, replay  # place returns the settings and the program for a run
-        self._numbers = itertools.count(1)
         self._skipped = (time.time() - time.monotonic()) * 1000
         self._starters: dict[str, Run] = {}  # by the key of each step that has begun
 
@@ -156,7 +159,7 @@ class Engine:
         active = sum(other.workflow == run.workflow for other in self.attempts.values())
         if active >= (run.settings.get("concurrency") or 64):
             return
-        run.attempt, run.attempts = str(next(self._numbers)), run.attempts + 1
+        run.attempt, run.attempts = str(next(_attempt_numbers)), run.attempts + 1
         self.attempts[run.attempt] = run
         for step in run.open.values():
             step.waits = False
