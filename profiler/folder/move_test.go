@@ -39,7 +39,8 @@ func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
 			return nil
 		}
 		r.cluster.BeforeCommit = func() error {
-			if slices.ContainsFunc(r.cluster.Records(), func(m ledger.Record) bool { return m.State == ledger.StateDone }) {
+			isDone := func(m ledger.Record) bool { return m.State == ledger.StateDone }
+			if slices.ContainsFunc(r.cluster.Records(), isDone) {
 				r.post("commit")
 			}
 			return nil

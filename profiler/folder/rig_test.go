@@ -126,7 +126,8 @@ func (r *rig) postContent(_ context.Context, f *os.File) error {
 
 // postRows is a handler that posts the column "item" of each row.
 func (r *rig) postRows(ctx context.Context, f *os.File) error {
-	return profiler.Each(ctx, "post", Rows(f, "item"), 1, func(_ context.Context, _ string, row map[string]string) error {
+	rows := Rows(f, "item")
+	return profiler.Each(ctx, "post", rows, 1, func(_ context.Context, _ string, row map[string]string) error {
 		r.post(row["item"])
 		return nil
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -139,4 +140,30 @@ func TestMasterWithAnotherFolderReportsTheFileInFlight(t *testing.T) {
 		r.pass(3 * time.Second)
 		r.wantReport("")
 	})
+}
+
+func TestRetrySucceedsAfterTheAdviceOfRows(t *testing.T) {
+	for advice, content := range map[string]string{
+		"add a header and the rows": "",
+		"delete this line":          "item,price\nkettle,1\nprice,item\n2,cup\n",
+		"close it":                  "item,price\n\"kettle,1\ncup,2\n",
+	} {
+		withRig(t, func(r *rig) {
+			r.handle = r.postRows
+			r.upload("day.csv", content, 1)
+			r.promote()
+			r.pass(15 * time.Second)
+
+			message := r.cluster.Records()[0]
+			if !strings.Contains(message.Error, advice) {
+				r.Errorf("error = %q, want the advice %q", message.Error, advice)
+			}
+
+			r.must(os.WriteFile(r.only("error/*/day.csv"), []byte("item,price\nkettle,1\ncup,2\n"), 0o666))
+			r.must(r.ledger.Retry(message.Key))
+			r.pass(3 * time.Second)
+			r.wantPosts("kettle", "cup")
+			r.wantFiles("done/HASH/day.csv")
+		})
+	}
 }
