@@ -110,3 +110,15 @@ func (l *Ledger) Redelivery(workflow string) (longest time.Duration) {
 	}
 	return longest
 }
+
+// ConsumesFolder reports whether a running consumer delivers the files of a folder to the workflow.
+func (l *Ledger) ConsumesFolder(workflow string) bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+	for _, s := range l.sources {
+		if s.Workflow == workflow && s.IsFolder() {
+			return true
+		}
+	}
+	return false
+}

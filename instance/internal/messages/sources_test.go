@@ -180,3 +180,31 @@ func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 		}
 	}
 }
+
+func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "files", Message: "day.csv"})
+	_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent})
+	m.must(err)
+	_, err = program.Call(ledger.Call{Op: ledger.OpDue, Workflow: "files"})
+	m.must(err)
+
+	m.must(m.cfg.Ledger.Retry("day.csv"))
+	m.clockOffset = time.Hour
+
+	for _, c := range []struct {
+		workflow, source string
+		wantTrouble      bool
+	}{
+		{"files", "file:///feeds", false},
+		{"other", "file:///feeds", true},
+		{"files", "k:9092", true},
+	} {
+		program.Post(ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: c.workflow, Brokers: c.source})
+		f, _ := m.get("day.csv")
+		if got := m.troubles(&f.entry, &f.Message); (len(got) > 0) != c.wantTrouble {
+			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.source, got, c.wantTrouble)
+		}
+	}
+}

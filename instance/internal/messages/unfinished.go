@@ -35,6 +35,9 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 		if known.Delivered && known.IsConsumed() && !known.Runs {
 			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
 		}
+
+		isReopened := known.Delivered && known.Since == 0 && !known.Runs
+		known.Queued = isReopened && a.cfg.Ledger.ConsumesFolder(m.Workflow)
 	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
 		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
