@@ -143,3 +143,33 @@ func TestResumeLeavesWhatIsSetAsideUntilARetry(t *testing.T) {
 		}, profiler.Attempts(1))
 	}
 }
+
+// A broker may delete a batch that has failed for good, unless Exchange.SetAside is set.
+func TestBatchIsSetAsideWithItsInnerMessage(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		deliver := func(id string, rowErr error, want string, wantAside bool) {
+			j.Helper()
+			exchange := new(delivery.Exchange)
+			ctx := delivery.WithExchange(j.Context(), exchange)
+			j.wantEnd(j.files.Deliver(ctx, id, func(ctx context.Context) error {
+				return j.files.Deliver(ctx, id+"-row", func(context.Context) error { return rowErr })
+			}), want)
+
+			if exchange.SetAside != wantAside {
+				j.Errorf("SetAside of the batch %q = %v, want %v", id, exchange.SetAside, wantAside)
+			}
+		}
+
+		deliver("invalid", profiler.Permanent(errClosed), "permanent", false)
+		deliver("batch", errClosed, "permanent given up", true)
+		j.crash()
+		deliver("batch", nil, "permanent given up", true)
+
+		j.retry("batch") // The operator has forgotten the row.
+		deliver("batch", nil, "permanent given up", true)
+
+		j.retry("batch-row")
+		j.retry("batch")
+		deliver("batch", nil, "done", false)
+	}, profiler.Attempts(1))
+}

@@ -151,8 +151,5 @@ func (r *Record) UnfinishedEach() string {
 	return ""
 }
 
-// KeepsCheckpoint reports whether the message has a checkpoint that only its success or an operator may release. That
-// excludes an HTTP request, because its caller may never come again, and a message whose handler has called an undo.
-func (r *Record) KeepsCheckpoint() bool {
-	return r.HasCheckpoint() && r.Fingerprint == "" && len(r.Undos()) == 0
-}
+// KeepsCheckpoint reports whether the message has a checkpoint that only its success or an operator may release.
+func (r *Record) KeepsCheckpoint() bool { return r.HasCheckpoint() && r.mayWaitForRetry() }

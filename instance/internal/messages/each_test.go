@@ -66,7 +66,7 @@ func TestFailedFileKeepsItsCheckpointUntilARetryOrACancel(t *testing.T) {
 	m.Acknowledge()
 	m.clockOffset = 7 * stuck.LeftoverTime
 
-	wantOrder(t, m.advice(), "unfinished: ", "(and 1 more)", "checkpoint", "up to 100", "messages retry")
+	wantOrder(t, m.advice(), "unfinished: ", "(and 1 more)", "kept for a retry", "up to 100", "messages retry")
 	m.expectListed(admin.MessageFailed, "a.csv", "b.csv")
 	m.expectListed(delivery.StateUnfinished, "a.csv", "b.csv")
 	if problems := m.sweep().Problems; len(problems) > 0 {
