@@ -85,6 +85,9 @@ type Doubt struct {
 func (r *Record) Doubt(at time.Time) Doubt {
 	d := Doubt{Key: r.Key, Workflow: r.Workflow, At: at, Replaced: r.IsReplaced(), Overruled: r.HasOverruledCancel()}
 	d.PartlyDone = r.IsPartlyDone() && !r.NeedsCheck()
+	if advanced := time.UnixMilli(r.Advanced); d.PartlyDone && advanced.After(at) {
+		d.At = advanced // a completed inner delivery does not count as a change
+	}
 
 	effects := r.EffectsInDoubt()
 	if len(effects) > 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -42,7 +43,7 @@ func TestPartlyDoneMessageGetsAdviceAndJoinsNoSelection(t *testing.T) {
 		"a day":           func(m *master) { m.clockOffset = stuck.LeftoverTime },
 	} {
 		m := newMaster(t)
-		m.deliverFile("day.csv", io.EOF)
+		m.deliverFile("day.csv", delivery.ErrUnrecorded)
 		m.deliver("untouched.csv", func(ctx context.Context) error { return m.deliverRow(ctx, "down", io.EOF) })
 		m.expectNoAdvice("at once")
 
@@ -57,6 +58,54 @@ func TestPartlyDoneMessageGetsAdviceAndJoinsNoSelection(t *testing.T) {
 		m.expectNoAdvice("after " + name)
 		m.takeOver(3)
 		m.expectNoAdvice("in the term after " + name)
+	}
+}
+
+// An outbox relay gives each batch a new id, and the next batch has the rows that a failed one has left.
+func TestBatchThatFailsByItselfGetsNoAdvice(t *testing.T) {
+	m := newMaster(t)
+	m.deliverFile("poll-1", io.EOF)
+
+	m.clockOffset = 2 * stuck.StallTime
+	m.expectNoAdvice("after an ordinary failure")
+}
+
+func TestBatchThatIsCutOffGetsAdviceWhateverItsError(t *testing.T) {
+	for name, cutOff := range map[string]func(context.Context, *master){
+		"a panic": func(context.Context, *master) { panic("a short row") },
+		"a planned stop": func(ctx context.Context, m *master) {
+			m.cfg.Ledger.Drain(time.Hour)
+			_ = m.deliverRow(ctx, "refused", nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMaster(t)
+			func() {
+				defer func() { _ = recover() }()
+				m.deliver("day.csv", func(ctx context.Context) error {
+					m.must(m.deliverRow(ctx, "row", nil))
+					cutOff(ctx, m)
+					return io.EOF
+				})
+			}()
+
+			m.clockOffset = 2 * stuck.StallTime
+			wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "has completed some")
+		})
+	}
+}
+
+func TestAdviceAboutLongBatchCountsFromItsLastRow(t *testing.T) {
+	now := time.Now()
+	for sinceRow, want := range map[time.Duration]int{time.Second: 0, 2 * stuck.StallTime: 1} {
+		r := ledger.Record{Key: "day.csv", State: ledger.StateInFlight}
+		r.Advanced = now.Add(-sinceRow).UnixMilli()
+
+		report := stuck.Report{}
+		report.AddPartlyDone(r.Doubt(now.Add(-time.Hour)), 0, now)
+		if got := report.Findings().Advice; len(got) != want {
+			t.Errorf("%v after the last row the advice is %v, want %d entries", sinceRow, got, want)
+		}
 	}
 }
 
