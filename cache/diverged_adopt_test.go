@@ -247,3 +247,19 @@ func TestPendingDivergedEntriesStayUnchangedAfterARefusedPause(t *testing.T) {
 		t.Error("pruning goes on after the pause")
 	}
 }
+
+func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
+	id := divergedID{"c", "k", Reign{1, InstanceID{1}}}
+	other := divergedID{"c", "k", Reign{2, InstanceID{1}}}
+	table := divergedID{"d", "k", Reign{1, InstanceID{1}}}
+	c := newCache(Config{})
+	c.addPendingDiverged([]*divergedEntry{{divergedID: id, originalRecord: 5}, {divergedID: id, originalRecord: 7},
+		{divergedID: other, originalRecord: 1},
+		{divergedID: id, originalRecord: 6},
+		{divergedID: table, originalRecord: 2}}, func() bool { return true })
+	got := c.pendingDiverged
+	if len(got) != 3 || got[id].originalRecord != 7 || got[other].originalRecord != 1 ||
+		got[table].originalRecord != 2 {
+		t.Fatalf("pending diverged entries = %+v, want those of the records 7, 1 and 2", got)
+	}
+}

@@ -555,3 +555,44 @@ func TestPayloadIsSentOnce(t *testing.T) {
 		})
 	}
 }
+
+// A master throttles puts when a slave lags by half of the log in memory. An ack ends that pause, unless the lag
+// exceeds three quarters. A silent slave causes no pause.
+func TestPace(t *testing.T) {
+	const limit = 4 << 20
+	a := start(t, "a", func(cfg *Config) { cfg.RingBytes = limit })
+	a.promote(1)
+	c := a.Cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	r := &c.local.log
+	for r.Memory() < limit*3/4 || r.Last()%throttleCheckRecords != 0 {
+		r.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 200)})
+	}
+	held := r.RecordsInMemory() * limit / uint64(r.Memory())
+
+	for _, tt := range []struct {
+		name  string
+		lag   uint64
+		heard time.Duration // the time since the slave's last ack
+		waits bool
+		acked bool // an ack ends the pause
+	}{
+		{"in sync", 10, 0, false, false},
+		{"behind by a third", held / 3, 0, false, false},
+		{"behind by more than half", held * 6 / 10, 0, true, true},
+		{"behind by more than three quarters", held * 8 / 10, 0, true, false},
+		{"silent", held * 6 / 10, 2 * maxSilenceForThrottle, false, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := &follower{cache: c, Follower: Follower{Acked: r.Last() - tt.lag}, lastAckAt: c.uptime() - tt.heard}
+			c.followers[f] = struct{}{}
+			waits, acked := c.shouldThrottle(0)
+			delete(c.followers, f)
+			if waits != tt.waits || (acked != nil) != tt.acked {
+				t.Errorf("waits = %v, until an ack = %v, want %v and %v", waits, acked != nil, tt.waits, tt.acked)
+			}
+		})
+	}
+}

@@ -164,3 +164,43 @@ func TestBrokenStreamIsKeptOnlyWhileSynchronousPutsWaitForIt(t *testing.T) {
 		})
 	}
 }
+
+// A master serves at most maxFollowers streams, and refuses further ones with errBusy.
+func TestFollowersAreBounded(t *testing.T) {
+	a := start(t, "a", nil)
+	a.promote(1)
+	c := a.Cache
+	comes := func(id int) (*follower, error) {
+		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster)}
+		h.instance = InstanceID{byte(id), byte(id >> 8), 1}
+		f, _, err := c.addFollower(secure.NewConn(newScriptedConn(), false), &h, connSlave)
+		return f, err
+	}
+
+	var all []*follower
+	for id := range maxFollowers {
+		f, err := comes(id)
+		if err != nil {
+			t.Fatalf("slave %d of %d: %v", id+1, maxFollowers, err)
+		}
+		all = append(all, f)
+	}
+	if len(all) != 256 {
+		t.Errorf("%d are served, want 256", len(all))
+	}
+
+	if _, err := comes(maxFollowers); !errors.Is(err, errBusy) {
+		t.Errorf("one more: %v, want %v", err, errBusy)
+	}
+
+	c.mu.Lock()
+	delete(c.followers, all[0])
+	c.mu.Unlock()
+	if _, err := comes(maxFollowers); err != nil {
+		t.Errorf("one more, when another has left: %v", err)
+	}
+
+	c.mu.Lock()
+	clear(c.followers)
+	c.mu.Unlock()
+}

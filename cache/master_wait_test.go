@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -851,4 +852,77 @@ func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
 	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })
 	a.disk.save(false)
 	awaitResult(t, held, ErrNoReplica)
+}
+
+// The error of a waiting put says why the wait has ended, and that the put may still take effect.
+func TestWhyAWaitingPutEnds(t *testing.T) {
+	for name, end := range map[string]struct {
+		do   func(*instance)
+		want error
+	}{
+		"closed":   {func(a *instance) { a.stop() }, ErrClosed},
+		"released": {func(a *instance) { a.Release() }, ErrNotMaster},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := start(t, "a", blocking)
+			a.promote(1)
+
+			put := make(chan error, 1)
+			go func() { put <- a.named().Put(t.Context(), "k", nil) }()
+			await(t, "the put to wait", func() bool {
+				a.mu.Lock()
+				defer a.mu.Unlock()
+				return len(a.putGroups) == 1
+			})
+
+			end.do(a)
+			if err := <-put; !errors.Is(err, end.want) || !errors.Is(err, ErrOutcome) {
+				t.Fatalf("%v, want %v and %v", err, end.want, ErrOutcome)
+			}
+		})
+	}
+}
+
+// If a slave gets in sync while a put waits, the put returns only when both slaves have the record of that change.
+func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
+	a := start(t, "a", blocking)
+	a.promote(1)
+	c := a.Cache
+	slave := func(id byte) *follower {
+		return &follower{
+			cache: c, conn: secure.NewConn(newScriptedConn(), false), sourceCopy: c.local,
+			Follower: Follower{Instance: InstanceID{id}}, wake: newSignal(), lastAckAt: c.uptime(),
+		}
+	}
+	one, two := slave(1), slave(2)
+
+	c.mu.Lock()
+	c.followers[one], c.followers[two] = struct{}{}, struct{}{}
+	c.addInSync(one)
+	one.Acked = c.local.log.Last()
+	c.releaseCommitted()
+
+	// A put waits, and then the second slave gets in sync.
+	n := c.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k")})
+	g := c.joinCommitGroup(n)
+	c.addInSync(two)
+
+	// Both acknowledge the put, but not the new list.
+	one.Acked, two.Acked = n, n
+	c.releaseCommitted()
+	select {
+	case <-g.done:
+		t.Error("released before the slaves know that there are two of them")
+	default:
+	}
+
+	one.Acked = c.local.log.Last()
+	two.Acked = c.local.log.Last()
+	c.releaseCommitted()
+	select {
+	case <-g.done:
+	default:
+		t.Error("not released although both hold everything")
+	}
+	c.mu.Unlock()
 }

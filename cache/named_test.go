@@ -172,3 +172,25 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 		t.Error("a slave lost the entry of another cache")
 	}
 }
+
+// A read renews an entry's time to idle on the master, but not on a slave.
+func TestAReadCountsOnTheMaster(t *testing.T) {
+	idle := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, TimeToIdle: time.Hour}} }
+	a, b := start(t, "a", idle), start(t, "b", idle)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	a.put("k", "v")
+	awaitSameCopy(t, a, b)
+
+	for i, counts := range map[*instance]bool{a: true, b: false} {
+		i.withReplica(func(r *replica) { r.tables[0].peek("k").usedAt = -1 })
+		if _, ok := i.named().Get("k"); !ok {
+			t.Fatalf("%s has lost it", i.cfg.Name)
+		}
+		i.withReplica(func(r *replica) {
+			if used := r.tables[0].peek("k").usedAt; (used != -1) != counts {
+				t.Errorf("%s: used at %d", i.cfg.Name, used)
+			}
+		})
+	}
+}

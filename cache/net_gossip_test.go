@@ -636,3 +636,32 @@ func TestGossipMove(t *testing.T) {
 		})
 	}
 }
+
+// With Config.TellPromise, gossip advertises the greatest term that the copy has accepted. Otherwise it advertises the
+// term that the instance follows.
+func TestTellPromise(t *testing.T) {
+	at := netip.MustParseAddrPort("127.0.0.1:1")
+	lower, greater := Reign{Epoch: 3, Instance: InstanceID{3}}, Reign{Epoch: 7, Instance: InstanceID{7}}
+	for _, tell := range []bool{true, false} {
+		c, err := Open(Config{Cluster: "c", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), TellPromise: tell})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+
+		// The instance returns to an older master, as after a partition.
+		c.Follow(greater, at)
+		c.Follow(lower, at)
+
+		want := lower
+		if tell {
+			want = greater
+		}
+		if master, got := c.gossipRole(); master || got != gossipTerm(want) {
+			t.Errorf("tell %v: gossip tells %+v, master %v; want %+v", tell, got, master, want)
+		}
+		if got := c.Promised(); got != greater || !got.Outranks(lower) {
+			t.Errorf("promised to %+v", got)
+		}
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/secure"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // barrierWarning begins the warning about a transfer that has failed.
@@ -227,4 +228,46 @@ func TestOnlyAHelloToTheMasterHasAGreetingAndDeclinesEntries(t *testing.T) {
 	if h := s.newHello(modePull, followedTerm); h.greeting != "" || h.noCopy {
 		t.Errorf("hello of a pull = %+v, want neither a greeting nor noCopy", h)
 	}
+}
+
+// A slave that has answered a new master's barrier accepts no more records from the old master, although that stream is
+// open (PROTOCOL.md §10.6).
+func TestAPullSealsASlave(t *testing.T) {
+	system.MostlyWaits(t)
+	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+
+	if _, err := c.Barrier(t.Context(), 2, []netip.AddrPort{b.Addr()}); err != nil {
+		t.Fatal(err)
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	if err := a.named().Put(ctx, "late", nil); err == nil {
+		t.Error("the old master's put was acknowledged")
+	}
+	if _, ok := b.named().Get("late"); ok {
+		t.Error("a sealed slave took a record of the old master")
+	}
+
+	await(t, "the old master to be told", func() bool { return a.countEvents(EventDeposed) > 0 })
+}
+
+// A master that answers the barrier of a later epoch stops writing, and cannot begin a term below that epoch.
+func TestAPullSealsAMaster(t *testing.T) {
+	a, c := start(t, "a", nil), start(t, "c", nil)
+	a.promote(1)
+	a.put("k", "v")
+	if pos, err := c.Barrier(t.Context(), 5, []netip.AddrPort{a.Addr()}); err != nil || pos != a.Pos() {
+		t.Fatalf("%v, %v, want %v", pos, err, a.Pos())
+	}
+	if err := a.named().Put(t.Context(), "late", nil); !errors.Is(err, ErrNotMaster) {
+		t.Fatalf("put: %v", err)
+	}
+	if err := a.Promote(a.term(4)); err == nil {
+		t.Fatal("promoted below an epoch that another instance was promised")
+	}
+	a.promote(6)
 }

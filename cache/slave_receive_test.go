@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache/internal/frame"
 	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // scriptedPing returns a ping after the record last, with a digest in the format of the first release.
@@ -299,6 +300,71 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 			if _, err := s.handle(tt.frame); !errors.Is(err, tt.wantErr) || s.copyState != tt.wantState {
 				t.Errorf("got %v and the state %d, want %v and %d", err, s.copyState, tt.wantErr, tt.wantState)
 			}
+		})
+	}
+}
+
+// The master's log decides whether a cache is partly replicated. A slave with another setting requests no snapshot for
+// that.
+func TestALocalRuleOfASlaveIsNoDifference(t *testing.T) {
+	a := start(t, "a", synchronous)
+	b := start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Caches[0].LocalRemovals = true })
+	a.promote(1)
+	b.Follow(a.term(1), a.Addr())
+	a.put("k", "v")
+	awaitSameCopy(t, a, b)
+
+	before := b.Status().Following.Silent
+	await(t, "some pings", func() bool {
+		_, _, until := b.Standing()
+		return until > b.cfg.Now() && b.Status().Following.Silent != before
+	})
+
+	b.stop()
+	if n := b.countEvents(EventResync); n != 0 {
+		t.Fatalf("%d resyncs", n)
+	}
+}
+
+// A copy that differs without a reason is noticed, and fetched anew.
+func TestADifferentCopyIsFetchedAnew(t *testing.T) {
+	system.MostlyWaits(t)
+	for name, spoil := range map[string]func(*table, *entry){
+		"another number": func(x *table, e *entry) {
+			x.updateDigest(e, -1)
+			e.recordNumber++
+			e.setChecksum()
+			x.updateDigest(e, 1)
+		},
+		"another value": func(x *table, e *entry) {
+			x.updateDigest(e, -1)
+			e.setValue([]byte("w"))
+			e.setChecksum()
+			x.updateDigest(e, 1)
+		},
+		"another flag": func(x *table, e *entry) {
+			x.updateDigest(e, -1)
+			x.unlink(e)
+			e.inFlight = true
+			x.link(e)
+			e.setChecksum()
+			x.updateDigest(e, 1)
+		},
+		"an entry too few": func(x *table, e *entry) { x.remove(e) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			a, b := start(t, "a", synchronous), start(t, "b", synchronous)
+			a.promote(1)
+			b.Follow(a.term(1), a.Addr())
+			a.put("k", "v")
+			awaitSameCopy(t, a, b)
+
+			b.withReplica(func(r *replica) { spoil(r.tables[0], r.tables[0].peek("k")) })
+			await(t, "the event", func() bool { return b.countEvents(EventResync) == 1 })
+			await(t, "equal copies", func() bool {
+				return a.sums() == b.sums()
+			})
+			awaitSameCopy(t, a, b)
 		})
 	}
 }

@@ -380,3 +380,46 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 		t.Errorf("%v are set aside, or not what was there", files)
 	}
 }
+
+// A snapshot replaces the copy only when the records that were written during it have arrived too.
+func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
+	b := start(t, "b", nil)
+	c := b.Cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	// The snapshot begins after record 7.
+	conn := secure.NewConn(newScriptedConn(), false)
+	c.stream = stream{state: stateCaughtUp, mode: modeFollow, conn: conn}
+	if err := c.applyWelcome(&welcome{snapshot: true, snapshotBase: 7,
+		caches: []cacheDeclaration{{DefaultName, false}}},
+		newReplica(&c.cfg), nil); err != nil {
+		t.Fatal(err)
+	}
+	building := c.stream.incomingSnapshot
+
+	take := func(kind frame.Kind, body []byte) {
+		t.Helper()
+		if _, _, err := c.handleFrame(conn, kind, body); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// It ends at record 9.
+	take(frame.Snapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
+	if c.local == building {
+		t.Fatal("taken at record 7, whole only with 9")
+	}
+
+	// Records 8 and 9 arrive.
+	body := make([]byte, oplog.BatchHeaderSize)
+	(&oplog.BatchHeader{Epoch: 1, First: 8, Count: 2, Last: 9}).Put(body)
+	for range 2 {
+		rec := oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: []byte("v")}
+		body = rec.Append(body)
+	}
+	take(frame.Live, body)
+	if c.local != building || c.local.log.Last() != 9 {
+		t.Fatal("not taken with record 9")
+	}
+}

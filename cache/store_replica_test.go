@@ -199,3 +199,52 @@ func TestDigestCoversOnlyFullyReplicatedCaches(t *testing.T) {
 		t.Errorf("the digest counts %d entries, want 1", d.Count)
 	}
 }
+
+// The record with the greater number wins, in whichever order the records arrive (PROTOCOL.md §10.4).
+func TestTheGreaterNumberWins(t *testing.T) {
+	cfg := Config{Caches: []Spec{{Name: "c", Eternal: true}}, RingBytes: 1 << 20}
+	r := newReplica(&cfg)
+	if err := r.declare(0, "c", false); err != nil {
+		t.Fatal(err)
+	}
+
+	do := func(op oplog.Op, n uint64, value string) {
+		t.Helper()
+		if err := r.apply(&oplog.Record{Op: op, Key: []byte("k"), Value: []byte(value)}, n); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	do(oplog.OpPut, 60, "new")
+	do(oplog.OpPut, 10, "old")
+	do(oplog.OpRemove, 5, "")
+	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.recordNumber != 60 {
+		t.Fatalf("entry after older records = %+v, want the value new from record 60", e)
+	}
+
+	do(oplog.OpRemove, 61, "")
+	if e := r.tables[0].peek("k"); e != nil {
+		t.Fatalf("entry after a newer removal = %+v, want none", e)
+	}
+}
+
+// A cache that is declared and written to in one frame holds each key once.
+func TestDeclaredAndWrittenInOneFrame(t *testing.T) {
+	r := newReplica(&Config{RingBytes: 1 << 20})
+	var b []byte
+	for _, rec := range []oplog.Record{
+		{Op: oplog.OpDeclare, Key: []byte("late")},
+		{Op: oplog.OpPut, Key: []byte("k"), Value: []byte("1")},
+		{Op: oplog.OpUpdate, Key: []byte("k"), Value: []byte("2")},
+	} {
+		b = rec.Append(b)
+	}
+
+	if err := r.applyRecords(b, 3); err != nil {
+		t.Fatal(err)
+	}
+	late := r.tableNamed("late")
+	if e := late.peek("k"); late.len() != 1 || e == nil || string(e.value()) != "2" {
+		t.Fatalf("%d entries, %v", late.len(), e)
+	}
+}
