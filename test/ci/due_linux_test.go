@@ -27,6 +27,7 @@ func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 		"test/java/java_linux_test.go":     "ok",
 		"admin/steps.go":                   "ok",
 		"instance/internal/steps/steps.go": "ok",
+		"internal/ledger/ledger.go":        "ok",
 		"admin/steps_test.go":              "not due",
 		"clients/java/README.md":           "not due",
 		"weave/load.go":                    "not due",
