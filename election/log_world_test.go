@@ -13,13 +13,13 @@ import (
 
 // Otherwise one machine would have two votes, and could commit by itself.
 func TestAnotherProcessOfTheMastersMachineIsNoHolder(t *testing.T) {
-	w, a, b, _ := threeVoters(t, false)
+	w, a, b, _ := threeVoters(t, allKeepCopies)
 	want, own := slices.Clone(a.holders.Slaves), a.last(heartbeat.KindHeartbeat)
 	other := w.fake(9)
 	other.p.Node, other.p.Name, other.p.Mark = own.Node, own.Name, own.Mark
 	other.p.Quorum, other.p.Traits, other.p.Voters = own.Quorum, own.Traits, own.Voters
 	other.send(heartbeat.KindHeartbeat)
-	a.reports(false, a, b)
+	a.reports(commitsKeepUp, a, b)
 	w.run(delay)
 	if !slices.Equal(a.holders.Slaves, want) {
 		t.Errorf("the slaves are %v, want %v", a.holders.Slaves, want)
@@ -28,13 +28,13 @@ func TestAnotherProcessOfTheMastersMachineIsNoHolder(t *testing.T) {
 
 // A forced master commits alone, so a slave that was complete a moment ago may lack a committed record.
 func TestForcedMasterEndsNoLoan(t *testing.T) {
-	w, a, b, lender := threeVoters(t, true)
+	w, a, b, lender := threeVoters(t, thirdKeepsNoCopy)
 	a.frozen, lender.frozen = true, true
 	w.run(2 * down)
 	b.step(election.Promote{Force: true})
 	b.until(heartbeat.StateMaster, 2*down)
 	w.run(delay)
-	b.reports(false, a, b)
+	b.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
 	if flags := b.last(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(heartbeat.CopyReturn) {
 		t.Errorf("the holders are %+v, and the flags %v", b.holders, flags)
@@ -84,13 +84,13 @@ func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *
 		c.has(5, intactOnDisk)
 	}
 	w.run(2 * delay)
-	a.reports(false, a, b)
+	a.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
 	return w, a, b, c
 }
 
 func TestOnlyVotersAreHolders(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
+	w, a, b, c := threeVoters(t, allKeepCopies)
 	w.node(4, committing(4)).has(5, intactOnDisk)
 	w.run(2 * down)
 	want := []election.Holder{{Instance: b.cfg.Self, Votes: 1}, {Instance: c.cfg.Self, Votes: 1}}
@@ -106,7 +106,7 @@ func TestOnlyVotersAreHolders(t *testing.T) {
 }
 
 func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
-	_, a, b, _ := threeVoters(t, false)
+	_, a, b, _ := threeVoters(t, allKeepCopies)
 	a.frozen = true
 	b.until(heartbeat.StateMaster, down+delay)
 	if b.warned() {
@@ -115,7 +115,7 @@ func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
 }
 
 func TestDamagedCopyDoesNotVouch(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
+	w, a, b, c := threeVoters(t, allKeepCopies)
 	c.has(2, heartbeat.CopyDurable)
 	a.frozen = true
 	w.run(5 * down)
@@ -135,7 +135,7 @@ func TestDamagedCopyDoesNotVouch(t *testing.T) {
 func TestRelianceOfAnotherVoter(t *testing.T) {
 	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true} {
 		t.Run(fmt.Sprint("flags=", flags), func(t *testing.T) {
-			w, a, b, c := threeVoters(t, false)
+			w, a, b, c := threeVoters(t, allKeepCopies)
 			a.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
 			b.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
 			c.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
@@ -189,7 +189,7 @@ func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
 }
 
 func TestWinnerThatCannotPullGivesUp(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
+	w, a, b, c := threeVoters(t, allKeepCopies)
 	c.step(election.Drain{})
 	c.has(9, intactOnDisk)
 	a.frozen = true
@@ -202,9 +202,9 @@ func TestWinnerThatCannotPullGivesUp(t *testing.T) {
 }
 
 func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
-	w, a, b, c := threeVoters(t, true)
+	w, a, b, c := threeVoters(t, thirdKeepsNoCopy)
 	c.holdSave = true
-	a.reports(true, a)
+	a.reports(commitsLag, a)
 	w.run(delay / 2)
 	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
 		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, c.disk.Loan)
@@ -217,13 +217,13 @@ func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
 		t.Fatalf("the holders are %+v after the loan is stored", a.holders)
 	}
 
-	a.reports(false, a, b) // the report is about the time before the last commits with the lent vote
+	a.reports(commitsKeepUp, a, b) // the report is about the time before the last commits with the lent vote
 	w.run(2 * delay)
 	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
 		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, c.disk.Loan)
 	}
 
-	a.reports(false, a, b)
+	a.reports(commitsKeepUp, a, b)
 	w.run(4 * flight)
 	if want := (election.Loan{Known: true}); c.disk.Loan != want {
 		t.Errorf("the loan is %+v, want it returned", c.disk.Loan)
@@ -231,8 +231,8 @@ func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
 }
 
 func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
-	a.reports(true, a)
+	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
+	a.reports(commitsLag, a)
 	w.run(delay)
 	a.frozen = true
 	w.run(5 * down)
@@ -244,8 +244,8 @@ func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
 
 // A borrower that is back under a new name may be an older clone. The advice must not be to bring it back.
 func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
-	a.reports(true, a)
+	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
+	a.reports(commitsLag, a)
 	w.run(delay)
 	a.frozen = true
 	renamed := w.node(27, committing(1), func(c *election.Config, st *election.State) {
@@ -264,14 +264,14 @@ func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
 
 // Two spares must not both get a vote before one of them has the committed records.
 func TestVotersWaitForACopy(t *testing.T) {
-	w, a, b, c := threeVoters(t, false)
+	w, a, b, c := threeVoters(t, allKeepCopies)
 	d, e := w.node(4, committing(4)), w.node(5, committing(5))
 	d.has(1, intactOnDisk)
 	e.has(1, intactOnDisk)
 	w.run(2 * down)
 	goesOn := func(complete ...*node) {
 		for range 4 * retries {
-			a.reports(false, complete...)
+			a.reports(commitsKeepUp, complete...)
 			w.run(delay)
 		}
 	}
@@ -291,9 +291,9 @@ func TestVotersWaitForACopy(t *testing.T) {
 
 // The machine that went on alone is installed anew, so its entries are lost for good.
 func TestLostBorrowerIsReported(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true)
+	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
 	b.step(election.LogAt{Log: b.log.Log, Async: true, Copy: heartbeat.CopyIntact})
-	a.reports(true, a)
+	a.reports(commitsLag, a)
 	w.run(delay)
 	a.frozen = true
 	w.node(27, committing(1), witness) // it has the name of a
@@ -304,20 +304,21 @@ func TestLostBorrowerIsReported(t *testing.T) {
 }
 
 func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
-	w, a, b, _ := threeVoters(t, true, func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
-	a.reports(true, a)
+	handoverWait := func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down }
+	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy, handoverWait)
+	a.reports(commitsLag, a)
 	a.step(election.Stop{})
 	w.run(down)
 	a.is(heartbeat.StateMaster)
 
-	a.reports(false, a, b)
+	a.reports(commitsKeepUp, a, b)
 	b.until(heartbeat.StateMaster, delay)
 }
 
 func TestEarlierMasterEndsALoan(t *testing.T) {
-	w, a, b, c := threeVoters(t, true)
+	w, a, b, c := threeVoters(t, thirdKeepsNoCopy)
 	b.step(election.Drain{})
-	a.reports(true, a)
+	a.reports(commitsLag, a)
 	w.run(delay)
 	a.frozen = true
 	w.node(27, quorum(2), saved(a.disk)).until(heartbeat.StateMaster, 5*down)
@@ -338,7 +339,7 @@ func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 		"no commit was awaited":  {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, a, b, c := threeVoters(t, false)
+			w, a, b, c := threeVoters(t, allKeepCopies)
 			at := func(record uint64) election.LogAt {
 				return election.LogAt{Log: pos(1, record), Sync: tt.sync, Async: !tt.sync}
 			}

@@ -445,7 +445,7 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 	}
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
-	n.want(slave, "grant", "", false)
+	n.want(slave, "grant", "", guardClosed)
 }
 
 func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {

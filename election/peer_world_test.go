@@ -21,7 +21,7 @@ func TestMasterThatReturnsAfterASilenceIsReportedAgain(t *testing.T) {
 
 	n.clear()
 	m.send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "peer.joined master", false)
+	n.want(slave, "", "peer.joined master", guardClosed)
 	if n.events[1].Peer != m.id() {
 		t.Error("does not name the master")
 	}
@@ -349,7 +349,7 @@ func TestSaferSettingsOfAPeerAreReportedAndRespected(t *testing.T) {
 	f.p.Retries = 9
 	f.send(heartbeat.KindHeartbeat)
 	f.send(heartbeat.KindHeartbeat)
-	n.want(listening, "", "peer.joined settings.differ", false)
+	n.want(listening, "", "peer.joined settings.differ", guardClosed)
 	if got, want := n.events[1].Detail, "delay 1s × 9, quorum 0; here 1s × 5, quorum 0"; got != want {
 		t.Errorf("tells %q, want %q", got, want)
 	}
@@ -379,11 +379,11 @@ func TestSaferSettingsOfAPeerAreReportedAndRespected(t *testing.T) {
 func TestJumpOfMoreThanAThousandEpochsIsReported(t *testing.T) {
 	w, n, m := following(t)
 	m.reigns(1007).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "master", false)
+	n.want(slave, "", "master", guardClosed)
 
 	n.clear()
 	m.reigns(2008).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "epoch.jump master", false)
+	n.want(slave, "", "epoch.jump master", guardClosed)
 	if e := n.events[0]; e.Epoch != 2008 || e.Peer != m.id() {
 		t.Errorf("event %+v", e)
 	}
@@ -440,13 +440,13 @@ func TestSilenceReturnAndGoodbyeOfAPeerAreEachReportedOnce(t *testing.T) {
 
 	n.clear()
 	a.send(heartbeat.KindHeartbeat)
-	n.want(master, "", "peer.joined", true)
+	n.want(master, "", "peer.joined", guardOpen)
 
 	n.step(election.Refused{Peer: a.id()}) // it is not silent
 	n.step(election.Refused{Peer: id(1)})  // nobody knows it
 	a.send(heartbeat.KindLeave)
 	a.send(heartbeat.KindLeave)
-	n.want(master, "", "peer.joined peer.left", true)
+	n.want(master, "", "peer.joined peer.left", guardOpen)
 	w.run(time.Second)
 }
 

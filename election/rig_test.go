@@ -502,11 +502,6 @@ func (m *Machine) CheckedStep(t testing.TB, now time.Duration, in Input) Output 
 		want.Granted, want.GrantedTo = got.Granted, got.GrantedTo
 	}
 
-	// A term whose master is known waits for the next save. Its epoch is in MaxEpoch, so it is not used again.
-	if !m.lastMaster.IsZero() && got.Reigned <= want.MaxEpoch {
-		want.Reigned = got.Reigned
-	}
-
 	if got != want {
 		t.Errorf("the input %T has changed the state, and requested no save\nfrom %+v\nto   %+v", in, want, got)
 	}

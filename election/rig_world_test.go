@@ -282,6 +282,13 @@ func (n *node) last(kind heartbeat.Kind) heartbeat.Packet {
 	return heartbeat.Packet{}
 }
 
+// These constants name the boolean arguments of want, threeVoters and reports.
+const (
+	guardOpen, guardClosed          = true, false
+	thirdKeepsNoCopy, allKeepCopies = true, false
+	commitsLag, commitsKeepUp       = true, false
+)
+
 // want compares the state, the kinds sent and the events since clear, and the guard.
 func (n *node) want(state heartbeat.State, kinds, events string, guard bool) {
 	n.w.t.Helper()

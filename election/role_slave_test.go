@@ -97,6 +97,7 @@ func TestSlaveTakesTheSlotOfItsRank(t *testing.T) {
 	}
 }
 
+// The jitter is the part of a slave's wait that exceeds whole slots. The slave is drained, so that it never claims.
 func TestOnlyTheFirstSlaveHasLittleJitter(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is the first", true, unchanged},

@@ -60,7 +60,7 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	n.clear()
 	m := w.fake(high).reigns(4)
 	m.send(heartbeat.KindHeartbeat)
-	n.want(slave, "withdraw request", "peer.joined state master", false)
+	n.want(slave, "withdraw request", "peer.joined state master", guardClosed)
 	if p := n.last(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
 		t.Errorf("asks for %v", p.Resigned.Heir)
 	}

@@ -160,7 +160,8 @@ func TestStepOfTheVotersWaitsUntilItIsSafe(t *testing.T) {
 	}
 }
 
-// The master has added d, and all voters that it hears have stored that list.
+// The master has added d, and all voters that it hears have stored that list. A list is written as its quorum, its
+// voters and its version.
 func TestFailedStepOfTheVotersIsTakenBack(t *testing.T) {
 	const (
 		waits     = "3 of abcd, 5.4"

@@ -20,6 +20,7 @@ func TestOnlyAFinalRemovalRemovesAMemberForGood(t *testing.T) {
 	}
 }
 
+// The peers b and c are silent, and c is removed from the cluster. r.d is the peer that the case checks.
 func TestSilentPeerCountsAsLeftWhenItsRemovalIsNews(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the removal is news", true, unchanged},

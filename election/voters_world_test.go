@@ -406,7 +406,7 @@ func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 	c := w.fake(low)
 	c.p.Quorum = 2
 	c.claims(5).send(heartbeat.KindClaim)
-	n.want(slave, "withdraw grant", "peer.joined state", false)
+	n.want(slave, "withdraw grant", "peer.joined state", guardClosed)
 }
 
 func resignsAt(m *fake, epoch uint64) func(*heartbeat.Packet) {
@@ -452,7 +452,7 @@ func TestNamedSuccessorDoesNotClaimDuringItsEmbargo(t *testing.T) {
 	m.live = false
 	n.clear()
 	m.serves().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
-	n.want(slave, "", "master", false)
+	n.want(slave, "", "master", guardClosed)
 }
 
 // That is safe, because the voter has an embargo when it starts again.
