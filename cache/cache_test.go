@@ -219,7 +219,7 @@ func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
 			before := openMaster(t, durableIn(dir))
-			before.disk.save(false)
+			before.disk.save(whileRunning)
 			wantCallResult(t, "Close", before.Close(), nil)
 
 			after := openCache(t, durableIn(dir), tt.change)

@@ -76,7 +76,7 @@ func TestOnlyKeysWithThePartPrefixAreExemptFromMaxInFlight(t *testing.T) {
 				cfg.MaxInFlight = 1
 				cfg.PartPrefix = tt.prefix
 			})
-			a.write("1", true, "first")
+			a.write("1", asInFlight, "first")
 
 			_, err := a.named().Write(t.Context(), tt.key, nil, true)
 			wantCallResult(t, fmt.Sprintf("Write of %q with the prefix %q", tt.key, tt.prefix), err, tt.want)

@@ -17,7 +17,7 @@ func TestOnlyTheFirstWriteOfTheIntactFileIsSynced(t *testing.T) {
 	a.disk.intactFile = null
 
 	a.writeRecord()
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	a.wantDiskFault("")
 }
 
@@ -28,7 +28,7 @@ func TestInstanceStaysDurableIfALaterIntactFileCannotBeSynced(t *testing.T) {
 	a.must(os.Symlink(os.DevNull, a.path(intactFileName)))
 
 	a.writeRecord()
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	if got := a.Integrity(); !got.Durable || got.Fault == "" {
 		t.Errorf("integrity = %+v, want it durable and with an error", got)
 	}
@@ -44,7 +44,7 @@ func TestDiskReportsAFailedFirstWriteOfTheIntactFile(t *testing.T) {
 	a.must(err)
 	defer func() { _ = reader.Close() }()
 
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	a.wantDiskFault("write " + a.path(intactFileName))
 }
 
@@ -54,7 +54,7 @@ func TestSnapshotIsNotSyncedUntilItsDirectoryIs(t *testing.T) {
 
 	// The paths of the files are cleaned, so only the directory itself cannot be opened under this name.
 	a.disk.dir += "/missing/.."
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	a.wantDiskFault("open " + a.disk.dir)
 	if got := a.lastSynced(); got != 0 {
 		t.Errorf("last synced record = %d, want 0", got)

@@ -300,7 +300,7 @@ func TestDowngradedInstanceIsDurableOnceItHasWrittenTheIntactFile(t *testing.T) 
 	}
 
 	a.promote(2)
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	if !a.Integrity().Durable {
 		t.Error("the instance does not trust the file that it has written")
 	}
@@ -360,7 +360,7 @@ func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
 	a := savedMaster(t, withDurableCommits)
 	a.disk.intactFile = a.readOnly(a.disk.intactFile)
 
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	a.wantDiskFault("")
 }
 
@@ -368,7 +368,7 @@ func TestIntactFileReplacesALongerDamagedOne(t *testing.T) {
 	a := openOnFakeDisk(t, dirWithMark(t, intactFileName, make([]byte, 100)), withDurableCommits)
 	a.promote(2)
 
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	if got, ok := a.disk.readPositionFile(intactFileName); !ok || got.Pos != a.Pos() {
 		t.Errorf("the file has %v and is valid: %v, want %v", got.Pos, ok, a.Pos())
 	}
@@ -379,7 +379,7 @@ func TestDiskReportsWhyTheIntactFileCannotBeOpened(t *testing.T) {
 	a.blockFile(intactFileName)
 	a.promote(1)
 
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	a.wantDiskFault("open " + a.path(intactFileName))
 }
 

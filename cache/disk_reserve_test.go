@@ -14,14 +14,14 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 	a := openCache(t, withDefaultMemory, keptBy(dir, true))
 	a.SetVoters(alone())
 	a.promote(1)
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 
 	// Note where the last frame begins, and what the file "intact" says before that frame is synced.
 	start, early := a.disk.copyFileSize, read(t, filepath.Join(dir, intactFileName))
 	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
 		t.Fatal(err)
 	}
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 
 	second := (start/sectorSize + 1) * sectorSize
 	for name, c := range map[string]struct {
@@ -57,7 +57,7 @@ func TestReservedRoomFollowsTheFrames(t *testing.T) {
 	for size, want := range map[int]int64{10: minPreallocation, 16 << 10: maxPreallocation} {
 		t.Run(fmt.Sprint("size=", size), func(t *testing.T) {
 			a, commit := openHidingMaster(t, nil)
-			a.write(strings.Repeat("v", size), false, "a")
+			a.write(strings.Repeat("v", size), asFinished, "a")
 			commit()
 			if room := int64(len(read(t, filepath.Join(a.cfg.Dir, copyFileName)))) - a.disk.copyFileSize; room != want {
 				t.Errorf("after a value of %d bytes, %d are reserved, want %d", size, room, want)

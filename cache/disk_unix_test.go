@@ -38,7 +38,7 @@ func TestUnopenedFileIsSetAside(t *testing.T) {
 	}
 	a := openCache(t, keptIn(dir))
 	a.promote(1)
-	a.disk.save(true)
+	a.disk.save(atStop)
 	if files := a.SetAside(); len(files) != 1 {
 		t.Errorf("%q are set aside, want one file", files)
 	}
@@ -48,7 +48,7 @@ func TestFileThatASnapshotReplacesDuringItsCheckIsNotReportedAsDamaged(t *testin
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
-	a.disk.save(true)
+	a.disk.save(atStop)
 
 	// With a named pipe in place of the file, the test decides when the check reads it and finds it empty.
 	name := filepath.Join(a.cfg.Dir, copyFileName)

@@ -28,7 +28,7 @@ func (m adoptingMaster) refusals() (count int) {
 // divergedOfSize returns count finished diverged entries with different keys, and values of this size.
 func divergedOfSize(count, size int) (all []*divergedEntry) {
 	for n := range count {
-		all = append(all, storeDiverged(strconv.Itoa(n), strings.Repeat("v", size), false))
+		all = append(all, storeDiverged(strconv.Itoa(n), strings.Repeat("v", size), asFinished))
 	}
 	return all
 }
@@ -63,7 +63,7 @@ func TestSendingOfDivergedEntriesEndsAtTheFirstError(t *testing.T) {
 }
 
 func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
-	valid := storeDiverged("k", "v", false).append(nil)
+	valid := storeDiverged("k", "v", asFinished).append(nil)
 	for name, tail := range map[string][]byte{
 		"a truncated cache name":   valid[:3],
 		"a truncated record":       valid[:len(valid)-1],
@@ -82,7 +82,7 @@ func TestMalformedFrameOfDivergedEntriesIsRejectedAsAWhole(t *testing.T) {
 
 func TestLimitOfQueuedDivergedEntriesDoesNotApplyToAWritableMaster(t *testing.T) {
 	m := newAdoptingMaster(t)
-	body := bytes.Repeat(storeDiverged("k", "v", false).append(nil), maxDiverged+1)
+	body := bytes.Repeat(storeDiverged("k", "v", asFinished).append(nil), maxDiverged+1)
 	if err := m.cache.adoptDiverged(body); err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestSealedMasterQueuesDivergedEntriesUntilItWritesAgain(t *testing.T) {
 	m := newAdoptingMaster(t)
 	last := m.cache.Seal().N
 
-	m.adopt(storeDiverged("k", "v", false), divergedOfArchive(storePromiseKey, "0 0"))
+	m.adopt(storeDiverged("k", "v", asFinished), divergedOfArchive(storePromiseKey, "0 0"))
 	if got := m.log.Last() - last; got != 0 {
 		t.Errorf("the sealed master has logged %d records", got)
 	}
@@ -132,7 +132,7 @@ func TestMasterSkipsDivergedEntriesThatItHasOrHasDropped(t *testing.T) {
 	m.finish("same", "v")
 	m.list(storeTombstone("dropped"))
 
-	m.adopt(storeDiverged("same", "v", false), storeDiverged("dropped", "v", false))
+	m.adopt(storeDiverged("same", "v", asFinished), storeDiverged("dropped", "v", asFinished))
 	if got := m.listed(); got != "" {
 		t.Errorf("listed = %q, want none", got)
 	}
@@ -145,16 +145,16 @@ func TestAtTheLimitANewDivergedEntryHasToReplaceAFinishedOne(t *testing.T) {
 		want         string
 		wantRefusals int
 	}{
-		{"a finished entry", storeDiverged("other", "old", false), "k=new", 0},
-		{"an entry in flight", storeDiverged("other", "old", true), "other=old in flight", 1},
-		{"an older version in flight", storeDiverged("k", "old", true), "k=new", 0},
+		{"a finished entry", storeDiverged("other", "old", asFinished), "k=new", 0},
+		{"an entry in flight", storeDiverged("other", "old", asInFlight), "other=old in flight", 1},
+		{"an older version in flight", storeDiverged("k", "old", asInFlight), "k=new", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
 			m.list(tt.listed)
 			m.defaultTable().divergedCount = maxDiverged
 
-			o := storeDiverged("k", "new", false)
+			o := storeDiverged("k", "new", asFinished)
 			o.originalRecord++
 			m.adopt(o)
 			if got := m.listed(); got != tt.want || m.refusals() != tt.wantRefusals {
@@ -197,7 +197,7 @@ func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
 	m.finish("fills a segment", strings.Repeat("v", oplog.SegmentSize))
 	last := m.log.Last()
 
-	m.adopt(storeDiverged("k", "v", false))
+	m.adopt(storeDiverged("k", "v", asFinished))
 	if got := m.cache.completionIndex.indexedUpTo; got != last {
 		t.Errorf("the index ends at record %d, want %d", got, last)
 	}
@@ -212,14 +212,14 @@ func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
 func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
 	m := newAdoptingMaster(t)
 	m.finish("same", "v")
-	m.list(storeDiverged("listed", "v", false))
+	m.list(storeDiverged("listed", "v", asFinished))
 
-	elsewhere := storeDiverged("elsewhere", "v", false)
+	elsewhere := storeDiverged("elsewhere", "v", asFinished)
 	elsewhere.table = archive.Name
 	m.cache.addPendingDiverged([]*divergedEntry{
-		storeDiverged("same", "v", false),
-		storeDiverged("listed", "v", false),
-		storeDiverged("new", "v", false),
+		storeDiverged("same", "v", asFinished),
+		storeDiverged("listed", "v", asFinished),
+		storeDiverged("new", "v", asFinished),
 		elsewhere,
 	}, storeNoPause)
 	m.cache.prunePendingDiverged(storeNoPause)
@@ -236,7 +236,7 @@ func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
 func TestPendingDivergedEntriesStayUnchangedAfterARefusedPause(t *testing.T) {
 	m := newAdoptingMaster(t)
 	m.finish("k", "v")
-	all := []*divergedEntry{storeDiverged("k", "v", false)}
+	all := []*divergedEntry{storeDiverged("k", "v", asFinished)}
 
 	if m.cache.addPendingDiverged(all, storeGiveUp) || len(m.cache.pendingDiverged) != 0 {
 		t.Error("adding goes on after the pause")

@@ -25,7 +25,7 @@ func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
 
 func TestOnlyNotesOfTheArchiveAreSentFirst(t *testing.T) {
 	segment := divergedOfArchive("segment", storeSegment())
-	lookalike := storeDiverged(storePromiseKey, "an entry of the default cache", false)
+	lookalike := storeDiverged(storePromiseKey, "an entry of the default cache", asFinished)
 	note := divergedOfArchive(storePromiseKey, "0 0")
 
 	got := archiveNotesFirst([]*divergedEntry{segment, lookalike, note})
@@ -65,7 +65,7 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, func(cfg *Config) { cfg.Quorum = tt.quorum })
 			a := m.addCache(archive.Name)
-			m.logWrite(a, storePromiseKey, own, tt.ownWrittenAt, false)
+			m.logWrite(a, storePromiseKey, own, tt.ownWrittenAt, asFinished)
 
 			o := divergedOfArchive(storePromiseKey, diverged)
 			o.committed = tt.committed
@@ -109,7 +109,7 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 			}
 			m.evictMessageOf(tt.evictedAt)
 
-			m.adopt(storeDiverged("k", "done", false))
+			m.adopt(storeDiverged("k", "done", asFinished))
 			if got := m.current("k"); got != tt.want {
 				t.Errorf("the entry is %q, want %q", got, tt.want)
 			}

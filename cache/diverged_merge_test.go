@@ -10,14 +10,14 @@ import (
 func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	a, b := start(t, "a", doneWins), start(t, "b", doneWins)
 	a.promote(1)
-	a.write("open", true, "inherited")
-	a.write("done", false, "begun again")
+	a.write("open", asInFlight, "inherited")
+	a.write("done", asFinished, "begun again")
 	a.lead(1, b)
 	b.Release()
 	b.promote(2)
-	a.write("done", false, "inherited", "only a")
-	a.write("plain", false, "plain")
-	a.write("again", true, "begun again")
+	a.write("done", asFinished, "inherited", "only a")
+	a.write("plain", asFinished, "plain")
+	a.write("again", asInFlight, "begun again")
 	a.returnTo(b)
 	awaitSameCopy(t, b, a)
 	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again"}
@@ -44,7 +44,7 @@ func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 			a.lead(1, b)
 			b.Release()
 			b.promote(2)
-			a.write(value, false, "k")
+			a.write(value, asFinished, "k")
 			a.returnTo(b)
 			await(t, "the event", func() bool { return a.countEvents(EventOrphans) > 0 })
 			if got := a.countEvents(EventMaybeLost); got != want {
@@ -66,7 +66,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			a := openCache(t, withDefaultMemory, func(cfg *Config) { config(cfg); doneWins(cfg) })
 			a.withReplica(func(r *replica) { r.clockOffset = 1000 })
 			a.promote(2)
-			a.write("done", false, "1", "2")
+			a.write("done", asFinished, "1", "2")
 
 			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}},
 				value: []byte("done")}
@@ -102,7 +102,7 @@ func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
 			m.finish("empty", "")
 			m.finish("present", "v")
 
-			m.adopt(storeDiverged(key, "diverged", false))
+			m.adopt(storeDiverged(key, "diverged", asFinished))
 			if got := m.current(key); got != want {
 				t.Errorf("for the %s entry, Merge has received %s, want %s", key, got, want)
 			}
@@ -135,7 +135,7 @@ func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 
 func TestRevivalDoesNotOverwriteTheResultOfAMerge(t *testing.T) {
 	m := newAdoptingMaster(t, divergedMergesTo("merged", true))
-	m.adopt(storeDiverged("k", "diverged", true))
+	m.adopt(storeDiverged("k", "diverged", asInFlight))
 
 	if got, want := m.current("k"), "merged in flight"; got != want {
 		t.Errorf("the entry is %q, want %q", got, want)
@@ -146,7 +146,7 @@ func TestMergeThatFinishesAnEntryEndsTheWorkOfBothMasters(t *testing.T) {
 	m := newAdoptingMaster(t, divergedMergesTo("same value", false))
 	m.begin("k", "same value")
 
-	m.adopt(storeDiverged("k", "diverged", true))
+	m.adopt(storeDiverged("k", "diverged", asInFlight))
 	if got := m.current("k"); got != "same value" {
 		t.Errorf("the entry is %q, want it finished", got)
 	}
@@ -166,12 +166,12 @@ func TestMergeAppliesOnlyToReplicatedMessagesOfTheDefaultCache(t *testing.T) {
 		{"another cache", func(cfg *Config) { cfg.Caches[0].Name = "other" }, "other", "v", false},
 		{"local puts", func(cfg *Config) { cfg.Caches[0].LocalPuts = true }, DefaultName, "v", false},
 		{"local updates", func(cfg *Config) { cfg.Caches[0].LocalUpdates = true }, DefaultName, "v", false},
-		{"a message in a map", asMaps(false), DefaultName, "message k", true},
-		{"an entry of a map", asMaps(false), DefaultName, "v", false},
+		{"a message in a map", asMaps(evictWhenFull), DefaultName, "message k", true},
+		{"an entry of a map", asMaps(evictWhenFull), DefaultName, "v", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, false))
-			o := storeDiverged("k", tt.value, false)
+			o := storeDiverged("k", tt.value, asFinished)
 			o.table = tt.cache
 
 			m.adopt(o)
@@ -196,7 +196,7 @@ func TestDivergedEntryIsRestoredOnlyIfTheMergeYieldsItsValue(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, tt.config)
-			o := storeDiverged("k", tt.value, false)
+			o := storeDiverged("k", tt.value, asFinished)
 			o.table = tt.cache
 
 			if got := m.cache.isRestoredByMerge(m.replica, o); got != tt.want {

@@ -221,21 +221,21 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 	}
 	a, b := start(t, "a", small), start(t, "b", small)
 	a.promote(1)
-	a.write("begun", true, "long ago")
+	a.write("begun", asInFlight, "long ago")
 	a.put("again", "of yesterday")
 	a.lead(1, b)
 	b.Release()
 	b.promote(2)
-	a.write("a", true, "long ago", "removed", "evicted", "again", "new")
+	a.write("a", asInFlight, "long ago", "removed", "evicted", "again", "new")
 	if err := b.named().Remove(t.Context(), "long ago"); err != nil {
 		t.Fatal(err)
 	}
-	b.write(string(make([]byte, size)), false, "1", "2", "3") // large ones make the log in memory forget that
-	b.write("b", true, "removed")
+	b.write(string(make([]byte, size)), asFinished, "1", "2", "3") // large ones make the log in memory forget that
+	b.write("b", asInFlight, "removed")
 	if err := b.named().Remove(t.Context(), "removed"); err != nil {
 		t.Fatal(err)
 	}
-	b.write("done", false, "evicted", "4")
+	b.write("done", asFinished, "evicted", "4")
 	if got := a.returnTo(b); !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)
 	}
@@ -264,7 +264,7 @@ func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 			b.Release()
 			await(t, "b has left", func() bool { return len(a.Status().Followers) == 0 })
 			b.promote(2)
-			a.write("a", true, "k", "run/1")
+			a.write("a", asInFlight, "k", "run/1")
 			a.SetVoters(tt.voters)
 
 			a.returnTo(b)
@@ -385,7 +385,7 @@ func TestWriteIsUnacknowledgedOnlyIfItsWriterAwaitedAQuorumInVain(t *testing.T) 
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, tt.config)
-			o := storeDiverged(tt.key, "v", true)
+			o := storeDiverged(tt.key, "v", asInFlight)
 			o.committed = tt.committed
 
 			if got := m.cache.wasNeverAcknowledged(m.defaultTable(), o); got != tt.want {
@@ -441,7 +441,7 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 			m := newAdoptingMaster(t, storeWorkflows, tt.config)
 			tt.history(m.storeCopy)
 
-			m.adopt(storeDiverged("k", "v", true))
+			m.adopt(storeDiverged("k", "v", asInFlight))
 			if got := (outcome{m.current("k"), m.listed(), len(m.cache.emitted(EventMaybeLost))}); got != tt.want {
 				t.Errorf("outcome = %+v, want %+v", got, tt.want)
 			}
@@ -468,10 +468,10 @@ func TestCompletionInAnOlderTermEndsWorkOnlyIfItsTimeIsLater(t *testing.T) {
 	for finishedAt, want := range map[int64]string{100: "v in flight", 101: "done"} {
 		t.Run(fmt.Sprint("finishedAt=", finishedAt), func(t *testing.T) {
 			m := newAdoptingMaster(t)
-			m.logWrite(m.defaultTable(), "k", "done", finishedAt, false)
+			m.logWrite(m.defaultTable(), "k", "done", finishedAt, asFinished)
 			m.beginTerm(4)
 
-			o := storeDiverged("k", "v", true)
+			o := storeDiverged("k", "v", asInFlight)
 			o.term = storeTerm(3)
 			m.adopt(o)
 			if got := m.current("k"); got != want {
@@ -496,7 +496,7 @@ func TestWriteForADivergedEntryIsLoggedAsAnUpdateIfTheKeyExists(t *testing.T) {
 
 func TestFinishedDivergedEntriesAreNotLoggedAgainIfNoneIsInFlight(t *testing.T) {
 	m := newAdoptingMaster(t)
-	m.list(storeDiverged("k", "v", false))
+	m.list(storeDiverged("k", "v", asFinished))
 	last := m.log.Last()
 
 	m.cache.dropDivergedInFlight(m.defaultTable(), "k")
@@ -513,7 +513,7 @@ func TestListedWorkIsExaminedOnceInATerm(t *testing.T) {
 			return nil, false
 		}
 	})
-	m.list(storeDiverged("k", "v", true))
+	m.list(storeDiverged("k", "v", asInFlight))
 
 	m.adoptPending()
 	m.adoptPending()
@@ -530,8 +530,8 @@ func TestRevivalOfListedWorkStopsWhenTheRoleChanges(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
-			m.list(storeDiverged("1", "v", true))
-			m.list(storeDiverged("2", "v", true))
+			m.list(storeDiverged("1", "v", asInFlight))
+			m.list(storeDiverged("2", "v", asInFlight))
 			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
 				change(m)
 				return nil, false
@@ -553,7 +553,7 @@ func TestRevivalSkipsUndeclaredCachesAndKeysWithoutDivergedEntries(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
-			m.list(storeDiverged("k", "v", true))
+			m.list(storeDiverged("k", "v", asInFlight))
 			change(m.storeCopy)
 
 			m.adoptPending()
@@ -569,7 +569,7 @@ func TestRevivalSkipsUndeclaredCachesAndKeysWithoutDivergedEntries(t *testing.T)
 func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 	withMaps := func(internal string) func(*Config) {
 		return func(cfg *Config) {
-			asMaps(false)(cfg)
+			asMaps(evictWhenFull)(cfg)
 			synchronous(cfg)
 			cfg.Maps.Internal = internal
 		}

@@ -292,7 +292,7 @@ func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
 	})
 
 	runInBubble(t, "maps", func(t *testing.T) {
-		m := newSteppedMaster(t, asMaps(false))
+		m := newSteppedMaster(t, asMaps(evictWhenFull))
 		m.put("k", "v")
 		reserve := m.sharedMemoryLimit / messageShareDivisor
 		if b := m.archiveBudget(); b.Records != 0 || b.Others != size || b.Reserve != reserve {

@@ -55,7 +55,7 @@ func TestVotesOfTheMasterAlone(t *testing.T) {
 			a.promote(1)
 
 			put := a.pendingPut("k", "v") // in each case it waits for the master's disk
-			a.disk.save(false)
+			a.disk.save(whileRunning)
 			if c.commits {
 				awaitResult(t, put, nil)
 			} else {
@@ -72,7 +72,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
 	a.promote(1)
 	put := a.pendingPut("k", "v")
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	inherited := a.Pos().N
 	a.Release()
 	awaitResult(t, put, ErrOutcome)
@@ -90,7 +90,7 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 		return counted
 	}
 	term := a.waiting(a.AwaitTerm)
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	if n := keeps(inherited); n != 0 || a.waiters() != 1 {
 		t.Fatalf("record %d of the last term counts, and %d calls wait", n, a.waiters())
 	}
@@ -139,7 +139,7 @@ func TestLentVotesCountForTheDisk(t *testing.T) {
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
 	a.promote(1)
 	put := a.pendingPut("k", "v")
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	awaitResult(t, put, nil)
 }
 
@@ -192,7 +192,7 @@ func TestCommitDoesNotWaitForAWitness(t *testing.T) {
 		a.promote(1)
 		a.lead(1, b, far)
 		far.Release()
-		a.write("v", false, "k")
+		a.write("v", asFinished, "k")
 		a.awaitAck(b)
 		if committed := a.readCommitPoint() == a.Pos().N; committed != witness {
 			t.Errorf("witness %v: committed %v", witness, committed)
@@ -206,7 +206,7 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		a := openCache(t, durableIn(t.TempDir()))
 		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 		a.promote(1)
-		a.disk.save(false)
+		a.disk.save(whileRunning)
 
 		f := &follower{cache: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
 		a.withReplica(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
@@ -216,7 +216,7 @@ func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 		if f.Acked = a.Pos().N; ownDiskHangs {
 			f.lastRecordVotedFor = f.Acked
 		} else {
-			a.disk.save(false)
+			a.disk.save(whileRunning)
 		}
 
 		// Three minutes pass.

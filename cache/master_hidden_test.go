@@ -252,7 +252,7 @@ func TestHiddenPutDoesNotReviveAnExpiredEntry(t *testing.T) {
 			cfg.Caches[0].Eternal = false
 			cfg.Caches[0].TimeToLive = time.Second
 		})
-		m.write("old", false, "a")
+		m.write("old", asFinished, "a")
 		time.Sleep(time.Second)
 
 		m.beginPut("a", "new")
@@ -263,7 +263,7 @@ func TestHiddenPutDoesNotReviveAnExpiredEntry(t *testing.T) {
 func TestVersionsOfAKeyAppearInTheOrderOfTheirCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := newSteppedHider(t)
-		m.write("old", false, "a")
+		m.write("old", asFinished, "a")
 		first, _ := m.beginPut("a", "first")
 		second, _ := m.beginPut("a", "second")
 		m.wantVisible(map[string]string{"a": "old"})
@@ -295,7 +295,7 @@ func TestCommitKeepsOnlyALimitedNumberOfSmallVersionsForReuse(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			m, f := newSteppedHider(t)
 			for i := range c.puts {
-				m.putSized(fmt.Sprint(i), c.size, false)
+				m.putSized(fmt.Sprint(i), c.size, asFinished)
 				m.beginPut(fmt.Sprint(i), "new")
 			}
 
@@ -333,7 +333,7 @@ func TestListingAddsOnlyTheHiddenEntriesThatExistInItsCache(t *testing.T) {
 	for name, want := range map[string]int{DefaultName: 1, "other": 0} {
 		runInBubble(t, name, func(t *testing.T) {
 			m, _ := newSteppedHider(t)
-			m.write("old", false, "replaced")
+			m.write("old", asFinished, "replaced")
 			m.beginPut("replaced", "new")
 			m.beginPut("created", "new")
 
@@ -397,8 +397,8 @@ func TestFullMemoryForHiddenWritesDelaysOnlyTheWritesToHide(t *testing.T) {
 func TestKeyMayBeInFlightIfItsCommittedVersionIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newSteppedHider(t)
-		m.write("old", true, "running")
-		m.write("old", false, "finished")
+		m.write("old", asInFlight, "running")
+		m.write("old", asFinished, "finished")
 
 		got := map[string]bool{}
 		for _, key := range []string{"running", "finished"} {

@@ -320,7 +320,7 @@ func TestLargeValueInFlightIsSentAsADeltaOnlyIfTheSlaveCanReadThat(t *testing.T)
 		runInBubble(t, fmt.Sprint("acceptsDeltas=", acceptsDeltas), func(t *testing.T) {
 			m := newSteppedMaster(t)
 			f := m.connectSlave(1, func(h *hello) { h.acceptsDeltas = acceptsDeltas })
-			m.putSized("k", 8<<10, true)
+			m.putSized("k", 8<<10, asInFlight)
 
 			m.startCall(f.send)
 			m.wantSent(f, "after the write", want)
@@ -370,7 +370,7 @@ func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 			}
 			m.markSent(f)
 
-			m.putSized("next", c.size, false)
+			m.putSized("next", c.size, asFinished)
 			if got := f.nextFrame(c.pingDue, c.flush).kind == frame.Live; got != c.sent {
 				t.Errorf("the new record is sent: %v, want %v", got, c.sent)
 			}
@@ -558,7 +558,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 
 // A master throttles puts when a slave lags by half of the log in memory. An ack ends that pause, unless the lag
 // exceeds three quarters. A silent slave causes no pause.
-func TestPace(t *testing.T) {
+func TestPutsAreThrottledWhileASlaveLags(t *testing.T) {
 	const limit = 4 << 20
 	a := start(t, "a", func(cfg *Config) { cfg.RingBytes = limit })
 	a.promote(1)

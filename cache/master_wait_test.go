@@ -759,7 +759,7 @@ func TestHoldWithoutSlaves(t *testing.T) {
 				}
 
 				done := a.waiting(call)
-				a.disk.save(false)
+				a.disk.save(whileRunning)
 				if want == onLoan {
 					if a.waiters() != 1 {
 						t.Errorf("%s has returned before the loan", name)
@@ -822,6 +822,7 @@ func TestHeldCountsOnlyVoters(t *testing.T) {
 	}
 }
 
+// The wait for a commit ends with its context or its term. A commit in a later term does not make it succeed.
 func TestHoldEnds(t *testing.T) {
 	a, _ := openHidingMaster(t, nil)
 	at := a.writeRecord()
@@ -838,7 +839,7 @@ func TestHoldEnds(t *testing.T) {
 		t.Errorf("after the term: %v", err)
 	}
 	a.promote(2)
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
 		t.Errorf("in a later term: %v", err)
 	}
@@ -850,7 +851,7 @@ func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
 	a.promote(1)
 	at := a.writeRecord()
 	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	awaitResult(t, held, ErrNoReplica)
 }
 
@@ -884,7 +885,7 @@ func TestWhyAWaitingPutEnds(t *testing.T) {
 }
 
 // If a slave gets in sync while a put waits, the put returns only when both slaves have the record of that change.
-func TestASetThatChangesCountsOnceItIsKnown(t *testing.T) {
+func TestPutWaitsUntilTheSlavesHaveTheNewListOfThoseInSync(t *testing.T) {
 	a := start(t, "a", blocking)
 	a.promote(1)
 	c := a.Cache

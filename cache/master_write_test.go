@@ -61,7 +61,7 @@ func TestReadOfAReplicatedFinishedEntryIsLoggedOnceInAPeriod(t *testing.T) {
 
 func TestMessageDoesNotRemoveAMapEntryUnderItsAlternateKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newSteppedMaster(t, asMaps(false))
+		m := newSteppedMaster(t, asMaps(evictWhenFull))
 		m.put("id", string(testMessage("id", 1)))
 		m.put(alternateKey("id"), "an entry")
 

@@ -18,7 +18,7 @@ func keysInAllBlocks(n *Named, wanted func(key string) bool) (keys []string) {
 func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
 	a := openMaster(t, byQuorum)
 	keys := numberedTestKeys(slotsPerPage)
-	a.write("1", false, keys...)
+	a.write("1", asFinished, keys...)
 
 	a.putUncommitted(keys[len(keys)-1], "2")
 	if got := a.named().Blocks().Versions[1]; got != 0 {
@@ -36,8 +36,8 @@ func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
 
 	// There are two blocks, and the first one needs two batches.
 	keys := numberedTestKeys(slotsPerPage)
-	a.write(strings.Repeat("v", walkBatchBytes), false, keys[0])
-	a.write("1", false, keys[1:]...)
+	a.write(strings.Repeat("v", walkBatchBytes), asFinished, keys[0])
+	a.write("1", asFinished, keys[1:]...)
 	a.removeUncommitted("7")
 
 	// Readers have never seen this entry.
@@ -55,7 +55,7 @@ func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
 
 func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("1", false, "wanted", "wanted and removed", "unwanted", "unwanted and removed")
+	a.write("1", asFinished, "wanted", "wanted and removed", "unwanted", "unwanted and removed")
 	a.removeUncommitted("wanted and removed")
 	a.removeUncommitted("unwanted and removed")
 
@@ -66,7 +66,7 @@ func TestWalkOfABlockVisitsOnlyWantedKeys(t *testing.T) {
 // An entry that is removed before its batch is copied is not visited. That shows where a batch ends.
 func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 	a := openMaster(t)
-	a.write(strings.Repeat("v", walkBatchBytes), false, "first", "second")
+	a.write(strings.Repeat("v", walkBatchBytes), asFinished, "first", "second")
 
 	var got []string
 	a.named().Blocks().Walk(0, nil, func(e *Entry) {
@@ -79,7 +79,7 @@ func TestWalkOfABlockCopiesLargeValuesInBatches(t *testing.T) {
 func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
 		t.Run(key, func(t *testing.T) {
-			a := openMaster(t, asMaps(false))
+			a := openMaster(t, asMaps(evictWhenFull))
 			a.put("entry", "1")
 			a.put("order", string(testMessage("order", 0)))
 
@@ -94,7 +94,7 @@ func TestPeekInAMapFindsOnlyItsEntries(t *testing.T) {
 
 func TestWorkflowIsListedUntilTheRemovalOfItsLastRunIsCommitted(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("1", false, "flow/ending/1", "flow/busy/1", "flow/busy/2", "no run")
+	a.write("1", asFinished, "flow/ending/1", "flow/busy/1", "flow/busy/2", "no run")
 	for _, key := range []string{"flow/ending/1", "flow/busy/1", "no run"} {
 		a.removeUncommitted(key)
 	}

@@ -96,6 +96,8 @@ func (i *instance) wantChanges(cur *FlightCursor, want string) {
 	}
 }
 
+// Each cursor receives the changes of the entries in flight since its last call. An expectation lists the keys that are
+// in flight, those that no longer are, and whether the first list is complete.
 func TestFlightChanges(t *testing.T) {
 	t.Parallel()
 	a, commit := openHidingMaster(t, nil)
@@ -105,14 +107,14 @@ func TestFlightChanges(t *testing.T) {
 		}
 	}
 	var cur, slow FlightCursor
-	write("a", true)
-	write("b", true)
+	write("a", asInFlight)
+	write("b", asInFlight)
 	a.wantChanges(&cur, "[a b] [] true")
 	a.wantChanges(&slow, "[a b] [] true")
-	write("a", true)
-	write("b", false)
-	write("c", true)
-	write("d", false)
+	write("a", asInFlight)
+	write("b", asFinished)
+	write("c", asInFlight)
+	write("d", asFinished)
 	a.wantChanges(&cur, "[c] [b] false")
 	a.wantChanges(&cur, "[] [] false")
 
@@ -125,8 +127,8 @@ func TestFlightChanges(t *testing.T) {
 	a.wantChanges(&slow, "[c e] [a b] false")
 
 	for range minInFlightChanges {
-		write("f", true)
-		write("f", false)
+		write("f", asInFlight)
+		write("f", asFinished)
 	}
 	if len(cur.log.keys) > 0 {
 		t.Errorf("%d keys are kept for readers that have stopped", len(cur.log.keys))
@@ -146,7 +148,7 @@ func keysWalkedAfter(n *Named, after string) (keys []string) {
 
 func TestWalkEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 	a := openMaster(t)
-	a.write("1", false, numberedTestKeys(2*walkBatchEntries)...)
+	a.write("1", asFinished, numberedTestKeys(2*walkBatchEntries)...)
 
 	visits := 0
 	a.named().Walk("", func(*Entry) bool {
@@ -161,7 +163,7 @@ func TestWalkEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 func TestWalkVisitsEachEntryOnceWhileRemovalsAreUncommitted(t *testing.T) {
 	a := openMaster(t, byQuorum)
 	keys := numberedTestKeys(3 * walkBatchEntries)
-	a.write("1", false, keys...)
+	a.write("1", asFinished, keys...)
 	for _, key := range keys[:100] {
 		a.removeUncommitted(key)
 	}
@@ -171,7 +173,7 @@ func TestWalkVisitsEachEntryOnceWhileRemovalsAreUncommitted(t *testing.T) {
 
 func TestWalkResumesAfterTheGivenKey(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("1", false, "a", "b", "c", "d")
+	a.write("1", asFinished, "a", "b", "c", "d")
 	a.removeUncommitted("b")
 
 	order := keysWalkedAfter(a.named(), "")
@@ -185,7 +187,7 @@ func TestWalkResumesAfterTheGivenKey(t *testing.T) {
 func TestWalkScansOnlyAPartOfALargeIndexUnderOneLock(t *testing.T) {
 	const entries = 2 * walkBatchEntries
 	a := openMaster(t)
-	a.write("1", false, numberedTestKeys(entries)...)
+	a.write("1", asFinished, numberedTestKeys(entries)...)
 
 	if found, _ := a.named().nextBatch(nil, 0, walkStart("")); len(found) == entries {
 		t.Errorf("the first batch has all %d entries, want about %d", entries, walkBatchEntries)
@@ -209,7 +211,7 @@ func TestWalkInFlightOmitsEntriesThatEndBeforeTheirBatch(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := openMaster(t)
-			a.write(strings.Repeat("v", tt.size), true, numberedTestKeys(tt.entries)...)
+			a.write(strings.Repeat("v", tt.size), asInFlight, numberedTestKeys(tt.entries)...)
 
 			visits := 0
 			a.named().WalkInFlight("", func(*Entry) bool {
@@ -228,8 +230,8 @@ func TestWalkInFlightOmitsEntriesThatEndBeforeTheirBatch(t *testing.T) {
 
 func TestWalkInFlightExceptSkipsByTheCommittedValue(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("keep", true, "kept")
-	a.write("skip", true, "skipped", "changing")
+	a.write("keep", asInFlight, "kept")
+	a.write("skip", asInFlight, "skipped", "changing")
 	err := a.named().PutInFlight(impatientContext(), "changing", []byte("keep"))
 	wantCallResult(t, "PutInFlight", err, context.Canceled)
 
@@ -244,7 +246,7 @@ func TestWalkInFlightExceptSkipsByTheCommittedValue(t *testing.T) {
 
 func TestWalkInFlightExceptDoesNotCopyASkippedValue(t *testing.T) {
 	a := openMaster(t)
-	a.write("1", true, "k")
+	a.write("1", asInFlight, "k")
 	stored := a.named().table().peek("k").value()
 
 	calls := 0
@@ -264,7 +266,7 @@ func TestWalkInFlightExceptDoesNotCopyASkippedValue(t *testing.T) {
 
 func TestScanOfEntriesInFlightIgnoresThoseThatEndMeanwhile(t *testing.T) {
 	a := openMaster(t)
-	a.write("running", true, "first", "removed", "finished")
+	a.write("running", asInFlight, "first", "removed", "finished")
 	entries := a.named().table()
 
 	// The scan releases the lock now and then. The first call of skip stands for a writer that gets it.
@@ -284,7 +286,7 @@ func TestScanOfEntriesInFlightIgnoresThoseThatEndMeanwhile(t *testing.T) {
 
 func TestListIsNarrowedByItsArguments(t *testing.T) {
 	a := openMaster(t)
-	a.write("1", false, "d", "b", "c", "a")
+	a.write("1", asFinished, "d", "b", "c", "a")
 	notB := func(e *Entry) bool { return e.Key != "b" }
 
 	for _, tt := range []struct {
@@ -313,7 +315,7 @@ func TestListIsNarrowedByItsArguments(t *testing.T) {
 
 func TestKeyStaysInFlightUntilItsEndIsCommitted(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("1", true, "finished", "removed", "updated")
+	a.write("1", asInFlight, "finished", "removed", "updated")
 	a.putUncommitted("finished", "2")
 	a.removeUncommitted("removed")
 	wantCallResult(t, "PutInFlight", a.named().PutInFlight(impatientContext(), "updated", nil), context.Canceled)
@@ -325,7 +327,7 @@ func TestKeyStaysInFlightUntilItsEndIsCommitted(t *testing.T) {
 
 func TestKeysWithPrefixListsCommittedAndUncommittedKeys(t *testing.T) {
 	a := openMaster(t, byQuorum)
-	a.write("1", false, "run/1", "other/run/2")
+	a.write("1", asFinished, "run/1", "other/run/2")
 	a.commitWithOwnVote()
 	a.putUncommitted("run/3", "1")
 

@@ -69,7 +69,7 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 
 // A full map can still be changed and emptied, and messages in flight make a put fail rather than evict.
 func TestFullMap(t *testing.T) {
-	a, ctx := openCache(t, asMaps(true)), t.Context()
+	a, ctx := openCache(t, asMaps(refuseWhenFull)), t.Context()
 	a.promote(1)
 	m := a.named().Map()
 	if err := fillMap(a, m); !errors.Is(err, ErrFull) {
@@ -80,7 +80,7 @@ func TestFullMap(t *testing.T) {
 		t.Error(err)
 	}
 
-	b := openCache(t, asMaps(false))
+	b := openCache(t, asMaps(evictWhenFull))
 	b.promote(1)
 	for n := range 200 {
 		if _, err := b.named().Write(ctx, fmt.Sprint(n), testMessage(fmt.Sprint(n), entrySize), true); err != nil {
@@ -93,7 +93,7 @@ func TestFullMap(t *testing.T) {
 }
 
 func TestMapWithMaxEntries(t *testing.T) {
-	a := openCache(t, func(cfg *Config) { asMaps(true)(cfg); cfg.Caches[0].MaxEntries = 2 })
+	a := openCache(t, func(cfg *Config) { asMaps(refuseWhenFull)(cfg); cfg.Caches[0].MaxEntries = 2 })
 	a.promote(1)
 	for _, id := range []string{"m1", "m2", "m3"} {
 		a.put(id, string(testMessage(id, 0)))
@@ -130,7 +130,7 @@ func TestMapIsLoadedWhole(t *testing.T) {
 // The entries that a map loses at a restart with less memory are counted as evictions.
 func TestEvictionsAtTheStartCount(t *testing.T) {
 	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
-	asMaps(false)(&cfg)
+	asMaps(evictWhenFull)(&cfg)
 	a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
 	a.promote(1)
 	const entries = 500
@@ -149,7 +149,7 @@ func TestEvictionsAtTheStartCount(t *testing.T) {
 func TestEntryAndMessageWithOneKey(t *testing.T) {
 	for _, id := range []string{"o-17", strings.Repeat("x", MaxKey)} {
 		for _, messageFirst := range []bool{false, true} {
-			a, b, ctx := start(t, "a", asMaps(false)), start(t, "b", asMaps(false)), t.Context()
+			a, b, ctx := start(t, "a", asMaps(evictWhenFull)), start(t, "b", asMaps(evictWhenFull)), t.Context()
 			a.promote(1)
 			b.Follow(a.term(1), a.Addr())
 
@@ -200,7 +200,7 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 
 // The import of a cache.aside asks Replaces, so that it restores an entry beside a message, and the other way round.
 func TestReplaces(t *testing.T) {
-	a := openCache(t, asMaps(false))
+	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
 	values := func(id string) [2][]byte { return [2][]byte{[]byte("paid"), testMessage(id, 0)} }
 	for kept, id := range []string{"entry", "message"} {
@@ -215,7 +215,7 @@ func TestReplaces(t *testing.T) {
 
 // A master of an earlier release writes a message under its id, and leaves the alternate key alone.
 func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
-	a := openCache(t, asMaps(false))
+	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
 	a.put("o", "paid")
 	_, _ = a.named().Write(t.Context(), "o", testMessage("o", 1), true)
@@ -231,7 +231,7 @@ func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 
 // A watcher that begins at the position of a listing receives the map's later changes, and no messages.
 func TestWatchFromAListing(t *testing.T) {
-	a := openCache(t, asMaps(false))
+	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
 	m := a.named().Map()
 	a.put("listed", "1")
@@ -258,6 +258,7 @@ func TestWatchFromAListing(t *testing.T) {
 	}
 }
 
+// A master and its slave exchange Config.Greeting. The welcome carries it behind all other fields.
 func TestGreeting(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
 	a.promote(1)
@@ -278,7 +279,7 @@ func TestGreeting(t *testing.T) {
 
 // An import has the key under which a message was stored at another time.
 func TestMessageIsWrittenByItsID(t *testing.T) {
-	a := openCache(t, asMaps(false))
+	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
 	a.put("o", string(testMessage("o", 1)))
 	if !a.named().Replaces(alternateKey("o"), testMessage("o", 2)) {
@@ -295,7 +296,7 @@ func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
 		t.Error("a cache is internal without Config.Maps")
 	}
 
-	a := openCache(t, asMaps(false), func(cfg *Config) { cfg.Maps.Internal = "other" })
+	a := openCache(t, asMaps(evictWhenFull), func(cfg *Config) { cfg.Maps.Internal = "other" })
 	for name, want := range map[string]bool{"other": true, DefaultName: false} {
 		t.Run(name, func(t *testing.T) {
 			if got := a.cacheNamed(name).IsInternal(); got != want {
@@ -306,7 +307,7 @@ func TestOnlyTheCacheThatMapsNamesIsInternal(t *testing.T) {
 }
 
 func TestReserveForMessagesTakesAnEighthOfTheRoomOfMaps(t *testing.T) {
-	a := openMaster(t, asMaps(false), func(cfg *Config) { cfg.Maps.Reserve = false })
+	a := openMaster(t, asMaps(evictWhenFull), func(cfg *Config) { cfg.Maps.Reserve = false })
 	want := a.Status().Maps.Room / 8 * 7
 
 	a.named().ReserveForMessages()
@@ -316,10 +317,10 @@ func TestReserveForMessagesTakesAnEighthOfTheRoomOfMaps(t *testing.T) {
 }
 
 func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
-	a := openMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(evictWhenFull))
 
 	// Six of these entries fit into the memory, but not into the room of the maps.
-	a.write(strings.Repeat("v", 900<<10), false, numberedTestKeys(6)...)
+	a.write(strings.Repeat("v", 900<<10), asFinished, numberedTestKeys(6)...)
 	wantKeysInAnyOrder(t, "the keys", a.named().KeysWithPrefix(""), "1", "2", "3", "4", "5")
 }
 
@@ -327,9 +328,9 @@ func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
 func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
 	for factor, want := range map[int64]bool{3: true, 4: false} {
 		t.Run(fmt.Sprint("factor=", factor), func(t *testing.T) {
-			a := openMaster(t, asMaps(false))
-			a.write(strings.Repeat("v", 1<<20), false, "a", "b", "c")
-			a.write(string(testMessage("order", 900<<10)), true, "order")
+			a := openMaster(t, asMaps(evictWhenFull))
+			a.write(strings.Repeat("v", 1<<20), asFinished, "a", "b", "c")
+			a.write(string(testMessage("order", 900<<10)), asInFlight, "order")
 
 			// The limit is 6 MiB.
 
@@ -341,7 +342,7 @@ func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
 }
 
 func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
-	maps := openMaster(t, asMaps(false))
+	maps := openMaster(t, asMaps(evictWhenFull))
 	for _, tt := range []struct {
 		name string
 		view *Named
@@ -362,7 +363,7 @@ func TestOnlyTheMapViewOfTheDefaultCacheHidesMessages(t *testing.T) {
 }
 
 func TestMapRemovesItsEntriesButNoMessage(t *testing.T) {
-	a := openMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(evictWhenFull))
 	a.put("entry", "1")
 	a.put("order", string(testMessage("order", 0)))
 
@@ -376,7 +377,7 @@ func TestMapRemovesItsEntriesButNoMessage(t *testing.T) {
 }
 
 func TestMessageIsStoredBesideAnEntryWithItsKey(t *testing.T) {
-	a := openMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(evictWhenFull))
 	a.put("k", "entry")
 	a.put("k", string(testMessage("k", 0)))
 
@@ -389,7 +390,7 @@ func TestMessageIsStoredBesideAnEntryWithItsKey(t *testing.T) {
 }
 
 func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
-	a := openMaster(t, asMaps(false))
+	a := openMaster(t, asMaps(evictWhenFull))
 	a.put("k", string(testMessage("k", 0)))
 
 	wantCallResult(t, "Swap in the cache", a.named().Swap(t.Context(), "k", nil, []byte("1")), ErrChanged)
@@ -399,7 +400,7 @@ func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
 func TestEntryReplacesOnlyAnotherEntry(t *testing.T) {
 	for key, want := range map[string]bool{"entry": true, "order": false, "missing": false} {
 		t.Run(key, func(t *testing.T) {
-			a := openMaster(t, asMaps(false))
+			a := openMaster(t, asMaps(evictWhenFull))
 			a.put("entry", "1")
 			a.put("order", string(testMessage("order", 0)))
 
@@ -413,10 +414,10 @@ func TestEntryReplacesOnlyAnotherEntry(t *testing.T) {
 func TestHasMessageIgnoresExpiredAndUncommittedMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, byQuorum, withDefaultSpec(Spec{Synchronous: true, TimeToLive: time.Minute}))
-		a.write("1", false, "expired")
-		a.write("1", true, "running")
+		a.write("1", asFinished, "expired")
+		a.write("1", asInFlight, "running")
 		time.Sleep(time.Minute)
-		a.write("1", false, "finished")
+		a.write("1", asFinished, "finished")
 		wantCallResult(t, "PutInFlight", a.named().PutInFlight(impatientContext(), "new", nil), context.Canceled)
 
 		var got []string
@@ -431,7 +432,7 @@ func TestHasMessageIgnoresExpiredAndUncommittedMessages(t *testing.T) {
 
 func TestHasMessageDoesNotCopyAMessageInFlight(t *testing.T) {
 	a := openMaster(t)
-	a.write(strings.Repeat("v", 1000), true, "order")
+	a.write(strings.Repeat("v", 1000), asInFlight, "order")
 	n := a.named()
 
 	if got := testing.AllocsPerRun(100, func() { n.HasMessage("order") }); got != 0 {

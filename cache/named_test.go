@@ -55,7 +55,7 @@ func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
 
 		wantCallResult(t, "Put", a.named().Put(t.Context(), "a", []byte("2")), ErrNotMaster)
 		wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), ErrNotMaster)
-		a.write("3", false, "b")
+		a.write("3", asFinished, "b")
 		a.wantVisible(map[string]string{"a": "1", "b": "3"})
 	})
 }
@@ -75,7 +75,7 @@ func TestChangesThatNeedNoCommitAreVisibleAtOnce(t *testing.T) {
 	a.put("a", "local")
 	a.wantVisible(map[string]string{"a": "local"})
 
-	a.write("not awaited", false, "a")
+	a.write("not awaited", asFinished, "a")
 	a.wantVisible(map[string]string{"a": "not awaited"})
 
 	wantCallResult(t, "Remove", a.named().Remove(t.Context(), "a"), nil)
@@ -84,7 +84,7 @@ func TestChangesThatNeedNoCommitAreVisibleAtOnce(t *testing.T) {
 
 func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
 	put := func(a *instance) { a.put("new", "1") }
-	write := func(a *instance) { a.write("1", false, "new") }
+	write := func(a *instance) { a.write("1", asFinished, "new") }
 	remove := func(a *instance) { wantCallResult(t, "Remove", a.named().Remove(t.Context(), "old"), nil) }
 
 	for _, tt := range []struct {
@@ -104,7 +104,7 @@ func TestOnlyAChangeThatWaitsForSlavesReportsTheirAbsence(t *testing.T) {
 			a := openMaster(t, withDefaultSpec(tt.spec), func(cfg *Config) {
 				cfg.OnEvent = func(e Event) { events = append(events, e.Type) }
 			})
-			a.write("1", false, "old")
+			a.write("1", asFinished, "old")
 
 			tt.change(a)
 			a.events.run(impatientContext())

@@ -10,7 +10,7 @@ import (
 // overflowSmallLog writes more than a log of 1 MiB keeps in memory.
 func (i *instance) overflowSmallLog() {
 	i.t.Helper()
-	i.write(strings.Repeat("v", MaxValue), false, "filler", "filler", "filler")
+	i.write(strings.Repeat("v", MaxValue), asFinished, "filler", "filler", "filler")
 }
 
 // blockedWatcher starts a watcher that expects no change, and returns a channel for its result.

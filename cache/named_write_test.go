@@ -114,9 +114,9 @@ func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
 		first, second string
 		want          Op
 	}{
-		{"an entry after an entry", asMaps(false), "1", "2", OpUpdate},
-		{"a message after a message", asMaps(false), message, message, OpUpdate},
-		{"an entry after a message", asMaps(false), message, "2", OpPut},
+		{"an entry after an entry", asMaps(evictWhenFull), "1", "2", OpUpdate},
+		{"a message after a message", asMaps(evictWhenFull), message, message, OpUpdate},
+		{"an entry after a message", asMaps(evictWhenFull), message, "2", OpPut},
 		{"an entry after a message without maps", messagesApart, message, "2", OpUpdate},
 	} {
 		runInBubble(t, tt.name, func(t *testing.T) {
@@ -137,8 +137,8 @@ func TestLogSaysWhetherAPutIsInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t)
 		before := a.Visible()
-		a.write("1", true, "k")
-		a.write("2", false, "k")
+		a.write("1", asInFlight, "k")
+		a.write("2", asFinished, "k")
 
 		got := changesReportedAfter(t, a.named(), before)
 		if len(got) != 2 || !got[0].InFlight || got[1].InFlight {
@@ -191,7 +191,7 @@ func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
 func waitingForRoomInFlight(t *testing.T) (*instance, <-chan error) {
 	t.Helper()
 	a := openMaster(t, func(cfg *Config) { cfg.MaxInFlight = 1 })
-	a.write("1", true, "running")
+	a.write("1", asInFlight, "running")
 	return a, blockedInBubble(t, func() error { return a.named().PutInFlight(t.Context(), "next", nil) })
 }
 
@@ -221,7 +221,7 @@ func TestPutThatWaitsForRoomFailsWhenWritesEnd(t *testing.T) {
 // Write hides nothing, so it needs no memory for the value that it replaces.
 func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) {
 	a := openMaster(t, byQuorum, withLogOfOneMiB)
-	a.write(strings.Repeat("v", 1<<20), false, "large")
+	a.write(strings.Repeat("v", 1<<20), asFinished, "large")
 	a.putUncommitted("large", "1")
 
 	wantCallResult(t, "Put", a.named().Put(impatientContext(), "put", nil), context.Canceled)
@@ -233,7 +233,7 @@ func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) 
 func TestPutEvictsAsManyBatchesAsTheLimitRequires(t *testing.T) {
 	const limit = 10
 	a := openMaster(t)
-	a.write("1", false, numberedTestKeys(3*evictionBatchSize)...)
+	a.write("1", asFinished, numberedTestKeys(3*evictionBatchSize)...)
 
 	// A new master can have a lower limit than the one that has written the entries.
 	a.named().table().spec.MaxEntries = limit
@@ -274,7 +274,7 @@ func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			a := openMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
 			value := strings.Repeat("v", 16<<10)
-			a.write(value, false, numberedTestKeys(60)...)
+			a.write(value, asFinished, numberedTestKeys(60)...)
 			if tt.isLagging {
 				a.followers[&follower{cache: a.Cache}] = struct{}{} // This slave has acknowledged nothing.
 			}

@@ -20,7 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// One that has no answer, as those of an earlier release, is passed over.
+// Ask skips a peer that has no answer, such as one of an earlier release.
 func TestAsk(t *testing.T) {
 	system.MostlyWaits(t)
 	a, _, _ := startThree(t, func(cfg *Config) {
@@ -38,7 +38,7 @@ func TestAsk(t *testing.T) {
 }
 
 func TestDialFailsWithoutAValidWelcome(t *testing.T) {
-	body := scriptedWelcome(2, 3).marshal()
+	body := scriptedWelcome(peer2, 3).marshal()
 	accessDenied := []byte{0x15, 3, 3, 0, 2, 2, 49}
 
 	for _, tt := range []struct {
@@ -57,7 +57,7 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1), func(cfg *Config) { cfg.Keys = tt.keys })
-			peer := s.expectDial(2, peerSends(tt.reply))
+			peer := s.expectDial(peer2, peerSends(tt.reply))
 			peer.failNextWrite = tt.writeFails
 
 			_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
@@ -70,7 +70,7 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 
 func TestCacheThatHasShutDownOpensNoSession(t *testing.T) {
 	s := openCache(t, withID(1))
-	s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)))
+	s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 3)))
 	s.shutDown()
 
 	_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
@@ -85,7 +85,7 @@ func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
 		s := openCache(t, withID(1), withKey)
 		peer := openCache(t, withID(1), withKey)
 		near, far := net.Pipe()
-		s.expectDialOn(2, near)
+		s.expectDialOn(peer2, near)
 
 		var serving sync.WaitGroup
 		defer serving.Wait()
@@ -155,8 +155,8 @@ func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s := openCache(t, withID(1))
 		s.meet(n, 2, 3, 4) // Peer 4 refuses the connection.
-		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 3)), scriptedAnswer("two"))
-		s.expectDial(3, peerWelcomes(scriptedWelcome(3, 3)), peerSends(scriptedLive(1, 3)))
+		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 3)), scriptedAnswer("two"))
+		s.expectDial(peer3, peerWelcomes(scriptedWelcome(peer3, 3)), peerSends(scriptedLive(1, 3)))
 
 		var got []string
 		for answer := range s.Ask(t.Context()) {

@@ -220,7 +220,7 @@ func TestBackupFillsEachFrameUpToASegment(t *testing.T) {
 	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
 	a.writeSegments(1)
-	a.write("v", false, "a", "b")
+	a.write("v", asFinished, "a", "b")
 
 	var file bytes.Buffer
 	a.must(a.Backup(t.Context(), &file, 0))
@@ -240,7 +240,7 @@ func TestBackupFillsEachFrameUpToASegment(t *testing.T) {
 
 func TestBackupStopsAtTheFirstErrorOfItsWriter(t *testing.T) {
 	a := comparingRig(t)
-	a.write("v", false, "last")
+	a.write("v", asFinished, "last")
 	view := a.openView()
 	defer view.close()
 
@@ -255,8 +255,8 @@ func TestBackupStopsAtTheFirstErrorOfItsWriter(t *testing.T) {
 func TestExportListsFinishedEntriesThenPartsThenTheOthersInFlight(t *testing.T) {
 	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
-	a.write("v", true, "run", PartPrefix+"page")
-	a.write("v", false, "finished")
+	a.write("v", asInFlight, "run", PartPrefix+"page")
+	a.write("v", asFinished, "finished")
 
 	var got []string
 	a.Export("", func(_ string, e *Entry) bool {
@@ -270,7 +270,7 @@ func TestExportListsFinishedEntriesThenPartsThenTheOthersInFlight(t *testing.T) 
 
 func TestExportEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 	a := comparingRig(t)
-	a.write("v", false, "second")
+	a.write("v", asFinished, "second")
 
 	calls := 0
 	a.Export("", func(string, *Entry) bool {
@@ -285,7 +285,7 @@ func TestExportEndsWhenItsCallbackReturnsFalse(t *testing.T) {
 func TestExportSelectsCachesByNameAndNeverTheInternalOne(t *testing.T) {
 	for name, want := range map[string]string{"": "a/k=v b/k=v", "b": "b/k=v", "internal": ""} {
 		t.Run("cache="+name, func(t *testing.T) {
-			a := openCache(t, withLogOfOneMiB, asMaps(false), func(cfg *Config) {
+			a := openCache(t, withLogOfOneMiB, asMaps(evictWhenFull), func(cfg *Config) {
 				cfg.Caches = []Spec{{Name: "a"}, {Name: "b"}, {Name: "internal"}}
 				cfg.Maps.Internal = "internal"
 			})
@@ -309,7 +309,7 @@ func TestExportOmitsExpiredEntries(t *testing.T) {
 			cfg.Caches = []Spec{{Name: DefaultName, TimeToLive: time.Hour}}
 		})
 		a.promote(1)
-		a.write("v", false, "k")
+		a.write("v", asFinished, "k")
 
 		time.Sleep(2 * time.Hour)
 		if got := a.exported(""); len(got) > 0 {

@@ -333,7 +333,7 @@ func TestSearchListsAnEntryThatThePeerLacksUnlessItHasChangedHereSince(t *testin
 		want      string
 	}{
 		"unchanged": {func(*instance) {}, "equal false; k a1 b-"},
-		"updated":   {func(a *instance) { a.write("w", false, "k") }, "equal false"},
+		"updated":   {func(a *instance) { a.write("w", asFinished, "k") }, "equal false"},
 		"removed":   {func(a *instance) { a.must(a.named().Remove(a.t.Context(), "k")) }, "equal false"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -376,7 +376,7 @@ func TestSearchListsAnEntryOfThePeerOnlyIfItDiffersForGood(t *testing.T) {
 func TestSearchDoesNotListAnEntryThatHasArrivedHereMeanwhile(t *testing.T) {
 	a := comparingRig(t)
 	a.answerDialsWith(func() []byte {
-		a.write("v", false, "late")
+		a.write("v", asFinished, "late")
 		entry := madeEntry(a.Pos().N, madePut("late", "v"))
 		return rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil))
 	})

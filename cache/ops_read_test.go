@@ -56,6 +56,8 @@ func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
 	wantErrorText(t, err, statErr.Error())
 }
 
+// Loading has stopped at a frame that is intact when it is read again. After an EOF or a wrong checksum, the instance
+// was merely still writing that frame. Malformed content means that the file is damaged.
 func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {
 	file := bytes.NewReader(madeLog(11, madePut("k", "v")))
 	for loadErr, want := range map[error]bool{io.EOF: false, frame.ErrChecksum: false, errMalformed: true} {

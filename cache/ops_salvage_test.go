@@ -22,7 +22,7 @@ func TestSalvage(t *testing.T) {
 	if err := a.named().PutInFlight(t.Context(), "payout", []byte("begun")); err != nil {
 		t.Fatal(err)
 	}
-	a.disk.save(true)
+	a.disk.save(atStop)
 	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 
 	if err := a.named().Remove(t.Context(), "payout"); err != nil {
@@ -48,7 +48,7 @@ func TestSalvage(t *testing.T) {
 func TestSalvageByIdentity(t *testing.T) {
 	const steps = 4
 	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
-		a := openCache(t, func(cfg *Config) { asMaps(false)(cfg); cfg.Dir = t.TempDir() })
+		a := openCache(t, func(cfg *Config) { asMaps(evictWhenFull)(cfg); cfg.Dir = t.TempDir() })
 		a.promote(1)
 
 		var states [][2]string // the entry and the message after each step; empty: there is none
@@ -105,7 +105,7 @@ func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
-	a.disk.save(true)
+	a.disk.save(atStop)
 
 	body := make([]byte, oplog.BatchHeaderSize)
 	header := oplog.BatchHeader{Epoch: 1, First: a.Pos().N + 1, Count: 1}
@@ -123,7 +123,7 @@ func TestSalvageSkipsARecordWithAnImpossibleCacheIndex(t *testing.T) {
 func salvageMadeCopy(t *testing.T, file []byte, last uint64) []Salvaged {
 	t.Helper()
 	var cfg Config
-	asMaps(false)(&cfg)
+	asMaps(evictWhenFull)(&cfg)
 
 	terms := []Term{{Epoch: 1, Master: madeTerm.term.Instance.String(), From: 1}}
 	lost, _, err := cfg.Maps.Salvage(bytes.NewReader(file), terms, last)

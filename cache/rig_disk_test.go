@@ -62,8 +62,8 @@ func savedMaster(t *testing.T, changes ...func(*Config)) *instance {
 	r := openOnFakeDisk(t, t.TempDir(), changes...)
 	r.SetVoters(alone())
 	r.promote(1)
-	r.write("1", false, "first")
-	r.disk.save(false)
+	r.write("1", asFinished, "first")
+	r.disk.save(whileRunning)
 	return r
 }
 
@@ -151,7 +151,7 @@ func (i *instance) makeCompactionDue() { i.disk.snapshotBytes -= 2 * compactAfte
 func (i *instance) writeSegments(count int) {
 	i.t.Helper()
 	for range count {
-		i.write(strings.Repeat("v", oplog.SegmentSize), false, fmt.Sprint("large", i.Pos().N))
+		i.write(strings.Repeat("v", oplog.SegmentSize), asFinished, fmt.Sprint("large", i.Pos().N))
 	}
 }
 
@@ -198,6 +198,7 @@ func madeBatch(first uint64, records ...oplog.Record) []byte {
 	return body
 }
 
+// madeLog returns a frame of the log, whose records are numbered from first on.
 func madeLog(first uint64, records ...oplog.Record) []byte {
 	return frame.New(frame.Live, madeBatch(first, records...))
 }
@@ -283,7 +284,7 @@ func twoWrites(t *testing.T, durable, graceful bool) (dir string, between int) {
 	a.SetVoters(alone())
 	a.promote(1)
 	a.writeRecord()
-	a.disk.save(false)
+	a.disk.save(whileRunning)
 	between = int(a.disk.copyFileSize)
 	a.writeRecord()
 	a.disk.save(graceful)
@@ -370,7 +371,7 @@ func comparingRig(t *testing.T) *instance {
 	t.Helper()
 	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
-	a.write("v", false, "k")
+	a.write("v", asFinished, "k")
 	return a
 }
 

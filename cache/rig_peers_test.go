@@ -187,6 +187,9 @@ func (c *scriptedConn) receivedHello(t *testing.T) (h hello) {
 // scriptedMaster is the id of the master of followedTerm.
 const scriptedMaster = 9
 
+// These are the ids of other scripted peers. The cache under test has the id 1.
+const peer2, peer3 = 2, 3
+
 // scriptedAddr returns the address of a peer on a gossipNet.
 func scriptedAddr(id byte) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, id}), gossipPort)

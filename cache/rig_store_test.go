@@ -89,13 +89,13 @@ func (c storeCopy) logWrite(x *table, key, value string, writtenAt int64, inFlig
 // finish writes a finished entry to the default cache, at the time 0.
 func (c storeCopy) finish(key, value string) *entry {
 	c.t.Helper()
-	return c.logWrite(c.defaultTable(), key, value, 0, false)
+	return c.logWrite(c.defaultTable(), key, value, 0, asFinished)
 }
 
 // begin writes an entry in flight to the default cache, at the time 0.
 func (c storeCopy) begin(key, value string) *entry {
 	c.t.Helper()
-	return c.logWrite(c.defaultTable(), key, value, 0, true)
+	return c.logWrite(c.defaultTable(), key, value, 0, asInFlight)
 }
 
 // logOp logs an operation without a value on a key of the default cache.
@@ -120,14 +120,14 @@ const storePromiseKey = "remember/1h0m0s/orders"
 func (c storeCopy) addArchive() *table {
 	c.t.Helper()
 	a := c.addCache(archive.Name)
-	c.logWrite(a, storePromiseKey, "0 0", 0, false)
+	c.logWrite(a, storePromiseKey, "0 0", 0, asFinished)
 	return a
 }
 
 // addSegment writes a segment of the workflow "orders" to the archive.
 func (c storeCopy) addSegment(key string, writtenAt int64, hashes ...archive.Hash) *entry {
 	c.t.Helper()
-	return c.logWrite(c.archive, key, storeSegment(hashes...), writtenAt, false)
+	return c.logWrite(c.archive, key, storeSegment(hashes...), writtenAt, asFinished)
 }
 
 // storeSegment returns the value of a segment of the workflow "orders".
@@ -208,7 +208,7 @@ func storeGiveUp() bool { return false }
 
 // divergedOfArchive is like storeDiverged, for a finished entry of the archive.
 func divergedOfArchive(key, value string) *divergedEntry {
-	o := storeDiverged(key, value, false)
+	o := storeDiverged(key, value, asFinished)
 	o.table = archive.Name
 	return o
 }
@@ -216,13 +216,13 @@ func divergedOfArchive(key, value string) *divergedEntry {
 // evictMessageOf writes a finished message with this time, and evicts it. It needs the configuration storeWorkflows.
 func (c storeCopy) evictMessageOf(writtenAt int64) {
 	c.t.Helper()
-	c.logWrite(c.defaultTable(), "evicted", "orders:done", writtenAt, false)
+	c.logWrite(c.defaultTable(), "evicted", "orders:done", writtenAt, asFinished)
 	c.logOp(oplog.OpEvict, "evicted")
 }
 
 // storeTombstone returns a diverged entry that has been dropped.
 func storeTombstone(key string) *divergedEntry {
-	o := storeDiverged(key, "", false)
+	o := storeDiverged(key, "", asFinished)
 	o.dropped = true
 	return o
 }

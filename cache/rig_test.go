@@ -28,6 +28,13 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// These constants name the boolean arguments of frequent calls.
+const (
+	asInFlight, asFinished        = true, false // the state of an entry that a test writes
+	atStop, whileRunning          = true, false // the occasion of disk.save
+	refuseWhenFull, evictWhenFull = true, false // the values of Maps.NoEviction
+)
+
 // instance is a cache under test. [openCache] returns one that does not run, and [start] one that runs on loopback.
 type instance struct {
 	*Cache
@@ -110,6 +117,10 @@ func start(t *testing.T, name string, change func(*Config)) *instance {
 
 // countEvents returns how many events of a type a running cache has delivered.
 func (i *instance) countEvents(typ EventType) int {
+	if i.stop == nil {
+		i.t.Fatal("a cache that does not run delivers no events; use emitted")
+	}
+
 	i.deliveredMu.Lock()
 	defer i.deliveredMu.Unlock()
 	n := 0
@@ -402,7 +413,7 @@ func openHidingMaster(t *testing.T, change func(*Config)) (a *instance, commit f
 	a = openCache(t, withDefaultMemory, durableIn(t.TempDir()), change)
 	a.SetVoters(alone())
 	a.promote(1)
-	commit = func() { a.disk.save(false) }
+	commit = func() { a.disk.save(whileRunning) }
 	commit()
 	return a, commit
 }
@@ -613,8 +624,16 @@ func runInBubble(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
+// requireQueuedEvents ends the test if events do not stay in the queue. A check for their absence would always pass.
+func (i *instance) requireQueuedEvents() {
+	if i.stop != nil {
+		i.t.Fatal("a running cache empties its queue of events; use countEvents")
+	}
+}
+
 // emitted returns the events of one type that the cache has emitted.
 func (i *instance) emitted(typ EventType) []Event {
+	i.requireQueuedEvents()
 	i.events.mu.Lock()
 	defer i.events.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(i.events.queue), func(e Event) bool { return e.Type != typ })
@@ -629,6 +648,7 @@ func (i *instance) wantEvents(typ EventType, want int) {
 
 // takeEvents empties the queue of events, and returns those of one type.
 func (i *instance) takeEvents(typ EventType) (taken []Event) {
+	i.requireQueuedEvents()
 	q := i.events
 	q.mu.Lock()
 	defer q.mu.Unlock()

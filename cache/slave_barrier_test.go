@@ -40,7 +40,7 @@ func TestBarrierPromisesItsOwnTerm(t *testing.T) {
 func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.expectPull(2, 1, 5)
+		s.expectPull(peer2, 1, 5)
 		s.wantBarrier(5, 2, 3)
 
 		if took := s.uptime(); took != 0 {
@@ -54,23 +54,23 @@ func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		quick := s.expectPull(2, 1, 3)
-		slow := s.expectPull(3, 1, 5)
+		quick := s.expectPull(peer2, 1, 3)
+		slow := s.expectPull(peer3, 1, 5)
 		slow.steps = append([]peerStep{peerWaits(barrierAnswerTimeout / 4)}, slow.steps...)
 
 		s.wantBarrier(5, 2, 3)
 		if len(quick.received(frame.Go)) > 0 {
 			t.Error("the peer with the older log was asked for records, want only the other one")
 		}
-		s.wantDials(2, 1)
+		s.wantDials(peer2, 1)
 	})
 }
 
 func TestCancelledBarrierClosesItsSessionsAndReportsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		answered := s.expectPull(2, 1, 5)
-		s.expectDial(3, peerWaits(time.Hour))
+		answered := s.expectPull(peer2, 1, 5)
+		s.expectDial(peer3, peerWaits(time.Hour))
 
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(barrierAnswerTimeout/4, cancel)
@@ -99,7 +99,7 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 					cfg.Quorum = tt.quorum
 					cfg.Caches = []Spec{{Name: DefaultName, Synchronous: tt.synchronous}}
 				})
-				s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)))
+				s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)))
 
 				s.wantBarrier(0, 2)
 				s.wantEvents(EventLost, tt.wantEvents)
@@ -111,18 +111,18 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 func TestBarrierTurnsToTheNextPeerIfATransferBringsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)))
-		s.expectPull(3, 1, 4)
-		s.expectPull(3, 1, 4)
+		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)))
+		s.expectPull(peer3, 1, 4)
+		s.expectPull(peer3, 1, 4)
 
 		s.wantBarrier(4, 2, 3)
-		s.wantDials(2, 1)
+		s.wantDials(peer2, 1)
 		s.wantLogged(barrierWarning, 1)
 	})
 }
 
 func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T) {
-	log := scriptedWelcome(2, 5)
+	log := scriptedWelcome(peer2, 5)
 	for _, tt := range []struct {
 		name      string
 		welcome   welcome
@@ -130,7 +130,7 @@ func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T
 		wantAgain bool
 	}{
 		{"some records", log, peerSends(scriptedLive(1, 3)), true},
-		{"some entries", scriptedSnapshotWelcome(2, 5), peerSends(scriptedEntries(3)), true},
+		{"some entries", scriptedSnapshotWelcome(peer2, 5), peerSends(scriptedEntries(3)), true},
 		{"nothing", log, peerSends(), false},
 		{"some records and an end", log, peerSends(scriptedLive(1, 3), frame.New(frame.End, nil)), false},
 	} {
@@ -151,7 +151,8 @@ func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		s := openCache(t, withID(1))
-		offer, _ := s.welcomedBy(modePull, scriptedWelcome(2, 5), peerSends(scriptedLive(1, 3)), whileReading(cancel))
+		firstRecords := peerSends(scriptedLive(1, 3))
+		offer, _ := s.welcomedBy(modePull, scriptedWelcome(peer2, 5), firstRecords, whileReading(cancel))
 
 		if again := s.pullFromNewestPeer(ctx, []*session{offer}, followedTerm); len(again) > 0 {
 			t.Errorf("peers to ask again = %v, want none", again)
@@ -170,7 +171,7 @@ func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := openCache(t, withID(1))
 				s.copyUpTo(3)
-				offer, peer := s.welcomedBy(modePull, scriptedWelcome(2, 5))
+				offer, peer := s.welcomedBy(modePull, scriptedWelcome(peer2, 5))
 				outdate(s)
 
 				again := s.pullFromNewestPeer(t.Context(), []*session{offer}, followedTerm)
@@ -232,7 +233,7 @@ func TestOnlyAHelloToTheMasterHasAGreetingAndDeclinesEntries(t *testing.T) {
 
 // A slave that has answered a new master's barrier accepts no more records from the old master, although that stream is
 // open (PROTOCOL.md §10.6).
-func TestAPullSealsASlave(t *testing.T) {
+func TestBarrierSealsASlave(t *testing.T) {
 	system.MostlyWaits(t)
 	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
 	a.promote(1)
@@ -256,7 +257,7 @@ func TestAPullSealsASlave(t *testing.T) {
 }
 
 // A master that answers the barrier of a later epoch stops writing, and cannot begin a term below that epoch.
-func TestAPullSealsAMaster(t *testing.T) {
+func TestBarrierSealsAMaster(t *testing.T) {
 	a, c := start(t, "a", nil), start(t, "c", nil)
 	a.promote(1)
 	a.put("k", "v")

@@ -208,7 +208,7 @@ func (i *instance) expectPosition(id byte, last uint64) *scriptedConn {
 // openPull makes a pull from another slave the cache's stream.
 func (i *instance) openPull() {
 	i.t.Helper()
-	link, _ := i.welcomedBy(modePull, scriptedWelcome(2, 4))
+	link, _ := i.welcomedBy(modePull, scriptedWelcome(peer2, 4))
 	link.pulledTerm = followedTerm
 	i.attachStream(link)
 	if err := i.requestCopy(link); err != nil {
@@ -303,19 +303,19 @@ func TestPullLoopWarnsOnceThatNoPeerCanUpdateTheCopy(t *testing.T) {
 
 func TestNoPullBeginsWhileAStreamIsOpen(t *testing.T) {
 	s, p := newCutOffSlave(t)
-	p.source = scriptedMember(2)
+	p.source = scriptedMember(peer2)
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 
 	s.pullOnce(t.Context(), p)
-	s.wantDials(2, 0)
+	s.wantDials(peer2, 0)
 }
 
 func TestStatusNamesTheSourceAndTheTimeSinceItsLastRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := newCutOffSlave(t)
-		p.source = scriptedMember(2)
-		s.expectPosition(2, 5)
-		s.expectPull(2, 4, 5)
+		p.source = scriptedMember(peer2)
+		s.expectPosition(peer2, 5)
+		s.expectPull(peer2, 4, 5)
 
 		time.Sleep(time.Minute)
 		s.pullOnce(t.Context(), p)
@@ -352,18 +352,18 @@ func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 			gossipBubble(t, func(t *testing.T, n *gossipNet) {
 				s, p := newCutOffSlave(t)
 				s.meet(n, 3)
-				s.expectPosition(3, 3)
+				s.expectPosition(peer3, 3)
 
-				p.source = scriptedMember(2)
+				p.source = scriptedMember(peer2)
 				if !tt.idle {
 					p.searchAt = s.uptime() + sourceIdleTimeout
 				}
 				if tt.answers {
-					s.expectPosition(2, 3)
+					s.expectPosition(peer2, 3)
 				}
 
 				p.pull(t.Context(), followedTerm)
-				s.wantDials(3, tt.wantDials)
+				s.wantDials(peer3, tt.wantDials)
 				if p.source == nil || p.source.Instance[0] != tt.wantSource {
 					t.Errorf("source = %+v, want peer %d", p.source, tt.wantSource)
 				}
@@ -376,11 +376,11 @@ func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
 		s.meet(n, 2)
-		p.source = scriptedMember(2)
-		s.expectPosition(2, 3)
+		p.source = scriptedMember(peer2)
+		s.expectPosition(peer2, 3)
 
 		p.pull(t.Context(), followedTerm)
-		s.wantDials(2, 1)
+		s.wantDials(peer2, 1)
 	})
 }
 
@@ -388,15 +388,15 @@ func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
 		s.meet(n, 2)
-		s.expectPosition(2, 5)
-		s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
+		s.expectPosition(peer2, 5)
+		s.expectDial(peer2, peerWelcomes(scriptedSnapshotWelcome(peer2, 5)))
 
 		for range 2 {
 			if _, stuck := p.pull(t.Context(), followedTerm); stuck != stuckForSnapshot {
 				t.Errorf("reason = %q, want %q", stuck, stuckForSnapshot)
 			}
 		}
-		s.wantDials(2, 2)
+		s.wantDials(peer2, 2)
 	})
 }
 
@@ -404,10 +404,10 @@ func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
 	for off, want := range map[pullrule.Rule]int{"": 0, pullrule.NoSnapshot: 1} {
 		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
-			s.expectPosition(2, 5)
-			peer := s.expectDial(2, peerWelcomes(scriptedSnapshotWelcome(2, 5)))
+			s.expectPosition(peer2, 5)
+			peer := s.expectDial(peer2, peerWelcomes(scriptedSnapshotWelcome(peer2, 5)))
 
-			p.pullFromPeer(t.Context(), *scriptedMember(2), followedTerm)
+			p.pullFromPeer(t.Context(), *scriptedMember(peer2), followedTerm)
 			if got := len(peer.received(frame.Go)); got != want {
 				t.Errorf("requests for the snapshot with the rule %q off = %d, want %d", off, got, want)
 			}
@@ -415,13 +415,14 @@ func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
 	}
 }
 
+// The slave has three records. Its peer announces five, but hangs up after it has sent the fourth.
 func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := newCutOffSlave(t)
-		s.expectPosition(2, 5)
-		s.expectDial(2, peerWelcomes(scriptedWelcome(2, 5)), peerSends(scriptedLive(4, 4)))
+		s.expectPosition(peer2, 5)
+		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)), peerSends(scriptedLive(4, 4)))
 
-		p.pullFromPeer(t.Context(), *scriptedMember(2), followedTerm)
+		p.pullFromPeer(t.Context(), *scriptedMember(peer2), followedTerm)
 		s.wantLogged("A pull from a peer ended early", 1)
 		if got := s.Pos().N; got != 4 || p.source == nil {
 			t.Errorf("last record = %d and source = %+v, want 4 and the peer", got, p.source)
@@ -433,9 +434,9 @@ func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 	for off, want := range map[pullrule.Rule]Reign{"": {}, pullrule.NoTerm: {Instance: InstanceID{1}}} {
 		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
-			peer := s.expectPosition(2, 3)
+			peer := s.expectPosition(peer2, 3)
 
-			p.dialPeer(t.Context(), *scriptedMember(2), followedTerm, false)
+			p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, false)
 			if got := peer.receivedHello(t).term; got != want {
 				t.Errorf("term in the hello with the rule %q off = %v, want %v", off, got, want)
 			}
@@ -444,7 +445,7 @@ func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 }
 
 func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
-	laterTerm := scriptedWelcome(2, 5)
+	laterTerm := scriptedWelcome(peer2, 5)
 	laterTerm.term.Epoch++
 
 	for _, tt := range []struct {
@@ -453,16 +454,16 @@ func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
 		welcome welcome
 		want    bool
 	}{
-		{"the expected peer", "", scriptedWelcome(2, 5), true},
-		{"a restarted peer", "", scriptedWelcome(3, 5), false},
+		{"the expected peer", "", scriptedWelcome(peer2, 5), true},
+		{"a restarted peer", "", scriptedWelcome(peer3, 5), false},
 		{"a peer in another term", "", laterTerm, false},
 		{"a peer in another term, with the rule off", pullrule.SameTerm, laterTerm, true},
 	} {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(tt.off))
-			s.expectDial(2, peerWelcomes(tt.welcome))
+			s.expectDial(peer2, peerWelcomes(tt.welcome))
 
-			if got := p.dialPeer(t.Context(), *scriptedMember(2), followedTerm, true) != nil; got != tt.want {
+			if got := p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, true) != nil; got != tt.want {
 				t.Errorf("a session with %s is opened = %v, want %v", tt.name, got, tt.want)
 			}
 		})

@@ -61,7 +61,7 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 
 func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
 	s := openCache(t, withID(1))
-	replaced, _ := s.welcomedBy(modePull, scriptedWelcome(2, 3), peerSends(frame.New(frame.End, nil)))
+	replaced, _ := s.welcomedBy(modePull, scriptedWelcome(peer2, 3), peerSends(frame.New(frame.End, nil)))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 
 	if err := s.receive(replaced.conn, replaced.frames, modePull); !errors.Is(err, errOldMaster) {
@@ -84,7 +84,7 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 			link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
 			s.attachStream(link)
 			if tt.replaced {
-				s.openStream(modeFollow, scriptedWelcome(2, 3))
+				s.openStream(modeFollow, scriptedWelcome(peer2, 3))
 			}
 
 			_ = s.receive(link.conn, link.frames, tt.mode)
@@ -177,7 +177,7 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 
 func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
 	s := openCache(t, withID(1))
-	replaced, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3), peerSends(scriptedPing(5, 0, digest{})))
+	replaced, _ := s.welcomedBy(modeFollow, scriptedWelcome(peer2, 3), peerSends(scriptedPing(5, 0, digest{})))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 
 	err := s.receive(replaced.conn, replaced.frames, modeFollow)
@@ -306,7 +306,7 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 
 // The master's log decides whether a cache is partly replicated. A slave with another setting requests no snapshot for
 // that.
-func TestALocalRuleOfASlaveIsNoDifference(t *testing.T) {
+func TestLocalRemovalsOnlyOnASlaveCauseNoResync(t *testing.T) {
 	a := start(t, "a", synchronous)
 	b := start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Caches[0].LocalRemovals = true })
 	a.promote(1)

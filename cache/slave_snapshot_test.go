@@ -251,7 +251,7 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 	a.promote(1)
 	for n := range 5 {
 		a.put(fmt.Sprint("k", n), "value")
-		a.disk.save(true)
+		a.disk.save(atStop)
 	}
 
 	dir := t.TempDir()
@@ -261,7 +261,7 @@ func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
 
 	b := openCache(t, keptIn(dir))
 	b.promote(2)
-	b.disk.save(true)
+	b.disk.save(atStop)
 	if files := b.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), damaged) {
 		t.Errorf("%v are set aside, or not all that was there", files)
 	}
@@ -360,7 +360,7 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
-	a.disk.save(true)
+	a.disk.save(atStop)
 	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 
 	// The instance discards its copy, because for a moment nothing fits.
@@ -371,11 +371,11 @@ func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a.stopIfTooLarge()
 	a.cfg.MaxBytes = most
 	a.mu.Unlock()
-	a.disk.save(true)
+	a.disk.save(atStop)
 
 	a.promote(2)
 	a.put("other", "v")
-	a.disk.save(true)
+	a.disk.save(atStop)
 	if files := a.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), kept) {
 		t.Errorf("%v are set aside, or not what was there", files)
 	}

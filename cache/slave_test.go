@@ -70,7 +70,7 @@ func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 
 		s.Follow(Reign{2, InstanceID{2}}, scriptedAddr(2))
 		gossipPass(2 * minRetryPause)
-		if got := s.dials(2); len(got) < 2 {
+		if got := s.dials(peer2); len(got) < 2 {
 			t.Errorf("the new master was dialled at %v, want at least two dials", got)
 		}
 	})
@@ -135,7 +135,7 @@ func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
 func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(2, 3)), peerSends(scriptedLive(1, 3)))
+		s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(peer2, 3)), peerSends(scriptedLive(1, 3)))
 		s.followFor(0)
 
 		if got := s.Pos(); got != (Pos{}) {
@@ -167,7 +167,7 @@ func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 
 func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
 	s := openCache(t, withID(1))
-	late, _ := s.welcomedBy(modeFollow, scriptedWelcome(2, 3))
+	late, _ := s.welcomedBy(modeFollow, scriptedWelcome(peer2, 3))
 	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -234,8 +234,8 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 		welcome  welcome
 		wantKept bool
 	}{
-		{"a snapshot", scriptedSnapshotWelcome(2, 6), true},
-		{"log records", scriptedWelcome(2, 6), false},
+		{"a snapshot", scriptedSnapshotWelcome(peer2, 6), true},
+		{"log records", scriptedWelcome(peer2, 6), false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newInterruptedSlave(t)

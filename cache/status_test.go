@@ -43,7 +43,7 @@ func TestStatusShowsACacheAsFullAtEitherLimit(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := openMaster(t, withDefaultSpec(Spec{MaxEntries: 7}))
-			a.write(strings.Repeat("v", tt.size), false, tt.keys...)
+			a.write(strings.Repeat("v", tt.size), asFinished, tt.keys...)
 
 			if got := a.Status().Caches[0].Full; got != tt.want {
 				t.Errorf("Full %s = %v, want %v", tt.name, got, tt.want)

@@ -69,7 +69,7 @@ func TestEntryIsArchivedAheadOnlyWhileItAndItsSegmentAreUnchanged(t *testing.T) 
 func TestSegmentExpiresEarlierAfterTheLongerPromiseIsRemoved(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()
-	c.logWrite(a, "remember/1s/orders", "0 0", 0, false)
+	c.logWrite(a, "remember/1s/orders", "0 0", 0, asFinished)
 	c.addSegment("s", 0, archive.HashOf("o-1", ""))
 
 	a.remove(a.peek(storePromiseKey))
@@ -98,7 +98,7 @@ func TestOnlyTheFirstPromiseOfAWorkflowEndsTheAdviceToDeclareOne(t *testing.T) {
 			a := c.addArchive()
 			c.defaultTable().hasEvictedUndeclared = true
 
-			c.logWrite(a, key, "0 0", 0, false)
+			c.logWrite(a, key, "0 0", 0, asFinished)
 			if got := c.defaultTable().hasEvictedUndeclared; got != wantAdvice {
 				t.Errorf("advice after a put of %s = %v, want %v", key, got, wantAdvice)
 			}
@@ -153,7 +153,7 @@ func TestCopyThatIsTooLargeDropsItsOldestFinishedSegmentsFirst(t *testing.T) {
 	c := newStoreCopy(t)
 	c.finish("entry", "older than all segments")
 	a := c.addArchive()
-	c.logWrite(a, "in-flight", storeSegment(), 0, true)
+	c.logWrite(a, "in-flight", storeSegment(), 0, asInFlight)
 	c.addSegment("old", 10, archive.HashOf("o-1", ""))
 	c.addSegment("new", 20, archive.HashOf("o-2", ""))
 
@@ -187,7 +187,7 @@ func TestEntryOfTheArchiveExpiresByItsPromiseUnlessItIsInFlight(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()
 	finished := c.addSegment("finished", 0)
-	inFlight := c.logWrite(a, "in-flight", storeSegment(), 0, true)
+	inFlight := c.logWrite(a, "in-flight", storeSegment(), 0, asInFlight)
 
 	hour := time.Hour.Milliseconds()
 	if got := a.expiresAt(finished); got != hour {

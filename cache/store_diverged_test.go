@@ -34,10 +34,10 @@ func TestDivergedEntryStaysPendingUntilTheLogHasItsVersionOrANewerOne(t *testing
 	for logged, wantPending := range map[uint64]int{4: 1, 5: 0, 6: 0} {
 		t.Run(fmt.Sprint("logged=", logged), func(t *testing.T) {
 			c := newStoreCopy(t)
-			own := storeDiverged("k", "own", false)
+			own := storeDiverged("k", "own", asFinished)
 			c.pendingDiverged = map[divergedID]*divergedEntry{own.divergedID: own}
 
-			o := storeDiverged("k", "logged", false)
+			o := storeDiverged("k", "logged", asFinished)
 			o.originalRecord = logged
 			c.list(o)
 			if got := len(c.pendingDiverged); got != wantPending {
@@ -61,9 +61,9 @@ func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t)
-			c.list(storeDiverged("k", "first", false))
+			c.list(storeDiverged("k", "first", asFinished))
 
-			second := storeDiverged("k", "second", false)
+			second := storeDiverged("k", "second", asFinished)
 			second.originalRecord = tt.record
 			second.dropped = tt.dropped
 			c.list(second)
@@ -77,7 +77,7 @@ func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
 func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
 	c := newStoreCopy(t)
 	c.maxTombstones = 2
-	c.list(storeDiverged("live", "v", false))
+	c.list(storeDiverged("live", "v", asFinished))
 
 	for _, step := range []struct {
 		key            string
@@ -89,7 +89,7 @@ func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
 		}
 	}
 
-	c.list(storeDiverged("live", "v", false))
+	c.list(storeDiverged("live", "v", asFinished))
 	if got := len(c.diverged) - 1; got != 2 {
 		t.Errorf("after a duplicate the copy has %d tombstones, want 2", got)
 	}
@@ -97,8 +97,8 @@ func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
 
 func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
 	c := newStoreCopy(t)
-	finished := storeDiverged("finished", "v", false)
-	inFlight := storeDiverged("begun", "v", true)
+	finished := storeDiverged("finished", "v", asFinished)
+	inFlight := storeDiverged("begun", "v", asInFlight)
 	c.list(finished)
 	c.list(inFlight)
 	c.list(storeTombstone("dropped"))
@@ -122,11 +122,11 @@ func TestEvictionQueueDoesNotGrowWithObsoleteDivergedEntries(t *testing.T) {
 	const rounds = evictionBatchSize + 10
 	for name, round := range map[string]func(c storeCopy, n int){
 		"dropped": func(c storeCopy, n int) {
-			c.list(storeDiverged(strconv.Itoa(n), "v", false))
+			c.list(storeDiverged(strconv.Itoa(n), "v", asFinished))
 			c.logOp(oplog.OpDropDiverged, strconv.Itoa(n))
 		},
 		"replaced": func(c storeCopy, n int) {
-			o := storeDiverged("k", "v", false)
+			o := storeDiverged("k", "v", asFinished)
 			o.originalRecord = uint64(n)
 			c.list(o)
 		},
@@ -165,7 +165,7 @@ func TestDivergedEntriesAreTheWritesAfterTheForkThatTheNewerCopyLacks(t *testing
 	old.finish("differs", "old")
 	newer.finish("differs", "new")
 	old.begin("lacking", "v")
-	old.logWrite(old.addCache("only here"), "other", "v", 0, false)
+	old.logWrite(old.addCache("only here"), "other", "v", 0, asFinished)
 
 	if got, want := old.divergedFrom(newer, fork), "differs=old, lacking=v in flight, other=v"; got != want {
 		t.Errorf("diverged = %q, want %q", got, want)
@@ -174,15 +174,15 @@ func TestDivergedEntriesAreTheWritesAfterTheForkThatTheNewerCopyLacks(t *testing
 
 func TestListedEntriesAreOfferedAgainUnlessDroppedOrLoggedBeforeTheFork(t *testing.T) {
 	old := newStoreCopy(t)
-	old.list(storeDiverged("before", "v", false))
+	old.list(storeDiverged("before", "v", asFinished))
 	fork := old.log.Last()
 
-	old.list(storeDiverged("after", "v", false))
-	old.list(storeDiverged("dropped", "v", false))
+	old.list(storeDiverged("after", "v", asFinished))
+	old.list(storeDiverged("dropped", "v", asFinished))
 	old.logOp(oplog.OpDropDiverged, "dropped")
 
 	// A snapshot has the number 0 for an entry whose record is not known.
-	unknown := storeDiverged("unknown", "v", false).record(0).Append(binary.BigEndian.AppendUint64(nil, 0))
+	unknown := storeDiverged("unknown", "v", asFinished).record(0).Append(binary.BigEndian.AppendUint64(nil, 0))
 	if _, err := old.applyEncoded(unknown, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -221,7 +221,7 @@ func TestSearchForDivergedEntriesGivesUpAtAnyPause(t *testing.T) {
 	old, newer := newStoreCopy(t), newStoreCopy(t)
 	fork := old.log.Last()
 	old.begin("k", "v")
-	old.list(storeDiverged("listed", "v", false))
+	old.list(storeDiverged("listed", "v", asFinished))
 
 	for refused := 1; ; refused++ {
 		pauses := 0
@@ -252,6 +252,7 @@ func TestCopyThatEndsAtTheForkIsNotSearched(t *testing.T) {
 	}
 }
 
+// A search of the log would call storeGiveUp, and markCompletedDiverged would then return false.
 func TestLogIsNotSearchedIfItCannotShowCompletedWork(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -324,13 +325,15 @@ func TestWorkFromBeforeTheForkIsCompletedIfTheNewerCopyProvablyLacksIt(t *testin
 func TestOwnLogSaysNothingAboutTheWorkOfAnEntryFromAnotherLog(t *testing.T) {
 	old := newStoreCopy(t)
 	fork := old.log.Last()
-	old.list(storeDiverged("k", "v", true))
+	old.list(storeDiverged("k", "v", asInFlight))
 
 	if got, want := old.divergedFrom(newStoreCopy(t), fork), "k=v in flight"; got != want {
 		t.Errorf("diverged = %q, want %q", got, want)
 	}
 }
 
+// The work on k ends before the logs fork, and begins again afterwards, so it is still in flight. Another kind of
+// record for k in between must not count as that new beginning, or the work would seem completed.
 func TestOnlyAWriteBeginsFinishedWorkAgain(t *testing.T) {
 	old := newStoreCopy(t)
 	old.finish("k", "done")
@@ -346,10 +349,10 @@ func TestOnlyAWriteBeginsFinishedWorkAgain(t *testing.T) {
 func TestDivergedMessageBelongsToTheAlternateKeyIfAMapEntryHasItsID(t *testing.T) {
 	for value, want := range map[string]string{"message id": alternateKey("id"), "another entry": "id"} {
 		t.Run(value, func(t *testing.T) {
-			c := newStoreCopy(t, asMaps(false))
+			c := newStoreCopy(t, asMaps(evictWhenFull))
 			c.finish("id", "an entry")
 
-			if got := c.defaultTable().keyOfDiverged(storeDiverged("id", value, false)); got != want {
+			if got := c.defaultTable().keyOfDiverged(storeDiverged("id", value, asFinished)); got != want {
 				t.Errorf("key of the diverged value %q = %q, want %q", value, got, want)
 			}
 		})

@@ -56,10 +56,10 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 			for n := range 20 {
 				a.put(fmt.Sprint("m", n), "message")
 			}
-			a.write("plain", false, "old", "new")
+			a.write("plain", asFinished, "old", "new")
 
 			if way == "disk" {
-				a.disk.save(true)
+				a.disk.save(atStop)
 				dir = dirAfterCrash(t, dir)
 				b = openCache(t, kept)
 			} else {
@@ -145,7 +145,7 @@ func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 		want   string
 	}{
 		{"a plain cache", nil, "busy0"},
-		{"a map", asMaps(false), "quiet"},
+		{"a map", asMaps(evictWhenFull), "quiet"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, storeWorkflows, tt.config)
@@ -169,7 +169,7 @@ func TestVictimForMemoryIsTheOlderOfEntryAndMessageExceptInAMap(t *testing.T) {
 	}{
 		{"a plain cache", messagesApart, "m1 e1", "m1"},
 		{"a plain cache", messagesApart, "e1 m1", "e1"},
-		{"a map", asMaps(false), "m1 e1", "e1"},
+		{"a map", asMaps(evictWhenFull), "m1 e1", "e1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
@@ -202,7 +202,7 @@ func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
 		wantEntries int64
 	}{
 		{"a plain cache", messagesApart, 2},
-		{"a map", asMaps(false), 1},
+		{"a map", asMaps(evictWhenFull), 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
@@ -232,7 +232,7 @@ func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 		wantForgets        bool
 	}{
 		{"a message of a workflow", storeWorkflows, "orders:done", 0, sinceEviction, sinceEviction, true},
-		{"a message in a map", asMaps(false), "message k", 0, sinceEviction, sinceEviction, true},
+		{"a message in a map", asMaps(evictWhenFull), "message k", 0, sinceEviction, sinceEviction, true},
 		{"no message", storeWorkflows, "plain", 0, all, all, false},
 		{"an archived message", storeWorkflows, "orders:done", oplog.FlagDeclared, all, sinceEviction, false},
 		{"a message that would have expired", expiring, "orders:done", 0, all, sinceEviction, false},
@@ -241,7 +241,7 @@ func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
 			x := c.defaultTable()
 			c.finish("stays", "plain")
-			c.logWrite(x, "k", tt.evicted, 1000, false)
+			c.logWrite(x, "k", tt.evicted, 1000, asFinished)
 			c.logRecord(oplog.Record{Op: oplog.OpEvict, Flags: tt.flags, Key: []byte("k")})
 
 			if got, forgets := x.retention(5000); got != tt.want || forgets != tt.wantForgets {
@@ -284,8 +284,8 @@ func TestTableIsFullOfMessagesAtItsLimit(t *testing.T) {
 		{"a plain cache", nil, 0, "e1 e2", false},
 		{"a plain cache", nil, 2, "e1 f1", false},
 		{"a plain cache", nil, 2, "e1 e2", true},
-		{"a map", asMaps(false), 2, "e1 e2 m1", false},
-		{"a map", asMaps(false), 2, "m1 m2", true},
+		{"a map", asMaps(evictWhenFull), 2, "e1 e2 m1", false},
+		{"a map", asMaps(evictWhenFull), 2, "m1 m2", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, tt.config, func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
@@ -321,7 +321,7 @@ func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
 }
 
 func TestTotalsSeparateMapEntriesMessagesAndTheArchive(t *testing.T) {
-	c := newStoreCopy(t, asMaps(false))
+	c := newStoreCopy(t, asMaps(evictWhenFull))
 	c.fill("e1 e2 m1")
 	a := c.addCache(archive.Name)
 	archived := c.addSegment("segment", 0, archive.HashOf("o-1", "")).memory() + a.archived.Memory()
@@ -350,10 +350,10 @@ func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
 	}{
 		{"the oldest finished entry goes", nil, "f1 e1 e2", 2, "e2 f1", 0},
 		{"a copy that fits stays whole", messagesApart, "m1 e1", 2, "e1 m1", 0},
-		{"the oldest message goes", asMaps(false), "e1 m1 m2", 2, "e1 m2", 0},
-		{"a message goes before an older map entry", asMaps(false), "e1 m1", 1, "e1", 0},
-		{"a map entry goes if the messages are not enough", asMaps(false), "m1 e1 e2", 1, "e2", 1},
-		{"a map without eviction keeps its entries", asMaps(true), "m1 e1 e2", 1, "e1 e2", 0},
+		{"the oldest message goes", asMaps(evictWhenFull), "e1 m1 m2", 2, "e1 m2", 0},
+		{"a message goes before an older map entry", asMaps(evictWhenFull), "e1 m1", 1, "e1", 0},
+		{"a map entry goes if the messages are not enough", asMaps(evictWhenFull), "m1 e1 e2", 1, "e2", 1},
+		{"a map without eviction keeps its entries", asMaps(refuseWhenFull), "m1 e1 e2", 1, "e1 e2", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
@@ -379,16 +379,16 @@ func TestFullestTableIsTheLargestThatMayBeEvictedFrom(t *testing.T) {
 		want     string
 	}{
 		{"any cache", nil, true, archive.Name},
-		{"any cache, with maps", asMaps(false), true, DefaultName},
+		{"any cache, with maps", asMaps(evictWhenFull), true, DefaultName},
 		{"only partly replicated caches", nil, false, "partial"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
-			c.logWrite(c.addCache(archive.Name), "k", strings.Repeat("v", 300), 0, false)
+			c.logWrite(c.addCache(archive.Name), "k", strings.Repeat("v", 300), 0, asFinished)
 			c.finish("k", strings.Repeat("v", 200))
 			partial := c.addCache("partial")
 			partial.partlyReplicated = true
-			c.logWrite(partial, "k", strings.Repeat("v", 100), 0, false)
+			c.logWrite(partial, "k", strings.Repeat("v", 100), 0, asFinished)
 
 			if got := c.fullestTable(tt.anyCache); got != c.tableNamed(tt.want) {
 				t.Errorf("the fullest table is not %s", tt.want)

@@ -45,7 +45,7 @@ func TestIndex(t *testing.T) {
 }
 
 // Removals keep the other entries reachable when all keys fall into one shard, where their probes collide.
-func TestIndexRunsOver(t *testing.T) {
+func TestIndexKeepsCollidingKeysAfterRemovals(t *testing.T) {
 	var p shard
 	x := new(index)
 	var all []*entry

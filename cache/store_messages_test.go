@@ -27,7 +27,7 @@ func TestValueIsAMessageOnlyUnderItsOwnIDInTheDefaultCache(t *testing.T) {
 		{"other", "id", "message id", false},
 	} {
 		t.Run(tt.cache+","+tt.key+","+tt.value, func(t *testing.T) {
-			c := newStoreCopy(t, asMaps(false))
+			c := newStoreCopy(t, asMaps(evictWhenFull))
 
 			inTable := c.tableNamed(tt.cache).isMessage(tt.key, []byte(tt.value))
 			identity := c.maps.identify(tt.cache, tt.key, []byte(tt.value))
@@ -46,7 +46,7 @@ func TestMessageAvoidsOnlyAFinishedMapEntryAndOnlyOnce(t *testing.T) {
 		alternateKey("suffixed"): alternateKey("suffixed"),
 	} {
 		t.Run(fmt.Sprintf("%q", id), func(t *testing.T) {
-			c := newStoreCopy(t, asMaps(false))
+			c := newStoreCopy(t, asMaps(evictWhenFull))
 			c.finish("finished", "an entry")
 			c.begin("begun", "an entry")
 			c.finish(alternateKey("suffixed"), "an entry")
@@ -59,7 +59,7 @@ func TestMessageAvoidsOnlyAFinishedMapEntryAndOnlyOnce(t *testing.T) {
 }
 
 func TestInternalCacheIsNoMap(t *testing.T) {
-	c := newStoreCopy(t, asMaps(false), func(cfg *Config) { cfg.Maps.Internal = "other" })
+	c := newStoreCopy(t, asMaps(evictWhenFull), func(cfg *Config) { cfg.Maps.Internal = "other" })
 	if c.tableNamed("other").isMap() || !c.defaultTable().isMap() {
 		t.Error("want only the default cache to be a map")
 	}

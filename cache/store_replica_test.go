@@ -97,8 +97,8 @@ func TestArchiveIsGoneAfterItsIndexIsReassigned(t *testing.T) {
 func TestReusedIndexIsThatOfTheLeastRecentlyUsedCacheThatIsNotNeeded(t *testing.T) {
 	c := newStoreCopy(t)
 	c.addCache(archive.Name)
-	c.logWrite(c.addCache("busy"), "k", "v", 0, true)
-	o := storeDiverged("k", "v", true)
+	c.logWrite(c.addCache("busy"), "k", "v", 0, asInFlight)
+	o := storeDiverged("k", "v", asInFlight)
 	o.table = c.addCache("busy on a former master").spec.Name
 	c.list(o)
 
@@ -107,7 +107,7 @@ func TestReusedIndexIsThatOfTheLeastRecentlyUsedCacheThatIsNotNeeded(t *testing.
 	}
 
 	for _, usedAt := range []int64{20, 10, 30} {
-		c.logWrite(c.addCache(fmt.Sprint("used at ", usedAt)), "k", "v", usedAt, false)
+		c.logWrite(c.addCache(fmt.Sprint("used at ", usedAt)), "k", "v", usedAt, asFinished)
 	}
 	if got, want := c.reusableIndex(), int(c.tableNamed("used at 10").cacheIndex); got != want {
 		t.Errorf("reusable index = %d, want %d", got, want)
@@ -193,7 +193,7 @@ func TestDigestCoversOnlyFullyReplicatedCaches(t *testing.T) {
 	c.finish("k", "v")
 	partial := c.addCache("partial")
 	partial.partlyReplicated = true
-	c.logWrite(partial, "k", "v", 0, false)
+	c.logWrite(partial, "k", "v", 0, asFinished)
 
 	if d, _ := c.digest(); d.Count != 1 {
 		t.Errorf("the digest counts %d entries, want 1", d.Count)

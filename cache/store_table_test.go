@@ -445,8 +445,8 @@ func TestChangeLogListsOnlyKeysThatBeginOrCeaseToBeInFlight(t *testing.T) {
 func TestTableRemembersWhenItsNewestRemovedMessageWasFinished(t *testing.T) {
 	c := newStoreCopy(t, storeWorkflows)
 	x := c.defaultTable()
-	x.remove(c.logWrite(x, "message", "orders:done", 10, false))
-	x.remove(c.logWrite(x, "entry", "plain", 20, false))
+	x.remove(c.logWrite(x, "message", "orders:done", 10, asFinished))
+	x.remove(c.logWrite(x, "entry", "plain", 20, asFinished))
 
 	if !x.hasRemovedMessage || x.newestRemovedFinishedAt != 10 {
 		t.Errorf("removed = %v at %d ms, want true at 10 ms", x.hasRemovedMessage, x.newestRemovedFinishedAt)
@@ -475,7 +475,7 @@ func TestOnlyAnEntryInFlightNamesItsDivergedEntry(t *testing.T) {
 	for _, inFlight := range []bool{false, true} {
 		c := newStoreCopy(t)
 		x := c.defaultTable()
-		c.list(storeDiverged("k", "diverged", false))
+		c.list(storeDiverged("k", "diverged", asFinished))
 
 		public := x.toPublicEntry(c.logWrite(x, "k", "v", 0, inFlight), "k", nil, 0)
 		if got := public.Orphan != nil; got != inFlight {
