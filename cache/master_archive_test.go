@@ -22,7 +22,7 @@ const (
 // archive keeps each one whole. The master does not run, so the test evicts by itself.
 func withLargeMessages(t *testing.T) (*instance, *table) {
 	t.Helper()
-	a := openCache(t)
+	a := openCache(t, withDefaultMemory)
 	a.cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	messages := a.local.tableNamed(DefaultName)
 	messages.workflowShares.workflowOf = a.cfg.WorkflowOf
