@@ -30,13 +30,13 @@ func report(t *testing.T, all []result) {
 	line("instances", func(r result) string { return fmt.Sprint(r.n) })
 	b.WriteString("|---|" + strings.Repeat("---|", len(all)) + "\n")
 
-	line("delay; a silent master is given up after", func(r result) string { return fmt.Sprintf("%v; %v", r.delay, r.down()) })
-	line("a master after the last start (predicted, at most)", func(r result) string {
+	line("heartbeat interval; lease", func(r result) string { return fmt.Sprintf("%v; %v", r.delay, r.down()) })
+	line("time from the last start to a master (predicted maximum)", func(r result) string {
 		return fmt.Sprintf("%s (%s)", seconds(r.election-r.startup), seconds(r.soonest()))
 	})
-	line("claims; masters, since the start", func(r result) string { return fmt.Sprintf("%d; %d", r.claims, r.masters) })
-	line("next master after `kill -9` of the master (median; most)", func(r result) string { return spread(r.killed) })
-	line("the same, its keeper killed too", func(r result) string { return spread(r.killedBoth) })
+	line("claims made; masters elected", func(r result) string { return fmt.Sprintf("%d; %d", r.claims, r.masters) })
+	line("takeover after `kill -9` (median; maximum)", func(r result) string { return spread(r.killed) })
+	line("takeover if the keeper is killed too", func(r result) string { return spread(r.killedBoth) })
 	line("rolling restart, a tenth at a time", func(r result) string { return seconds(r.restart) })
 	line("CPU of a slave; of the master, % of a core", func(r result) string {
 		return fmt.Sprintf("%.2f; %.2f", percent(r.slave, r.window), percent(r.master, r.window))
