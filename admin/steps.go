@@ -94,7 +94,7 @@ type Step struct {
 	// Repeats, at the start of a workflow, says that the source redelivers each message for which it got no answer.
 	Repeats bool `json:"repeats,omitempty"`
 	// Stamp, at the start of a workflow, distinguishes messages that have the same id. It has at most 64 bytes.
-	// At the start of a producer it stands for Parcel, which has no field in a line of the stream.
+	// At the start of a producer it is used as Parcel, because the stream of steps has no field for that.
 	Stamp string `json:"stamp,omitempty"`
 	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. The start of a
 	// workflow waits only if it is refused because the message is done.

@@ -36,10 +36,10 @@ groups:
           # Generated from the table of problems in admin/problems.go.
           description: >-
             {{- if eq $labels.code "service-down" -}}
-            The service has not worked for one and a half leases, whatever the cause, maintenance included. A master that waits for a job or for steps before a planned stop counts as working.
+            The service has been down for one and a half leases, even if the cause is maintenance. The wait for a job or for steps before a planned stop does not count as downtime.
             The first line of `interlok-ha status` says why.
             {{- else if eq $labels.code "flapping" -}}
-            Four terms ended by a failure within ten minutes, or the service crashed three times with at most two minutes in between. It ends once the failures have stopped for longer than they took to recur.
+            Four terms have ended with a failure within ten minutes, or the service has crashed three times with at most two minutes in between. The problem clears when the time since the last failure exceeds the time between the failures.
             Remove the cause that `interlok-ha history` or the service's log names.
             {{- else if eq $labels.code "no-master" -}}
             No master is known, or no instance may become master.
@@ -49,9 +49,9 @@ groups:
             Repair the network between the two, and set `failover.quorum`.
             {{- else if eq $labels.code "two-clusters" -}}
             Two clusters were founded with one name and key. Each keeps its cache, and each may run the service.
-            Stop the instances of the one that is to go, move their state directories away, and start them.
+            Choose the cluster to discard. Stop its instances, move their state directories away, and start them again.
             {{- else if eq $labels.code "quorum-lost" -}}
-            Too few votes arrive, so nobody works, or a master works by `promote --force`.
+            Too few voters are reachable. There is no master, unless one was forced with `promote --force`.
             Start the missing voters, or repair the network.
             {{- else if eq $labels.code "redundancy" -}}
             One more failure stops the service: there are just enough votes, or no slave can do the work.
@@ -63,14 +63,14 @@ groups:
             The database gives no vote, or a witness runs in a cluster without a quorum.
             Make the database reachable and writable, or set `failover.quorum`.
             {{- else if eq $labels.code "multicast" -}}
-            No heartbeat has arrived since the start, or they arrive by unicast only.
+            No heartbeat has arrived since this instance started, or heartbeats arrive only by unicast.
             Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
             {{- else if eq $labels.code "unresolved" -}}
             A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.
             Correct the name, or write addresses if the service is the name server. In protocol 3.3, add each instance to `failover.tcp.peers` of the others.
             {{- else if eq $labels.code "peer-silent" -}}
             No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.
-            Start the instance there, open the firewall, or write the address from which it sends. If a member will not return, run `interlok-ha members rm NAME`.
+            Start that instance, open the firewall, or put the address from which it sends into `failover.peers`. If a member will not return, run `interlok-ha members rm NAME`.
             {{- else if eq $labels.code "key" -}}
             An instance of this cluster has another key, or none.
             Give all instances the same key, except after a second `init`. Do not use `promote --force`.
@@ -81,16 +81,16 @@ groups:
             A slave has no stream from the master: a port is closed, or the network is cut or loses packets.
             Repair the network and its MTU, or open the port for TCP and UDP; `failover.cache.bind` sets a fixed one. If no slave reaches the master, run `interlok-ha switchover`, which can lose the writes that only the master has.
             {{- else if eq $labels.code "commit" -}}
-            Nothing is committed, or less safely than the settings say, or a stale copy waits for the machine that has the committed entries.
-            Start or repair the voters that keep a copy. `promote --force` gives up what only they have.
+            Writes cannot be committed, or are committed less safely than the settings require. Or an instance with an outdated copy waits for the machine that has the committed entries.
+            Start or repair the voters that keep a copy. `promote --force` discards the writes that only those voters have.
             {{- else if eq $labels.code "entries-lost" -}}
-            When this instance became master, entries of the cache were lost, or may have been. Or the cluster lacks writes that this instance brought along, or that a state directory beside its own has.
+            Entries of the cache were lost, or may have been, when this instance became master. Or the cluster lacks writes that this instance had when it returned, or that are stored in a state directory beside its own.
             Check what depended on them, then run `interlok-ha acknowledge` on this instance.
             {{- else if eq $labels.code "address-in-use" -}}
             Another machine answers for a floating address, so clients may not reach the master.
             Remove the address from that machine. The master's status has its hardware address.
             {{- else if eq $labels.code "interface" -}}
-            An interface of the heartbeats or of a floating address has no carrier, an interface cannot take its floating address, a floating address has stopped answering a slave, or the cache cannot listen at a new address.
+            A network interface for heartbeats or for a floating address has no link. Or a floating address cannot be added, or no longer answers a slave. Or the cache cannot listen at a new address.
             Check the link and the switch port. The log says why the cache cannot listen.
             {{- else if eq $labels.code "clone" -}}
             Two live instances have one name, or copies of one state directory.
@@ -105,7 +105,7 @@ groups:
             An instance has another `failover.quorum`.
             Set the same value on all instances.
             {{- else if eq $labels.code "standby" -}}
-            The service does not work on the master: it fails, has passed no health check, has not called `interlok-ha wait`, or nothing runs in its `failover.workload.cgroup` after a minute. Or a slave cannot start its command, for example because the program is missing. Or the candidates differ in having a command, or in their units or floating addresses.
+            The master's service fails, has not passed a health check, has not called `interlok-ha wait`, or has no process in `failover.workload.cgroup` after a minute. Or a slave cannot start its command, for example because the program is missing. Or only some candidates have a command, or their units or floating addresses differ.
             Read the log of the instance that reports it, or give all candidates the same service.
             {{- else if eq $labels.code "disk" -}}
             The state directory is slow, cannot be written, or would vanish with its container. Or the copy of the cache is not kept on disk, its file cannot be compacted, or a file with entries was set aside.
@@ -129,21 +129,21 @@ groups:
             The instances have not agreed on the voters yet.
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
-            Hardly any more messages may be in flight, or the service does not take up messages that were left in flight: for 45 seconds, for 15 minutes while it processes one of them, or at once after a split. The message of an adapter counts only if a publish is in doubt. Or a message that `Resume` or `Consume` tries again has failed for a minute, or one owes an undo, or repeats effects because it exceeds the limits of one message, or has used up its `Attempts` or the `MaxDeliver` of NATS.
+            The limit on messages in flight is almost reached, or a message is stuck. A stuck message has failed for a minute under `Resume` or `Consume`, has used up its `Attempts` or the `MaxDeliver` of NATS, owes an undo, or repeats effects because it exceeds its limits. Interrupted messages are also stuck if the service has not resumed them after 45 seconds. That wait is 15 minutes while the service processes one of them, and there is none after a split. An adapter's interrupted message counts only if a publish is in doubt.
             Ask the receivers of the steps under `DOUBT` in `interlok-ha messages ls --state in-flight`. Then deliver each message again, end it with `interlok-ha messages cancel ID`, or raise `failover.cache.max.in.flight`. `interlok-ha acknowledge ID` gives up a message that has used up `MaxDeliver`. A handler gives one up on purpose by returning `profiler.Permanent`.
             {{- else if eq $labels.code "source" -}}
             A consumer of Kafka or NATS has not been able to read, commit or acknowledge for a minute. That includes a deleted topic or stream, a paused consumer, and messages that nobody handles but that fill `MaxAckPending`. A folder has the problem if it is missing, full, read-only or hanging, or lacks a file that is in flight. Only the master reports it.
-            Remove the cause that `interlok-ha status` names, and the consumer goes on by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several servers of NATS have one name, connect with `nats.PingInterval`, as the guide's program does.
+            Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several servers of NATS have one name, connect with `nats.PingInterval`, as the guide's program does.
             {{- else if eq $labels.code "workflow" -}}
-            Runs of a workflow do not go on: they were given up, no program defines their workflow, their progress cannot be committed, or they wait for a slot or memory in vain. Or a step has been open for very long, or a candidate is too old to resume them.
+            Runs of a workflow are stuck: they were given up, no program defines their workflow, their progress cannot be committed, or no slot or memory becomes free. Or a step has been running for very long, or a candidate's release is too old to resume the runs.
             Remove the cause that `interlok-ha messages show ID` names. A run that was given up stays until `interlok-ha messages retry ID` or `cancel ID`.
             {{- else if eq $labels.code "producer-waits" -}}
-            No producer has got its fence for a lease period, so nothing is published.
+            No publish fence has succeeded for the length of a lease, so producers cannot publish.
             Start a slave, or see in `interlok-ha cache stats` why none is in sync.
             {{- else if eq $labels.code "certificate" -}}
             The certificate of the HTTP API expires within two weeks.
             Replace the file that `failover.admin.tls.cert` names.
             {{- else if eq $labels.code "version" -}}
-            Another instance has run another version for a day.
+            The instances have been running different versions for a day.
             Upgrade all instances.
             {{- end }}

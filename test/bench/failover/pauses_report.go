@@ -55,7 +55,8 @@ func pausesPage(h header, all []*series, missing []string) string {
 		runtime.NumCPU(), h.loadBefore, h.loadAfter, len(all), overrun.Milliseconds()+1)
 
 	p("# Needless restarts\n\n")
-	p("A cell counts the restarts in %d pauses each of the master/the others/the switch, or of the master alone. "+
+	p("Each number counts the restarts in %d pauses. A single number is for pauses of the master. "+
+		"Three numbers are for pauses of the master, of the other machines, and of the switch. "+
 		"In each cluster the master's machine then dies, and the last column has the median.\n\n| |", h.runs)
 	for _, length := range pauseLengths {
 		p(" %v s |", length.Seconds())
