@@ -179,8 +179,10 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	}
 
 	lost, shared, err := (&cache.Maps{MessageID: mirror.ID}).Salvage(in, log.Terms, log.Seq)
-	readErr, isUnreadable := errors.AsType[*fs.PathError](err)
-	if err != nil && !isUnreadable {
+	if readErr, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
+		return unreadableError(readErr, len(lost))
+	}
+	if err != nil {
 		return &admin.Error{
 			Kind:   admin.KindRefused,
 			Detail: err.Error() + "; nothing was imported",
@@ -195,14 +197,24 @@ func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 			return err
 		}
 	}
+	return i.flush(ctx)
+}
 
-	if err := i.flush(ctx); err != nil || !isUnreadable {
-		return err
+// unreadableError returns the error for a cache file that could be read only in part. found counts the lost changes in
+// that part.
+//
+// These changes must not be imported, because the rest of the file can supersede them. A second import would take them
+// for newer writes of the cluster, and would keep the outdated values.
+func unreadableError(cause error, found int) error {
+	return &admin.Error{
+		Kind: admin.KindRefused,
+		Detail: fmt.Sprintf("the file was not read to its end: %v (%s found before this error); nothing was imported",
+			cause, screen.Count(found, "change", "changes")),
+		Mend: "keep the file, and import it again when the disk works; if it stays unreadable, copy its readable " +
+			"parts with dd conv=noerror,sync if=FILE of=COPY, and import that copy, which can have outdated values " +
+			"that no later import replaces",
+		Err: cause,
 	}
-	return fmt.Errorf("the file was not read to its end: %w (%s written before this error); "+
-		"keep the file, copy it to a working disk, and import that copy; "+
-		"the entries written so far then stay as they are, even if the rest of the file has changed them",
-		readErr, i.writtenText())
 }
 
 // keyIfUnchanged is for an entry s that was changed in a salvaged cache file, and whose change the cluster has lost. It

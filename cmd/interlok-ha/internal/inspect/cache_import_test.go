@@ -51,7 +51,7 @@ func emptyCluster(t *testing.T) *admin.Client {
 	return admin.NewClient(socket)
 }
 
-func TestImportFailsAfterAReadErrorButNotAtAnEarlyEnd(t *testing.T) {
+func TestImportAcceptsAnEarlyEndButWritesNothingAfterAReadError(t *testing.T) {
 	file := madeCacheFile(t)
 	client := emptyCluster(t)
 	failure := &fs.PathError{Op: "read", Path: "/dev/stdin", Err: syscall.EIO}
@@ -63,8 +63,8 @@ func TestImportFailsAfterAReadErrorButNotAtAnEarlyEnd(t *testing.T) {
 		says    string
 	}{
 		{len(file) - 1, io.EOF, 152, "<nil>"},
-		{len(file) - 1, failure, 152, "(152 entries written before this error); keep the file"},
-		{20, failure, 0, "(0 entries written before this error); keep the file"},
+		{len(file) - 1, failure, 0, "input/output error (152 changes found before this error); nothing was imported"},
+		{20, failure, 0, "input/output error (0 changes found before this error); nothing was imported"},
 	} {
 		i := importer{client: client}
 		err := i.readAside(t.Context(), io.MultiReader(bytes.NewReader(file[:tt.size]), iotest.ErrReader(tt.end)))
