@@ -22,8 +22,14 @@ func (a *Access) WithTLSRemedy(err error) error {
 
 	// The right authority is not enough for a certificate that is for another host, or has expired.
 	remedy := AddCA
-	if _, ok := errors.AsType[x509.HostnameError](err); ok {
+	if e, ok := errors.AsType[x509.HostnameError](err); ok {
 		remedy += ", together with a host that the server's certificate names"
+
+		// No URL can verify a certificate without a host, such as the one that MySQL makes for itself.
+		if len(e.Certificate.DNSNames) == 0 && len(e.Certificate.IPAddresses) == 0 {
+			remedy = "give the server a certificate with the subject alternative name " + e.Host +
+				", and name its authority in the URL with ca=FILE"
+		}
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok && e.Reason == x509.Expired {
 		remedy = "renew the certificate, or correct this machine's clock"
