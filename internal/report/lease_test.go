@@ -70,13 +70,13 @@ type fakeTenant struct {
 	excluded atomic.Int32
 }
 
-func (f *fakeTenant) Extend(until time.Time) { f.until.Store(&until) }
-func (f *fakeTenant) Exclude()               { f.excluded.Add(1) }
-func (f *fakeTenant) Until() time.Time       { return *f.until.Load() }
+func (f *fakeTenant) Follow(end LeaseEnd) { f.until.Store(new(end.Clamp(f.Until()))) }
+func (f *fakeTenant) Exclude()            { f.excluded.Add(1) }
+func (f *fakeTenant) Until() time.Time    { return *f.until.Load() }
 
 func (s *leaseScene) join(delivery uint64) *fakeTenant {
 	f := new(fakeTenant)
-	f.Extend(time.Now().Add(leastLeft))
+	f.until.Store(new(time.Now().Add(leastLeft)))
 	s.JoinLease(f, delivery, f.Until())
 	return f
 }
@@ -141,27 +141,68 @@ func TestExcludedDeliveryIsNotRenewed(t *testing.T) {
 	}
 }
 
+// fence returns the permit of a step whose renewals have begun.
+func (s *leaseScene) fence(t *testing.T) *Permit {
+	r := new(Reporter)
+	r.client.socket = t.Name()
+	mu.Lock()
+	streams[t.Name()] = s.s
+	mu.Unlock()
+	t.Cleanup(func() {
+		mu.Lock()
+		defer mu.Unlock()
+		delete(streams, t.Name())
+	})
+
+	permits := make(chan *Permit, 1)
+	go func() {
+		p, _, _ := r.Fence(t.Context(), Event{ID: "m", Phase: Started})
+		permits <- p
+	}()
+	s.serve(leaseInterval * 3)
+	return <-permits
+}
+
+func TestFencedStepEndsWithALeaseThatHasShrunk(t *testing.T) {
+	for _, instance := range []features{{FeatureLease}, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newLeaseScene()
+			s.s.features = instance
+			p := s.fence(t)
+			defer p.Stop()
+
+			s.leaseAnswer = "300"
+			s.fenceAnswer = "300"
+			s.serve(leastLeft / 2)
+
+			time.Sleep(301 * time.Millisecond)
+			if why := context.Cause(p.Context); !errors.Is(why, ErrNoTime) {
+				t.Errorf("features %v: after the lease the context has the cause %v, want ErrNoTime", instance, why)
+			}
+			s.serve(time.Second)
+		})
+	}
+}
+
+func TestAnswerAfterAPauseDoesNotShortenThePermission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLeaseScene()
+		tenant := s.join(1)
+		want := tenant.Until()
+
+		time.Sleep(2 * time.Second)
+		s.leaseAnswer = "200"
+		s.serve(time.Millisecond)
+		if got := tenant.Until(); !got.Equal(want) {
+			t.Errorf("the permission ends at %v, want %v", got, want)
+		}
+	})
+}
+
 func TestFencedStepSharesTheLeaseUntilItIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseScene()
-		r := new(Reporter)
-		r.client.socket = t.Name()
-		mu.Lock()
-		streams[t.Name()] = s.s
-		mu.Unlock()
-		defer func() {
-			mu.Lock()
-			defer mu.Unlock()
-			delete(streams, t.Name())
-		}()
-
-		permits := make(chan *Permit, 1)
-		go func() {
-			p, _, _ := r.Fence(t.Context(), Event{ID: "m", Phase: Started})
-			permits <- p
-		}()
-		s.serve(leaseInterval * 3)
-		p := <-permits
+		p := s.fence(t)
 		defer p.Stop()
 		s.expectToOutlastPauses(t, p.Until)
 
