@@ -247,7 +247,7 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 // dirWithMark returns a directory with a copy that ends at record 11 of epoch 1, and with one more file.
 func dirWithMark(t *testing.T, name string, content []byte) string {
 	t.Helper()
-	dir := madeDir(t, madeCopy(madeLog(11, madePut("a", "1"))))
+	dir := dirWithCopyFile(t, copyFileWith(logFrameFrom(11, recordOfPut("a", "1"))))
 	write(t, filepath.Join(dir, name), content)
 	return dir
 }
@@ -280,7 +280,7 @@ func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 		"not durable, at the end":     {mark(false, 11), true, nil},
 		"not durable, before the end": {mark(false, 10), false, nil},
 		"not durable, beyond the end": {mark(false, 12), false, nil},
-		"damaged":                     {madeDamage(mark(true, 11)), false, []string{"the file intact is damaged"}},
+		"damaged":                     {withFlippedBit(mark(true, 11)), false, []string{"the file intact is damaged"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := openOnFakeDisk(t, dirWithMark(t, intactFileName, c.file), withDurableCommits)
@@ -391,7 +391,7 @@ func TestStoredCommitPointCountsOnlyForItsOwnLog(t *testing.T) {
 		"within the log": {positionFile{Pos: Pos{1, 10}}.marshal(), 10},
 		"beyond the log": {positionFile{Pos: Pos{1, 12}}.marshal(), 11},
 		"another epoch":  {positionFile{Pos: Pos{2, 10}}.marshal(), 0},
-		"damaged":        {madeDamage(positionFile{Pos: Pos{1, 10}}.marshal()), 0},
+		"damaged":        {withFlippedBit(positionFile{Pos: Pos{1, 10}}.marshal()), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := openOnFakeDisk(t, dirWithMark(t, committedFileName, c.file), byQuorum)

@@ -104,7 +104,7 @@ func TestSealedMasterQueuesDivergedEntriesUntilItWritesAgain(t *testing.T) {
 		t.Error("the sealed master considers the revival of its term done")
 	}
 
-	if err := m.cache.Promote(storeTerm(2)); err != nil {
+	if err := m.cache.Promote(termOfEpoch(2)); err != nil {
 		t.Fatal(err)
 	}
 	m.adoptPending()
@@ -185,7 +185,7 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 			}
 
 			events := m.cache.emitted(EventOrphans)
-			if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != storeTerm(1).Instance {
+			if len(events) != 1 || events[0].Count != len(all) || events[0].Peer != termOfEpoch(1).Instance {
 				t.Errorf("events = %+v, want one for %d entries of the former master", events, len(all))
 			}
 		})
@@ -228,7 +228,7 @@ func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
 	for _, o := range m.cache.pendingDiverged {
 		pending = append(pending, o)
 	}
-	if got, want := storeDescribe(pending), "elsewhere=v, new=v"; got != want {
+	if got, want := describeDiverged(pending), "elsewhere=v, new=v"; got != want {
 		t.Errorf("pending = %q, want %q", got, want)
 	}
 }

@@ -18,7 +18,8 @@ func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
 		value:      []byte("1 0"),
 	}
 	a.pendingDiverged[note.divergedID] = note
-	if a.adoptPendingDiverged(); a.local.log.Last() != 0 {
+	a.adoptPendingDiverged()
+	if a.local.log.Last() != 0 {
 		t.Errorf("the slave has logged %d records", a.local.log.Last())
 	}
 }
@@ -101,7 +102,7 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		{"there is no archive", 101, false, summarizer(true), 0, "missing"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, storeWorkflows, doneWins)
+			m := newAdoptingMaster(t, withWorkflowPrefixes, doneWins)
 			m.cache.summarize = tt.summarize
 			m.clockOffset = tt.now.Milliseconds()
 			if tt.hasArchive {

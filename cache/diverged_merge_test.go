@@ -21,8 +21,9 @@ func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
 	a.returnTo(b)
 	awaitSameCopy(t, b, a)
 	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again"}
-	if got := b.contents(); !maps.Equal(got, want) || !slices.Equal(b.flying(), []string{"begun again=again*"}) {
-		t.Errorf("the entries are %v, and in flight are %q", got, b.flying())
+	got := b.contents()
+	if !maps.Equal(got, want) || !slices.Equal(b.entriesInFlight(), []string{"begun again=again*"}) {
+		t.Errorf("the entries are %v, and in flight are %q", got, b.entriesInFlight())
 	}
 
 	if err := b.named().Remove(t.Context(), "only a"); err != nil {

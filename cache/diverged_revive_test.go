@@ -22,11 +22,14 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	a.promote(1)
 	b.Follow(a.term(1), a.Addr())
 	begin(a, "both", "begun")
 	a.put("again", "of yesterday")
 	awaitSameCopy(t, a, b)
+
+	// Both instances work as masters.
 	b.Release()
 	b.promote(2)
 	begin(a, "only a", "1")
@@ -37,14 +40,16 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 	b.put("done by b", "done")
 	begin(b, "only b", "1")
 
+	// The partition ends. A star marks an entry that was restored from a diverged entry.
 	a.Follow(b.term(2), b.Addr())
 	want := []string{"again=of today*", "both=begun*", "only a=1*", "only b=1", "removed=1*"}
-	await(t, "a's entries on b", func() bool { return slices.Equal(b.flying(), want) })
+	await(t, "a's entries on b", func() bool { return slices.Equal(b.entriesInFlight(), want) })
 	awaitSameCopy(t, b, a)
 	if e, _ := b.named().Get("done by b"); e.InFlight || string(e.Value) != "done" {
 		t.Errorf("what b has finished is in flight again: %+v", e)
 	}
 
+	// Finishing or removing an entry drops its diverged entry too.
 	b.put("both", "done")
 	if err := b.named().Remove(t.Context(), "removed"); err != nil {
 		t.Fatal(err)
@@ -55,13 +60,16 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 		for _, o := range i.named().Orphans() {
 			left = append(left, o.Key)
 		}
-		if slices.Sort(left); !slices.Equal(left, []string{"again", "only a"}) {
+		slices.Sort(left)
+		if !slices.Equal(left, []string{"again", "only a"}) {
 			t.Errorf("%s still has the diverged entries %q", i.cfg.Name, left)
 		}
 	}
+
+	// The next master does not restore those two entries again.
 	b.Release()
-	a.promote(3) // nothing comes back
-	if got := a.flying(); !slices.Equal(got, []string{"again=of today*", "only a=1*", "only b=1"}) {
+	a.promote(3)
+	if got := a.entriesInFlight(); !slices.Equal(got, []string{"again=of today*", "only a=1*", "only b=1"}) {
 		t.Errorf("the next master has %q in flight", got)
 	}
 }
@@ -109,8 +117,9 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if a.promote(2); !slices.Equal(a.flying(), []string{"o-17=v*"}) {
-		t.Errorf("in flight are %q", a.flying())
+	a.promote(2)
+	if !slices.Equal(a.entriesInFlight(), []string{"o-17=v*"}) {
+		t.Errorf("in flight are %q", a.entriesInFlight())
 	}
 }
 
@@ -175,8 +184,8 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	}
 
 	a.Follow(b.term(2), b.Addr())
-	await(t, "a's entries on b", func() bool { return len(b.flying()) > 0 })
-	if got, want := b.flying(), []string{"backup=daily*", "other=daily*"}; !slices.Equal(got, want) {
+	await(t, "a's entries on b", func() bool { return len(b.entriesInFlight()) > 0 })
+	if got, want := b.entriesInFlight(), []string{"backup=daily*", "other=daily*"}; !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)
 	}
 }
@@ -201,7 +210,7 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if flying, listed := a.flying(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {
+	if flying, listed := a.entriesInFlight(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {
 		t.Fatalf("in flight are %q, and %d are listed", flying, len(listed))
 	}
 	await(t, "the warning", warned.Load)
@@ -269,7 +278,8 @@ func TestUnacknowledgedWorkIsOnlyListed(t *testing.T) {
 
 			a.returnTo(b)
 			b.promote(3)
-			if got, listed := b.flying(), len(b.named().Orphans()); !slices.Equal(got, tt.want) || listed != 2 {
+			got, listed := b.entriesInFlight(), len(b.named().Orphans())
+			if !slices.Equal(got, tt.want) || listed != 2 {
 				t.Errorf("in flight are %q and %d are listed, want %q and 2", got, listed, tt.want)
 			}
 		})
@@ -438,7 +448,7 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 		{"updates are not replicated", localUpdates, nothing, notResumed},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, storeWorkflows, tt.config)
+			m := newAdoptingMaster(t, withWorkflowPrefixes, tt.config)
 			tt.history(m.storeCopy)
 
 			m.adopt(storeDiverged("k", "v", asInFlight))
@@ -452,7 +462,7 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 func TestWorkThatMayBeCompleteCausesOneWarningForAllItsEntries(t *testing.T) {
 	for inFlight, want := range map[bool]int{true: 1, false: 0} {
 		t.Run(fmt.Sprint("inFlight=", inFlight), func(t *testing.T) {
-			m := newAdoptingMaster(t, storeWorkflows)
+			m := newAdoptingMaster(t, withWorkflowPrefixes)
 			m.loseTrack()
 
 			m.adopt(storeDiverged("1", "v", inFlight), storeDiverged("2", "v", inFlight))
@@ -472,7 +482,7 @@ func TestCompletionInAnOlderTermEndsWorkOnlyIfItsTimeIsLater(t *testing.T) {
 			m.beginTerm(4)
 
 			o := storeDiverged("k", "v", asInFlight)
-			o.term = storeTerm(3)
+			o.term = termOfEpoch(3)
 			m.adopt(o)
 			if got := m.current("k"); got != want {
 				t.Errorf("after a completion at %d ms the entry is %q, want %q", finishedAt, got, want)
@@ -484,8 +494,8 @@ func TestCompletionInAnOlderTermEndsWorkOnlyIfItsTimeIsLater(t *testing.T) {
 func TestWriteForADivergedEntryIsLoggedAsAnUpdateIfTheKeyExists(t *testing.T) {
 	m := newAdoptingMaster(t)
 	last := m.log.Last()
-	m.cache.writeForDiverged(m.defaultTable(), "k", nil, 0, true)
-	m.cache.writeForDiverged(m.defaultTable(), "k", nil, 0, true)
+	m.cache.writeForDiverged(m.defaultTable(), "k", nil, 0, asInFlight)
+	m.cache.writeForDiverged(m.defaultTable(), "k", nil, 0, asInFlight)
 
 	var got []oplog.Op
 	m.log.Scan(last, func(rec *oplog.Record, _ uint64) { got = append(got, rec.Op) })
@@ -526,7 +536,7 @@ func TestListedWorkIsExaminedOnceInATerm(t *testing.T) {
 func TestRevivalOfListedWorkStopsWhenTheRoleChanges(t *testing.T) {
 	for name, change := range map[string]func(m adoptingMaster){
 		"a seal":     func(m adoptingMaster) { m.cache.stopWrites() },
-		"a new term": func(m adoptingMaster) { m.addTerm(storeTerm(3), m.log.Last()) },
+		"a new term": func(m adoptingMaster) { m.addTerm(termOfEpoch(3), m.log.Last()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
@@ -600,7 +610,7 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, tt.config)
-			m.addTerm(storeTerm(3), 20)
+			m.addTerm(termOfEpoch(3), 20)
 			m.knownCommitPoint = tt.commitPoint
 			m.cache.stream.lastCommonRecord = tt.fork
 			m.cache.reliedFile.isSet.Store(tt.relied)
@@ -620,8 +630,8 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 
 // The logs diverge after record 10. This instance last became master with record 20.
 func TestTermMayHaveCommitsAfterTheForkUnlessTheCopyKnowsBetter(t *testing.T) {
-	own := Reign{Epoch: 3, Instance: storeTerm(2).Instance}
-	other := storeTerm(3)
+	own := Reign{Epoch: 3, Instance: termOfEpoch(2).Instance}
+	other := termOfEpoch(3)
 
 	for _, tt := range []struct {
 		name                             string

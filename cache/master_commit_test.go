@@ -329,7 +329,7 @@ func TestCommitWaitsForAWitnessUnlessAQuorumAndAnotherSlaveReplaceIt(t *testing.
 		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, c.config)
 			m.SetVoters(alone())
-			witness := m.slaveInSync(2, steppedWitness)
+			witness := m.slaveInSync(2, asNonCandidate)
 			if c.anotherSlave {
 				m.slaveInSync(1)
 			}
@@ -528,7 +528,7 @@ func TestAwaitTermFailsWhenTheTermOrTheLeaseEnds(t *testing.T) {
 	})
 
 	runInBubble(t, "lease", func(t *testing.T) {
-		m := newSteppedMaster(t, byQuorum, steppedLease)
+		m := newSteppedMaster(t, byQuorum, withLeaseOfAnHour)
 		m.slaveInSync(1)
 		m.startCall(m.AwaitTerm).wantResult(nil)
 		time.Sleep(time.Hour)

@@ -40,8 +40,8 @@ func TestMalformedFrameFromASlaveEndsItsStream(t *testing.T) {
 		want  error
 	}{
 		"end of the input":     {nil, io.EOF},
-		"short ack":            {steppedFrame(frame.Ack, 1), errMalformed},
-		"short nack":           {steppedFrame(frame.Nack, 1), errMalformed},
+		"short ack":            {frameOfNumbers(frame.Ack, 1), errMalformed},
+		"short nack":           {frameOfNumbers(frame.Nack, 1), errMalformed},
 		"short diverged entry": {frame.New(frame.Orphans, []byte{5}), errMalformed},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestDurableSlaveVotesOnlyForTheRecordsOnItsDisk(t *testing.T) {
 		f := m.connectSlave(1)
 		last := m.Pos().N
 
-		if err := f.readAcks(readerOf(steppedFrame(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
+		if err := f.readAcks(readerOf(frameOfNumbers(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
 			t.Fatal(err)
 		}
 		if f.lastRecordVotedFor != last-1 {
@@ -101,7 +101,7 @@ func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
 			}
 
 			// The last two numbers are the id of the term's master.
-			if err := f.readAcks(readerOf(steppedFrame(frame.Nack, c.epoch, 7, 7))); err != nil {
+			if err := f.readAcks(readerOf(frameOfNumbers(frame.Nack, c.epoch, 7, 7))); err != nil {
 				t.Fatal(err)
 			}
 			m.wantNewEvents(EventDeposed, c.want, "after the nack")
@@ -216,7 +216,7 @@ func TestWriteDoesNotWakeTheSenderToASlaveWithoutACopy(t *testing.T) {
 		f := m.connectSlave(1, func(h *hello) { h.noCopy = true })
 		m.put("k", "v")
 
-		if got := f.nextFrame(false, false).kind; got != 0 {
+		if got := f.nextFrame(noPingDue, letBatchFill).kind; got != 0 {
 			t.Errorf("the next frame is of kind %d, want none", got)
 		}
 		f.senderSleeps = true
@@ -337,7 +337,7 @@ func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
 		var got []frame.Kind
 		for range 4 {
 			m.put("k", "v")
-			m.withReplica(func(*replica) { got = append(got, f.nextFrame(false, false).kind) })
+			m.withReplica(func(*replica) { got = append(got, f.nextFrame(noPingDue, letBatchFill).kind) })
 		}
 		if want := []frame.Kind{frame.Live, frame.Snapshot, frame.Live, frame.Snapped}; !slices.Equal(got, want) {
 			t.Errorf("the frames are of the kinds %v, want %v", got, want)
@@ -357,9 +357,9 @@ func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 		"small batch after its delay":        {size: 1, flush: true, sent: true},
 		"small batch in place of a ping":     {size: 1, pingDue: true, sent: true},
 		"full batch while puts wait":         {size: batchBytes, putWaits: true},
-		"witness, small batch, puts wait":    {hello: steppedWitness, size: 1, putWaits: true, flush: true},
-		"witness, full batch, puts wait":     {hello: steppedWitness, size: batchBytes, putWaits: true, sent: true},
-		"witness, small batch after a delay": {hello: steppedWitness, size: 1, flush: true, sent: true},
+		"witness, small batch, puts wait":    {hello: asNonCandidate, size: 1, putWaits: true, flush: true},
+		"witness, full batch, puts wait":     {hello: asNonCandidate, size: batchBytes, putWaits: true, sent: true},
+		"witness, small batch after a delay": {hello: asNonCandidate, size: 1, flush: true, sent: true},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t, synchronous)
@@ -385,7 +385,7 @@ func TestBatchDelayBeginsOnlyWithItsFirstRecord(t *testing.T) {
 		m.writeRecord()
 		m.markSent(f)
 
-		f.nextFrame(false, false)
+		f.nextFrame(noPingDue, letBatchFill)
 		if f.wakeAtBytes != 0 {
 			t.Errorf("without a new record the sender waits for %d bytes in the log, want any write", f.wakeAtBytes)
 		}
@@ -398,7 +398,7 @@ func TestSlaveThatTheLogHasOvertakenIsCutOff(t *testing.T) {
 		f := m.connectSlave(1)
 		m.local.log.Restart(m.Pos().N + 1)
 
-		f.nextFrame(false, false)
+		f.nextFrame(noPingDue, letBatchFill)
 		m.wantNewEvents(EventBroken, 1, "after the cut")
 		if !f.closed || m.counters.Cuts != 1 {
 			t.Errorf("closed = %v with %d cuts, want true and 1", f.closed, m.counters.Cuts)
@@ -425,7 +425,7 @@ func TestFrameClosesTheCommitGroupIfTheCommitDependsOnItsReceiver(t *testing.T) 
 			m.markSent(f)
 
 			_, first := m.beginPut("k", "first")
-			f.nextFrame(false, false)
+			f.nextFrame(noPingDue, letBatchFill)
 			if _, second := m.beginPut("k", "second"); (second != first) != c.want {
 				t.Errorf("the next put has a new group: %v, want %v", second != first, c.want)
 			}

@@ -33,7 +33,7 @@ func TestPullEndsIfItsHandshakeFails(t *testing.T) {
 		want       error
 	}{
 		"the welcome cannot be sent": {writeFails: true, want: errScriptedWrite},
-		"the peer requests nothing":  {input: steppedFrame(frame.Ack, 1, 1), want: errMalformed},
+		"the peer requests nothing":  {input: frameOfNumbers(frame.Ack, 1, 1), want: errMalformed},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			m := newSteppedMaster(t)
@@ -59,7 +59,7 @@ func TestOnlyASlaveThatDeclaresNoRoomIsAWitness(t *testing.T) {
 		hello func(*hello)
 		want  bool
 	}{
-		"no room":                 {steppedWitness, true},
+		"no room":                 {asNonCandidate, true},
 		"some room":               {nil, false},
 		"too old to declare room": {firstRelease, false},
 	} {

@@ -120,7 +120,7 @@ func TestOnlyANewerTermDeposesAMasterThatWrites(t *testing.T) {
 
 func TestAsynchronousPutIsRefusedAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newSteppedMaster(t, steppedLease)
+		m := newSteppedMaster(t, withLeaseOfAnHour)
 		m.put("k", "v")
 
 		time.Sleep(time.Hour)

@@ -295,7 +295,7 @@ func (i *instance) startHeld(at Pos) steppedCall {
 
 func TestFailedFenceKeepsItsErrorAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m := newSteppedMaster(t, steppedLease)
+		m := newSteppedMaster(t, withLeaseOfAnHour)
 		time.Sleep(time.Hour)
 		m.startCall(m.Flush).wantResult(ErrNoReplica)
 	})
@@ -663,19 +663,19 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 		// A put waits.
 		a.Cache.putGroups = []*commitGroup{{}}
 		a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 2*batchBytes)})
-		if f.nextFrame(false, true).kind != 0 {
+		if f.nextFrame(noPingDue, flushBatch).kind != 0 {
 			t.Error("a second frame is sent while puts wait for the first")
 		}
 
 		a.Cache.putGroups = nil
-		if f.nextFrame(false, false).kind == 0 {
+		if f.nextFrame(noPingDue, letBatchFill).kind == 0 {
 			t.Error("more than batchBytes is held back")
 		}
 
 		// The first record is too small to be sent, and the second fills the batch.
 		for i, want := range []bool{false, true} {
 			a.local.log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, i*batchBytes)})
-			sent := f.nextFrame(false, false).kind != 0
+			sent := f.nextFrame(noPingDue, letBatchFill).kind != 0
 			if sent != want {
 				t.Errorf("%d bytes: sent %v, want %v", a.local.log.AppendedBytes()-f.cursor.BytesRead(), sent, want)
 			}

@@ -242,7 +242,8 @@ func TestWatchFromAListing(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	err := m.WatchFrom(ctx, at, func(changes []Change) {
-		if stop(); len(list) != 1 || len(changes) != 1 || changes[0].Key != "between" {
+		stop()
+		if len(list) != 1 || len(changes) != 1 || changes[0].Key != "between" {
 			t.Errorf("listed %v, and then watched %v", list, changes)
 		}
 	})

@@ -38,7 +38,7 @@ func TestAsk(t *testing.T) {
 }
 
 func TestDialFailsWithoutAValidWelcome(t *testing.T) {
-	body := scriptedWelcome(peer2, 3).marshal()
+	body := welcomeWithLogUpTo(peer2, 3).marshal()
 	accessDenied := []byte{0x15, 3, 3, 0, 2, 2, 49}
 
 	for _, tt := range []struct {
@@ -60,7 +60,7 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 			peer := s.expectDial(peer2, peerSends(tt.reply))
 			peer.failNextWrite = tt.writeFails
 
-			_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+			_, err := s.dial(t.Context(), addrOfPeer(peer2), modeAsk, Reign{}, dialTimeout)
 			if !errors.Is(err, tt.want) || !peer.isClosed() {
 				t.Errorf("dial = %v, want %v and a closed connection", err, tt.want)
 			}
@@ -70,10 +70,10 @@ func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 
 func TestCacheThatHasShutDownOpensNoSession(t *testing.T) {
 	s := openCache(t, withID(1))
-	s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 3)))
+	s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 3)))
 	s.shutDown()
 
-	_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+	_, err := s.dial(t.Context(), addrOfPeer(peer2), modeAsk, Reign{}, dialTimeout)
 	if !errors.Is(err, secure.ErrClosed) {
 		t.Errorf("dial = %v, want %v", err, secure.ErrClosed)
 	}
@@ -99,7 +99,7 @@ func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
 			}
 		})
 
-		_, err := s.dial(t.Context(), scriptedAddr(2), modeAsk, Reign{}, dialTimeout)
+		_, err := s.dial(t.Context(), addrOfPeer(peer2), modeAsk, Reign{}, dialTimeout)
 		if !errors.Is(err, secure.ErrWrongKey) {
 			t.Errorf("dial = %v, want %v", err, secure.ErrWrongKey)
 		}
@@ -107,7 +107,7 @@ func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
 }
 
 func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
-	direct, detour := scriptedAddr(2), scriptedAddr(3)
+	direct, detour := addrOfPeer(peer2), addrOfPeer(peer3)
 	var none netip.AddrPort
 
 	for _, tt := range []struct {
@@ -149,14 +149,15 @@ func TestDetourIsDialledOnlyIfTheDirectAddressFails(t *testing.T) {
 	}
 }
 
-func scriptedAnswer(text string) peerStep { return peerSends(frame.New(frame.Answer, []byte(text))) }
+func peerAnswers(text string) peerStep { return peerSends(frame.New(frame.Answer, []byte(text))) }
 
+// Peer 2 answers, peer 3 sends records in place of an answer, and peer 4 refuses the connection.
 func TestAskSkipsPeersThatSendNoAnswer(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s := openCache(t, withID(1))
-		s.meet(n, 2, 3, 4) // Peer 4 refuses the connection.
-		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 3)), scriptedAnswer("two"))
-		s.expectDial(peer3, peerWelcomes(scriptedWelcome(peer3, 3)), peerSends(scriptedLive(1, 3)))
+		s.meetByGossip(n, peer2, peer3, peer4)
+		s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 3)), peerAnswers("two"))
+		s.expectDial(peer3, peerWelcomes(welcomeWithLogUpTo(peer3, 3)), peerSends(frameOfRecords(1, 3)))
 
 		var got []string
 		for answer := range s.Ask(t.Context()) {
@@ -173,13 +174,13 @@ func newScriptedCaller(t *testing.T) *instance {
 	s := openCache(t, withID(1))
 	s.idleCallSessions = make(chan *session, 1)
 	s.idleCallSessions <- nil
-	s.Follow(followedTerm, scriptedAddr(scriptedMaster))
+	s.Follow(followedTerm, addrOfPeer(scriptedMaster))
 	return s
 }
 
 // expectCalls makes a peer accept a connection, and perform the steps after its welcome.
 func (i *instance) expectCalls(id byte, steps ...peerStep) *scriptedConn {
-	return i.expectDial(id, append([]peerStep{peerWelcomes(scriptedWelcome(id, 3))}, steps...)...)
+	return i.expectDial(id, append([]peerStep{peerWelcomes(welcomeWithLogUpTo(id, 3))}, steps...)...)
 }
 
 func (i *instance) wantAnswer(want string) {
@@ -203,12 +204,12 @@ func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScriptedCaller(t)
-				old := s.expectCalls(scriptedMaster, scriptedAnswer("old"), scriptedAnswer("old"))
-				s.expectCalls(tt.master, scriptedAnswer("new"))
+				old := s.expectCalls(scriptedMaster, peerAnswers("old"), peerAnswers("old"))
+				s.expectCalls(tt.master, peerAnswers("new"))
 				s.wantAnswer("old")
 
 				time.Sleep(tt.idle)
-				s.Follow(Reign{2, InstanceID{tt.master}}, scriptedAddr(tt.master))
+				s.Follow(Reign{2, InstanceID{tt.master}}, addrOfPeer(tt.master))
 				s.wantAnswer(tt.want)
 				if want := tt.want == "new"; old.isClosed() != want {
 					t.Errorf("the first connection is closed = %v, want %v", old.isClosed(), want)
@@ -223,7 +224,7 @@ func TestCallAfterAFailedCallUsesANewConnection(t *testing.T) {
 		runInBubble(t, fmt.Sprint("want=", want), func(t *testing.T) {
 			s := newScriptedCaller(t)
 			s.expectCalls(scriptedMaster, peerSends(reply))
-			s.expectCalls(scriptedMaster, scriptedAnswer("new"))
+			s.expectCalls(scriptedMaster, peerAnswers("new"))
 
 			if _, err := s.Call(t.Context(), nil); !errors.Is(err, want) {
 				t.Errorf("Call = %v, want %v", err, want)
@@ -239,12 +240,12 @@ func TestCallThatIsCancelledAsItsAnswerArrivesLeavesNoClosedConnection(t *testin
 		defer cancel()
 		cancelAndAnswer := func(c *scriptedConn) []byte {
 			cancel()
-			return scriptedAnswer("old")(c)
+			return peerAnswers("old")(c)
 		}
 
 		s := newScriptedCaller(t)
 		s.expectCalls(scriptedMaster, cancelAndAnswer)
-		s.expectCalls(scriptedMaster, scriptedAnswer("new"))
+		s.expectCalls(scriptedMaster, peerAnswers("new"))
 
 		_, _ = s.Call(ctx, nil)
 		s.wantAnswer("new")
@@ -272,14 +273,14 @@ func TestCallToAMasterOfAnOldReleaseReturnsErrNoCalls(t *testing.T) {
 func TestClosedPortWithoutAnAddressUsesThatFromGossip(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s := openCache(t, withID(1))
-		s.meet(n, 2)
+		s.meetByGossip(n, peer2)
 		for range 2 {
-			_, _ = s.connect(t.Context(), scriptedAddr(2))
+			_, _ = s.connect(t.Context(), addrOfPeer(peer2))
 			time.Sleep(time.Minute)
 		}
 
-		if at, closed := s.ClosedPort(InstanceID{2}, netip.AddrPort{}); at != scriptedAddr(2) || !closed {
-			t.Errorf("ClosedPort = %v, %v, want %v, true", at, closed, scriptedAddr(2))
+		if at, closed := s.ClosedPort(InstanceID{2}, netip.AddrPort{}); at != addrOfPeer(peer2) || !closed {
+			t.Errorf("ClosedPort = %v, %v, want %v, true", at, closed, addrOfPeer(peer2))
 		}
 	})
 }

@@ -34,7 +34,7 @@ func TestGossipMembership(t *testing.T) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 		c := gossipStart(t, n.host(3), 3, gossipPeers("10.0.0.1:7000"))
-		gossipPass(2 * time.Second)
+		passTime(2 * time.Second)
 		a.wantSees(2, 3)
 		b.wantSees(1, 3)
 		c.wantSees(1, 2)
@@ -47,7 +47,7 @@ func TestGossipMembership(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		gossipPass(2 * time.Second)
+		passTime(2 * time.Second)
 		for _, x := range []*gossipNode{a, c} {
 			if m := x.see(2); !m.Master || m.Term != gossipTerm(Reign{8, InstanceID{2}}) {
 				t.Errorf("%s sees %+v after the promotion", x.cfg.Name, m)
@@ -55,12 +55,12 @@ func TestGossipMembership(t *testing.T) {
 		}
 
 		c.die()
-		gossipPass(8 * time.Second)
+		passTime(8 * time.Second)
 		a.wantSees(2)
 		b.wantSees(1)
 
 		b.stop()
-		gossipPass(time.Second)
+		passTime(time.Second)
 		a.wantSees()
 		a.stop()
 		if a.goneN[InstanceID{2}] != 1 || a.goneN[InstanceID{3}] != 1 {
@@ -83,7 +83,7 @@ func TestGossipLinkLocal(t *testing.T) {
 				gossipPeers("[fe80::1%eth9]:7000")))
 		}
 
-		gossipPass(3 * time.Second)
+		passTime(3 * time.Second)
 		all[0].wantSees(2, 3)
 		all[1].wantSees(1, 3)
 		if got := all[1].see(3).Addr; got != all[2].host.addr() {
@@ -115,7 +115,7 @@ func TestGossipDigest(t *testing.T) {
 			x.local.tables[0].set(nil, "key", nil, 1, 0, false)
 		})
 
-		gossipPass(2 * pushPullInterval)
+		passTime(2 * pushPullInterval)
 		a.stop()
 		b.stop()
 		if a.resyncs == 0 {
@@ -131,16 +131,16 @@ func TestGossipRejoin(t *testing.T) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, nil)
 		a.Learn(b.host.addr())
-		gossipPass(time.Second)
+		passTime(time.Second)
 		a.wantSees(2)
 
 		n.setCut(2, true)
-		gossipPass(time.Hour)
+		passTime(time.Hour)
 		a.wantSees()
 		b.wantSees()
 
 		n.setCut(2, false)
-		gossipPass(35 * time.Second) // the longest pause, and a dial
+		passTime(35 * time.Second) // the longest pause, and a dial
 		a.wantSees(2)
 		b.wantSees(1)
 		if a.seeks(b.host.addr()) || b.seeks(a.host.addr()) {
@@ -150,7 +150,7 @@ func TestGossipRejoin(t *testing.T) {
 		// A dial to an unreachable address does not delay the stop.
 		n.setCut(9, true)
 		a.Learn(n.host(9).addr())
-		gossipPass(time.Second)
+		passTime(time.Second)
 		begun := time.Now()
 		b.stop()
 		a.stop()
@@ -169,14 +169,14 @@ func TestGossipRejoin(t *testing.T) {
 func TestGossipPace(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, gossipPeers("10.0.0.9:7000"))
-		gossipPass(10 * time.Minute)
+		passTime(10 * time.Minute)
 		vain := a.host.dials()
 		if len(vain) < 15 || len(vain) > 40 {
 			t.Errorf("%d dials in ten minutes to a peer that is not there", len(vain))
 		}
 
 		a.Learn(n.host(8).addr())
-		gossipPass(time.Millisecond)
+		passTime(time.Millisecond)
 		if got := len(a.host.dials()); got != len(vain)+1 {
 			t.Errorf("%d dials at once for an address that was learned", got-len(vain))
 		}
@@ -199,9 +199,9 @@ func TestGossipSettled(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
-		gossipPass(2 * time.Second)
+		passTime(2 * time.Second)
 		before := len(b.host.dials())
-		gossipPass(10 * time.Minute)
+		passTime(10 * time.Minute)
 		if got, most := len(b.host.dials())-before, int(10*time.Minute/pushPullInterval); got > most {
 			t.Errorf("%d dials in ten minutes, more than %d exchanges of state", got, most)
 		}
@@ -218,7 +218,7 @@ func TestGossipLearnAgain(t *testing.T) {
 		b := n.host(2)
 		for range 120 { // heartbeats tell of it, once a second
 			a.Learn(b.addr())
-			gossipPass(time.Second)
+			passTime(time.Second)
 		}
 		if got := len(a.host.dials()); got < 10 || got > 40 {
 			t.Errorf("%d dials in two minutes to an address that is told of and not reached", got)
@@ -240,15 +240,15 @@ func TestGossipGoodbye(t *testing.T) {
 			gossipBubble(t, func(t *testing.T, n *gossipNet) {
 				a := gossipStart(t, n.host(1), 1, nil)
 				b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
-				gossipPass(2 * time.Second)
+				passTime(2 * time.Second)
 				a.wantSees(2)
 
 				tt.end(b)
-				gossipPass(30 * time.Second)
+				passTime(30 * time.Second)
 				a.wantSees()
 
 				before := len(a.host.dials())
-				gossipPass(10 * time.Minute)
+				passTime(10 * time.Minute)
 				a.stop()
 				if more := len(a.host.dials()) > before; more != tt.more {
 					t.Errorf("dials after %s: %v, want %v", tt.name, more, tt.more)
@@ -263,10 +263,10 @@ func TestGossipRestart(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
-		gossipPass(2 * time.Second)
+		passTime(2 * time.Second)
 		b.die()
 		c := gossipStart(t, n.host(2), 3, gossipPeers("10.0.0.1:7000"))
-		gossipPass(15 * time.Second)
+		passTime(15 * time.Second)
 		a.wantSees(3)
 		c.wantSees(1)
 		a.stop()
@@ -297,7 +297,7 @@ func TestGossipForeign(t *testing.T) {
 					}
 				})
 
-				gossipPass(time.Minute)
+				passTime(time.Minute)
 				a.wantSees()
 				b.wantSees()
 				a.stop()
@@ -317,7 +317,7 @@ func TestGossipRotation(t *testing.T) {
 				c.Keys, c.Peers = gossipKeys(0), []string{"10.0.0.1:7000"}
 			}))
 		}
-		gossipPass(2 * time.Second)
+		passTime(2 * time.Second)
 
 		for _, keys := range [][]byte{{0, 1}, {1, 0}, {1}, {1, 2}, {2, 1}, {2}, {2, 3, 4}, {4, 2, 3}, {4, 3}, {3, 4},
 			{3}} {
@@ -325,7 +325,7 @@ func TestGossipRotation(t *testing.T) {
 				if err := x.SetKeys(gossipKeys(keys...)); err != nil {
 					t.Fatal(err)
 				}
-				gossipPass(5 * time.Second)
+				passTime(5 * time.Second)
 			}
 		}
 
@@ -342,7 +342,7 @@ func TestGossipRotation(t *testing.T) {
 		if err := all[0].SetKeys(gossipKeys(9)); err != nil {
 			t.Fatal(err)
 		}
-		gossipPass(10 * time.Second)
+		passTime(10 * time.Second)
 		all[0].wantSees()
 
 		for _, x := range all {
@@ -361,7 +361,7 @@ func TestGossipMany(t *testing.T) {
 			all = append(all, gossipStart(t, n.host(i+1), i+1, gossipPeers("10.0.0.1:7000", "10.0.0.2:7000")))
 		}
 
-		gossipPass(2 * time.Minute)
+		passTime(2 * time.Minute)
 		for i, x := range all {
 			want := []byte{}
 			for j := range byte(many) {
@@ -453,7 +453,7 @@ func TestBeaconJoins(t *testing.T) {
 
 		// Instances a and b have key 5, and c has key 6.
 		a, b, c := start(1, 5), start(2, 5), start(3, 6)
-		gossipPass(30 * time.Second)
+		passTime(30 * time.Second)
 		a.wantSees(2)
 		b.wantSees(1)
 		c.wantSees()
@@ -533,7 +533,7 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 
 			s.onPeerSeen(gossip.Member{
 				Instance: InstanceID{tt.member},
-				Addr:     scriptedAddr(tt.member),
+				Addr:     addrOfPeer(tt.member),
 				Master:   tt.master,
 				Term:     gossipTerm(followedTerm),
 			})
@@ -545,8 +545,8 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 }
 
 func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
-	log := scriptedWelcome(scriptedMaster, 3)
-	snapshot := scriptedSnapshotWelcome(scriptedMaster, 3)
+	log := welcomeWithLogUpTo(scriptedMaster, 3)
+	snapshot := welcomeWithSnapshotAt(scriptedMaster, 3)
 
 	for _, tt := range []struct {
 		name    string
@@ -596,7 +596,7 @@ func TestGossipMove(t *testing.T) {
 				b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 				c := gossipStart(t, n.host(3), 3, nil)
 				c.Learn(a.host.addr()) // and nobody names it to c again
-				gossipPass(3 * time.Second)
+				passTime(3 * time.Second)
 				c.wantSees(1, 2)
 
 				// Member c moves twice.
@@ -604,14 +604,16 @@ func TestGossipMove(t *testing.T) {
 					was := c.host.addr()
 					n.setCut(to, tt.unmet > 0)
 					c.roam(to)
-					gossipPass(tt.unmet)
+					passTime(tt.unmet)
 					n.setCut(to, false)
-					gossipPass(tt.most)
+					passTime(tt.most)
 
-					if c.Learn(was); !c.seeks(was) {
+					c.Learn(was)
+					if !c.seeks(was) {
 						t.Error("whoever has the old address now cannot be learnt of")
 					}
-					if c.Learn(c.host.addr()); c.seeks(c.host.addr()) {
+					c.Learn(c.host.addr())
+					if c.seeks(c.host.addr()) {
 						t.Error("its own address is learnt")
 					}
 
@@ -625,7 +627,7 @@ func TestGossipMove(t *testing.T) {
 				}
 
 				c.die()
-				gossipPass(30 * time.Second)
+				passTime(30 * time.Second)
 				a.wantSees(2)
 				if !a.seeks(c.host.addr()) {
 					t.Error("who moved and died is not looked for")

@@ -34,7 +34,7 @@ func TestPortSilence(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			gossipPass(time.Microsecond)
+			passTime(time.Microsecond)
 			return c
 		}
 
@@ -51,12 +51,12 @@ func TestPortSilence(t *testing.T) {
 		}
 
 		// A second later, a new connection displaces one of them.
-		gossipPass(time.Second)
+		passTime(time.Second)
 		if _, err := dial().Write([]byte(streamMagic)); err != nil {
 			t.Errorf("write on a new connection = %v, want nil", err)
 		}
 
-		gossipPass(2 * secure.HandshakeTimeout)
+		passTime(2 * secure.HandshakeTimeout)
 		for _, c := range silent {
 			if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("a silent one: %v", err)
@@ -92,7 +92,7 @@ func TestPortLimitsGossip(t *testing.T) {
 					_, _ = io.Copy(io.Discard, c)
 					ended.Add(1)
 				}()
-				gossipPass(time.Millisecond)
+				passTime(time.Millisecond)
 			}
 			return size - int(ended.Load())
 		}
@@ -102,7 +102,7 @@ func TestPortLimitsGossip(t *testing.T) {
 			t.Errorf("%d of %d connections are open, want %d", open, many, secure.MaxUnauthenticated)
 		}
 
-		gossipPass(time.Minute)
+		passTime(time.Minute)
 		if open := crowd(secure.MaxUnauthenticated); open != secure.MaxUnauthenticated {
 			t.Errorf("after the first crowd has ended, %d connections are open, want %d",
 				open, secure.MaxUnauthenticated)
@@ -111,7 +111,7 @@ func TestPortLimitsGossip(t *testing.T) {
 		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
 			t.Errorf("RefusedBusy is %d, want %d", got, want)
 		}
-		gossipPass(time.Minute)
+		passTime(time.Minute)
 	})
 }
 
@@ -202,7 +202,7 @@ func TestPortAcceptFails(t *testing.T) {
 					return
 				}
 
-				gossipPass(30 * time.Minute)
+				passTime(30 * time.Minute)
 				conn, err := n.host(2).Dial(ctx, h.addr())
 				if err != nil {
 					t.Fatal(err)

@@ -232,7 +232,7 @@ func TestBackupFillsEachFrameUpToASegment(t *testing.T) {
 		sizes = append(sizes, len(body))
 		return nil
 	}))
-	small := len(madeEntry(1, madePut("a", "v")))
+	small := len(snapshotEntryBytes(1, recordOfPut("a", "v")))
 	if len(sizes) != 2 || sizes[0] < oplog.SegmentSize || sizes[1] != 2*small {
 		t.Errorf("sizes of the frames = %v, want one for the large entry and one for both small ones", sizes)
 	}

@@ -104,7 +104,8 @@ func TestCompareAfterRestart(t *testing.T) {
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
 		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
 	}}
-	if a.dropRestartedPeers(); len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
+	a.dropRestartedPeers()
+	if len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
 		t.Errorf("the copies are %+v", a.Copies)
 	}
 }
@@ -220,7 +221,8 @@ func TestCompareOlder(t *testing.T) {
 	a.promote(1)
 	for _, answer := range answers {
 		p := ComparedCopy{addr: netip.MustParseAddrPort(l.Addr().String())}
-		if a.named().fetchDigests(t.Context(), &p); !strings.Contains(p.Fault, answer.fault) {
+		a.named().fetchDigests(t.Context(), &p)
+		if !strings.Contains(p.Fault, answer.fault) {
 			t.Errorf("the fault is %q, want %s", p.Fault, answer.fault)
 		}
 	}
@@ -363,7 +365,7 @@ func TestSearchListsAnEntryOfThePeerOnlyIfItDiffersForGood(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := comparingRig(t)
-			entry := madeEntry(a.Pos().N+c.later, madePut("k", c.value))
+			entry := snapshotEntryBytes(a.Pos().N+c.later, recordOfPut("k", c.value))
 			a.answerDials(rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil)))
 
 			if got := a.searchPeer().text(); got != c.want {
@@ -377,7 +379,7 @@ func TestSearchDoesNotListAnEntryThatHasArrivedHereMeanwhile(t *testing.T) {
 	a := comparingRig(t)
 	a.answerDialsWith(func() []byte {
 		a.write("v", asFinished, "late")
-		entry := madeEntry(a.Pos().N, madePut("late", "v"))
+		entry := snapshotEntryBytes(a.Pos().N, recordOfPut("late", "v"))
 		return rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entry), frame.New(frame.End, nil))
 	})
 
@@ -404,7 +406,7 @@ func TestSearchListsALimitedNumberOfDifferences(t *testing.T) {
 	a := comparingRig(t)
 	var entries []byte
 	for n := range maxListedDifferences + 1 {
-		entries = append(entries, madeEntry(1, madePut(fmt.Sprint(n), "v"))...)
+		entries = append(entries, snapshotEntryBytes(1, recordOfPut(fmt.Sprint(n), "v"))...)
 	}
 	a.answerDials(rigPeerAt(a.Pos().N, frame.New(frame.Snapshot, entries), frame.New(frame.End, nil)))
 
@@ -434,7 +436,7 @@ func TestSearchWaitsForBothCopiesAndReportsWhyItWasInterrupted(t *testing.T) {
 		"the peer is down":        {[][]byte{nil}, errPeerDown.Error()},
 		"the peer catches up":     {[][]byte{rigPeerAt(1), rigPeerAt(ahead, end)}, ""},
 		"the peer stays behind":   {[][]byte{rigPeerAt(1, end)}, "did not catch up"},
-		"this copy stays behind":  {[][]byte{rigPeerAt(ahead, madeSnapshotEnd(ahead), end)}, "did not catch up"},
+		"this copy stays behind":  {[][]byte{rigPeerAt(ahead, snapshotEndFrame(ahead), end)}, "did not catch up"},
 		"the stream breaks":       {[][]byte{rigPeerAt(ahead)}, "interrupted: EOF"},
 		"a short end of snapshot": {[][]byte{rigPeerAt(ahead, frame.New(frame.Snapped, []byte{1}), end)}, ""},
 		"a frame of another kind": {[][]byte{rigPeerAt(ahead, frame.New(frame.Live, []byte("12345678")), end)}, ""},

@@ -17,22 +17,28 @@ import (
 func ignoreReadEntry(string, *Entry, bool) {}
 
 func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
-	backup := func(entries []byte) []byte { return slices.Concat(madeBackup(BackupHeader{}, entries)...) }
-	entry := madeEntry(1, madePut("k", "v"))
+	backup := func(entries []byte) []byte { return slices.Concat(partsOfBackup(BackupHeader{}, entries)...) }
+	entry := snapshotEntryBytes(1, recordOfPut("k", "v"))
 	for name, c := range map[string]struct {
 		file []byte
 		err  string
 	}{
-		"an empty file":               {nil, "neither a backup nor"},
-		"a copy of a later format":    {flipBit(madeCopy(), len(diskMagic)-1), "a later release"},
-		"a damaged copy":              {madeCopy(madeDamage(madeLog(11, madePut("k", "v")))), "damaged after"},
-		"an unfinished snapshot":      {slices.Concat(madeHead("test"), madeWelcome()), "cut short after"},
+		"an empty file":            {nil, "neither a backup nor"},
+		"a copy of a later format": {flipBit(copyFileWith(), len(diskMagic)-1), "a later release"},
+		"a damaged copy": {
+			copyFileWith(withFlippedBit(logFrameFrom(11, recordOfPut("k", "v")))), "damaged after",
+		},
+		"an unfinished snapshot":      {slices.Concat(headerBytes("test"), welcomeBytes()), "cut short after"},
 		"a whole backup":              {backup(entry), ""},
 		"a backup without its header": {[]byte(backupMagic), "cut short after"},
 		"a short record number":       {backup(entry[:7]), "damaged after"},
 		"a short second record":       {backup(slices.Concat(entry, entry[:10])), "damaged after"},
-		"a removal in a backup":       {backup(madeEntry(1, oplog.Record{Op: oplog.OpRemove})), "damaged after"},
-		"an unknown cache":            {backup(madeEntry(1, oplog.Record{Op: oplog.OpPut, Cache: 1})), "damaged after"},
+		"a removal in a backup": {
+			backup(snapshotEntryBytes(1, oplog.Record{Op: oplog.OpRemove})), "damaged after",
+		},
+		"an unknown cache": {
+			backup(snapshotEntryBytes(1, oplog.Record{Op: oplog.OpPut, Cache: 1})), "damaged after",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := ReadFile(openMadeCopy(t, c.file, os.O_RDONLY), ignoreReadEntry)
@@ -42,7 +48,7 @@ func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
 }
 
 func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
-	file := openMadeCopy(t, madeCopy(), os.O_WRONLY)
+	file := openMadeCopy(t, copyFileWith(), os.O_WRONLY)
 	if _, err := ReadFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
 		t.Errorf("error at the beginning of the file = %v, want that of the read", err)
 	}
@@ -59,7 +65,7 @@ func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
 // Loading has stopped at a frame that is intact when it is read again. After an EOF or a wrong checksum, the instance
 // was merely still writing that frame. Malformed content means that the file is damaged.
 func TestWholeFrameWhereTheLoadHasStoppedIsDamageOnlyIfItWasMalformed(t *testing.T) {
-	file := bytes.NewReader(madeLog(11, madePut("k", "v")))
+	file := bytes.NewReader(logFrameFrom(11, recordOfPut("k", "v")))
 	for loadErr, want := range map[error]bool{io.EOF: false, frame.ErrChecksum: false, errMalformed: true} {
 		t.Run(fmt.Sprint("loadErr=", loadErr), func(t *testing.T) {
 			if damaged, _ := classifyUnreadRest(file, 0, loadErr); damaged != want {

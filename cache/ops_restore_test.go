@@ -24,7 +24,7 @@ func verifyMadeBackup(in io.Reader) error {
 }
 
 func TestBackupReaderSaysWhatIsWrongWithAFile(t *testing.T) {
-	parts := madeBackup(BackupHeader{}, madeEntry(1, madePut("k", "v")))
+	parts := partsOfBackup(BackupHeader{}, snapshotEntryBytes(1, recordOfPut("k", "v")))
 	head, names, entries, end := parts[0], parts[1], parts[2], parts[3]
 	tooLarge := frame.New(frame.Snapshot, make([]byte, oplog.MaxFrame+1))[:frame.HeaderSize]
 	for name, c := range map[string]struct {
@@ -32,14 +32,14 @@ func TestBackupReaderSaysWhatIsWrongWithAFile(t *testing.T) {
 		err   string
 	}{
 		"whole":                {parts, ""},
-		"another kind of file": {[][]byte{madeCopy()}, "this is not a backup"},
+		"another kind of file": {[][]byte{copyFileWith()}, "this is not a backup"},
 		"a later format":       {[][]byte{flipBit(head, len(backupMagic)-1), names}, "a later release"},
 		"cut in the header":    {[][]byte{head[:20]}, "cut short after byte 0"},
 		"cut after the header": {[][]byte{head}, "cut short after byte 64"},
 		"cut in a frame":       {[][]byte{head, names, entries[:12]}, "cut short after byte"},
 		"no welcome":           {[][]byte{head, frame.New(frame.Hello, names[frame.HeaderSize:])}, "damaged after"},
 		"a short welcome":      {[][]byte{head, frame.New(frame.Welcome, []byte{1})}, "damaged after"},
-		"a flipped bit":        {[][]byte{head, names, madeDamage(entries), end}, "damaged after"},
+		"a flipped bit":        {[][]byte{head, names, withFlippedBit(entries), end}, "damaged after"},
 		"an overlong frame":    {[][]byte{head, names, tooLarge}, "damaged after"},
 		"a missing frame":      {[][]byte{head, names, end}, "its checksum is wrong"},
 		"bytes after the end":  {[][]byte{head, names, entries, end, {0}}, "damaged after"},
@@ -55,15 +55,15 @@ func TestBackupReaderDoesNotBlameTheFileForAFailedRead(t *testing.T) {
 }
 
 func TestFailedRestoreLeavesNoCopy(t *testing.T) {
-	entry := madeEntry(1, madePut("k", "v"))
-	whole := slices.Concat(madeBackup(BackupHeader{}, entry)...)
-	huge := slices.Concat(madeBackup(BackupHeader{Memory: 1 << 40}, entry)...)
+	entry := snapshotEntryBytes(1, recordOfPut("k", "v"))
+	whole := slices.Concat(partsOfBackup(BackupHeader{}, entry)...)
+	huge := slices.Concat(partsOfBackup(BackupHeader{Memory: 1 << 40}, entry)...)
 	for name, c := range map[string]struct {
 		file    []byte
 		blocked string
 		err     string
 	}{
-		"a damaged backup":         {file: madeDamage(whole), err: "damaged"},
+		"a damaged backup":         {file: withFlippedBit(whole), err: "damaged"},
 		"too little memory":        {file: huge, err: "failover.cache.max.bytes"},
 		"intact cannot be written": {file: whole, blocked: intactFileName, err: intactFileName},
 	} {
@@ -83,7 +83,8 @@ func TestFailedRestoreLeavesNoCopy(t *testing.T) {
 
 func TestRestoreOfADamagedBackupRemovesWhatItHasWritten(t *testing.T) {
 	dir := t.TempDir()
-	file := madeDamage(slices.Concat(madeBackup(BackupHeader{}, madeEntry(1, madePut("k", "v")))...))
+	entries := snapshotEntryBytes(1, recordOfPut("k", "v"))
+	file := withFlippedBit(slices.Concat(partsOfBackup(BackupHeader{}, entries)...))
 
 	wantErrorText(t, restoreBackup(file, Config{Dir: dir, MaxBytes: lowestMaxBytes}), "damaged")
 	if left := filesIn(t, dir); len(left) > 0 {
@@ -95,7 +96,7 @@ func TestRestoreLeavesTheFileOfAnotherWriterAlone(t *testing.T) {
 	next := filepath.Join(t.TempDir(), nextFileName)
 	write(t, next, []byte("in use"))
 
-	file := slices.Concat(madeBackup(BackupHeader{}, nil)...)
+	file := slices.Concat(partsOfBackup(BackupHeader{}, nil)...)
 	if err := restoreBackup(file, Config{Dir: filepath.Dir(next)}); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("error = %v, want %v", err, fs.ErrExist)
 	}

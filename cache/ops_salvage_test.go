@@ -159,44 +159,44 @@ func TestSalvageReturnsTheLastChangeOfEachEntryAndMessage(t *testing.T) {
 		return rec
 	}
 	remove := op(oplog.OpRemove, "k")
-	update := madePut("k", "new")
+	update := recordOfPut("k", "new")
 	moved := alternateKey("m")
 
 	// The snapshot has the entry k, the message m, and the message n under its alternate key. The log begins at 11.
 	snapshot := frame.New(frame.Snapshot, slices.Concat(
-		madeEntry(5, madePut("k", "old")),
-		madeEntry(6, madePut("m", "message m 1")),
-		madeEntry(7, madePut(alternateKey("n"), "message n 1")),
+		snapshotEntryBytes(5, recordOfPut("k", "old")),
+		snapshotEntryBytes(6, recordOfPut("m", "message m 1")),
+		snapshotEntryBytes(7, recordOfPut(alternateKey("n"), "message n 1")),
 	))
 	for name, c := range map[string]struct {
 		log    log
 		shared uint64
 		want   string
 	}{
-		"a new entry":                 {log{madePut("x", "1")}, 10, "add x 1"},
+		"a new entry":                 {log{recordOfPut("x", "1")}, 10, "add x 1"},
 		"an update":                   {log{update}, 10, "change k new"},
 		"a removal":                   {log{remove}, 10, "remove k"},
 		"an eviction":                 {log{op(oplog.OpEvict, "k")}, 10, ""},
-		"an entry that came and went": {log{madePut("x", "1"), op(oplog.OpRemove, "x")}, 10, ""},
+		"an entry that came and went": {log{recordOfPut("x", "1"), op(oplog.OpRemove, "x")}, 10, ""},
 		"a repeated removal":          {log{remove, remove}, 11, ""},
 		"a drop of diverged entries":  {log{op(oplog.OpDropDiverged, "k"), update}, 11, "change k new"},
-		"an entry replaces a message": {log{madePut("m", "entry")}, 10, "remove m|m', add m entry"},
+		"an entry replaces a message": {log{recordOfPut("m", "entry")}, 10, "remove m|m', add m entry"},
 		"a message makes way": {
-			log{madePut(moved, "message m 1"), madePut("m", "entry")},
+			log{recordOfPut(moved, "message m 1"), recordOfPut("m", "entry")},
 			10, "change m|m' message m 1, add m entry",
 		},
 		"a message under both keys": {
-			log{madePut(moved, "message m 2"), madePut("m", "message m 3")},
+			log{recordOfPut(moved, "message m 2"), recordOfPut("m", "message m 3")},
 			10, "change m|m' message m 3",
 		},
-		"a message returns to its id": {log{madePut("n", "message n 2")}, 10, "change n|n' message n 2"},
+		"a message returns to its id": {log{recordOfPut("n", "message n 2")}, 10, "change n|n' message n 2"},
 		"an update in a new cache": {
-			log{inOther(op(oplog.OpDeclare, "other")), inOther(update), inOther(madePut("k", "newer"))},
+			log{inOther(op(oplog.OpDeclare, "other")), inOther(update), inOther(recordOfPut("k", "newer"))},
 			12, "change k newer",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			file := madeCopy(snapshot, madeLog(11, c.log...))
+			file := copyFileWith(snapshot, logFrameFrom(11, c.log...))
 			if got := describeSalvaged(salvageMadeCopy(t, file, c.shared)); got != c.want {
 				t.Errorf("changes = %q, want %q", got, c.want)
 			}
@@ -205,22 +205,24 @@ func TestSalvageReturnsTheLastChangeOfEachEntryAndMessage(t *testing.T) {
 }
 
 func TestSalvageCountsSnapshotEntriesBeyondTheFilesLogAsShared(t *testing.T) {
-	file := madeCopy(frame.New(frame.Snapshot, madeEntry(madeBase+5, madePut("k", "v"))))
-	if got := describeSalvaged(salvageMadeCopy(t, file, madeBase+5)); got != "" {
+	file := copyFileWith(frame.New(frame.Snapshot, snapshotEntryBytes(fileBase+5, recordOfPut("k", "v"))))
+	if got := describeSalvaged(salvageMadeCopy(t, file, fileBase+5)); got != "" {
 		t.Errorf("changes = %q, want none", got)
 	}
 }
 
 func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
-	log := madeLog(11, madePut("k", "v"), oplog.Record{Op: oplog.OpRemove, Key: []byte("k")})
+	log := logFrameFrom(11, recordOfPut("k", "v"), oplog.Record{Op: oplog.OpRemove, Key: []byte("k")})
 	for name, c := range map[string]struct {
 		file  []byte
 		found int
 	}{
-		"an entry":           {madeCopy(frame.New(frame.Snapshot, madeEntry(5, madePut("k", "v")))), 1},
-		"a removed entry":    {madeCopy(log), 0},
-		"nothing":            {madeCopy(), 0},
-		"a malformed record": {madeCopy(frame.New(frame.Live, append(madeBatch(11), 1))), 0},
+		"an entry": {
+			copyFileWith(frame.New(frame.Snapshot, snapshotEntryBytes(5, recordOfPut("k", "v")))), 1,
+		},
+		"a removed entry":    {copyFileWith(log), 0},
+		"nothing":            {copyFileWith(), 0},
+		"a malformed record": {copyFileWith(frame.New(frame.Live, append(recordBatchFrom(11), 1))), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			open := func() io.Reader { return io.MultiReader(bytes.NewReader(c.file), iotest.ErrReader(errBrokenDisk)) }
@@ -238,8 +240,8 @@ func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 }
 
 func TestSalvagedChangeIsOutdatedByALaterWriteButNotByAMove(t *testing.T) {
-	log := madeLog(11, madePut("m", "message m shared"), madePut("m", "message m lost"))
-	message := salvageMadeCopy(t, madeCopy(log), 11)[0]
+	log := logFrameFrom(11, recordOfPut("m", "message m shared"), recordOfPut("m", "message m lost"))
+	message := salvageMadeCopy(t, copyFileWith(log), 11)[0]
 	entry := Salvaged{lastShared: 11, sharedHash: hashOf("shared")}
 
 	for name, c := range map[string]struct {

@@ -160,35 +160,35 @@ func (i *instance) replaceCopy(with *replica) { i.withReplica(func(*replica) { i
 
 // The functions below make the parts of a cache file. Its log has the one term madeTerm.
 
-// madeBase is the record at which the snapshot of a made file begins.
-const madeBase = 10
+// fileBase is the record at which the snapshot of a file from copyFileWith begins.
+const fileBase = 10
 
 var madeTerm = termSpan{Reign{Epoch: 1, Instance: InstanceID{1}}, 1}
 
-func madeHead(cluster string) []byte {
+func headerBytes(cluster string) []byte {
 	tag := clusterTag(cluster)
 	return append([]byte(diskMagic), tag[:]...)
 }
 
-func madeWelcome() []byte {
-	w := welcome{snapshotBase: madeBase, history: []termSpan{madeTerm}, caches: []cacheDeclaration{{name: DefaultName}}}
+func welcomeBytes() []byte {
+	w := welcome{snapshotBase: fileBase, history: []termSpan{madeTerm}, caches: []cacheDeclaration{{name: DefaultName}}}
 	return frame.New(frame.Welcome, w.marshal())
 }
 
-func madePut(key, value string) oplog.Record {
+func recordOfPut(key, value string) oplog.Record {
 	return oplog.Record{Op: oplog.OpPut, Key: []byte(key), Value: []byte(value)}
 }
 
-// madeEntry returns the part of a snapshot for an entry that record n has written.
-func madeEntry(n uint64, rec oplog.Record) []byte {
+// snapshotEntryBytes returns the part of a snapshot for an entry that record n has written.
+func snapshotEntryBytes(n uint64, rec oplog.Record) []byte {
 	return rec.Append(binary.BigEndian.AppendUint64(nil, n))
 }
 
-func madeSnapshotEnd(n uint64) []byte {
+func snapshotEndFrame(n uint64) []byte {
 	return frame.New(frame.Snapped, binary.BigEndian.AppendUint64(nil, n))
 }
 
-func madeBatch(first uint64, records ...oplog.Record) []byte {
+func recordBatchFrom(first uint64, records ...oplog.Record) []byte {
 	body := make([]byte, oplog.BatchHeaderSize)
 	header := oplog.BatchHeader{Epoch: 1, First: first, Count: uint64(len(records))}
 	header.Put(body)
@@ -198,21 +198,21 @@ func madeBatch(first uint64, records ...oplog.Record) []byte {
 	return body
 }
 
-// madeLog returns a frame of the log, whose records are numbered from first on.
-func madeLog(first uint64, records ...oplog.Record) []byte {
-	return frame.New(frame.Live, madeBatch(first, records...))
+// logFrameFrom returns a frame of the log, whose records are numbered from first on.
+func logFrameFrom(first uint64, records ...oplog.Record) []byte {
+	return frame.New(frame.Live, recordBatchFrom(first, records...))
 }
 
-// madeCopy returns a file of the cluster "test" with an empty snapshot, followed by the frames.
-func madeCopy(frames ...[]byte) []byte {
-	return slices.Concat(madeHead("test"), madeWelcome(), madeSnapshotEnd(madeBase), slices.Concat(frames...))
+// copyFileWith returns a file of the cluster "test" with an empty snapshot, followed by the frames.
+func copyFileWith(frames ...[]byte) []byte {
+	return slices.Concat(headerBytes("test"), welcomeBytes(), snapshotEndFrame(fileBase), slices.Concat(frames...))
 }
 
-// madeDamage returns the bytes with a flipped bit at their end.
-func madeDamage(b []byte) []byte { return flipBit(b, len(b)-1) }
+// withFlippedBit returns the bytes with a flipped bit at their end.
+func withFlippedBit(b []byte) []byte { return flipBit(b, len(b)-1) }
 
-// madeDir returns a new directory whose cache.copy has the given content.
-func madeDir(t *testing.T, content []byte) string {
+// dirWithCopyFile returns a new directory whose cache.copy has the given content.
+func dirWithCopyFile(t *testing.T, content []byte) string {
 	t.Helper()
 	dir := t.TempDir()
 	write(t, filepath.Join(dir, copyFileName), content)
@@ -222,7 +222,7 @@ func madeDir(t *testing.T, content []byte) string {
 // openMadeCopy opens a new file with the given content.
 func openMadeCopy(t *testing.T, content []byte, flag int) *os.File {
 	t.Helper()
-	file, err := os.OpenFile(filepath.Join(madeDir(t, content), copyFileName), flag, 0)
+	file, err := os.OpenFile(filepath.Join(dirWithCopyFile(t, content), copyFileName), flag, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -375,10 +375,10 @@ func comparingRig(t *testing.T) *instance {
 	return a
 }
 
-// madeBackup returns the header, the welcome, the one frame of entries, and the last frame of a backup.
-func madeBackup(h BackupHeader, entries []byte) [][]byte {
+// partsOfBackup returns the header, the welcome, the one frame of entries, and the last frame of a backup.
+func partsOfBackup(h BackupHeader, entries []byte) [][]byte {
 	head, _ := binary.Append([]byte(backupMagic), binary.BigEndian, h)
-	names := madeWelcome()
+	names := welcomeBytes()
 	sum := sha256.Sum256(slices.Concat(head, names[frame.HeaderSize:], entries))
 	return [][]byte{head, names, frame.New(frame.Snapshot, entries), frame.New(frame.Snapped, sum[:])}
 }

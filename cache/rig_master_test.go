@@ -68,8 +68,8 @@ func steppedDurable(cfg *Config) {
 	cfg.Durable = true
 }
 
-// steppedWitness makes a hello that of a slave which never becomes master.
-func steppedWitness(h *hello) { h.memoryLimit = 0 }
+// asNonCandidate makes a hello that of a slave which never becomes master.
+func asNonCandidate(h *hello) { h.memoryLimit = 0 }
 
 // attachDisk gives the master a disk that has synced nothing yet.
 func (i *instance) attachDisk() { i.disk = &disk{wake: newSignal(), syncedReplica: i.local} }
@@ -167,8 +167,8 @@ func (i *instance) addDivergedEntry(o divergedEntry) {
 	}
 }
 
-// steppedDiverged returns a finished diverged entry of the default cache, with a value of the given size.
-func steppedDiverged(key string, size int) divergedEntry {
+// finishedDivergedOfSize returns a finished diverged entry of the default cache, with a value of the given size.
+func finishedDivergedOfSize(key string, size int) divergedEntry {
 	id := divergedID{table: DefaultName, key: key, term: Reign{Epoch: 1, Instance: InstanceID{50}}}
 	return divergedEntry{divergedID: id, value: make([]byte, size), originalRecord: 1}
 }
@@ -249,7 +249,7 @@ type adoptingMaster struct {
 func newAdoptingMaster(t *testing.T, changes ...func(*Config)) adoptingMaster {
 	t.Helper()
 	c := openCache(t, withDefaultSpec(Spec{Eternal: true}), combined(changes...), func(cfg *Config) {
-		cfg.Instance = storeTerm(2).Instance
+		cfg.Instance = termOfEpoch(2).Instance
 	})
 	c.isMaster = true
 	c.writable = true
@@ -291,8 +291,8 @@ func (i *instance) putSized(key string, size int, inFlight bool) {
 	i.write(strings.Repeat("v", size), inFlight, key)
 }
 
-// steppedFrame returns a frame whose body consists of the given numbers.
-func steppedFrame(kind frame.Kind, numbers ...uint64) []byte {
+// frameOfNumbers returns a frame whose body consists of the given numbers.
+func frameOfNumbers(kind frame.Kind, numbers ...uint64) []byte {
 	var body []byte
 	for _, n := range numbers {
 		body = binary.BigEndian.AppendUint64(body, n)
@@ -344,5 +344,11 @@ func (s *steppedSnapshot) addFrame(body []byte) (err error) {
 	return nil
 }
 
-// steppedLease gives the master a lease that ends at an uptime of one hour.
-func steppedLease(cfg *Config) { cfg.Lease = func() time.Duration { return time.Hour } }
+// withLeaseOfAnHour gives the master a lease that ends at an uptime of one hour.
+func withLeaseOfAnHour(cfg *Config) { cfg.Lease = func() time.Duration { return time.Hour } }
+
+// These name the arguments of follower.nextFrame.
+const (
+	pingIsDue, noPingDue     = true, false
+	flushBatch, letBatchFill = true, false
+)

@@ -314,8 +314,8 @@ func gossipBubble(t *testing.T, test func(t *testing.T, n *gossipNet)) {
 	})
 }
 
-// gossipPass lets time go by.
-func gossipPass(d time.Duration) {
+// passTime lets time go by.
+func passTime(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }

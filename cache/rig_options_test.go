@@ -124,8 +124,8 @@ func withMaps(noEviction bool, times int64, dir string) func(*Config) {
 	}
 }
 
-// storeWorkflows is a configuration in which a value that begins with "WORKFLOW:" is a message of that workflow.
-func storeWorkflows(cfg *Config) {
+// withWorkflowPrefixes is a configuration in which a value that begins with "WORKFLOW:" is a message of that workflow.
+func withWorkflowPrefixes(cfg *Config) {
 	cfg.WorkflowOf = func(value []byte) []byte {
 		if workflow, _, ok := bytes.Cut(value, []byte(":")); ok {
 			return workflow

@@ -188,10 +188,10 @@ func (c *scriptedConn) receivedHello(t *testing.T) (h hello) {
 const scriptedMaster = 9
 
 // These are the ids of other scripted peers. The cache under test has the id 1.
-const peer2, peer3 = 2, 3
+const peer2, peer3, peer4 = 2, 3, 4
 
-// scriptedAddr returns the address of a peer on a gossipNet.
-func scriptedAddr(id byte) netip.AddrPort {
+// addrOfPeer returns the address of a peer on a gossipNet.
+func addrOfPeer(id byte) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, id}), gossipPort)
 }
 
@@ -205,7 +205,7 @@ func (i *instance) expectDial(id byte, steps ...peerStep) *scriptedConn {
 func (i *instance) expectDialOn(id byte, conn net.Conn) {
 	i.network.mu.Lock()
 	defer i.network.mu.Unlock()
-	i.network.expected[scriptedAddr(id)] = append(i.network.expected[scriptedAddr(id)], conn)
+	i.network.expected[addrOfPeer(id)] = append(i.network.expected[addrOfPeer(id)], conn)
 }
 
 // scriptedNetwork is a Network on which a cache reaches only the connections that the test has prepared.
@@ -244,7 +244,7 @@ func (n *scriptedNetwork) Dial(_ context.Context, to netip.AddrPort) (net.Conn, 
 func (i *instance) dials(id byte) []time.Duration {
 	i.network.mu.Lock()
 	defer i.network.mu.Unlock()
-	return slices.Clone(i.network.dialedAt[scriptedAddr(id)])
+	return slices.Clone(i.network.dialedAt[addrOfPeer(id)])
 }
 
 func (i *instance) wantDials(id byte, want int) {
@@ -254,16 +254,17 @@ func (i *instance) wantDials(id byte, want int) {
 	}
 }
 
-// meet makes gossip list these peers. It runs real gossip until they have joined, and keeps the list of members.
-func (i *instance) meet(n *gossipNet, ids ...byte) {
+// meetByGossip makes gossip list these peers. It runs real gossip until they have joined, and keeps the list of
+// members.
+func (i *instance) meetByGossip(n *gossipNet, ids ...byte) {
 	i.t.Helper()
 	own := gossipStart(i.t, n.host(1), 1, nil)
 	for _, id := range ids {
-		peer := gossipStart(i.t, n.host(id), id, gossipPeers(scriptedAddr(1).String()))
+		peer := gossipStart(i.t, n.host(id), id, gossipPeers(addrOfPeer(1).String()))
 		defer peer.stop()
 	}
 
-	gossipPass(2 * time.Second)
+	passTime(2 * time.Second)
 	own.wantSees(ids...)
 	own.stop()
 	i.gossip = own.gossip
@@ -315,14 +316,14 @@ func scriptedRecords(first, last uint64) (records []byte) {
 	return records
 }
 
-// scriptedLive returns a frame with records of the master's log.
-func scriptedLive(first, last uint64) []byte {
+// frameOfRecords returns a frame with records of the master's log.
+func frameOfRecords(first, last uint64) []byte {
 	h := oplog.BatchHeader{Epoch: 1, First: first, Count: last - first + 1, Last: last}
 	return scriptedBatch(frame.Live, h, scriptedRecords(first, last))
 }
 
-// scriptedEntries returns a frame of a snapshot, with the entries that these records have written.
-func scriptedEntries(numbers ...uint64) []byte {
+// frameOfEntries returns a frame of a snapshot, with the entries that these records have written.
+func frameOfEntries(numbers ...uint64) []byte {
 	var body []byte
 	for _, n := range numbers {
 		body = scriptedRecord(n).Append(binary.BigEndian.AppendUint64(body, n))
@@ -335,8 +336,8 @@ func scriptedSnapshotEnd(last uint64) []byte {
 	return frame.New(frame.Snapped, binary.BigEndian.AppendUint64(nil, last))
 }
 
-// scriptedWelcome returns the welcome of a peer that has the master's log up to a record.
-func scriptedWelcome(id byte, last uint64) welcome {
+// welcomeWithLogUpTo returns the welcome of a peer that has the master's log up to a record.
+func welcomeWithLogUpTo(id byte, last uint64) welcome {
 	return welcome{
 		instance:   InstanceID{id},
 		name:       fmt.Sprint("peer ", id),
@@ -346,9 +347,9 @@ func scriptedWelcome(id byte, last uint64) welcome {
 	}
 }
 
-// scriptedSnapshotWelcome is like scriptedWelcome, and announces a snapshot that can be resumed.
-func scriptedSnapshotWelcome(id byte, last uint64) welcome {
-	w := scriptedWelcome(id, last)
+// welcomeWithSnapshotAt is like welcomeWithLogUpTo, and announces a snapshot that can be resumed.
+func welcomeWithSnapshotAt(id byte, last uint64) welcome {
+	w := welcomeWithLogUpTo(id, last)
 	w.snapshot = true
 	w.snapshotBase = last
 	w.resumesSnapshot = true
@@ -376,7 +377,7 @@ func (i *instance) welcomedBy(mode streamMode, w welcome, steps ...peerStep) (*s
 	return &session{
 		conn:       conn,
 		frames:     frame.NewReader(conn, oplog.MaxFrame),
-		addr:       scriptedAddr(w.instance[0]),
+		addr:       addrOfPeer(w.instance[0]),
 		hello:      i.newHello(mode, followedTerm),
 		lastUsedAt: time.Now(),
 		welcome:    w,
@@ -430,8 +431,8 @@ var followedTerm = Reign{Epoch: 1, Instance: InstanceID{9}}
 
 // expectPull makes a peer offer the master's log up to a record, and send all of it from the record first on.
 func (i *instance) expectPull(id byte, first, last uint64) *scriptedConn {
-	records := peerSends(scriptedLive(first, last), frame.New(frame.End, nil))
-	return i.expectDial(id, peerWelcomes(scriptedWelcome(id, last)), records)
+	records := peerSends(frameOfRecords(first, last), frame.New(frame.End, nil))
+	return i.expectDial(id, peerWelcomes(welcomeWithLogUpTo(id, last)), records)
 }
 
 func (i *instance) wantLogged(text string, want int) {
@@ -444,8 +445,8 @@ func (i *instance) wantLogged(text string, want int) {
 // newInterruptedSlave returns a slave whose stream has broken after the entries 3, 4 and 5 of a snapshot.
 func newInterruptedSlave(t *testing.T) *instance {
 	s := openCache(t, withID(1))
-	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
-	s.mustHandle(scriptedEntries(3, 4, 5))
+	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 6))
+	s.mustHandle(frameOfEntries(3, 4, 5))
 	s.streamClosed(s.stream.conn)
 	return s
 }

@@ -23,8 +23,10 @@ func storeConfig(changes ...func(*Config)) Config {
 	return cfg
 }
 
-// storeTerm returns the term with this epoch. Each epoch has another master.
-func storeTerm(epoch uint64) Reign { return Reign{Epoch: epoch, Instance: InstanceID{1, byte(epoch)}} }
+// termOfEpoch returns the term with this epoch. Each epoch has another master.
+func termOfEpoch(epoch uint64) Reign {
+	return Reign{Epoch: epoch, Instance: InstanceID{1, byte(epoch)}}
+}
 
 // newStoreCopy returns a copy whose log has begun the term of epoch 1, and has declared the configured caches.
 func newStoreCopy(t *testing.T, changes ...func(*Config)) storeCopy {
@@ -54,7 +56,7 @@ func (c storeCopy) logRecord(rec oplog.Record) {
 
 func (c storeCopy) beginTerm(epoch uint64) {
 	c.t.Helper()
-	master := storeTerm(epoch).Instance
+	master := termOfEpoch(epoch).Instance
 	c.logRecord(oplog.Record{Op: oplog.OpTerm, Key: master[:], Value: binary.BigEndian.AppendUint64(nil, epoch)})
 }
 
@@ -151,7 +153,7 @@ func storeKeys(x *table) string {
 // storeDiverged returns a diverged entry of the default cache. The master of epoch 1 wrote it as record 5, at 100 ms.
 func storeDiverged(key, value string, inFlight bool) *divergedEntry {
 	return &divergedEntry{
-		divergedID:     divergedID{DefaultName, key, storeTerm(1)},
+		divergedID:     divergedID{DefaultName, key, termOfEpoch(1)},
 		value:          []byte(value),
 		originalRecord: 5,
 		writtenAt:      100,
@@ -159,8 +161,8 @@ func storeDiverged(key, value string, inFlight bool) *divergedEntry {
 	}
 }
 
-// storeDescribe returns the diverged entries as a sorted list of KEY=VALUE, with remarks on their state.
-func storeDescribe(all []*divergedEntry) string {
+// describeDiverged returns the diverged entries as a sorted list of KEY=VALUE, with remarks on their state.
+func describeDiverged(all []*divergedEntry) string {
 	var texts []string
 	for _, o := range all {
 		text := o.key + "=" + string(o.value)
@@ -185,7 +187,7 @@ func (c storeCopy) listed() string {
 			all = append(all, ofKey...)
 		}
 	}
-	return storeDescribe(all)
+	return describeDiverged(all)
 }
 
 // current describes the entry of a key in the default cache.
@@ -213,7 +215,8 @@ func divergedOfArchive(key, value string) *divergedEntry {
 	return o
 }
 
-// evictMessageOf writes a finished message with this time, and evicts it. It needs the configuration storeWorkflows.
+// evictMessageOf writes a finished message with this time, and evicts it. It needs the configuration
+// withWorkflowPrefixes.
 func (c storeCopy) evictMessageOf(writtenAt int64) {
 	c.t.Helper()
 	c.logWrite(c.defaultTable(), "evicted", "orders:done", writtenAt, asFinished)
@@ -230,7 +233,7 @@ func storeTombstone(key string) *divergedEntry {
 // storeHistory returns a history of count terms, whose epochs begin at first.
 func storeHistory(first uint64, count int) (terms []termSpan) {
 	for i := range uint64(count) {
-		terms = append(terms, termSpan{storeTerm(first + i), first + i})
+		terms = append(terms, termSpan{termOfEpoch(first + i), first + i})
 	}
 	return terms
 }

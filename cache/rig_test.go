@@ -308,9 +308,9 @@ func changesReportedAfter(t *testing.T, n *Named, at Pos) (all []Change) {
 	return all
 }
 
-// flying returns the entries in flight as sorted texts KEY=VALUE. A star marks those that were restored from a diverged
-// entry.
-func (i *instance) flying() (all []string) {
+// entriesInFlight returns the entries in flight as sorted texts KEY=VALUE. A star marks those that were restored from a
+// diverged entry.
+func (i *instance) entriesInFlight() (all []string) {
 	i.named().WalkInFlight("", func(e *Entry) bool {
 		mark := ""
 		if e.Orphan != nil {
@@ -539,7 +539,7 @@ func (i *instance) returnTo(m *instance) []string {
 	i.t.Helper()
 	i.Follow(m.term(2), m.Addr())
 	await(i.t, "diverged entries", func() bool { return len(i.named().Orphans()) > 0 && len(m.named().Orphans()) > 0 })
-	return m.flying()
+	return m.entriesInFlight()
 }
 
 // memory returns how many bytes the entries use, and their limit.

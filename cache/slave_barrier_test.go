@@ -16,12 +16,12 @@ import (
 // barrierWarning begins the warning about a transfer that has failed.
 const barrierWarning = "Could not fetch all log records"
 
-// wantBarrier runs a Barrier for epoch 2 with these peers, and checks the last record that it reaches.
-func (i *instance) wantBarrier(want uint64, ids ...byte) {
+// wantBarrierToReach runs a Barrier for epoch 2 with these peers, and checks the last record that it reaches.
+func (i *instance) wantBarrierToReach(want uint64, ids ...byte) {
 	i.t.Helper()
 	var peers []netip.AddrPort
 	for _, id := range ids {
-		peers = append(peers, scriptedAddr(id))
+		peers = append(peers, addrOfPeer(id))
 	}
 
 	if got, err := i.Barrier(i.t.Context(), 2, peers); err != nil || got.N != want {
@@ -31,7 +31,7 @@ func (i *instance) wantBarrier(want uint64, ids ...byte) {
 
 func TestBarrierPromisesItsOwnTerm(t *testing.T) {
 	s := openCache(t, withID(1))
-	s.wantBarrier(0)
+	s.wantBarrierToReach(0)
 	if got, want := s.Promised(), (Reign{2, s.Instance()}); got != want {
 		t.Errorf("Promised = %v, want %v", got, want)
 	}
@@ -41,7 +41,7 @@ func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
 		s.expectPull(peer2, 1, 5)
-		s.wantBarrier(5, 2, 3)
+		s.wantBarrierToReach(5, peer2, peer3)
 
 		if took := s.uptime(); took != 0 {
 			t.Errorf("Barrier took %v, want no wait", took)
@@ -58,7 +58,7 @@ func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
 		slow := s.expectPull(peer3, 1, 5)
 		slow.steps = append([]peerStep{peerWaits(barrierAnswerTimeout / 4)}, slow.steps...)
 
-		s.wantBarrier(5, 2, 3)
+		s.wantBarrierToReach(5, peer2, peer3)
 		if len(quick.received(frame.Go)) > 0 {
 			t.Error("the peer with the older log was asked for records, want only the other one")
 		}
@@ -74,7 +74,7 @@ func TestCancelledBarrierClosesItsSessionsAndReportsNoLoss(t *testing.T) {
 
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(barrierAnswerTimeout/4, cancel)
-		_, err := s.Barrier(ctx, 2, []netip.AddrPort{scriptedAddr(2), scriptedAddr(3)})
+		_, err := s.Barrier(ctx, 2, []netip.AddrPort{addrOfPeer(peer2), addrOfPeer(peer3)})
 
 		if !errors.Is(err, context.Canceled) || !answered.isClosed() {
 			t.Errorf("Barrier = %v and session closed = %v, want context.Canceled and true", err, answered.isClosed())
@@ -99,9 +99,9 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 					cfg.Quorum = tt.quorum
 					cfg.Caches = []Spec{{Name: DefaultName, Synchronous: tt.synchronous}}
 				})
-				s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)))
+				s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 5)))
 
-				s.wantBarrier(0, 2)
+				s.wantBarrierToReach(0, peer2)
 				s.wantEvents(EventLost, tt.wantEvents)
 			})
 		})
@@ -111,28 +111,28 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 func TestBarrierTurnsToTheNextPeerIfATransferBringsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)))
+		s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 5)))
 		s.expectPull(peer3, 1, 4)
 		s.expectPull(peer3, 1, 4)
 
-		s.wantBarrier(4, 2, 3)
+		s.wantBarrierToReach(4, peer2, peer3)
 		s.wantDials(peer2, 1)
 		s.wantLogged(barrierWarning, 1)
 	})
 }
 
 func TestBarrierAsksAPeerAgainOnlyIfItsTransferBrokeOffWithProgress(t *testing.T) {
-	log := scriptedWelcome(peer2, 5)
+	log := welcomeWithLogUpTo(peer2, 5)
 	for _, tt := range []struct {
 		name      string
 		welcome   welcome
 		frames    peerStep
 		wantAgain bool
 	}{
-		{"some records", log, peerSends(scriptedLive(1, 3)), true},
-		{"some entries", scriptedSnapshotWelcome(peer2, 5), peerSends(scriptedEntries(3)), true},
+		{"some records", log, peerSends(frameOfRecords(1, 3)), true},
+		{"some entries", welcomeWithSnapshotAt(peer2, 5), peerSends(frameOfEntries(3)), true},
 		{"nothing", log, peerSends(), false},
-		{"some records and an end", log, peerSends(scriptedLive(1, 3), frame.New(frame.End, nil)), false},
+		{"some records and an end", log, peerSends(frameOfRecords(1, 3), frame.New(frame.End, nil)), false},
 	} {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
@@ -151,8 +151,8 @@ func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		s := openCache(t, withID(1))
-		firstRecords := peerSends(scriptedLive(1, 3))
-		offer, _ := s.welcomedBy(modePull, scriptedWelcome(peer2, 5), firstRecords, whileReading(cancel))
+		firstRecords := peerSends(frameOfRecords(1, 3))
+		offer, _ := s.welcomedBy(modePull, welcomeWithLogUpTo(peer2, 5), firstRecords, whileReading(cancel))
 
 		if again := s.pullFromNewestPeer(ctx, []*session{offer}, followedTerm); len(again) > 0 {
 			t.Errorf("peers to ask again = %v, want none", again)
@@ -171,7 +171,7 @@ func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := openCache(t, withID(1))
 				s.copyUpTo(3)
-				offer, peer := s.welcomedBy(modePull, scriptedWelcome(peer2, 5))
+				offer, peer := s.welcomedBy(modePull, welcomeWithLogUpTo(peer2, 5))
 				outdate(s)
 
 				again := s.pullFromNewestPeer(t.Context(), []*session{offer}, followedTerm)
@@ -188,7 +188,7 @@ func TestDamagedCopyHasNoPositionAfterABarrier(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.copyUpTo(3)
 	s.copyState = copyDamaged
-	s.wantBarrier(0)
+	s.wantBarrierToReach(0)
 }
 
 func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {

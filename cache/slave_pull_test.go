@@ -197,18 +197,18 @@ func newCutOffSlave(t *testing.T, changes ...func(*Config)) (*instance, *puller)
 }
 
 func scriptedMember(id byte) *gossip.Member {
-	return &gossip.Member{Instance: InstanceID{id}, Name: "source", Addr: scriptedAddr(id)}
+	return &gossip.Member{Instance: InstanceID{id}, Name: "source", Addr: addrOfPeer(id)}
 }
 
 // expectPosition makes a peer answer one request for its position.
 func (i *instance) expectPosition(id byte, last uint64) *scriptedConn {
-	return i.expectDial(id, peerWelcomes(scriptedWelcome(id, last)))
+	return i.expectDial(id, peerWelcomes(welcomeWithLogUpTo(id, last)))
 }
 
 // openPull makes a pull from another slave the cache's stream.
 func (i *instance) openPull() {
 	i.t.Helper()
-	link, _ := i.welcomedBy(modePull, scriptedWelcome(peer2, 4))
+	link, _ := i.welcomedBy(modePull, welcomeWithLogUpTo(peer2, 4))
 	link.pulledTerm = followedTerm
 	i.attachStream(link)
 	if err := i.requestCopy(link); err != nil {
@@ -239,7 +239,7 @@ func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
 				s.openPull()
 				tt.prepare(s)
 
-				if _, err := s.handle(scriptedLive(4, 4)); !errors.Is(err, want) {
+				if _, err := s.handle(frameOfRecords(4, 4)); !errors.Is(err, want) {
 					t.Errorf("a pulled frame with %s and the rule %q off: got %v, want %v", tt.name, off, err, want)
 				}
 			}
@@ -273,7 +273,7 @@ func TestPullDoesNotMakeACopyIntact(t *testing.T) {
 		t.Run(fmt.Sprint("off=", off), func(t *testing.T) {
 			s, _ := newCutOffSlave(t, withPullRuleOff(off))
 			s.openPull()
-			s.mustHandle(scriptedLive(4, 4))
+			s.mustHandle(frameOfRecords(4, 4))
 
 			if got := s.Integrity().Intact; got != want {
 				t.Errorf("intact with the rule %q off = %v, want %v", off, got, want)
@@ -289,14 +289,14 @@ func TestPullLoopWarnsOnceThatNoPeerCanUpdateTheCopy(t *testing.T) {
 		s.copyState = copyDamaged
 		s.runLoop(s.runPullLoop)
 
-		gossipPass(firstPullDelay + 2*pullInterval)
+		passTime(firstPullDelay + 2*pullInterval)
 		s.wantLogged(warning, 1)
 
 		// The end of that state is no reason for a warning either.
 		s.mu.Lock()
 		s.copyState = copyUsable
 		s.mu.Unlock()
-		gossipPass(2 * pullInterval)
+		passTime(2 * pullInterval)
 		s.wantLogged(warning, 1)
 	})
 }
@@ -304,7 +304,7 @@ func TestPullLoopWarnsOnceThatNoPeerCanUpdateTheCopy(t *testing.T) {
 func TestNoPullBeginsWhileAStreamIsOpen(t *testing.T) {
 	s, p := newCutOffSlave(t)
 	p.source = scriptedMember(peer2)
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 
 	s.pullOnce(t.Context(), p)
 	s.wantDials(peer2, 0)
@@ -330,7 +330,7 @@ func TestStatusNamesTheSourceAndTheTimeSinceItsLastRecords(t *testing.T) {
 func TestSlaveDoesNotPullFromItsMaster(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
-		s.meet(n, scriptedMaster)
+		s.meetByGossip(n, scriptedMaster)
 
 		p.pull(t.Context(), followedTerm)
 		s.wantDials(scriptedMaster, 0)
@@ -351,7 +351,7 @@ func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			gossipBubble(t, func(t *testing.T, n *gossipNet) {
 				s, p := newCutOffSlave(t)
-				s.meet(n, 3)
+				s.meetByGossip(n, peer3)
 				s.expectPosition(peer3, 3)
 
 				p.source = scriptedMember(peer2)
@@ -375,7 +375,7 @@ func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
-		s.meet(n, 2)
+		s.meetByGossip(n, peer2)
 		p.source = scriptedMember(peer2)
 		s.expectPosition(peer2, 3)
 
@@ -387,9 +387,9 @@ func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
 func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
-		s.meet(n, 2)
+		s.meetByGossip(n, peer2)
 		s.expectPosition(peer2, 5)
-		s.expectDial(peer2, peerWelcomes(scriptedSnapshotWelcome(peer2, 5)))
+		s.expectDial(peer2, peerWelcomes(welcomeWithSnapshotAt(peer2, 5)))
 
 		for range 2 {
 			if _, stuck := p.pull(t.Context(), followedTerm); stuck != stuckForSnapshot {
@@ -405,7 +405,7 @@ func TestSnapshotOfASlaveIsRequestedOnlyIfItsRuleIsSwitchedOff(t *testing.T) {
 		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			s.expectPosition(peer2, 5)
-			peer := s.expectDial(peer2, peerWelcomes(scriptedSnapshotWelcome(peer2, 5)))
+			peer := s.expectDial(peer2, peerWelcomes(welcomeWithSnapshotAt(peer2, 5)))
 
 			p.pullFromPeer(t.Context(), *scriptedMember(peer2), followedTerm)
 			if got := len(peer.received(frame.Go)); got != want {
@@ -420,7 +420,7 @@ func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := newCutOffSlave(t)
 		s.expectPosition(peer2, 5)
-		s.expectDial(peer2, peerWelcomes(scriptedWelcome(peer2, 5)), peerSends(scriptedLive(4, 4)))
+		s.expectDial(peer2, peerWelcomes(welcomeWithLogUpTo(peer2, 5)), peerSends(frameOfRecords(4, 4)))
 
 		p.pullFromPeer(t.Context(), *scriptedMember(peer2), followedTerm)
 		s.wantLogged("A pull from a peer ended early", 1)
@@ -445,7 +445,7 @@ func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 }
 
 func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
-	laterTerm := scriptedWelcome(peer2, 5)
+	laterTerm := welcomeWithLogUpTo(peer2, 5)
 	laterTerm.term.Epoch++
 
 	for _, tt := range []struct {
@@ -454,8 +454,8 @@ func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
 		welcome welcome
 		want    bool
 	}{
-		{"the expected peer", "", scriptedWelcome(peer2, 5), true},
-		{"a restarted peer", "", scriptedWelcome(peer3, 5), false},
+		{"the expected peer", "", welcomeWithLogUpTo(peer2, 5), true},
+		{"a restarted peer", "", welcomeWithLogUpTo(peer3, 5), false},
 		{"a peer in another term", "", laterTerm, false},
 		{"a peer in another term, with the rule off", pullrule.SameTerm, laterTerm, true},
 	} {

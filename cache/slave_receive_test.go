@@ -28,7 +28,7 @@ func (i *instance) addScriptedDiverged() {
 }
 
 func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
-	first, second := scriptedLive(1, 3), scriptedLive(4, 5)
+	first, second := frameOfRecords(1, 3), frameOfRecords(4, 5)
 	repeat := frame.New(frame.Repeat, second[frame.HeaderSize:])
 	end := frame.New(frame.End, nil)
 
@@ -47,7 +47,7 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
-			link, peer := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 5), tt.steps...)
+			link, peer := s.welcomedBy(tt.mode, welcomeWithLogUpTo(scriptedMaster, 5), tt.steps...)
 
 			if err := s.copyFrom(t.Context(), link); !errors.Is(err, tt.wantErr) || s.Pos().N != 5 {
 				t.Errorf("got %v at record %d, want %v at record 5", err, s.Pos().N, tt.wantErr)
@@ -61,8 +61,8 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 
 func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
 	s := openCache(t, withID(1))
-	replaced, _ := s.welcomedBy(modePull, scriptedWelcome(peer2, 3), peerSends(frame.New(frame.End, nil)))
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	replaced, _ := s.welcomedBy(modePull, welcomeWithLogUpTo(peer2, 3), peerSends(frame.New(frame.End, nil)))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 
 	if err := s.receive(replaced.conn, replaced.frames, modePull); !errors.Is(err, errOldMaster) {
 		t.Errorf("receive = %v, want %v", err, errOldMaster)
@@ -81,10 +81,10 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
-			link, _ := s.welcomedBy(tt.mode, scriptedWelcome(scriptedMaster, 3))
+			link, _ := s.welcomedBy(tt.mode, welcomeWithLogUpTo(scriptedMaster, 3))
 			s.attachStream(link)
 			if tt.replaced {
-				s.openStream(modeFollow, scriptedWelcome(peer2, 3))
+				s.openStream(modeFollow, welcomeWithLogUpTo(peer2, 3))
 			}
 
 			_ = s.receive(link.conn, link.frames, tt.mode)
@@ -98,9 +98,9 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		long := scriptedEntries(4, 5)
-		link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5),
-			peerSends(scriptedEntries(3)), peerWaits(time.Second), peerSends(long[:len(long)/2]))
+		long := frameOfEntries(4, 5)
+		link, master := s.welcomedBy(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 5),
+			peerSends(frameOfEntries(3)), peerWaits(time.Second), peerSends(long[:len(long)/2]))
 
 		_ = s.copyFrom(t.Context(), link)
 		if got, want := master.acknowledged(), []uint64{0, 0}; !slices.Equal(got, want) {
@@ -116,7 +116,7 @@ func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 			s.addScriptedDiverged()
 		}
 
-		link, master := s.welcomedBy(modeFollow, scriptedWelcome(scriptedMaster, 3), peerSends(scriptedLive(1, 3)))
+		link, master := s.welcomedBy(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3), peerSends(frameOfRecords(1, 3)))
 		master.failNextWrite = true
 		if err := s.copyFrom(t.Context(), link); !errors.Is(err, errScriptedWrite) {
 			t.Errorf("copyFrom with diverged entries %v = %v, want %v", hasDiverged, err, errScriptedWrite)
@@ -128,13 +128,13 @@ func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
 	for mode, want := range map[streamMode][]int{modeFollow: {1, 0}, modePull: {0, 0}} {
 		t.Run(fmt.Sprint("mode=", mode), func(t *testing.T) {
 			s := openCache(t, withID(1))
-			s.openStream(mode, scriptedWelcome(scriptedMaster, 5))
-			s.mustHandle(scriptedLive(1, 3))
+			s.openStream(mode, welcomeWithLogUpTo(scriptedMaster, 5))
+			s.mustHandle(frameOfRecords(1, 3))
 			s.addScriptedDiverged()
 
 			var got []int
 			for _, n := range []uint64{4, 5} {
-				diverged, err := s.handle(scriptedLive(n, n))
+				diverged, err := s.handle(frameOfRecords(n, n))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -157,15 +157,15 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 		frame    []byte
 		want     error
 	}{
-		{"records of an older epoch", other, scriptedLive(7, 7), errOldMaster},
-		{"entries, which name no epoch", other, scriptedEntries(3, 4, 5), errOldMaster},
+		{"records of an older epoch", other, frameOfRecords(7, 7), errOldMaster},
+		{"entries, which name no epoch", other, frameOfEntries(3, 4, 5), errOldMaster},
 		{"records of a newer epoch", other, live, nil},
 		{"a ping of a newer epoch", other, scriptedPing(3, 6, digest{}), nil},
-		{"older records of the promised master", Reign{2, followedTerm.Instance}, scriptedLive(7, 7), nil},
+		{"older records of the promised master", Reign{2, followedTerm.Instance}, frameOfRecords(7, 7), nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
-			s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
+			s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 6))
 			s.promisedTerm = tt.promised
 
 			if _, err := s.handle(tt.frame); !errors.Is(err, tt.want) {
@@ -177,8 +177,8 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 
 func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
 	s := openCache(t, withID(1))
-	replaced, _ := s.welcomedBy(modeFollow, scriptedWelcome(peer2, 3), peerSends(scriptedPing(5, 0, digest{})))
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	replaced, _ := s.welcomedBy(modeFollow, welcomeWithLogUpTo(peer2, 3), peerSends(scriptedPing(5, 0, digest{})))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 
 	err := s.receive(replaced.conn, replaced.frames, modeFollow)
 	if !errors.Is(err, errOldMaster) || s.stream.epoch != followedTerm.Epoch {
@@ -191,7 +191,7 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 	gap := oplog.BatchHeader{Epoch: 1, First: 5, Count: 1, Last: 9}
 
 	for name, malformed := range map[string][]byte{
-		"entries without a snapshot":   scriptedEntries(),
+		"entries without a snapshot":   frameOfEntries(),
 		"deletions without a snapshot": frame.New(frame.Gone, nil),
 		"an end without a snapshot":    scriptedSnapshotEnd(3),
 		"records with a short header":  frame.New(frame.Live, make([]byte, 8)),
@@ -202,8 +202,8 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := openCache(t, withID(1))
 			s.copyUpTo(3)
-			s.Follow(followedTerm, scriptedAddr(scriptedMaster))
-			s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 9))
+			s.Follow(followedTerm, addrOfPeer(scriptedMaster))
+			s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 9))
 
 			if _, err := s.handle(malformed); !errors.Is(err, errMalformed) || s.copyState != copyDamaged {
 				t.Errorf("got %v and the state %d, want %v and a damaged copy", err, s.copyState, errMalformed)
@@ -216,7 +216,7 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 }
 
 func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T) {
-	log := scriptedWelcome(scriptedMaster, 3)
+	log := welcomeWithLogUpTo(scriptedMaster, 3)
 	for _, tt := range []struct {
 		name    string
 		welcome welcome
@@ -228,7 +228,7 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 		{"another count", log, 3, func(d *digest) { d.Count++ }, frame.ErrChecksum},
 		{"another hash", log, 3, func(d *digest) { d.Hash++ }, frame.ErrChecksum},
 		{"another record", log, 4, func(d *digest) { d.Hash++ }, nil},
-		{"an incomplete snapshot", scriptedSnapshotWelcome(scriptedMaster, 3), 3, func(*digest) {}, nil},
+		{"an incomplete snapshot", welcomeWithSnapshotAt(scriptedMaster, 3), 3, func(*digest) {}, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
@@ -246,8 +246,8 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 
 func TestRecordsOfATermMakeTheSlaveRefuseOlderMasters(t *testing.T) {
 	s := openCache(t, withID(1))
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
-	s.mustHandle(scriptedLive(1, 3))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
+	s.mustHandle(frameOfRecords(1, 3))
 
 	if s.promisedTerm != followedTerm {
 		t.Errorf("promised term = %v, want %v", s.promisedTerm, followedTerm)
@@ -257,10 +257,10 @@ func TestRecordsOfATermMakeTheSlaveRefuseOlderMasters(t *testing.T) {
 func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.copyUpTo(3)
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 5))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 5))
 
 	for _, n := range []uint64{4, 5} {
-		s.mustHandle(scriptedLive(n, n))
+		s.mustHandle(frameOfRecords(n, n))
 		if want := n == 5; s.Integrity().Intact != want || s.CaughtUp() != want {
 			t.Errorf("record %d: intact = %v, caught up = %v, want %v", n, s.Integrity().Intact, s.CaughtUp(), want)
 		}
@@ -270,7 +270,7 @@ func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.
 func TestLongLogOfTheOldCopyDoesNotEndASnapshot(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.copyUpTo(5)
-	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3))
+	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 3))
 
 	s.checkCatchUpDone()
 	if s.stream.state != stateSnapshot {
@@ -286,16 +286,16 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 		wantErr   error
 		wantState copyState
 	}{
-		{"records from the master", modeFollow, scriptedLive(4, 4), errOutOfMemory, copyTooLarge},
-		{"a malformed frame", modeFollow, scriptedLive(5, 5), errMalformed, copyDamaged},
-		{"records for a new master", modePull, scriptedLive(4, 4), nil, copyUsable},
+		{"records from the master", modeFollow, frameOfRecords(4, 4), errOutOfMemory, copyTooLarge},
+		{"a malformed frame", modeFollow, frameOfRecords(5, 5), errMalformed, copyDamaged},
+		{"records for a new master", modePull, frameOfRecords(4, 4), nil, copyUsable},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1))
 			s.copyUpTo(3)
 			s.limitToLargeEntries(2)
 			addLargeEntries(s.local, 5)
-			s.openStream(tt.mode, scriptedWelcome(scriptedMaster, 4))
+			s.openStream(tt.mode, welcomeWithLogUpTo(scriptedMaster, 4))
 
 			if _, err := s.handle(tt.frame); !errors.Is(err, tt.wantErr) || s.copyState != tt.wantState {
 				t.Errorf("got %v and the state %d, want %v and %d", err, s.copyState, tt.wantErr, tt.wantState)

@@ -21,7 +21,7 @@ import (
 func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
 	for _, kind := range []frame.Kind{frame.Snapshot, frame.Snapped} {
 		s := openCache(t, withID(1))
-		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
+		s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 5))
 
 		if _, err := s.handle(frame.New(kind, make([]byte, 7))); !errors.Is(err, errMalformed) {
 			t.Errorf("a short frame of kind %d: got %v, want %v", kind, err, errMalformed)
@@ -35,10 +35,10 @@ func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
 func TestProgressOfASnapshotIsReportedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 7))
+		s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 7))
 		for n := uint64(3); n <= 7; n++ {
 			time.Sleep(time.Second / 2)
-			s.mustHandle(scriptedEntries(n))
+			s.mustHandle(frameOfEntries(n))
 		}
 
 		var got []int
@@ -56,10 +56,10 @@ func newDivergedSlave(t *testing.T) *instance {
 	s := openCache(t, withID(1))
 	s.copyUpTo(5)
 
-	w := scriptedSnapshotWelcome(scriptedMaster, 4)
+	w := welcomeWithSnapshotAt(scriptedMaster, 4)
 	w.lastCommonRecord = 4
 	s.openStream(modeFollow, w)
-	s.mustHandle(scriptedEntries(4, 3))
+	s.mustHandle(frameOfEntries(4, 3))
 	return s
 }
 
@@ -74,8 +74,8 @@ func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
 
 func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
 	s := openCache(t, withID(1))
-	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 5))
-	s.mustHandle(scriptedEntries(5, 3, 4), scriptedSnapshotEnd(5))
+	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 5))
+	s.mustHandle(frameOfEntries(5, 3, 4), scriptedSnapshotEnd(5))
 
 	if got := s.local.tables[0].victimForMemory().key(); got != "k3" {
 		t.Errorf("first entry to evict = %s, want k3", got)
@@ -121,7 +121,7 @@ func TestDurableSlaveWritesANewCopyAtOnce(t *testing.T) {
 
 func TestResumedSnapshotDeletesOnlyEntriesThatTheLogHasNotChanged(t *testing.T) {
 	s := newInterruptedSlave(t)
-	s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 6))
+	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 6))
 
 	// The log overwrites one of the three reused entries, and removes another.
 	records := scriptedRecord(4).Append(nil)
@@ -170,7 +170,7 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 			s.limitToLargeEntries(2)
 			addLargeEntries(s.local, tt.old)
 			if tt.snapshot > 0 {
-				s.openStream(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 9))
+				s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 9))
 				addLargeEntries(s.stream.incomingSnapshot, tt.snapshot)
 			}
 

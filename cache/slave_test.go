@@ -16,9 +16,9 @@ import (
 
 // followFor follows the scripted master, and waits while the follow loop runs.
 func (i *instance) followFor(d time.Duration) {
-	i.Follow(followedTerm, scriptedAddr(scriptedMaster))
+	i.Follow(followedTerm, addrOfPeer(scriptedMaster))
 	i.runLoop(i.runFollowLoop)
-	gossipPass(d)
+	passTime(d)
 }
 
 func TestSlaveDialsNoMasterWithoutAnAddress(t *testing.T) {
@@ -49,7 +49,7 @@ func TestSlaveThatLacksMemoryRequestsTheEntriesAgainLater(t *testing.T) {
 		s.copyState = copyTooLarge
 		s.copyRetryAt = outOfMemoryRetry
 
-		w := peerWelcomes(scriptedWelcome(scriptedMaster, 3))
+		w := peerWelcomes(welcomeWithLogUpTo(scriptedMaster, 3))
 		first := s.expectDial(scriptedMaster, w, peerWaits(time.Hour))
 		second := s.expectDial(scriptedMaster, peerWaits(time.Hour))
 		s.followFor(outOfMemoryRetry)
@@ -68,8 +68,8 @@ func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 		s := openCache(t, withID(1))
 		s.followFor(10 * maxRetryPause)
 
-		s.Follow(Reign{2, InstanceID{2}}, scriptedAddr(2))
-		gossipPass(2 * minRetryPause)
+		s.Follow(Reign{2, InstanceID{2}}, addrOfPeer(peer2))
+		passTime(2 * minRetryPause)
 		if got := s.dials(peer2); len(got) < 2 {
 			t.Errorf("the new master was dialled at %v, want at least two dials", got)
 		}
@@ -80,7 +80,7 @@ func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
 		pull := whileReading(func() { s.copyUpTo(3) })
-		s.expectDial(scriptedMaster, pull, peerWelcomes(scriptedWelcome(scriptedMaster, 3)))
+		s.expectDial(scriptedMaster, pull, peerWelcomes(welcomeWithLogUpTo(scriptedMaster, 3)))
 		second := s.expectDial(scriptedMaster, peerWaits(time.Hour))
 		s.followFor(0)
 
@@ -95,7 +95,7 @@ func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
 	for lasts, wantDials := range map[time.Duration]int{maxRetryPause / 2: 1, 2 * maxRetryPause: 2} {
 		runInBubble(t, fmt.Sprint("lasts=", lasts), func(t *testing.T) {
 			s := openCache(t, withID(1))
-			s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(scriptedMaster, 3)), peerWaits(lasts))
+			s.expectDial(scriptedMaster, peerWelcomes(welcomeWithLogUpTo(scriptedMaster, 3)), peerWaits(lasts))
 			s.followFor(lasts)
 
 			s.wantEvents(EventBroken, 1)
@@ -135,7 +135,7 @@ func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
 func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		s.expectDial(scriptedMaster, peerWelcomes(scriptedWelcome(peer2, 3)), peerSends(scriptedLive(1, 3)))
+		s.expectDial(scriptedMaster, peerWelcomes(welcomeWithLogUpTo(peer2, 3)), peerSends(frameOfRecords(1, 3)))
 		s.followFor(0)
 
 		if got := s.Pos(); got != (Pos{}) {
@@ -147,9 +147,9 @@ func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) 
 func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
-		w := scriptedWelcome(scriptedMaster, 3)
+		w := welcomeWithLogUpTo(scriptedMaster, 3)
 		w.greeting = "hi"
-		s.expectDial(scriptedMaster, peerWelcomes(w), peerSends(scriptedLive(1, 3)))
+		s.expectDial(scriptedMaster, peerWelcomes(w), peerSends(frameOfRecords(1, 3)))
 		s.followFor(0)
 
 		s.wantEvents(EventConnected, 1)
@@ -167,8 +167,8 @@ func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 
 func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
 	s := openCache(t, withID(1))
-	late, _ := s.welcomedBy(modeFollow, scriptedWelcome(peer2, 3))
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 3))
+	late, _ := s.welcomedBy(modeFollow, welcomeWithLogUpTo(peer2, 3))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 
@@ -180,7 +180,7 @@ func TestCancelledSessionDoesNotReplaceTheStream(t *testing.T) {
 
 func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
 	s := openCache(t, withID(1))
-	w := scriptedSnapshotWelcome(scriptedMaster, 3)
+	w := welcomeWithSnapshotAt(scriptedMaster, 3)
 	for len(w.caches) <= MaxCaches {
 		w.caches = append(w.caches, w.caches[0])
 	}
@@ -194,8 +194,8 @@ func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
 // A master up to release 0.1.0 offers a snapshot to such an instance too, and waits for its request.
 func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *testing.T) {
 	s := openCache(t, withID(1), func(cfg *Config) { cfg.NoCopy = true })
-	frames := peerSends(scriptedEntries(3), scriptedSnapshotEnd(3), frame.New(frame.End, nil))
-	link, master := s.welcomedBy(modeFollow, scriptedSnapshotWelcome(scriptedMaster, 3), frames)
+	frames := peerSends(frameOfEntries(3), scriptedSnapshotEnd(3), frame.New(frame.End, nil))
+	link, master := s.welcomedBy(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 3), frames)
 
 	if err := s.copyFrom(t.Context(), link); !errors.Is(err, io.EOF) {
 		t.Errorf("copyFrom = %v, want the stream to last until the master hangs up", err)
@@ -209,7 +209,7 @@ func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
 	for resumes, want := range map[bool]int{true: 3, false: 0} {
 		t.Run(fmt.Sprint("resumes=", resumes), func(t *testing.T) {
 			s := newInterruptedSlave(t)
-			w := scriptedSnapshotWelcome(scriptedMaster, 6)
+			w := welcomeWithSnapshotAt(scriptedMaster, 6)
 			w.resumesSnapshot = resumes
 			s.openStream(modeFollow, w)
 
@@ -222,7 +222,7 @@ func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
 
 func TestCopyIsUsableAgainIfTheNextSenderContinuesItsLog(t *testing.T) {
 	s := newInterruptedSlave(t)
-	s.openStream(modeFollow, scriptedWelcome(scriptedMaster, 6))
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 6))
 	if got := s.Copy(); got.Copying {
 		t.Errorf("Copy = %+v, want no snapshot in progress", got)
 	}
@@ -234,8 +234,8 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 		welcome  welcome
 		wantKept bool
 	}{
-		{"a snapshot", scriptedSnapshotWelcome(peer2, 6), true},
-		{"log records", scriptedWelcome(peer2, 6), false},
+		{"a snapshot", welcomeWithSnapshotAt(peer2, 6), true},
+		{"log records", welcomeWithLogUpTo(peer2, 6), false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newInterruptedSlave(t)

@@ -126,7 +126,7 @@ func TestRemovalByAMasterThatIgnoresTheArchiveIsALoss(t *testing.T) {
 		{"an eviction that is not after the promise", oplog.Record{Op: oplog.OpEvict}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newStoreCopy(t, storeWorkflows)
+			c := newStoreCopy(t, withWorkflowPrefixes)
 			a := c.addArchive()
 			c.finish("o-1", "orders:done")
 
@@ -140,7 +140,7 @@ func TestRemovalByAMasterThatIgnoresTheArchiveIsALoss(t *testing.T) {
 }
 
 func TestEvictionIsAppliedWithoutAnArchive(t *testing.T) {
-	c := newStoreCopy(t, storeWorkflows)
+	c := newStoreCopy(t, withWorkflowPrefixes)
 	c.finish("o-1", "orders:done")
 
 	c.logOp(oplog.OpEvict, "o-1")

@@ -103,7 +103,7 @@ func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
 	c.list(inFlight)
 	c.list(storeTombstone("dropped"))
 
-	if got := storeDescribe(c.divergedEvictionOrder); got != "finished=v" {
+	if got := describeDiverged(c.divergedEvictionOrder); got != "finished=v" {
 		t.Errorf("queued for eviction are %q, want only the finished entry", got)
 	}
 
@@ -152,7 +152,7 @@ func (c storeCopy) divergedFrom(newer storeCopy, fork uint64) string {
 	if !ok {
 		c.t.Fatal("the search has given up")
 	}
-	return storeDescribe(all)
+	return describeDiverged(all)
 }
 
 func TestDivergedEntriesAreTheWritesAfterTheForkThatTheNewerCopyLacks(t *testing.T) {
@@ -213,7 +213,7 @@ func TestLimitOfDivergedEntriesSparesThoseInFlightAndTheArchive(t *testing.T) {
 		t.Errorf("%d entries in flight have diverged, want all %d", got, maxDiverged+1)
 	}
 	if len(finished) != 1 || finished[0].table != archive.Name {
-		t.Errorf("the finished diverged entries are %q, want only the promise", storeDescribe(finished))
+		t.Errorf("the finished diverged entries are %q, want only the promise", describeDiverged(finished))
 	}
 }
 
@@ -248,7 +248,7 @@ func TestCopyThatEndsAtTheForkIsNotSearched(t *testing.T) {
 	old.begin("k", "v")
 
 	if all, ok := old.findDiverged(newStoreCopy(t).replica, old.log.Last(), storeGiveUp); !ok || len(all) > 0 {
-		t.Errorf("diverged = %q, and ok = %v, want none without any pause", storeDescribe(all), ok)
+		t.Errorf("diverged = %q, and ok = %v, want none without any pause", describeDiverged(all), ok)
 	}
 }
 

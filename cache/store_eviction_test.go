@@ -115,8 +115,10 @@ func (c storeCopy) fill(keys string) {
 // storeFillMemory is the memory of each entry that storeCopy.fill writes.
 var storeFillMemory = entryMemory(len("e1"), len("plain entry"))
 
+// Eviction spares the newest finished messages of each workflow, and numbers them from 1 for that purpose. An entry
+// that does not count has the ordinal 0.
 func TestOnlyFinishedMessagesCountTowardsTheShareOfAWorkflow(t *testing.T) {
-	c := newStoreCopy(t, storeWorkflows)
+	c := newStoreCopy(t, withWorkflowPrefixes)
 	inFlight := c.begin("1", "orders:begun")
 	plain := c.finish("2", "no message")
 	finished := c.finish("3", "orders:done")
@@ -128,7 +130,7 @@ func TestOnlyFinishedMessagesCountTowardsTheShareOfAWorkflow(t *testing.T) {
 }
 
 func TestNumberOfWorkflowsWithAShareIsLimited(t *testing.T) {
-	c := newStoreCopy(t, storeWorkflows)
+	c := newStoreCopy(t, withWorkflowPrefixes)
 	for n := range maxWorkflowShares + 1 {
 		c.finish(fmt.Sprint(n), fmt.Sprint("workflow", n, ":done"))
 	}
@@ -148,7 +150,7 @@ func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 		{"a map", asMaps(evictWhenFull), "quiet"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newStoreCopy(t, storeWorkflows, tt.config)
+			c := newStoreCopy(t, withWorkflowPrefixes, tt.config)
 			c.finish("quiet", "quiet:done")
 			for n := range 8 {
 				c.finish(fmt.Sprint("busy", n), "busy:done")
@@ -219,7 +221,7 @@ func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
 func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 	const all, sinceEviction = 5 * time.Second, 4 * time.Second
 	expiring := func(cfg *Config) {
-		storeWorkflows(cfg)
+		withWorkflowPrefixes(cfg)
 		cfg.Caches = []Spec{{Name: DefaultName, TimeToLive: time.Second}}
 	}
 
@@ -231,10 +233,10 @@ func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 		want, wantComplete time.Duration
 		wantForgets        bool
 	}{
-		{"a message of a workflow", storeWorkflows, "orders:done", 0, sinceEviction, sinceEviction, true},
+		{"a message of a workflow", withWorkflowPrefixes, "orders:done", 0, sinceEviction, sinceEviction, true},
 		{"a message in a map", asMaps(evictWhenFull), "message k", 0, sinceEviction, sinceEviction, true},
-		{"no message", storeWorkflows, "plain", 0, all, all, false},
-		{"an archived message", storeWorkflows, "orders:done", oplog.FlagDeclared, all, sinceEviction, false},
+		{"no message", withWorkflowPrefixes, "plain", 0, all, all, false},
+		{"an archived message", withWorkflowPrefixes, "orders:done", oplog.FlagDeclared, all, sinceEviction, false},
 		{"a message that would have expired", expiring, "orders:done", 0, all, sinceEviction, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

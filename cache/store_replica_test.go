@@ -33,7 +33,7 @@ func TestCopyIsTooOldOnlyIfItEndsBeforeATruncatedHistory(t *testing.T) {
 
 func TestCopyRemembersOnlyItsNewestTerms(t *testing.T) {
 	r := replica{terms: storeHistory(1, maxRememberedTerms)}
-	r.addTerm(storeTerm(maxRememberedTerms+1), maxRememberedTerms+1)
+	r.addTerm(termOfEpoch(maxRememberedTerms+1), maxRememberedTerms+1)
 
 	if count, first := len(r.terms), r.terms[0].term.Epoch; count != maxRememberedTerms || first != 2 {
 		t.Errorf("the copy has %d terms from epoch %d, want %d from epoch 2", count, first, maxRememberedTerms)

@@ -310,7 +310,7 @@ func TestEntryKeepsItsMemoryUnlessTheValueDoesNotFitOrWastesIt(t *testing.T) {
 		{"a finished message of the same size", "orders:", capacity, false, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := newStoreCopy(t, storeWorkflows)
+			c := newStoreCopy(t, withWorkflowPrefixes)
 			old := c.begin("k", strings.Repeat("v", capacity))
 
 			value := tt.prefix + strings.Repeat("w", tt.size-len(tt.prefix))
@@ -443,7 +443,7 @@ func TestChangeLogListsOnlyKeysThatBeginOrCeaseToBeInFlight(t *testing.T) {
 }
 
 func TestTableRemembersWhenItsNewestRemovedMessageWasFinished(t *testing.T) {
-	c := newStoreCopy(t, storeWorkflows)
+	c := newStoreCopy(t, withWorkflowPrefixes)
 	x := c.defaultTable()
 	x.remove(c.logWrite(x, "message", "orders:done", 10, asFinished))
 	x.remove(c.logWrite(x, "entry", "plain", 20, asFinished))

@@ -90,7 +90,7 @@ func TestMachineOfInitHasAHeadStartInTheFirstElection(t *testing.T) {
 func TestEndOfAPeersEmbargoEndsTheBackOffInTheFirstElection(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the embargo ends", false, unchanged},
-		{"it goes on", true, func(r *rig) { r.packet.Flags |= heartbeat.FlagEmbargo }},
+		{"it goes on", true, func(r *rig) { r.incoming.Flags |= heartbeat.FlagEmbargo }},
 		{"it has ended earlier", true, func(r *rig) { r.b.Flags &^= heartbeat.FlagEmbargo }},
 		{"there has been a master", true, func(r *rig) { r.disk.Reigned = 1 }},
 	} {
@@ -98,12 +98,12 @@ func TestEndOfAPeersEmbargoEndsTheBackOffInTheFirstElection(t *testing.T) {
 			r := quorumRig(t)
 			r.makeClusterNew()
 			r.backoffUntil = r.now + time.Second
-			r.packet = r.b.Packet
-			r.packet.Seq++
+			r.incoming = r.b.Packet
+			r.incoming.Seq++
 			r.b.Flags |= heartbeat.FlagEmbargo
 			c.vary(r)
 
-			r.receive(&r.packet, r.b.addr)
+			r.receive(&r.incoming, r.b.addr)
 			c.check(t, "backs off", r.now < r.backoffUntil)
 		})
 	}
@@ -111,10 +111,10 @@ func TestEndOfAPeersEmbargoEndsTheBackOffInTheFirstElection(t *testing.T) {
 
 // meetStranger prepares a packet of the slave x, whose cluster was founded separately and has agreed on its voters.
 func (r *rig) meetStranger() {
-	r.packet, r.from = r.firstPacketOf("x")
-	r.packet.Voters = votersNamed(2, "xyz")
-	r.packet.Voters.Epoch = 9
-	r.packet.Voters.N = 8 << 16
+	r.incoming, r.incomingFrom = r.firstPacketOf("x")
+	r.incoming.Voters = votersNamed(2, "xyz")
+	r.incoming.Voters.Epoch = 9
+	r.incoming.Voters.N = 8 << 16
 }
 
 // effectsOfClusterCheck describes how this instance treats the packet when it checks the sender's cluster.
@@ -123,8 +123,8 @@ func (r *rig) effectsOfClusterCheck() string {
 	maxEpoch := r.disk.MaxEpoch
 
 	var facts factList
-	facts.add("dropped", r.dropIfFromOtherCluster(&r.packet, r.from))
-	facts.add("recorded", slices.ContainsFunc(r.strangers, func(x Stranger) bool { return x.Addr == r.from }))
+	facts.add("dropped", r.dropIfFromOtherCluster(&r.incoming, r.incomingFrom))
+	facts.add("recorded", slices.ContainsFunc(r.strangers, func(x Stranger) bool { return x.Addr == r.incomingFrom }))
 	facts.add("epochs learned", r.disk.MaxEpoch > maxEpoch)
 	facts.add("list taken", r.voters != voters)
 	facts.add("gives way", r.isRejectedByVoters())
@@ -134,20 +134,20 @@ func (r *rig) effectsOfClusterCheck() string {
 func TestPacketsOfAClusterWithUnrelatedVotersAreDropped(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the lists are unrelated", "dropped, recorded", unchanged},
-		{"they have one cluster number", "", func(r *rig) { r.packet.Voters.N = r.voters.N + 1 }},
-		{"they have a voter in common", "", func(r *rig) { r.packet.Voters.Seats[2] = r.c.seat() }},
-		{"the sender is one of our voters", "", func(r *rig) { r.packet.Node = r.b.Node }},
-		{"it is the database", "", func(r *rig) { r.from = netip.AddrPort{} }},
-		{"it is master", "dropped, recorded", func(r *rig) { r.packet.State = heartbeat.StateMaster }},
+		{"they have one cluster number", "", func(r *rig) { r.incoming.Voters.N = r.voters.N + 1 }},
+		{"they have a voter in common", "", func(r *rig) { r.incoming.Voters.Seats[2] = r.c.seat() }},
+		{"the sender is one of our voters", "", func(r *rig) { r.incoming.Node = r.b.Node }},
+		{"it is the database", "", func(r *rig) { r.incomingFrom = netip.AddrPort{} }},
+		{"it is master", "dropped, recorded", func(r *rig) { r.incoming.State = heartbeat.StateMaster }},
 		{"it is a forced master", "", func(r *rig) {
-			r.packet.State = heartbeat.StateMaster
-			r.packet.Flags |= heartbeat.FlagForced
+			r.incoming.State = heartbeat.StateMaster
+			r.incoming.Flags |= heartbeat.FlagForced
 		}},
 		{"it only claims by force", "dropped, recorded", func(r *rig) {
-			r.packet.State = heartbeat.StateClaiming
-			r.packet.Flags |= heartbeat.FlagForced
+			r.incoming.State = heartbeat.StateClaiming
+			r.incoming.Flags |= heartbeat.FlagForced
 		}},
-		{"it is leaving", "dropped", func(r *rig) { r.packet.Kind = heartbeat.KindLeave }},
+		{"it is leaving", "dropped", func(r *rig) { r.incoming.Kind = heartbeat.KindLeave }},
 		{"the list of strangers is full", "dropped", func(r *rig) {
 			r.strangers = make([]Stranger, maxInactivePeers)
 		}},
@@ -168,20 +168,20 @@ func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 
 	for _, c := range []rigCase[string]{
 		{"it knows of a term and has records", stranger, unchanged},
-		{"it knows of no term", "", func(r *rig) { r.packet.MaxEpoch = 0 }},
-		{"it has no records", "", func(r *rig) { r.packet.Log = heartbeat.LogPos{} }},
+		{"it knows of no term", "", func(r *rig) { r.incoming.MaxEpoch = 0 }},
+		{"it has no records", "", func(r *rig) { r.incoming.Log = heartbeat.LogPos{} }},
 		{"it is a master without records", stranger, func(r *rig) {
-			r.packet.State = heartbeat.StateMaster
-			r.packet.Log = heartbeat.LogPos{}
+			r.incoming.State = heartbeat.StateMaster
+			r.incoming.Log = heartbeat.LogPos{}
 		}},
-		{"its release has no lists", "", func(r *rig) { r.packet.Traits = heartbeat.TraitTold }},
+		{"its release has no lists", "", func(r *rig) { r.incoming.Traits = heartbeat.TraitTold }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := quorumRig(t)
+			r := quorumRig(t) // The last term had the epoch 5.
 			r.meetStranger()
-			r.packet.Voters = heartbeat.Voters{}
-			r.packet.MaxEpoch = 9
-			r.packet.Log = heartbeat.LogPos{Epoch: 9, N: 1}
+			r.incoming.Voters = heartbeat.Voters{}
+			r.incoming.MaxEpoch = 9
+			r.incoming.Log = heartbeat.LogPos{Epoch: 9, N: 1}
 			c.vary(r)
 
 			c.check(t, "effects", r.effectsOfClusterCheck())
@@ -197,15 +197,15 @@ func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
 		{"it has been a voter", stays, func(r *rig) { r.disk.Served = true }},
 		{"it has followed a master", stays, func(r *rig) { r.follow(r.b) }},
 		{"it has records", stays, func(r *rig) { r.log = heartbeat.LogPos{Epoch: 5, N: 1} }},
-		{"the sender is a slave", stays, func(r *rig) { r.packet.State = heartbeat.StateSlave }},
-		{"the sender has no list", stays, func(r *rig) { r.packet.Voters = heartbeat.Voters{} }},
+		{"the sender is a slave", stays, func(r *rig) { r.incoming.State = heartbeat.StateSlave }},
+		{"the sender has no list", stays, func(r *rig) { r.incoming.Voters = heartbeat.Voters{} }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.storeEverywhere(votersNamed(2, "bcd"))
 			r.disk.Served = false
 			r.meetStranger()
-			r.packet.State = heartbeat.StateMaster
+			r.incoming.State = heartbeat.StateMaster
 			c.vary(r)
 
 			c.check(t, "effects", r.effectsOfClusterCheck())
@@ -219,25 +219,25 @@ func TestInstanceWithoutAListGivesWayUnlessItHasTheLogOfTheVotersMaster(t *testi
 
 	for _, c := range []rigCase[string]{
 		{"it has that log", "", unchanged},
-		{"the sender follows another master", givesWay, func(r *rig) { r.packet.Master.Instance[0]++ }},
-		{"the log is of another term", givesWay, func(r *rig) { r.packet.Master.Epoch++ }},
+		{"the sender follows another master", givesWay, func(r *rig) { r.incoming.Master.Instance[0]++ }},
+		{"the log is of another term", givesWay, func(r *rig) { r.incoming.Master.Epoch++ }},
 		{"a later term is known", givesWay, func(r *rig) { r.disk.Reigned++ }},
 		{"it lacks that log, but is on the sender's list", "", func(r *rig) {
-			r.packet.Master.Epoch++
-			r.packet.Voters.Seats[2] = r.self().seat()
+			r.incoming.Master.Epoch++
+			r.incoming.Voters.Seats[2] = r.self().seat()
 		}},
 		{"it lacks that log, but uses no quorum", "", func(r *rig) {
-			r.packet.Master.Epoch++
+			r.incoming.Master.Epoch++
 			r.cfg.Quorum = 0
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.dropList()
+			r.dropAgreedVoters()
 			r.follow(r.b)
 			r.log = heartbeat.LogPos{Epoch: quorumRigEpoch, N: 1}
 			r.meetStranger()
-			r.packet.Master = r.followed.Sighting
+			r.incoming.Master = r.followed.Sighting
 			c.vary(r)
 
 			c.check(t, "effects", r.effectsOfClusterCheck())
@@ -254,12 +254,12 @@ func TestAgreedVotersEndATermOrClaimThatTheyDidNotElect(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.dropList()
+			r.dropAgreedVoters()
 			r.log = heartbeat.LogPos{Epoch: quorumRigEpoch, N: 1}
 			r.meetStranger()
 			c.vary(r)
 
-			r.receive(&r.packet, r.from)
+			r.receive(&r.incoming, r.incomingFrom)
 			c.check(t, "state", r.state)
 		})
 	}
@@ -268,16 +268,16 @@ func TestAgreedVotersEndATermOrClaimThatTheyDidNotElect(t *testing.T) {
 func TestStrangerCountsAsRestoredIfItsLogIsFarAheadOfOurAgreedList(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is far enough ahead", true, unchanged},
-		{"it is one epoch short of that", false, func(r *rig) { r.packet.Log.Epoch-- }},
-		{"this instance has no agreed list", false, (*rig).dropList},
+		{"it is one epoch short of that", false, func(r *rig) { r.incoming.Log.Epoch-- }},
+		{"this instance has no agreed list", false, (*rig).dropAgreedVoters},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.meetStranger()
-			r.packet.Log.Epoch = quorumRigEpoch + restoredEpochGap
+			r.incoming.Log.Epoch = quorumRigEpoch + restoredEpochGap
 			c.vary(r)
 
-			r.recordStranger(&r.packet, r.from, false)
+			r.recordStranger(&r.incoming, r.incomingFrom, false)
 			c.check(t, "is restored", r.View(r.now).Strangers[0].Restored)
 		})
 	}

@@ -9,32 +9,32 @@ import (
 
 func TestOldMachineThatNamesThisMasterAndHearsOnlyItsDatabaseReadsTheSameRegister(t *testing.T) {
 	hearMachineOnce := func(r *rig) {
-		earlier := r.packet
+		earlier := r.incoming
 		earlier.Heard = []heartbeat.Heard{{Instance: r.b.Instance.Prefix()}}
 		r.trackOldMachine(&earlier, true)
 	}
 
 	for _, c := range []rigCase[bool]{
 		{"it names this master, and hears only its database", true, unchanged},
-		{"it names no master", false, func(r *rig) { r.packet.Master = heartbeat.Sighting{} }},
-		{"it hears a machine", false, func(r *rig) { r.packet.Heard[0].Instance = r.b.Instance.Prefix() }},
+		{"it names no master", false, func(r *rig) { r.incoming.Master = heartbeat.Sighting{} }},
+		{"it hears a machine", false, func(r *rig) { r.incoming.Heard[0].Instance = r.b.Instance.Prefix() }},
 		{"it has heard one earlier", false, hearMachineOnce},
 		{"only its previous process has heard one", true, func(r *rig) {
 			hearMachineOnce(r)
-			r.packet.Instance[1]++
-			r.packet.Heard = nil
+			r.incoming.Instance[1]++
+			r.incoming.Heard = nil
 		}},
 		{"it has named this master earlier", true, func(r *rig) {
 			r.trackSender()
-			r.packet.Master = heartbeat.Sighting{}
+			r.incoming.Master = heartbeat.Sighting{}
 		}},
 		{"this master lacks the database's vote", false, func(r *rig) { r.d.votedOnSeq = 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.leadRestoredWithDatabase()
-			r.packet.Master.Instance = r.cfg.Self
-			r.packet.Heard = []heartbeat.Heard{{Instance: databaseIDOf(r.packet.Instance)}}
+			r.incoming.Master.Instance = r.cfg.Self
+			r.incoming.Heard = []heartbeat.Heard{{Instance: databaseIDOf(r.incoming.Instance)}}
 			c.vary(r)
 
 			r.trackSender()
@@ -46,17 +46,17 @@ func TestOldMachineThatNamesThisMasterAndHearsOnlyItsDatabaseReadsTheSameRegiste
 func TestMasterWaitsForEvidenceOnlyWhileTheOldMachineSurelyListens(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"its first packet", rigNow + 4*time.Second, unchanged},
-		{"its third packet", rigNow + 1900*time.Millisecond, func(r *rig) { r.packet.Seq = 3 }},
-		{"a packet after a whole lease", 0, func(r *rig) { r.packet.Seq = 6 }},
-		{"a packet of a slave", 0, func(r *rig) { r.packet.State = heartbeat.StateSlave }},
+		{"its third packet", rigNow + 1900*time.Millisecond, func(r *rig) { r.incoming.Seq = 3 }},
+		{"a packet after a whole lease", 0, func(r *rig) { r.incoming.Seq = 6 }},
+		{"a packet of a slave", 0, func(r *rig) { r.incoming.State = heartbeat.StateSlave }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
-			r.packet.State = heartbeat.StateListening
+			r.restoreAndMeetOldMachine()
+			r.incoming.State = heartbeat.StateListening
 			c.vary(r)
 
-			c.check(t, "deadline", r.latestStepDownFor(&r.packet))
+			c.check(t, "deadline", r.latestStepDownFor(&r.incoming))
 		})
 	}
 }
@@ -132,7 +132,7 @@ func TestRestoredClusterDependsOnTheDatabaseIfItHasOrNeedsItsVote(t *testing.T) 
 	for _, c := range []rigCase[bool]{
 		{"a second restored machine is heard", false, unchanged},
 		{"that machine is silent", true, func(r *rig) { r.silence(r.b) }},
-		{"it has an old list", true, func(r *rig) { r.b.Voters = r.packet.Voters }},
+		{"it has an old list", true, func(r *rig) { r.b.Voters = r.incoming.Voters }},
 		{"the database votes for this master", true, func(r *rig) { r.grant(r.d, 0) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -14,10 +14,10 @@ func TestEmptyInstanceSuspectsARestoreOnlyIfThePeerWithTheLogHasNoList(t *testin
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			r.b.Log = r.log
 			r.log = heartbeat.LogPos{}
-			r.voters = r.packet.Voters
+			r.voters = r.incoming.Voters
 			c.vary(r)
 
 			c.check(t, "may be in restored cluster", r.mayBeInRestoredCluster())
@@ -25,17 +25,19 @@ func TestEmptyInstanceSuspectsARestoreOnlyIfThePeerWithTheLogHasNoList(t *testin
 	}
 }
 
+// After a restore, the peer y and the database still have the old list of voters. Then a packet with that list arrives
+// from x, another old machine.
 func TestIgnoredOldMachinesStopBeingPeers(t *testing.T) {
 	r := quorumRig(t)
-	r.restoreBackup()
+	r.restoreAndMeetOldMachine()
 	old := r.add("y")
-	old.Voters = r.packet.Voters
+	old.Voters = r.incoming.Voters
 	database := r.addDatabase()
-	database.Voters = r.packet.Voters
+	database.Voters = r.incoming.Voters
 
-	r.receive(&r.packet, r.from)
+	r.receive(&r.incoming, r.incomingFrom)
 
-	if r.peer(old.Instance) != nil || r.peer(r.packet.Instance) != nil {
+	if r.peer(old.Instance) != nil || r.peer(r.incoming.Instance) != nil {
 		t.Error("an old machine is among the peers")
 	}
 	if r.peer(r.b.Instance) == nil {
@@ -58,8 +60,8 @@ func TestOldMachinesAreTrackedWhileTheyAreHeard(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
-			r.packet.Seq = 9
+			r.restoreAndMeetOldMachine()
+			r.incoming.Seq = 9
 			r.trackSender()
 			r.meetOldMachine("y")
 			c.vary(r)
@@ -72,7 +74,7 @@ func TestOldMachinesAreTrackedWhileTheyAreHeard(t *testing.T) {
 
 func TestOnlyAnUnknownInstanceThatAnOldMachineHearsIsHidden(t *testing.T) {
 	hear := func(r *rig, id heartbeat.InstanceID) {
-		r.packet.Heard = []heartbeat.Heard{{Instance: id.Prefix(), Seq: 1}}
+		r.incoming.Heard = []heartbeat.Heard{{Instance: id.Prefix(), Seq: 1}}
 	}
 
 	for _, c := range []rigCase[bool]{
@@ -87,26 +89,26 @@ func TestOnlyAnUnknownInstanceThatAnOldMachineHearsIsHidden(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			c.vary(r)
 
-			c.check(t, "is hidden", len(r.hiddenPeers(&r.packet, nil)) > 0)
+			c.check(t, "is hidden", len(r.hiddenPeers(&r.incoming, nil)) > 0)
 		})
 	}
 }
 
 func TestMasterThatAnOldMachineNamesIsOldUnlessItIsOfTheRestoredCluster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
-		{"this instance", false, func(r *rig) { r.packet.Master.Instance = r.cfg.Self }},
-		{"a peer without a list", false, func(r *rig) { r.packet.Master.Instance = r.b.Instance }},
-		{"an unknown instance", true, func(r *rig) { r.packet.Master.Instance = heartbeat.InstanceID{'y'} }},
+		{"this instance", false, func(r *rig) { r.incoming.Master.Instance = r.cfg.Self }},
+		{"a peer without a list", false, func(r *rig) { r.incoming.Master.Instance = r.b.Instance }},
+		{"an unknown instance", true, func(r *rig) { r.incoming.Master.Instance = heartbeat.InstanceID{'y'} }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			c.vary(r)
 
-			c.check(t, "is old", r.reportsOldMaster(&r.packet))
+			c.check(t, "is old", r.reportsOldMaster(&r.incoming))
 		})
 	}
 }
@@ -123,7 +125,7 @@ func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
 		{"it hears a hidden machine", quorum{true, true}, func(r *rig) { hide(r, [8]byte{'y'}) }},
 		{"that one has become a peer since", quorum{}, func(r *rig) { hide(r, r.b.Instance.Prefix()) }},
 		{"it hears its database", quorum{withDatabase: true}, func(r *rig) {
-			hide(r, databaseIDOf(r.packet.Instance))
+			hide(r, databaseIDOf(r.incoming.Instance))
 		}},
 		{"its list has a database", quorum{withDatabase: true}, func(r *rig) {
 			r.oldMachines[0].voters.Seats[2] = r.addDatabase().seat()
@@ -131,7 +133,7 @@ func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			r.trackSender()
 			c.vary(r)
 
@@ -151,9 +153,9 @@ func TestRestoredMasterStepsDownOnceIgnoredMachinesMayRunTheService(t *testing.T
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			r.lead(r.b)
-			r.receive(&r.packet, r.from)
+			r.receive(&r.incoming, r.incomingFrom)
 			r.oldMachines[0].hasMaster = true
 			c.vary(r)
 

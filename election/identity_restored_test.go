@@ -97,22 +97,22 @@ func (r *rig) restartBehind() {
 	r.cfg.Commits = true
 	r.progress.Voters[0] = VoterProgress{Voter: r.b.seat().Machine(), Reached: progressAtRecord(20)}
 
-	r.packet, r.from = r.firstPacketOf("b")
-	r.packet.Log = progressAtRecord(10)
-	r.packet.Progress = heartbeat.Progress{Sent: true, Reached: r.packet.Log}
-	r.d = r.addPeer(r.packet.Instance)
+	r.incoming, r.incomingFrom = r.firstPacketOf("b")
+	r.incoming.Log = progressAtRecord(10)
+	r.incoming.Progress = heartbeat.Progress{Sent: true, Reached: r.incoming.Log}
+	r.d = r.addPeer(r.incoming.Instance)
 }
 
 func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is behind", true, unchanged},
 		{"it has caught up since its first packet", true, func(r *rig) {
-			r.receive(&r.packet, r.from)
-			r.packet.Progress.Reached = progressAtRecord(30)
+			r.receive(&r.incoming, r.incomingFrom)
+			r.incoming.Progress.Reached = progressAtRecord(30)
 		}},
-		{"it has another state directory", false, func(r *rig) { r.packet.Mark = 2 }},
-		{"this is not its first packet", false, func(r *rig) { r.d.Packet = r.packet }},
-		{"it sends no position", false, func(r *rig) { r.packet.Progress = heartbeat.Progress{} }},
+		{"it has another state directory", false, func(r *rig) { r.incoming.Mark = 2 }},
+		{"this is not its first packet", false, func(r *rig) { r.d.Packet = r.incoming }},
+		{"it sends no position", false, func(r *rig) { r.incoming.Progress = heartbeat.Progress{} }},
 		{"the cache does not commit by a quorum", false, func(r *rig) { r.cfg.Commits = false }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -120,7 +120,7 @@ func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
 			r.restartBehind()
 			c.vary(r)
 
-			r.checkPeerProgress(r.d, &r.packet)
+			r.checkPeerProgress(r.d, &r.incoming)
 			c.check(t, "is stale", r.d.stateIsStale)
 		})
 	}
@@ -129,9 +129,9 @@ func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
 func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 	const nothing = -1
 	remembered := func(r *rig) int {
-		r.checkPeerProgress(r.d, &r.packet)
+		r.checkPeerProgress(r.d, &r.incoming)
 
-		sender := heartbeat.Machine{Node: [4]byte(r.packet.Node[:4]), Mark: r.packet.Mark}
+		sender := heartbeat.Machine{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark}
 		i := slices.IndexFunc(r.progress.Voters[:], func(v VoterProgress) bool { return v.Voter == sender })
 		if i < 0 {
 			return nothing
@@ -141,10 +141,10 @@ func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 
 	for _, c := range []rigCase[int]{
 		{"a smaller position", 20, unchanged},
-		{"a greater one", 30, func(r *rig) { r.packet.Progress.Reached.N = 30 }},
-		{"the first one of a voter", 10, func(r *rig) { r.packet.Node = r.c.Node }},
+		{"a greater one", 30, func(r *rig) { r.incoming.Progress.Reached.N = 30 }},
+		{"the first one of a voter", 10, func(r *rig) { r.incoming.Node = r.c.Node }},
 		{"the first one of a voter's new directory", 10, func(r *rig) { r.progress.Voters[0].Voter.Mark = 2 }},
-		{"that of an unlisted directory", nothing, func(r *rig) { r.packet.Mark = 2 }},
+		{"that of an unlisted directory", nothing, func(r *rig) { r.incoming.Mark = 2 }},
 		{"the stored table has no free entry", nothing, func(r *rig) {
 			for i := range r.progress.Voters {
 				r.progress.Voters[i].Voter = r.c.seat().Machine()
@@ -163,7 +163,7 @@ func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 
 // effectsOfCloneCheck describes what this instance concludes about d, the sender of the packet.
 func (r *rig) effectsOfCloneCheck() string {
-	r.trackStaleClone(r.d, &r.packet, heartbeat.Seat{Node: [4]byte(r.packet.Node[:4]), Mark: r.packet.Mark})
+	r.trackStaleClone(r.d, &r.incoming, heartbeat.Seat{Node: [4]byte(r.incoming.Node[:4]), Mark: r.incoming.Mark})
 
 	var facts factList
 	facts.add("clone", r.d.staleClone)
@@ -176,7 +176,7 @@ func (r *rig) effectsOfCloneCheck() string {
 func TestStaleInstanceIsACloneIfItsOriginalMayStillRun(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the original runs", "clone, remembered", unchanged},
-		{"the clone still has the original's mark", "clone", func(r *rig) { r.packet.Mark = 1 }},
+		{"the clone still has the original's mark", "clone", func(r *rig) { r.incoming.Mark = 1 }},
 		{"the original has left", "", func(r *rig) { r.b.left = true }},
 		{"it is proved dead", "", func(r *rig) { r.b.provedDead = true }},
 		{"it has never been in contact", "", func(r *rig) { r.b.hadTwoWayContact = false }},
@@ -186,7 +186,7 @@ func TestStaleInstanceIsACloneIfItsOriginalMayStillRun(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.restartBehind()
-			r.packet.Mark = 2
+			r.incoming.Mark = 2
 			r.d.stateIsStale = true
 			c.vary(r)
 
@@ -203,20 +203,20 @@ func TestStaleCloneIsRememberedUntilItIsAdmitted(t *testing.T) {
 		{"it is not admitted", remembered, unchanged},
 		{"our list admits it", "", func(r *rig) { r.voters.Seats[1].Mark = 2 }},
 		{"its own newer list admits it", "", func(r *rig) {
-			r.packet.Voters.N++
-			r.packet.Voters.Seats[1].Mark = 2
+			r.incoming.Voters.N++
+			r.incoming.Voters.Seats[1].Mark = 2
 		}},
 		{"only an older list admits it", remembered, func(r *rig) {
-			r.packet.Voters.N--
-			r.packet.Voters.Seats[1].Mark = 2
+			r.incoming.Voters.N--
+			r.incoming.Voters.Seats[1].Mark = 2
 		}},
-		{"its newer list does not admit it", remembered, func(r *rig) { r.packet.Voters.N++ }},
+		{"its newer list does not admit it", remembered, func(r *rig) { r.incoming.Voters.N++ }},
 		{"its id is no longer among the voters", "", func(r *rig) { r.voters = votersNamed(2, "acd") }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.restartBehind()
-			r.packet.Mark = 2
+			r.incoming.Mark = 2
 			r.staleClones = []heartbeat.Machine{{Node: r.b.seat().Node, Mark: 2}}
 			c.vary(r)
 

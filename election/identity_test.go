@@ -55,28 +55,28 @@ func TestFirstPacketOfARenamedInstanceExplainsItsMissingName(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the packet names the silent peer", false, unchanged},
 		{"it names no former id, and the peer's id begins with zeros", true, func(r *rig) {
-			r.packet.Former = [4]byte{}
+			r.incoming.Former = [4]byte{}
 			r.c.Node = heartbeat.NodeID{}
 		}},
 		{"another instance was renamed afterwards", false, func(r *rig) {
-			r.receive(&r.packet, r.from)
-			r.packet, r.from = r.firstPacketOf("e")
-			r.packet.Former = voterSeatNamed("f").Node
+			r.receive(&r.incoming, r.incomingFrom)
+			r.incoming, r.incomingFrom = r.firstPacketOf("e")
+			r.incoming.Former = voterSeatNamed("f").Node
 		}},
 		{"the peer has sent again since the first packet, so it was cloned", true, func(r *rig) {
-			r.receive(&r.packet, r.from)
+			r.receive(&r.incoming, r.incomingFrom)
 			r.markRenamedPeer(r.c, &r.c.Packet)
-			r.packet.Seq++
+			r.incoming.Seq++
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.silence(r.c)
-			r.packet, r.from = r.firstPacketOf("d")
-			r.packet.Former = r.c.seat().Node
+			r.incoming, r.incomingFrom = r.firstPacketOf("d")
+			r.incoming.Former = r.c.seat().Node
 			c.vary(r)
 
-			r.receive(&r.packet, r.from)
+			r.receive(&r.incoming, r.incomingFrom)
 			c.check(t, "c is missing", slices.Contains(r.View(r.now).Missing, "c"))
 		})
 	}

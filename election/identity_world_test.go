@@ -55,10 +55,10 @@ func TestFounderBehindNATIsFoundByItsAnnouncedAddress(t *testing.T) {
 	w.voter(low, 2)
 	hidden := w.voter(high, 2)
 	w.run(4 * down)
-	n.is(heartbeat.StateSlave)
+	n.wantState(heartbeat.StateSlave)
 
 	hidden.p.Cache = address(9)
-	n.until(heartbeat.StateMaster, 2*down)
+	n.runUntil(heartbeat.StateMaster, 2*down)
 }
 
 func TestJoinerFoundsOnlyByForce(t *testing.T) {
@@ -71,7 +71,7 @@ func TestJoinerFoundsOnlyByForce(t *testing.T) {
 	}
 
 	n.step(election.Promote{Force: true})
-	n.until(heartbeat.StateMaster, down)
+	n.runUntil(heartbeat.StateMaster, down)
 }
 
 const restoredEpoch = 10_000_000
@@ -122,13 +122,13 @@ func TestRestoredInstanceIgnoresOldMachine(t *testing.T) {
 		ignored bool
 	}{
 		"it is alone":          {func(*world, *node, *fake) {}, true},
-		"it is master":         {func(_ *world, _ *node, x *fake) { x.reigns(1) }, false},
+		"it is master":         {func(_ *world, _ *node, x *fake) { x.masterOfEpoch(1) }, false},
 		"its work is stopping": {func(_ *world, _ *node, x *fake) { x.p.State = heartbeat.StateStopping }, false},
 		"it claims, and names its former master": {func(_ *world, _ *node, x *fake) {
-			x.claims(2).p.Master.Instance = id(oldY)
+			x.claimEpoch(2).p.Master.Instance = id(oldY)
 		}, true},
 		"it is forced": {func(_ *world, _ *node, x *fake) {
-			x.claims(2).p.Flags |= heartbeat.FlagForced
+			x.claimEpoch(2).p.Flags |= heartbeat.FlagForced
 		}, false},
 		"it follows a restored master": {func(w *world, _ *node, x *fake) { follows(x, w.listless(high)) }, true},
 		"it follows a master with a list": {func(w *world, _ *node, x *fake) {
@@ -267,14 +267,14 @@ func TestOutdatedCopyOfAStateDirectoryGetsANewMarkOrID(t *testing.T) {
 			w.node(me, append([]option{seatedAs(me, 5)}, tt.peer...)...)
 			n := w.node(low, tt.copy...)
 			w.run(4 * delay) // the embargo lasts longer, so nobody has voted yet
-			first, last := n.sent[0], n.last(heartbeat.KindHeartbeat)
+			first, last := n.sent[0], n.lastSent(heartbeat.KindHeartbeat)
 			if (first.Mark != last.Mark) != tt.newMark || (first.Node != last.Node) != tt.newID {
 				t.Errorf("from id %x and mark %d to %x and %d", first.Node, first.Mark, last.Node, last.Mark)
 			}
 			if got := countEvents(n, election.EventClone); (got == 1) != (tt.newMark || tt.newID) {
 				t.Errorf("%d events clone", got)
 			}
-			if stale := w.nodes[0].last(heartbeat.KindHeartbeat).Progress.Stale; stale != [2][4]byte{} {
+			if stale := w.nodes[0].lastSent(heartbeat.KindHeartbeat).Progress.Stale; stale != [2][4]byte{} {
 				t.Errorf("the peer still names %x", stale)
 			}
 		})
@@ -313,7 +313,7 @@ func TestProgressIsSentOnceStored(t *testing.T) {
 	} {
 		n.step(step.in)
 		w.run(2 * delay)
-		if got := n.last(heartbeat.KindHeartbeat).Progress.Reached; got != at(step.want) {
+		if got := n.lastSent(heartbeat.KindHeartbeat).Progress.Reached; got != at(step.want) {
 			t.Errorf("after %T it sends %v, want record %d", step.in, got, step.want)
 		}
 	}

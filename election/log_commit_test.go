@@ -43,7 +43,7 @@ func TestHoldersArePublishedAgainOnlyAfterAChangeOrInANewTerm(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.lend(heartbeat.Machine{})
+			r.keepNoCopy(r.c)
 			r.leadWithAllVotes()
 			r.publishHolders()
 			c.vary(r)
@@ -127,7 +127,7 @@ func TestWaitForANewVotersCopyIsLimitedUnlessNoLossIsPromised(t *testing.T) {
 			return "no wait"
 		}
 
-		r.now += 2 * rigDown
+		r.now += 2 * rigPeerTimeout
 		if r.keepsCommittedRecords(r.voters) {
 			return "limited"
 		}

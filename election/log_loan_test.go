@@ -9,7 +9,7 @@ import (
 // lagWithLender makes this instance a master whose slave b lags while a write waits. The voter c keeps no copy.
 func (r *rig) lagWithLender() {
 	r.useCommits()
-	r.lend(heartbeat.Machine{})
+	r.keepNoCopy(r.c)
 	r.leadWithAllVotes()
 	r.publishHolders()
 	r.reportComplete()
@@ -39,7 +39,7 @@ func TestLentVotesCountOnceTheLenderHasStoredThisMaster(t *testing.T) {
 		{"the lender has answered", true, unchanged},
 		{"the master no longer borrows", false, func(r *rig) { r.term.borrowRequestSeq = 0 }},
 		{"the voter keeps a copy", false, func(r *rig) { r.c.Copy.Flags &^= heartbeat.CopyNone }},
-		{"the lender names another master", false, func(r *rig) { r.lend(r.b.seat().Machine()) }},
+		{"the lender names another master", false, func(r *rig) { r.lendVotes(r.c, r.b.seat().Machine()) }},
 		{"the answer is older than the request", false, func(r *rig) { r.c.votedOnSeq-- }},
 		{"the lender's release cannot store a loan", true, func(r *rig) { r.c.Copy = heartbeat.Copy{} }},
 		{"the answer is missing, and the rule is off", true, func(r *rig) {
@@ -92,14 +92,14 @@ func TestMasterWithAllRecordsBorrowsVotesForAWaitingWrite(t *testing.T) {
 func TestMasterWithALaggingSlaveTakesOverTheLoanOfAnEarlierMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender names an earlier master", true, unchanged},
-		{"the lender names this master", false, func(r *rig) { r.lend(r.ownMachineID()) }},
+		{"the lender names this master", false, func(r *rig) { r.lendVotes(r.c, r.ownMachineID()) }},
 		{"the lender receives nothing", false, func(r *rig) { r.deafen(r.c) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.lagWithLender()
 			r.term.lastCommitReport.Needed = false
-			r.lend(r.b.seat().Machine())
+			r.lendVotes(r.c, r.b.seat().Machine())
 			c.vary(r)
 
 			c.check(t, "borrows after tick", r.borrowsAfterTick())
@@ -111,12 +111,12 @@ func TestMasterAnnouncesAChangeOfTheLoanAtOnceIfALenderHasToAct(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it begins to borrow", true, unchanged},
 		{"it returns the votes", true, func(r *rig) {
-			r.lend(r.ownMachineID())
+			r.lendVotes(r.c, r.ownMachineID())
 			r.reportComplete(r.b)
 		}},
 		{"nothing is lent", false, func(r *rig) { r.reportComplete(r.b) }},
 		{"it stops borrowing, but cannot return the votes yet", false, func(r *rig) {
-			r.lend(r.ownMachineID())
+			r.lendVotes(r.c, r.ownMachineID())
 			r.term.announcedLoanFlag = heartbeat.CopyBorrow
 			r.reportComplete()
 		}},
@@ -162,7 +162,7 @@ func TestVoterWithoutACopyLendsOnlyToTheLatestMasterThatItFollows(t *testing.T) 
 		{"its master requests nothing", Loan{}, func(r *rig) { r.b.Copy.Flags &^= heartbeat.CopyBorrow }},
 		{"the sender is no longer master", Loan{}, func(r *rig) { r.b.State = heartbeat.StateStopping }},
 		{"it follows another master", Loan{}, func(r *rig) { r.followed.Instance = r.c.Instance }},
-		{"it knows of a later term", Loan{}, func(r *rig) { r.disk.Reigned = 6 }},
+		{"it knows of a later term", Loan{}, func(r *rig) { r.disk.Reigned = r.lastTerm + 1 }},
 		{"it keeps a copy", Loan{}, func(r *rig) { r.copyFlags = heartbeat.CopyIntact }},
 		{"it does not commit by a quorum", Loan{}, func(r *rig) { r.cfg.Commits = false }},
 		{"its master returns the votes", Loan{Known: true}, func(r *rig) {

@@ -37,7 +37,7 @@ func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 			r.crash(r.b, r.c)
 			r.cfg.Off = RuleIntact
 		}},
-		{"the last master may run an old release", logUnprovable, func(r *rig) { r.b.Copy.Flags = 0 }},
+		{"the last master may run an old release", logUnprovable, func(r *rig) { r.runOldRelease(r.b) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -51,7 +51,9 @@ func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 
 func TestWithoutAQuorumOnlyTheEndOfATermProvesALogComplete(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
-		{"the master has resigned", logProvedComplete, func(r *rig) { r.seeResignation(r.c.Instance, 10) }},
+		{"the master has resigned", logProvedComplete, func(r *rig) {
+			r.seeResignationFor(r.c.Instance, rigRecord(10))
+		}},
 		{"no peer is known", logUnprovable, func(r *rig) { r.peers = nil }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -63,13 +65,15 @@ func TestWithoutAQuorumOnlyTheEndOfATermProvesALogComplete(t *testing.T) {
 	}
 }
 
+// The voter b may have lost records in a crash, so only the absent voter c could prove that this log has all commits.
+// The result logMayLackCommits means that c is worth waiting for, and logUnprovable that it is not.
 func TestAbsentVoterIsAwaitedOnlyIfItCanCompleteTheProof(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"it may have records on its disk", logMayLackCommits, unchanged},
-		{"it keeps no copy", logUnprovable, func(r *rig) { r.lend(heartbeat.Machine{}) }},
-		{"a candidate runs an old release", logUnprovable, func(r *rig) { r.add("d") }},
+		{"it keeps no copy", logUnprovable, func(r *rig) { r.keepNoCopy(r.c) }},
+		{"a candidate runs an old release", logUnprovable, func(r *rig) { r.runOldRelease(r.add("d")) }},
 		{"a voter runs an old release", logUnprovable, func(r *rig) {
-			r.b.Copy.Flags = 0
+			r.runOldRelease(r.b)
 			r.b.Flags &^= heartbeat.FlagCandidate
 		}},
 	} {
@@ -118,7 +122,7 @@ func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.lend(r.b.seat().Machine())
+			r.lendVotes(r.c, r.b.seat().Machine())
 			r.copyFlags = 0 // The proof needs both peers, because the local copy may have lost records.
 			c.vary(r)
 
@@ -148,7 +152,7 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.lend(r.b.seat().Machine())
+			r.lendVotes(r.c, r.b.seat().Machine())
 			c.vary(r)
 
 			c.check(t, "the borrower is missing", r.missingBorrower(r.canCopyLogOf) != nil)
@@ -159,14 +163,14 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 func TestLoanIsOpenOnlyIfAPresentListedVoterNamesABorrower(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender names a borrower", true, unchanged},
-		{"the lender names none", false, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the lender names none", false, func(r *rig) { r.c.Copy.Sole = heartbeat.Machine{} }},
 		{"the lender is silent", false, func(r *rig) { r.silence(r.c) }},
 		{"the lender is not the listed machine", false, func(r *rig) { r.c.Mark++ }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.lend(r.b.seat().Machine())
+			r.lendVotes(r.c, r.b.seat().Machine())
 			c.vary(r)
 
 			c.check(t, "has open loan", r.hasOpenLoan())
@@ -210,7 +214,7 @@ func TestCandidateOfAnOldReleaseMayHaveBeenTheLastMaster(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
 			r.follow(r.b)
-			r.c.Copy.Flags = 0
+			r.runOldRelease(r.c)
 			c.vary(r)
 
 			c.check(t, "last master may be old release", r.lastMasterMayBeOldRelease())
@@ -225,7 +229,7 @@ func TestLogOfAPeerThatRefusesConnectionsCountsOnlyIfItHasNothingNew(t *testing.
 		{"it accepts connections", true, func(r *rig) { r.b.refusesConnections = false }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.b.refusesConnections = true
 			r.b.Log = rigRecord(11)
 			c.vary(r)
@@ -247,7 +251,7 @@ func TestLogCountsAsCopiedUpToTheLatestEndThatItsPeerHasReported(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.winWithAllVotes()
 			c.vary(r)
 
@@ -286,13 +290,13 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 			r.syncReplication = true
 		}},
 		{"the cache is asynchronous, so no operator decides", true, func(r *rig) { r.cfg.PromoteWait = -1 }},
-		{"the absent voter keeps no copy", true, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the absent voter keeps no copy", true, func(r *rig) { r.keepNoCopy(r.c) }},
 		{"the absent voter keeps no copy, and commits are durable", false, func(r *rig) {
-			r.lend(heartbeat.Machine{})
+			r.keepNoCopy(r.c)
 			r.copyFlags |= heartbeat.CopyDurable
 		}},
 		{"commits are durable, but a voter runs an old release", true, func(r *rig) {
-			r.b.Copy.Flags = 0
+			r.runOldRelease(r.b)
 			r.copyFlags |= heartbeat.CopyDurable
 		}},
 	} {
@@ -315,7 +319,7 @@ func TestRecordsBeyondAProvedLogAreALossOnlyWithAsynchronousWrites(t *testing.T)
 		{"some writes have not", "state cache.lost promoted", func(r *rig) { r.hasAsyncWrites = true }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.useCommits()
 			r.winWithAllVotes()
 			r.c.longerLogEnd = rigRecord(12)
@@ -337,7 +341,7 @@ func TestWinnerYieldsOnceToEachReachableLongerLog(t *testing.T) {
 		{"the peer receives nothing", false, func(r *rig) { r.deafen(r.b) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.syncReplication = true
 			r.b.Log = rigRecord(11)
 			c.vary(r)
@@ -357,7 +361,7 @@ func TestOperatorLearnsWhetherTheBorrowerIsAwayOrMayHaveBeenCloned(t *testing.T)
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
-			r.lend(r.b.seat().Machine())
+			r.lendVotes(r.c, r.b.seat().Machine())
 			r.clone(r.b)
 			c.vary(r)
 

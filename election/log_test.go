@@ -14,19 +14,23 @@ func TestClaimNotesHowFarEachLongerLogReaches(t *testing.T) {
 	for _, c := range []rigCase[ends]{
 		{"the master and a slave have more", ends{12, 11}, unchanged},
 		{"both are silent", ends{12, 0}, func(r *rig) { r.silence(r.b, r.c) }},
-		{"the resignation names a later record", ends{14, 11}, func(r *rig) { r.seeResignation(r.cfg.Self, 14) }},
-		{"the log grew after the resignation", ends{12, 11}, func(r *rig) { r.seeResignation(r.cfg.Self, 11) }},
+		{"the resignation names a later record", ends{14, 11}, func(r *rig) {
+			r.seeResignationFor(r.cfg.Self, rigRecord(14))
+		}},
+		{"the log grew after the resignation", ends{12, 11}, func(r *rig) {
+			r.seeResignationFor(r.cfg.Self, rigRecord(11))
+		}},
 		{"the resignation ended an earlier term", ends{12, 11}, func(r *rig) {
-			r.seeResignation(r.cfg.Self, 14)
-			r.followed.Epoch = 6
+			r.seeResignationFor(r.cfg.Self, rigRecord(14))
+			r.followed.Epoch = r.lastTerm + 1
 		}},
 		{"the local log has everything", ends{}, func(r *rig) {
-			r.seeResignation(r.cfg.Self, 14)
+			r.seeResignationFor(r.cfg.Self, rigRecord(14))
 			r.log = rigRecord(14)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.follow(r.b)
 			r.b.Log = rigRecord(12)
 			r.c.Log = rigRecord(11)
@@ -39,7 +43,7 @@ func TestClaimNotesHowFarEachLongerLogReaches(t *testing.T) {
 }
 
 func TestNotedEndOfALongerLogNeverShrinks(t *testing.T) {
-	r := logRig(t)
+	r := logRig(t) // All logs end at record 10.
 	for _, record := range []uint64{14, 12} {
 		r.b.Log = rigRecord(record)
 		r.recordLongerLog(r.b)
@@ -60,9 +64,9 @@ func TestSlaveReportsItsLongerLogToAPeerThatIsBecomingMaster(t *testing.T) {
 		{"this instance is master", "", (*rig).leadWithAllVotes},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.b.State = heartbeat.StateClaiming
-			r.b.Asks = 6
+			r.b.Asks = r.lastTerm + 1
 			r.b.Log = rigRecord(9)
 			c.vary(r)
 			r.clearOutput()
@@ -125,16 +129,16 @@ func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
 
 func TestWinnerHasAllAcknowledgedRecordsOnceItReachesTheLastResignation(t *testing.T) {
 	for _, c := range []rigCase[bool]{
-		{"it has copied the last record", true, func(r *rig) { r.seeResignation(r.c.Instance, 12) }},
-		{"the last record is still missing", false, func(r *rig) { r.seeResignation(r.c.Instance, 13) }},
+		{"it has copied the last record", true, func(r *rig) { r.seeResignationFor(r.c.Instance, rigRecord(12)) }},
+		{"the last record is still missing", false, func(r *rig) { r.seeResignationFor(r.c.Instance, rigRecord(13)) }},
 		{"there has been a later master", false, func(r *rig) {
-			r.seeResignation(r.c.Instance, 12)
-			r.disk.Reigned = 6
+			r.seeResignationFor(r.c.Instance, rigRecord(12))
+			r.disk.Reigned = r.lastTerm + 1
 		}},
 		{"it knows of no term and no resignation", false, func(r *rig) { r.disk.Reigned = 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			c.vary(r)
 
 			catchUp := r.newLogCatchUp()
@@ -166,7 +170,7 @@ func TestEndOfCopyingCountsOnlyForTheTermThatIsOpening(t *testing.T) {
 		{"the work has started", rigRecord(10), (*rig).leadWithAllVotes},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5. All logs end at record 10.
 			r.winWithAllVotes()
 			c.vary(r)
 
@@ -189,7 +193,7 @@ func TestWinnerCopiesAgainFromThePeerThatStillHasMore(t *testing.T) {
 		{"copying is under way", barrier{"nobody", 0}, func(r *rig) { r.term.nextPullAt = 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.winWithAllVotes()
 			r.b.longerLogEnd = rigRecord(12)
 			r.term.nextPullAt = r.now
@@ -204,7 +208,7 @@ func TestWinnerCopiesAgainFromThePeerThatStillHasMore(t *testing.T) {
 }
 
 func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
-	stuck := func(r *rig) { r.term.logLastGrewAt -= rigDown }
+	stuck := func(r *rig) { r.term.logLastGrewAt -= rigPeerTimeout }
 
 	for _, c := range []rigCase[bool]{
 		{"the peer is reachable", false, unchanged},
@@ -223,7 +227,7 @@ func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.winWithAllVotes()
 			r.b.longerLogEnd = rigRecord(12)
 			c.vary(r)
@@ -234,7 +238,7 @@ func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 }
 
 func TestLossIsReportedUpToTheLongestUnreachableLog(t *testing.T) {
-	r := logRig(t)
+	r := logRig(t) // All logs end at record 10.
 	r.winWithAllVotes()
 	r.b.longerLogEnd = rigRecord(14)
 	r.c.longerLogEnd = rigRecord(12)
@@ -374,7 +378,7 @@ func TestCopyOfAPeerIsPartialIfItSaysSoOrLacksAllRecords(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.emptyLogs()
 			c.vary(r)
 
@@ -392,7 +396,7 @@ func TestOnlyASynchronousCopyOfAnEndedTermHasAllAcknowledgedPuts(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.syncReplication = true
-			r.seeResignation(r.c.Instance, 10)
+			r.seeResignationFor(r.c.Instance, rigRecord(10))
 			c.vary(r)
 
 			c.check(t, "has all acked puts", r.hasAllAckedPuts())
@@ -402,8 +406,12 @@ func TestOnlyASynchronousCopyOfAnEndedTermHasAllAcknowledgedPuts(t *testing.T) {
 
 func TestSlaveHasAllRecordsIfItWasInSyncAtTheEndOfTheTerm(t *testing.T) {
 	for _, c := range []rigCase[bool]{
-		{"it has the last record of a resignation", true, func(r *rig) { r.seeResignation(r.c.Instance, 10) }},
-		{"it lacks the last record of a resignation", false, func(r *rig) { r.seeResignation(r.c.Instance, 11) }},
+		{"it has the last record of a resignation", true, func(r *rig) {
+			r.seeResignationFor(r.c.Instance, rigRecord(10))
+		}},
+		{"it lacks the last record of a resignation", false, func(r *rig) {
+			r.seeResignationFor(r.c.Instance, rigRecord(11))
+		}},
 		{"the master stepped down without a resignation", false, (*rig).seeStepDown},
 		{"the master died while it was in sync", true, (*rig).seeDeath},
 		{"the master died later", false, func(r *rig) {
@@ -412,11 +420,11 @@ func TestSlaveHasAllRecordsIfItWasInSyncAtTheEndOfTheTerm(t *testing.T) {
 		}},
 		{"there has been a later master", false, func(r *rig) {
 			r.seeDeath()
-			r.disk.Reigned = 6
+			r.disk.Reigned = r.lastTerm + 1
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.inSyncUntil = r.now
 			c.vary(r)
 
@@ -436,7 +444,7 @@ func TestFormerMasterHasAllRecordsIfAQuorumKnowsOfNoLaterTerm(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5.
 			r.cfg.Quorum = 2
 			r.lastEpochAsMaster = 5
 			c.vary(r)
@@ -458,7 +466,7 @@ func TestRestoredLogHasAllRecordsUntilThereIsAMaster(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5.
 			r.disk.Restored = 5
 			c.vary(r)
 
@@ -481,7 +489,7 @@ func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.emptyLogs()
 			c.vary(r)
 
@@ -492,9 +500,9 @@ func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
 
 func TestSlaveThatMayLackAcknowledgedPutsDelaysItsClaim(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
-		{"it is not sure of its copy", rigDown, unchanged},
+		{"it is not sure of its copy", rigPeerTimeout, unchanged},
 		{"an operator must decide", never, func(r *rig) { r.cfg.PromoteWait = -1 }},
-		{"a peer is sure of its copy", 3 * rigDown, func(r *rig) { r.b.Flags |= heartbeat.FlagSure }},
+		{"a peer is sure of its copy", 3 * rigPeerTimeout, func(r *rig) { r.b.Flags |= heartbeat.FlagSure }},
 		{"the cache is asynchronous", 0, func(r *rig) { r.syncReplication = false }},
 		{"the start is cold", 0, (*rig).emptyLogs},
 		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleSure }},
@@ -531,7 +539,7 @@ func TestSlaveInSyncReplacesASilentMasterWithoutTheExtraWait(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it was in sync at the last heartbeat", true, unchanged},
 		{"there is a quorum", false, (*rig).useQuorum},
-		{"there has been a later master", false, func(r *rig) { r.disk.Reigned = 6 }},
+		{"there has been a later master", false, func(r *rig) { r.disk.Reigned = r.lastTerm + 1 }},
 		{"the master has stepped down", false, (*rig).seeStepDown},
 		{"it has never had a master", false, func(r *rig) {
 			r.followed = followedMaster{}
@@ -561,7 +569,7 @@ func TestSlaveInSyncStillWaitsForAnEligibleSlaveWithMoreRecords(t *testing.T) {
 		{"that slave is drained", false, func(r *rig) { r.c.Flags |= heartbeat.FlagDrained }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // All logs end at record 10.
 			r.follow(r.b)
 			r.inSyncUntil = r.now
 			r.b.Log = rigRecord(11)

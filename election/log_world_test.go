@@ -14,7 +14,7 @@ import (
 // Otherwise one machine would have two votes, and could commit by itself.
 func TestAnotherProcessOfTheMastersMachineIsNoHolder(t *testing.T) {
 	w, a, b, _ := threeVoters(t, allKeepCopies)
-	want, own := slices.Clone(a.holders.Slaves), a.last(heartbeat.KindHeartbeat)
+	want, own := slices.Clone(a.holders.Slaves), a.lastSent(heartbeat.KindHeartbeat)
 	other := w.fake(9)
 	other.p.Node, other.p.Name, other.p.Mark = own.Node, own.Name, own.Mark
 	other.p.Quorum, other.p.Traits, other.p.Voters = own.Quorum, own.Traits, own.Voters
@@ -32,11 +32,11 @@ func TestForcedMasterEndsNoLoan(t *testing.T) {
 	a.frozen, lender.frozen = true, true
 	w.run(2 * down)
 	b.step(election.Promote{Force: true})
-	b.until(heartbeat.StateMaster, 2*down)
+	b.runUntil(heartbeat.StateMaster, 2*down)
 	w.run(delay)
 	b.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
-	if flags := b.last(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(heartbeat.CopyReturn) {
+	if flags := b.lastSent(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(heartbeat.CopyReturn) {
 		t.Errorf("the holders are %+v, and the flags %v", b.holders, flags)
 	}
 }
@@ -77,7 +77,7 @@ func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *
 	} else {
 		c = w.node(3, committing(3))
 	}
-	a.until(heartbeat.StateMaster, 3*down)
+	a.runUntil(heartbeat.StateMaster, 3*down)
 	a.has(5, intactOnDisk)
 	b.has(5, intactOnDisk)
 	if !lender {
@@ -108,7 +108,7 @@ func TestOnlyVotersAreHolders(t *testing.T) {
 func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
 	_, a, b, _ := threeVoters(t, allKeepCopies)
 	a.frozen = true
-	b.until(heartbeat.StateMaster, down+delay)
+	b.runUntil(heartbeat.StateMaster, down+delay)
 	if b.warned() {
 		t.Errorf("the events are %q", b.eventTypes())
 	}
@@ -119,13 +119,13 @@ func TestDamagedCopyDoesNotVouch(t *testing.T) {
 	c.has(2, heartbeat.CopyDurable)
 	a.frozen = true
 	w.run(5 * down)
-	b.is(heartbeat.StateSlave)
+	b.wantState(heartbeat.StateSlave)
 	if why := b.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
 		t.Errorf("the reason is %q", why)
 	}
 
 	b.step(election.Promote{Force: true})
-	b.until(heartbeat.StateMaster, down)
+	b.runUntil(heartbeat.StateMaster, down)
 	if !b.warned() {
 		t.Errorf("a forced master does not warn: %q", b.eventTypes())
 	}
@@ -141,7 +141,7 @@ func TestRelianceOfAnotherVoter(t *testing.T) {
 			c.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
 			w.run(2 * delay)
 			a.frozen = true
-			b.until(heartbeat.StateMaster, 3*down)
+			b.runUntil(heartbeat.StateMaster, 3*down)
 			if b.warned() != want {
 				t.Errorf("with the flags %b the events are %q", flags, b.eventTypes())
 			}
@@ -155,16 +155,16 @@ func TestWithoutAQuorumOnlyAStartFromAReliedCopyWarnsOfLoss(t *testing.T) {
 		t.Run(fmt.Sprint("flags=", at.Copy), func(t *testing.T) {
 			n := newWorld(t).node(me)
 			n.step(at)
-			n.until(master, 3*down)
+			n.runUntil(master, 3*down)
 			if n.warned() != want {
 				t.Errorf("after a start with %+v the events are %q", at, n.eventTypes())
 			}
 		})
 	}
-	_, n, m := following(t)
+	_, n, m := slaveWithMaster(t)
 	n.step(relied)
 	m.live = false
-	n.until(master, 3*down)
+	n.runUntil(master, 3*down)
 	if n.warned() {
 		t.Errorf("after a takeover the events are %q", n.eventTypes())
 	}
@@ -180,7 +180,7 @@ func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
 			winner.step(election.LogAt{Log: pos(7, 5), Async: true})
 			other.step(election.LogAt{Log: pos(7, 5), Async: true, Copy: flags})
 			other.step(election.Drain{})
-			winner.until(master, 3*down)
+			winner.runUntil(master, 3*down)
 			if winner.warned() != want {
 				t.Errorf("with the flags %b the events are %q", flags, winner.eventTypes())
 			}
@@ -193,9 +193,9 @@ func TestWinnerThatCannotPullGivesUp(t *testing.T) {
 	c.step(election.Drain{})
 	c.has(9, intactOnDisk)
 	a.frozen = true
-	b.until(heartbeat.StateOpening, 2*down)
+	b.runUntil(heartbeat.StateOpening, 2*down)
 	w.run(down + delay)
-	b.is(heartbeat.StateSlave)
+	b.wantState(heartbeat.StateSlave)
 	if strings.Contains(b.eventTypes(), "promoted") {
 		t.Errorf("it has opened without the records: %q", b.eventTypes())
 	}
@@ -236,7 +236,7 @@ func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
 	w.run(delay)
 	a.frozen = true
 	w.run(5 * down)
-	b.is(heartbeat.StateSlave)
+	b.wantState(heartbeat.StateSlave)
 	if why := b.commit().Lacking; !strings.HasPrefix(why, a.cfg.Name+" went on alone") {
 		t.Errorf("the reason is %q", why)
 	}
@@ -255,7 +255,7 @@ func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
 	renamed.has(5, intactOnDisk)
 	w.run(5 * down)
 	for _, n := range []*node{b, renamed} {
-		n.is(heartbeat.StateSlave)
+		n.wantState(heartbeat.StateSlave)
 		if why := n.commit().Lacking; !strings.HasPrefix(why, "renamed has the state of a machine") {
 			t.Errorf("the reason of %s is %q", n.cfg.Name, why)
 		}
@@ -297,7 +297,7 @@ func TestLostBorrowerIsReported(t *testing.T) {
 	w.run(delay)
 	a.frozen = true
 	w.node(27, committing(1), witness) // it has the name of a
-	b.until(heartbeat.StateMaster, 5*down)
+	b.runUntil(heartbeat.StateMaster, 5*down)
 	if !b.warned() {
 		t.Errorf("the events are %q", b.eventTypes())
 	}
@@ -309,10 +309,10 @@ func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
 	a.reports(commitsLag, a)
 	a.step(election.Stop{})
 	w.run(down)
-	a.is(heartbeat.StateMaster)
+	a.wantState(heartbeat.StateMaster)
 
 	a.reports(commitsKeepUp, a, b)
-	b.until(heartbeat.StateMaster, delay)
+	b.runUntil(heartbeat.StateMaster, delay)
 }
 
 func TestEarlierMasterEndsALoan(t *testing.T) {
@@ -321,7 +321,7 @@ func TestEarlierMasterEndsALoan(t *testing.T) {
 	a.reports(commitsLag, a)
 	w.run(delay)
 	a.frozen = true
-	w.node(27, quorum(2), saved(a.disk)).until(heartbeat.StateMaster, 5*down)
+	w.node(27, quorum(2), saved(a.disk)).runUntil(heartbeat.StateMaster, 5*down)
 	w.run(2 * delay)
 	if c.disk.Loan != (election.Loan{}) {
 		t.Errorf("the loan is %+v", c.disk.Loan)
@@ -351,7 +351,7 @@ func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 			}
 			w.run(2 * delay)
 			a.frozen, b.holdBarrier = true, true
-			b.until(heartbeat.StateOpening, 2*down)
+			b.runUntil(heartbeat.StateOpening, 2*down)
 			b.clear()
 			c.step(at(9))
 			w.run(2 * delay)
@@ -381,13 +381,13 @@ func TestTakeoverFromASilentMaster(t *testing.T) {
 		"a peer has more":     {peerHas: 6, waits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, m := following(t, promoteWait(tt.set))
+			w, n, m := slaveWithMaster(t, promoteWait(tt.set))
 			w.slave(low).p.Log = pos(7, tt.peerHas)
 			n.inStep(pos(7, 5), w.now)
 			m.live = true
 			w.run(tt.outOfSync)
 			m.live = false
-			if took := n.until(claiming, 3*down); (took > down+delay/2) != tt.waits {
+			if took := n.runUntil(claiming, 3*down); (took > down+delay/2) != tt.waits {
 				t.Errorf("claims after %v, want a wait: %v", took, tt.waits)
 			}
 		})
@@ -407,7 +407,7 @@ func TestRestartWithoutAQuorum(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			n := newWorld(t).node(me, saved(election.State{Reigned: tt.lastTerm, MaxEpoch: tt.lastTerm}))
 			n.step(election.LogAt{Log: pos(7, 5), Sync: true, Concluded: tt.concluded})
-			n.until(master, 4*down)
+			n.runUntil(master, 4*down)
 			if n.warned() != tt.warns {
 				t.Errorf("after %s the events are %q", name, n.eventTypes())
 			}
@@ -426,12 +426,12 @@ func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
 			peer.send(heartbeat.KindHeartbeat)
 
 			// The peer's silence is reported, but has not lasted for a lease.
-			n.until(heartbeat.StateClaiming, 2*down)
+			n.runUntil(heartbeat.StateClaiming, 2*down)
 			w.run(delay / 2)
 			if refuses {
 				n.step(election.Refused{Peer: peer.id()})
 			}
-			n.until(heartbeat.StateMaster, down)
+			n.runUntil(heartbeat.StateMaster, down)
 
 			i := slices.IndexFunc(n.events, func(e election.Event) bool { return e.Type == election.EventBarrier })
 			if got := n.events[i].Addrs; len(got) != want {
@@ -449,7 +449,7 @@ func TestWinnerWaitsForALongerLogOnlyWhileRecordsArrive(t *testing.T) {
 			n.holdBarrier = true
 			f := w.slave(low)
 			f.p.Log, f.p.Flags = pos(7, 100), heartbeat.FlagVoter
-			n.until(opening, 3*down)
+			n.runUntil(opening, 3*down)
 			for range 5 {
 				w.run(down)
 				if n.state() == opening {

@@ -28,7 +28,7 @@ func TestColdStartElectsTheFirstInstanceOnce(t *testing.T) {
 					}
 				}
 				w.run(20 * time.Second)
-				m := w.one()
+				m := w.onlyMaster()
 				if got := w.promotions(); got != 1 {
 					t.Errorf("%d instances, quorum %v: %d promotions, want 1", count, q, got)
 				}
@@ -45,7 +45,7 @@ func TestSlaveReplacesACrashedMasterAfterItsTimeout(t *testing.T) {
 		t.Run(fmt.Sprint("quorum=", options != nil), func(t *testing.T) {
 			w := mesh(t, 3, options...)
 			w.run(20 * time.Second)
-			old := w.one()
+			old := w.onlyMaster()
 			old.frozen = true // for ever
 			died := w.now
 			for len(w.masters()) == 0 && w.now < died+time.Minute {
@@ -58,7 +58,7 @@ func TestSlaveReplacesACrashedMasterAfterItsTimeout(t *testing.T) {
 			}
 
 			w.run(time.Minute)
-			w.one()
+			w.onlyMaster()
 			if got := w.promotions(); got != 2 {
 				t.Errorf("%d promotions, want 2", got)
 			}
@@ -70,7 +70,7 @@ func TestSlaveReplacesACrashedMasterAfterItsTimeout(t *testing.T) {
 func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
-	old := w.one()
+	old := w.onlyMaster()
 	old.frozen = true
 	again := w.node(0x70, func(c *election.Config, s *election.State) {
 		c.Node, c.Name = old.cfg.Node, old.cfg.Name
@@ -82,10 +82,10 @@ func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 	}
 
 	w.run(20 * time.Second)
-	if m := w.one(); m != w.nodes[1] {
+	if m := w.onlyMaster(); m != w.nodes[1] {
 		t.Errorf("%s is master, want the one that was there", m.cfg.Name)
 	}
-	again.is(slave)
+	again.wantState(slave)
 	if got := countEvents(again, election.EventClone); got != 0 {
 		t.Error("the old instance was taken for a clone")
 	}
@@ -94,14 +94,14 @@ func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 func TestJoinerWithABetterPositionDoesNotReplaceTheMaster(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
-	old := w.one()
+	old := w.onlyMaster()
 	first := w.node(1, saved(election.State{MaxEpoch: 500, Reigned: 500}),
 		func(c *election.Config, _ *election.State) { c.Position = 1 })
 	w.run(time.Minute)
-	if w.one() != old {
+	if w.onlyMaster() != old {
 		t.Error("one that joins took over")
 	}
-	first.is(slave)
+	first.wantState(slave)
 	if old.guard.Epoch != 501 {
 		t.Errorf("reigns under epoch %d, want above the one that the joiner knew", old.guard.Epoch)
 	}
@@ -114,7 +114,7 @@ func TestJoinerWithABetterPositionDoesNotReplaceTheMaster(t *testing.T) {
 func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
-	first := w.one()
+	first := w.onlyMaster()
 	w.cut = func(from, to netip.AddrPort) bool { return true }
 	w.run(20 * time.Second)
 	if got := len(w.masters()); got != 2 {
@@ -130,13 +130,13 @@ func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	if took := w.now - healed; took > delay*105/100+3*flight {
 		t.Errorf("two masters for %v after the heal", took)
 	}
-	if w.one() != second {
+	if w.onlyMaster() != second {
 		t.Error("the master with the lower epoch has stayed")
 	}
 
 	w.run(20 * time.Second)
-	if first.state() != slave || w.one().guard.Epoch != 2 {
-		t.Errorf("%v, epoch %d", first.state(), w.one().guard.Epoch)
+	if first.state() != slave || w.onlyMaster().guard.Epoch != 2 {
+		t.Errorf("%v, epoch %d", first.state(), w.onlyMaster().guard.Epoch)
 	}
 }
 
@@ -147,7 +147,7 @@ func TestMasterRaisesItsEpochAboveThatOfAnEqualRival(t *testing.T) {
 	w.run(20 * time.Second)
 	w.cut = nil
 	w.run(20 * time.Second)
-	m := w.one()
+	m := w.onlyMaster()
 	if m != w.nodes[1] || m.guard.Epoch == 1 || countEvents(m, election.EventEpoch) != 1 {
 		t.Errorf("%s reigns under epoch %d, want the higher instance above 1, raised once", m.cfg.Name, m.guard.Epoch)
 	}
@@ -156,7 +156,7 @@ func TestMasterRaisesItsEpochAboveThatOfAnEqualRival(t *testing.T) {
 func TestMinorityOfAPartitionLosesItsMaster(t *testing.T) {
 	w := mesh(t, 3, quorum(2))
 	w.run(20 * time.Second)
-	old := w.one()
+	old := w.onlyMaster()
 	w.cut = func(from, to netip.AddrPort) bool { return from == old.addr || to == old.addr }
 	for range 30_000 {
 		w.run(flight)
@@ -164,13 +164,13 @@ func TestMinorityOfAPartitionLosesItsMaster(t *testing.T) {
 			t.Fatal("two masters")
 		}
 	}
-	if w.one() == old {
+	if w.onlyMaster() == old {
 		t.Error("the side without a majority reigns")
 	}
 
 	w.cut = nil
 	w.run(20 * time.Second)
-	old.is(slave)
+	old.wantState(slave)
 	if got := w.promotions(); got != 2 {
 		t.Errorf("%d promotions, want 2", got)
 	}
@@ -189,29 +189,29 @@ func TestInstanceOutsideTheConfiguredVotersNeverBecomesMaster(t *testing.T) {
 
 	a, b, c := w.node(0x40, quorum(2), among), w.node(0x50, quorum(2), among), w.node(0x60, quorum(2), among, witness)
 	w.run(20 * time.Second)
-	if m := w.one(); m != a && m != b {
+	if m := w.onlyMaster(); m != a && m != b {
 		t.Fatalf("%s is master, want a voter", m.cfg.Name)
 	}
 
-	m := w.one()
+	m := w.onlyMaster()
 	if err := m.m.CanHandOver(w.now, mirror.cfg.Self); !errors.Is(err, election.ErrNotEligible) {
 		t.Errorf("a hand-over to the mirror: %v", err)
 	}
 
 	m.step(election.Handover{To: mirror.cfg.Self})
 	w.run(5 * time.Second)
-	m.is(master)
+	m.wantState(master)
 
 	a.frozen, b.frozen = true, true
 	w.run(20 * time.Second)
 	mirror.step(election.Promote{})
 	w.run(20 * time.Second)
-	mirror.is(slave)
+	mirror.wantState(slave)
 
 	b.frozen = false
 	w.run(20 * time.Second)
-	c.is(slave)
-	b.is(master)
+	c.wantState(slave)
+	b.wantState(master)
 }
 
 func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
@@ -219,13 +219,13 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 	a, b := w.node(0x30, quorum(2)), w.node(0x40, quorum(2))
 	third := w.node(0x50, quorum(2), witness)
 	w.run(20 * time.Second)
-	if w.one() != a {
+	if w.onlyMaster() != a {
 		t.Fatal("the first does not reign")
 	}
 
 	a.frozen = true
 	w.run(20 * time.Second)
-	if w.one() != b {
+	if w.onlyMaster() != b {
 		t.Error("the witness's vote does not count")
 	}
 
@@ -241,7 +241,7 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 	w.run(20 * time.Second)
 	b.frozen = true
 	w.run(20 * time.Second)
-	if w.one() != a {
+	if w.onlyMaster() != a {
 		t.Error("the preferred one does not reign alone")
 	}
 
@@ -255,14 +255,14 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 func TestSlaveBehindABrokenLinkLearnsOfItsMasterFromAPeer(t *testing.T) {
 	w := mesh(t, 3)
 	w.run(20 * time.Second)
-	m := w.one()
+	m := w.onlyMaster()
 	deaf := w.nodes[1]
 	w.cut = func(from, to netip.AddrPort) bool { return from == m.addr && to == deaf.addr }
 	w.run(time.Minute)
-	if w.one() != m || w.promotions() != 1 {
+	if w.onlyMaster() != m || w.promotions() != 1 {
 		t.Error("the master has changed, although a peer reported it as alive")
 	}
-	deaf.is(slave)
+	deaf.wantState(slave)
 }
 
 func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
@@ -270,23 +270,23 @@ func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
 		t.Run(fmt.Sprint("quorum=", options != nil), func(t *testing.T) {
 			w := mesh(t, 3, options...)
 			w.run(20 * time.Second)
-			old, successor := w.one(), w.nodes[2]
+			old, successor := w.onlyMaster(), w.nodes[2]
 			old.step(election.Handover{To: successor.cfg.Self})
 			w.run(10 * flight)
-			if w.one() != successor {
-				t.Errorf("quorum %v: %s reigns, want the one that was named", options != nil, w.one().cfg.Name)
+			if w.onlyMaster() != successor {
+				t.Errorf("quorum %v: %s reigns, want the one that was named", options != nil, w.onlyMaster().cfg.Name)
 			}
 
 			w.run(20 * time.Second)
-			if w.one() != successor || w.promotions() != 2 || successor.guard.Epoch != 2 {
+			if w.onlyMaster() != successor || w.promotions() != 2 || successor.guard.Epoch != 2 {
 				t.Errorf("%d promotions, epoch %d", w.promotions(), successor.guard.Epoch)
 			}
-			old.is(slave)
+			old.wantState(slave)
 
 			// A stop of the new master hands over just as quickly.
 			successor.step(election.Stop{})
 			w.run(20 * flight)
-			m := w.one()
+			m := w.onlyMaster()
 			if m == successor {
 				t.Error("still reigns after its goodbye")
 			}
@@ -295,54 +295,54 @@ func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
 }
 
 func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
-	w, n, a, b := reigning(t)
+	w, n, a, b := masterWithSlaves(t)
 	n.step(election.Handover{NoClaimFor: time.Minute, Reason: "its work fails"})
 	a.live, b.live = false, false
 	w.run(delay)
-	n.is(slave)
+	n.wantState(slave)
 
 	n.step(election.Refused{Peer: a.id()})
 	w.run(50 * time.Second)
-	n.is(slave)
+	n.wantState(slave)
 
 	n.step(election.Resume{}) // ends the pause too
 	a.live = true
-	n.until(master, 20*time.Second)
+	n.runUntil(master, 20*time.Second)
 
 	// Drained survives a restart.
 	n.step(election.Drain{})
 	w.run(2 * delay)
-	n.is(slave)
+	n.wantState(slave)
 	if !n.disk.Drained {
 		t.Error("drained is not saved")
 	}
 
 	x := w.node(me+1, saved(n.disk))
 	w.run(4 * down)
-	x.is(slave)
+	x.wantState(slave)
 
 	// A master that is unhealthy resigns; a second report changes nothing.
-	_, n, a, _ = reigning(t)
+	_, n, a, _ = masterWithSlaves(t)
 	n.step(election.Handover{})
 	n.step(election.Health{OK: false})
 	n.step(election.Health{OK: false})
 	a.send(heartbeat.KindReady)
-	n.is(slave)
+	n.wantState(slave)
 
 	n.step(election.Health{OK: true})
-	if n.last(heartbeat.KindResign).Resigned.Heir != a.id() {
+	if n.lastSent(heartbeat.KindResign).Resigned.Heir != a.id() {
 		t.Error("the heir is not the one that agreed")
 	}
 
 	n.step(election.WorkStopped{}) // nothing stops
-	n.is(slave)
+	n.wantState(slave)
 }
 
 func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me)
 	n.holdBarrier = true
-	n.until(opening, 2*down)
+	n.runUntil(opening, 2*down)
 	for range 40 {
 		n.step(election.SendFailed{Seq: n.seq})
 		w.run(delay / 10)
@@ -351,17 +351,17 @@ func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
 			break
 		}
 	}
-	n.is(slave)
+	n.wantState(slave)
 
 	n.step(election.BarrierDone{Epoch: 1})
-	n.is(slave)
+	n.wantState(slave)
 }
 
 // A rival that is still claiming must learn of the new master, even if one heartbeat is lost.
 func TestFirstHeartbeatsOfATermComeQuickly(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me)
-	n.until(master, 3*down)
+	n.runUntil(master, 3*down)
 	n.clear()
 	w.run(delay)
 	if got := len(n.sent); got < 3 {
@@ -378,29 +378,29 @@ func TestFirstHeartbeatsOfATermComeQuickly(t *testing.T) {
 
 // Otherwise the master would have to raise its epoch, and restart its work.
 func TestWithdrawnClaimDoesNotCountAsATermAfterARestart(t *testing.T) {
-	w, n, m := following(t)
-	n.until(claiming, 2*down)
+	w, n, m := slaveWithMaster(t)
+	n.runUntil(claiming, 2*down)
 	w.run(flight)
 	m.send(heartbeat.KindHeartbeat) // it was silent for a while
-	n.is(slave)
+	n.wantState(slave)
 
 	again := w.node(low, saved(n.disk))
 	w.run(delay)
-	if p := again.last(heartbeat.KindHeartbeat); p.MaxEpoch > m.p.Epoch {
+	if p := again.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch > m.p.Epoch {
 		t.Errorf("tells after a restart that epoch %d has reigned, and it was %d", p.MaxEpoch, m.p.Epoch)
 	}
 }
 
 // The process may end just after it has stored its vote for the raised epoch. That epoch then counts as a term.
 func TestRaisedEpochIsKnownAfterRestart(t *testing.T) {
-	w, n, a, _ := reigning(t)
+	w, n, a, _ := masterWithSlaves(t)
 	n.holdSave = true
 	a.p.MaxEpoch = 40
 	a.send(heartbeat.KindHeartbeat)
 	w.run(delay)
 	again := w.node(me-1, saved(n.disk))
 	w.run(delay)
-	if p := again.last(heartbeat.KindHeartbeat); p.MaxEpoch != 41 {
+	if p := again.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch != 41 {
 		t.Errorf("tells after a restart that epoch %d was the last, want 41", p.MaxEpoch)
 	}
 }
@@ -411,16 +411,16 @@ func TestNewEpochExceedsThatOfTheLog(t *testing.T) {
 	n := w.node(1)
 	n.step(election.LogAt{Log: pos(7, 5)})
 	w.run(20 * time.Second)
-	n.is(heartbeat.StateMaster)
+	n.wantState(heartbeat.StateMaster)
 	if n.guard.Epoch != 8 {
 		t.Errorf("it reigns under epoch %d, want 8", n.guard.Epoch)
 	}
 }
 
 func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
-	w, n, _ := following(t, quorum(2))
+	w, n, _ := slaveWithMaster(t, quorum(2))
 	w.run(down)
-	c := w.fake(low).claims(8)
+	c := w.fake(low).claimEpoch(8)
 	c.p.Quorum = 2
 	n.holdSave = true
 	n.clear()
@@ -445,19 +445,19 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 	}
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
-	n.want(slave, "grant", "", guardClosed)
+	n.want(slave, sent("grant"), noEvents, guardClosed)
 }
 
 func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Reigned: heartbeat.MaxEpoch}))
-	n.until(master, 2*down)
+	n.runUntil(master, 2*down)
 	w.run(3 * delay) // world fails on a packet that cannot be sent
-	x := w.fake(low).reigns(heartbeat.MaxEpoch)
+	x := w.fake(low).masterOfEpoch(heartbeat.MaxEpoch)
 	x.send(heartbeat.KindHeartbeat)
-	x.serves().send(heartbeat.KindHeartbeat)
+	x.stepDown().send(heartbeat.KindHeartbeat)
 	w.run(3 * delay)
-	n.is(master)
+	n.wantState(master)
 	if n.guard.Epoch != heartbeat.MaxEpoch {
 		t.Errorf("epoch %d", n.guard.Epoch)
 	}
@@ -475,9 +475,9 @@ func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 func TestNewEpochExceedsThatOfTheListOfVoters(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(1), saved(election.State{Unsure: true, Voters: heartbeat.Voters{Epoch: 50, Quorum: 1}}))
-	n.until(claiming, 10*time.Second)
+	n.runUntil(claiming, 10*time.Second)
 	w.run(flight)
-	if p := n.last(heartbeat.KindClaim); p.Epoch != 51 {
+	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 51 {
 		t.Errorf("claims epoch %d", p.Epoch)
 	}
 }
@@ -490,9 +490,9 @@ func TestDeterminism(t *testing.T) {
 			w.node(byte(0x30+3*i), quorum(3), func(c *election.Config, _ *election.State) { c.Seed += seed })
 		}
 		w.run(20 * time.Second)
-		w.one().step(election.Handover{})
+		w.onlyMaster().step(election.Handover{})
 		w.run(20 * time.Second)
-		w.one().frozen = true
+		w.onlyMaster().frozen = true
 		w.run(20 * time.Second)
 		h := fnv.New64a()
 		for _, n := range w.nodes {
@@ -513,7 +513,7 @@ func TestDeterminism(t *testing.T) {
 
 // An input with an earlier time is handled at the machine's present time.
 func TestTimeNeverGoesBack(t *testing.T) {
-	w, n, _, _ := reigning(t)
+	w, n, _, _ := masterWithSlaves(t)
 	until := n.guard.Until
 	out := n.m.Step(w.now-time.Hour, election.LogAt{})
 	if out.Guard.Until != until || n.state() != master {
@@ -625,8 +625,8 @@ func (n *node) restart() *node {
 // grantsClaim reports whether n votes for a claim of the given epoch. The claim is withdrawn afterwards.
 func (n *node) grantsClaim(claimer *fake, epoch uint64) bool {
 	n.clear()
-	claimer.claims(epoch).send(heartbeat.KindClaim)
-	claimer.serves().send(heartbeat.KindWithdraw)
+	claimer.claimEpoch(epoch).send(heartbeat.KindClaim)
+	claimer.stepDown().send(heartbeat.KindWithdraw)
 	return countKind(n, heartbeat.KindGrant) > 0
 }
 
@@ -637,9 +637,9 @@ func TestVoteBeforeAWithdrawnClaimSurvivesARestart(t *testing.T) {
 
 	// The instance withdraws its claim of the epoch 9, because the disk fails. Then the disk recovers.
 	n.holdSave = true
-	n.until(claiming, 3*down)
+	n.runUntil(claiming, 3*down)
 	n.step(election.SaveFailed{Seq: n.saveSeq})
-	n.is(slave)
+	n.wantState(slave)
 	n.holdSave = false
 	n.step(election.Drain{})
 
@@ -654,7 +654,7 @@ func TestVoteBeforeAWithdrawnClaimSurvivesARestart(t *testing.T) {
 }
 
 func TestMastersVoteForItsRaisedEpochSurvivesARestart(t *testing.T) {
-	w, n, rival, _ := reigning(t, quorum(2))
+	w, n, rival, _ := masterWithSlaves(t, quorum(2))
 	rival.p.MaxEpoch = 40
 	w.run(2 * delay)
 	if n.guard.Epoch != 41 {
@@ -675,18 +675,18 @@ func TestMastersVoteForItsRaisedEpochSurvivesARestart(t *testing.T) {
 func TestLatestTermSurvivesARestart(t *testing.T) {
 	for name, showTerm := range map[string]func(*fake){
 		"a peer reports that a claim was won": func(peer *fake) { peer.p.MaxEpoch = 8 },
-		"two masters have used the epoch 7":   func(peer *fake) { peer.reigns(7) },
+		"two masters have used the epoch 7":   func(peer *fake) { peer.masterOfEpoch(7) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, _ := following(t)
+			w, n, _ := slaveWithMaster(t)
 			peer := w.fake(low)
-			peer.claims(8).send(heartbeat.KindClaim)
-			showTerm(peer.serves())
+			peer.claimEpoch(8).send(heartbeat.KindClaim)
+			showTerm(peer.stepDown())
 			peer.send(heartbeat.KindHeartbeat)
 
 			n = n.restart()
 			w.run(delay)
-			if got := n.last(heartbeat.KindHeartbeat).MaxEpoch; got != 8 {
+			if got := n.lastSent(heartbeat.KindHeartbeat).MaxEpoch; got != 8 {
 				t.Errorf("epoch of the latest term = %d, want 8", got)
 			}
 		})
@@ -694,7 +694,7 @@ func TestLatestTermSurvivesARestart(t *testing.T) {
 }
 
 func TestOperatorsOrdersSurviveARestart(t *testing.T) {
-	w, n, _ := following(t)
+	w, n, _ := slaveWithMaster(t)
 	n.step(election.Drain{})
 	n.step(election.SetMaintenance{For: time.Hour})
 

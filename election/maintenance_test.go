@@ -130,7 +130,7 @@ func TestMaintenanceDoesNotBarAMasterWhoseSuccessorSteppedDownWithoutItsRecords(
 		{"this instance has never been master", true, neverMaster},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := followingRig(t)
+			r := followingRig(t) // The last term had the epoch 7.
 			withMaintenance(r)
 			r.lastEpochAsMaster = 6
 			r.log = heartbeat.LogPos{Epoch: 6, N: 9}

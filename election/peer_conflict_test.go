@@ -10,13 +10,13 @@ import (
 func TestMasterStepsDownForOneThatOutranksIt(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a greater epoch", false, unchanged},
-		{"a lower epoch", true, func(r *rig) { r.c.Epoch = 6 }},
+		{"a lower epoch", true, func(r *rig) { r.c.Epoch = r.lastTerm - 1 }},
 		{"the rule is off", true, withoutRule(RuleYield)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
 			r.c.State = heartbeat.StateMaster
-			r.c.Epoch = 8
+			r.c.Epoch = r.lastTerm + 1
 			c.vary(r)
 
 			r.handleMasterPacket(r.c)
@@ -37,7 +37,7 @@ func TestMasterStepsDownForOneThatDoesNotReceiveItsPackets(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)
 			r.c.State = heartbeat.StateMaster
-			r.c.Epoch = 6
+			r.c.Epoch = r.lastTerm - 1
 			r.c.conflictSince = r.now - 3*time.Second
 			r.c.ackedPacketSentAt = r.now - 3*time.Second
 			c.vary(r)
@@ -88,7 +88,7 @@ func TestStoredVoteForALoserIsReplacedByTheWinner(t *testing.T) {
 		{"a vote in a later epoch", outcome{false, false}, func(r *rig) { r.disk.Granted = 9 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := slaveRig(t)
+			r := slaveRig(t) // The last term had the epoch 7.
 			r.disk.Granted = 8
 			r.disk.GrantedTo = r.b.Instance
 			c.vary(r)

@@ -39,7 +39,7 @@ func TestSlaveChangesToASecondMasterIfThatRanksHigherOrTheFirstIsSilent(t *testi
 		{"a lower epoch, and the first master is silent", true, withTimePassed(5 * time.Second)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := followingRig(t)
+			r := followingRig(t) // The last term had the epoch 7.
 			r.b.State = heartbeat.StateMaster
 			r.b.Epoch = 6
 			c.vary(r)
@@ -166,7 +166,7 @@ func TestSlaveFollowsAReportedMasterIfTheReportIsNews(t *testing.T) {
 		{"the rule is off", false, withoutRule(RuleRelay)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := followingRig(t)
+			r := followingRig(t) // The last term had the epoch 7.
 			report := heartbeat.Sighting{Instance: r.master.Instance, Epoch: 7, Seq: 15}
 			r.b.Master = report
 			c.vary(r)

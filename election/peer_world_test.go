@@ -13,7 +13,7 @@ import (
 )
 
 func TestMasterThatReturnsAfterASilenceIsReportedAgain(t *testing.T) {
-	w, n, m := following(t, witness)
+	w, n, m := slaveWithMaster(t, witness)
 	w.run(2 * down)
 	if n.events[len(n.events)-1].Type != election.EventMaster || !n.events[len(n.events)-1].Peer.IsZero() {
 		t.Fatalf("events %q, want: no master", n.eventTypes())
@@ -21,7 +21,7 @@ func TestMasterThatReturnsAfterASilenceIsReportedAgain(t *testing.T) {
 
 	n.clear()
 	m.send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "peer.joined master", guardClosed)
+	n.want(slave, noPackets, emitted("peer.joined master"), guardClosed)
 	if n.events[1].Peer != m.id() {
 		t.Error("does not name the master")
 	}
@@ -31,7 +31,7 @@ func TestMasterThatReturnsAfterASilenceIsReportedAgain(t *testing.T) {
 func TestRotationCountsBroadcastsOnly(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(200, quorum(2), witness)
-	m := w.fake(199).reigns(7)
+	m := w.fake(199).masterOfEpoch(7)
 	m.p.Quorum = 2
 	for i := range byte(78) {
 		f := w.slave(i + 1)
@@ -46,7 +46,7 @@ func TestRotationCountsBroadcastsOnly(t *testing.T) {
 			w.run(flight)
 		}
 		m.send(heartbeat.KindHeartbeat) // answered by a grant, each time
-		n.last(heartbeat.KindGrant)
+		n.lastSent(heartbeat.KindGrant)
 		for _, p := range n.sent {
 			if p.Kind == heartbeat.KindHeartbeat {
 				for _, h := range p.Heard {
@@ -65,23 +65,23 @@ func TestLargeClusterUnicastsClaimsToAllAndObjectionsToSome(t *testing.T) {
 	const slaves = 78
 	w := newWorld(t)
 	n := w.node(200)
-	m := w.fake(199).reigns(7)
+	m := w.fake(199).masterOfEpoch(7)
 	m.live = true
 	for i := range byte(slaves) {
 		w.slave(i + 1).p.Flags |= heartbeat.FlagDrained
 	}
 	w.run(down + delay)
 	n.clear()
-	claimer := w.fake(190).claims(8)
+	claimer := w.fake(190).claimEpoch(8)
 	claimer.send(heartbeat.KindClaim)
 	if n.kinds() != "heartbeat" || len(n.to[0]) != heartbeat.MaxHeard || !slices.Contains(n.to[0], claimer.addr) {
 		t.Errorf("to a claim beside a live master: %q, by unicast to %v", n.kinds(), n.to)
 	}
 
-	claimer.serves().send(heartbeat.KindLeave)
+	claimer.stepDown().send(heartbeat.KindLeave)
 	m.live = false
 	n.clear()
-	n.until(master, 4*down)
+	n.runUntil(master, 4*down)
 	w.run(delay)
 	for i, p := range n.sent {
 		if (p.Kind == heartbeat.KindClaim || p.State.Reigns()) && len(n.to[i]) < slaves {
@@ -94,25 +94,25 @@ func TestLargeClusterUnicastsClaimsToAllAndObjectionsToSome(t *testing.T) {
 func TestMastersDeathEndsTheListeningAfterAStartButNotAfterAFreeze(t *testing.T) {
 	t.Run("young", func(t *testing.T) {
 		w := newWorld(t)
-		m := w.fake(high).reigns(7)
+		m := w.fake(high).masterOfEpoch(7)
 		m.live = true
 		w.run(3 * delay)
 		n := w.node(me)
 		w.run(2 * delay)
 		m.live = false
 		n.step(election.Died{Obituary: m.obituary()})
-		if took := n.until(claiming, down); took > n.m.Timers().Short+flight {
+		if took := n.runUntil(claiming, down); took > n.m.Timers().Short+flight {
 			t.Errorf("claims after %v, want at most %v", took, n.m.Timers().Short)
 		}
 	})
 	t.Run("thawed", func(t *testing.T) {
-		w, n, m := following(t)
+		w, n, m := slaveWithMaster(t)
 		w.slave(low).p.Flags |= heartbeat.FlagDrained // it hears others, so it is not isolated
 		n.frozen = true
 		w.run(2 * down)
 		n.frozen = false
 		n.step(election.Died{Obituary: m.obituary()})
-		if took := n.until(claiming, 2*down); took < down-delay {
+		if took := n.runUntil(claiming, 2*down); took < down-delay {
 			t.Errorf("claims %v after it was frozen, want %v of listening", took, down)
 		}
 	})
@@ -120,7 +120,7 @@ func TestMastersDeathEndsTheListeningAfterAStartButNotAfterAFreeze(t *testing.T)
 
 // The master and its successor have both died. Only then does a peer report that the successor was master.
 func TestReportOfADeadSuccessorDoesNotDelayTheClaim(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	witness := w.slave(low + 1)
 	witness.p.Flags = 0
 	successor := w.slave(low)
@@ -128,8 +128,8 @@ func TestReportOfADeadSuccessorDoesNotDelayTheClaim(t *testing.T) {
 	successor.live = false
 	n.step(election.Died{Obituary: m.obituary()})
 	n.step(election.Died{Obituary: successor.obituary()})
-	witness.send(heartbeat.KindHeartbeat, sees(successor.reigns(8), successor.p.Seq+1))
-	if took := n.until(claiming, 2*down); took > delay {
+	witness.send(heartbeat.KindHeartbeat, sees(successor.masterOfEpoch(8), successor.p.Seq+1))
+	if took := n.runUntil(claiming, 2*down); took > delay {
 		t.Errorf("claims after %v", took)
 	}
 }
@@ -138,13 +138,13 @@ func TestObjectionsAreUnicastToAllPeersInTurn(t *testing.T) {
 	const slaves = 78
 	w := newWorld(t)
 	n := w.node(200)
-	w.fake(199).reigns(7).live = true
+	w.fake(199).masterOfEpoch(7).live = true
 	for i := range byte(slaves) {
 		w.slave(i + 1).p.Flags |= heartbeat.FlagDrained
 	}
 	w.run(down + delay)
 	n.clear()
-	claimer := w.fake(190).claims(8)
+	claimer := w.fake(190).claimEpoch(8)
 	for range 3 {
 		claimer.send(heartbeat.KindClaim)
 		w.run(delay)
@@ -164,9 +164,9 @@ func TestObjectionsAreUnicastToAllPeersInTurn(t *testing.T) {
 
 func TestFirstSlaveClaimsWithinATwentiethOfASlot(t *testing.T) {
 	for seed := range uint64(20) {
-		_, n, m := following(t, func(c *election.Config, _ *election.State) { c.Seed = seed })
-		m.serves().send(heartbeat.KindLeave)
-		if took := n.until(claiming, down); took > delay/5/20+flight {
+		_, n, m := slaveWithMaster(t, func(c *election.Config, _ *election.State) { c.Seed = seed })
+		m.stepDown().send(heartbeat.KindLeave)
+		if took := n.runUntil(claiming, down); took > delay/5/20+flight {
 			t.Fatalf("claims after %v, want %v at most", took, delay/5/20)
 		}
 	}
@@ -180,14 +180,14 @@ func TestWaitForObjectionsAfterADeathGrowsInALargeCluster(t *testing.T) {
 		70: 142 * time.Millisecond, // 2 ms for each peer
 	} {
 		t.Run(fmt.Sprint("slaves=", many), func(t *testing.T) {
-			w, n, m := following(t)
+			w, n, m := slaveWithMaster(t)
 			for i := range many {
 				w.slave(byte(i + 1)).p.Flags |= heartbeat.FlagDrained
 			}
 			w.run(down)
 			n.step(election.Died{Obituary: m.obituary()})
-			n.until(claiming, delay)
-			if took := n.until(master, delay); took < least || took > least+2*flight {
+			n.runUntil(claiming, delay)
+			if took := n.runUntil(master, delay); took < least || took > least+2*flight {
 				t.Errorf("%d peers: opens %v after its claim, want %v", many+1, took, least)
 			}
 		})
@@ -252,7 +252,7 @@ func TestHeartbeatsAcknowledgeThePeersInTurnAndTheMasterAlways(t *testing.T) {
 		t.Run(fmt.Sprint("count=", count), func(t *testing.T) {
 			w := newWorld(t)
 			n := w.node(me)
-			m := w.slave(high).reigns(3)
+			m := w.slave(high).masterOfEpoch(3)
 			w.run(delay / 2)
 			names := func() {
 				for i := range count - 1 {
@@ -349,20 +349,20 @@ func TestSaferSettingsOfAPeerAreReportedAndRespected(t *testing.T) {
 	f.p.Retries = 9
 	f.send(heartbeat.KindHeartbeat)
 	f.send(heartbeat.KindHeartbeat)
-	n.want(listening, "", "peer.joined settings.differ", guardClosed)
+	n.want(listening, noPackets, emitted("peer.joined settings.differ"), guardClosed)
 	if got, want := n.events[1].Detail, "delay 1s × 9, quorum 0; here 1s × 5, quorum 0"; got != want {
 		t.Errorf("tells %q, want %q", got, want)
 	}
 
 	// The longer lease decides how long a silent master is waited for.
-	f.reigns(3).send(heartbeat.KindHeartbeat)
+	f.masterOfEpoch(3).send(heartbeat.KindHeartbeat)
 	w.run(8 * delay)
 	if n.m.View(w.now).Follow.Instance != f.id() {
 		t.Error("the master is given up before its own lease is over")
 	}
 
 	f.send(heartbeat.KindHeartbeat)
-	if took := n.until(claiming, 20*delay); took < 9*delay || took > 9*delay+delay/2 {
+	if took := n.runUntil(claiming, 20*delay); took < 9*delay || took > 9*delay+delay/2 {
 		t.Errorf("claims after %v, want the master's own 9s", took)
 	}
 
@@ -377,20 +377,20 @@ func TestSaferSettingsOfAPeerAreReportedAndRespected(t *testing.T) {
 }
 
 func TestJumpOfMoreThanAThousandEpochsIsReported(t *testing.T) {
-	w, n, m := following(t)
-	m.reigns(1007).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "master", guardClosed)
+	w, n, m := slaveWithMaster(t)
+	m.masterOfEpoch(1007).send(heartbeat.KindHeartbeat)
+	n.want(slave, noPackets, emitted("master"), guardClosed)
 
 	n.clear()
-	m.reigns(2008).send(heartbeat.KindHeartbeat)
-	n.want(slave, "", "epoch.jump master", guardClosed)
+	m.masterOfEpoch(2008).send(heartbeat.KindHeartbeat)
+	n.want(slave, noPackets, emitted("epoch.jump master"), guardClosed)
 	if e := n.events[0]; e.Epoch != 2008 || e.Peer != m.id() {
 		t.Errorf("event %+v", e)
 	}
 
 	// A new start knows no epoch, so it cannot jump.
 	x := w.node(low)
-	m.reigns(9000).send(heartbeat.KindHeartbeat)
+	m.masterOfEpoch(9000).send(heartbeat.KindHeartbeat)
 	if countEvents(x, election.EventEpochJump) != 0 {
 		t.Error("alarm at the first epoch heard")
 	}
@@ -405,7 +405,7 @@ func TestJumpOfMoreThanAThousandEpochsIsReported(t *testing.T) {
 }
 
 func TestOnlyTheMastersSilenceIsReportedWithAnEpoch(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	other := w.slave(7)
 	w.run(2 * delay)
 	n.clear()
@@ -426,7 +426,7 @@ func TestOnlyTheMastersSilenceIsReportedWithAnEpoch(t *testing.T) {
 }
 
 func TestSilenceReturnAndGoodbyeOfAPeerAreEachReportedOnce(t *testing.T) {
-	w, n, a, _ := reigning(t)
+	w, n, a, _ := masterWithSlaves(t)
 	a.p.Cache = address(77)
 	a.send(heartbeat.KindHeartbeat)
 	a.live = false
@@ -440,13 +440,13 @@ func TestSilenceReturnAndGoodbyeOfAPeerAreEachReportedOnce(t *testing.T) {
 
 	n.clear()
 	a.send(heartbeat.KindHeartbeat)
-	n.want(master, "", "peer.joined", guardOpen)
+	n.want(master, noPackets, emitted("peer.joined"), guardOpen)
 
 	n.step(election.Refused{Peer: a.id()}) // it is not silent
 	n.step(election.Refused{Peer: id(1)})  // nobody knows it
 	a.send(heartbeat.KindLeave)
 	a.send(heartbeat.KindLeave)
-	n.want(master, "", "peer.joined peer.left", guardOpen)
+	n.want(master, noPackets, emitted("peer.joined peer.left"), guardOpen)
 	w.run(time.Second)
 }
 
@@ -479,7 +479,7 @@ func TestPeersThatHaveLeftMakeRoomForNewOnes(t *testing.T) {
 		f.send(heartbeat.KindLeave)
 		w.run(10 * time.Millisecond)
 	}
-	m := w.fake(high).reigns(7)
+	m := w.fake(high).masterOfEpoch(7)
 	m.live = true
 	w.run(10 * delay)
 	if v := n.m.View(w.now); v.Follow.Instance != m.id() {
@@ -489,10 +489,10 @@ func TestPeersThatHaveLeftMakeRoomForNewOnes(t *testing.T) {
 
 // No peer acknowledges this master's packets, so the fault may be its own, and not the rival's.
 func TestUnacknowledgedMasterYieldsToADeafRival(t *testing.T) {
-	w, n, a, b := reigning(t)
+	w, n, a, b := masterWithSlaves(t)
 	a.deaf, b.deaf = true, true
 	w.run(2 * down)
-	x := w.slave(high + 1).reigns(9)
+	x := w.slave(high + 1).masterOfEpoch(9)
 	x.deaf = true
 	w.run(4 * delay)
 	if n.state().Reigns() || countEvents(n, election.EventDeafPeer) > 0 {
@@ -501,7 +501,7 @@ func TestUnacknowledgedMasterYieldsToADeafRival(t *testing.T) {
 }
 
 func TestReportOfADeadMasterIsIgnored(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	n.step(election.Died{Obituary: m.obituary()})
 	w.fake(low).send(heartbeat.KindHeartbeat, sees(m, m.p.Seq+3))
 	if !n.m.View(w.now).Follow.Instance.IsZero() {
@@ -511,13 +511,13 @@ func TestReportOfADeadMasterIsIgnored(t *testing.T) {
 
 // Replayed packets of an earlier master never acknowledge the present master, which therefore stays.
 func TestRecordingDeposesNobody(t *testing.T) {
-	w, n, a, _ := reigning(t)
-	x := w.fake(low - 1).reigns(1) // before ours
+	w, n, a, _ := masterWithSlaves(t)
+	x := w.fake(low - 1).masterOfEpoch(1) // before ours
 	x.live = true
 	w.cut = func(from, to netip.AddrPort) bool { return to == x.addr }
 	x.too = []heartbeat.Heard{{Instance: a.id().Prefix(), Seq: 1}}
 	w.run(4 * down)
-	n.is(master)
+	n.wantState(master)
 	if countEvents(n, election.EventDeafPeer) == 0 {
 		t.Error("the deaf peer was not reported")
 	}

@@ -31,7 +31,7 @@ func (r *rig) firstPacketOf(name string) (heartbeat.Packet, netip.AddrPort) {
 	p.State = heartbeat.StateSlave
 	p.Flags |= heartbeat.FlagCandidate
 	p.Delay = rigDelay
-	p.Retries = uint16(rigDown / rigDelay)
+	p.Retries = uint16(rigPeerTimeout / rigDelay)
 	p.Voters = r.publishedVoters
 
 	p.Name = name
@@ -108,7 +108,7 @@ func (r *rig) silenceFor(d time.Duration, peers ...*peer) {
 func (r *rig) silence(peers ...*peer) {
 	r.deafen(peers...)
 	for _, p := range peers {
-		p.heardAt = r.now - rigDown
+		p.heardAt = r.now - rigPeerTimeout
 	}
 }
 
@@ -215,13 +215,19 @@ func (r *rig) useCommits() {
 	}
 }
 
-// lend makes c a voter without a copy of the cache, which has lent its votes to the given machine, or to none.
-func (r *rig) lend(to heartbeat.Machine) {
-	r.c.Flags &^= heartbeat.FlagCandidate
-	r.c.Log = heartbeat.LogPos{}
-	r.c.Copy.Flags |= heartbeat.CopyNone
-	r.c.Copy.Sole = to
+// keepNoCopy makes p a voter without a copy of the cache, which has not lent its votes.
+func (r *rig) keepNoCopy(p *peer) { r.lendVotes(p, heartbeat.Machine{}) }
+
+// lendVotes makes p a voter without a copy of the cache, which has lent its votes to the given machine.
+func (*rig) lendVotes(p *peer, to heartbeat.Machine) {
+	p.Flags &^= heartbeat.FlagCandidate
+	p.Log = heartbeat.LogPos{}
+	p.Copy.Flags |= heartbeat.CopyNone
+	p.Copy.Sole = to
 }
+
+// runOldRelease lets p run a release that reports nothing about its copy of the cache.
+func (*rig) runOldRelease(p *peer) { p.Copy.Flags = 0 }
 
 // storeEverywhere makes v the list of voters that this instance and all peers have stored.
 func (r *rig) storeEverywhere(v heartbeat.Voters) {
@@ -233,8 +239,8 @@ func (r *rig) storeEverywhere(v heartbeat.Voters) {
 	}
 }
 
-// dropList makes the present list of voters this instance's own choice, on which the cluster has never agreed.
-func (r *rig) dropList() {
+// dropAgreedVoters makes the present list of voters this instance's own choice, on which the cluster has never agreed.
+func (r *rig) dropAgreedVoters() {
 	own := heartbeat.Voters{Quorum: r.voters.Quorum, Seats: r.voters.Seats}
 	r.storeEverywhere(heartbeat.Voters{})
 	r.voters = own
@@ -244,7 +250,7 @@ func (r *rig) dropList() {
 
 // makeClusterNew lets this instance know of no agreed list and of no term.
 func (r *rig) makeClusterNew() {
-	r.dropList()
+	r.dropAgreedVoters()
 	r.disk.Reigned = 0
 }
 
@@ -275,10 +281,10 @@ func (r *rig) effectsOnIdentity(act func()) string {
 	return facts.String()
 }
 
-// restoreBackup puts this instance into a cluster that was just restored from a backup. It prepares a packet of the
-// old machine x, which still has the list of the voters x, y and z.
-func (r *rig) restoreBackup() {
-	r.dropList()
+// restoreAndMeetOldMachine puts this instance into a cluster that was just restored from a backup. It prepares a packet
+// of the old machine x, which still has the list of the voters x, y and z.
+func (r *rig) restoreAndMeetOldMachine() {
+	r.dropAgreedVoters()
 	r.log = heartbeat.LogPos{Epoch: 10_000_000, N: 1}
 	r.disk.Reigned = r.log.Epoch
 	r.disk.MaxEpoch = r.log.Epoch
@@ -287,12 +293,12 @@ func (r *rig) restoreBackup() {
 
 // meetOldMachine prepares the first packet of a machine from before the restore.
 func (r *rig) meetOldMachine(name string) {
-	r.packet, r.from = r.firstPacketOf(name)
-	r.packet.Voters = votersNamed(2, "xyz")
+	r.incoming, r.incomingFrom = r.firstPacketOf(name)
+	r.incoming.Voters = votersNamed(2, "xyz")
 }
 
 // trackSender records the sender of the packet as an old machine.
-func (r *rig) trackSender() { r.trackOldMachine(&r.packet, true) }
+func (r *rig) trackSender() { r.trackOldMachine(&r.incoming, true) }
 
 // reportComplete lets the cache report that this instance and the given peers have all committed records.
 func (r *rig) reportComplete(peers ...*peer) {
@@ -307,7 +313,7 @@ func (r *rig) reportComplete(peers ...*peer) {
 func (r *rig) borrow() {
 	r.term.borrowRequestSeq = r.lastSentSeq + 1
 	r.collectVotes()
-	r.lend(r.ownMachineID())
+	r.lendVotes(r.c, r.ownMachineID())
 }
 
 // joinRestoredCluster makes this instance an empty member of a cluster that knows of a term, but has no agreed voters.

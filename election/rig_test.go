@@ -12,9 +12,9 @@ import (
 
 // These are the time limits of a rig. A master's lease lasts 4 s.
 const (
-	rigDelay   = time.Second
-	rigDown    = 5 * rigDelay
-	rigBackoff = 3 * rigDelay
+	rigDelay       = time.Second
+	rigPeerTimeout = 5 * rigDelay
+	rigBackoff     = 3 * rigDelay
 )
 
 // rigNow is the time at which the test of a preset begins.
@@ -34,9 +34,9 @@ type rig struct {
 	d      *peer // d is a further peer, or the one that the test is about.
 	master *peer // master is the peer that was last passed to follow.
 
-	// packet is the packet that arrives in the test, and from is its source address.
-	packet heartbeat.Packet
-	from   netip.AddrPort
+	// incoming is the packet that arrives in the test, and incomingFrom is its source address.
+	incoming     heartbeat.Packet
+	incomingFrom netip.AddrPort
 
 	lastTerm  uint64 // lastTerm is the epoch of the last term before the test.
 	template  peer   // template has the fields in which the peers of the presets differ.
@@ -155,7 +155,7 @@ func rigConfig() Config {
 		Name:      "a",
 		Cluster:   "test",
 		Delay:     rigDelay,
-		Retries:   int(rigDown / rigDelay),
+		Retries:   int(rigPeerTimeout / rigDelay),
 		Candidate: true,
 		Votes:     1,
 	}
@@ -318,11 +318,11 @@ func (r *rig) follow(p *peer) {
 // withEndedTerm ends the term of the followed master.
 func withEndedTerm(r *rig) { r.followed.termEnded = true }
 
-// seeResignation lets the master b resign at the given record, and name the successor.
-func (r *rig) seeResignation(successor heartbeat.InstanceID, record uint64) {
+// seeResignationFor lets the master b resign at the given record, and name the successor.
+func (r *rig) seeResignationFor(successor heartbeat.InstanceID, record heartbeat.LogPos) {
 	r.follow(r.b)
 	r.b.State = heartbeat.StateSlave
-	resigned := heartbeat.Resignation{Instance: r.b.Instance, Epoch: 5, Heir: successor, Log: rigRecord(record)}
+	resigned := heartbeat.Resignation{Instance: r.b.Instance, Epoch: 5, Heir: successor, Log: record}
 	r.handleResignation(&resigned, CauseSwitchover)
 }
 
@@ -448,11 +448,11 @@ func (r *rig) leadByForce(voters ...*peer) {
 // leadRestoredWithDatabase makes this instance the master of a restored cluster by the vote of the database d. The
 // other machines of that cluster are silent. The old machine x has a database on its list too.
 func (r *rig) leadRestoredWithDatabase() {
-	r.restoreBackup()
+	r.restoreAndMeetOldMachine()
 	r.silence(r.b, r.c)
 	r.d = r.addDatabase()
 	r.voters.Seats[2] = r.d.seat()
-	r.packet.Voters.Seats[2] = r.d.seat()
+	r.incoming.Voters.Seats[2] = r.d.seat()
 	r.lead(r.d)
 }
 

@@ -270,8 +270,8 @@ func (n *node) eventTypes() string {
 	return strings.Join(list, " ")
 }
 
-// last is the last packet of a kind since clear.
-func (n *node) last(kind heartbeat.Kind) heartbeat.Packet {
+// lastSent returns the last packet of a kind since clear.
+func (n *node) lastSent(kind heartbeat.Kind) heartbeat.Packet {
 	n.w.t.Helper()
 	for _, p := range slices.Backward(n.sent) {
 		if p.Kind == kind {
@@ -289,16 +289,27 @@ const (
 	commitsLag, commitsKeepUp       = true, false
 )
 
+// sent lists kinds of packets, and emitted lists types of events. Both are in order, and separated by spaces.
+type (
+	sent    string
+	emitted string
+)
+
+const (
+	noPackets sent    = ""
+	noEvents  emitted = ""
+)
+
 // want compares the state, the kinds sent and the events since clear, and the guard.
-func (n *node) want(state heartbeat.State, kinds, events string, guard bool) {
+func (n *node) want(state heartbeat.State, kinds sent, events emitted, guard bool) {
 	n.w.t.Helper()
 	if got := n.state(); got != state {
 		n.w.t.Errorf("state %v, want %v", got, state)
 	}
-	if got := n.kinds(); got != kinds {
+	if got := n.kinds(); sent(got) != kinds {
 		n.w.t.Errorf("sent %q, want %q", got, kinds)
 	}
-	if got := n.eventTypes(); got != events {
+	if got := n.eventTypes(); emitted(got) != events {
 		n.w.t.Errorf("events %q, want %q", got, events)
 	}
 	if got := n.guard.Open(n.w.now); got != guard {
@@ -306,16 +317,16 @@ func (n *node) want(state heartbeat.State, kinds, events string, guard bool) {
 	}
 }
 
-// is compares the state.
-func (n *node) is(state heartbeat.State) {
+// wantState ends the test unless the node is in the given state.
+func (n *node) wantState(state heartbeat.State) {
 	n.w.t.Helper()
 	if got := n.state(); got != state {
 		n.w.t.Fatalf("state %v, want %v; events %q, sent %q", got, state, n.eventTypes(), n.kinds())
 	}
 }
 
-// until runs until the node is in a state, at most for most, and says how long it took.
-func (n *node) until(state heartbeat.State, most time.Duration) time.Duration {
+// runUntil runs the world until the node is in a state, and returns how long that took. The limit is most.
+func (n *node) runUntil(state heartbeat.State, most time.Duration) time.Duration {
 	n.w.t.Helper()
 	start := n.w.now
 	for seen := -1; n.w.now < start+most; {
@@ -399,20 +410,20 @@ func (f *fake) send(kind heartbeat.Kind, changes ...func(*heartbeat.Packet)) {
 	}
 }
 
-// reigns makes the fake a master of that epoch.
-func (f *fake) reigns(epoch uint64) *fake {
+// masterOfEpoch makes the fake a master of that epoch.
+func (f *fake) masterOfEpoch(epoch uint64) *fake {
 	f.p.State, f.p.Epoch, f.p.Asks, f.p.MaxEpoch = heartbeat.StateMaster, epoch, epoch, epoch
 	return f
 }
 
-// serves makes it a slave again.
-func (f *fake) serves() *fake {
+// stepDown makes the fake a slave again.
+func (f *fake) stepDown() *fake {
 	f.p.State, f.p.Epoch, f.p.Asks = heartbeat.StateSlave, 0, 0
 	return f
 }
 
-// claims makes it a claimer.
-func (f *fake) claims(epoch uint64) *fake {
+// claimEpoch lets the fake claim the given epoch.
+func (f *fake) claimEpoch(epoch uint64) *fake {
 	f.p.State, f.p.Epoch, f.p.Asks = heartbeat.StateClaiming, epoch, epoch
 	return f
 }
@@ -430,12 +441,12 @@ func sees(master *fake, seq uint64) func(*heartbeat.Packet) {
 	}
 }
 
-// asMaster runs the world until n is an established master.
-func (w *world) asMaster(n *node) {
+// runUntilMaster runs the world until n is an established master.
+func (w *world) runUntilMaster(n *node) {
 	w.t.Helper()
-	n.until(heartbeat.StateMaster, 30*time.Second)
+	n.runUntil(heartbeat.StateMaster, 30*time.Second)
 	w.run(3 * delay)
-	n.is(heartbeat.StateMaster)
+	n.wantState(heartbeat.StateMaster)
 	n.clear()
 }
 
@@ -466,8 +477,8 @@ func (w *world) masters() (list []*node) {
 	return list
 }
 
-// one returns the only master, and fails the test if there is not exactly one.
-func (w *world) one() *node {
+// onlyMaster returns the only master, and fails the test if there is not exactly one.
+func (w *world) onlyMaster() *node {
 	w.t.Helper()
 	list := w.masters()
 	if len(list) != 1 {
@@ -499,8 +510,7 @@ func mesh(t *testing.T, count int, options ...option) *world {
 // pos is a position in the log.
 func pos(epoch, n uint64) heartbeat.LogPos { return heartbeat.LogPos{Epoch: epoch, N: n} }
 
-// inStep tells a machine that its cache is synchronous, and that it holds so
-// much and was surely in sync until that time.
+// inStep reports to a machine that its cache is synchronous, has the given log, and was surely in sync until that time.
 func (n *node) inStep(log heartbeat.LogPos, until time.Duration) {
 	n.step(election.LogAt{Log: log, Sync: true, SureUntil: until})
 }
@@ -528,35 +538,35 @@ const (
 	fault     = heartbeat.StateFault
 )
 
-// following makes a slave that follows a live master, epoch 7, which then is
-// silent; the node's record is clear.
-func following(t *testing.T, options ...option) (*world, *node, *fake) {
+// slaveWithMaster returns a slave and its master of the epoch 7. From now on, the master sends only what the test lets
+// it send. The node's packets and events are cleared.
+func slaveWithMaster(t *testing.T, options ...option) (*world, *node, *fake) {
 	t.Helper()
 	w := newWorld(t)
 	n := w.node(me, options...)
-	m := w.fake(high).reigns(7)
+	m := w.fake(high).masterOfEpoch(7)
 	m.p.Quorum = n.cfg.Quorum
 	m.live = true
 	w.run(down + 3*delay)
 	m.live = false
-	n.is(slave)
+	n.wantState(slave)
 	n.clear()
 	return w, n, m
 }
 
-// claimer makes a node that has just sent its first claim.
-func claimer(t *testing.T, options ...option) (*world, *node) {
+// claimingNode makes a node that has just sent its first claim.
+func claimingNode(t *testing.T, options ...option) (*world, *node) {
 	t.Helper()
 	w := newWorld(t)
 	n := w.node(me, options...)
-	n.until(claiming, 10*time.Second)
+	n.runUntil(claiming, 10*time.Second)
 	w.run(flight)
 	n.clear()
 	return w, n
 }
 
-// reigning makes a master with two live slaves.
-func reigning(t *testing.T, options ...option) (*world, *node, *fake, *fake) {
+// masterWithSlaves makes a master with two live slaves.
+func masterWithSlaves(t *testing.T, options ...option) (*world, *node, *fake, *fake) {
 	t.Helper()
 	w := newWorld(t)
 	n := w.node(me, options...)
@@ -564,7 +574,7 @@ func reigning(t *testing.T, options ...option) (*world, *node, *fake, *fake) {
 	a.p.Quorum, b.p.Quorum = n.cfg.Quorum, n.cfg.Quorum
 	a.p.Flags, b.p.Flags = heartbeat.FlagCandidate, heartbeat.FlagCandidate
 	a.grants, b.grants = n.cfg.Quorum > 0, n.cfg.Quorum > 0
-	w.asMaster(n)
+	w.runUntilMaster(n)
 	return w, n, a, b
 }
 
@@ -591,7 +601,7 @@ func threeMembers(t *testing.T) (w *world, a, b, c *node) {
 		return func(c *election.Config, _ *election.State) { c.Quorum, c.Position = 2, position }
 	}
 	a, b, c = w.node(1, at(1)), w.node(2, at(2)), w.node(3, at(3))
-	w.asMaster(a)
+	w.runUntilMaster(a)
 	return w, a, b, c
 }
 

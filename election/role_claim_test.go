@@ -233,7 +233,7 @@ func TestClaimGivesWayToABetterOneThatCanWin(t *testing.T) {
 
 func TestLoserWithoutAVoteAlsoWaitsForTheVoteOfTheDatabaseToExpire(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
-		{"it has no vote", rigBackoff + rigDown, unchanged},
+		{"it has no vote", rigBackoff + rigPeerTimeout, unchanged},
 		{"it has a vote", rigBackoff, (*rig).useQuorum},
 		{"there is no database", rigBackoff, func(r *rig) { r.cfg.Store = false }},
 	} {
@@ -269,7 +269,7 @@ func TestBetterClaimOutbidsItsRivalOnceAndOtherwiseRepeatsItself(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5.
 			r.competeWithPeer()
 			c.vary(r)
 			r.clearOutput()
@@ -291,7 +291,7 @@ func TestClaimRaisesItsEpochIfARefusingVoterHasUsedIt(t *testing.T) {
 		{"the rule is off", 6, func(r *rig) { r.cfg.Off = RuleRaise }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5.
 			r.useQuorum()
 			r.campaign(claimAfterSilence)
 			r.b.Promise.Epoch = 6
@@ -333,7 +333,7 @@ func TestPlainPromoteClaimsOnlyIfThatIsSafe(t *testing.T) {
 		{"there is a master", false, func(r *rig) { r.follow(r.b) }},
 		{"it claims already", false, func(r *rig) { r.campaign(claimAfterSilence) }},
 		{"it is drained", false, (*rig).drain},
-		{"it still listens for a master", false, func(r *rig) { r.listenForMaster(rigDown) }},
+		{"it still listens for a master", false, func(r *rig) { r.listenForMaster(rigPeerTimeout) }},
 		{"a peer has a better copy", false, func(r *rig) { r.awaitsSnapshot = true }},
 		{"an operator must accept a possible loss", false, func(r *rig) {
 			r.syncReplication = true

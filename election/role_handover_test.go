@@ -421,7 +421,7 @@ func TestSealedCountsOnlyAsTheAnswerForThePresentTerm(t *testing.T) {
 		{"the work is still stopping", heartbeat.StateDraining, func(r *rig) { r.handover.closingLog = false }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
+			r := logRig(t) // The last term had the epoch 5.
 			r.closeLog()
 			c.vary(r)
 
@@ -535,7 +535,7 @@ func TestResignationOfAForgottenPeerDoesNotFreeTheVoteForIt(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
-			r.promise = promise{to: r.b.Instance, until: r.now + rigDown}
+			r.promise = promise{to: r.b.Instance, until: r.now + rigPeerTimeout}
 			c.vary(r)
 
 			r.handleResignation(&heartbeat.Resignation{Instance: r.b.Instance, Epoch: 5}, CauseSwitchover)
@@ -548,12 +548,12 @@ func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"there has been no master since", true, unchanged},
 		{"that master is followed again", false, func(r *rig) { r.follow(r.b) }},
-		{"a later term of that master has ended", false, func(r *rig) { r.followed.Epoch = 6 }},
+		{"a later term of that master has ended", false, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
 		{"the term of another master has ended", false, func(r *rig) { r.followed.Instance = r.c.Instance }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
-			r.seeResignation(r.c.Instance, 10)
+			r.seeResignationFor(r.c.Instance, rigRecord(10))
 			c.vary(r)
 
 			c.check(t, "master resigned", r.masterResigned())
@@ -564,8 +564,8 @@ func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
 func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been named", true, unchanged},
-		{"another peer was named", false, func(r *rig) { r.seeResignation(r.c.Instance, 10) }},
-		{"a later term has ended since", false, func(r *rig) { r.followed.Epoch = 6 }},
+		{"another peer was named", false, func(r *rig) { r.seeResignationFor(r.c.Instance, rigRecord(10)) }},
+		{"a later term has ended since", false, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
 		{"its first claim has failed", false, func(r *rig) { r.failedClaims = 1 }},
 		{"it is too late", false, func(r *rig) { r.now += rigBackoff + 1 }},
 		{"it was drained since", false, (*rig).drain},
@@ -573,7 +573,7 @@ func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
-			r.seeResignation(r.cfg.Self, 10)
+			r.seeResignationFor(r.cfg.Self, rigRecord(10))
 			c.vary(r)
 
 			c.check(t, "claim as successor", r.claimAsSuccessor())

@@ -116,13 +116,13 @@ func TestStoppingSlaveWaitsLongerForAMasterThatIsStoppingOrLacksVotesToDrain(t *
 		{"the stopping master awaits a successor", true, awaitsSuccessor},
 		{"it has done so for too long", false, func(r *rig) {
 			awaitsSuccessor(r)
-			r.leaveDeadline = r.now - 2*rigDown
+			r.leaveDeadline = r.now - 2*rigPeerTimeout
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.stopAsVoter()
-			r.leavingSince -= rigDown
+			r.leavingSince -= rigPeerTimeout
 			r.c.Flags |= heartbeat.FlagCopying
 			r.b.State = heartbeat.StateDraining
 			c.vary(r)
@@ -202,9 +202,9 @@ func TestStoppingInstanceKeepsItsCopyOnlyForAPeerThatMayStillWantIt(t *testing.T
 			r.c.left = true
 			r.c.provedDead = true
 		}},
-		{"the peer may keep no copy, and ours is in memory", true, func(r *rig) { r.lend(heartbeat.Machine{}) }},
+		{"the peer may keep no copy, and ours is in memory", true, func(r *rig) { r.keepNoCopy(r.c) }},
 		{"the peer may keep no copy, and ours is on disk", false, func(r *rig) {
-			r.lend(heartbeat.Machine{})
+			r.keepNoCopy(r.c)
 			r.cfg.Kept = true
 		}},
 	} {

@@ -67,9 +67,9 @@ func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
 	const sentAt = time.Hour
 
 	for _, c := range []rigCase[time.Duration]{
-		{"no votes are needed", sentAt + rigDelay + rigDown*4/5, unchanged},
-		{"the latest heartbeat has no votes yet", sentAt + rigDown*4/5, (*rig).useQuorum},
-		{"RuleLease is off", sentAt + rigDelay + rigDown*11/10, func(r *rig) { r.cfg.Off = RuleLease }},
+		{"no votes are needed", sentAt + rigDelay + rigPeerTimeout*4/5, unchanged},
+		{"the latest heartbeat has no votes yet", sentAt + rigPeerTimeout*4/5, (*rig).useQuorum},
+		{"RuleLease is off", sentAt + rigDelay + rigPeerTimeout*11/10, func(r *rig) { r.cfg.Off = RuleLease }},
 		{"RuleGuard is off", math.MaxInt64, func(r *rig) { r.cfg.Off = RuleGuard }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {
 		}},
 		{"a peer has long received nothing", 7 + epochGapForDeafPeer, func(r *rig) {
 			r.c.hearsNobody = true
-			r.c.firstHeardAt -= rigDown
+			r.c.firstHeardAt -= rigPeerTimeout
 		}},
 		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleReEpoch }},
 	} {

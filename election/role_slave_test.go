@@ -27,7 +27,7 @@ func (r *rig) drainPeers() {
 
 func TestNewInstanceListensForItsWholeTime(t *testing.T) {
 	for _, c := range []rigCase[bool]{
-		{"time is left", true, func(r *rig) { r.listenForMaster(rigDown) }},
+		{"time is left", true, func(r *rig) { r.listenForMaster(rigPeerTimeout) }},
 		{"the time is up", false, unchanged},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestSuspectedMasterIsReportedGoneOnlyAfterItsTimeout(t *testing.T) {
 	for _, c := range []rigCase[takeover]{
 		{"it has not timed out", takeover{"state", CauseRefusal}, unchanged},
 		{"it has timed out", takeover{"master state", CauseSilence}, func(r *rig) {
-			r.followed.heardAt -= rigDown
+			r.followed.heardAt -= rigPeerTimeout
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -66,11 +66,11 @@ func TestSuspectedMasterIsReportedGoneOnlyAfterItsTimeout(t *testing.T) {
 }
 
 func TestNamedSuccessorDoesNotWaitForAnOperator(t *testing.T) {
-	r := logRig(t)
+	r := logRig(t) // All logs end at record 10.
 	r.syncReplication = true
 	r.cfg.PromoteWait = -1
-	r.seeResignation(r.cfg.Self, 11)
-	r.noMasterSince -= 2 * rigDown
+	r.seeResignationFor(r.cfg.Self, rigRecord(11))
+	r.noMasterSince -= 2 * rigPeerTimeout
 	r.clearOutput()
 
 	r.tickSlave()
@@ -163,7 +163,7 @@ func TestJoinedInstanceLeavesTheFirstElectionToTheMachineOfInit(t *testing.T) {
 // missingCandidateText lets this slave take its turn after a long time without a master. It returns the explanation
 // for the operator, without the remedy.
 func (r *rig) missingCandidateText() string {
-	r.noMasterSince -= 2 * rigDown
+	r.noMasterSince -= 2 * rigPeerTimeout
 	r.takeTurn()
 	text, _, _ := strings.Cut(r.event(EventNoCandidate).Detail, ":")
 	return text
@@ -232,7 +232,7 @@ func TestClaimScheduleBeginsWhenTheMasterIsFoundGone(t *testing.T) {
 	const slot = rigDelay / 5
 
 	for _, c := range []rigCase[schedule]{
-		{"the master may yet fall silent", schedule{rigDown, slot}, func(r *rig) { r.follow(r.b) }},
+		{"the master may yet fall silent", schedule{rigPeerTimeout, slot}, func(r *rig) { r.follow(r.b) }},
 		{"the master is dead", schedule{0, slot / 2}, (*rig).seeDeath},
 		{"the master has stepped down", schedule{0, slot}, (*rig).seeStepDown},
 		{"the master's host refuses", schedule{0, slot}, (*rig).seeRefusal},
@@ -256,13 +256,13 @@ func (r *rig) waitForFirstTurn() time.Duration {
 func TestOtherSlavesWaitForTheNamedSuccessor(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"a successor was named", rigBackoff, unchanged},
-		{"none was named", 0, func(r *rig) { r.seeResignation(heartbeat.InstanceID{}, 10) }},
-		{"a later term has ended since", 0, func(r *rig) { r.followed.Epoch = 6 }},
+		{"none was named", 0, func(r *rig) { r.seeResignationFor(heartbeat.InstanceID{}, rigRecord(10)) }},
+		{"a later term has ended since", 0, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
 		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RuleHeir }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
-			r.seeResignation(r.c.Instance, 10)
+			r.seeResignationFor(r.c.Instance, rigRecord(10))
 			c.vary(r)
 
 			c.check(t, "wait for first turn", r.waitForFirstTurn())
@@ -273,15 +273,15 @@ func TestOtherSlavesWaitForTheNamedSuccessor(t *testing.T) {
 func TestListeningEndsEarlyOnlyWithTheDeathOfAMasterThatWasHeard(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"that master has died", 0, (*rig).seeDeath},
-		{"that master has stepped down", rigDown, (*rig).seeStepDown},
-		{"the dead master was forgotten", rigDown, func(r *rig) {
+		{"that master has stepped down", rigPeerTimeout, (*rig).seeStepDown},
+		{"the dead master was forgotten", rigPeerTimeout, func(r *rig) {
 			r.seeDeath()
 			r.peers = []*peer{r.c}
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
-			r.listenForMaster(rigDown + rigDelay)
+			r.listenForMaster(rigPeerTimeout + rigDelay)
 			r.now += rigDelay
 			r.renewContact(r.b)
 			c.vary(r)
@@ -293,7 +293,7 @@ func TestListeningEndsEarlyOnlyWithTheDeathOfAMasterThatWasHeard(t *testing.T) {
 
 func TestSlaveClaimsOnlyOnceItsOwnVoteIsFree(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
-		{"a peer has the vote", rigDown, unchanged},
+		{"a peer has the vote", rigPeerTimeout, unchanged},
 		{"it has the vote itself", 0, func(r *rig) { r.promise.to = r.cfg.Self }},
 		{"that peer has died", 0, (*rig).seeDeath},
 		{"the rule is off", 0, func(r *rig) { r.cfg.Off = RulePromise }},
@@ -301,7 +301,7 @@ func TestSlaveClaimsOnlyOnceItsOwnVoteIsFree(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.useQuorum()
-			r.promise = promise{to: r.b.Instance, until: r.now + rigDown}
+			r.promise = promise{to: r.b.Instance, until: r.now + rigPeerTimeout}
 			c.vary(r)
 
 			c.check(t, "wait for first turn", r.waitForFirstTurn())
@@ -331,7 +331,7 @@ func TestNewInstanceReportsOnceThatItWaitsForItsPeers(t *testing.T) {
 			r := logRig(t)
 			r.cfg.AloneWait = time.Minute
 			r.cfg.Acquainted = true
-			r.startedAt = r.now - rigDown
+			r.startedAt = r.now - rigPeerTimeout
 			r.lastReceivedAt = 0
 			c.vary(r)
 			r.clearOutput()

@@ -13,7 +13,7 @@ import (
 
 // A slave repeats a request that it forwards. The master reports one failure, and one start if it succeeds later.
 func TestRepeatedRequestForAHandoverIsReportedOnce(t *testing.T) {
-	w, n, a, b := reigning(t, signed)
+	w, n, a, b := masterWithSlaves(t, signed)
 	n.holdWork = true
 	none := func(p *heartbeat.Packet) { p.Resigned = heartbeat.Resignation{Heir: id(0x77)} }
 	pass := func() {
@@ -45,7 +45,7 @@ func TestRepeatedRequestForAHandoverIsReportedOnce(t *testing.T) {
 	c.send(heartbeat.KindHeartbeat)
 	a.send(heartbeat.KindRequest, none)
 	c.send(heartbeat.KindReady)
-	n.is(draining)
+	n.wantState(draining)
 	if countEvents(n, election.EventHandover) != 1 {
 		t.Errorf("told %q", n.eventTypes())
 	}
@@ -58,10 +58,10 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	w.run(delay)
 	n.step(election.Promote{Force: true})
 	n.clear()
-	m := w.fake(high).reigns(4)
+	m := w.fake(high).masterOfEpoch(4)
 	m.send(heartbeat.KindHeartbeat)
-	n.want(slave, "withdraw request", "peer.joined state master", guardClosed)
-	if p := n.last(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
+	n.want(slave, sent("withdraw request"), emitted("peer.joined state master"), guardClosed)
+	if p := n.lastSent(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
 		t.Errorf("asks for %v", p.Resigned.Heir)
 	}
 
@@ -70,20 +70,20 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	n = w.node(me)
 	w.run(delay)
 	n.step(election.Promote{Force: true})
-	c := w.fake(low).claims(9)
+	c := w.fake(low).claimEpoch(9)
 	c.p.Flags |= heartbeat.FlagForced
 	c.send(heartbeat.KindClaim)
-	n.is(claiming)
+	n.wantState(claiming)
 }
 
 // The voter cannot grant a lower epoch any more, so the master's lease would run out.
 func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2))
+	w, n, a, b := masterWithSlaves(t, quorum(2))
 	b.live, b.grants = false, false
 	a.grants = false
 	a.p.MaxEpoch = 40
 	a.send(heartbeat.KindHeartbeat) // a term with epoch 40 is known
-	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 41 {
+	if p := n.lastSent(heartbeat.KindHeartbeat); p.Asks != 41 {
 		t.Fatalf("asks for epoch %d, want 41", p.Asks)
 	}
 
@@ -91,13 +91,13 @@ func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
 	a.p.Promise.Seq = 0
 	a.send(heartbeat.KindHeartbeat)
 	w.run(flight)
-	if p := n.last(heartbeat.KindHeartbeat); p.Asks != 51 {
+	if p := n.lastSent(heartbeat.KindHeartbeat); p.Asks != 51 {
 		t.Fatalf("asks for epoch %d, want 51", p.Asks)
 	}
 
 	a.grants = true
 	w.run(2 * delay)
-	n.is(master)
+	n.wantState(master)
 	if n.guard.Epoch != 51 {
 		t.Errorf("reigns on under epoch %d, want 51", n.guard.Epoch)
 	}
@@ -105,36 +105,36 @@ func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
 
 // A store may have seen the rival's token, which may be the greater one.
 func TestMasterRaisesItsEpochAfterAnEqualRivalFallsSilent(t *testing.T) {
-	w, n, _, _ := reigning(t)
-	x := w.fake(low - 1).reigns(1)
+	w, n, _, _ := masterWithSlaves(t)
+	x := w.fake(low - 1).masterOfEpoch(1)
 	x.send(heartbeat.KindHeartbeat)
 	w.run(2 * down)
-	n.is(master)
+	n.wantState(master)
 	if n.guard.Epoch != 2 {
 		t.Errorf("reigns on under epoch %d, want 2", n.guard.Epoch)
 	}
 }
 
 func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
-	w, n, _ := following(t, quorum(2))
+	w, n, _ := slaveWithMaster(t, quorum(2))
 	w.run(down)
-	c := w.fake(low).claims(8)
+	c := w.fake(low).claimEpoch(8)
 	c.p.Quorum = 2
 	c.send(heartbeat.KindClaim)
-	if n.kinds() == "" || n.last(heartbeat.KindGrant).Promise.Instance != c.id() {
+	if n.kinds() == "" || n.lastSent(heartbeat.KindGrant).Promise.Instance != c.id() {
 		t.Fatal("no promise was given")
 	}
 
 	n.step(election.Promote{})
-	n.is(slave)
+	n.wantState(slave)
 
 	w = newWorld(t)
 	n = w.node(me, quorum(2), saved(election.State{Promise: 10 * down}))
 	w.run(2 * down)
-	n.is(slave)
+	n.wantState(slave)
 
 	n.step(election.Promote{})
-	n.is(slave)
+	n.wantState(slave)
 }
 
 func TestForcedPromoteOverridesAFault(t *testing.T) {
@@ -142,51 +142,51 @@ func TestForcedPromoteOverridesAFault(t *testing.T) {
 	n := w.node(me, quorum(2))
 	clone := w.slave(low)
 	clone.p.Node, clone.p.Name, clone.p.Quorum = n.cfg.Node, n.cfg.Name, 2
-	n.until(fault, down)
+	n.runUntil(fault, down)
 	n.step(election.Promote{Force: true})
-	n.is(claiming)
+	n.wantState(claiming)
 
-	n.until(master, 2*delay)
+	n.runUntil(master, 2*delay)
 	w.run(2 * down)
-	n.is(master)
+	n.wantState(master)
 }
 
 // An instance without a majority claims most of the time, so the operator's order usually arrives during a claim.
 func TestForcedPromoteWorksDuringAClaim(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
-	n.until(claiming, 2*down)
+	n.runUntil(claiming, 2*down)
 	n.step(election.Promote{})
-	n.is(claiming)
+	n.wantState(claiming)
 
 	n.step(election.Promote{Force: true})
-	n.until(master, 2*delay)
+	n.runUntil(master, 2*delay)
 	if !n.m.View(w.now).Forced {
 		t.Error("the view does not show that the term is forced")
 	}
 
 	w.run(2 * down)
-	n.is(master)
+	n.wantState(master)
 }
 
 // The other voter claims again and again, so one of its claims may arrive while the forced one is still being saved.
 func TestForcedKeepsItsVote(t *testing.T) {
-	w, n, _ := following(t, quorum(2))
+	w, n, _ := slaveWithMaster(t, quorum(2))
 	other := w.slave(low)
 	other.p.Quorum = 2
-	n.until(claiming, 3*down)
+	n.runUntil(claiming, 3*down)
 	n.holdSave = true
 	n.step(election.Promote{Force: true})
-	other.claims(20).send(heartbeat.KindClaim)
-	n.is(claiming)
+	other.claimEpoch(20).send(heartbeat.KindClaim)
+	n.wantState(claiming)
 
 	n.holdSave = false
 	n.step(election.Saved{Seq: n.saveSeq})
-	n.until(master, 2*delay)
+	n.runUntil(master, 2*delay)
 }
 
 func TestPassingHealthChecksDoNotPostponeAClaim(t *testing.T) {
-	w, n, _ := following(t)
+	w, n, _ := slaveWithMaster(t)
 	w.slave(low) // goes first, so the turn is a slot away
 	w.run(down - 10*time.Millisecond)
 	for range 60 {
@@ -202,10 +202,10 @@ func TestPassingHealthChecksDoNotPostponeAClaim(t *testing.T) {
 // two claims, so it must not run out between two failures: the real master would have to restart its work under a new
 // epoch, for a term of which nobody has heard.
 func TestClaimThatNeverLeftIsNotWon(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	withTraits(m).send(heartbeat.KindHeartbeat)
 	m.live = false
-	n.until(claiming, 2*down)
+	n.runUntil(claiming, 2*down)
 	for end := w.now + 3*down; w.now < end; w.run(flight) {
 		for len(n.sent) > 0 {
 			seq := n.sent[0].Seq
@@ -216,14 +216,14 @@ func TestClaimThatNeverLeftIsNotWon(t *testing.T) {
 	if n.disk.Reigned != m.p.Epoch {
 		t.Errorf("a term with the epoch %d is recorded, though no claim was sent", n.disk.Reigned)
 	}
-	n.until(master, 3*down) // its packets leave again
+	n.runUntil(master, 3*down) // its packets leave again
 }
 
 // threeThatWait returns a master and two slaves that allow time for a hand-over when they are stopped.
 func threeThatWait(t *testing.T) (w *world, a *node, slaves []*node) {
 	w = mesh(t, 3, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down })
 	w.run(4 * down)
-	a = w.one()
+	a = w.onlyMaster()
 	for _, n := range w.nodes {
 		if n != a {
 			slaves = append(slaves, n)
@@ -266,7 +266,7 @@ func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
 		n.step(election.Stop{})
 	}
 	w.run(5 * down)
-	a.is(heartbeat.StateDraining)
+	a.wantState(heartbeat.StateDraining)
 	if slaves[0].hasLeft() && slaves[1].hasLeft() {
 		t.Fatal("both slaves have left while the master drains")
 	}
@@ -285,7 +285,7 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 		0, heartbeat.ReasonStarting, heartbeat.ReasonCommand, heartbeat.ReasonHealth,
 	} {
 		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
-			w, n, m := following(t)
+			w, n, m := slaveWithMaster(t)
 			b := w.fake(low)
 			b.p.Position, b.p.Flags = 1, heartbeat.FlagCandidate
 			b.p.Reasons = why
@@ -310,11 +310,11 @@ func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 
 // Earlier releases do not read the reasons, so the flag for an unhealthy instance is set too.
 func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
-	w, n, _ := following(t)
+	w, n, _ := slaveWithMaster(t)
 	n.step(election.Readiness{Unready: heartbeat.ReasonDisk})
 	n.step(election.Health{OK: false})
 	w.run(2 * delay)
-	p := n.last(heartbeat.KindHeartbeat)
+	p := n.lastSent(heartbeat.KindHeartbeat)
 	want := heartbeat.ReasonDisk | heartbeat.ReasonHealth
 	if p.Reasons != want || p.Why() != want || n.m.View(w.now).Why != want || !p.Flags.Has(heartbeat.FlagUnhealthy) {
 		t.Errorf("sent %b, flags %b; want reasons %b", p.Reasons, p.Flags, want)
@@ -323,25 +323,25 @@ func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
 	n.step(election.Readiness{})
 	n.step(election.Health{OK: true})
 	w.run(2 * delay)
-	if p := n.last(heartbeat.KindHeartbeat); p.Why() != 0 || p.Flags.Has(heartbeat.FlagUnhealthy) {
+	if p := n.lastSent(heartbeat.KindHeartbeat); p.Why() != 0 || p.Flags.Has(heartbeat.FlagUnhealthy) {
 		t.Errorf("ready again: sent %b, flags %b", p.Reasons, p.Flags)
 	}
 }
 
 // The peers must not take a new master's service for working before its health check has passed.
 func TestNewMasterAwaitsItsCheck(t *testing.T) {
-	slaves, slave, _ := following(t)
+	slaves, slave, _ := slaveWithMaster(t)
 	slave.step(election.Readiness{AwaitsCheck: true})
 	slaves.run(2 * delay)
-	if got := slave.last(heartbeat.KindHeartbeat).Reasons; got != 0 {
+	if got := slave.lastSent(heartbeat.KindHeartbeat).Reasons; got != 0 {
 		t.Errorf("a slave sent the reasons %b", got)
 	}
 
-	w, n, _, _ := reigning(t)
+	w, n, _, _ := masterWithSlaves(t)
 	for _, awaits := range []bool{true, false} {
 		n.step(election.Readiness{AwaitsCheck: awaits})
 		w.run(2 * delay)
-		if got := n.last(heartbeat.KindHeartbeat).Reasons.Has(heartbeat.ReasonStarting); got != awaits {
+		if got := n.lastSent(heartbeat.KindHeartbeat).Reasons.Has(heartbeat.ReasonStarting); got != awaits {
 			t.Errorf("the master awaits its check: %v; it says that it is starting: %v", awaits, got)
 		}
 	}
@@ -351,11 +351,11 @@ func TestNewMasterAwaitsItsCheck(t *testing.T) {
 func TestUnreadyClaimsLast(t *testing.T) {
 	for why, want := range map[heartbeat.Reasons]uint16{0: 1, heartbeat.ReasonCommand: 0} {
 		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
-			w, n, _ := following(t, func(c *election.Config, _ *election.State) { c.Position = 1 })
+			w, n, _ := slaveWithMaster(t, func(c *election.Config, _ *election.State) { c.Position = 1 })
 			n.step(election.Readiness{Unready: why})
-			n.until(claiming, 10*time.Second)
+			n.runUntil(claiming, 10*time.Second)
 			w.run(flight)
-			if got := n.last(heartbeat.KindClaim).Order.Position; got != want {
+			if got := n.lastSent(heartbeat.KindClaim).Order.Position; got != want {
 				t.Errorf("reasons %b: it claims with position %d, want %d", why, got, want)
 			}
 		})
@@ -364,7 +364,7 @@ func TestUnreadyClaimsLast(t *testing.T) {
 
 // Unless the operator names a successor, the master also chooses none that is less fit than itself.
 func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
-	w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 	unready := func(why heartbeat.Reasons) {
 		for _, f := range []*fake{a, b} {
 			f.p.Traits, f.p.Reasons = heartbeat.TraitTold|heartbeat.TraitReasons, why
@@ -413,11 +413,11 @@ func TestMasterWorksOnUntilTheSuccessorsTestWriteIsDone(t *testing.T) {
 	b.holdSave = true
 	a.step(election.Handover{To: b.cfg.Self})
 	w.run(10 * time.Second)
-	a.is(heartbeat.StateMaster)
+	a.wantState(heartbeat.StateMaster)
 
 	b.holdSave = false
 	b.step(election.Saved{Seq: b.saveSeq})
-	b.until(heartbeat.StateMaster, delay)
+	b.runUntil(heartbeat.StateMaster, delay)
 }
 
 func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
@@ -425,7 +425,7 @@ func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
 	b.holdSave = true
 	a.step(election.Handover{To: b.cfg.Self})
 	w.run(14 * time.Second)
-	a.is(heartbeat.StateMaster)
+	a.wantState(heartbeat.StateMaster)
 
 	namesDisk := func(e election.Event) bool {
 		return e.Type == election.EventHandoverFails && strings.HasPrefix(e.Detail, "the disk of "+b.cfg.Name+" ")
@@ -438,12 +438,12 @@ func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
 func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
 	for _, order := range []election.Handover{{}, {To: id(low)}} {
 		t.Run(fmt.Sprint("named=", !order.To.IsZero()), func(t *testing.T) {
-			w, n, a, _ := reigning(t, waitsForSuccessor)
+			w, n, a, _ := masterWithSlaves(t, waitsForSuccessor)
 			n.step(order)
 			w.run(700 * time.Millisecond)
 			a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
 			w.run(700 * time.Millisecond)
-			n.is(master)
+			n.wantState(master)
 
 			for range 6 {
 				a.send(heartbeat.KindReady)
@@ -469,7 +469,7 @@ func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
 		"the master has to go":     {election.Drain{}, 0, delay / 2, slave, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, a, _ := reigning(t, waitsForSuccessor)
+			w, n, a, _ := masterWithSlaves(t, waitsForSuccessor)
 			n.step(tt.order)
 			a.p.Flags |= tt.flags
 			a.send(heartbeat.KindHeartbeat)
@@ -485,13 +485,15 @@ func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait =
 
 // A slave repeats its request for less time than the master would wait for the first successor.
 func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
-	w, n, a, b := reigning(t, waitsForSuccessor, func(c *election.Config, _ *election.State) { c.Signed = true })
+	w, n, a, b := masterWithSlaves(t, waitsForSuccessor, func(c *election.Config, _ *election.State) {
+		c.Signed = true
+	})
 	for failures, requester := range []*fake{a, b} {
 		for range 12 {
 			requester.send(heartbeat.KindRequest, func(p *heartbeat.Packet) { p.Resigned.Heir = requester.id() })
 			w.run(50 * time.Millisecond)
 		}
-		asked := n.last(heartbeat.KindPrepare).Resigned.Heir
+		asked := n.lastSent(heartbeat.KindPrepare).Resigned.Heir
 		if asked != requester.id() || countEvents(n, election.EventHandoverFails) != failures {
 			t.Errorf("%v is asked after a request of %v, with the events %q", asked, requester.id(), n.eventTypes())
 		}
@@ -499,7 +501,7 @@ func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
 }
 
 func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
-	w, n, silent, witness := reigning(t, waitsForSuccessor)
+	w, n, silent, witness := masterWithSlaves(t, waitsForSuccessor)
 	silent.live = false
 	witness.p.Flags &^= heartbeat.FlagCandidate
 	w.run(2 * down)
@@ -512,10 +514,10 @@ func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
 }
 
 func TestRequestForHandOverExpires(t *testing.T) {
-	w, n, _ := following(t, signed)
+	w, n, _ := slaveWithMaster(t, signed)
 	n.step(election.Request{To: n.cfg.Self})
 	w.run(2 * time.Second)
-	n.last(heartbeat.KindRequest)
+	n.lastSent(heartbeat.KindRequest)
 
 	n.clear()
 	w.run(time.Second)
@@ -533,7 +535,9 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, order := range []election.Input{election.Stop{}, election.Drain{}, election.Handover{To: id(low)}} {
-				w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+				w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) {
+					c.HandoverWait = 4 * down
+				})
 				b.live = false
 				w.run(2 * down)
 				a.p.Flags |= flag
@@ -542,7 +546,7 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 				for range 2 * retries {
 					a.send(heartbeat.KindReady) // as earlier versions do
 					w.run(delay)
-					n.is(master)
+					n.wantState(master)
 				}
 				a.p.Flags &^= flag
 				a.send(heartbeat.KindHeartbeat)
@@ -553,19 +557,19 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 				}
 			}
 			// If no successor gets ready, a drained master resigns after the wait, and an unhealthy one at once.
-			w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
 			w.run(2 * delay)
 			n.step(election.Drain{})
-			if took := n.until(slave, 5*down); took < 4*down {
+			if took := n.runUntil(slave, 5*down); took < 4*down {
 				t.Errorf("drained after %v, want to wait %v", took, 4*down)
 			}
 
-			w, n, a, b = reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			w, n, a, b = masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
 			w.run(2 * delay)
 			n.step(election.Health{})
-			if took := n.until(slave, 5*down); took > delay {
+			if took := n.runUntil(slave, 5*down); took > delay {
 				t.Errorf("a master whose work fails goes after %v", took)
 			}
 		})
@@ -575,7 +579,9 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 // If all instances are stopped at once, the last master has no voters. It does not wait for a successor, so that its
 // work has the rest of the lease to stop.
 func TestHandoverWaitsWhileVotesLast(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w, n, a, b := masterWithSlaves(t, quorum(2), func(c *election.Config, _ *election.State) {
+		c.HandoverWait = 4 * down
+	})
 	w.run(2 * delay)
 	for _, f := range []*fake{a, b} {
 		f.send(heartbeat.KindLeave)
@@ -583,23 +589,25 @@ func TestHandoverWaitsWhileVotesLast(t *testing.T) {
 	}
 	n.holdWork = true
 	n.step(election.Stop{})
-	n.is(draining)
+	n.wantState(draining)
 
 	w.run(n.m.Timers().Lease / 2)
-	n.is(draining)
+	n.wantState(draining)
 
 	// Voters that fall silent may be back at once, so the master waits until a quarter of its lease is left.
-	w, n, a, b = reigning(t, quorum(2), func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w, n, a, b = masterWithSlaves(t, quorum(2), func(c *election.Config, _ *election.State) {
+		c.HandoverWait = 4 * down
+	})
 	w.run(2 * delay)
 	a.send(heartbeat.KindLeave)
 	a.live, a.grants, b.live, b.grants = false, false, false, false
 	n.holdWork = true
 	n.step(election.Stop{})
-	n.is(master)
+	n.wantState(master)
 
-	n.until(draining, down)
+	n.runUntil(draining, down)
 	w.run(n.m.Timers().Lease / 8)
-	n.is(draining)
+	n.wantState(draining)
 }
 
 func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
@@ -608,7 +616,7 @@ func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
 		m.send(heartbeat.KindPrepare, func(p *heartbeat.Packet) { p.Resigned.Heir = n.cfg.Self })
 		return n.kinds()
 	}
-	_, n, m := following(t)
+	_, n, m := slaveWithMaster(t)
 	n.copying(true)
 	if got := prepare(n, m); got != "" {
 		t.Errorf("answers %q while its copy is not whole", got)
@@ -619,7 +627,7 @@ func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
 		t.Errorf("answers %q, want ready", got)
 	}
 
-	_, n, m = following(t, quorum(2), saved(election.State{Promise: 4 * down}))
+	_, n, m = slaveWithMaster(t, quorum(2), saved(election.State{Promise: 4 * down}))
 	if got := prepare(n, m); strings.Contains(got, "ready") {
 		t.Errorf("answers %q in its embargo", got)
 	}
@@ -627,14 +635,14 @@ func TestSlaveThatIsCopyingOrInItsEmbargoDoesNotAgreeToTakeOver(t *testing.T) {
 
 // The transfer of a snapshot can crowd out the master's heartbeats, while those of the successor still arrive.
 func TestHandoverWaitsForASuccessorThatMissesHeartbeats(t *testing.T) {
-	w, n, a, b := reigning(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+	w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
 	b.live = false
 	w.run(2 * down)
 	a.deaf = true
 	w.run(down + delay)
 	n.step(election.Stop{})
 	w.run(down)
-	n.is(master)
+	n.wantState(master)
 
 	a.deaf = false
 	a.send(heartbeat.KindHeartbeat)
@@ -643,7 +651,7 @@ func TestHandoverWaitsForASuccessorThatMissesHeartbeats(t *testing.T) {
 	if n.state() == master {
 		t.Error("the successor hears this master again, and is not taken")
 	}
-	if p := n.last(heartbeat.KindResign); p.Resigned.Heir != a.id() {
+	if p := n.lastSent(heartbeat.KindResign); p.Resigned.Heir != a.id() {
 		t.Errorf("names %v as its successor", p.Resigned.Heir)
 	}
 }
@@ -653,7 +661,7 @@ func TestHandoverWaitsForASuccessorThatMissesHeartbeats(t *testing.T) {
 func TestLastInstanceLeavesAtOnceOnlyIfItsCacheIsOnDisk(t *testing.T) {
 	for _, kept := range []bool{true, false} {
 		t.Run(fmt.Sprint("kept=", kept), func(t *testing.T) {
-			_, n, m := following(t, func(c *election.Config, _ *election.State) {
+			_, n, m := slaveWithMaster(t, func(c *election.Config, _ *election.State) {
 				c.Kept = kept
 				c.HandoverWait = 4 * down
 			})
@@ -668,28 +676,28 @@ func TestLastInstanceLeavesAtOnceOnlyIfItsCacheIsOnDisk(t *testing.T) {
 }
 
 func TestResignedMasterClaimsLastIfItsSuccessorFallsSilent(t *testing.T) {
-	_, n, a, b := reigning(t)
+	_, n, a, b := masterWithSlaves(t)
 	b.p.Flags = 0 // is there, and may not be master
 	n.step(election.Handover{To: a.id()})
 	a.send(heartbeat.KindReady)
-	n.is(slave)
+	n.wantState(slave)
 
 	a.live = false
-	took := n.until(claiming, 4*down)
+	took := n.runUntil(claiming, 4*down)
 	if least := 3*delay + down; took < least || took > least+delay/2 {
 		t.Errorf("claims after %v, want %v", took, least)
 	}
 }
 
 func TestViewAndPacketsDistinguishAPauseFromAFailedCheck(t *testing.T) {
-	w, n, _, _ := reigning(t)
+	w, n, _, _ := masterWithSlaves(t)
 	n.step(election.Handover{NoClaimFor: down, Reason: "the command fails too often"})
-	n.until(slave, down)
+	n.runUntil(slave, down)
 	w.run(2 * delay)
 	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "the command fails too often" {
 		t.Errorf("view: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
 	}
-	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy | heartbeat.FlagPaused) {
+	if f := n.lastSent(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy | heartbeat.FlagPaused) {
 		t.Errorf("flags %b: others do not see the pause", f)
 	}
 
@@ -699,16 +707,16 @@ func TestViewAndPacketsDistinguishAPauseFromAFailedCheck(t *testing.T) {
 	if v := n.m.View(w.now); !v.Unhealthy || v.Pause != "" {
 		t.Errorf("a failing check: unhealthy %v, pause %q", v.Unhealthy, v.Pause)
 	}
-	if f := n.last(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy) || f.Has(heartbeat.FlagPaused) {
+	if f := n.lastSent(heartbeat.KindHeartbeat).Flags; !f.Has(heartbeat.FlagUnhealthy) || f.Has(heartbeat.FlagPaused) {
 		t.Errorf("flags %b of a failing check", f)
 	}
 }
 
 // A check that runs only on the master cannot pass again on a slave, so its failure must end by itself.
 func TestMasterCheckEndsInPause(t *testing.T) {
-	w, n, _, _ := reigning(t)
+	w, n, _, _ := masterWithSlaves(t)
 	n.step(election.Health{OK: false, NoClaimFor: 2 * down})
-	n.until(slave, down)
+	n.runUntil(slave, down)
 	w.run(delay)
 	if v := n.m.View(w.now); v.PauseLeft < down || v.Pause != "the health check has failed" {
 		t.Errorf("the pause %q lasts %v", v.Pause, v.PauseLeft)
@@ -723,7 +731,7 @@ func TestMasterCheckEndsInPause(t *testing.T) {
 func TestHealthIsCheckedAgainAfterMaintenance(t *testing.T) {
 	for _, recovers := range []bool{true, false} {
 		t.Run(fmt.Sprint("recovers=", recovers), func(t *testing.T) {
-			w, n, _, _ := reigning(t)
+			w, n, _, _ := masterWithSlaves(t)
 			n.step(election.SetMaintenance{For: time.Hour})
 			n.step(election.Health{NoClaimFor: time.Hour, Recheck: 2 * down})
 			w.run(3 * down)

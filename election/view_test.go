@@ -31,7 +31,7 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 	for _, c := range []rigCase[names]{
 		{"all commit to disk", names{}, unchanged},
 		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyCommits }},
-		{"one runs an early release", names{earlier: "b"}, func(r *rig) { r.b.Copy.Flags = 0 }},
+		{"one runs an early release", names{earlier: "b"}, func(r *rig) { r.runOldRelease(r.b) }},
 		{"one keeps no copy", names{}, func(r *rig) {
 			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone
 		}},
@@ -93,7 +93,7 @@ func TestViewIsUnsureIfTheOwnSeatHasAnotherMark(t *testing.T) {
 		{"the seat has another mark", true, unchanged},
 		{"it has this one", false, func(r *rig) { r.disk.Mark = 1 }},
 		{"this instance has no seat", false, func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }},
-		{"no list is agreed", false, (*rig).dropList},
+		{"no list is agreed", false, (*rig).dropAgreedVoters},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -183,7 +183,7 @@ func TestViewShowsARestoredLogUntilATermAddsToIt(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.restoreBackup()
+			r.restoreAndMeetOldMachine()
 			r.disk.Restored = r.log.Epoch
 			c.vary(r)
 

@@ -10,7 +10,7 @@ import (
 )
 
 func TestViewOfMaster(t *testing.T) {
-	w, n, a, b := reigning(t)
+	w, n, a, b := masterWithSlaves(t)
 	b.p.Position = 1
 	b.send(heartbeat.KindHeartbeat)
 	a.p.Flags = 0
@@ -57,7 +57,7 @@ func TestViewOfMaster(t *testing.T) {
 }
 
 func TestViewOfSlave(t *testing.T) {
-	w, n, m := following(t, quorum(2))
+	w, n, m := slaveWithMaster(t, quorum(2))
 	o := w.fake(low)
 	o.p.Quorum = 2
 	o.send(heartbeat.KindHeartbeat)
@@ -103,7 +103,7 @@ func TestViewOfSlave(t *testing.T) {
 
 func TestCanHandOver(t *testing.T) {
 	var nobody heartbeat.InstanceID
-	w, n, a, b := reigning(t)
+	w, n, a, b := masterWithSlaves(t)
 	a.p.Flags |= heartbeat.FlagUnhealthy
 	a.send(heartbeat.KindHeartbeat)
 	stranger := w.fake(high + 1)
@@ -137,7 +137,7 @@ func TestCanHandOver(t *testing.T) {
 		t.Errorf("events %q, want one hand-over", n.eventTypes())
 	}
 
-	_, o, _ := following(t)
+	_, o, _ := slaveWithMaster(t)
 	if got := o.m.CanHandOver(o.w.now, nobody); got != election.ErrNotMaster {
 		t.Errorf("of a slave: %v", got)
 	}
@@ -145,7 +145,7 @@ func TestCanHandOver(t *testing.T) {
 
 // A master that only others hear is known by its name, and is not missing.
 func TestViewOfMasterHeardByOthers(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	other := w.fake(low)
 	for i := range uint64(15 * down / delay) { // for longer than silent peers are remembered
 		w.run(delay)
@@ -217,7 +217,7 @@ func TestViewOfMissing(t *testing.T) {
 }
 
 func TestMasterHasNoPlaceInTheOrderOfTakeover(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	m.p.Position = 1
 	m.send(heartbeat.KindHeartbeat)
 

@@ -102,7 +102,7 @@ func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.dropList()
+			r.dropAgreedVoters()
 			r.lead(r.b)
 			c.vary(r)
 
@@ -113,7 +113,7 @@ func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 
 func TestClaimerDoesNotMakeTheFirstList(t *testing.T) {
 	r := quorumRig(t)
-	r.dropList()
+	r.dropAgreedVoters()
 	r.announceOwnClaim()
 
 	if got, want := r.listAfterUpdate(), "2 of abc, 0.0"; got != want {
@@ -236,15 +236,15 @@ func TestOnlyListedVotersInContactShowThatAListIsStored(t *testing.T) {
 func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"an ordinary heartbeat", false, unchanged},
-		{"the sender offers its seat", true, func(r *rig) { r.packet.Wish = 0 }},
-		{"a newer list", true, func(r *rig) { r.packet.Voters.N++ }},
-		{"a goodbye", true, func(r *rig) { r.packet.Kind = heartbeat.KindLeave }},
+		{"the sender offers its seat", true, func(r *rig) { r.incoming.Wish = 0 }},
+		{"a newer list", true, func(r *rig) { r.incoming.Voters.N++ }},
+		{"a goodbye", true, func(r *rig) { r.incoming.Kind = heartbeat.KindLeave }},
 		{"the first list waits for the next heartbeat", false, func(r *rig) {
-			r.packet.Kind = heartbeat.KindLeave
-			r.dropList()
+			r.incoming.Kind = heartbeat.KindLeave
+			r.dropAgreedVoters()
 		}},
 		{"a claimer waits too, even with RuleByMaster off", false, func(r *rig) {
-			r.packet.Kind = heartbeat.KindLeave
+			r.incoming.Kind = heartbeat.KindLeave
 			r.cfg.Off = RuleByMaster
 			r.announceOwnClaim()
 		}},
@@ -252,11 +252,11 @@ func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
 			r.leadWithSpare()
-			r.packet = r.b.Packet
+			r.incoming = r.b.Packet
 			c.vary(r)
 
 			before := r.voters
-			r.scheduleVoterRecheck(r.b, &r.packet)
+			r.scheduleVoterRecheck(r.b, &r.incoming)
 			r.tickVoterChange()
 			c.check(t, "changes list", r.voters != before)
 		})

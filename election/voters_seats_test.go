@@ -57,7 +57,7 @@ func TestQuorumIsLoweredOnlyIfAFullListCannotReachIt(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.dropList()
+			r.dropAgreedVoters()
 			c.vary(r)
 
 			c.check(t, "quorum", r.wantedVoters().Quorum)
@@ -98,7 +98,7 @@ func TestWithoutAnAgreedListOnlyAMasterDropsASilentPeer(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
-			r.dropList()
+			r.dropAgreedVoters()
 			r.d = r.add("d")
 			c.vary(r)
 
@@ -134,7 +134,7 @@ func TestSpareOfAnAgreedListVotesOnlyForAMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a master asks", true, unchanged},
 		{"a claimer asks", false, func(r *rig) { r.b.State = heartbeat.StateClaiming }},
-		{"no list is agreed", false, (*rig).dropList},
+		{"no list is agreed", false, (*rig).dropAgreedVoters},
 		{"this instance is configured without votes", false, func(r *rig) { r.cfg.Votes = 0 }},
 		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleAgreed }},
 	} {
@@ -179,14 +179,14 @@ func TestQuorumFollowsTheSettingOfMostPresentAndFormerVoters(t *testing.T) {
 			haveNoMajority(r)
 			r.leadByForce()
 		}},
-		{"without an agreed list a minority loses too", 2, (*rig).dropList},
+		{"without an agreed list a minority loses too", 2, (*rig).dropAgreedVoters},
 		{"without one the most votes win, and newcomers count", 3, func(r *rig) {
-			r.dropList()
+			r.dropAgreedVoters()
 			join(r, "de", 3, newcomer)
 			join(r, "f", 4, newcomer)
 		}},
 		{"without any votes the own setting stays", 2, func(r *rig) {
-			r.dropList()
+			r.dropAgreedVoters()
 			r.cfg.Votes = 0
 			r.peers = nil
 		}},
@@ -224,7 +224,7 @@ func TestSeniorityIsTheListThatFirstIncludedAVoter(t *testing.T) {
 			r.d = r.addDatabase()
 			r.lead(r.d)
 		}},
-		{"no list is agreed", first, (*rig).dropList},
+		{"no list is agreed", first, (*rig).dropAgreedVoters},
 		{"the rule is off", first, func(r *rig) { r.cfg.Off = RuleSenior }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -244,7 +244,7 @@ func TestLastSeatGoesToANewMachineThatIsReady(t *testing.T) {
 		{"the first is in its embargo", "2 of abe", func(r *rig) { r.d.Flags |= heartbeat.FlagEmbargo }},
 		{"it has been a voter", "2 of abe", func(r *rig) { r.d.Seniority.Served = true }},
 		{"that does not count without an agreed list", "2 of abd", func(r *rig) {
-			r.dropList()
+			r.dropAgreedVoters()
 			r.b.Seniority.Served = false
 			r.d.Seniority.Served = true
 		}},
@@ -346,7 +346,7 @@ func TestSlaveIsJoiningUntilItsVoteCounts(t *testing.T) {
 		{"a free seat awaits it", true, func(r *rig) { r.storeEverywhere(votersNamed(2, "bc")) }},
 		{"no list is agreed", false, func(r *rig) {
 			r.storeEverywhere(votersNamed(2, "bc"))
-			r.dropList()
+			r.dropAgreedVoters()
 		}},
 		{"it is storing the list that admits it", true, beAdmitted},
 		{"it has stored that list", false, func(r *rig) {
@@ -379,7 +379,7 @@ func TestOnlyAnAgreedVoterOffersItsSeatAndOnlyOnce(t *testing.T) {
 			r.now += time.Second
 		}},
 		{"a spare", 0, func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }},
-		{"no list is agreed", 0, (*rig).dropList},
+		{"no list is agreed", 0, (*rig).dropAgreedVoters},
 		{"the rule to agree is off", 0, func(r *rig) { r.cfg.Off = RuleAgreed }},
 		{"the rule to pass the seat on is off", 0, func(r *rig) { r.cfg.Off = RulePassOn }},
 	} {

@@ -63,7 +63,7 @@ func TestListIsReportedIfItIsTheFirstOrHasOtherVoters(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"only the version changes", false, func(r *rig) { r.voters.N-- }},
 		{"a voter is added", true, func(r *rig) { r.voters = votersNamed(2, "ab") }},
-		{"it is the first agreed list", true, (*rig).dropList},
+		{"it is the first agreed list", true, (*rig).dropAgreedVoters},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -85,13 +85,13 @@ func TestNewerListIsTakenFromAVoterOrTheFollowedMaster(t *testing.T) {
 			r.follow(r.d)
 			r.d.State = heartbeat.StateStopping
 		}},
-		{"the first list from anybody", true, (*rig).dropList},
+		{"the first list from anybody", true, (*rig).dropAgreedVoters},
 		{"by an instance that the voters reject", false, func(r *rig) {
-			r.dropList()
+			r.dropAgreedVoters()
 			r.strangers = []Stranger{{Name: "d", Agreed: true}}
 		}},
 		{"by an instance without a quorum", false, func(r *rig) {
-			r.dropList()
+			r.dropAgreedVoters()
 			r.cfg.Quorum = 0
 		}},
 		{"by an elected master", false, func(r *rig) {

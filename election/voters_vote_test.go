@@ -148,7 +148,7 @@ func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 		{"a newcomer is in contact", tooFew + awaits + ByForce, unchanged},
 		{"it is silent", tooFew + ByForce, func(r *rig) { r.silence(r.d) }},
 		{"it wants no vote", tooFew + ByForce, func(r *rig) { r.d.Wish = 0 }},
-		{"no list is agreed", tooFew + ByForce, (*rig).dropList},
+		{"no list is agreed", tooFew + ByForce, (*rig).dropAgreedVoters},
 		{"enough voters are heard", enough, func(r *rig) { r.add("b") }},
 	} {
 		t.Run(c.name, func(t *testing.T) {

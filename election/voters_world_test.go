@@ -29,7 +29,7 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 			n.disk.Mark, n.m.View(w.now))
 	}
 	b.live, b.grants = true, true // two others know what was promised
-	n.until(master, 3*down)
+	n.runUntil(master, 3*down)
 	for range 5 {
 		a.p.Voters, b.p.Voters = n.disk.Voters, n.disk.Voters // they store what it changes
 		w.run(delay)
@@ -56,7 +56,7 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 	}
 	a.grants, a.p.Voters, x.p.Voters = false, voters(1, self, a.p.Node, gone), voters(3, a.p.Node, x.p.Node, other)
 	n := w.node(me, quorum(2), saved(election.State{Mark: 1, Reigned: 1, Voters: a.p.Voters}))
-	n.until(claiming, 9*down)
+	n.runUntil(claiming, 9*down)
 	w.run(3 * flight) // x has voted, and is not listed
 	x.live, x.grants = false, false
 	a.p.Voters = voters(2, self, a.p.Node, x.p.Node) // now it is
@@ -74,7 +74,7 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 }
 
 func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
-	w, n, m := following(t, quorum(2), saved(election.State{Promise: 10 * down}))
+	w, n, m := slaveWithMaster(t, quorum(2), saved(election.State{Promise: 10 * down}))
 	w.run(11 * down)
 	m.send(heartbeat.KindHeartbeat)
 	if n.disk.Promise != down {
@@ -108,9 +108,9 @@ func TestEmbargoedVoterRenews(t *testing.T) {
 		change func(*fake)
 		want   bool
 	}{
-		"a reign":                      {func(f *fake) { told(f.reigns(7)) }, true},
-		"a claim":                      {func(f *fake) { told(f.claims(7)) }, false},
-		"a reign of the first release": {func(f *fake) { f.reigns(7) }, false},
+		"a reign":                      {func(f *fake) { told(f.masterOfEpoch(7)) }, true},
+		"a claim":                      {func(f *fake) { told(f.claimEpoch(7)) }, false},
+		"a reign of the first release": {func(f *fake) { f.masterOfEpoch(7) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -128,20 +128,20 @@ func TestEmbargoedVoterRenews(t *testing.T) {
 }
 
 func TestVoterGrantsTheOldEpochUntilTheRaisedOneIsStored(t *testing.T) {
-	w, n, m := following(t, quorum(2))
+	w, n, m := slaveWithMaster(t, quorum(2))
 	w.run(down / 5)
 	m.send(heartbeat.KindHeartbeat)
 	n.holdSave = true
 	n.clear()
 	m.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Asks = 9 })
-	g := n.last(heartbeat.KindGrant)
+	g := n.lastSent(heartbeat.KindGrant)
 	if g.Promise.Instance != m.id() || g.Promise.Epoch != 7 || g.Promise.Seq != m.p.Seq {
 		t.Errorf("told %+v before epoch 9 is stored, want a vote for epoch 7", g.Promise)
 	}
 
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
-	if g := n.last(heartbeat.KindGrant); g.Promise.Epoch != 9 {
+	if g := n.lastSent(heartbeat.KindGrant); g.Promise.Epoch != 9 {
 		t.Errorf("told %+v, want epoch 9", g.Promise)
 	}
 }
@@ -158,7 +158,7 @@ func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	voter(high) // keeps the lease, and never stores the list
 	leaving := voter(high + 1)
 	leaving.grants = false
-	n.until(master, 4*down)
+	n.runUntil(master, 4*down)
 	w.run(down)
 	first := n.disk.Voters
 	leaving.p.Voters, leaving.p.Wish = first, 0
@@ -182,7 +182,7 @@ func TestReturningVoterIsJoiningUntilItHasItsSeatBack(t *testing.T) {
 			w := newWorld(t)
 			n := w.node(me, quorum(2), saved(election.State{Mark: 1, Served: true, Since: heartbeat.Version{Epoch: 1}}))
 			list := heartbeat.Voters{Epoch: 5, Quorum: 2}
-			voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2), w.voter(high+2, 2)}
+			voters := []*fake{w.voter(high, 2).masterOfEpoch(5), w.voter(high+1, 2), w.voter(high+2, 2)}
 			for _, f := range voters {
 				list.Add(heartbeat.Seat{Node: [4]byte(f.p.Node[:4]), Mark: 1, Votes: 1})
 			}
@@ -210,7 +210,7 @@ func TestReturningVoterIsJoiningUntilItHasItsSeatBack(t *testing.T) {
 func TestJoiningLastsUntilTheLastStep(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2), saved(election.State{Mark: 1}))
-	voters := []*fake{w.voter(high, 2).reigns(5), w.voter(high+1, 2)}
+	voters := []*fake{w.voter(high, 2).masterOfEpoch(5), w.voter(high+1, 2)}
 	own, dead := [4]byte(n.cfg.Node[:4]), [4]byte{9}
 	publish := func(number uint32, q uint8, others ...[4]byte) {
 		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
@@ -224,10 +224,12 @@ func TestJoiningLastsUntilTheLastStep(t *testing.T) {
 		w.run(2 * down)
 	}
 	publish(1, 2, dead)
-	if publish(2, 3, dead, own); !n.m.View(w.now).Joining {
+	publish(2, 3, dead, own)
+	if !n.m.View(w.now).Joining {
 		t.Error("it counts as one of four voters, of which three are needed")
 	}
-	if publish(3, 2, own); n.m.View(w.now).Joining {
+	publish(3, 2, own)
+	if n.m.View(w.now).Joining {
 		t.Error("it does not count after the last step")
 	}
 }
@@ -243,8 +245,8 @@ func TestRemovedMasterHandsOverAndLosesItsSeat(t *testing.T) {
 	for _, n := range w.nodes {
 		n.step(removalOf(a))
 	}
-	b.until(heartbeat.StateMaster, down)
-	a.until(heartbeat.StateFault, 4*down)
+	b.runUntil(heartbeat.StateMaster, down)
+	a.runUntil(heartbeat.StateFault, 4*down)
 	if v := a.m.View(w.now); !v.Removed || !strings.Contains(v.Fault, "removed") {
 		t.Errorf("Removed is %v, and the fault is %q", v.Removed, v.Fault)
 	}
@@ -259,8 +261,8 @@ func TestRemovedMemberVotesWhileItIsListed(t *testing.T) {
 	b.step(removalOf(b))
 	c.frozen = true
 	w.run(3 * down)
-	a.is(heartbeat.StateMaster)
-	b.is(heartbeat.StateSlave)
+	a.wantState(heartbeat.StateMaster)
+	b.wantState(heartbeat.StateSlave)
 	if why := b.m.View(w.now).Pause; !strings.Contains(why, "removed") {
 		t.Errorf("the reason why it may not become master is %q", why)
 	}
@@ -322,7 +324,7 @@ func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
 			n := w.node(me, quorum(2), func(c *election.Config, _ *election.State) {
 				c.Voters = []heartbeat.NodeID{c.Node, v.p.Node}
 			})
-			n.until(claiming, 3*down)
+			n.runUntil(claiming, 3*down)
 			w.run(flight)
 			v.live = false
 			validVote := func(p *heartbeat.Packet) {
@@ -355,22 +357,22 @@ func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 	c.send(heartbeat.KindHeartbeat) // goes first
 	w.run(delay/10 + 20*time.Millisecond)
 	n.clear()
-	c.claims(5).send(heartbeat.KindClaim)
+	c.claimEpoch(5).send(heartbeat.KindClaim)
 	if n.kinds() != "grant" {
 		t.Fatalf("sent %q", n.kinds())
 	}
 
 	w.run(8*delay + delay/2)
-	n.is(slave)
+	n.wantState(slave)
 
 	n.clear()
-	o.claims(9).send(heartbeat.KindClaim)
+	o.claimEpoch(9).send(heartbeat.KindClaim)
 	if n.kinds() != "refusal" {
 		t.Errorf("sent %q, want a refusal: the promise holds for 9s", n.kinds())
 	}
 
-	o.serves().send(heartbeat.KindWithdraw)
-	if took := n.until(claiming, down); took < delay/2 || took > delay {
+	o.stepDown().send(heartbeat.KindWithdraw)
+	if took := n.runUntil(claiming, down); took < delay/2 || took > delay {
 		t.Errorf("claims %v later, want when the 9s are over", took)
 	}
 }
@@ -384,29 +386,29 @@ func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 			m.p.State, m.p.Epoch, m.p.Asks = stopping, 0, 0
 			m.send(heartbeat.KindHeartbeat)
 		}, false},
-		"slave":              {func(m, _ *fake) { m.serves().send(heartbeat.KindHeartbeat) }, true},
+		"slave":              {func(m, _ *fake) { m.stepDown().send(heartbeat.KindHeartbeat) }, true},
 		"an old resignation": {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 6)) }, false},
 		"a resignation":      {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, m := following(t, quorum(2), without(election.RuleObject))
+			w, n, m := slaveWithMaster(t, quorum(2), without(election.RuleObject))
 			o := w.fake(low)
 			o.p.Quorum = 2
 			o.send(heartbeat.KindHeartbeat)
 			c.say(m, o)
 			n.clear()
-			o.claims(9).send(heartbeat.KindClaim)
+			o.claimEpoch(9).send(heartbeat.KindClaim)
 			if got := countKind(n, heartbeat.KindGrant) == 1; got != c.free {
 				t.Errorf("sent %q, want the vote free: %v", n.kinds(), c.free)
 			}
 		})
 	}
 	// An instance that withdraws its claim frees its own vote.
-	w, n := claimer(t, quorum(2))
+	w, n := claimingNode(t, quorum(2))
 	c := w.fake(low)
 	c.p.Quorum = 2
-	c.claims(5).send(heartbeat.KindClaim)
-	n.want(slave, "withdraw grant", "peer.joined state", guardClosed)
+	c.claimEpoch(5).send(heartbeat.KindClaim)
+	n.want(slave, sent("withdraw grant"), emitted("peer.joined state"), guardClosed)
 }
 
 func resignsAt(m *fake, epoch uint64) func(*heartbeat.Packet) {
@@ -416,7 +418,7 @@ func resignsAt(m *fake, epoch uint64) func(*heartbeat.Packet) {
 }
 
 func TestOldResignationDoesNotEndALaterTerm(t *testing.T) {
-	w, n, m := following(t)
+	w, n, m := slaveWithMaster(t)
 	w.fake(low).send(heartbeat.KindHeartbeat, resignsAt(m, 6))
 	if n.m.View(w.now).Follow.Instance != m.id() {
 		t.Error("the resignation of the epoch 6 has ended the term of the epoch 7")
@@ -426,7 +428,7 @@ func TestOldResignationDoesNotEndALaterTerm(t *testing.T) {
 func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
-	m, r, c := w.fake(high).reigns(7), w.slave(low), w.fake(low+1)
+	m, r, c := w.fake(high).masterOfEpoch(7), w.slave(low), w.fake(low+1)
 	r.p.Quorum, c.p.Quorum = 2, 2
 	for i := range uint64(8) {
 		w.run(delay)
@@ -434,8 +436,8 @@ func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
 	}
 	c.send(heartbeat.KindHeartbeat)
 	n.clear()
-	c.claims(9).send(heartbeat.KindClaim)
-	if p := n.last(heartbeat.KindRefusal); p.Master.Instance != m.id() {
+	c.claimEpoch(9).send(heartbeat.KindClaim)
+	if p := n.lastSent(heartbeat.KindRefusal); p.Master.Instance != m.id() {
 		t.Error("the refusal does not name the master")
 	}
 	if n.disk.Granted != 0 {
@@ -446,36 +448,36 @@ func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
 func TestNamedSuccessorDoesNotClaimDuringItsEmbargo(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2), saved(election.State{Promise: 3 * down}))
-	m := w.slave(high).reigns(7)
+	m := w.slave(high).masterOfEpoch(7)
 	m.p.Quorum = 2
 	w.run(2 * down) // the embargo lasts on
 	m.live = false
 	n.clear()
-	m.serves().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
-	n.want(slave, "", "master", guardClosed)
+	m.stepDown().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
+	n.want(slave, noPackets, emitted("master"), guardClosed)
 }
 
 // That is safe, because the voter has an embargo when it starts again.
 func TestVoteOfADeadVoterCountsUntilItExpires(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2))
+	w, n, a, b := masterWithSlaves(t, quorum(2))
 	b.live, b.grants = false, false
 	w.run(2 * down)
-	n.is(master)
+	n.wantState(master)
 
 	n.clear()
 	a.live, a.grants = false, false
 	n.step(election.Died{Obituary: a.obituary()})
-	n.is(master)
+	n.wantState(master)
 
 	w.run(down)
-	n.is(slave)
+	n.wantState(slave)
 }
 
 // A claim is repeated quickly at first, because a packet may be lost. Later it spares a network that may be overloaded.
 func TestUnansweredClaimBecomesRare(t *testing.T) {
-	w, n, m := following(t, quorum(2))
+	w, n, m := slaveWithMaster(t, quorum(2))
 	n.step(election.Died{Obituary: m.obituary()})
-	n.until(claiming, delay)
+	n.runUntil(claiming, delay)
 	n.clear()
 	from := w.now
 	claims := func() (count int) {
@@ -491,7 +493,7 @@ func TestUnansweredClaimBecomesRare(t *testing.T) {
 		t.Errorf("%d claims in the first %v", got, w.now-from)
 	}
 
-	n.until(slave, 2*down)
+	n.runUntil(slave, 2*down)
 	if took := w.now - from; took < down-delay {
 		t.Errorf("withdrawn after %v", took)
 	}
@@ -501,27 +503,27 @@ func TestUnansweredClaimBecomesRare(t *testing.T) {
 }
 
 func TestMasterWithoutVotesStepsDownExactlyWhenItsGuardEnds(t *testing.T) {
-	w, n, a, b := reigning(t, quorum(2))
+	w, n, a, b := masterWithSlaves(t, quorum(2))
 	a.live, b.live, a.grants, b.grants = false, false, false, false
 	w.run(delay)
 	until := n.guard.Until
-	n.until(slave, 2*down)
+	n.runUntil(slave, 2*down)
 	if late := w.now - until; late < 0 || late > flight {
 		t.Errorf("stops %v after its guard", late)
 	}
 }
 
 func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
-	w, n, _, _ := reigning(t)
-	x := w.slave(low - 1).reigns(1)
+	w, n, _, _ := masterWithSlaves(t)
+	x := w.slave(low - 1).masterOfEpoch(1)
 	x.p.MaxEpoch = 40
 	w.run(2 * delay)
-	n.is(master)
+	n.wantState(master)
 	if n.guard.Epoch != 1 {
 		t.Errorf("epoch %d while another master is heard", n.guard.Epoch)
 	}
 
-	x.serves()
+	x.stepDown()
 	w.run(2 * delay)
 	if n.guard.Epoch != 41 {
 		t.Errorf("epoch %d afterwards, want 41", n.guard.Epoch)
@@ -529,17 +531,17 @@ func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
 }
 
 func TestClaimRaisesAnEpochThatARivalOrAVoterHasUsed(t *testing.T) {
-	w, n := claimer(t)
-	w.fake(high).claims(1).send(heartbeat.KindClaim)
-	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
+	w, n := claimingNode(t)
+	w.fake(high).claimEpoch(1).send(heartbeat.KindClaim)
+	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 2 {
 		t.Errorf("crossed: claims epoch %d, want 2", p.Epoch)
 	}
 
-	w, n = claimer(t, quorum(2))
+	w, n = claimingNode(t, quorum(2))
 	v := w.fake(high)
 	v.p.Quorum = 2
 	v.send(heartbeat.KindRefusal, func(p *heartbeat.Packet) { p.Promise.Epoch = 1 })
-	if p := n.last(heartbeat.KindClaim); p.Epoch != 2 {
+	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 2 {
 		t.Errorf("refused: claims epoch %d, want 2", p.Epoch)
 	}
 }
@@ -563,20 +565,20 @@ func TestLatePacketsAreNoClone(t *testing.T) {
 
 func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 	// A master that is drained during a maintenance resigns, and names no successor.
-	_, n, _, _ := reigning(t)
+	_, n, _, _ := masterWithSlaves(t)
 	n.step(election.SetMaintenance{For: time.Hour})
 	n.step(election.Drain{})
-	n.is(slave)
-	if p := n.last(heartbeat.KindResign); !p.Resigned.Heir.IsZero() {
+	n.wantState(slave)
+	if p := n.lastSent(heartbeat.KindResign); !p.Resigned.Heir.IsZero() {
 		t.Error("names an heir in maintenance")
 	}
 
 	// A drain makes the master resign, although the handover that is under way finds no successor.
-	w, n, _, _ := reigning(t)
+	w, n, _, _ := masterWithSlaves(t)
 	n.step(election.Handover{})
 	n.step(election.Drain{})
 	w.run(delay)
-	n.is(slave)
+	n.wantState(slave)
 
 	// A forced term is not ended by isolation.
 	w = newWorld(t)
@@ -584,13 +586,13 @@ func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 	a, b := w.slave(low), w.slave(high)
 	w.run(delay)
 	n.step(election.Promote{Force: true})
-	w.asMaster(n)
+	w.runUntilMaster(n)
 	a.live, b.live = false, false
 	w.run(3 * down)
-	n.is(master)
+	n.wantState(master)
 
 	// The same version of maintenance stays as it is.
-	_, n, m := following(t)
+	_, n, m := slaveWithMaster(t)
 	o := n.w.fake(low)
 	o.p.Maintenance = heartbeat.Maintenance{Version: 3, Left: time.Minute}
 	o.send(heartbeat.KindHeartbeat)
@@ -666,14 +668,14 @@ func TestSlowDiskDelaysAClaimButDoesNotEndIt(t *testing.T) {
 			if q > 0 {
 				w.voter(low, q)
 			}
-			n.until(claiming, 10*time.Second)
+			n.runUntil(claiming, 10*time.Second)
 			w.run(2 * down)
 			if q > 0 {
-				n.is(claiming)
+				n.wantState(claiming)
 				n.step(election.Saved{Seq: n.saveSeq})
 				n.holdSave = false
 			}
-			n.until(master, 2*delay)
+			n.runUntil(master, 2*delay)
 		})
 	}
 }
@@ -684,8 +686,8 @@ func TestVoteForARivalEndsAClaimThatIsNotYetStored(t *testing.T) {
 	n.holdSave = true
 	c := w.fake(high)
 	c.p.Quorum, c.live = 2, true
-	n.until(claiming, 10*time.Second)
-	c.claims(n.disk.MaxEpoch + 5)
+	n.runUntil(claiming, 10*time.Second)
+	c.claimEpoch(n.disk.MaxEpoch + 5)
 	for range 3 * retries {
 		c.send(heartbeat.KindClaim)
 		w.run(delay)
@@ -713,7 +715,7 @@ func TestVoteThatExpiresWhileItIsStoredIsNotSent(t *testing.T) {
 			w.run(2 * down)
 
 			n.holdSave, candidate.live = true, false
-			candidate.claims(1).send(heartbeat.KindClaim)
+			candidate.claimEpoch(1).send(heartbeat.KindClaim)
 			w.run(saveTime)
 			n.clear()
 			n.step(election.Saved{Seq: n.saveSeq})
