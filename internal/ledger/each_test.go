@@ -9,6 +9,7 @@ func TestPartsAndAttemptsKeepTheirBytes(t *testing.T) {
 		`effect|7||"post"|"1"|""|"ff00000000000001"|0|`,
 		`each|7|completed|"post"|""|""|""|0|`,
 		`end|7|failed|""|""|"no"|"counts"|600|`,
+		`end|7|permanent|""|""|"no"|"retained"|600|`,
 	} {
 		c, err := ParseLine(lineOf(text))
 		if got := c.AppendLine(nil); err != nil || string(got) != string(lineOf(text)) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -24,6 +25,10 @@ var errSuperseded = errors.New("the delivery is superseded")
 
 // parking lists the parked messages. Its methods are safe for concurrent use.
 type parking struct {
+	// isRetained is the latest result of streamKeepsTerminated for this consumer. Only if it is true does the cluster
+	// limit the number of failed messages that it sets aside.
+	isRetained atomic.Bool
+
 	// mu guards the fields below.
 	mu sync.Mutex
 	// latest has the latest delivery of each parked message, by the stream's sequence number.
@@ -62,6 +67,7 @@ func (p *parking) noteConsumer(info *jetstream.ConsumerInfo) {
 	if p.latest == nil || !info.Created.Equal(p.created) {
 		p.latest = map[uint64]*jetstream.MsgMetadata{}
 		p.created = info.Created
+		p.isRetained.Store(false)
 	}
 }
 
@@ -87,8 +93,13 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 	parked := r.parking.add(m.meta)
 	defer r.parking.remove(m.meta)
 
+	blocks := reachesMaxAckPending(parked, m.config)
+	if parked == 1 || blocks {
+		r.parking.isRetained.Store(r.streamKeepsTerminated(ctx))
+	}
+
 	log := r.durable.log.With("id", id, "sequence", m.meta.Sequence.Stream)
-	if reachesMaxAckPending(parked, m.config) && r.streamKeepsTerminated(ctx) {
+	if blocks && r.parking.isRetained.Load() {
 		log.Warn("natshook: a message is set aside, and would block the consumer; after a retry, publish it again")
 		return outcome{err: profiler.Permanent(last.err)}
 	}

@@ -145,7 +145,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 // try delivers a message to the workflow once.
 func (r *reader) try(ctx context.Context, m message, id string) outcome {
 	began := time.Now()
-	exchange := &delivery.Exchange{Last: m.isLast()}
+	exchange := &delivery.Exchange{Last: m.isLast(), Retained: r.parking.isRetained.Load()}
 
 	err := r.workflow.Try(ctx, id, exchange, func(ctx context.Context) error {
 		if err := m.slot.acquire(ctx); err != nil {

@@ -134,3 +134,23 @@ func TestGivenUpMessageStaysAProblemAndNamesItsWayBack(t *testing.T) {
 	wantOrder(t, fmt.Sprint(m.sweep().Problems), "(and 2 more) was given up", "messages retry ID")
 	m.expectListed(admin.MessageGivenUp, "Kafka", "NATS", "Resume")
 }
+
+func TestOnlyCopyIsSetAsideBeyondTheLimit(t *testing.T) {
+	m := newMaster(t)
+	file := splitFile{second: errDeclined}
+	for i := range ledger.MaxKept {
+		m.deliver(fmt.Sprint(i), file.handle)
+	}
+
+	for source, x := range map[string]*delivery.Exchange{
+		"work queue": {},
+		"limits":     {Retained: true},
+		"Kafka":      {Ordered: true},
+	} {
+		_ = m.profiler.Workflow("orders").Deliver(delivery.WithExchange(t.Context(), x), source, file.handle)
+		if want := source == "work queue"; x.SetAside != want {
+			t.Errorf("%s: SetAside is %v, want %v", source, x.SetAside, want)
+		}
+	}
+	m.expectCorrection("work queue")
+}
