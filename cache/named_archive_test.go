@@ -105,6 +105,8 @@ func TestPromiseSaysWhyThereCanBeNoArchive(t *testing.T) {
 	}
 }
 
+// A promise says for how long a workflow's ids are remembered. On a slave, or with a duration of 0, the call succeeds
+// but does not add the archive to the caches.
 func TestPromiseCreatesNoArchiveOnASlaveOrWithoutATime(t *testing.T) {
 	a := openCache(t, withOrdersWorkflow)
 	wantCallResult(t, "Promise on a slave", a.Archive().Promise("orders", time.Hour, 0), nil)
@@ -115,6 +117,8 @@ func TestPromiseCreatesNoArchiveOnASlaveOrWithoutATime(t *testing.T) {
 	wantKeysInAnyOrder(t, "Names on the master", a.Names(), DefaultName)
 }
 
+// A promise to remember ids for an hour is renewed after 50 minutes, by a call with a duration of 0. It therefore still
+// applies after 100 minutes.
 func TestPromiseWithoutATimeRenewsTheLatestOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, withOrdersWorkflow)
@@ -130,6 +134,8 @@ func TestPromiseWithoutATimeRenewsTheLatestOne(t *testing.T) {
 	})
 }
 
+// A workflow promises to remember its ids for 1, 2 and so on up to 9 hours. The archive keeps only eight promises, so
+// that of 9 hours replaces that of 8.
 func TestLongerPromiseReplacesTheLongestAtTheLimitOfPromises(t *testing.T) {
 	const limit = 8
 	a := openMaster(t, withOrdersWorkflow)
@@ -138,8 +144,8 @@ func TestLongerPromiseReplacesTheLongestAtTheLimitOfPromises(t *testing.T) {
 	}
 
 	keys := a.cacheNamed(archive.Name).KeysWithPrefix("")
-	hasReplaced := slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(key, "8h") })
-	if len(keys) != limit || hasReplaced {
+	hasEightHours := slices.ContainsFunc(keys, func(key string) bool { return strings.Contains(key, "8h") })
+	if len(keys) != limit || hasEightHours {
 		t.Errorf("keys of the archive = %q, want %d promises without that of 8 hours", keys, limit)
 	}
 }
@@ -163,12 +169,14 @@ func TestOnlyAMasterRemovesAnIDFromTheArchive(t *testing.T) {
 	a.wantArchivedIn("1", "orders")
 }
 
-// A slave does not know how much memory its peers have.
+// A workflow finishes more messages than the archive can remember for a day. Only the master reports the coming
+// shortage, because a slave does not know how much memory its peers have.
 func TestOnlyAMasterForecastsThatTheArchiveRunsOutOfMemory(t *testing.T) {
+	const messagesPerMinute = 1_000_000
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, withOrdersWorkflow)
 		for range 100 {
-			wantCallResult(t, "Promise", a.Archive().Promise("orders", 24*time.Hour, 1_000_000), nil)
+			wantCallResult(t, "Promise", a.Archive().Promise("orders", 24*time.Hour, messagesPerMinute), nil)
 			time.Sleep(time.Minute)
 		}
 
@@ -190,6 +198,7 @@ func TestMasterDeclaresAnArchiveThatItsLogLacks(t *testing.T) {
 	a.local.archive.declaredInLog = false
 	a.local.tablesByIndex = a.local.tablesByIndex[:1]
 
+	// The promise declares the archive again. Without that, the removal would fail.
 	wantCallResult(t, "Promise", a.Archive().Promise("orders", time.Hour, 0), nil)
 	wantCallResult(t, "Remove from the archive", a.cacheNamed(archive.Name).Remove(t.Context(), "k"), nil)
 }

@@ -20,6 +20,7 @@ func TestBlockHasNoVersionWhileOneOfItsWritesIsUncommitted(t *testing.T) {
 	keys := numberedTestKeys(slotsPerPage)
 	a.write("1", asFinished, keys...)
 
+	// The last key lies in the second block. The version 0 stands for no version.
 	a.putUncommitted(keys[len(keys)-1], "2")
 	if got := a.named().Blocks().Versions[1]; got != 0 {
 		t.Errorf("version before the commit = %d, want 0", got)
@@ -46,7 +47,7 @@ func TestBlocksShowAnEntryOnceUntilItsRemovalIsCommitted(t *testing.T) {
 
 	// This removal belongs to another cache.
 	other := a.cacheNamed("other")
-	_, err := other.Write(t.Context(), "foreign", nil, false)
+	_, err := other.Write(t.Context(), "foreign", nil, asFinished)
 	wantCallResult(t, "Write", err, nil)
 	wantCallResult(t, "Remove", other.Remove(impatientContext(), "foreign"), context.Canceled)
 

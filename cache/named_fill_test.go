@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// The cache has one message and two plain entries. The plain ones count only if they share a limit with messages.
 func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
 	// In this test a message has the value "id=" and its key.
 	messageID := func(value []byte) []byte {

@@ -11,50 +11,52 @@ import (
 // A walk in pages visits each lasting entry exactly once, although entries are added, removed and rewritten between the
 // pages.
 func TestWalkInParts(t *testing.T) {
-	const stay = 5000
+	const lasting, pageSize, changesPerPage = 5000, 700, 500
 	a := start(t, "a", func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}} })
 	a.promote(1)
-	for i := range stay {
+	for i := range lasting {
 		a.put(fmt.Sprint("stays", i), "v")
 		a.put(fmt.Sprint("goes", i), "v")
 	}
 
 	seen := map[string]int{}
-	after, parts := "", 0
-	for more := true; more; parts++ {
+	after, pages := "", 0
+	for more := true; more; pages++ {
 		more = false
-		met := 0
+		onPage := 0
 		a.named().Walk(after, func(e *Entry) bool {
 			seen[e.Key]++
 			after = e.Key
-			met++
-			more = met == 700
+			onPage++
+			more = onPage == pageSize
 			return !more
 		})
 
 		// The removals may include the entry at which the page has ended.
-		for i := range 500 {
-			n := parts*500 + i
+		for i := range changesPerPage {
+			n := pages*changesPerPage + i
 			_ = a.named().Remove(t.Context(), fmt.Sprint("goes", n))
 			a.put(fmt.Sprint("comes", n), "v")
 			// The longer value moves the entry in memory.
-			a.put(fmt.Sprint("stays", n%stay), fmt.Sprintf("%0200d", n))
+			a.put(fmt.Sprint("stays", n%lasting), fmt.Sprintf("%0200d", n))
 		}
 	}
 
-	for i := range stay {
+	for i := range lasting {
 		if n := seen[fmt.Sprint("stays", i)]; n != 1 {
-			t.Fatalf("stays%d came %d times in %d parts", i, n, parts)
+			t.Fatalf("stays%d was visited %d times in %d pages, want once", i, n, pages)
 		}
 	}
-	if parts < 10 {
-		t.Errorf("the walk took %d pages, want at least 10", parts)
+	if pages < 10 {
+		t.Errorf("the walk took %d pages, want at least 10", pages)
 	}
 }
 
-// Keys of one hash are told apart by their names, also where a part ends.
+// A walk orders entries by their hashes, and entries with equal hashes by their keys.
 func TestWalkOrderOfEqualHashes(t *testing.T) {
-	all := []bucket{{7, newEntry("b", 0)}, {7, newEntry("a", 0)}, {6, newEntry("c", 0)}}
+	const lowHash, highHash = 6, 7
+	all := []bucket{{highHash, newEntry("b", 0)}, {highHash, newEntry("a", 0)}, {lowHash, newEntry("c", 0)}}
+
 	slices.SortFunc(all, bucket.compare)
 	if got := all[0].entry.key() + all[1].entry.key() + all[2].entry.key(); got != "cab" {
 		t.Errorf("order of the keys = %s, want cab", got)
@@ -63,15 +65,16 @@ func TestWalkOrderOfEqualHashes(t *testing.T) {
 
 // A caller may change the values that Orphans and OrphansOf return, without changing the cache.
 func TestOrphansAreCopies(t *testing.T) {
-	x := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
+	// The cache has one diverged entry, k=v.
+	local := newReplica(&Config{Caches: []Spec{{Name: DefaultName}}, RingBytes: 1 << 20})
 	id := divergedID{key: "k", term: Reign{Epoch: 1}}
 	rec := (&divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 1}).record(0)
-	if err := x.addDiverged(x.tables[0], rec, 1); err != nil {
+	if err := local.addDiverged(local.tables[0], rec, 1); err != nil {
 		t.Fatal(err)
 	}
 
-	n := &Named{cache: newCache(Config{}), name: x.tables[0].spec.Name}
-	n.cache.local = x
+	n := &Named{cache: newCache(Config{}), name: local.tables[0].spec.Name}
+	n.cache.local = local
 
 	for _, list := range []func() []Entry{n.Orphans, func() []Entry { return n.OrphansOf("k") }} {
 		list()[0].Value[0] = 'x'
@@ -100,41 +103,46 @@ func (i *instance) wantChanges(cur *FlightCursor, want string) {
 // in flight, those that no longer are, and whether the first list is complete.
 func TestFlightChanges(t *testing.T) {
 	t.Parallel()
-	a, commit := openHidingMaster(t, nil)
+	master, commit := openHidingMaster(t, nil)
 	write := func(key string, inFlight bool) {
-		if _, err := a.named().Write(t.Context(), key, nil, inFlight); err != nil {
+		if _, err := master.named().Write(t.Context(), key, nil, inFlight); err != nil {
 			t.Fatal(err)
 		}
 	}
-	var cur, slow FlightCursor
+
+	// The first call with a cursor returns the complete list.
+	var frequent, slow FlightCursor
 	write("a", asInFlight)
 	write("b", asInFlight)
-	a.wantChanges(&cur, "[a b] [] true")
-	a.wantChanges(&slow, "[a b] [] true")
+	master.wantChanges(&frequent, "[a b] [] true")
+	master.wantChanges(&slow, "[a b] [] true")
+
+	// Later calls return only the keys that have begun or ceased to be in flight.
 	write("a", asInFlight)
 	write("b", asFinished)
 	write("c", asInFlight)
 	write("d", asFinished)
-	a.wantChanges(&cur, "[c] [b] false")
-	a.wantChanges(&cur, "[] [] false")
+	master.wantChanges(&frequent, "[c] [b] false")
+	master.wantChanges(&frequent, "[] [] false")
 
-	// Readers see these writes only after the commit, so they are reported again then.
-	a.pendingWrites(map[string]string{"a": "", "e": "1!"})
-	a.wantChanges(&cur, "[a e] [] false")
+	// Entry a is removed, and e begins. Readers see that only after the commit, so both are reported again then.
+	master.pendingWrites(map[string]string{"a": "", "e": "1!"})
+	master.wantChanges(&frequent, "[a e] [] false")
 	commit()
-	a.wantChanges(&cur, "[e] [a] false")
-	a.wantChanges(&cur, "[] [] false")
-	a.wantChanges(&slow, "[c e] [a b] false")
+	master.wantChanges(&frequent, "[e] [a] false")
+	master.wantChanges(&frequent, "[] [] false")
+	master.wantChanges(&slow, "[c e] [a b] false")
 
+	// Too many unread changes are discarded, and each cursor then receives the complete list again.
 	for range minInFlightChanges {
 		write("f", asInFlight)
 		write("f", asFinished)
 	}
-	if len(cur.log.keys) > 0 {
-		t.Errorf("%d keys are kept for readers that have stopped", len(cur.log.keys))
+	if len(frequent.log.keys) > 0 {
+		t.Errorf("%d keys are kept for readers that have stopped", len(frequent.log.keys))
 	}
-	a.wantChanges(&cur, "[c e] [] true")
-	a.wantChanges(&slow, "[c e] [] true")
+	master.wantChanges(&frequent, "[c e] [] true")
+	master.wantChanges(&slow, "[c e] [] true")
 }
 
 // keysWalkedAfter returns the keys that Walk visits, in that order.

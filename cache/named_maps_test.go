@@ -30,38 +30,38 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 	for _, noEviction := range []bool{false, true} {
 		for _, name := range []string{DefaultName, "other"} {
 			t.Run(fmt.Sprint(name, " NoEviction=", noEviction), func(t *testing.T) {
-				a, b := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
-				a.promote(1)
-				b.Follow(a.term(1), a.Addr())
+				master, slave := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
+				master.promote(1)
+				slave.Follow(master.term(1), master.Addr())
 
-				m, _ := a.Named(name)
-				if err := fillMap(a, m); errors.Is(err, ErrMapFull) != noEviction {
-					t.Fatalf("the put into a full map returned %v", err)
+				m, _ := master.Named(name)
+				if err := fillMap(master, m); errors.Is(err, ErrMapFull) != noEviction {
+					t.Fatalf("put into a full map = %v, want ErrMapFull exactly if NoEviction is set", err)
 				}
-				entries, before := m.Map().Len(), a.Status().Maps
+				entries, before := m.Map().Len(), master.Status().Maps
 				if before.Evicted.Count+before.Refused.Count != 1 || entries < 280 {
-					t.Errorf("%d entries, and the status is %+v", entries, before)
+					t.Errorf("got %d entries and %+v, want at least 280 and one eviction or refusal", entries, before)
 				}
 
 				// Write messages until those in flight fill the memory.
 				var err error
-				flying := 0
+				inFlight := 0
 				for n := 0; err == nil; n++ { // 20 finished messages for each one that stays in flight
 					id := fmt.Sprint("m", n)
-					_, err = a.named().Write(t.Context(), id, testMessage(id, entrySize), n%21 == 0)
-					flying = n / 21
+					_, err = master.named().Write(t.Context(), id, testMessage(id, entrySize), n%21 == 0)
+					inFlight = n / 21
 				}
-				if !errors.Is(err, ErrNoMemory) || flying < 10 {
-					t.Errorf("after %d messages in flight: %v", flying, err)
+				if !errors.Is(err, ErrNoMemory) || inFlight < 10 {
+					t.Errorf("got %v after %d messages in flight, want ErrNoMemory after at least 10", err, inFlight)
 				}
 
-				if now := m.Map().Len(); now != entries || a.Status().Maps.Evicted.Count != before.Evicted.Count {
-					t.Errorf("the map had %d entries, and has %d", entries, now)
+				if now := m.Map().Len(); now != entries || master.Status().Maps.Evicted.Count != before.Evicted.Count {
+					t.Errorf("the map has %d entries, want %d and no further eviction", now, entries)
 				}
-				if held, most := a.memory(); held > most {
+				if held, most := master.memory(); held > most {
 					t.Errorf("%d bytes are held, more than %d", held, most)
 				}
-				awaitSameCopy(t, a, b)
+				awaitSameCopy(t, master, slave)
 			})
 		}
 	}
@@ -69,42 +69,51 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 
 // A full map can still be changed and emptied, and messages in flight make a put fail rather than evict.
 func TestFullMap(t *testing.T) {
-	a, ctx := openCache(t, asMaps(refuseWhenFull)), t.Context()
-	a.promote(1)
-	m := a.named().Map()
-	if err := fillMap(a, m); !errors.Is(err, ErrFull) {
-		t.Fatal(err)
-	}
-	value := make([]byte, entrySize)
-	if err := errors.Join(m.Put(ctx, "k0", value), m.Remove(ctx, "k1"), m.Put(ctx, "k1", value)); err != nil {
-		t.Error(err)
+	refusing, ctx := openCache(t, asMaps(refuseWhenFull)), t.Context()
+	refusing.promote(1)
+	m := refusing.named().Map()
+	if err := fillMap(refusing, m); !errors.Is(err, ErrFull) {
+		t.Fatalf("filling the map = %v, want %v", err, ErrFull)
 	}
 
-	b := openCache(t, asMaps(evictWhenFull))
-	b.promote(1)
+	value := make([]byte, entrySize)
+	if err := errors.Join(m.Put(ctx, "k0", value), m.Remove(ctx, "k1"), m.Put(ctx, "k1", value)); err != nil {
+		t.Errorf("changing the full map = %v, want nil", err)
+	}
+
+	// This map may evict, but messages in flight take half of the memory.
+	evicting := openCache(t, asMaps(evictWhenFull))
+	evicting.promote(1)
 	for n := range 200 {
-		if _, err := b.named().Write(ctx, fmt.Sprint(n), testMessage(fmt.Sprint(n), entrySize), true); err != nil {
+		id := fmt.Sprint(n)
+		if _, err := evicting.named().Write(ctx, id, testMessage(id, entrySize), asInFlight); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := fillMap(b, b.named()); !errors.Is(err, ErrMapFull) || !strings.Contains(err.Error(), "messages") {
-		t.Errorf("beside messages in flight: %v", err)
+
+	err := fillMap(evicting, evicting.named())
+	if !errors.Is(err, ErrMapFull) || !strings.Contains(err.Error(), "messages") {
+		t.Errorf("filling the map = %v, want an ErrMapFull that mentions the messages", err)
 	}
 }
 
+// MaxEntries limits a map's entries and the messages separately. With a limit of 2, the cache keeps two of three
+// messages, and refuses the third entry.
 func TestMapWithMaxEntries(t *testing.T) {
 	a := openCache(t, func(cfg *Config) { asMaps(refuseWhenFull)(cfg); cfg.Caches[0].MaxEntries = 2 })
 	a.promote(1)
 	for _, id := range []string{"m1", "m2", "m3"} {
 		a.put(id, string(testMessage(id, 0)))
 	}
+
 	err := fillMap(a, a.named())
 	if all, entries := a.named().Len(), a.named().Map().Len(); !errors.Is(err, ErrMapFull) || all != 4 || entries != 2 {
-		t.Errorf("%d values, of which %d are entries; %v", all, entries, err)
+		t.Errorf("got %d values, %d of them entries, and %v, want 4, 2 and %v", all, entries, err, ErrMapFull)
 	}
 }
 
-// A smaller limit at the next start costs the messages first, and with NoEviction no entry at all.
+// An instance with a map and 200 messages restarts with a quarter of its memory. It drops messages first, so a map of
+// 300 entries stays whole. With NoEviction, even a map of 800 entries does, although it exceeds the limit.
 func TestMapIsLoadedWhole(t *testing.T) {
 	for noEviction, entries := range map[bool]int{false: 300, true: 800} {
 		t.Run(fmt.Sprint("noEviction=", noEviction), func(t *testing.T) {
@@ -131,37 +140,44 @@ func TestMapIsLoadedWhole(t *testing.T) {
 func TestEvictionsAtTheStartCount(t *testing.T) {
 	cfg := Config{Cluster: "test", Name: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"), Dir: t.TempDir()}
 	asMaps(evictWhenFull)(&cfg)
-	a := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
-	a.promote(1)
+	large := start(t, "a", func(c *Config) { *c = cfg; c.MaxBytes *= 4 })
+	large.promote(1)
+
 	const entries = 500
 	for n := range entries {
-		a.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
+		large.put(fmt.Sprint("k", n), strings.Repeat("x", entrySize))
 	}
-	a.stop()
-	b := openCache(t, func(c *Config) { *c = cfg })
-	b.promote(2)
-	if left, evicted := b.named().Len(), int(b.Status().Maps.Evicted.Count); evicted == 0 || left+evicted != entries {
-		t.Errorf("%d of %d entries are left, and %d count as evicted", left, entries, evicted)
+
+	large.stop()
+	small := openCache(t, func(c *Config) { *c = cfg })
+	small.promote(2)
+
+	left, evicted := small.named().Len(), int(small.Status().Maps.Evicted.Count)
+	if evicted == 0 || left+evicted != entries {
+		t.Errorf("%d entries are left and %d evicted, want some evictions and a sum of %d", left, evicted, entries)
 	}
 }
 
 // An entry of a map and a message may have the same key. Writing or removing one does not affect the other.
 func TestEntryAndMessageWithOneKey(t *testing.T) {
+	const firstSize, secondSize = 1, 2 // The size distinguishes the two versions of the message.
+	const noEntry = ""
+
 	for _, id := range []string{"o-17", strings.Repeat("x", MaxKey)} {
 		for _, messageFirst := range []bool{false, true} {
 			a, b, ctx := start(t, "a", asMaps(evictWhenFull)), start(t, "b", asMaps(evictWhenFull)), t.Context()
 			a.promote(1)
 			b.Follow(a.term(1), a.Addr())
 
-			all, m := a.named(), a.named().Map()
-			report := func(size int, inFlight bool) {
+			all, mapView := a.named(), a.named().Map()
+			writeMessage := func(size int, inFlight bool) {
 				if _, err := all.Write(ctx, id, testMessage(id, size), inFlight); err != nil {
 					t.Fatal(err)
 				}
 			}
 
-			// want checks on both instances the entry's value, and the message's size and state.
-			want := func(entry string, size int, inFlight bool) {
+			// wantStored checks on both instances the entry's value, and the message's size and state.
+			wantStored := func(entry string, size int, inFlight bool) {
 				t.Helper()
 				awaitSameCopy(t, a, b)
 				for _, i := range []*instance{a, b} {
@@ -172,57 +188,69 @@ func TestEntryAndMessageWithOneKey(t *testing.T) {
 						t.Fatalf("the entry is %.20q, want %q; %d are listed", e.Value, entry, listed)
 					}
 					if !bytes.Equal(msg.Value, testMessage(id, size)) || msg.InFlight != inFlight {
-						t.Fatalf("the message is %.20q, in flight %v", msg.Value, msg.InFlight)
+						t.Fatalf("message = %.20q, in flight = %v, want the size %d and %v",
+							msg.Value, msg.InFlight, size, inFlight)
 					}
 				}
 			}
 
 			if messageFirst {
-				report(1, true)
-				_ = m.Remove(ctx, id)
-				want("", 1, true)
+				writeMessage(firstSize, asInFlight)
+				_ = mapView.Remove(ctx, id)
+				wantStored(noEntry, firstSize, asInFlight)
 			}
 
-			if err := m.Swap(ctx, id, nil, []byte("paid")); err != nil {
+			if err := mapView.Swap(ctx, id, nil, []byte("paid")); err != nil {
 				t.Fatal(err)
 			}
 			if !messageFirst {
-				report(1, true)
+				writeMessage(firstSize, asInFlight)
 			}
-			want("paid", 1, true)
+			wantStored("paid", firstSize, asInFlight)
 
-			_ = m.Remove(ctx, id)
-			report(2, false)
-			want("", 2, false)
+			_ = mapView.Remove(ctx, id)
+			writeMessage(secondSize, asFinished)
+			wantStored(noEntry, secondSize, asFinished)
 		}
 	}
 }
 
-// The import of a cache.aside asks Replaces, so that it restores an entry beside a message, and the other way round.
+// An entry replaces only an entry, and a message only a message. The import of a cache.aside relies on that to restore
+// an entry beside a message with the same key, and the other way round.
 func TestReplaces(t *testing.T) {
 	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
+
+	// Kind 0 is an entry, and kind 1 a message. Each key is named after the kind that is stored under it.
 	values := func(id string) [2][]byte { return [2][]byte{[]byte("paid"), testMessage(id, 0)} }
-	for kept, id := range []string{"entry", "message"} {
-		a.put(id, string(values(id)[kept]))
+	for storedKind, id := range []string{"entry", "message"} {
+		a.put(id, string(values(id)[storedKind]))
 		for kind, value := range values(id) {
-			if got := a.named().Replaces(id, value); got != (kind == kept) {
-				t.Errorf("%q replaces the %s: %v", value, id, got)
+			if got := a.named().Replaces(id, value); got != (kind == storedKind) {
+				t.Errorf("Replaces(%q, %q) = %v, want %v", id, value, got, kind == storedKind)
 			}
 		}
 	}
 }
 
-// A master of an earlier release writes a message under its id, and leaves the alternate key alone.
+// A master of an earlier release writes a message under its id, and leaves an outdated version under the alternate key.
+// Readers get the version under the id, and the next write removes the other one.
 func TestSideKeyAfterAnEarlierRelease(t *testing.T) {
 	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
+
+	// An entry has the key, so the message goes to the alternate key.
 	a.put("o", "paid")
-	_, _ = a.named().Write(t.Context(), "o", testMessage("o", 1), true)
-	a.withReplica(func(r *replica) { r.tables[0].set(r.tables[0].peek("o"), "o", testMessage("o", 2), 0, 0, false) })
+	_, _ = a.named().Write(t.Context(), "o", testMessage("o", 1), asInFlight)
+
+	// The earlier release finishes the message, and overwrites the entry with it.
+	a.withReplica(func(r *replica) {
+		r.tables[0].set(r.tables[0].peek("o"), "o", testMessage("o", 2), 0, 0, asFinished)
+	})
 	if e, _ := a.named().Message("o"); e.InFlight {
-		t.Error("the outdated message counts")
+		t.Error("Message returns the outdated version in flight, want the finished one")
 	}
+
 	a.put("o", string(testMessage("o", 3)))
 	if n := a.named().Len(); n != 1 {
 		t.Errorf("%d values are left, want only the message", n)
@@ -244,7 +272,7 @@ func TestWatchFromAListing(t *testing.T) {
 	err := m.WatchFrom(ctx, at, func(changes []Change) {
 		stop()
 		if len(list) != 1 || len(changes) != 1 || changes[0].Key != "between" {
-			t.Errorf("listed %v, and then watched %v", list, changes)
+			t.Errorf("listed %v and watched %v, want one entry and then only the key between", list, changes)
 		}
 	})
 	if err != nil {
@@ -254,41 +282,47 @@ func TestWatchFromAListing(t *testing.T) {
 	// A position that is not in this log is refused.
 	for _, foreign := range []Pos{{Epoch: 2, N: at.N}, {Epoch: 1, N: at.N + 100}} {
 		if err := m.WatchFrom(ctx, foreign, nil); !errors.Is(err, ErrLagged) {
-			t.Errorf("from %v: %v", foreign, err)
+			t.Errorf("WatchFrom(%v) = %v, want %v", foreign, err, ErrLagged)
 		}
 	}
 }
 
 // A master and its slave exchange Config.Greeting. The welcome carries it behind all other fields.
 func TestGreeting(t *testing.T) {
-	a := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
-	a.promote(1)
-	b := start(t, "b", func(cfg *Config) { cfg.NoCopy, cfg.Greeting = true, "hi" })
-	b.Follow(a.term(1), a.Addr())
-	await(t, "b has caught up", b.CaughtUp)
-	if got := a.SlaveGreetings(); len(got) != 1 || got[0] != "hi" {
-		t.Errorf("the greetings of the slaves are %q", got)
+	master := start(t, "a", func(cfg *Config) { cfg.Greeting = "hello" })
+	master.promote(1)
+	slave := start(t, "b", func(cfg *Config) { cfg.NoCopy, cfg.Greeting = true, "hi" })
+
+	slave.Follow(master.term(1), master.Addr())
+	await(t, "the slave has caught up", slave.CaughtUp)
+
+	if got := master.SlaveGreetings(); len(got) != 1 || got[0] != "hi" {
+		t.Errorf("greetings of the slaves = %q, want only hi", got)
 	}
-	if got, other := b.Greeting(a.Instance()), b.Greeting(InstanceID{1}); got != "hello" || other != "" {
-		t.Errorf("the greeting is %q, and that of another instance %q", got, other)
+	if got, other := slave.Greeting(master.Instance()), slave.Greeting(InstanceID{1}); got != "hello" || other != "" {
+		t.Errorf("greetings of the master and of another instance = %q and %q, want hello and none", got, other)
 	}
-	plain := welcome{name: "a"}.marshal()
-	if got := (welcome{name: "a", greeting: "hi"}).marshal(); !bytes.Equal(got, append(plain, "\x02\x00\x02hi"...)) {
-		t.Errorf("the welcome is %x", got)
+
+	want := append(welcome{name: "a"}.marshal(), "\x02\x00\x02hi"...)
+	if got := (welcome{name: "a", greeting: "hi"}).marshal(); !bytes.Equal(got, want) {
+		t.Errorf("welcome = %x, want %x", got, want)
 	}
 }
 
-// An import has the key under which a message was stored at another time.
+// An import may write a message under its alternate key while the cache has it under its id. That replaces the stored
+// message, and adds no second one.
 func TestMessageIsWrittenByItsID(t *testing.T) {
 	a := openCache(t, asMaps(evictWhenFull))
 	a.promote(1)
 	a.put("o", string(testMessage("o", 1)))
+
 	if !a.named().Replaces(alternateKey("o"), testMessage("o", 2)) {
 		t.Error("the message under its alternate key counts as another one")
 	}
+
 	a.put(alternateKey("o"), string(testMessage("o", 2)))
 	if e, _ := a.named().Message("o"); !bytes.Equal(e.Value, testMessage("o", 2)) || a.named().Len() != 1 {
-		t.Errorf("the message is %q, among %d values", e.Value, a.named().Len())
+		t.Errorf("message = %q among %d values, want only the second version", e.Value, a.named().Len())
 	}
 }
 
@@ -325,15 +359,14 @@ func TestMapEvictsEntriesToKeepTheReserveFree(t *testing.T) {
 	wantKeysInAnyOrder(t, "the keys", a.named().KeysWithPrefix(""), "1", "2", "3", "4", "5")
 }
 
-// Messages never evict the entries of a map.
+// A map takes 3 of 6 MiB, and messages never evict its entries. A message of 900 KiB can therefore grow to three times
+// its size, but not to four times.
 func TestMessagesCannotGrowIntoTheMemoryOfMaps(t *testing.T) {
 	for factor, want := range map[int64]bool{3: true, 4: false} {
 		t.Run(fmt.Sprint("factor=", factor), func(t *testing.T) {
 			a := openMaster(t, asMaps(evictWhenFull))
 			a.write(strings.Repeat("v", 1<<20), asFinished, "a", "b", "c")
 			a.write(string(testMessage("order", 900<<10)), asInFlight, "order")
-
-			// The limit is 6 MiB.
 
 			if got := a.named().CanGrow(factor); got != want {
 				t.Errorf("CanGrow(%d) = %v, want %v", factor, got, want)
@@ -390,6 +423,7 @@ func TestMessageIsStoredBesideAnEntryWithItsKey(t *testing.T) {
 	}
 }
 
+// The key has a message, and both swaps expect that it has no value.
 func TestOnlyAMapsSwapTreatsAMessageAsMissing(t *testing.T) {
 	a := openMaster(t, asMaps(evictWhenFull))
 	a.put("k", string(testMessage("k", 0)))

@@ -21,6 +21,8 @@ func TestPeekingFindsNoMessageWhoseFirstWriteIsNotCommitted(t *testing.T) {
 	a := openCache(t)
 	a.promote(1)
 	a.put("order", "1")
+
+	// The put is marked as uncommitted, with no earlier entry for readers to see.
 	a.hideWrite(a.local.tableNamed(DefaultName), "order", nil, a.Pos().N, a.now())
 
 	if value, _ := a.named().PeekMessage("order"); value != nil {

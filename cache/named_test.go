@@ -28,6 +28,7 @@ func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
 	}
 }
 
+// An entry has outlived its time to live. The instance still shows it as a slave, but not once it is master again.
 func TestOnlyTheMasterExpiresAnEntryThatIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, withDefaultSpec(Spec{TimeToLive: time.Minute}))
@@ -60,6 +61,7 @@ func TestPutAndRemoveFailButWriteSucceedsAfterTheLeaseHasExpired(t *testing.T) {
 	})
 }
 
+// This master lacks a quorum, and the contexts have ended. A call that waited would fail with context.Canceled.
 func TestAsynchronousCacheWaitsForNoCommit(t *testing.T) {
 	a := openMaster(t, byQuorum, withDefaultSpec(Spec{}))
 	n := a.named()
@@ -124,19 +126,19 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 			cfg.Caches = append(cfg.Caches, Spec{Name: fmt.Sprint("x", i), Eternal: true})
 		}
 	}
-	other := func(cfg *Config) {
+	withMine := func(cfg *Config) {
 		full(cfg)
 		cfg.Caches[MaxCaches-1] = Spec{Name: "mine", Eternal: true, Synchronous: true}
 	}
 
-	a, b, c := start(t, "a", full), start(t, "b", other), start(t, "c", full)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	c.Follow(a.term(1), a.Addr())
+	first, successor, slave := start(t, "a", full), start(t, "b", withMine), start(t, "c", full)
+	first.promote(1)
+	successor.Follow(first.term(1), first.Addr())
+	slave.Follow(first.term(1), first.Addr())
 
 	// The entries are in flight, so neither cache can be dropped to make room for another.
 	for _, name := range []string{"x0", fmt.Sprint("x", MaxCaches-1)} {
-		x, err := a.Cache.Named(name)
+		x, err := first.Cache.Named(name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,52 +146,54 @@ func TestRemoveFromTheUndeclared(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, i := range []*instance{b, c} {
-		if err := a.Acked(t.Context(), i.Instance(), a.Pos().N); err != nil {
+	for _, i := range []*instance{successor, slave} {
+		if err := first.Acked(t.Context(), i.Instance(), first.Pos().N); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	// Only the new master has the cache "mine".
-	b.promote(2)
-	c.Follow(b.term(2), b.Addr())
-	mine, err := b.Cache.Named("mine")
+	successor.promote(2)
+	slave.Follow(successor.term(2), successor.Addr())
+	mine, err := successor.Cache.Named("mine")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := mine.Remove(t.Context(), "k"); !errors.Is(err, ErrUnknown) {
-		t.Errorf("removal from a cache that the log cannot name: %v", err)
+		t.Errorf("Remove from the cache without an index = %v, want %v", err, ErrUnknown)
 	}
 
-	if err := b.Acked(t.Context(), c.Instance(), b.Pos().N); err != nil {
+	// The cache with the index 0 still has its entry with the same key.
+	if err := successor.Acked(t.Context(), slave.Instance(), successor.Pos().N); err != nil {
 		t.Fatal(err)
 	}
-	there, err := c.Cache.Named("x0")
+	indexZero, err := slave.Cache.Named("x0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := there.Get("k"); !ok {
+	if _, ok := indexZero.Get("k"); !ok {
 		t.Error("a slave lost the entry of another cache")
 	}
 }
 
 // A read renews an entry's time to idle on the master, but not on a slave.
 func TestAReadCountsOnTheMaster(t *testing.T) {
+	const neverUsed = -1
 	idle := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, TimeToIdle: time.Hour}} }
-	a, b := start(t, "a", idle), start(t, "b", idle)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	a.put("k", "v")
-	awaitSameCopy(t, a, b)
+	master, slave := start(t, "a", idle), start(t, "b", idle)
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
+	master.put("k", "v")
+	awaitSameCopy(t, master, slave)
 
-	for i, counts := range map[*instance]bool{a: true, b: false} {
-		i.withReplica(func(r *replica) { r.tables[0].peek("k").usedAt = -1 })
+	for i, wantRenewed := range map[*instance]bool{master: true, slave: false} {
+		i.withReplica(func(r *replica) { r.tables[0].peek("k").usedAt = neverUsed })
 		if _, ok := i.named().Get("k"); !ok {
-			t.Fatalf("%s has lost it", i.cfg.Name)
+			t.Fatalf("Get on %s finds no entry, want one", i.cfg.Name)
 		}
 		i.withReplica(func(r *replica) {
-			if used := r.tables[0].peek("k").usedAt; (used != -1) != counts {
-				t.Errorf("%s: used at %d", i.cfg.Name, used)
+			if used := r.tables[0].peek("k").usedAt; (used != neverUsed) != wantRenewed {
+				t.Errorf("time of the last use on %s = %d, want it renewed = %v", i.cfg.Name, used, wantRenewed)
 			}
 		})
 	}

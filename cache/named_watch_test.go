@@ -82,7 +82,8 @@ func TestWatcherThatWaitsForACommitFailsAtTheShutdown(t *testing.T) {
 	})
 }
 
-// Before the commit, a new listing would have the same position, and the next watch would fail again.
+// The log overflows while a put is uncommitted. The watcher gets ErrLagged only after the commit. Before it, a new
+// listing would have the same position, and the next watch would fail again.
 func TestLagIsReportedOnlyWhenANewListingWouldHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, byQuorum, withLogOfOneMiB)

@@ -16,20 +16,21 @@ func TestSwap(t *testing.T) {
 	a := start(t, "a", nil)
 	n := a.named()
 	if err := n.Swap(t.Context(), "n", nil, []byte("0")); !errors.Is(err, ErrNotMaster) {
-		t.Errorf("on a slave: %v", err)
+		t.Errorf("Swap on a slave = %v, want %v", err, ErrNotMaster)
 	}
 
 	a.promote(1)
 	if err := n.Swap(t.Context(), "n", []byte("0"), []byte("1")); !errors.Is(err, ErrChanged) {
-		t.Errorf("of an entry that is not there: %v", err)
+		t.Errorf("Swap that expects a value of a missing entry = %v, want %v", err, ErrChanged)
 	}
 	if err := n.Swap(t.Context(), "n", nil, []byte("0")); err != nil {
 		t.Fatal(err)
 	}
 	if err := n.Swap(t.Context(), "n", nil, []byte("0")); !errors.Is(err, ErrChanged) {
-		t.Errorf("of none, where there is one: %v", err)
+		t.Errorf("Swap that expects an existing entry to be missing = %v, want %v", err, ErrChanged)
 	}
 
+	// Each worker increments the counter, and tries again if another one was faster.
 	const workers, times = 8, 200
 	var wg sync.WaitGroup
 	for range workers {
@@ -54,19 +55,21 @@ func TestSwap(t *testing.T) {
 	}
 }
 
-// An entry with an empty value is one: what Get and Walk return of it can be swapped.
+// For Swap, nil means that there is no entry. An empty value from Get or Walk must still match its entry.
 func TestSwapEmptyValue(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	n := a.named()
 	a.put("k", "")
+
 	got, _ := n.Get("k")
 	if err := n.Swap(t.Context(), "k", got.Value, []byte{}); err != nil {
-		t.Errorf("what Get returned: %v", err)
+		t.Errorf("Swap that expects the value from Get = %v, want nil", err)
 	}
+
 	n.Walk("", func(e *Entry) bool {
 		if err := n.Swap(t.Context(), "k", e.Value, []byte("v")); err != nil {
-			t.Errorf("what Walk returned: %v", err)
+			t.Errorf("Swap that expects the value from Walk = %v, want nil", err)
 		}
 		return true
 	})
@@ -106,6 +109,8 @@ func TestPutChecksTheSizesOfKeyAndValue(t *testing.T) {
 	}
 }
 
+// Watchers see the second put of a key as an update. In a map, however, an entry moves a message with its key to the
+// alternate key, and so is a new entry.
 func TestPutIsAnUpdateUnlessItMovesAMessageAside(t *testing.T) {
 	message := string(testMessage("k", 0))
 	for _, tt := range []struct {
@@ -166,14 +171,15 @@ func TestOnlyFinishingAnEntryDropsItsDivergedEntries(t *testing.T) {
 		wasInFlight, isInFlight bool
 		want                    int
 	}{
-		{"finishing", true, false, 0},
-		{"an update in flight", true, true, 1},
-		{"an update of a finished entry", false, false, 1},
+		{"finishing", asInFlight, asFinished, 0},
+		{"an update in flight", asInFlight, asInFlight, 1},
+		{"an update of a finished entry", asFinished, asFinished, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			a := openMaster(t)
 			a.write("1", tt.wasInFlight, "k")
 
+			// The master adopts a former master's version of the same key.
 			id := divergedID{table: DefaultName, key: "k", term: Reign{Instance: InstanceID{1}}}
 			a.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("diverged"), originalRecord: 1}
 			a.withReplica(func(*replica) { a.adoptPendingDiverged() })
@@ -218,14 +224,15 @@ func TestPutThatWaitsForRoomFailsWhenWritesEnd(t *testing.T) {
 	})
 }
 
-// Write hides nothing, so it needs no memory for the value that it replaces.
+// The master keeps a replaced value for readers until the commit, and here one such value fills the memory for them. A
+// further Put has to wait. Write is visible at once, so it needs none of that memory.
 func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) {
 	a := openMaster(t, byQuorum, withLogOfOneMiB)
 	a.write(strings.Repeat("v", 1<<20), asFinished, "large")
 	a.putUncommitted("large", "1")
 
 	wantCallResult(t, "Put", a.named().Put(impatientContext(), "put", nil), context.Canceled)
-	_, err := a.named().Write(impatientContext(), "written", nil, false)
+	_, err := a.named().Write(impatientContext(), "written", nil, asFinished)
 	wantCallResult(t, "Write", err, nil)
 	wantKeysInAnyOrder(t, "the keys", a.named().KeysWithPrefix(""), "large", "written")
 }
@@ -273,6 +280,8 @@ func TestPutPausesForALaggingSlaveUnlessItWaitsForACommit(t *testing.T) {
 	} {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			a := openMaster(t, byQuorum, withLogOfOneMiB, withDefaultSpec(Spec{Synchronous: tt.isSynchronous}))
+
+			// These entries nearly fill the log of 1 MiB.
 			value := strings.Repeat("v", 16<<10)
 			a.write(value, asFinished, numberedTestKeys(60)...)
 			if tt.isLagging {

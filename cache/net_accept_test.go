@@ -84,6 +84,7 @@ func TestConnectionWithAnInvalidStartIsNotWelcomed(t *testing.T) {
 	}
 }
 
+// The zero key allows plaintext. It is removed while the cache is reading a hello in plaintext.
 func TestPlaintextThatIsForbiddenDuringTheHandshakeIsRefused(t *testing.T) {
 	s := openCache(t, withID(1), answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA, {}} })
 	forbid := func() {
@@ -99,6 +100,8 @@ func TestPlaintextThatIsForbiddenDuringTheHandshakeIsRefused(t *testing.T) {
 	}
 }
 
+// The mode and the term in a hello determine the kind of a connection. The connection here is encrypted, because calls
+// need a key.
 func TestHelloDecidesWhatAConnectionReceives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1), answersAndServes, func(cfg *Config) { cfg.Keys = [][32]byte{keyA} })
@@ -139,6 +142,7 @@ func TestHelloDecidesWhatAConnectionReceives(t *testing.T) {
 	})
 }
 
+// The hello arrives at instance 1, a slave of the cluster "test".
 func TestRefusalOfAHelloNamesItsReason(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -166,6 +170,7 @@ func TestRefusalOfAHelloNamesItsReason(t *testing.T) {
 	}
 }
 
+// A peer sends a hello. It receives Config.Answer only in modeAsk, and only if the write of the welcome has succeeded.
 func TestOnlyAQuestionWhoseWelcomeWasSentIsAnswered(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -193,6 +198,8 @@ func TestOnlyAQuestionWhoseWelcomeWasSentIsAnswered(t *testing.T) {
 	}
 }
 
+// A connection for calls ends at a frame that is no call, or when an answer cannot be written. The valid call that
+// follows is not answered.
 func TestCallsEndAtAnotherFrameOrAFailedAnswer(t *testing.T) {
 	call := frame.New(frame.Call, []byte("request"))
 	for _, tt := range []struct {

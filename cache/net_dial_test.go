@@ -28,18 +28,19 @@ func TestAsk(t *testing.T) {
 			cfg.Answer = func() []byte { return []byte("I am " + name) }
 		}
 	})
+
 	var answers []string
-	for b := range a.Ask(t.Context()) {
-		answers = append(answers, string(b))
+	for answer := range a.Ask(t.Context()) {
+		answers = append(answers, string(answer))
 	}
 	if len(answers) != 1 || answers[0] != "I am b" {
-		t.Errorf("the answers are %q", answers)
+		t.Errorf("answers = %q, want only that of b", answers)
 	}
 }
 
 func TestDialFailsWithoutAValidWelcome(t *testing.T) {
 	body := welcomeWithLogUpTo(peer2, 3).marshal()
-	accessDenied := []byte{0x15, 3, 3, 0, 2, 2, 49}
+	accessDenied := []byte{0x15, 3, 3, 0, 2, 2, 49} // This is a TLS alert.
 
 	for _, tt := range []struct {
 		name       string
@@ -87,6 +88,8 @@ func TestDialFailsIfItsKeyIsRemovedDuringTheHandshake(t *testing.T) {
 		near, far := net.Pipe()
 		s.expectDialOn(peer2, near)
 
+		// After the first byte has arrived, the dialling side changes to keyB. The peer completes the handshake with
+		// keyA.
 		var serving sync.WaitGroup
 		defer serving.Wait()
 		serving.Go(func() {
@@ -190,6 +193,8 @@ func (i *instance) wantAnswer(want string) {
 	}
 }
 
+// A slave makes two calls. The first connection always answers "old" and a second one "new", so the answer shows which
+// of them was used.
 func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -199,7 +204,7 @@ func TestCallReusesOnlyARecentConnectionToTheSameMaster(t *testing.T) {
 	}{
 		{"a recent connection", answerTimeout/2 - time.Second, scriptedMaster, "old"},
 		{"an idle connection", answerTimeout / 2, scriptedMaster, "new"},
-		{"another master", 0, 2, "new"},
+		{"another master", 0, peer2, "new"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -234,6 +239,7 @@ func TestCallAfterAFailedCallUsesANewConnection(t *testing.T) {
 	}
 }
 
+// Cancelling a call closes its connection. Even if the answer still arrives, the next call must dial anew.
 func TestCallThatIsCancelledAsItsAnswerArrivesLeavesNoClosedConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -274,6 +280,8 @@ func TestClosedPortWithoutAnAddressUsesThatFromGossip(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s := openCache(t, withID(1))
 		s.meetByGossip(n, peer2)
+
+		// The peer refuses connections for long enough that its port counts as closed.
 		for range 2 {
 			_, _ = s.connect(t.Context(), addrOfPeer(peer2))
 			time.Sleep(time.Minute)

@@ -29,6 +29,8 @@ func gossipKeys(keys ...byte) [][32]byte {
 	return list
 }
 
+// Three members find each other through the first one. They notice a promotion, a crash and a graceful stop, and log no
+// warning. The members a, b and c have the ids 1, 2 and 3.
 func TestGossipMembership(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
@@ -39,9 +41,10 @@ func TestGossipMembership(t *testing.T) {
 		b.wantSees(1, 3)
 		c.wantSees(1, 2)
 		if got := a.see(2); got.Name != "node-b" || got.Addr != b.host.addr() || got.Master {
-			t.Errorf("a sees %+v", got)
+			t.Errorf("a sees %+v, want the slave node-b at %v", got, b.host.addr())
 		}
 
+		// Member b begins eight terms in a row, and the others see the last one.
 		for epoch := range uint64(8) {
 			if err := b.Promote(Reign{Epoch: epoch + 1, Instance: InstanceID{2}}); err != nil {
 				t.Fatal(err)
@@ -50,7 +53,7 @@ func TestGossipMembership(t *testing.T) {
 		passTime(2 * time.Second)
 		for _, x := range []*gossipNode{a, c} {
 			if m := x.see(2); !m.Master || m.Term != gossipTerm(Reign{8, InstanceID{2}}) {
-				t.Errorf("%s sees %+v after the promotion", x.cfg.Name, m)
+				t.Errorf("%s sees %+v, want the master of epoch 8", x.cfg.Name, m)
 			}
 		}
 
@@ -64,7 +67,7 @@ func TestGossipMembership(t *testing.T) {
 		a.wantSees()
 		a.stop()
 		if a.goneN[InstanceID{2}] != 1 || a.goneN[InstanceID{3}] != 1 {
-			t.Errorf("a was told of who is gone: %v", a.goneN)
+			t.Errorf("departures reported to a = %v, want one each for b and c", a.goneN)
 		}
 		for _, x := range []*gossipNode{a, b, c} {
 			if w := x.log.warnings(t); len(w) > 0 {
@@ -74,7 +77,8 @@ func TestGossipMembership(t *testing.T) {
 	})
 }
 
-// IPv6 addresses of one link work only with a zone, which gossip cannot carry.
+// A link-local IPv6 address works only with a zone, which gossip cannot carry. Members with such addresses still find
+// each other, and report the addresses with the zone.
 func TestGossipLinkLocal(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		var all []*gossipNode
@@ -87,12 +91,12 @@ func TestGossipLinkLocal(t *testing.T) {
 		all[0].wantSees(2, 3)
 		all[1].wantSees(1, 3)
 		if got := all[1].see(3).Addr; got != all[2].host.addr() {
-			t.Errorf("told %v, which is at %v", got, all[2].host.addr())
+			t.Errorf("address of member 3 = %v, want %v", got, all[2].host.addr())
 		}
 
 		all[0].Learn(all[1].host.addr())
 		if all[0].seeks(port.Unzoned(all[1].host.addr())) {
-			t.Error("a member is learned anew")
+			t.Error("a present member is sought, want it recognised despite the zone")
 		}
 
 		for _, x := range all {
@@ -101,7 +105,7 @@ func TestGossipLinkLocal(t *testing.T) {
 	})
 }
 
-// At equal positions, copies that differ are found also without a ping.
+// Gossip exchanges digests, so a slave notices even without a ping that its copy differs from the master's.
 func TestGossipDigest(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		// Instance a is an empty slave of b, and b has an entry that is not in its log.
@@ -112,14 +116,14 @@ func TestGossipDigest(t *testing.T) {
 		})
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"), func(x *gossipNode) {
 			x.local.tablesByIndex = x.local.tables
-			x.local.tables[0].set(nil, "key", nil, 1, 0, false)
+			x.local.tables[0].set(nil, "key", nil, 1, 0, asFinished)
 		})
 
 		passTime(2 * pushPullInterval)
 		a.stop()
 		b.stop()
 		if a.resyncs == 0 {
-			t.Error("another digest is not noticed")
+			t.Error("the slave has begun no resync, want at least one")
 		}
 	})
 }
@@ -170,41 +174,43 @@ func TestGossipPace(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, gossipPeers("10.0.0.9:7000"))
 		passTime(10 * time.Minute)
-		vain := a.host.dials()
-		if len(vain) < 15 || len(vain) > 40 {
-			t.Errorf("%d dials in ten minutes to a peer that is not there", len(vain))
+		failedDials := a.host.dials()
+		if len(failedDials) < 15 || len(failedDials) > 40 {
+			t.Errorf("dials to an absent peer in ten minutes = %d, want 15 to 40", len(failedDials))
 		}
 
 		a.Learn(n.host(8).addr())
 		passTime(time.Millisecond)
-		if got := len(a.host.dials()); got != len(vain)+1 {
-			t.Errorf("%d dials at once for an address that was learned", got-len(vain))
+		if got := len(a.host.dials()); got != len(failedDials)+1 {
+			t.Errorf("immediate dials to a new address = %d, want 1", got-len(failedDials))
 		}
 
 		a.stop()
 		if w := a.log.warnings(t); len(w) > 0 {
-			t.Errorf("that a peer is away is no warning: %s", w)
+			t.Errorf("warnings = %s, want none", w)
 		}
 
-		for i := range len(vain) - 1 {
-			if gap := vain[i+1].Sub(vain[i]); gap < time.Second {
-				t.Errorf("dial %d came %v after the one before", i+1, gap)
+		for i := range len(failedDials) - 1 {
+			if gap := failedDials[i+1].Sub(failedDials[i]); gap < time.Second {
+				t.Errorf("pause before dial %d = %v, want at least a second", i+1, gap)
 			}
 		}
 	})
 }
 
-// A peer that is there is not joined again and again.
+// After a member has joined its configured peer, it dials only for the periodic exchange of state.
 func TestGossipSettled(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 		passTime(2 * time.Second)
+
 		before := len(b.host.dials())
 		passTime(10 * time.Minute)
 		if got, most := len(b.host.dials())-before, int(10*time.Minute/pushPullInterval); got > most {
-			t.Errorf("%d dials in ten minutes, more than %d exchanges of state", got, most)
+			t.Errorf("dials in ten minutes = %d, want at most %d", got, most)
 		}
+
 		a.stop()
 		b.stop()
 	})
@@ -215,13 +221,15 @@ func TestGossipLearnAgain(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		a := gossipStart(t, n.host(1), 1, nil)
 		defer a.stop()
-		b := n.host(2)
-		for range 120 { // heartbeats tell of it, once a second
-			a.Learn(b.addr())
+		unreachable := n.host(2)
+
+		for range 120 { // A heartbeat names the address once a second.
+			a.Learn(unreachable.addr())
 			passTime(time.Second)
 		}
+
 		if got := len(a.host.dials()); got < 10 || got > 40 {
-			t.Errorf("%d dials in two minutes to an address that is told of and not reached", got)
+			t.Errorf("dials in two minutes = %d, want 10 to 40", got)
 		}
 	})
 }
@@ -261,16 +269,19 @@ func TestGossipGoodbye(t *testing.T) {
 // A member that restarts at the same address replaces its former instance.
 func TestGossipRestart(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		a := gossipStart(t, n.host(1), 1, nil)
-		b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
+		observer := gossipStart(t, n.host(1), 1, nil)
+		crashed := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
 		passTime(2 * time.Second)
-		b.die()
-		c := gossipStart(t, n.host(2), 3, gossipPeers("10.0.0.1:7000"))
+
+		// Instance 3 starts on the host of instance 2.
+		crashed.die()
+		restarted := gossipStart(t, n.host(2), 3, gossipPeers("10.0.0.1:7000"))
 		passTime(15 * time.Second)
-		a.wantSees(3)
-		c.wantSees(1)
-		a.stop()
-		c.stop()
+
+		observer.wantSees(3)
+		restarted.wantSees(1)
+		observer.stop()
+		restarted.stop()
 	})
 }
 
@@ -392,8 +403,9 @@ func TestAbout(t *testing.T) {
 			return a.About(b.Instance()) == want && c.About(b.Instance()) == want
 		})
 	}
+
 	if got := a.About(InstanceID{1}); got != "" {
-		t.Errorf("one that is not there has set %q", got)
+		t.Errorf("text of an unknown instance = %q, want none", got)
 	}
 }
 
@@ -513,6 +525,8 @@ func TestMasterAdvertisesItsOwnTerm(t *testing.T) {
 	}
 }
 
+// Gossip reports a member that advertises followedTerm. With Config.AutoFollow the slave follows it, provided that it
+// is master, the term is its own, and the slave has promised no newer term.
 func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
@@ -525,7 +539,7 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 		{"a master of an older term", true, true, scriptedMaster, Reign{2, InstanceID{3}}, Reign{}},
 		{"a master without AutoFollow", false, true, scriptedMaster, Reign{}, Reign{}},
 		{"a member that is not master yet", true, false, scriptedMaster, Reign{}, Reign{}},
-		{"a master with another instance's term", true, true, 2, Reign{}, Reign{}},
+		{"a master with another instance's term", true, true, peer2, Reign{}, Reign{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := openCache(t, withID(1), func(cfg *Config) { cfg.AutoFollow = tt.autoFollow })
@@ -544,22 +558,24 @@ func TestAutoFollowFollowsOnlyAMasterOfItsOwnCurrentTerm(t *testing.T) {
 	}
 }
 
+// A slave with three records receives a digest by gossip. It marks its copy as damaged and closes the stream only if it
+// is following the sender's log, and the digest differs at the same position.
 func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 	log := welcomeWithLogUpTo(scriptedMaster, 3)
 	snapshot := welcomeWithSnapshotAt(scriptedMaster, 3)
 
 	for _, tt := range []struct {
-		name    string
-		mode    streamMode
-		welcome welcome
-		from    byte
-		change  func(*digest)
-		want    bool
+		name       string
+		mode       streamMode
+		welcome    welcome
+		from       byte
+		change     func(*digest)
+		wantResync bool
 	}{
 		{"another hash", modeFollow, log, scriptedMaster, func(d *digest) { d.Hash++ }, true},
 		{"the same digest", modeFollow, log, scriptedMaster, func(*digest) {}, false},
 		{"another position", modeFollow, log, scriptedMaster, func(d *digest) { d.Pos.N++ }, false},
-		{"another peer", modeFollow, log, 2, func(d *digest) { d.Hash++ }, false},
+		{"another peer", modeFollow, log, peer2, func(d *digest) { d.Hash++ }, false},
 		{"during a pull", modePull, log, scriptedMaster, func(d *digest) { d.Hash++ }, false},
 		{"during a snapshot", modeFollow, snapshot, scriptedMaster, func(d *digest) { d.Hash++ }, false},
 	} {
@@ -572,8 +588,8 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 			tt.change(&d)
 			s.compareDigest(d.append(nil, InstanceID{tt.from}))
 
-			if damaged := s.copyState == copyDamaged; damaged != tt.want || peer.isClosed() != tt.want {
-				t.Errorf("damaged = %v, stream closed = %v, want %v", damaged, peer.isClosed(), tt.want)
+			if damaged := s.copyState == copyDamaged; damaged != tt.wantResync || peer.isClosed() != tt.wantResync {
+				t.Errorf("damaged = %v, stream closed = %v, want %v", damaged, peer.isClosed(), tt.wantResync)
 			}
 		})
 	}
@@ -583,9 +599,9 @@ func TestOnlyTheMastersDigestAtTheSamePositionCausesAResync(t *testing.T) {
 // they seek it at the new address.
 func TestGossipMove(t *testing.T) {
 	for _, tt := range []struct {
-		name  string
-		unmet time.Duration // how long the member is cut off after its move
-		most  time.Duration
+		name   string
+		cutOff time.Duration // how long the member is cut off after its move
+		within time.Duration // how long the others may then take to find it
 	}{
 		{"goodbye", 0, 4 * time.Second},
 		{"goodbye lost", 3 * time.Second, 30 * time.Second},
@@ -601,25 +617,26 @@ func TestGossipMove(t *testing.T) {
 
 				// Member c moves twice.
 				for to := byte(13); to < 15; to++ {
-					was := c.host.addr()
-					n.setCut(to, tt.unmet > 0)
+					oldAddr := c.host.addr()
+					n.setCut(to, tt.cutOff > 0)
 					c.roam(to)
-					passTime(tt.unmet)
+					passTime(tt.cutOff)
 					n.setCut(to, false)
-					passTime(tt.most)
+					passTime(tt.within)
 
-					c.Learn(was)
-					if !c.seeks(was) {
-						t.Error("whoever has the old address now cannot be learnt of")
+					c.Learn(oldAddr)
+					if !c.seeks(oldAddr) {
+						t.Error("the member ignores its old address, want it to seek a peer there")
 					}
 					c.Learn(c.host.addr())
 					if c.seeks(c.host.addr()) {
-						t.Error("its own address is learnt")
+						t.Error("the member seeks a peer at its own address, want it ignored")
 					}
 
 					c.wantSees(1, 2)
 					for _, x := range []*gossipNode{a, b} {
-						x.wantSees(1+2-x.cfg.Instance[0], 3)
+						otherID := 1 + 2 - x.cfg.Instance[0] // This is b for a, and a for b.
+						x.wantSees(otherID, 3)
 						if got := x.see(3).Addr; got != c.host.addr() {
 							t.Errorf("%s is told %v, want %v", x.cfg.Name, got, c.host.addr())
 						}
@@ -630,7 +647,7 @@ func TestGossipMove(t *testing.T) {
 				passTime(30 * time.Second)
 				a.wantSees(2)
 				if !a.seeks(c.host.addr()) {
-					t.Error("who moved and died is not looked for")
+					t.Error("the dead member is not sought, want it sought at its new address")
 				}
 				a.stop()
 				b.stop()
@@ -663,7 +680,7 @@ func TestTellPromise(t *testing.T) {
 			t.Errorf("tell %v: gossip tells %+v, master %v; want %+v", tell, got, master, want)
 		}
 		if got := c.Promised(); got != greater || !got.Outranks(lower) {
-			t.Errorf("promised to %+v", got)
+			t.Errorf("Promised = %+v, want %+v", got, greater)
 		}
 	}
 }

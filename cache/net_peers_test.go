@@ -12,6 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache/internal/port"
 )
 
+// A port counts as closed when dials to it have been failing for a while. If Config.Detour names a second address for
+// the peer, dials to that must have been failing too.
 func TestPortIsClosedOnlyIfItsDetourFailsToo(t *testing.T) {
 	direct := netip.MustParseAddrPort("127.0.0.1:1")
 	failing := netip.MustParseAddrPort("127.0.0.2:1")

@@ -36,12 +36,15 @@ func TestMove(t *testing.T) {
 	}
 	a, b, c := all[0], all[1], all[2]
 	a.promote(1)
-	inSync := func(m *instance, want ...*instance) func() bool {
+
+	// inSync returns the condition that a master and its slaves are in sync, and have each other's current address.
+	inSync := func(master *instance, want ...*instance) func() bool {
 		return func() bool {
 			found := 0
-			for _, s := range m.Status().Followers {
-				for _, w := range want {
-					if f := w.Status().Following; s.InStep && s.Addr == w.Addr() && f.Connected && f.Addr == m.Addr() {
+			for _, s := range master.Status().Followers {
+				for _, slave := range want {
+					f := slave.Status().Following
+					if s.InStep && s.Addr == slave.Addr() && f.Connected && f.Addr == master.Addr() {
 						found++
 					}
 				}
@@ -52,6 +55,7 @@ func TestMove(t *testing.T) {
 	gossipUntil(t, "all are in sync", inSync(a, b, c))
 	snapshots := a.Status().Counters.Snapshots
 
+	// The master writes throughout the moves.
 	ctx, cancel := context.WithCancel(t.Context())
 	puts := make(chan int)
 	go func() {
@@ -65,33 +69,37 @@ func TestMove(t *testing.T) {
 		}
 		puts <- n
 	}()
-	for i, x := range []*instance{b, a} {
-		was := x.Addr()
-		if err := x.Move(on(byte(11 + i))); err != nil {
+
+	// The slave b moves, and then the master a.
+	for i, node := range []*instance{b, a} {
+		oldAddr := node.Addr()
+		if err := node.Move(on(byte(11 + i))); err != nil {
 			t.Fatal(err)
 		}
-		if x.Addr() == was || x.Addr().Port() != was.Port() {
-			t.Errorf("moved from %v to %v", was, x.Addr())
+		if node.Addr() == oldAddr || node.Addr().Port() != oldAddr.Port() {
+			t.Errorf("moved from %v to %v, want another address with the same port", oldAddr, node.Addr())
 		}
-		for _, o := range all {
-			if o != x {
-				gossipUntil(t, o.cfg.Name+" is told where "+x.cfg.Name+" is", func() bool {
-					for _, m := range o.gossip.Members() {
-						if m.Instance == x.Instance() {
-							return m.Addr == x.Addr()
+
+		for _, other := range all {
+			if other != node {
+				gossipUntil(t, other.cfg.Name+" is told where "+node.cfg.Name+" is", func() bool {
+					for _, peer := range other.gossip.Members() {
+						if peer.Instance == node.Instance() {
+							return peer.Addr == node.Addr()
 						}
 					}
 					return false
 				})
 			}
 		}
-		gossipUntil(t, "all are in sync after "+x.cfg.Name+" moved", inSync(a, b, c))
+		gossipUntil(t, "all are in sync after "+node.cfg.Name+" moved", inSync(a, b, c))
 	}
+
 	cancel()
 	n := <-puts
 	awaitSameCopy(t, a, b, c)
 	if got := a.named().Len(); got != n {
-		t.Errorf("%d entries after %d puts", got, n)
+		t.Errorf("got %d entries, want one for each of %d puts", got, n)
 	}
 	if got := a.Status().Counters.Snapshots; got != snapshots {
 		t.Errorf("%d snapshots, want %d", got, snapshots)
@@ -103,10 +111,11 @@ func TestMove(t *testing.T) {
 	if _, ok := a.named().Get("from b"); !ok {
 		t.Error("a does not hold what b has put")
 	}
-	for _, x := range all {
-		if lost := x.countEvents(EventLost) + x.countEvents(EventMaybeLost) + x.countEvents(EventOrphans) +
-			x.countEvents(EventResync); lost > 0 {
-			t.Errorf("%s: %d events tell of a loss", x.cfg.Name, lost)
+
+	for _, node := range all {
+		if lost := node.countEvents(EventLost) + node.countEvents(EventMaybeLost) + node.countEvents(EventOrphans) +
+			node.countEvents(EventResync); lost > 0 {
+			t.Errorf("%s has %d events about a loss, want none", node.cfg.Name, lost)
 		}
 	}
 }
@@ -114,20 +123,21 @@ func TestMove(t *testing.T) {
 // A failed Move leaves the cache at its address. If only the port is in use at the new address, Move chooses another.
 func TestMoveToWhatIsInUse(t *testing.T) {
 	a, b := start(t, "a", nil), start(t, "b", nil)
-	was := a.Addr()
+	oldAddr := a.Addr()
 	if err := a.Move(netip.MustParseAddr("192.0.2.1")); err == nil {
-		t.Error("moved to an address of nobody's")
+		t.Error("Move to an address that this host lacks = nil, want an error")
 	}
-	if a.Addr() != was {
-		t.Errorf("is at %v after a move that failed, was at %v", a.Addr(), was)
+	if a.Addr() != oldAddr {
+		t.Errorf("address after a failed move = %v, want %v", a.Addr(), oldAddr)
 	}
 
-	l, p, err := port.Host{}.Listen(netip.AddrPortFrom(on(21), was.Port()))
+	// The port is taken at the new address. The move succeeds, and a slave can connect.
+	listener, packets, err := port.Host{}.Listen(netip.AddrPortFrom(on(21), oldAddr.Port()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	defer p.Close()
+	defer listener.Close()
+	defer packets.Close()
 	if err := a.Move(on(21)); err != nil {
 		t.Fatal(err)
 	}
@@ -138,25 +148,27 @@ func TestMoveToWhatIsInUse(t *testing.T) {
 
 	a.stop()
 	if err := a.Move(on(22)); err == nil {
-		t.Error("moved after its end")
+		t.Error("Move after the stop = nil, want an error")
 	}
 }
 
 // A cache keeps its port when it moves to an address at which AcceptAt already listens.
 func TestMoveToFurtherAddress(t *testing.T) {
 	a := start(t, "a", nil)
-	was := a.Addr().Port()
+	oldPort := a.Addr().Port()
 	go func() { _ = a.AcceptAt(t.Context(), on(31)) }()
 	await(t, "the further address accepts", func() bool {
-		conn, err := net.Dial("tcp", netip.AddrPortFrom(on(31), was).String())
+		conn, err := net.Dial("tcp", netip.AddrPortFrom(on(31), oldPort).String())
 		return err == nil && conn.Close() == nil
 	})
-	if err := a.Move(on(31)); err != nil || a.Addr().Port() != was {
-		t.Errorf("moved to %v, %v; want port %d", a.Addr(), err, was)
+
+	if err := a.Move(on(31)); err != nil || a.Addr().Port() != oldPort {
+		t.Errorf("moved to %v, %v; want port %d", a.Addr(), err, oldPort)
 	}
 }
 
-// A keeper has a copy of the listener. That copy must not keep the cache from its port when the address returns.
+// The keeper, the process that ends the command's tree, has a copy of the listener. Despite that copy, a cache that
+// moves away and back gets its port again.
 func TestMoveBackWhileAKeeperHasTheListener(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) { cfg.Bind = netip.AddrPortFrom(on(41), 0) })
 	was := a.Addr()
@@ -166,6 +178,7 @@ func TestMoveBackWhileAKeeperHasTheListener(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = keeper.Close() })
+
 		for _, to := range []netip.Addr{on(42), on(41)} {
 			if err := a.Move(to); err != nil || a.Addr() != netip.AddrPortFrom(to, was.Port()) {
 				t.Fatalf("moved to %v, %v; want %v with port %d", a.Addr(), err, to, was.Port())
@@ -176,14 +189,16 @@ func TestMoveBackWhileAKeeperHasTheListener(t *testing.T) {
 
 // A port that the configuration names is never exchanged for another.
 func TestMoveKeepsANamedPort(t *testing.T) {
-	l, p, err := port.Host{}.Listen(netip.AddrPortFrom(on(52), 0))
+	listener, packets, err := port.Host{}.Listen(netip.AddrPortFrom(on(52), 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _, _ = l.Close(), p.Close() }()
-	named := netip.AddrPortFrom(on(51), l.Addr().(*net.TCPAddr).AddrPort().Port())
-	a := start(t, "a", func(cfg *Config) { cfg.Bind = named })
-	if err := a.Move(on(52)); !errors.Is(err, syscall.EADDRINUSE) || a.Addr() != named {
-		t.Errorf("moved to %v, %v; want to stay at %v because the port is in use", a.Addr(), err, named)
+	defer func() { _, _ = listener.Close(), packets.Close() }()
+
+	configured := netip.AddrPortFrom(on(51), listener.Addr().(*net.TCPAddr).AddrPort().Port())
+	a := start(t, "a", func(cfg *Config) { cfg.Bind = configured })
+
+	if err := a.Move(on(52)); !errors.Is(err, syscall.EADDRINUSE) || a.Addr() != configured {
+		t.Errorf("moved to %v, %v; want to stay at %v because the port is in use", a.Addr(), err, configured)
 	}
 }

@@ -26,11 +26,11 @@ import (
 // Silent connections are closed after the handshake's timeout, and do not keep a new connection out.
 func TestPortSilence(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		x := gossipStart(t, n.host(1), 1, nil)
-		defer x.stop()
+		node := gossipStart(t, n.host(1), 1, nil)
+		defer node.stop()
 		from := n.host(2)
 		dial := func() net.Conn {
-			c, err := from.Dial(t.Context(), x.host.addr())
+			c, err := from.Dial(t.Context(), node.host.addr())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -44,9 +44,9 @@ func TestPortSilence(t *testing.T) {
 			silent = append(silent, dial())
 		}
 		if _, err := dial().Read(make([]byte, 1)); err == nil {
-			t.Error("one more at the same instant was let in")
+			t.Error("read on a connection above the limit = nil, want an error")
 		}
-		if got := x.Status().Counters.RefusedBusy; got != 1 {
+		if got := node.Status().Counters.RefusedBusy; got != 1 {
 			t.Errorf("RefusedBusy is %d, want 1", got)
 		}
 
@@ -59,31 +59,33 @@ func TestPortSilence(t *testing.T) {
 		passTime(2 * secure.HandshakeTimeout)
 		for _, c := range silent {
 			if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Errorf("a silent one: %v", err)
+				t.Errorf("read on a silent connection = %v, want it closed by the cache", err)
 			}
 		}
 
-		if got := x.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxUnauthenticated {
-			t.Errorf("with the one that was pushed out and the one that said too little: %+v", got)
+		// The refused and the displaced connection count as busy. All others have timed out, including the new one.
+		if got := node.Status().Counters; got.RefusedBusy != 2 || got.RefusedSlow != secure.MaxUnauthenticated {
+			t.Errorf("counters = %+v, want 2 busy and %d slow", got, secure.MaxUnauthenticated)
 		}
-		if w := x.log.warnings(t); len(w) != 2 {
-			t.Errorf("%d lines for refusals of two kinds: %s", len(w), w)
+		if w := node.log.warnings(t); len(w) != 2 {
+			t.Errorf("got %d warnings, want one for each of the two causes: %s", len(w), w)
 		}
 	})
 }
 
-// Gossip checks the key only after it has read a whole message, so its connections count as strangers' until they end.
+// Gossip checks the key only after it has read a whole message. Its connections therefore count towards the limit of
+// unauthenticated connections until they end.
 func TestPortLimitsGossip(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
-		x := gossipStart(t, n.host(1), 1, nil)
-		defer x.stop()
+		node := gossipStart(t, n.host(1), 1, nil)
+		defer node.stop()
 		from := n.host(2)
 
 		// crowd opens connections that send one byte of gossip, and returns how many of them stay open.
 		crowd := func(size int) (open int) {
 			var ended atomic.Int64
 			for range size {
-				c, err := from.Dial(t.Context(), x.host.addr())
+				c, err := from.Dial(t.Context(), node.host.addr())
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -108,7 +110,7 @@ func TestPortLimitsGossip(t *testing.T) {
 				open, secure.MaxUnauthenticated)
 		}
 
-		if got, want := x.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
+		if got, want := node.Status().Counters.RefusedBusy, uint64(many-secure.MaxUnauthenticated); got != want {
 			t.Errorf("RefusedBusy is %d, want %d", got, want)
 		}
 		passTime(time.Minute)
@@ -169,9 +171,9 @@ func TestPortAcceptFails(t *testing.T) {
 		return list
 	}
 	for _, tt := range []struct {
-		name  string
-		fails []error
-		ends  bool
+		name      string
+		fails     []error
+		permanent bool
 	}{
 		{"no descriptors for long", repeat(syscall.EMFILE, 1000), false},
 		{"aborted", repeat(syscall.ECONNABORTED, 3), false},
@@ -194,14 +196,15 @@ func TestPortAcceptFails(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				done := make(chan error, 1)
 				go func() { done <- c.Run(ctx) }()
-				if tt.ends {
+				if tt.permanent {
 					if err := <-done; err == nil || !errors.Is(err, tt.fails[0]) {
-						t.Errorf("run ended with %v", err)
+						t.Errorf("Run = %v, want %v", err, tt.fails[0])
 					}
 					cancel()
 					return
 				}
 
+				// When the errors are over, the port accepts connections again.
 				passTime(30 * time.Minute)
 				conn, err := n.host(2).Dial(ctx, h.addr())
 				if err != nil {
@@ -211,7 +214,7 @@ func TestPortAcceptFails(t *testing.T) {
 					t.Fatal(err)
 				}
 				if most := len(tt.fails)/10 + 2; len(log.warnings(t)) > most {
-					t.Errorf("%d lines for %d failures", len(log.warnings(t)), len(tt.fails))
+					t.Errorf("got %d warnings, want at most %d", len(log.warnings(t)), most)
 				}
 
 				cancel()
@@ -255,15 +258,15 @@ func TestWarningIsLoggedOnceAMinuteForEachSubject(t *testing.T) {
 func TestRejectLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
-		var c Counters
-		l := newRejectLog(zerolog.New(&out), new(sync.Mutex), &c)
-		lines := func() int {
+		var counters Counters
+		rejects := newRejectLog(zerolog.New(&out), new(sync.Mutex), &counters)
+		newLines := func() int {
 			n := strings.Count(out.String(), "\n")
 			out.Reset()
 			return n
 		}
 
-		a := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
+		peer := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
 		known := []error{
 			secure.ErrWrongKey, secure.ErrNeedsKey, secure.ErrHasNoKey,
 			errCluster, errMalformed, frame.ErrChecksum, errVersion,
@@ -271,36 +274,36 @@ func TestRejectLog(t *testing.T) {
 		}
 		for range 10 {
 			for _, err := range known {
-				l.reject(a, fmt.Errorf("from somebody: %w", err))
+				rejects.reject(peer, fmt.Errorf("from somebody: %w", err))
 			}
 			// A closed connection is not a refusal.
-			l.reject(a, net.ErrClosed)
+			rejects.reject(peer, net.ErrClosed)
 		}
 
 		// The eleven errors have six causes.
-		if n := lines(); n != 6 {
+		if n := newLines(); n != 6 {
 			t.Errorf("%d lines for one address, want 6", n)
 		}
 		if want := (Counters{RefusedKey: 30, RefusedCluster: 10, RefusedMalformed: 30, RefusedTooLarge: 10,
-			RefusedSlow: 10, RefusedBusy: 20}); c != want {
-			t.Errorf("counted %+v, want %+v", c, want)
+			RefusedSlow: 10, RefusedBusy: 20}); counters != want {
+			t.Errorf("counted %+v, want %+v", counters, want)
 		}
 
-		l.reject(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 2}, os.ErrDeadlineExceeded)
-		if n := lines(); n != 0 {
-			t.Errorf("%d lines for another port of the same address", n)
+		rejects.reject(&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 2}, os.ErrDeadlineExceeded)
+		if n := newLines(); n != 0 {
+			t.Errorf("%d lines for another port of the same address, want 0", n)
 		}
 
 		for i := range 1000 {
-			l.reject(&net.TCPAddr{IP: net.IPv4(198, 18, byte(i>>8), byte(i)), Port: 1}, os.ErrDeadlineExceeded)
+			rejects.reject(&net.TCPAddr{IP: net.IPv4(198, 18, byte(i>>8), byte(i)), Port: 1}, os.ErrDeadlineExceeded)
 		}
-		if n := lines(); n != maxWarnings-6 {
+		if n := newLines(); n != maxWarnings-6 {
 			t.Errorf("%d lines for 1,000 addresses, want %d", n, maxWarnings-6)
 		}
 
 		time.Sleep(warnInterval)
-		l.reject(a, os.ErrDeadlineExceeded)
-		if n := lines(); n != 1 {
+		rejects.reject(peer, os.ErrDeadlineExceeded)
+		if n := newLines(); n != 1 {
 			t.Errorf("%d lines in the next minute, want 1", n)
 		}
 	})

@@ -31,36 +31,48 @@ func (b *interruptedBuffer) Write(p []byte) (int, error) {
 	return b.Buffer.Write(p)
 }
 
+// A backup and an export have the entries as they were at the start, although all of them are overwritten meanwhile.
 func TestBackupIsOfOnePosition(t *testing.T) {
+	const restoredEpoch = 77 // restoreBackup chooses this epoch.
 	system.MostlyWaits(t)
-	a := openCache(t, withDefaultMemory, func(cfg *Config) { cfg.Cluster = "former" })
-	a.promote(1)
+	master := openCache(t, withDefaultMemory, func(cfg *Config) { cfg.Cluster = "former" })
+	master.promote(1)
+
+	// fill writes the keys 8 down to 0, each with a large value that repeats the letter.
 	fill := func(letter string) {
 		for n := range 9 {
-			a.put(fmt.Sprint(8-n), strings.Repeat(letter, MaxValue))
+			master.put(fmt.Sprint(8-n), strings.Repeat(letter, MaxValue))
 		}
 	}
 	fill("a")
-	want := a.contents()
-	file := &interruptedBuffer{first: func() { fill("b"); a.put("late", "b") }}
-	if err := a.Backup(t.Context(), file, 0); err != nil {
+	want := master.contents()
+
+	// The entries change as soon as the backup writes its first bytes.
+	file := &interruptedBuffer{first: func() { fill("b"); master.put("late", "b") }}
+	if err := master.Backup(t.Context(), file, 0); err != nil {
 		t.Fatal(err)
 	}
+
+	// The restore fails with the least memory, and succeeds with the default.
 	cfg := Config{Cluster: "test", Dir: t.TempDir(), MaxBytes: lowestMaxBytes}
 	if err := restoreBackup(file.Bytes(), cfg); !strings.Contains(fmt.Sprint(err), "max.bytes") {
-		t.Errorf("with too little memory: %v", err)
+		t.Errorf("restore with too little memory = %v, want an error that names max.bytes", err)
 	}
 	cfg.MaxBytes = 0
 	if err := restoreBackup(file.Bytes(), cfg); err != nil {
 		t.Fatal(err)
 	}
-	b := openCache(t, withDefaultMemory, durableIn(cfg.Dir))
-	if !maps.Equal(b.contents(), want) || b.Pos().Epoch != 77 || !b.Integrity().Intact {
-		t.Errorf("the restored copy at %v differs, or is not intact: %+v", b.Pos(), b.Integrity())
+
+	restored := openCache(t, withDefaultMemory, durableIn(cfg.Dir))
+	isEqual := maps.Equal(restored.contents(), want)
+	if !isEqual || restored.Pos().Epoch != restoredEpoch || !restored.Integrity().Intact {
+		t.Errorf("equal = %v at %v with %+v, want an equal and intact copy in epoch %d",
+			isEqual, restored.Pos(), restored.Integrity(), restoredEpoch)
 	}
 
+	// The export still shows each key with the letter b, although its callback writes c.
 	var got string
-	a.Export("", func(_ string, e *Entry) bool {
+	master.Export("", func(_ string, e *Entry) bool {
 		fill("c")
 		got += e.Key + string(e.Value[:1])
 		return true
@@ -70,11 +82,12 @@ func TestBackupIsOfOnePosition(t *testing.T) {
 	}
 }
 
+// While a put is uncommitted, a backup fails without writing anything, and an export has the committed value.
 func TestBackupHasOnlyCommittedEntries(t *testing.T) {
 	a := openCache(t, byQuorum)
 	var file bytes.Buffer
 	if err := a.Backup(t.Context(), &file, 0); !errors.Is(err, ErrNotInSync) {
-		t.Errorf("without a master: %v", err)
+		t.Errorf("Backup without a master = %v, want %v", err, ErrNotInSync)
 	}
 
 	a.promote(1)
@@ -87,13 +100,13 @@ func TestBackupHasOnlyCommittedEntries(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
 	if err := a.Backup(ctx, &file, 0); !errors.Is(err, ErrNotInSync) || file.Len() > 0 {
-		t.Errorf("without a quorum: %v, %d bytes", err, file.Len())
+		t.Errorf("Backup without a quorum = %v with %d bytes, want %v and none", err, file.Len(), ErrNotInSync)
 	}
 
 	var got string
 	a.Export("", func(_ string, e *Entry) bool { got += string(e.Value); return true })
 	if got != "committed" {
-		t.Errorf("exported %q", got)
+		t.Errorf("exported %q, want the committed value", got)
 	}
 }
 
@@ -123,10 +136,11 @@ func FuzzBackup(f *testing.F) {
 	})
 }
 
-// The master's status, the slave's own status and its backup agree, whichever of the two has a synchronous cache.
+// A slave takes a backup exactly while its status says that it is in sync, whichever of master and slave has a
+// synchronous cache.
 func TestSlaveInSyncTakesBackups(t *testing.T) {
 	asynchronous := func(*Config) {}
-	for name, c := range map[string]struct{ master, slave func(*Config) }{
+	for name, tt := range map[string]struct{ master, slave func(*Config) }{
 		"asynchronous":             {asynchronous, asynchronous},
 		"synchronous":              {synchronous, synchronous},
 		"only the master waits":    {synchronous, asynchronous},
@@ -135,28 +149,28 @@ func TestSlaveInSyncTakesBackups(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			system.MostlyWaits(t)
-			a, b := start(t, "a", c.master), start(t, "b", c.slave)
-			want := func(inSync bool, when string) {
+			master, slave := start(t, "a", tt.master), start(t, "b", tt.slave)
+			wantInSync := func(inSync bool, when string) {
 				t.Helper()
-				err := b.Backup(t.Context(), io.Discard, 0)
-				if got := b.Status().Following.InStep; got != inSync || (err == nil) != inSync {
-					t.Errorf("%s the slave is in sync: %v, and its backup returns %v", when, got, err)
+				err := slave.Backup(t.Context(), io.Discard, 0)
+				if got := slave.Status().Following.InStep; got != inSync || (err == nil) != inSync {
+					t.Errorf("%s in sync = %v and Backup = %v, want both to show in sync = %v", when, got, err, inSync)
 				}
 			}
 
-			a.promote(1)
-			a.put("k", "v")
-			want(false, "before it connects")
+			master.promote(1)
+			master.put("k", "v")
+			wantInSync(false, "before it connects")
 
-			a.lead(1, b)
-			if b.synchronous {
-				await(t, "the master's confirmation", func() bool { return b.Status().Following.InStep })
+			master.lead(1, slave)
+			if slave.synchronous {
+				await(t, "the master's confirmation", func() bool { return slave.Status().Following.InStep })
 			}
-			want(true, "when the master lists it,")
+			wantInSync(true, "when the master lists it,")
 
-			a.stop()
-			await(t, "the end of the stream", func() bool { return !b.Status().Following.Connected })
-			want(false, "without its master")
+			master.stop()
+			await(t, "the end of the stream", func() bool { return !slave.Status().Following.Connected })
+			wantInSync(false, "without its master")
 		})
 	}
 }
@@ -178,6 +192,8 @@ func TestMasterWithoutALeaseTakesNoBackup(t *testing.T) {
 	}
 }
 
+// A backup waits until the last record of its view is committed. A record with that number from another term does not
+// count, so the wait times out. It fails at once if the master steps down.
 func TestBackupWithAQuorumNeedsTheCommitOfItsOwnLastRecord(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(a *instance, view *pointInTimeView)
@@ -216,6 +232,7 @@ func TestBackupWithAQuorumNeedsTheCommitOfItsOwnLastRecord(t *testing.T) {
 	}
 }
 
+// The cache has one entry of the size of a log segment, and two small ones.
 func TestBackupFillsEachFrameUpToASegment(t *testing.T) {
 	a := openCache(t, withLogOfOneMiB)
 	a.promote(1)
@@ -247,6 +264,8 @@ func TestBackupStopsAtTheFirstErrorOfItsWriter(t *testing.T) {
 	reader, writer := io.Pipe()
 	_ = reader.CloseWithError(errBrokenDisk)
 	wantErrorText(t, view.writeBackup(writer, BackupHeader{}), errBrokenDisk.Error())
+
+	// A backup clears each entry of its view when it has processed it.
 	if view.tables[0].entries[1] == nil {
 		t.Error("the backup has gone on to the last entry")
 	}
@@ -318,11 +337,13 @@ func TestExportOmitsExpiredEntries(t *testing.T) {
 	})
 }
 
+// The committed entry first=1 has two uncommitted updates, so an export has the value 1. It omits that saved value once
+// the log has reassigned the cache's index.
 func TestExportHasOnlyTheCommittedVersionOfAKeyInACacheThatStillExists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := savedMaster(t, withDurableCommits)
 		for _, value := range []string{"2", "3"} {
-			_, err := a.named().BeginPut(t.Context(), "first", []byte(value), false)
+			_, err := a.named().BeginPut(t.Context(), "first", []byte(value), asFinished)
 			a.must(err)
 		}
 		if got, want := a.exported(""), []string{DefaultName + "/first=1"}; !slices.Equal(got, want) {

@@ -28,7 +28,7 @@ func (i *instance) plant(key, value string) {
 		case e != nil:
 			t.set(e, key, []byte(value), e.recordNumber, e.writtenAt, e.inFlight)
 		default:
-			t.set(nil, key, []byte(value), 2, 0, false)
+			t.set(nil, key, []byte(value), 2, 0, asFinished)
 		}
 	})
 }
@@ -94,19 +94,20 @@ func TestCompare(t *testing.T) {
 
 	i := slices.IndexFunc(a.compare().Differing, func(d Difference) bool { return d.Key == "k003" })
 	if d := a.compare().Differing[i]; d.Versions[1].Sum == d.Versions[2].Sum || d.Versions[1].Seq != d.Versions[2].Seq {
-		t.Errorf("another value of the same size: %+v", d)
+		t.Errorf("difference = %+v, want the same record with different sums on b and c", d)
 	}
 }
 
 // A comparison omits a dead instance whose restart has answered. It keeps one with the same name at another address.
 func TestCompareAfterRestart(t *testing.T) {
-	a := Comparison{Equal: true, Copies: []ComparedCopy{
+	result := Comparison{Equal: true, Copies: []ComparedCopy{
 		{Instance: "a"}, {Instance: "a", Fault: "dead"}, {Instance: "b", Fault: "dead"}, {Instance: "b"},
 		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
 	}}
-	a.dropRestartedPeers()
-	if len(a.Copies) != 4 || a.text() != "equal true; c: dead; b: a clone" {
-		t.Errorf("the copies are %+v", a.Copies)
+
+	result.dropRestartedPeers()
+	if len(result.Copies) != 4 || result.text() != "equal true; c: dead; b: a clone" {
+		t.Errorf("copies = %+v, want the live a and b, the dead c, and the clone", result.Copies)
 	}
 }
 
@@ -127,7 +128,10 @@ func TestCompareMany(t *testing.T) {
 		a.put(fmt.Sprintf("k%04d", i), "value")
 	}
 	awaitSameCopy(t, a, b, c)
+
 	b.plant("k0001", "other value")
+
+	// The text has the size of the value on each instance.
 	if got := a.compare().text(); got != "equal false; k0001 a5 b11 c5" {
 		t.Errorf("comparison = %.300s, want only k0001 to differ, on b", got)
 	}
@@ -187,7 +191,7 @@ func compareUnderLoad(t *testing.T) {
 func TestCompareOlder(t *testing.T) {
 	for m := modeFollow; m <= modeCompare; m++ {
 		if v := (hello{mode: m}).marshal()[0]; (v == protocolVersion) != (m != modeCompare) {
-			t.Errorf("mode %d has version %d", m, v)
+			t.Errorf("mode %d has version %d, want %d in all modes but modeCompare", m, v, protocolVersion)
 		}
 	}
 
@@ -228,20 +232,23 @@ func TestCompareOlder(t *testing.T) {
 	}
 }
 
-// An instance that no master has reached yet has an empty copy, which lags.
+// Compare fails before there is a master. Later it notes that a peer which follows no master is at record 0, and does
+// not count that as a difference.
 func TestCompareNewcomer(t *testing.T) {
 	system.MostlyWaits(t)
-	a := start(t, "a", nil)
-	if _, err := a.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
-		t.Errorf("before the first master: %v", err)
+	master := start(t, "a", nil)
+	if _, err := master.named().Compare(t.Context()); err == nil || !strings.Contains(err.Error(), "no master") {
+		t.Errorf("Compare before the first master = %v, want an error that says so", err)
 	}
-	a.promote(1)
-	b := start(t, "b", func(cfg *Config) { cfg.Peers = []string{a.Addr().String()} })
-	await(t, "a sees b", func() bool { return a.Status().Members == 2 })
-	if got := a.compare().text(); got != "equal true; b: its copy is at record 0" {
+
+	master.promote(1)
+	newcomer := start(t, "b", func(cfg *Config) { cfg.Peers = []string{master.Addr().String()} })
+	await(t, "a sees b", func() bool { return master.Status().Members == 2 })
+
+	if got := master.compare().text(); got != "equal true; b: its copy is at record 0" {
 		t.Errorf("comparison = %q, want it to be equal, with b at record 0", got)
 	}
-	if n := b.Status().Counters.RefusedMalformed; n != 0 {
+	if n := newcomer.Status().Counters.RefusedMalformed; n != 0 {
 		t.Errorf("b refused %d questions as malformed", n)
 	}
 }
@@ -290,6 +297,7 @@ func TestCompareRefusesACacheWhoseCopiesNeedNotBeEqual(t *testing.T) {
 	}
 }
 
+// The first dial fails. A second one would be answered, so the unchanged error shows that there is none.
 func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 	a := comparingRig(t)
 	a.answerDials(nil, rigPeerAt(0))
@@ -303,32 +311,36 @@ func TestPeerThatHasFailedIsNotAskedForItsDigestsAgain(t *testing.T) {
 	}
 }
 
+// The local copy has digests for the records 10 and 20. Records before the start of the comparison do not count. The
+// choice is complete if each copy has a digest for the chosen record, or has failed.
 func TestCopiesAreComparedAtTheLatestPositionThatMostShare(t *testing.T) {
-	at := func(records ...uint64) (p ComparedCopy) {
+	digestsAt := func(records ...uint64) (p ComparedCopy) {
 		for _, n := range records {
 			p.digests = append(p.digests, digest{Pos: Pos{1, n}})
 		}
 		return p
 	}
 	for name, c := range map[string]struct {
-		peer        ComparedCopy
-		start, want uint64
-		all         bool
+		peer         ComparedCopy
+		start, want  uint64
+		wantComplete bool
 	}{
-		"both are shared":              {at(10, 20), 10, 20, true},
-		"the earlier one is shared":    {at(10, 15), 10, 10, true},
-		"only one before the start is": {at(10, 15), 11, 20, false},
+		"both are shared":              {digestsAt(10, 20), 10, 20, true},
+		"the earlier one is shared":    {digestsAt(10, 15), 10, 10, true},
+		"only one before the start is": {digestsAt(10, 15), 11, 20, false},
 		"the peer has failed":          {ComparedCopy{Fault: "down"}, 10, 20, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			result := Comparison{Copies: []ComparedCopy{at(10, 20), c.peer}}
-			if all := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || all != c.all {
-				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, all, c.want, c.all)
+			result := Comparison{Copies: []ComparedCopy{digestsAt(10, 20), c.peer}}
+			if complete := result.choosePosition(Pos{1, c.start}); result.Seq != c.want || complete != c.wantComplete {
+				t.Errorf("record %d, complete: %v; want %d and %v", result.Seq, complete, c.want, c.wantComplete)
 			}
 		})
 	}
 }
 
+// The peer b reports that it lacks the local entry k. In the result, "k a1 b-" means that k has one byte on a, and is
+// missing on b.
 func TestSearchListsAnEntryThatThePeerLacksUnlessItHasChangedHereSince(t *testing.T) {
 	for name, c := range map[string]struct {
 		meanwhile func(a *instance)
@@ -353,6 +365,8 @@ func TestSearchListsAnEntryThatThePeerLacksUnlessItHasChangedHereSince(t *testin
 	}
 }
 
+// The local copy has k=v, and the peer b sends its own version. One that was written after the compared record is no
+// difference. In the result, "k a1 b5" means that k has one byte on a, and five on b.
 func TestSearchListsAnEntryOfThePeerOnlyIfItDiffersForGood(t *testing.T) {
 	for name, c := range map[string]struct {
 		later uint64 // how many records after the local entry the peer's entry was written
@@ -390,9 +404,11 @@ func TestSearchDoesNotListAnEntryThatHasArrivedHereMeanwhile(t *testing.T) {
 	}
 }
 
+// The peer reports two hashes as missing. One is that of an unreplicated entry, which has the record number 0, and the
+// other matches no entry. Neither is a difference.
 func TestSearchIgnoresLocalEntriesAndUnknownHashes(t *testing.T) {
 	a := comparingRig(t)
-	local := a.local.tables[0].set(nil, "local", []byte("v"), 0, 0, false)
+	local := a.local.tables[0].set(nil, "local", []byte("v"), 0, 0, asFinished)
 	hashes := []uint64{local.contentHash(), 1<<64 - 1}
 	gone, _ := appendRecordNumbers(nil, hashes)
 	a.answerDials(rigPeerAt(a.Pos().N, frame.New(frame.Gone, gone), frame.New(frame.End, nil)))
@@ -426,6 +442,8 @@ func TestSearchSkipsAPeerWithTheSameDigest(t *testing.T) {
 	}
 }
 
+// The search for differing entries dials a lagging peer again, and waits if the local copy lags. Each case lists the
+// peer's answers to successive dials, and the error that the result should have for that peer.
 func TestSearchWaitsForBothCopiesAndReportsWhyItWasInterrupted(t *testing.T) {
 	const ahead = 100 // This record is beyond the end of the local log.
 	end := frame.New(frame.End, nil)
@@ -453,6 +471,8 @@ func TestSearchWaitsForBothCopiesAndReportsWhyItWasInterrupted(t *testing.T) {
 	}
 }
 
+// Of the master's three peers, b has another value, c agrees, and d has no records. The result lists one difference,
+// and notes that d lags.
 func TestComparisonIsEqualOnlyIfEachPeerThatHasCaughtUpAgrees(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, network *gossipNet) {
 		var all []*instance

@@ -47,6 +47,7 @@ func TestReadFileSaysWhatIsWrongWithAFile(t *testing.T) {
 	}
 }
 
+// The file is first open only for writing, and then closed. The error is that of the system, and reports no damage.
 func TestReadFileDoesNotBlameTheContentForAFailedRead(t *testing.T) {
 	file := openMadeCopy(t, copyFileWith(), os.O_WRONLY)
 	if _, err := ReadFile(file, ignoreReadEntry); !errors.As(err, new(*fs.PathError)) {
@@ -86,7 +87,8 @@ func (f *growingFile) ReadAt(b []byte, at int64) (int, error) {
 	return bytes.NewReader(now).ReadAt(b, at)
 }
 
-// A reader can see a part of a write that crosses the end of a page.
+// A reader can see a part of a write that crosses the end of a page. Whichever part it sees, and for however many
+// reads, it must not report the file as damaged.
 func TestFrameThatAppearsInPartsIsNoDamage(t *testing.T) {
 	whole := frame.New(frame.Live, []byte("some records"))
 	for _, preallocated := range []int{0, 100} {

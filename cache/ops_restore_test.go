@@ -60,7 +60,7 @@ func TestFailedRestoreLeavesNoCopy(t *testing.T) {
 	huge := slices.Concat(partsOfBackup(BackupHeader{Memory: 1 << 40}, entry)...)
 	for name, c := range map[string]struct {
 		file    []byte
-		blocked string
+		blocked string // A directory takes the place of this file.
 		err     string
 	}{
 		"a damaged backup":         {file: withFlippedBit(whole), err: "damaged"},

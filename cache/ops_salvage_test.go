@@ -29,13 +29,14 @@ func TestSalvage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if lost, _, err := Salvage(bytes.NewReader(file), a.Terms(), a.Pos().N); len(lost) > 0 || err != nil {
-		t.Errorf("a whole log has lost %+v, %v", lost, err)
+		t.Errorf("Salvage against the same log = %+v, %v, want nothing", lost, err)
 	}
 
 	other := []Term{{Epoch: 1, Master: InstanceID{1}.String(), From: 1}}
 	lost, shared, err := Salvage(bytes.NewReader(file), other, 100)
 	if len(lost) != 1 || !lost[0].InFlight || lost[0].Existed || shared != 0 || err != nil {
-		t.Errorf("another log has lost %+v after record %d, %v", lost, shared, err)
+		t.Errorf("Salvage against another log = %+v, %d, %v, want one new entry in flight and no shared record",
+			lost, shared, err)
 	}
 
 	if _, _, err := Salvage(strings.NewReader("I am no copy of a cache"), nil, 0); err == nil {
@@ -46,6 +47,7 @@ func TestSalvage(t *testing.T) {
 // An entry and a message with one id are put and removed in each order, and the cluster's log ends after each step.
 // Wherever the message is stored, the lost changes turn what the cluster has into what the file has.
 func TestSalvageByIdentity(t *testing.T) {
+	const ofEntry, ofMessage = 0, 1
 	const steps = 4
 	for story := 0; story < 1<<(2*steps); story += effort.Count(7, 1) {
 		a := openCache(t, func(cfg *Config) { asMaps(evictWhenFull)(cfg); cfg.Dir = t.TempDir() })
@@ -62,8 +64,8 @@ func TestSalvageByIdentity(t *testing.T) {
 			var err error
 			switch m, exists := a.named().Message("o"); {
 			case !removes:
-				_, err = a.named().Write(t.Context(), "o", []byte(now[kind]), kind == 1)
-			case kind == 0:
+				_, err = a.named().Write(t.Context(), "o", []byte(now[kind]), kind == ofMessage)
+			case kind == ofEntry:
 				now[kind], err = "", a.named().Map().Remove(t.Context(), "o")
 			case exists && a.cfg.Maps.isMessage(m.Key, m.Value):
 				now[kind], err = "", a.named().Remove(t.Context(), m.Key)
@@ -80,21 +82,23 @@ func TestSalvageByIdentity(t *testing.T) {
 			states, ends = append(states, now), append(ends, a.Pos().N)
 		}
 
+		// The cluster's log ends after each step in turn. The salvaged changes must lead from there to the final state.
 		file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 		for step, got := range states {
 			lost, _, err := a.cfg.Maps.Salvage(bytes.NewReader(file), a.Terms(), ends[step])
 			for _, s := range lost {
-				kind := len(s.Keys()) - 1
-				if had := states[step][kind]; s.Existed != (had != "") || s.Existed && !s.IsVersion("o", []byte(had)) {
+				kind := len(s.Keys()) - 1 // An entry has one key, and a message two.
+				had := states[step][kind]
+				if s.Existed != (had != "") || s.Existed && !s.IsVersion("o", []byte(had)) {
 					t.Fatalf("%q, from step %d: the cluster has %q, but the change is %+v", states, step, had, s)
 				}
-				if had := []byte(states[step][kind]); s.Existed && s.Outdated(had, ends[steps-1]+1) != (kind == 0) {
+				if s.Existed && s.Outdated([]byte(had), ends[steps-1]+1) != (kind == ofEntry) {
 					t.Fatalf("%q, from step %d: only a message can move without a change: %+v", states, step, s)
 				}
 				got[kind] = string(s.Value)
 			}
 			if got != now || err != nil {
-				t.Fatalf("%q, from step %d: the changes give %q, %v", states, step, got, err)
+				t.Fatalf("%q, from step %d: the changes give %q, %v, want %q", states, step, got, err, now)
 			}
 		}
 		_ = a.Close()
@@ -151,6 +155,8 @@ func describeSalvaged(lost []Salvaged) string {
 	return strings.Join(all, ", ")
 }
 
+// A file has a snapshot and a log, and the cluster has its records up to the number shared. Salvage returns the net
+// effect of the rest. In the results, m|m' is the message m, under its id or its alternate key.
 func TestSalvageReturnsTheLastChangeOfEachEntryAndMessage(t *testing.T) {
 	type log = []oplog.Record
 	op := func(op oplog.Op, key string) oplog.Record { return oplog.Record{Op: op, Key: []byte(key)} }
@@ -204,6 +210,8 @@ func TestSalvageReturnsTheLastChangeOfEachEntryAndMessage(t *testing.T) {
 	}
 }
 
+// A snapshot has an entry from a record after the end of the file's log. The cluster has that record of the same term,
+// so nothing is lost.
 func TestSalvageCountsSnapshotEntriesBeyondTheFilesLogAsShared(t *testing.T) {
 	file := copyFileWith(frame.New(frame.Snapshot, snapshotEntryBytes(fileBase+5, recordOfPut("k", "v"))))
 	if got := describeSalvaged(salvageMadeCopy(t, file, fileBase+5)); got != "" {
@@ -239,6 +247,8 @@ func TestSalvageReturnsAReadErrorWithWhatItHasFound(t *testing.T) {
 	}
 }
 
+// A file and the cluster share the records up to 11. Each case has the cluster's present value and its record. A later
+// record outdates the salvaged change, unless it has only moved a message to its other key.
 func TestSalvagedChangeIsOutdatedByALaterWriteButNotByAMove(t *testing.T) {
 	log := logFrameFrom(11, recordOfPut("m", "message m shared"), recordOfPut("m", "message m lost"))
 	message := salvageMadeCopy(t, copyFileWith(log), 11)[0]

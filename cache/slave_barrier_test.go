@@ -29,6 +29,7 @@ func (i *instance) wantBarrierToReach(want uint64, ids ...byte) {
 	}
 }
 
+// After a barrier for epoch 2, the instance has promised its own term of that epoch, even without peers or records.
 func TestBarrierPromisesItsOwnTerm(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.wantBarrierToReach(0)
@@ -37,6 +38,7 @@ func TestBarrierPromisesItsOwnTerm(t *testing.T) {
 	}
 }
 
+// Peer 2 sends the records 1 to 5, and peer 3 refuses the connection.
 func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -51,6 +53,7 @@ func TestBarrierDoesNotWaitOnceAllPeersHaveAnsweredOrRefused(t *testing.T) {
 	})
 }
 
+// Peer 2 offers three records at once. Peer 3 offers five, later but within the timeout, and is chosen.
 func TestBarrierWaitsBrieflyForASlowPeerWithANewerLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -83,6 +86,8 @@ func TestCancelledBarrierClosesItsSessionsAndReportsNoLoss(t *testing.T) {
 	})
 }
 
+// A peer announces five records, and hangs up without sending them. The future master reports them as lost, unless each
+// acknowledged put has reached a quorum.
 func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.T) {
 	for _, tt := range []struct {
 		name                string
@@ -108,6 +113,7 @@ func TestBarrierReportsUnreachableRecordsUnlessAllPutsWaitForAQuorum(t *testing.
 	}
 }
 
+// Peer 2 announces five records, but sends none. The barrier warns, dials peer 3 a second time, and fetches its four.
 func TestBarrierTurnsToTheNextPeerIfATransferBringsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -161,6 +167,8 @@ func TestCancelledTransferIsNeitherLoggedNorRepeated(t *testing.T) {
 	})
 }
 
+// A peer has offered its records to a barrier. If the local copy has changed since, or the offer has waited too long,
+// the barrier does not use it, and lists the peer for another dial.
 func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
 	for name, outdate := range map[string]func(*instance){
 		"new records":    func(s *instance) { s.copyUpTo(4) },
@@ -184,6 +192,7 @@ func TestOutdatedOfferIsRequestedAgainWithoutAWarning(t *testing.T) {
 	}
 }
 
+// The copy has three records, but is damaged, so Barrier reports record 0.
 func TestDamagedCopyHasNoPositionAfterABarrier(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.copyUpTo(3)
@@ -191,6 +200,8 @@ func TestDamagedCopyHasNoPositionAfterABarrier(t *testing.T) {
 	s.wantBarrierToReach(0)
 }
 
+// A hello states how much memory the sender has for entries. A possible successor uses the field memoryLimit, and an
+// instance that never becomes master uses witnessLimit.
 func TestHelloReportsTheMemoryInTheFieldForTheInstancesRole(t *testing.T) {
 	const room = (lowestMaxBytes - lowestMaxBytes/logShareDivisor) / 2
 	for _, tt := range []struct {
@@ -235,40 +246,44 @@ func TestOnlyAHelloToTheMasterHasAGreetingAndDeclinesEntries(t *testing.T) {
 // open (PROTOCOL.md §10.6).
 func TestBarrierSealsASlave(t *testing.T) {
 	system.MostlyWaits(t)
-	a, b, c := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+	oldMaster, slave, newMaster := start(t, "a", blocking), start(t, "b", blocking), start(t, "c", blocking)
+	oldMaster.promote(1)
+	slave.Follow(oldMaster.term(1), oldMaster.Addr())
+	await(t, "the slave is in sync", func() bool { return oldMaster.countEvents(EventInStep) == 1 })
 
-	if _, err := c.Barrier(t.Context(), 2, []netip.AddrPort{b.Addr()}); err != nil {
+	if _, err := newMaster.Barrier(t.Context(), 2, []netip.AddrPort{slave.Addr()}); err != nil {
 		t.Fatal(err)
 	}
 
 	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
-	if err := a.named().Put(ctx, "late", nil); err == nil {
+	if err := oldMaster.named().Put(ctx, "late", nil); err == nil {
 		t.Error("the old master's put was acknowledged")
 	}
-	if _, ok := b.named().Get("late"); ok {
+	if _, ok := slave.named().Get("late"); ok {
 		t.Error("a sealed slave took a record of the old master")
 	}
 
-	await(t, "the old master to be told", func() bool { return a.countEvents(EventDeposed) > 0 })
+	await(t, "the old master to be told", func() bool { return oldMaster.countEvents(EventDeposed) > 0 })
 }
 
 // A master that answers the barrier of a later epoch stops writing, and cannot begin a term below that epoch.
 func TestBarrierSealsAMaster(t *testing.T) {
-	a, c := start(t, "a", nil), start(t, "c", nil)
-	a.promote(1)
-	a.put("k", "v")
-	if pos, err := c.Barrier(t.Context(), 5, []netip.AddrPort{a.Addr()}); err != nil || pos != a.Pos() {
-		t.Fatalf("%v, %v, want %v", pos, err, a.Pos())
+	const barrierEpoch = 5
+	master, successor := start(t, "a", nil), start(t, "c", nil)
+	master.promote(1)
+	master.put("k", "v")
+
+	pos, err := successor.Barrier(t.Context(), barrierEpoch, []netip.AddrPort{master.Addr()})
+	if err != nil || pos != master.Pos() {
+		t.Fatalf("Barrier = %v, %v, want %v", pos, err, master.Pos())
 	}
-	if err := a.named().Put(t.Context(), "late", nil); !errors.Is(err, ErrNotMaster) {
-		t.Fatalf("put: %v", err)
+
+	if err := master.named().Put(t.Context(), "late", nil); !errors.Is(err, ErrNotMaster) {
+		t.Fatalf("Put after the barrier = %v, want %v", err, ErrNotMaster)
 	}
-	if err := a.Promote(a.term(4)); err == nil {
+	if err := master.Promote(master.term(barrierEpoch - 1)); err == nil {
 		t.Fatal("promoted below an epoch that another instance was promised")
 	}
-	a.promote(6)
+	master.promote(barrierEpoch + 1)
 }

@@ -9,7 +9,7 @@ import (
 // On a slave of 0.7.0 a finished message keeps the memory that it took in flight. If the master's entries were much
 // smaller, it would evict too late, and that slave would discard its copy.
 func TestMasterShrinksNoEntryBesideASlaveOfRelease070(t *testing.T) {
-	for name, c := range map[string]struct {
+	for name, tt := range map[string]struct {
 		change func(*hello)
 		want   uint32
 	}{
@@ -22,31 +22,32 @@ func TestMasterShrinksNoEntryBesideASlaveOfRelease070(t *testing.T) {
 				cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}}
 				cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 			}
-			a := start(t, "a", withMessages)
-			b := start(t, "b", withMessages)
-			a.promote(1)
+			master := start(t, "a", withMessages)
+			slave := start(t, "b", withMessages)
+			master.promote(1)
 
-			h := b.newHello(modeFollow, a.term(1))
-			c.change(&h)
-			s, err := b.dialWith(t.Context(), a.Addr(), func() hello { return h }, 10*time.Second)
+			h := slave.newHello(modeFollow, master.term(1))
+			tt.change(&h)
+			link, err := slave.dialWith(t.Context(), master.Addr(), func() hello { return h }, 10*time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer s.conn.Close()
+			defer link.conn.Close()
 
-			a.write(string(make([]byte, 400)), true, "o-17")
-			a.write(string(make([]byte, 100)), false, "o-17")
+			master.write(string(make([]byte, 400)), asInFlight, "o-17")
+			master.write(string(make([]byte, 100)), asFinished, "o-17")
 
-			a.withReplica(func(r *replica) {
+			master.withReplica(func(r *replica) {
 				got := r.tableNamed(DefaultName).peek("o-17").capacity
-				if got != c.want {
-					t.Errorf("the finished message has room for %d bytes, want %d", got, c.want)
+				if got != tt.want {
+					t.Errorf("the finished message has room for %d bytes, want %d", got, tt.want)
 				}
 			})
 		})
 	}
 }
 
+// Release 0.7.0 does not send shrinksEntries. That field adds the byte 1 at the end of a hello, and changes no other.
 func TestHelloOfRelease070LacksOnlyTheLastByte(t *testing.T) {
 	h := hello{mode: modeFollow, name: "w", canResume: true, acceptsDeltas: true, greeting: "hi", witnessLimit: 1}
 	want := append(h.marshal(), 1)

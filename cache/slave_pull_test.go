@@ -28,6 +28,8 @@ func idleSlave(t *testing.T) *Cache {
 	return c
 }
 
+// A slave that has lost its master pulls records from other slaves after firstPullDelay. If the stream has timed out,
+// the slave has waited already, and pulls at once.
 func TestPullsBeginWhenTheMasterHasBeenLostForASecond(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -59,6 +61,8 @@ func TestNoPullBeginsForAMasterThatIsNoLongerFollowed(t *testing.T) {
 	}
 }
 
+// A welcome from the master normally stops the pulls from other slaves. It does not if the slave has meanwhile stopped
+// following that master, which the cancelled context stands for.
 func TestLateWelcomeOfAFormerMasterLeavesThePulls(t *testing.T) {
 	c := idleSlave(t)
 	c.startPulls(0)
@@ -71,6 +75,8 @@ func TestLateWelcomeOfAFormerMasterLeavesThePulls(t *testing.T) {
 	}
 }
 
+// A slave has sent the hello of an empty copy to its master, while it pulls from other slaves. The master's welcome
+// stops the pulls. It is refused if the hello no longer describes the copy.
 func TestHelloIsStaleIfAPullHasChangedTheCopy(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -94,6 +100,7 @@ func TestHelloIsStaleIfAPullHasChangedTheCopy(t *testing.T) {
 	}
 }
 
+// A stream from another slave has a pulledTerm, and the master's stream has none.
 func TestStoppingThePullsDetachesOnlyAStreamFromASlave(t *testing.T) {
 	for pulledTerm, want := range map[Reign]streamState{followedTerm: stateDisconnected, {}: stateCatchingUp} {
 		t.Run(fmt.Sprint("epoch=", pulledTerm.Epoch), func(t *testing.T) {
@@ -107,6 +114,7 @@ func TestStoppingThePullsDetachesOnlyAStreamFromASlave(t *testing.T) {
 	}
 }
 
+// Only a usable copy may pull records from other slaves. For any other, mayPull returns the reason for the status.
 func TestStateOfTheCopyDecidesAboutPulls(t *testing.T) {
 	for state, want := range map[copyState]string{
 		copyUsable:         "",
@@ -126,28 +134,32 @@ func TestStateOfTheCopyDecidesAboutPulls(t *testing.T) {
 }
 
 func TestTimeWithoutNewRecordsIsReportedOnlyBetweenPulls(t *testing.T) {
+	const lastRecordsAt, now = 2 * time.Second, 5 * time.Second
 	for _, tt := range []struct {
 		name       string
-		through    string
+		source     string
 		pulledTerm Reign
 		want       time.Duration
 	}{
 		{"without a source", "", Reign{}, 0},
 		{"during a pull", "b", followedTerm, 0},
-		{"between pulls", "b", Reign{}, 3 * time.Second},
+		{"between pulls", "b", Reign{}, now - lastRecordsAt},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := idleSlave(t)
-			c.pull.sourceName = tt.through
-			c.pull.lastRecordsAt = 2 * time.Second
+			c.pull.sourceName = tt.source
+			c.pull.lastRecordsAt = lastRecordsAt
 			c.stream.pulledTerm = tt.pulledTerm
-			if got := c.unchangedDespitePulls(5 * time.Second); got != tt.want {
+
+			if got := c.unchangedDespitePulls(now); got != tt.want {
 				t.Errorf("%s the time without new records is %v, want %v", tt.name, got, tt.want)
 			}
 		})
 	}
 }
 
+// An attempt to pull notes in the status why a damaged copy is stuck, and stopPulls clears that. A cancelled attempt
+// that ends afterwards must not note it again.
 func TestCancelledPullLeavesTheStatusAlone(t *testing.T) {
 	c := idleSlave(t)
 	c.copyState = copyDamaged
@@ -166,6 +178,8 @@ func TestCancelledPullLeavesTheStatusAlone(t *testing.T) {
 	}
 }
 
+// A pull dials twice: for the peer's position, and then for its records. Here the second dial times out, so the peer is
+// not remembered as the source for later pulls.
 func TestPeerThatFailsAfterItsFirstAnswerIsNoSource(t *testing.T) {
 	peer := start(t, "b", nil)
 	peer.promote(1)
@@ -216,7 +230,10 @@ func (i *instance) openPull() {
 	}
 }
 
+// A slave with three records pulls the fourth from another slave. Each case violates one rule for pulls, so the frame
+// is refused. With only that rule switched off, it is accepted.
 func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
+	const noRule = ""
 	fill := func(s *instance) {
 		s.limitToLargeEntries(2)
 		addLargeEntries(s.local, 4)
@@ -234,7 +251,7 @@ func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
 		{"a peer in a later epoch", pullrule.SameEpoch, func(s *instance) { s.stream.epoch++ }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			for off, want := range map[pullrule.Rule]error{"": errOldMaster, tt.rule: nil} {
+			for off, want := range map[pullrule.Rule]error{noRule: errOldMaster, tt.rule: nil} {
 				s, _ := newCutOffSlave(t, withPullRuleOff(off))
 				s.openPull()
 				tt.prepare(s)
@@ -247,6 +264,7 @@ func TestEachRuleForbidsAPullUnlessItIsSwitchedOff(t *testing.T) {
 	}
 }
 
+// The hello describes an empty copy, but the slave has three records. Only the rule FreshHello would refuse that.
 func TestOutdatedHelloIsAcceptedIfItsRuleIsSwitchedOff(t *testing.T) {
 	s, _ := newCutOffSlave(t, withPullRuleOff(pullrule.FreshHello))
 	if err := s.onMasterAccepted(t.Context(), &hello{}); err != nil {
@@ -254,6 +272,7 @@ func TestOutdatedHelloIsAcceptedIfItsRuleIsSwitchedOff(t *testing.T) {
 	}
 }
 
+// A pull from another slave does not void the master's last confirmation, unless the rule StaysSure is switched off.
 func TestPullKeepsTheTimeOfTheLastConfirmedAck(t *testing.T) {
 	for off, want := range map[pullrule.Rule]time.Duration{"": time.Second, pullrule.StaysSure: 0} {
 		t.Run(fmt.Sprint("off=", off), func(t *testing.T) {
@@ -268,6 +287,8 @@ func TestPullKeepsTheTimeOfTheLastConfirmedAck(t *testing.T) {
 	}
 }
 
+// A slave receives all the records of another slave. That peer may lag too, so the copy does not count as intact,
+// unless the rule NotInSync is switched off.
 func TestPullDoesNotMakeACopyIntact(t *testing.T) {
 	for off, want := range map[pullrule.Rule]bool{"": false, pullrule.NotInSync: true} {
 		t.Run(fmt.Sprint("off=", off), func(t *testing.T) {
@@ -310,6 +331,7 @@ func TestNoPullBeginsWhileAStreamIsOpen(t *testing.T) {
 	s.wantDials(peer2, 0)
 }
 
+// A slave that cannot reach its master pulls the records 4 and 5 from a peer with the name "source".
 func TestStatusNamesTheSourceAndTheTimeSinceItsLastRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, p := newCutOffSlave(t)
@@ -337,6 +359,8 @@ func TestSlaveDoesNotPullFromItsMaster(t *testing.T) {
 	})
 }
 
+// A slave has been pulling from peer 2, its source. Peer 3 has no newer records, so it becomes the source only if peer
+// 2 does not answer. wantDials counts the dials to peer 3.
 func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
@@ -344,9 +368,9 @@ func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 		wantDials     int
 		wantSource    byte
 	}{
-		{"an active source", false, true, 0, 2},
-		{"an idle source", true, true, 1, 2},
-		{"a source that is gone", false, false, 1, 3},
+		{"an active source", false, true, 0, peer2},
+		{"an idle source", true, true, 1, peer2},
+		{"a source that is gone", false, false, 1, peer3},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			gossipBubble(t, func(t *testing.T, n *gossipNet) {
@@ -372,6 +396,8 @@ func TestOtherPeersAreAskedOnlyIfTheSourceIsIdleOrGone(t *testing.T) {
 	}
 }
 
+// The source has the same three records as the slave. It is a member of the gossip too, but the search for a better
+// source does not dial it again.
 func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
@@ -384,6 +410,8 @@ func TestIdleSourceIsAskedOnlyForItsPositionAndOnlyOnce(t *testing.T) {
 	})
 }
 
+// A slave accepts no snapshot from another slave. The first pull dials twice, for the position and for the records. The
+// second one reports the same reason without a dial.
 func TestPeerThatOffersOnlyASnapshotIsNotAskedAgain(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s, p := newCutOffSlave(t)
@@ -430,13 +458,16 @@ func TestPullThatEndsEarlyIsLoggedAndKeepsItsRecords(t *testing.T) {
 	})
 }
 
+// A peer promises to refuse masters older than the term in a pull's hello. A pull between slaves must cause no such
+// promise, so it sends the zero term, unless the rule NoTerm is switched off.
 func TestHelloOfAPullNamesNoTerm(t *testing.T) {
+	const withRecords = false
 	for off, want := range map[pullrule.Rule]Reign{"": {}, pullrule.NoTerm: {Instance: InstanceID{1}}} {
 		runInBubble(t, fmt.Sprint("off=", off), func(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(off))
 			peer := s.expectPosition(peer2, 3)
 
-			p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, false)
+			p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, withRecords)
 			if got := peer.receivedHello(t).term; got != want {
 				t.Errorf("term in the hello with the rule %q off = %v, want %v", off, got, want)
 			}
@@ -444,7 +475,9 @@ func TestHelloOfAPullNamesNoTerm(t *testing.T) {
 	}
 }
 
+// The slave dials peer 2. It opens a session only if the welcome has that peer's id, and the term that it follows.
 func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
+	const withRecords = true
 	laterTerm := welcomeWithLogUpTo(peer2, 5)
 	laterTerm.term.Epoch++
 
@@ -463,13 +496,15 @@ func TestSlavePullsOnlyFromTheExpectedPeerInTheSameTerm(t *testing.T) {
 			s, p := newCutOffSlave(t, withPullRuleOff(tt.off))
 			s.expectDial(peer2, peerWelcomes(tt.welcome))
 
-			if got := p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, true) != nil; got != tt.want {
+			link := p.dialPeer(t.Context(), *scriptedMember(peer2), followedTerm, withRecords)
+			if got := link != nil; got != tt.want {
 				t.Errorf("a session with %s is opened = %v, want %v", tt.name, got, tt.want)
 			}
 		})
 	}
 }
 
+// The slave has three records of epoch 1, and must not apply the fourth, whose frame names epoch 2.
 func TestPullEndsWhenAFrameNamesALaterEpoch(t *testing.T) {
 	s, _ := newCutOffSlave(t)
 	s.openPull()

@@ -27,6 +27,8 @@ func (i *instance) addScriptedDiverged() {
 	i.pendingDiverged[id] = &divergedEntry{divergedID: id, value: []byte("v"), originalRecord: 7}
 }
 
+// Five records arrive in two frames. On the master's stream, the slave sends one ack for the frames that arrive
+// together, and frame.End is an error. A pull sends no acks, and ends with frame.End.
 func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 	first, second := frameOfRecords(1, 3), frameOfRecords(4, 5)
 	repeat := frame.New(frame.Repeat, second[frame.HeaderSize:])
@@ -59,6 +61,7 @@ func TestStreamIsAcknowledgedAndEndsAsItsModeRequires(t *testing.T) {
 	}
 }
 
+// The master's stream has replaced a pull. The final frame of that pull must not make it a success.
 func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
 	s := openCache(t, withID(1))
 	replaced, _ := s.welcomedBy(modePull, welcomeWithLogUpTo(peer2, 3), peerSends(frame.New(frame.End, nil)))
@@ -69,6 +72,7 @@ func TestPullThatWasReplacedFailsEvenAtItsEnd(t *testing.T) {
 	}
 }
 
+// The disk's writer sends its acks through stream.acker. Neither a pull nor a replaced stream may set that field.
 func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
@@ -95,6 +99,8 @@ func TestDiskWriterCanAcknowledgeOnlyOnTheCurrentStreamFromTheMaster(t *testing.
 	}
 }
 
+// The master sends one frame, and a second later half of the next. The slave sends an ack each time, to show that it is
+// alive. Both name record 0, because the snapshot is incomplete.
 func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -109,6 +115,7 @@ func TestSlaveAcknowledgesWhileALongFrameOfASnapshotArrives(t *testing.T) {
 	})
 }
 
+// The write that fails is that of the slave's diverged entries if it has any, and otherwise that of an ack.
 func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 	for _, hasDiverged := range []bool{false, true} {
 		s := openCache(t, withID(1))
@@ -124,6 +131,7 @@ func TestStreamEndsWhenTheSlaveCannotWrite(t *testing.T) {
 	}
 }
 
+// A slave with one diverged entry receives two more frames. want lists how many such entries it sends after each.
 func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
 	for mode, want := range map[streamMode][]int{modeFollow: {1, 0}, modePull: {0, 0}} {
 		t.Run(fmt.Sprint("mode=", mode), func(t *testing.T) {
@@ -147,6 +155,8 @@ func TestDivergedEntriesAreSentOnceAndOnlyToTheMaster(t *testing.T) {
 	}
 }
 
+// A slave is receiving a snapshot from the master of epoch 1 when it promises a term of epoch 2. If that term is
+// another instance's, the slave accepts only frames that name a newer epoch.
 func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 	other := Reign{2, InstanceID{2}}
 	live := scriptedBatch(frame.Live, oplog.BatchHeader{Epoch: 3, First: 7, Count: 1}, scriptedRecords(7, 7))
@@ -176,8 +186,10 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 }
 
 func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
+	const laterEpoch = 5
 	s := openCache(t, withID(1))
-	replaced, _ := s.welcomedBy(modeFollow, welcomeWithLogUpTo(peer2, 3), peerSends(scriptedPing(5, 0, digest{})))
+	ping := scriptedPing(laterEpoch, 0, digest{})
+	replaced, _ := s.welcomedBy(modeFollow, welcomeWithLogUpTo(peer2, 3), peerSends(ping))
 	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 
 	err := s.receive(replaced.conn, replaced.frames, modeFollow)
@@ -186,6 +198,7 @@ func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
 	}
 }
 
+// The slave has three of its master's nine records when the frame arrives.
 func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 	next := oplog.BatchHeader{Epoch: 1, First: 4, Count: 2, Last: 9}
 	gap := oplog.BatchHeader{Epoch: 1, First: 5, Count: 1, Last: 9}
@@ -215,6 +228,8 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 	}
 }
 
+// A ping carries the master's last record and its digest. The slave has three records, and reports a difference as
+// frame.ErrChecksum.
 func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T) {
 	log := welcomeWithLogUpTo(scriptedMaster, 3)
 	for _, tt := range []struct {
@@ -267,6 +282,8 @@ func TestCopyBecomesIntactWhenItHasAllRecordsThatTheWelcomeAnnounced(t *testing.
 	}
 }
 
+// The old copy has five records, and the master only three. The slave has still not caught up, because the snapshot has
+// yet to arrive.
 func TestLongLogOfTheOldCopyDoesNotEndASnapshot(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.copyUpTo(5)
@@ -278,6 +295,8 @@ func TestLongLogOfTheOldCopyDoesNotEndASnapshot(t *testing.T) {
 	}
 }
 
+// A copy with three records already exceeds its memory. The next record from the master marks it as too large. A frame
+// that skips record 4 counts as damage instead, and a future master's pull ignores the limit.
 func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
@@ -307,64 +326,67 @@ func TestOnlyAValidFrameFromTheMasterIsCheckedAgainstTheMemoryLimit(t *testing.T
 // The master's log decides whether a cache is partly replicated. A slave with another setting requests no snapshot for
 // that.
 func TestLocalRemovalsOnlyOnASlaveCauseNoResync(t *testing.T) {
-	a := start(t, "a", synchronous)
-	b := start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Caches[0].LocalRemovals = true })
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	a.put("k", "v")
-	awaitSameCopy(t, a, b)
+	master := start(t, "a", synchronous)
+	slave := start(t, "b", func(cfg *Config) { synchronous(cfg); cfg.Caches[0].LocalRemovals = true })
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
+	master.put("k", "v")
+	awaitSameCopy(t, master, slave)
 
-	before := b.Status().Following.Silent
+	// Each ping makes the slave compare its digest with the master's.
+	before := slave.Status().Following.Silent
 	await(t, "some pings", func() bool {
-		_, _, until := b.Standing()
-		return until > b.cfg.Now() && b.Status().Following.Silent != before
+		_, _, until := slave.Standing()
+		return until > slave.cfg.Now() && slave.Status().Following.Silent != before
 	})
 
-	b.stop()
-	if n := b.countEvents(EventResync); n != 0 {
-		t.Fatalf("%d resyncs", n)
+	slave.stop()
+	if n := slave.countEvents(EventResync); n != 0 {
+		t.Fatalf("got %d resyncs, want none", n)
 	}
 }
 
-// A copy that differs without a reason is noticed, and fetched anew.
+// A slave's entry is altered without a log record. The slave notices that its digest differs from the master's, and
+// fetches the copy again.
 func TestADifferentCopyIsFetchedAnew(t *testing.T) {
+	const subtract, add = -1, 1
 	system.MostlyWaits(t)
 	for name, spoil := range map[string]func(*table, *entry){
 		"another number": func(x *table, e *entry) {
-			x.updateDigest(e, -1)
+			x.updateDigest(e, subtract)
 			e.recordNumber++
 			e.setChecksum()
-			x.updateDigest(e, 1)
+			x.updateDigest(e, add)
 		},
 		"another value": func(x *table, e *entry) {
-			x.updateDigest(e, -1)
+			x.updateDigest(e, subtract)
 			e.setValue([]byte("w"))
 			e.setChecksum()
-			x.updateDigest(e, 1)
+			x.updateDigest(e, add)
 		},
 		"another flag": func(x *table, e *entry) {
-			x.updateDigest(e, -1)
+			x.updateDigest(e, subtract)
 			x.unlink(e)
 			e.inFlight = true
 			x.link(e)
 			e.setChecksum()
-			x.updateDigest(e, 1)
+			x.updateDigest(e, add)
 		},
 		"an entry too few": func(x *table, e *entry) { x.remove(e) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			a, b := start(t, "a", synchronous), start(t, "b", synchronous)
-			a.promote(1)
-			b.Follow(a.term(1), a.Addr())
-			a.put("k", "v")
-			awaitSameCopy(t, a, b)
+			master, slave := start(t, "a", synchronous), start(t, "b", synchronous)
+			master.promote(1)
+			slave.Follow(master.term(1), master.Addr())
+			master.put("k", "v")
+			awaitSameCopy(t, master, slave)
 
-			b.withReplica(func(r *replica) { spoil(r.tables[0], r.tables[0].peek("k")) })
-			await(t, "the event", func() bool { return b.countEvents(EventResync) == 1 })
+			slave.withReplica(func(r *replica) { spoil(r.tables[0], r.tables[0].peek("k")) })
+			await(t, "the event", func() bool { return slave.countEvents(EventResync) == 1 })
 			await(t, "equal copies", func() bool {
-				return a.sums() == b.sums()
+				return master.sums() == slave.sums()
 			})
-			awaitSameCopy(t, a, b)
+			awaitSameCopy(t, master, slave)
 		})
 	}
 }

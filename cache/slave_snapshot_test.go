@@ -32,6 +32,7 @@ func TestMalformedFrameDiscardsTheSnapshotAndSparesTheOldCopy(t *testing.T) {
 	}
 }
 
+// Five entries arrive half a second apart, so there is an event at the start and after every second entry.
 func TestProgressOfASnapshotIsReportedOnceASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -63,6 +64,7 @@ func newDivergedSlave(t *testing.T) *instance {
 	return s
 }
 
+// The slave's old copy has one entry that the snapshot lacks.
 func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
 	s := newDivergedSlave(t)
 	s.mustHandle(scriptedSnapshotEnd(4))
@@ -72,6 +74,7 @@ func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
 	}
 }
 
+// The entries arrive in the order k5, k3, k4. Each is named after the record that has written it.
 func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
 	s := openCache(t, withID(1))
 	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 5))
@@ -82,6 +85,8 @@ func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
 	}
 }
 
+// finishSnapshot releases the lock in several pauses, and a pause returns false if the stream has ended meanwhile. Each
+// round fails one of these pauses, and the old copy has to stay.
 func TestSnapshotIsNotInstalledIfAnyPauseEndsItsStream(t *testing.T) {
 	for failing := 1; ; failing++ {
 		s := newDivergedSlave(t)
@@ -119,6 +124,8 @@ func TestDurableSlaveWritesANewCopyAtOnce(t *testing.T) {
 	}
 }
 
+// A slave resumes a snapshot of which it has k3, k4 and k5. The master reports these three versions as gone, but the
+// log has rewritten k4 meanwhile, so that entry stays.
 func TestResumedSnapshotDeletesOnlyEntriesThatTheLogHasNotChanged(t *testing.T) {
 	s := newInterruptedSlave(t)
 	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 6))
@@ -136,6 +143,8 @@ func TestResumedSnapshotDeletesOnlyEntriesThatTheLogHasNotChanged(t *testing.T) 
 	}
 }
 
+// A slave that resumes a snapshot lists the entries that it has, and then requests the rest. If the write of the list
+// fails, it sends nothing more.
 func TestSnapshotIsNotRequestedAfterAnIncompleteListOfReusedEntries(t *testing.T) {
 	master := newScriptedConn()
 	master.failNextWrite = true
@@ -146,7 +155,8 @@ func TestSnapshotIsNotRequestedAfterAnIncompleteListOfReusedEntries(t *testing.T
 	}
 }
 
-// The slave of this test has room for four entries.
+// A slave may use twice its limit, which here is room for four entries. It evicts from its old copy to make room for a
+// snapshot, and stops if that is too large by itself. It never evicts from maps. The numbers count entries.
 func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 	for _, tt := range []struct {
 		name          string
@@ -195,8 +205,9 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			return err
 		},
 		"promised": func(a *instance) error {
-			by := InstanceID{9}
-			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: by, term: Reign{3, by}}
+			newMaster := InstanceID{9}
+			term := Reign{3, newMaster}
+			h := hello{mode: modePull, cluster: clusterTag(a.cfg.Cluster), instance: newMaster, term: term}
 			f, _, err := a.addFollower(nil, &h, connNewMaster)
 			a.mu.Lock()
 			defer a.mu.Unlock()
@@ -214,11 +225,12 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 			defer other.Close()
 
 			done := make(chan error, 1)
-			var had *replica
+			var oldCopy *replica
 			a.withReplica(func(r *replica) {
-				had = r
+				// The old copy is large, so that the comparison with the empty snapshot has pauses.
+				oldCopy = r
 				for i := range many {
-					r.tables[0].set(nil, numberedKey(i), nil, 1, 1, false)
+					r.tables[0].set(nil, numberedKey(i), nil, 1, 1, asFinished)
 				}
 
 				a.stream = stream{state: stateSnapshot, mode: modeFollow, conn: conn, sender: InstanceID{8}, epoch: 2}
@@ -229,7 +241,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				go func() { done <- overtake(a) }()
 				runtime.Gosched()
 				if _, _, err := a.handleFrame(conn, frame.Snapped, make([]byte, 8)); !errors.Is(err, errOldMaster) {
-					t.Errorf("the snapshot: %v", err)
+					t.Errorf("end of the snapshot = %v, want %v", err, errOldMaster)
 				}
 			})
 
@@ -237,7 +249,7 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 				t.Fatal(err)
 			}
 			a.withReplica(func(now *replica) {
-				if now != had {
+				if now != oldCopy {
 					t.Error("the snapshot has replaced the old copy")
 				}
 			})
@@ -247,23 +259,23 @@ func TestSnapshotThatComesTooLate(t *testing.T) {
 
 // A damaged file is set aside whole, including the entries after the damage.
 func TestWhatIsBehindADamageIsSetAside(t *testing.T) {
-	a := openCache(t, keptIn(t.TempDir()))
-	a.promote(1)
+	writer := openCache(t, keptIn(t.TempDir()))
+	writer.promote(1)
 	for n := range 5 {
-		a.put(fmt.Sprint("k", n), "value")
-		a.disk.save(atStop)
+		writer.put(fmt.Sprint("k", n), "value")
+		writer.disk.save(atStop)
 	}
 
 	dir := t.TempDir()
-	file := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+	file := read(t, filepath.Join(writer.cfg.Dir, copyFileName))
 	damaged := flipBit(file, bytes.Index(file, []byte("k2value")))
 	write(t, filepath.Join(dir, copyFileName), damaged)
 
-	b := openCache(t, keptIn(dir))
-	b.promote(2)
-	b.disk.save(atStop)
-	if files := b.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), damaged) {
-		t.Errorf("%v are set aside, or not all that was there", files)
+	restarted := openCache(t, keptIn(dir))
+	restarted.promote(2)
+	restarted.disk.save(atStop)
+	if files := restarted.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), damaged) {
+		t.Errorf("files set aside = %v, want one with all bytes of the damaged file", files)
 	}
 }
 
@@ -284,11 +296,11 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 	a.Release()
 	a.mu.Lock()
 	a.cfg.MaxBytes = a.cfg.RingBytes // nothing fits
-	gone := a.stopIfTooLarge()
+	discarded := a.stopIfTooLarge()
 	a.mu.Unlock()
 
-	if err := <-ended; !gone || !errors.Is(err, ErrLagged) {
-		t.Errorf("given up: %v, the watcher ended with %v", gone, err)
+	if err := <-ended; !discarded || !errors.Is(err, ErrLagged) {
+		t.Errorf("discarded = %v and Watch = %v, want true and %v", discarded, err, ErrLagged)
 	}
 }
 
@@ -311,17 +323,17 @@ func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
 	defer c.mu.Unlock()
 
 	// The snapshot exceeds the limit by a quarter, as when the master evicts while it sends.
-	b := newReplica(&c.cfg)
+	snapshot := newReplica(&c.cfg)
 	for n := 0; ; n++ {
-		if held := b.totals().memory; held > c.cfg.entryMemoryLimit()+c.cfg.entryMemoryLimit()/4 {
+		if held := snapshot.totals().memory; held > c.cfg.entryMemoryLimit()+c.cfg.entryMemoryLimit()/4 {
 			break
 		}
-		b.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, false)
+		snapshot.tables[0].set(nil, fmt.Sprint("k", n), []byte(value), uint64(n+1), 0, asFinished)
 	}
 
-	c.stream = stream{state: stateSnapshot, incomingSnapshot: b}
+	c.stream = stream{state: stateSnapshot, incomingSnapshot: snapshot}
 	if c.stopIfTooLarge() || c.stream.incomingSnapshot == nil || c.local.tables[0].peek("flight") == nil {
-		t.Error("the copy is given up, or what was in flight")
+		t.Error("the slave has dropped the snapshot or the entry in flight, want both kept")
 	}
 }
 
@@ -334,6 +346,7 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// The key gets a diverged entry, which is dropped when the entry is finished.
 	a.mu.Lock()
 	a.logDiverged([]*divergedEntry{{
 		divergedID: divergedID{DefaultName, "flight", Reign{Epoch: 1, Instance: InstanceID{9}}},
@@ -347,37 +360,39 @@ func TestDigestOfARecordThatSettles(t *testing.T) {
 	a.put("flight", "done")
 
 	a.withReplica(func(r *replica) {
-		if m := r.tables[0].savedDigests; len(m) != 1 ||
-			m[0] != (digest{Pos: Pos{1, saveDigestEvery}, Count: r.tables[0].replicatedEntries,
-				Hash: r.tables[0].contentDigest}) {
-			t.Errorf("the digest is %+v, and now %+v", m, r.tables[0].digestAt(r.pos()))
+		entries := r.tables[0]
+		want := digest{Pos: Pos{1, saveDigestEvery}, Count: entries.replicatedEntries, Hash: entries.contentDigest}
+
+		if got := entries.savedDigests; len(got) != 1 || got[0] != want {
+			t.Errorf("saved digests = %+v, want only %+v", got, want)
 		}
 	})
 }
 
-// A master that had given up its copy for want of memory keeps the file that still has it.
+// A slave discards its copy for lack of memory, and then becomes master. It sets aside the file that still has the
+// entries, and does not overwrite it.
 func TestTheFileOfACopyThatWasGivenUp(t *testing.T) {
 	a := openCache(t, keptIn(t.TempDir()))
 	a.promote(1)
 	a.put("k", "v")
 	a.disk.save(atStop)
-	kept := read(t, filepath.Join(a.cfg.Dir, copyFileName))
+	oldFile := read(t, filepath.Join(a.cfg.Dir, copyFileName))
 
 	// The instance discards its copy, because for a moment nothing fits.
 	a.Release()
 	a.mu.Lock()
-	most := a.cfg.MaxBytes
+	maxBytes := a.cfg.MaxBytes
 	a.cfg.MaxBytes = a.cfg.RingBytes
 	a.stopIfTooLarge()
-	a.cfg.MaxBytes = most
+	a.cfg.MaxBytes = maxBytes
 	a.mu.Unlock()
 	a.disk.save(atStop)
 
 	a.promote(2)
 	a.put("other", "v")
 	a.disk.save(atStop)
-	if files := a.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), kept) {
-		t.Errorf("%v are set aside, or not what was there", files)
+	if files := a.SetAside(); len(files) != 1 || !bytes.Equal(read(t, files[0]), oldFile) {
+		t.Errorf("files set aside = %v, want one with the bytes of the old file", files)
 	}
 }
 
@@ -396,9 +411,9 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 		newReplica(&c.cfg), nil); err != nil {
 		t.Fatal(err)
 	}
-	building := c.stream.incomingSnapshot
+	incoming := c.stream.incomingSnapshot
 
-	take := func(kind frame.Kind, body []byte) {
+	receive := func(kind frame.Kind, body []byte) {
 		t.Helper()
 		if _, _, err := c.handleFrame(conn, kind, body); err != nil {
 			t.Fatal(err)
@@ -406,9 +421,9 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 	}
 
 	// It ends at record 9.
-	take(frame.Snapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
-	if c.local == building {
-		t.Fatal("taken at record 7, whole only with 9")
+	receive(frame.Snapped, []byte{0, 0, 0, 0, 0, 0, 0, 9})
+	if c.local == incoming {
+		t.Fatal("the snapshot is installed at record 7, want it to wait for record 9")
 	}
 
 	// Records 8 and 9 arrive.
@@ -418,8 +433,8 @@ func TestASnapshotIsWholeWithItsLastRecord(t *testing.T) {
 		rec := oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: []byte("v")}
 		body = rec.Append(body)
 	}
-	take(frame.Live, body)
-	if c.local != building || c.local.log.Last() != 9 {
-		t.Fatal("not taken with record 9")
+	receive(frame.Live, body)
+	if c.local != incoming || c.local.log.Last() != 9 {
+		t.Fatalf("installed = %v at record %d, want true at record 9", c.local == incoming, c.local.log.Last())
 	}
 }

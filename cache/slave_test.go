@@ -34,6 +34,7 @@ func TestSlaveDialsNoMasterWithoutAnAddress(t *testing.T) {
 	})
 }
 
+// The slave has promised a term of epoch 2, and is then made to follow the master of epoch 1.
 func TestSlaveDialsNoMasterOlderThanItsPromise(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -63,6 +64,7 @@ func TestSlaveThatLacksMemoryRequestsTheEntriesAgainLater(t *testing.T) {
 	})
 }
 
+// Both masters refuse all connections. The pause has grown to its maximum when the slave turns to the second one.
 func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -76,6 +78,8 @@ func TestPauseBetweenDialsIsShortAgainForANewMaster(t *testing.T) {
 	})
 }
 
+// A pull adds three records while the slave waits for the master's welcome. The slave drops that connection, and sends
+// a new hello without a pause.
 func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -91,6 +95,8 @@ func TestSlaveDialsAgainAtOnceIfAPullHasOutdatedItsHello(t *testing.T) {
 	})
 }
 
+// The master hangs up after a while. If the stream has lasted longer than maxRetryPause, the second dial follows in the
+// same instant.
 func TestSlaveDialsAgainAtOnceOnlyAfterALongStream(t *testing.T) {
 	for lasts, wantDials := range map[time.Duration]int{maxRetryPause / 2: 1, 2 * maxRetryPause: 2} {
 		runInBubble(t, fmt.Sprint("lasts=", lasts), func(t *testing.T) {
@@ -123,6 +129,7 @@ func TestSlaveReportsTheDeathNoticeOfItsMaster(t *testing.T) {
 	})
 }
 
+// The test scripts no connection, so the dial is refused.
 func TestSlaveReportsThatItsMastersPortIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -144,6 +151,8 @@ func TestSlaveCopiesNothingFromAnotherInstanceAtItsMastersAddress(t *testing.T) 
 	})
 }
 
+// The master sends a greeting and its whole log, and hangs up. The slave keeps the greeting, and the fact that it had
+// caught up with that master.
 func TestSlaveRemembersTheMasterAfterItsStreamHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openCache(t, withID(1))
@@ -205,6 +214,7 @@ func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *te
 	}
 }
 
+// The slave had received three entries of a snapshot when its stream broke.
 func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
 	for resumes, want := range map[bool]int{true: 3, false: 0} {
 		t.Run(fmt.Sprint("resumes=", resumes), func(t *testing.T) {
@@ -220,6 +230,7 @@ func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
 	}
 }
 
+// A snapshot was interrupted. The next sender offers log records, so the slave no longer waits for a snapshot.
 func TestCopyIsUsableAgainIfTheNextSenderContinuesItsLog(t *testing.T) {
 	s := newInterruptedSlave(t)
 	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 6))
@@ -228,6 +239,8 @@ func TestCopyIsUsableAgainIfTheNextSenderContinuesItsLog(t *testing.T) {
 	}
 }
 
+// A slave has a part of a snapshot, and a session that is not its current stream. That session sends no request. If it
+// was offered a snapshot, the part remains for the next stream to resume.
 func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -252,22 +265,24 @@ func TestReplacedStreamRequestsNothingAndReturnsThePartialSnapshot(t *testing.T)
 }
 
 func TestDurableSlaveAcknowledgesTheRecordOnItsDisk(t *testing.T) {
+	const received, onDisk = 7, 5
 	c := openCache(t).Cache
 	c.cfg.Durable = true
 	c.cfg.Now = c.uptime
 	master := newScriptedConn()
 
 	acks := acker{cache: c, conn: secure.NewConn(master, false)}
-	if err := acks.send(7, 5); err != nil {
+	if err := acks.send(received, onDisk); err != nil {
 		t.Fatal(err)
 	}
 
 	body := master.received(frame.Ack)[0]
-	if len(body) != durableAckSize || binary.BigEndian.Uint64(body[ackSize:]) != 5 {
-		t.Errorf("ack = %x, want %d bytes that end with record 5", body, durableAckSize)
+	if len(body) != durableAckSize || binary.BigEndian.Uint64(body[ackSize:]) != onDisk {
+		t.Errorf("ack = %x, want %d bytes that end with record %d", body, durableAckSize, onDisk)
 	}
 }
 
+// The disk has synced five records. The slave reports none of them while it awaits a snapshot or receives no entries.
 func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -292,6 +307,7 @@ func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 	}
 }
 
+// A slave that lacks memory requests no entries until copyRetryAt. A usable copy requests them even before that time.
 func TestRetryTimeIsIgnoredOnceTheCopyIsUsable(t *testing.T) {
 	c := openCache(t).Cache
 	c.copyRetryAt = time.Hour

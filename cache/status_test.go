@@ -30,6 +30,7 @@ func TestStatusShowsAStallOnlyWhileTheMasterWaitsForACommit(t *testing.T) {
 	})
 }
 
+// The cache has room for seven entries, and for 6 MiB.
 func TestStatusShowsACacheAsFullAtEitherLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -9,9 +9,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
+// The archive stores the hashes of ids in segments. One id is in a segment from 10 ms, and twice in one from 20 ms.
 func TestArchiveFindsEachSegmentOfAnIDOnceAndTheNewestFirst(t *testing.T) {
 	c := newStoreCopy(t)
-	a := c.addArchive()
+	segments := c.addArchive()
 	id := archive.HashOf("o-1", "")
 
 	old := c.addSegment("old", 10, id)
@@ -19,9 +20,10 @@ func TestArchiveFindsEachSegmentOfAnIDOnceAndTheNewestFirst(t *testing.T) {
 	c.addSegment("other", 30, archive.HashOf("o-2", ""))
 
 	// The catalog may name a wrong slot, which can be a free one.
-	a.archived.Add(archive.Entry{Key: "wrong", Value: []byte(storeSegment(id)), Number: a.slots.highWaterMark})
+	freeSlot := segments.slots.highWaterMark
+	segments.archived.Add(archive.Entry{Key: "wrong", Value: []byte(storeSegment(id)), Number: freeSlot})
 
-	if got := a.segmentsWith(id); !slices.Equal(got, []*entry{twice, old}) {
+	if got := segments.segmentsWith(id); !slices.Equal(got, []*entry{twice, old}) {
 		t.Errorf("segments of the id = %v, want %v", got, []*entry{twice, old})
 	}
 }
@@ -40,6 +42,8 @@ func TestRewrittenSegmentLeavesOnlyItsNewIDsInTheCatalog(t *testing.T) {
 	}
 }
 
+// A master notes that it has written a message's id to a segment of the archive ahead of its eviction. The note is void
+// once the message or the segment changes.
 func TestEntryIsArchivedAheadOnlyWhileItAndItsSegmentAreUnchanged(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -66,6 +70,8 @@ func TestEntryIsArchivedAheadOnlyWhileItAndItsSegmentAreUnchanged(t *testing.T) 
 	}
 }
 
+// A workflow has promised to remember its ids for an hour (storePromiseKey), and for a second. Without the first
+// promise, its segment expires after that second.
 func TestSegmentExpiresEarlierAfterTheLongerPromiseIsRemoved(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()
@@ -86,6 +92,8 @@ func TestSegmentExpiresEarlierAfterTheLongerPromiseIsRemoved(t *testing.T) {
 	}
 }
 
+// hasEvictedUndeclared says that messages were evicted whose workflow has no promise to remember their ids. Only the
+// promise of a new workflow clears it. The workflow "orders" has one already.
 func TestOnlyTheFirstPromiseOfAWorkflowEndsTheAdviceToDeclareOne(t *testing.T) {
 	for key, wantAdvice := range map[string]bool{
 		"remember/1h0m0s/invoices": false,
@@ -113,6 +121,8 @@ func TestCopyWithoutADefaultCacheStoresAPromise(t *testing.T) {
 	}
 }
 
+// A workflow has promised at the time 0 to remember its ids. A master of an earlier release evicts or expires a message
+// without archiving its id, which the copy notes as a loss.
 func TestRemovalByAMasterThatIgnoresTheArchiveIsALoss(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
@@ -171,6 +181,8 @@ func TestCopyThatIsTooLargeDropsItsOldestFinishedSegmentsFirst(t *testing.T) {
 	}
 }
 
+// A copy with an archive may exceed the limit when it is loaded. With an empty one, a single byte too many evicts an
+// entry.
 func TestEmptyArchiveDoesNotRaiseTheMemoryLimitAtLoad(t *testing.T) {
 	c := newStoreCopy(t)
 	c.addCache(archive.Name)
@@ -183,6 +195,7 @@ func TestEmptyArchiveDoesNotRaiseTheMemoryLimitAtLoad(t *testing.T) {
 	}
 }
 
+// Both segments are written at the time 0, and their workflow has promised to remember its ids for an hour.
 func TestEntryOfTheArchiveExpiresByItsPromiseUnlessItIsInFlight(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()

@@ -5,18 +5,21 @@ import "testing"
 const gossipDigHex = "01 bb000000000000000000000000000000 0000000000000001 " +
 	"0000000000000002 0000000000000003 ff00000000000004"
 
+// A digest has a fixed encoding. The parser ignores further bytes, and rejects a short input or another version.
 func TestDigestBytes(t *testing.T) {
 	d, id := digest{Pos{1, 2}, 3, 0xff00000000000004}, InstanceID{0xbb}
-	b := fromHex(t, gossipDigHex)
-	if got := d.append(nil, id); string(got) != string(b) || len(b) != digestSize {
-		t.Errorf("written %x, want %x", got, b)
+	encoded := fromHex(t, gossipDigHex)
+	if got := d.append(nil, id); string(got) != string(encoded) || len(encoded) != digestSize {
+		t.Errorf("written %x, want %x", got, encoded)
 	}
-	if gotID, got, err := parseDigest(append(b, 1)); err != nil || got != d || gotID != id {
-		t.Errorf("read %v %+v, %v", gotID, got, err)
+
+	if gotID, got, err := parseDigest(append(encoded, 1)); err != nil || got != d || gotID != id {
+		t.Errorf("parseDigest = %v, %+v, %v, want %v, %+v", gotID, got, err, id, d)
 	}
-	for _, bad := range [][]byte{nil, b[:digestSize-1], append([]byte{2}, b[1:]...)} {
+
+	for _, bad := range [][]byte{nil, encoded[:digestSize-1], append([]byte{2}, encoded[1:]...)} {
 		if _, _, err := parseDigest(bad); err == nil {
-			t.Errorf("%x is a digest", bad)
+			t.Errorf("parseDigest(%x) succeeds, want an error", bad)
 		}
 	}
 }

@@ -11,15 +11,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
+// A copy that receives a dropped diverged entry in a snapshot remembers it, but does not list it for users.
 func TestSnapshotCarriesADroppedDivergedEntryAsATombstone(t *testing.T) {
 	c := newStoreCopy(t)
-	o := storeTombstone("k")
-	if _, err := c.applyEncoded(o.record(0).Append(make([]byte, 8)), 0); err != nil {
+	tombstone := storeTombstone("k")
+	recordNumber := make([]byte, 8)
+
+	if _, err := c.applyEncoded(tombstone.record(0).Append(recordNumber), 0); err != nil {
 		t.Fatal(err)
 	}
 
-	if got := c.listed(); got != "" || !c.knowsDiverged(o) {
-		t.Errorf("listed = %q, and known = %v, want the entry known but not listed", got, c.knowsDiverged(o))
+	if got := c.listed(); got != "" || !c.knowsDiverged(tombstone) {
+		t.Errorf("listed = %q, and known = %v, want the entry known but not listed", got, c.knowsDiverged(tombstone))
 	}
 }
 
@@ -30,6 +33,8 @@ func TestDivergedRecordWithoutAWholeHeaderIsMalformed(t *testing.T) {
 	}
 }
 
+// A slave has a diverged entry that a former master wrote as record 5. The log then brings a version of that entry from
+// record 4, 5 or 6.
 func TestDivergedEntryStaysPendingUntilTheLogHasItsVersionOrANewerOne(t *testing.T) {
 	for logged, wantPending := range map[uint64]int{4: 1, 5: 0, 6: 0} {
 		t.Run(fmt.Sprint("logged=", logged), func(t *testing.T) {
@@ -47,6 +52,7 @@ func TestDivergedEntryStaysPendingUntilTheLogHasItsVersionOrANewerOne(t *testing
 	}
 }
 
+// The version of a diverged entry is the record that originally wrote it. The first one here is from record 5.
 func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -74,7 +80,10 @@ func TestOnlyANewerVersionReplacesADivergedEntry(t *testing.T) {
 	}
 }
 
+// A tombstone stands for a dropped diverged entry, and this copy keeps two. A third one displaces one of them, but a
+// repeated tombstone or entry displaces none.
 func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
+	const liveEntries = 1
 	c := newStoreCopy(t)
 	c.maxTombstones = 2
 	c.list(storeDiverged("live", "v", asFinished))
@@ -84,13 +93,13 @@ func TestTombstoneIsForgottenOnlyForANewEntryAtTheLimit(t *testing.T) {
 		wantTombstones int
 	}{{"a", 1}, {"b", 2}, {"b", 2}, {"a", 2}, {"c", 2}} {
 		c.list(storeTombstone(step.key))
-		if got := len(c.diverged) - 1; got != step.wantTombstones {
+		if got := len(c.diverged) - liveEntries; got != step.wantTombstones {
 			t.Fatalf("after %s the copy has %d tombstones, want %d", step.key, got, step.wantTombstones)
 		}
 	}
 
 	c.list(storeDiverged("live", "v", asFinished))
-	if got := len(c.diverged) - 1; got != 2 {
+	if got := len(c.diverged) - liveEntries; got != 2 {
 		t.Errorf("after a duplicate the copy has %d tombstones, want 2", got)
 	}
 }
@@ -118,6 +127,8 @@ func TestOnlyFinishedDivergedEntriesCanBeEvicted(t *testing.T) {
 	}
 }
 
+// Each round queues a diverged entry for eviction, and makes one obsolete. The queue is purged once it has about a
+// batch of these, so only those of the last ten rounds may remain.
 func TestEvictionQueueDoesNotGrowWithObsoleteDivergedEntries(t *testing.T) {
 	const rounds = evictionBatchSize + 10
 	for name, round := range map[string]func(c storeCopy, n int){
@@ -172,6 +183,8 @@ func TestDivergedEntriesAreTheWritesAfterTheForkThatTheNewerCopyLacks(t *testing
 	}
 }
 
+// A newer copy replaces one that lists diverged entries. Those that were logged after the two logs forked, or at an
+// unknown record, would be lost, so they count as diverged again.
 func TestListedEntriesAreOfferedAgainUnlessDroppedOrLoggedBeforeTheFork(t *testing.T) {
 	old := newStoreCopy(t)
 	old.list(storeDiverged("before", "v", asFinished))
@@ -192,13 +205,15 @@ func TestListedEntriesAreOfferedAgainUnlessDroppedOrLoggedBeforeTheFork(t *testi
 	}
 }
 
+// More than maxDiverged entries in flight have diverged. The search returns them all, and the archive's promise. It
+// omits only the ordinary finished entry.
 func TestLimitOfDivergedEntriesSparesThoseInFlightAndTheArchive(t *testing.T) {
 	old := newStoreCopy(t)
 	old.addArchive()
 	old.finish("finished", "v")
 	x := old.defaultTable()
 	for n := range maxDiverged + 1 {
-		x.set(nil, strconv.Itoa(n), nil, old.log.Last(), 0, true)
+		x.set(nil, strconv.Itoa(n), nil, old.log.Last(), 0, asInFlight)
 	}
 
 	all, _ := old.findDiverged(newStoreCopy(t).replica, 0, storeNoPause)
@@ -217,6 +232,7 @@ func TestLimitOfDivergedEntriesSparesThoseInFlightAndTheArchive(t *testing.T) {
 	}
 }
 
+// findDiverged pauses several times, and has to fail if a pause returns false. Each round refuses another pause.
 func TestSearchForDivergedEntriesGivesUpAtAnyPause(t *testing.T) {
 	old, newer := newStoreCopy(t), newStoreCopy(t)
 	fork := old.log.Last()
@@ -243,6 +259,7 @@ func TestSearchForDivergedEntriesGivesUpAtAnyPause(t *testing.T) {
 	}
 }
 
+// A copy without records after the fork has no diverged entries. A search would call storeGiveUp, and fail.
 func TestCopyThatEndsAtTheForkIsNotSearched(t *testing.T) {
 	old := newStoreCopy(t)
 	old.begin("k", "v")
@@ -259,8 +276,8 @@ func TestLogIsNotSearchedIfItCannotShowCompletedWork(t *testing.T) {
 		inFlight bool
 		fork     uint64
 	}{
-		{"the logs share no record", true, 0},
-		{"no entry is in flight", false, 1},
+		{"the logs share no record", asInFlight, 0},
+		{"no entry is in flight", asFinished, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			all := []*divergedEntry{storeDiverged("k", "v", tt.inFlight)}
@@ -271,7 +288,8 @@ func TestLogIsNotSearchedIfItCannotShowCompletedWork(t *testing.T) {
 	}
 }
 
-// The work on k began before the fork, and the old copy has written its next step after the fork.
+// The work on k began before the logs forked, and the old copy has written its next step afterwards. If the newer copy
+// must have had k and now lacks it, the work was completed there. In case of doubt it stays in flight.
 func TestWorkFromBeforeTheForkIsCompletedIfTheNewerCopyProvablyLacksIt(t *testing.T) {
 	const completed, unfinished = "k=step completed", "k=step in flight"
 	for _, tt := range []struct {
@@ -322,6 +340,8 @@ func TestWorkFromBeforeTheForkIsCompletedIfTheNewerCopyProvablyLacksIt(t *testin
 	}
 }
 
+// The old copy only lists k as a diverged entry of another master. Its log cannot show that this work began before the
+// fork, so k stays in flight although the newer copy lacks it.
 func TestOwnLogSaysNothingAboutTheWorkOfAnEntryFromAnotherLog(t *testing.T) {
 	old := newStoreCopy(t)
 	fork := old.log.Last()

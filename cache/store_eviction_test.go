@@ -10,71 +10,79 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
+// The cache keeps 2 plain entries and 20 messages, and 30 of each are written. Each kind evicts only its own.
 func TestMessagesHaveTheirOwnLimit(t *testing.T) {
 	a := start(t, "a", messagesApart)
 	a.promote(1)
+
 	for i := range 30 {
 		a.put(fmt.Sprint("m", i), "message")
 		a.put(fmt.Sprint("e", i), "plain")
-		a.named().Message("m0") // an id that is offered again stays known
+		a.named().Message("m0") // The read saves the oldest message from eviction.
 	}
-	a.put("m29", "plain") // this is no map, so an entry replaces a message
+	a.put("m29", "plain") // This is no map, so the entry replaces one of the 20 messages.
+
 	all, count := a.contents(), map[string]int{}
 	for _, value := range all {
 		count[value]++
 	}
 	if count["plain"] != 2 || count["message"] != 19 || all["m0"] == "" {
-		t.Errorf("the cache has %v", all)
+		t.Errorf("contents = %v, want 2 plain entries and 19 messages, including m0", all)
 	}
 }
 
+// Fifteen messages of 900 KiB are below the limit of 20 messages, but exceed the memory, so the older ones are evicted.
 func TestMessagesWithTheirOwnLimitKeepToTheMemory(t *testing.T) {
 	a := start(t, "a", messagesApart)
 	a.promote(1)
+
 	for i := range 15 {
 		a.put(fmt.Sprint("m", i), "message"+strings.Repeat(".", 900<<10))
 	}
 	a.put("new", strings.Repeat(".", 900<<10))
+
 	if all := a.contents(); len(all) > 8 || all["m14"] == "" || all["new"] == "" {
-		t.Errorf("%d values are left, want only the newest", len(all))
+		t.Errorf("%d values are left, want at most 8, including m14 and new", len(all))
 	}
 }
 
 // A successor evicts the oldest entries and messages first, whether its copy came from the stream, a snapshot or the
 // disk.
 func TestEveryCopyEvictsOldestFirst(t *testing.T) {
-	for _, way := range []string{"stream", "snapshot", "disk"} {
-		t.Run(way, func(t *testing.T) {
+	for _, source := range []string{"stream", "snapshot", "disk"} {
+		t.Run(source, func(t *testing.T) {
 			dir := t.TempDir()
 			kept := func(cfg *Config) { messagesApart(cfg); cfg.Dir = dir }
-			a, b := start(t, "a", messagesApart), start(t, "b", kept)
-			if way == "disk" {
-				a = openCache(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
+			master, successor := start(t, "a", messagesApart), start(t, "b", kept)
+			if source == "disk" {
+				master = openCache(t, func(cfg *Config) { dir = t.TempDir(); kept(cfg) })
 			}
 
-			a.promote(1)
+			// The master fills both limits, which are 20 messages and 2 entries.
+			master.promote(1)
 			for n := range 20 {
-				a.put(fmt.Sprint("m", n), "message")
+				master.put(fmt.Sprint("m", n), "message")
 			}
-			a.write("plain", asFinished, "old", "new")
+			master.write("plain", asFinished, "old", "new")
 
-			if way == "disk" {
-				a.disk.save(atStop)
+			if source == "disk" {
+				master.disk.save(atStop)
 				dir = dirAfterCrash(t, dir)
-				b = openCache(t, kept)
+				successor = openCache(t, kept)
 			} else {
-				if way == "snapshot" {
-					b.withReplica(func(*replica) { b.copyState = copyDamaged })
+				if source == "snapshot" {
+					successor.withReplica(func(*replica) { successor.copyState = copyDamaged })
 				}
-				a.lead(1, b)
+				master.lead(1, successor)
 			}
 
-			b.promote(2)
-			b.put("newer", "plain")
+			// Each put on the successor now evicts one value of its kind.
+			successor.promote(2)
+			successor.put("newer", "plain")
 			for n := range 20 {
-				b.put(fmt.Sprint("later", n), "message")
-				if all := b.contents(); all[fmt.Sprint("m", n)] != "" || all["old"] != "" {
-					t.Fatalf("after %d evictions it has %v", n+1, all)
+				successor.put(fmt.Sprint("later", n), "message")
+				if all := successor.contents(); all[fmt.Sprint("m", n)] != "" || all["old"] != "" {
+					t.Fatalf("contents = %v, want m%d and old to be evicted", all, n)
 				}
 			}
 		})
@@ -83,17 +91,22 @@ func TestEveryCopyEvictsOldestFirst(t *testing.T) {
 
 // Master and slave both report how far back they remember messages, and whether they have evicted any.
 func TestRetention(t *testing.T) {
-	a, b := start(t, "a", messagesApart), start(t, "b", messagesApart)
-	a.promote(1)
-	a.lead(1, b)
-	for n := range 25 { // one message each hour, of which 20 are kept
-		a.withReplica(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
-		a.put(fmt.Sprint("m", n), "message")
-		a.awaitAck(b)
-		for _, i := range []*instance{a, b} {
-			s, want := i.Status().Caches[0], time.Duration(min(n, 20))*time.Hour
-			if s.Retention.Round(time.Hour) != want || s.Forgets != (n >= 20) {
-				t.Fatalf("%s after %d hours: %v, forgets %v; want %v", i.cfg.Name, n, s.Retention, s.Forgets, want)
+	const maxMessages = 20 // messagesApart sets this limit.
+	master, slave := start(t, "a", messagesApart), start(t, "b", messagesApart)
+	master.promote(1)
+	master.lead(1, slave)
+
+	// The master writes one message each hour.
+	for n := range 25 {
+		master.withReplica(func(r *replica) { r.clockOffset += time.Hour.Milliseconds() })
+		master.put(fmt.Sprint("m", n), "message")
+		master.awaitAck(slave)
+
+		for _, i := range []*instance{master, slave} {
+			got, want := i.Status().Caches[0], time.Duration(min(n, maxMessages))*time.Hour
+			if got.Retention.Round(time.Hour) != want || got.Forgets != (n >= maxMessages) {
+				t.Fatalf("%s after %d hours: Retention = %v and Forgets = %v, want %v and %v",
+					i.cfg.Name, n, got.Retention, got.Forgets, want, n >= maxMessages)
 			}
 		}
 	}
@@ -140,6 +153,8 @@ func TestNumberOfWorkflowsWithAShareIsLimited(t *testing.T) {
 	}
 }
 
+// A plain cache spares the only message of a quiet workflow, and evicts from the busy one. In a map the same values are
+// ordinary entries, so the oldest goes first.
 func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -163,6 +178,7 @@ func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 	}
 }
 
+// The message m1 and the plain entry e1 are written in the given order.
 func TestVictimForMemoryIsTheOlderOfEntryAndMessageExceptInAMap(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -184,6 +200,7 @@ func TestVictimForMemoryIsTheOlderOfEntryAndMessageExceptInAMap(t *testing.T) {
 	}
 }
 
+// The archive has a promise, which is a note, and a newer segment of ids.
 func TestArchiveEvictsSegmentsButNoNotes(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()
@@ -197,6 +214,7 @@ func TestArchiveEvictsSegmentsButNoNotes(t *testing.T) {
 	}
 }
 
+// The cache has three values of equal size: f1 is in flight, e1 is a finished entry, and m1 a finished message.
 func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -217,8 +235,11 @@ func TestEvictableMemoryIncludesMessagesExceptInAMap(t *testing.T) {
 	}
 }
 
-// An entry is written after 1 s and evicted. Another one from the time 0 stays. The time is now 5 s.
+// The retention says how far back a cache remembers messages. It ignores the eviction of a message that is archived or
+// would have expired, but the complete retention does not. Here a value from the time 0 stays, and a later one is
+// evicted.
 func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
+	const writtenAt, now = 1000, 5000 // These times are in milliseconds.
 	const all, sinceEviction = 5 * time.Second, 4 * time.Second
 	expiring := func(cfg *Config) {
 		withWorkflowPrefixes(cfg)
@@ -243,19 +264,20 @@ func TestRetentionEndsAtTheNewestEvictedMessage(t *testing.T) {
 			c := newStoreCopy(t, tt.config)
 			x := c.defaultTable()
 			c.finish("stays", "plain")
-			c.logWrite(x, "k", tt.evicted, 1000, asFinished)
+			c.logWrite(x, "k", tt.evicted, writtenAt, asFinished)
 			c.logRecord(oplog.Record{Op: oplog.OpEvict, Flags: tt.flags, Key: []byte("k")})
 
-			if got, forgets := x.retention(5000); got != tt.want || forgets != tt.wantForgets {
+			if got, forgets := x.retention(now); got != tt.want || forgets != tt.wantForgets {
 				t.Errorf("retention = %v, %v, want %v, %v", got, forgets, tt.want, tt.wantForgets)
 			}
-			if got := x.completeRetention(5000); got != tt.wantComplete {
+			if got := x.completeRetention(now); got != tt.wantComplete {
 				t.Errorf("complete retention = %v, want %v", got, tt.wantComplete)
 			}
 		})
 	}
 }
 
+// The eviction of a segment from the archive does not count as that of a message.
 func TestArchiveReportsNoRetentionOfItsOwn(t *testing.T) {
 	c := newStoreCopy(t)
 	a := c.addArchive()
@@ -267,14 +289,19 @@ func TestArchiveReportsNoRetentionOfItsOwn(t *testing.T) {
 }
 
 func TestAgeIsZeroOnlyIfTheTimeIsUnknown(t *testing.T) {
-	if got := ageIfKnown(false, 0, 1000); got != 0 {
+	const known, unknown = true, false
+	const now = 1000
+
+	if got := ageIfKnown(unknown, 0, now); got != 0 {
 		t.Errorf("age of an unknown time = %v, want 0", got)
 	}
-	if got := ageIfKnown(true, 1000, 1000); got != time.Nanosecond {
+	if got := ageIfKnown(known, now, now); got != time.Nanosecond {
 		t.Errorf("age of the present = %v, want 1ns", got)
 	}
 }
 
+// In a plain cache all finished values count towards the limit, and in a map only the messages. A limit of 0 is none.
+// The keys begin with e for a finished entry, f for one in flight, and m for a message.
 func TestTableIsFullOfMessagesAtItsLimit(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -300,6 +327,7 @@ func TestTableIsFullOfMessagesAtItsLimit(t *testing.T) {
 	}
 }
 
+// The map has two entries, beside one message.
 func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
@@ -307,9 +335,9 @@ func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
 		limit      int
 		wantVictim bool
 	}{
-		{"a limit", false, 1, true},
-		{"no limit", false, 0, false},
-		{"no eviction", true, 1, false},
+		{"a limit", evictWhenFull, 1, true},
+		{"no limit", evictWhenFull, 0, false},
+		{"no eviction", refuseWhenFull, 1, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, asMaps(tt.noEviction), func(cfg *Config) { cfg.Caches[0].MaxEntries = tt.limit })
@@ -322,6 +350,7 @@ func TestMapEvictsForItsCountLimitOnlyIfItHasOneAndMayEvict(t *testing.T) {
 	}
 }
 
+// The copy has two map entries and one message, all of the same size, and one segment in the archive.
 func TestTotalsSeparateMapEntriesMessagesAndTheArchive(t *testing.T) {
 	c := newStoreCopy(t, asMaps(evictWhenFull))
 	c.fill("e1 e2 m1")
@@ -341,14 +370,16 @@ func TestTotalsSeparateMapEntriesMessagesAndTheArchive(t *testing.T) {
 	}
 }
 
+// Values of equal size are written in the given order, and the copy is then trimmed to the room for one or two of them.
+// The keys begin with e for a finished entry, f for one in flight, and m for a message.
 func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
 	for _, tt := range []struct {
-		name           string
-		config         func(*Config)
-		keys           string
-		room           int64
-		want           string
-		wantMapEntries uint64
+		name            string
+		config          func(*Config)
+		keys            string
+		room            int64
+		want            string
+		wantLostFromMap uint64
 	}{
 		{"the oldest finished entry goes", nil, "f1 e1 e2", 2, "e2 f1", 0},
 		{"a copy that fits stays whole", messagesApart, "m1 e1", 2, "e1 m1", 0},
@@ -365,8 +396,8 @@ func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
 			if got := storeKeys(c.defaultTable()); got != tt.want {
 				t.Errorf("the cache has %q, want %q", got, tt.want)
 			}
-			if got := c.trimmedMapEntries; got != tt.wantMapEntries {
-				t.Errorf("%d map entries count as lost, want %d", got, tt.wantMapEntries)
+			if got := c.trimmedMapEntries; got != tt.wantLostFromMap {
+				t.Errorf("%d map entries count as lost, want %d", got, tt.wantLostFromMap)
 			}
 		})
 	}

@@ -10,8 +10,8 @@ import (
 // A value with an earlier time can replace an entry, so the wheel can have a slot in two of its lists.
 func TestEntryThatWasScheduledTwiceIsReportedAsExpiredOnce(t *testing.T) {
 	x := newTable(Spec{TimeToLive: time.Second})
-	e := x.set(nil, "k", nil, 1, time.Hour.Milliseconds(), false)
-	x.set(e, "k", nil, 2, 0, false)
+	e := x.set(nil, "k", nil, 1, time.Hour.Milliseconds(), asFinished)
+	x.set(e, "k", nil, 2, 0, asFinished)
 
 	reports := 0
 	for _, now := range []int64{2000, wheelSize * wheelTick} {
@@ -22,10 +22,12 @@ func TestEntryThatWasScheduledTwiceIsReportedAsExpiredOnce(t *testing.T) {
 	}
 }
 
+// An entry that lives for a second is written with the times 4 s, 0 and 8 s. The earlier time schedules a second check
+// of its expiry. A sweep at 6 s passes both checks, and must schedule only one anew.
 func TestWheelDropsACheckThatAnotherOneHasReplaced(t *testing.T) {
 	x := newTable(Spec{TimeToLive: time.Second})
 	for _, writtenAt := range []int64{4000, 0, 8000} {
-		x.set(x.peek("k"), "k", nil, 1, writtenAt, false)
+		x.set(x.peek("k"), "k", nil, 1, writtenAt, asFinished)
 	}
 
 	x.sweepExpired(6000, x.remove)
@@ -34,6 +36,7 @@ func TestWheelDropsACheckThatAnotherOneHasReplaced(t *testing.T) {
 	}
 }
 
+// The master replicates one read of an entry in each period. A period is an eighth of TimeToIdle, here one second.
 func TestReadPeriodAdvancesOnlyWithIdleExpiry(t *testing.T) {
 	for _, tt := range []struct {
 		spec Spec

@@ -46,27 +46,26 @@ func TestIndex(t *testing.T) {
 
 // Removals keep the other entries reachable when all keys fall into one shard, where their probes collide.
 func TestIndexKeepsCollidingKeysAfterRemovals(t *testing.T) {
-	var p shard
+	const count, chosenShard = 300, 7
 	x := new(index)
 	var all []*entry
-	for i := 0; len(all) < 300; i++ {
+	for i := 0; len(all) < count; i++ {
 		e := newEntry(fmt.Sprint(i), 0)
-		if part, _ := x.locate(hashOf(e.key())); part == &x.shards[7] {
+		if part, _ := x.locate(hashOf(e.key())); part == &x.shards[chosenShard] {
 			x.add(e)
 			all = append(all, e)
 		}
 	}
 
-	p = x.shards[7]
-	if p.usedBuckets != 300 {
-		t.Fatalf("%d in the part", p.usedBuckets)
+	if got := x.shards[chosenShard].usedBuckets; got != count {
+		t.Fatalf("the shard has %d entries, want %d", got, count)
 	}
 
 	for i, e := range all {
 		x.remove(e)
 		for j, o := range all {
 			if got := x.get(o.key()); (j > i) != (got == o) {
-				t.Fatalf("after %d removals entry %d is %v", i+1, j, got)
+				t.Fatalf("after %d removals entry %d = %v, want it found = %v", i+1, j, got, j > i)
 			}
 		}
 	}

@@ -39,6 +39,8 @@ func TestValueIsAMessageOnlyUnderItsOwnIDInTheDefaultCache(t *testing.T) {
 	}
 }
 
+// A message goes to an alternate key if a finished map entry has its id. It may replace an entry in flight, and an id
+// that already is an alternate key gets no second suffix.
 func TestMessageAvoidsOnlyAFinishedMapEntryAndOnlyOnce(t *testing.T) {
 	for id, want := range map[string]string{
 		"finished":               alternateKey("finished"),

@@ -11,6 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
+// A history of maxRememberedTerms may have lost earlier terms, so a copy that ends before it cannot be compared. The
+// newer history here begins at epoch 10, and the older one has the epochs 8 and 9, or 9 and 10.
 func TestCopyIsTooOldOnlyIfItEndsBeforeATruncatedHistory(t *testing.T) {
 	full := storeHistory(10, maxRememberedTerms)
 	for _, tt := range []struct {
@@ -40,6 +42,7 @@ func TestCopyRemembersOnlyItsNewestTerms(t *testing.T) {
 	}
 }
 
+// The copy has only the default cache, with the index 0, so the next index is 1.
 func TestCacheIndexMustBeTheNextOneAndWithinTheLimit(t *testing.T) {
 	c := newStoreCopy(t)
 	if err := c.declare(2, "after a gap", false); !errors.Is(err, errMalformed) {
@@ -67,6 +70,7 @@ func TestResumedSnapshotsCannotAddTablesWithoutLimit(t *testing.T) {
 	}
 }
 
+// A record declares the index 0 again, either for the default cache that has it, or for another cache.
 func TestCacheLosesItsEntriesOnlyIfItsIndexIsReassigned(t *testing.T) {
 	for name, want := range map[string]string{DefaultName: "k", "successor": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -95,6 +99,7 @@ func TestArchiveIsGoneAfterItsIndexIsReassigned(t *testing.T) {
 }
 
 func TestReusedIndexIsThatOfTheLeastRecentlyUsedCacheThatIsNotNeeded(t *testing.T) {
+	// Each of these caches is needed: it is configured here, is the archive, or has work in flight.
 	c := newStoreCopy(t)
 	c.addCache(archive.Name)
 	c.logWrite(c.addCache("busy"), "k", "v", 0, asInFlight)
@@ -106,6 +111,7 @@ func TestReusedIndexIsThatOfTheLeastRecentlyUsedCacheThatIsNotNeeded(t *testing.
 		t.Errorf("the index %d is reusable, want none", got)
 	}
 
+	// These three have only finished entries.
 	for _, usedAt := range []int64{20, 10, 30} {
 		c.logWrite(c.addCache(fmt.Sprint("used at ", usedAt)), "k", "v", usedAt, asFinished)
 	}
@@ -115,6 +121,7 @@ func TestReusedIndexIsThatOfTheLeastRecentlyUsedCacheThatIsNotNeeded(t *testing.
 }
 
 func TestMalformedLogRecordsAreRejected(t *testing.T) {
+	const idSize, epochSize = 16, 8
 	encode := func(op oplog.Op, keySize, valueSize int) []byte {
 		return (&oplog.Record{Op: op, Key: make([]byte, keySize), Value: make([]byte, valueSize)}).Append(nil)
 	}
@@ -126,9 +133,9 @@ func TestMalformedLogRecordsAreRejected(t *testing.T) {
 		records []byte
 		count   uint64
 	}{
-		{"a term with a long instance id", encode(oplog.OpTerm, 17, 8), 1},
-		{"a term with a long epoch", encode(oplog.OpTerm, 16, 9), 1},
-		{"a list of slaves with a partial id", encode(oplog.OpInSync, 0, 17), 1},
+		{"a term with a long instance id", encode(oplog.OpTerm, idSize+1, epochSize), 1},
+		{"a term with a long epoch", encode(oplog.OpTerm, idSize, epochSize+1), 1},
+		{"a list of slaves with a partial id", encode(oplog.OpInSync, 0, idSize+1), 1},
 		{"fewer records than announced", put, 2},
 		{"a truncated record after a whole batch", puts[:len(puts)-1], prefetchBatch + 1},
 	} {
@@ -176,6 +183,7 @@ func TestCopyAppliesRecordsWithAnEmptyKey(t *testing.T) {
 	}
 }
 
+// The first put has the record number saveDigestEvery, so the digest after it is saved, and that after the next is not.
 func TestSlaveSavesItsDigestsAtFixedRecords(t *testing.T) {
 	c := newStoreCopy(t)
 	c.log.Restart(saveDigestEvery - 1)
@@ -208,21 +216,21 @@ func TestTheGreaterNumberWins(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	do := func(op oplog.Op, n uint64, value string) {
+	applyRecord := func(op oplog.Op, number uint64, value string) {
 		t.Helper()
-		if err := r.apply(&oplog.Record{Op: op, Key: []byte("k"), Value: []byte(value)}, n); err != nil {
+		if err := r.apply(&oplog.Record{Op: op, Key: []byte("k"), Value: []byte(value)}, number); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	do(oplog.OpPut, 60, "new")
-	do(oplog.OpPut, 10, "old")
-	do(oplog.OpRemove, 5, "")
+	applyRecord(oplog.OpPut, 60, "new")
+	applyRecord(oplog.OpPut, 10, "old")
+	applyRecord(oplog.OpRemove, 5, "")
 	if e := r.tables[0].peek("k"); e == nil || string(e.value()) != "new" || e.recordNumber != 60 {
 		t.Fatalf("entry after older records = %+v, want the value new from record 60", e)
 	}
 
-	do(oplog.OpRemove, 61, "")
+	applyRecord(oplog.OpRemove, 61, "")
 	if e := r.tables[0].peek("k"); e != nil {
 		t.Fatalf("entry after a newer removal = %+v, want none", e)
 	}
@@ -231,20 +239,20 @@ func TestTheGreaterNumberWins(t *testing.T) {
 // A cache that is declared and written to in one frame holds each key once.
 func TestDeclaredAndWrittenInOneFrame(t *testing.T) {
 	r := newReplica(&Config{RingBytes: 1 << 20})
-	var b []byte
+	var records []byte
 	for _, rec := range []oplog.Record{
 		{Op: oplog.OpDeclare, Key: []byte("late")},
 		{Op: oplog.OpPut, Key: []byte("k"), Value: []byte("1")},
 		{Op: oplog.OpUpdate, Key: []byte("k"), Value: []byte("2")},
 	} {
-		b = rec.Append(b)
+		records = rec.Append(records)
 	}
 
-	if err := r.applyRecords(b, 3); err != nil {
+	if err := r.applyRecords(records, 3); err != nil {
 		t.Fatal(err)
 	}
 	late := r.tableNamed("late")
 	if e := late.peek("k"); late.len() != 1 || e == nil || string(e.value()) != "2" {
-		t.Fatalf("%d entries, %v", late.len(), e)
+		t.Fatalf("got %d entries and k = %v, want only k with the value 2", late.len(), e)
 	}
 }

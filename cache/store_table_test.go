@@ -41,81 +41,83 @@ func TestEvictsTheLeastRecentlyUsed(t *testing.T) {
 // keys.
 func TestEvictsInOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		most := rapid.IntRange(1, 300).Draw(t, "most")
-		x := newTable(Spec{MaxEntries: most, Eternal: true})
+		limit := rapid.IntRange(1, 300).Draw(t, "most")
+		x := newTable(Spec{MaxEntries: limit, Eternal: true})
 
 		var order []string // the least recently used first
-		used := func(key string) {
+		markUsed := func(key string) {
 			order = append(slices.DeleteFunc(order, func(k string) bool { return k == key }), key)
 		}
 
-		flying := map[string]bool{}
+		isInFlight := map[string]bool{}
 		keys := rapid.StringMatching("[a-z]{1,2}")
 		for range rapid.IntRange(1, 1000).Draw(t, "steps") {
 			key := keys.Draw(t, "key")
 			switch rapid.IntRange(0, 9).Draw(t, "what") {
-			case 0:
+			case 0: // The key is removed.
 				if e := x.get(key); e != nil {
 					x.remove(e)
 					order = slices.DeleteFunc(order, func(k string) bool { return k == key })
-					delete(flying, key)
+					delete(isInFlight, key)
 				}
-			case 1, 2:
-				if x.get(key) != nil && !flying[key] {
-					used(key)
+			case 1, 2: // The key is read.
+				if x.get(key) != nil && !isInFlight[key] {
+					markUsed(key)
 				}
-			case 3:
+			case 3: // All finished keys are read, which reverses their order.
 				for _, key := range slices.Backward(slices.Clone(order)) {
 					x.get(key)
-					used(key)
+					markUsed(key)
 				}
-			default:
+			default: // The key is written, now and then in flight.
 				inFlight := rapid.IntRange(0, 9).Draw(t, "in flight") == 0
 				x.set(x.get(key), key, nil, 1, 1, inFlight)
-				if flying[key] = inFlight; inFlight {
+				if isInFlight[key] = inFlight; inFlight {
 					order = slices.DeleteFunc(order, func(k string) bool { return k == key })
 				} else {
-					used(key)
+					markUsed(key)
 				}
 			}
 
 			for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 				if e.key() != order[0] {
-					t.Fatalf("%q goes, and %q was not used for longer", e.key(), order[0])
+					t.Fatalf("evicted key = %q, want %q", e.key(), order[0])
 				}
 				x.remove(e)
 				order = order[1:]
 			}
 
 			if e := x.slots.oldest(); e != nil && e.key() != order[0] {
-				t.Fatalf("%q would go, and %q was not used for longer", e.key(), order[0])
+				t.Fatalf("next key to evict = %q, want %q", e.key(), order[0])
 			}
-			if x.finishedCount() != len(order) || len(order) > most {
-				t.Fatalf("%d entries, want %d, at most %d", x.finishedCount(), len(order), most)
+			if x.finishedCount() != len(order) || len(order) > limit {
+				t.Fatalf("%d entries, want %d, at most %d", x.finishedCount(), len(order), limit)
 			}
 		}
 	})
 }
 
-// Entries that were used once, long ago, do not outlive those that came later.
+// The first entries are read once, and the later ones never. Those reads are older than the later writes, so the first
+// entries are still evicted first.
 func TestAnOldUseIsNoUse(t *testing.T) {
-	x := newTable(Spec{MaxEntries: 10_000, Eternal: true})
-	put := func(n int) { x.set(x.get(fmt.Sprint(n)), fmt.Sprint(n), nil, 1, 1, false) }
-	for n := range 6000 {
+	const limit, readOnce, total = 10_000, 6000, 11_000
+	x := newTable(Spec{MaxEntries: limit, Eternal: true})
+	put := func(n int) { x.set(x.get(fmt.Sprint(n)), fmt.Sprint(n), nil, 1, 1, asFinished) }
+	for n := range readOnce {
 		put(n)
 		x.get(fmt.Sprint(n))
 	}
 
-	for n := 6000; n < 11_000; n++ {
+	for n := readOnce; n < total; n++ {
 		put(n)
 		for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 			x.remove(e)
 		}
 	}
 
-	for n := range 11_000 {
-		if there := x.peek(fmt.Sprint(n)) != nil; there != (n >= 1000) {
-			t.Fatalf("entry %d is there: %v", n, there)
+	for n := range total {
+		if exists := x.peek(fmt.Sprint(n)) != nil; exists != (n >= total-limit) {
+			t.Fatalf("entry %d exists = %v, want %v", n, exists, !exists)
 		}
 	}
 }
@@ -123,17 +125,20 @@ func TestAnOldUseIsNoUse(t *testing.T) {
 // A replicated update counts as a use, so a successor does not evict that entry first.
 func TestAPromotedSlaveKnowsWhatWasUsed(t *testing.T) {
 	few := func(cfg *Config) { cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 3, Eternal: true}} }
-	a, b := start(t, "a", few), start(t, "b", few)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
+	master, successor := start(t, "a", few), start(t, "b", few)
+	master.promote(1)
+	successor.Follow(master.term(1), master.Addr())
+
+	// The second put of a makes b the least recently used key.
 	for _, k := range []string{"a", "b", "c", "a"} {
-		a.put(k, k)
+		master.put(k, k)
 	}
-	awaitSameCopy(t, a, b)
-	a.stop()
-	b.promote(2)
-	b.put("d", "d")
-	if got := fmt.Sprint(b.contents()); got != "map[a:a c:c d:d]" {
+	awaitSameCopy(t, master, successor)
+
+	master.stop()
+	successor.promote(2)
+	successor.put("d", "d")
+	if got := fmt.Sprint(successor.contents()); got != "map[a:a c:c d:d]" {
 		t.Fatalf("contents = %s, want a, c and d", got)
 	}
 }
@@ -157,8 +162,8 @@ func TestExpiry(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			x := newTable(tt.spec)
-			x.set(nil, "k", nil, 1, now, false)
-			x.set(nil, "flying", nil, 2, now, true)
+			x.set(nil, "k", nil, 1, now, asFinished)
+			x.set(nil, "flying", nil, 2, now, asInFlight)
 
 			for ms := int64(0); ms < 3*wheelSize*wheelTick; ms += 50 {
 				if ms == tt.use && ms > 0 {
@@ -176,13 +181,13 @@ func TestExpiry(t *testing.T) {
 
 				if ended {
 					if tt.ends == 0 || ms < tt.ends || ms > tt.ends+3*wheelTick {
-						t.Fatalf("ended at %d, want %d", ms, tt.ends)
+						t.Fatalf("the entry expired at %d ms, want %d", ms, tt.ends)
 					}
 					return
 				}
 			}
 			if tt.ends != 0 {
-				t.Fatal("never ended")
+				t.Fatalf("the entry never expired, want it to at %d ms", tt.ends)
 			}
 		})
 	}
@@ -192,15 +197,15 @@ func TestExpiry(t *testing.T) {
 func TestTheWheelForgets(t *testing.T) {
 	for name, change := range map[string]func(x *table, i int){
 		// A snapshot can bring older entries after newer ones.
-		"older":   func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, int64(1000-i), false)) },
-		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, false)) },
+		"older":   func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, int64(1000-i), asFinished)) },
+		"removed": func(x *table, i int) { x.remove(x.set(nil, fmt.Sprint(i), nil, 1, 1, asFinished)) },
 		"evicted": func(x *table, i int) {
-			x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
+			x.set(nil, fmt.Sprint(i), nil, 1, 1, asFinished)
 			for e := x.victimForCountLimit(); e != nil; e = x.victimForCountLimit() {
 				x.remove(e)
 			}
 		},
-		"moved": func(x *table, i int) { x.set(x.get("k"), "k", make([]byte, 1000*(i%2)), 1, 1, false) },
+		"moved": func(x *table, i int) { x.set(x.get("k"), "k", make([]byte, 1000*(i%2)), 1, 1, asFinished) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := newTable(Spec{TimeToLive: time.Hour, MaxEntries: 10})
@@ -208,14 +213,14 @@ func TestTheWheelForgets(t *testing.T) {
 				change(x, i)
 				listed := len(slices.Concat(x.expiryWheel.slotsByTick[:]...))
 				if listed > 12 {
-					t.Fatalf("after %d: %d in the wheel, %d entries", i, listed, x.len())
+					t.Fatalf("step %d: the wheel has %d checks for %d entries, want at most 12", i, listed, x.len())
 				}
 			}
 
 			x.sweepExpired(2*time.Hour.Milliseconds(), func(e *entry) { x.remove(e) })
 			listed := len(slices.Concat(x.expiryWheel.slotsByTick[:]...))
 			if x.len() != 0 || listed != 0 || x.memory != 0 {
-				t.Fatalf("at the end: %d entries, %d in the wheel, %d bytes", x.len(), listed, x.memory)
+				t.Fatalf("%d entries, %d checks and %d bytes are left, want none", x.len(), listed, x.memory)
 			}
 		})
 	}
@@ -227,7 +232,7 @@ func TestEmptyValue(t *testing.T) {
 		e := newEntry(strings.Repeat("k", size), 0)
 		e.setValue(nil)
 		if v := e.value(); v != nil || len(e.key()) != size {
-			t.Fatalf("key of %d bytes: value %v", size, v)
+			t.Fatalf("got the value %v and a key of %d bytes, want nil and %d", v, len(e.key()), size)
 		}
 	}
 }
@@ -238,14 +243,17 @@ func TestExpiryAfterTheClockJumped(t *testing.T) {
 	const year = 365 * 24 * 3600 * 1000
 	for _, now := range []int64{year, 0} {
 		x := newTable(Spec{TimeToLive: time.Second})
-		x.sweepExpired(year-now, nil)
-		x.set(nil, "k", nil, 1, now, false)
-		expired := int64(0)
-		for ms := now; expired == 0 && ms < now+3*wheelSize*wheelTick; ms += wheelTick {
-			x.sweepExpired(ms, func(e *entry) { expired = ms; x.remove(e) })
+		beforeJump := year - now
+		x.sweepExpired(beforeJump, nil)
+		x.set(nil, "k", nil, 1, now, asFinished)
+
+		expiredAt := int64(0)
+		for ms := now; expiredAt == 0 && ms < now+3*wheelSize*wheelTick; ms += wheelTick {
+			x.sweepExpired(ms, func(e *entry) { expiredAt = ms; x.remove(e) })
 		}
-		if late := expired - now - 1000; late < 0 || late > (wheelSize+3)*wheelTick {
-			t.Errorf("written at %d, expired at %d", now, expired)
+
+		if late := expiredAt - now - time.Second.Milliseconds(); late < 0 || late > (wheelSize+3)*wheelTick {
+			t.Errorf("written at %d ms and expired at %d, want 1 s later plus at most a turn", now, expiredAt)
 		}
 	}
 }
@@ -256,7 +264,7 @@ func TestTheWheelKeepsNoEmptyLists(t *testing.T) {
 	const entries = 1000
 	x := newTable(Spec{TimeToLive: 30 * 24 * time.Hour})
 	for i := range entries {
-		x.set(nil, fmt.Sprint(i), nil, 1, 1, false)
+		x.set(nil, fmt.Sprint(i), nil, 1, 1, asFinished)
 	}
 
 	for now := int64(0); now < time.Hour.Milliseconds(); now += wheelTick {
@@ -281,18 +289,20 @@ func BenchmarkTable(b *testing.B) {
 			value := make([]byte, 200)
 			order := rand.New(rand.NewPCG(1, 2))
 			for i := range keys {
-				t.set(nil, numberedKey(i), value, uint64(i), 1, false)
+				t.set(nil, numberedKey(i), value, uint64(i), 1, asFinished)
 			}
 			n := uint64(0)
 			for b.Loop() {
 				n++
 				key := numberedKey(order.IntN(keys))
-				t.set(t.get(key), key, value, n, 1, false)
+				t.set(t.get(key), key, value, n, 1, asFinished)
 			}
 		})
 	}
 }
 
+// An entry of 1,000 bytes is overwritten. Its memory is reused for a value of half that size, unless the value is a
+// finished message.
 func TestEntryKeepsItsMemoryUnlessTheValueDoesNotFitOrWastesIt(t *testing.T) {
 	const capacity = 1000
 	for _, tt := range []struct {
@@ -302,12 +312,12 @@ func TestEntryKeepsItsMemoryUnlessTheValueDoesNotFitOrWastesIt(t *testing.T) {
 		inFlight   bool
 		wantReused bool
 	}{
-		{"a smaller value", "", capacity / 2, false, true},
-		{"a larger value", "", capacity + 1, false, false},
-		{"a tiny value", "", 10, false, false},
-		{"a smaller message in flight", "orders:", capacity / 2, true, true},
-		{"a smaller finished message", "orders:", capacity / 2, false, false},
-		{"a finished message of the same size", "orders:", capacity, false, true},
+		{"a smaller value", "", capacity / 2, asFinished, true},
+		{"a larger value", "", capacity + 1, asFinished, false},
+		{"a tiny value", "", 10, asFinished, false},
+		{"a smaller message in flight", "orders:", capacity / 2, asInFlight, true},
+		{"a smaller finished message", "orders:", capacity / 2, asFinished, false},
+		{"a finished message of the same size", "orders:", capacity, asFinished, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newStoreCopy(t, withWorkflowPrefixes)
@@ -325,7 +335,7 @@ func TestEntryKeepsItsMemoryUnlessTheValueDoesNotFitOrWastesIt(t *testing.T) {
 func TestWritesDuringABackupLeaveItsEntriesUnchanged(t *testing.T) {
 	c := newStoreCopy(t)
 	shared := c.finish("k", "old")
-	c.defaultTable().openViews++
+	c.defaultTable().openViews++ // A backup begins.
 
 	c.finish("k", "new")
 	c.finish("added", "v")
@@ -363,10 +373,11 @@ func TestIndexDistinguishesKeysWithEqualHashes(t *testing.T) {
 	}
 }
 
+// A run of a durable workflow has a key of the form flow/WORKFLOW/ID.
 func TestTableCountsOnlyTheKeysOfRuns(t *testing.T) {
 	x := newTable(Spec{})
 	for _, key := range []string{"flow/orders/1", "flow/orders/2", "flow/no id", "plain"} {
-		x.set(nil, key, nil, 1, 0, false)
+		x.set(nil, key, nil, 1, 0, asFinished)
 	}
 
 	if len(x.runsByWorkflow) != 1 || *x.runsByWorkflow["orders"] != 2 {
@@ -376,18 +387,18 @@ func TestTableCountsOnlyTheKeysOfRuns(t *testing.T) {
 
 func TestSlotOfARemovedEntryIsReused(t *testing.T) {
 	x := newTable(Spec{})
-	removed := x.set(nil, "removed", nil, 1, 0, false)
+	removed := x.set(nil, "removed", nil, 1, 0, asFinished)
 	want := removed.slot
 	x.remove(removed)
 
-	if got := x.set(nil, "added", nil, 2, 0, false).slot; got != want {
+	if got := x.set(nil, "added", nil, 2, 0, asFinished).slot; got != want {
 		t.Errorf("slot = %d, want %d", got, want)
 	}
 }
 
 func TestReadsAloneDoNotGrowTheListOfDeferredUses(t *testing.T) {
 	x := newTable(Spec{})
-	x.set(nil, "k", nil, 1, 0, false)
+	x.set(nil, "k", nil, 1, 0, asFinished)
 	for range 2 * maxDeferredUses {
 		x.get("k")
 	}
@@ -399,7 +410,7 @@ func TestReadsAloneDoNotGrowTheListOfDeferredUses(t *testing.T) {
 
 func TestReadDoesNotMakeAnEntryInFlightEvictable(t *testing.T) {
 	x := newTable(Spec{})
-	x.set(nil, "k", nil, 1, 0, true)
+	x.set(nil, "k", nil, 1, 0, asInFlight)
 	x.get("k")
 
 	if e := x.entryToEvict(); e != nil {
@@ -407,6 +418,7 @@ func TestReadDoesNotMakeAnEntryInFlightEvictable(t *testing.T) {
 	}
 }
 
+// Three entries begin, two of them with the key of a part. One of the parts is then finished, and no longer counts.
 func TestTableAccountsForEntriesOnlyWhileTheyAreInFlight(t *testing.T) {
 	c := newStoreCopy(t)
 	x := c.defaultTable()
@@ -442,6 +454,7 @@ func TestChangeLogListsOnlyKeysThatBeginOrCeaseToBeInFlight(t *testing.T) {
 	}
 }
 
+// A message from 10 ms and a plain entry from 20 ms are removed. Only the message counts.
 func TestTableRemembersWhenItsNewestRemovedMessageWasFinished(t *testing.T) {
 	c := newStoreCopy(t, withWorkflowPrefixes)
 	x := c.defaultTable()
@@ -465,12 +478,13 @@ func TestFinishedEntryDoesNotStandForTheSameValueInFlight(t *testing.T) {
 			x.set(nil, "k", []byte("v"), 1, 0, tt.storedInFlight)
 
 			if got := x.hasValue("k", []byte("v"), tt.soughtInFlight); got != tt.want {
-				t.Errorf("%+v: has the value = %v", tt, got)
+				t.Errorf("hasValue = %v, want %v", got, tt.want)
 			}
 		})
 	}
 }
 
+// A key has a current entry and a diverged one. Entry.Orphan points to the latter only while the former is in flight.
 func TestOnlyAnEntryInFlightNamesItsDivergedEntry(t *testing.T) {
 	for _, inFlight := range []bool{false, true} {
 		c := newStoreCopy(t)
@@ -479,7 +493,7 @@ func TestOnlyAnEntryInFlightNamesItsDivergedEntry(t *testing.T) {
 
 		public := x.toPublicEntry(c.logWrite(x, "k", "v", 0, inFlight), "k", nil, 0)
 		if got := public.Orphan != nil; got != inFlight {
-			t.Errorf("with in flight = %v, the entry names a diverged one = %v", inFlight, got)
+			t.Errorf("in flight = %v: Orphan is set = %v, want %v", inFlight, got, inFlight)
 		}
 	}
 }
