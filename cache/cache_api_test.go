@@ -68,18 +68,22 @@ func readContent(t testing.TB, dir string, content []byte) (string, cache.FileIn
 	return strings.Join(seen, ", "), info, err
 }
 
+// ReadFile reads a whole backup or cache.copy, and rejects one that is cut off or damaged at any byte.
 func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
 	system.MostlyWaits(t)
-	const want = "a=1 false, b=2 true"
+	const want = "a=1 false, b=2 true" // Each entry is followed by whether it is in flight.
 	dir := t.TempDir()
 	for name, whole := range backupAndCopy(t) {
 		if got, info, err := readContent(t, dir, whole); got != want || err != nil || info.Torn {
 			t.Fatalf("%s: read %q, %+v, %v, want %q and no torn write", name, got, info, err, want)
 		}
+
 		for i := range whole {
 			if _, _, err := readContent(t, dir, whole[:i]); err == nil {
 				t.Errorf("%s: the first %d of %d bytes are accepted", name, i, len(whole))
 			}
+
+			// ReadFile accepts the copy of any cluster, so it cannot notice damage to the cluster's tag.
 			flipped := bytes.Clone(whole)
 			flipped[i] ^= 0x10
 			isClusterTag := name == "copy" && i >= 8 && i < 16
@@ -92,11 +96,14 @@ func TestReadFileReturnsAllEntriesOrAnError(t *testing.T) {
 
 func TestReadFileReportsATornWriteButNotPreallocatedSpace(t *testing.T) {
 	whole := backupAndCopy(t)["copy"]
-	for tail, torn := range map[string]bool{string(make([]byte, 4096)): false, string(whole[16:40]): true} {
+	preallocated := string(make([]byte, 4096))
+	partOfAFrame := string(whole[16:40])
+
+	for tail, torn := range map[string]bool{preallocated: false, partOfAFrame: true} {
 		t.Run(fmt.Sprint("torn=", torn), func(t *testing.T) {
 			got, info, err := readContent(t, t.TempDir(), slices.Concat(whole, []byte(tail)))
 			if got == "" || err != nil || info.Torn != torn {
-				t.Errorf("want torn %v: %q, %+v, %v", torn, got, info, err)
+				t.Errorf("ReadFile = %q, %+v, %v, want the entries, Torn %v and no error", got, info, err, torn)
 			}
 		})
 	}
@@ -107,6 +114,7 @@ func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
 	bind := netip.MustParseAddrPort("127.0.0.1:0")
 	c, err := cache.Open(cache.Config{Cluster: "read", Name: "a", Dir: dir, Bind: bind})
 	noError(t, err)
+
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -115,11 +123,15 @@ func TestReadFileAcceptsACopyThatItsInstanceIsWriting(t *testing.T) {
 	noError(t, c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}))
 	n, err := c.Named(cache.DefaultName)
 	noError(t, err)
+
+	// Without a slave, HeldOrAlone returns when the write is in the file.
 	write := func() error {
 		at, err := n.Write(ctx, "a", []byte("1"), false)
 		return errors.Join(err, c.HeldOrAlone(ctx, at))
 	}
 	noError(t, write())
+
+	// Read the file again and again during 200 further writes.
 	written := make(chan error, 1)
 	running.Go(func() {
 		var err error
@@ -149,38 +161,52 @@ func FuzzReadFile(f *testing.F) {
 	})
 }
 
+// Blocks divides the entries into blocks, each with a version. A put or a removal changes the version of its own block
+// only.
 func TestOnlyChangedBlocksGetNewVersions(t *testing.T) {
 	_, n := openLoneMaster(t)
-	want := map[string]int{}
+	wantSizes := map[string]int{}
 	for i := range 1000 {
 		key := fmt.Sprint(i)
-		if want[key] = 1; i >= 995 {
-			want[key] = 600 << 10 // these values do not fit into one batch
+		wantSizes[key] = 1
+		if i >= 995 {
+			wantSizes[key] = 600 << 10 // these values do not fit into one batch
 		}
-		noError(t, n.Put(t.Context(), key, make([]byte, want[key])))
+		noError(t, n.Put(t.Context(), key, make([]byte, wantSizes[key])))
 	}
-	before, got, blockOf := n.Blocks(), map[string]int{}, map[string]int{}
+
+	// The blocks together have each entry once.
+	before := n.Blocks()
+	gotSizes := map[string]int{}
+	blockOf := map[string]int{}
 	for i := range before.Versions {
-		before.Walk(i, nil, func(e *cache.Entry) { got[e.Key], blockOf[e.Key] = got[e.Key]+len(e.Value), i })
+		before.Walk(i, nil, func(e *cache.Entry) {
+			gotSizes[e.Key] += len(e.Value)
+			blockOf[e.Key] = i
+		})
 	}
-	if !maps.Equal(got, want) {
-		t.Fatalf("the blocks have %d entries, or some twice", len(got))
+	if !maps.Equal(gotSizes, wantSizes) {
+		t.Fatalf("the blocks have %d entries, want %d, each once and whole", len(gotSizes), len(wantSizes))
 	}
+
 	noError(t, errors.Join(n.Put(t.Context(), "300", nil), n.Remove(t.Context(), "600")))
 	for i, version := range n.Blocks().Versions {
 		if changed := i == blockOf["300"] || i == blockOf["600"]; (version != before.Versions[i]) != changed {
-			t.Errorf("block %d went from version %d to %d", i, before.Versions[i], version)
+			t.Errorf("block %d went from version %d to %d, want a change: %v", i, before.Versions[i], version, changed)
 		}
 	}
 }
 
+// A run of a workflow is an entry whose key begins with flow/NAME/. So the keys with c and d are no runs.
 func TestWorkflowIsListedWhileItHasRuns(t *testing.T) {
 	_, n := openLoneMaster(t)
 	for _, key := range []string{"flow/a/1", "flow/a/1", "flow/b/1", "flow/b/2/3", "flow/c", "flow-part/1/d/1"} {
 		noError(t, n.Put(t.Context(), key, nil))
 	}
+
+	// Workflow a loses its only run, which was written twice. Workflow b keeps one of two.
 	noError(t, errors.Join(n.Remove(t.Context(), "flow/a/1"), n.Remove(t.Context(), "flow/b/1")))
 	if got := n.RunWorkflows(); !slices.Equal(got, []string{"b"}) {
-		t.Errorf("got %q", got)
+		t.Errorf("RunWorkflows = %q, want only b", got)
 	}
 }

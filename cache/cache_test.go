@@ -20,31 +20,31 @@ import (
 
 // Slaves refuse writes, and receive the master's puts and removals from before and after they connect.
 func TestFollow(t *testing.T) {
-	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
+	master, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
 	if err := b.named().Put(t.Context(), "k", nil); !errors.Is(err, ErrNotMaster) {
-		t.Fatalf("put on a slave: %v", err)
+		t.Fatalf("put on a slave = %v, want %v", err, ErrNotMaster)
 	}
 
-	a.promote(1)
-	a.put("before", "1")
+	master.promote(1)
+	master.put("before", "1")
 	for _, s := range []*instance{b, c} {
-		s.Follow(a.term(1), a.Addr())
+		s.Follow(master.term(1), master.Addr())
 	}
 
 	for n := range 1000 {
-		a.put(fmt.Sprint("key", n%100), fmt.Sprint(n))
+		master.put(fmt.Sprint("key", n%100), fmt.Sprint(n))
 	}
-	if err := a.named().PutInFlight(t.Context(), "flying", []byte("x")); err != nil {
+	if err := master.named().PutInFlight(t.Context(), "flying", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	if err := a.named().Remove(t.Context(), "before"); err != nil {
+	if err := master.named().Remove(t.Context(), "before"); err != nil {
 		t.Fatal(err)
 	}
 
-	awaitSameCopy(t, a, b, c)
+	awaitSameCopy(t, master, b, c)
 	e, ok := c.named().Get("flying")
 	if !ok || !e.InFlight || string(e.Value) != "x" {
-		t.Fatalf("flying = %+v, %v", e, ok)
+		t.Fatalf("flying = %+v, %v, want the value x in flight", e, ok)
 	}
 	if _, ok := c.named().Get("before"); ok {
 		t.Fatal("the slave still has the removed entry")
@@ -52,107 +52,108 @@ func TestFollow(t *testing.T) {
 }
 
 func TestSynchronousPutIsHeldByAll(t *testing.T) {
-	a, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	c.Follow(a.term(1), a.Addr())
-	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
+	master, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
+	master.promote(1)
+	b.Follow(master.term(1), master.Addr())
+	c.Follow(master.term(1), master.Addr())
+	await(t, "both in sync", func() bool { return master.countEvents(EventInStep) == 2 })
 
 	// Each slave has the entry as soon as its put returns.
 	for n := range 200 {
 		key := fmt.Sprint("key", n)
-		a.put(key, "v")
-		for _, s := range []*instance{b, c} {
-			if _, ok := s.named().Get(key); !ok {
-				t.Fatalf("%s does not hold %s, which was acknowledged", s.cfg.Name, key)
+		master.put(key, "v")
+		for _, slave := range []*instance{b, c} {
+			if _, ok := slave.named().Get(key); !ok {
+				t.Fatalf("%s does not hold %s, which was acknowledged", slave.cfg.Name, key)
 			}
 		}
 	}
-	if err := a.Flush(t.Context()); err != nil {
+	if err := master.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func TestSnapshotToAJoinerWhileWritesGoOn(t *testing.T) {
 	small := func(cfg *Config) { cfg.RingBytes = 1 << 20 }
-	a, b := start(t, "a", small), start(t, "b", small)
-	a.promote(1)
+	master, joiner := start(t, "a", small), start(t, "b", small)
+	master.promote(1)
 
 	// The entries overflow the log in memory, so the slave needs a snapshot.
 	for n := range 20000 {
-		a.put(fmt.Sprint("key", n), fmt.Sprintf("%0200d", n))
+		master.put(fmt.Sprint("key", n), fmt.Sprintf("%0200d", n))
 	}
 
-	b.Follow(a.term(1), a.Addr())
+	joiner.Follow(master.term(1), master.Addr())
 	for n := range 20000 {
 		if n%3 == 0 {
-			if err := a.named().Remove(t.Context(), fmt.Sprint("key", n)); err != nil {
+			if err := master.named().Remove(t.Context(), fmt.Sprint("key", n)); err != nil {
 				t.Fatal(err)
 			}
 		} else {
-			a.put(fmt.Sprint("key", n+5000), "new")
+			master.put(fmt.Sprint("key", n+5000), "new")
 		}
 	}
 
-	awaitSameCopy(t, a, b)
-	if b.countEvents(EventSnapshot) == 0 {
+	awaitSameCopy(t, master, joiner)
+	if joiner.countEvents(EventSnapshot) == 0 {
 		t.Fatal("there was no snapshot")
 	}
 }
 
 // A successor fetches what another slave has received. What only the old master has becomes diverged entries.
 func TestTakeOverAndOrphans(t *testing.T) {
-	a, b, c := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	c.Follow(a.term(1), a.Addr())
-	a.put("common", "1")
-	awaitSameCopy(t, a, b, c)
+	oldMaster, successor, slave := start(t, "a", nil), start(t, "b", nil), start(t, "c", nil)
+	oldMaster.promote(1)
+	successor.Follow(oldMaster.term(1), oldMaster.Addr())
+	slave.Follow(oldMaster.term(1), oldMaster.Addr())
+	oldMaster.put("common", "1")
+	awaitSameCopy(t, oldMaster, successor, slave)
 
-	// b is cut off from the next writes; c has them, and a barrier brings them.
-	b.Release()
-	a.put("late", "2")
-	awaitSameCopy(t, a, c)
+	// The successor misses the next write, which the other slave receives.
+	successor.Release()
+	oldMaster.put("late", "2")
+	awaitSameCopy(t, oldMaster, slave)
 
-	// Only a has the next two writes.
-	c.Release()
-	a.put("alone", "3")
-	a.put("common", "a's")
+	// Only the old master has the next two writes.
+	slave.Release()
+	oldMaster.put("alone", "3")
+	oldMaster.put("common", "a's")
 
-	if _, err := b.Barrier(t.Context(), 2, []netip.AddrPort{c.Addr()}); err != nil {
+	// The barrier before the takeover fetches the missed write from that slave.
+	if _, err := successor.Barrier(t.Context(), 2, []netip.AddrPort{slave.Addr()}); err != nil {
 		t.Fatal(err)
 	}
-	b.promote(2)
-	if e, ok := b.named().Get("late"); !ok || string(e.Value) != "2" {
-		t.Fatalf("late = %v, %v", e, ok)
+	successor.promote(2)
+	if e, ok := successor.named().Get("late"); !ok || string(e.Value) != "2" {
+		t.Fatalf("late = %v, %v, want the value 2", e, ok)
 	}
 
 	// The old master returns as a slave.
-	c.Follow(b.term(2), b.Addr())
-	b.put("common", "b's")
-	a.Follow(b.term(2), b.Addr())
-	if err := a.named().Put(t.Context(), "x", nil); !errors.Is(err, ErrNotMaster) {
+	slave.Follow(successor.term(2), successor.Addr())
+	successor.put("common", "b's")
+	oldMaster.Follow(successor.term(2), successor.Addr())
+	if err := oldMaster.named().Put(t.Context(), "x", nil); !errors.Is(err, ErrNotMaster) {
 		t.Fatalf("put on a deposed master: %v", err)
 	}
 
 	// Each instance lists its two writes as diverged, and the successor's value stays current.
-	for _, i := range []*instance{a, b, c} {
+	for _, i := range []*instance{oldMaster, successor, slave} {
 		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 2 })
 	}
-	awaitSameCopy(t, b, a, c)
+	awaitSameCopy(t, successor, oldMaster, slave)
 
 	got := map[string]string{}
-	for _, o := range c.named().Orphans() {
+	for _, o := range slave.named().Orphans() {
 		got[o.Key] = string(o.Value)
-		if o.From != a.Instance() || o.Orphan.Epoch != 1 {
+		if o.From != oldMaster.Instance() || o.Orphan.Epoch != 1 {
 			t.Errorf("orphan %+v does not say that it was a's", o)
 		}
 	}
 	if want := map[string]string{"alone": "3", "common": "a's"}; !maps.Equal(got, want) {
 		t.Fatalf("orphans %v, want %v", got, want)
 	}
-	if e, _ := a.named().Get("common"); string(e.Value) != "b's" {
-		t.Fatalf("common = %s", e.Value)
+	if e, _ := oldMaster.named().Get("common"); string(e.Value) != "b's" {
+		t.Fatalf("common = %s, want b's", e.Value)
 	}
 }
 
@@ -212,9 +213,9 @@ func TestOpenRemovesTheIntactFileUnlessItStaysTrue(t *testing.T) {
 		change               func(*Config)
 		wantFile, wantIntact bool
 	}{
-		{"durable", func(*Config) {}, true, true},
-		{"no longer durable", func(cfg *Config) { cfg.Durable = false }, false, true},
-		{"after an old release", func(cfg *Config) { cfg.Downgraded = true }, false, false},
+		{name: "durable", change: func(*Config) {}, wantFile: true, wantIntact: true},
+		{name: "no longer durable", change: func(cfg *Config) { cfg.Durable = false }, wantIntact: true},
+		{name: "after an old release", change: afterDowngrade},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -284,6 +285,7 @@ func TestEncryptionCannotBeSwitchedOnOrOffWhileRunning(t *testing.T) {
 	}
 }
 
+// Config.Now is not set, and the lease ends at the time 0, which the host's clock has passed.
 func TestLeaseIsMeasuredByTheHostsClockByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := openMaster(t, func(cfg *Config) { cfg.Lease = func() time.Duration { return 0 } })
@@ -307,6 +309,7 @@ func TestLongLoopYieldsTheLockToOtherCallers(t *testing.T) {
 	})
 }
 
+// A full queue drops a further event about a member, but not EventDeposed, which the election needs.
 func TestFullEventQueueAcceptsOnlyTheEventsOfTheElection(t *testing.T) {
 	delivered := map[EventType]int{}
 	queue := &eventQueue{onEvent: func(e Event) { delivered[e.Type]++ }, wake: newSignal()}
@@ -325,34 +328,34 @@ func TestFullEventQueueAcceptsOnlyTheEventsOfTheElection(t *testing.T) {
 func TestRotation(t *testing.T) {
 	system.MostlyWaits(t)
 	keyed := func(cfg *Config) { cfg.Keys = [][32]byte{keyA} }
-	a, b := start(t, "a", keyed), start(t, "b", keyed)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
+	master, slave := start(t, "a", keyed), start(t, "b", keyed)
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
 
-	opened := func(n int) func() bool {
-		return func() bool { return b.countEvents(EventConnected) == n && a.countEvents(EventInStep) == n }
+	streamsOpened := func(n int) func() bool {
+		return func() bool { return slave.countEvents(EventConnected) == n && master.countEvents(EventInStep) == n }
 	}
-	await(t, "b is in sync", opened(1))
+	await(t, "the slave is in sync", streamsOpened(1))
 
 	// Both instances first accept key B, and then prefer it.
 	for _, step := range []struct {
 		of   *instance
 		keys [][32]byte
-	}{{a, [][32]byte{keyA, keyB}}, {b, [][32]byte{keyA, keyB}}, {a, [][32]byte{keyB, keyA}},
-		{b, [][32]byte{keyB, keyA}}} {
+	}{{master, [][32]byte{keyA, keyB}}, {slave, [][32]byte{keyA, keyB}}, {master, [][32]byte{keyB, keyA}},
+		{slave, [][32]byte{keyB, keyA}}} {
 		if err := step.of.SetKeys(step.keys); err != nil {
 			t.Fatal(err)
 		}
-		a.put("key", "v")
-		awaitSameCopy(t, a, b)
+		master.put("key", "v")
+		awaitSameCopy(t, master, slave)
 	}
-	if !opened(1)() {
+	if !streamsOpened(1)() {
 		t.Error("a stream ended whose key is accepted")
 	}
 
 	// The master drops key A, with which the stream was opened.
-	if err := a.SetKeys([][32]byte{keyB}); err != nil {
+	if err := master.SetKeys([][32]byte{keyB}); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "the stream is opened anew", opened(2))
+	await(t, "the stream is opened anew", streamsOpened(2))
 }

@@ -78,7 +78,7 @@ func TestOnlyKeysWithThePartPrefixAreExemptFromMaxInFlight(t *testing.T) {
 			})
 			a.write("1", asInFlight, "first")
 
-			_, err := a.named().Write(t.Context(), tt.key, nil, true)
+			_, err := a.named().Write(t.Context(), tt.key, nil, asInFlight)
 			wantCallResult(t, fmt.Sprintf("Write of %q with the prefix %q", tt.key, tt.prefix), err, tt.want)
 		})
 	}

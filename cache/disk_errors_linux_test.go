@@ -9,6 +9,7 @@ import (
 
 // On Linux the null device accepts writes, but can be neither truncated nor synced.
 
+// After its first write, the file "intact" is replaced by the null device. A sync of that would be a disk error.
 func TestOnlyTheFirstWriteOfTheIntactFileIsSynced(t *testing.T) {
 	a := savedMaster(t, withDurableCommits)
 	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
@@ -21,6 +22,8 @@ func TestOnlyTheFirstWriteOfTheIntactFileIsSynced(t *testing.T) {
 	a.wantDiskFault("")
 }
 
+// The instance has written the file "intact" once, and so counts as durable. When it opens that file again, it gets the
+// null device, which cannot be synced.
 func TestInstanceStaysDurableIfALaterIntactFileCannotBeSynced(t *testing.T) {
 	a := savedMaster(t, withDurableCommits, afterDowngrade)
 	a.disk.closeFiles()

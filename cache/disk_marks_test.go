@@ -70,31 +70,31 @@ func TestVoucherBytes(t *testing.T) {
 // An instance that commits in memory is intact after a graceful stop only, whatever it did before. One that commits
 // on disk is intact after a crash too, once the file "intact" says that it is durable.
 func TestIntactWhenTheSettingChanges(t *testing.T) {
-	for _, was := range []bool{false, true} {
-		for _, is := range []bool{false, true} {
-			t.Run(fmt.Sprintf("durable %v, then %v", was, is), func(t *testing.T) {
-				dir, _ := twoWrites(t, was, true)
-				a := start(t, "a", keptBy(dir, is))
-				if got := a.Integrity(); !got.Intact || got.Durable && !is {
-					t.Errorf("at the start: %+v", got)
+	for _, wasDurable := range []bool{false, true} {
+		for _, isDurable := range []bool{false, true} {
+			t.Run(fmt.Sprintf("durable %v, then %v", wasDurable, isDurable), func(t *testing.T) {
+				dir, _ := twoWrites(t, wasDurable, stoppedGracefully)
+				a := start(t, "a", keptBy(dir, isDurable))
+				if got := a.Integrity(); !got.Intact || got.Durable && !isDurable {
+					t.Errorf("at the start: %+v, want intact, and durable only if so configured", got)
 				}
 
 				a.SetVoters(alone())
 				a.promote(2)
 				a.put("k", "v")
 				await(t, "the file \"intact\" follows the setting", func() (ok bool) {
-					a.withReplica(func(*replica) { ok = !is || a.disk.intactFileSaysDurable })
+					a.withReplica(func(*replica) { ok = !isDurable || a.disk.intactFileSaysDurable })
 					return ok
 				})
 
-				want := Integrity{Intact: is, Durable: is}
-				if got := openCache(t, keptBy(dirAfterCrash(t, dir), is)).Integrity(); got != want {
+				want := Integrity{Intact: isDurable, Durable: isDurable}
+				if got := openCache(t, keptBy(dirAfterCrash(t, dir), isDurable)).Integrity(); got != want {
 					t.Errorf("after a crash: %+v, want %+v", got, want)
 				}
 
 				a.stop()
-				if got := openCache(t, keptBy(dir, is)).Integrity(); !got.Intact {
-					t.Errorf("after a graceful stop: %+v", got)
+				if got := openCache(t, keptBy(dir, isDurable)).Integrity(); !got.Intact {
+					t.Errorf("after a graceful stop: %+v, want intact", got)
 				}
 			})
 		}
@@ -105,7 +105,7 @@ func TestIntactWhenTheSettingChanges(t *testing.T) {
 func TestIntactAgainAfterCatchingUp(t *testing.T) {
 	for _, durable := range []bool{false, true} {
 		t.Run(fmt.Sprint("durable ", durable), func(t *testing.T) {
-			dir, between := twoWrites(t, durable, true)
+			dir, between := twoWrites(t, durable, stoppedGracefully)
 			a := start(t, "a", keptBy(dirAfterCrash(t, dir), durable))
 
 			// Instance a has both writes, and b loses the second.
@@ -132,9 +132,9 @@ func TestIntactAgainAfterCatchingUp(t *testing.T) {
 
 // An earlier release has acknowledged records in memory, and left the file "intact" as it was.
 func TestNotIntactAfterDowngrade(t *testing.T) {
-	dir, _ := twoWrites(t, true, true)
+	dir, _ := twoWrites(t, commitsOnDisk, stoppedGracefully)
 	downgraded := func(cfg *Config) {
-		keptBy(dir, true)(cfg)
+		keptBy(dir, commitsOnDisk)(cfg)
 		cfg.Downgraded = true
 	}
 	if got := openCache(t, downgraded).Integrity(); got.Intact || got.Durable {
@@ -147,12 +147,13 @@ func TestNotIntactAfterDowngrade(t *testing.T) {
 
 // A voter that has lost both files still says that it is durable, so that the others wait for a whole disk.
 func TestDurableWithoutFiles(t *testing.T) {
-	if got := openCache(t, keptBy(t.TempDir(), true)).Integrity(); got.Intact || !got.Durable {
+	if got := openCache(t, keptBy(t.TempDir(), commitsOnDisk)).Integrity(); got.Intact || !got.Durable {
 		t.Errorf("integrity without files = %+v, want durable but not intact", got)
 	}
 }
 
-// Before the first fence in an asynchronous cache returns, each copy that counts for it has noted that on its disk.
+// A call of Held (a fence) relies on a commit even in an asynchronous cache. Before the first one returns, master and
+// slave have noted that on their disks. A plain put or a Flush causes no such note.
 func TestRelianceOutlastsACrash(t *testing.T) {
 	in := func(dir string) func(*Config) {
 		return func(cfg *Config) {
@@ -165,7 +166,7 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 	dirs := []string{t.TempDir(), t.TempDir()}
 	a, b := start(t, "a", in(dirs[0])), start(t, "b", in(dirs[1]))
 
-	want := func(when string, relied bool) {
+	wantRelied := func(when string, relied bool) {
 		t.Helper()
 		for i, running := range []*instance{a, b} {
 			now, later := running.Integrity().Relied, openCache(t, in(dirAfterCrash(t, dirs[i]))).Integrity().Relied
@@ -183,23 +184,25 @@ func TestRelianceOutlastsACrash(t *testing.T) {
 	if err := a.Flush(t.Context()); err != nil { // as a hand-over does
 		t.Fatal(err)
 	}
-	want("after a plain put", false)
+	wantRelied("after a plain put", false)
 
 	if err := a.Held(t.Context(), a.writeRecord()); err != nil {
 		t.Fatal(err)
 	}
-	want("after a fence", true)
+	wantRelied("after a fence", true)
 }
 
-// A note that could not be written is written once the state directory allows it.
+// If the file "relied" cannot be created, a running instance tries again until it succeeds.
 func TestRelianceAfterAFullDisk(t *testing.T) {
 	dir := t.TempDir()
 	a := start(t, "a", func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute })
+
 	name := filepath.Join(dir, reliedFileName)
 	if err := os.Mkdir(name, 0o700); err != nil { // the file cannot be created, not even by root
 		t.Fatal(err)
 	}
 	a.ensureReliedFile()
+
 	if err := os.Remove(name); err != nil {
 		t.Fatal(err)
 	}
@@ -213,28 +216,28 @@ func TestRelianceWithoutAQuorum(t *testing.T) {
 		return func(cfg *Config) { cfg.Dir, cfg.SocketTimeout = dir, time.Minute }
 	}
 
-	dirA, dirB := t.TempDir(), t.TempDir()
-	a, b := start(t, "a", in(dirA)), start(t, "b", in(dirB))
-	fence := func() bool {
-		if err := a.HeldOrAlone(t.Context(), a.writeRecord()); err != nil {
+	masterDir, slaveDir := t.TempDir(), t.TempDir()
+	master, slave := start(t, "a", in(masterDir)), start(t, "b", in(slaveDir))
+	reliedAfterFence := func() bool {
+		if err := master.HeldOrAlone(t.Context(), master.writeRecord()); err != nil {
 			t.Fatal(err)
 		}
-		return a.Integrity().Relied
+		return master.Integrity().Relied
 	}
 
-	a.promote(1)
-	if fence() {
+	master.promote(1)
+	if reliedAfterFence() {
 		t.Error("a commit on the master's disk is noted")
 	}
 
-	a.lead(1, b)
-	if !fence() {
+	master.lead(1, slave)
+	if !reliedAfterFence() {
 		t.Error("a commit in memory is not noted")
 	}
 
-	afterCrash := dirAfterCrash(t, dirB)
-	b.stop()
-	if openCache(t, in(dirB)).Integrity().Relied {
+	afterCrash := dirAfterCrash(t, slaveDir)
+	slave.stop()
+	if openCache(t, in(slaveDir)).Integrity().Relied {
 		t.Error("the note outlasts a graceful stop")
 	}
 
@@ -267,6 +270,8 @@ func TestIntegritySaysThatAnInstanceKeepsNoCopy(t *testing.T) {
 	}
 }
 
+// The copy ends at record 11, and the file "intact" names a record. The copy of a durable instance is intact if it has
+// at least that record. Any other copy has to end exactly there.
 func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 	mark := func(durable bool, n uint64) []byte { return positionFile{Durable: durable, Pos: Pos{1, n}}.marshal() }
 	for name, c := range map[string]struct {
@@ -274,13 +279,15 @@ func TestIntactFileVouchesOnlyForTheCopyThatItDescribes(t *testing.T) {
 		intact bool
 		events []string
 	}{
-		"durable, at the end":         {mark(true, 11), true, nil},
-		"durable, before the end":     {mark(true, 10), true, nil},
-		"durable, beyond the end":     {mark(true, 12), false, []string{"lacks records"}},
-		"not durable, at the end":     {mark(false, 11), true, nil},
-		"not durable, before the end": {mark(false, 10), false, nil},
-		"not durable, beyond the end": {mark(false, 12), false, nil},
-		"damaged":                     {withFlippedBit(mark(true, 11)), false, []string{"the file intact is damaged"}},
+		"durable, at the end":         {mark(commitsOnDisk, 11), true, nil},
+		"durable, before the end":     {mark(commitsOnDisk, 10), true, nil},
+		"durable, beyond the end":     {mark(commitsOnDisk, 12), false, []string{"lacks records"}},
+		"not durable, at the end":     {mark(commitsInMemory, 11), true, nil},
+		"not durable, before the end": {mark(commitsInMemory, 10), false, nil},
+		"not durable, beyond the end": {mark(commitsInMemory, 12), false, nil},
+		"damaged": {
+			withFlippedBit(mark(commitsOnDisk, 11)), false, []string{"the file intact is damaged"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := openOnFakeDisk(t, dirWithMark(t, intactFileName, c.file), withDurableCommits)
@@ -331,10 +338,10 @@ func TestIntactFileIsWrittenWhenDurableOrAtTheStopOfAQuorum(t *testing.T) {
 		config        func(*Config)
 		last, written bool
 	}{
-		"durable":                {withDurableCommits, false, true},
-		"a quorum":               {byQuorum, false, false},
-		"a quorum, at the stop":  {byQuorum, true, true},
-		"no quorum, at the stop": {nil, true, false},
+		"durable":                {withDurableCommits, whileRunning, true},
+		"a quorum":               {byQuorum, whileRunning, false},
+		"a quorum, at the stop":  {byQuorum, atStop, true},
+		"no quorum, at the stop": {nil, atStop, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := savedMaster(t, c.config)
@@ -356,6 +363,7 @@ func TestIntactFileIsNotWrittenWhileAcknowledgedRecordsAreOnlyInMemory(t *testin
 	}
 }
 
+// The file "intact" is made read-only, so another write would show as a disk error.
 func TestIntactFileIsNotWrittenAgainForTheSamePosition(t *testing.T) {
 	a := savedMaster(t, withDurableCommits)
 	a.disk.intactFile = a.readOnly(a.disk.intactFile)
@@ -383,6 +391,8 @@ func TestDiskReportsWhyTheIntactFileCannotBeOpened(t *testing.T) {
 	a.wantDiskFault("open " + a.path(intactFileName))
 }
 
+// The loaded log ends at record 11 of epoch 1. A commit point from the file "committed" is cut to that end, and is
+// ignored if it is damaged or of another epoch.
 func TestStoredCommitPointCountsOnlyForItsOwnLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		file []byte
@@ -408,10 +418,10 @@ func TestCommitPointIsStoredWithAQuorumAfterAnIntervalOrAtTheStop(t *testing.T) 
 		wait         time.Duration
 		last, stored bool
 	}{
-		"within the interval": {byQuorum, commitPointInterval - 1, false, false},
-		"after the interval":  {byQuorum, commitPointInterval, false, true},
-		"at the stop":         {byQuorum, 0, true, true},
-		"without a quorum":    {nil, commitPointInterval, true, false},
+		"within the interval": {byQuorum, commitPointInterval - 1, whileRunning, false},
+		"after the interval":  {byQuorum, commitPointInterval, whileRunning, true},
+		"at the stop":         {byQuorum, 0, atStop, true},
+		"without a quorum":    {nil, commitPointInterval, atStop, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -429,21 +439,23 @@ func TestCommitPointIsStoredWithAQuorumAfterAnIntervalOrAtTheStop(t *testing.T) 
 
 func TestCommitPointIsNotStoredAgainIfItIsUnchangedOrUnknown(t *testing.T) {
 	a := savedMaster(t, byQuorum)
-	a.disk.storeCommitPoint(true)
+	a.disk.storeCommitPoint(atStop)
 	a.must(os.Remove(a.path(committedFileName)))
 
-	a.disk.storeCommitPoint(true)
+	a.disk.storeCommitPoint(atStop)
 	if a.hasFile(committedFileName) {
 		t.Fatal("the same commit point was stored again")
 	}
 
 	a.replaceCopy(newReplica(&a.cfg))
-	a.disk.storeCommitPoint(true)
+	a.disk.storeCommitPoint(atStop)
 	if a.hasFile(committedFileName) {
 		t.Error("the commit point 0 was stored")
 	}
 }
 
+// The file "relied" says that callers rely on commits although the cache is asynchronous. A synchronous cache neither
+// reads nor creates it.
 func TestSynchronousCacheIgnoresTheReliedFile(t *testing.T) {
 	if openOnFakeDisk(t, dirWithMark(t, reliedFileName, nil), synchronous).Integrity().Relied {
 		t.Error("the file of an earlier start counts for a synchronous cache")
@@ -492,6 +504,8 @@ func TestFailureToCreateTheReliedFileIsLogged(t *testing.T) {
 	})
 }
 
+// The file "relied" makes the next master warn that commits may be lost. A graceful stop that has lost nothing removes
+// it. With a quorum it stays, because the file "intact" already shows that nothing was lost.
 func TestStopRemovesTheReliedFileOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *testing.T) {
 	for name, c := range map[string]struct{ quorum, unsaved, stays bool }{
 		"all records on disk":    {},
@@ -512,3 +526,9 @@ func TestStopRemovesTheReliedFileOnlyWithoutAQuorumAndWithAllRecordsOnDisk(t *te
 		})
 	}
 }
+
+// These constants name the boolean arguments of keptBy and twoWrites.
+const (
+	commitsOnDisk, commitsInMemory = true, false
+	stoppedGracefully              = true
+)

@@ -10,29 +10,30 @@ import (
 
 // A power cut has left a sector of the last frame unwritten. That is no damage, unless the frame was acknowledged.
 func TestTornFrameInReservedRoom(t *testing.T) {
+	const acked, unacked, intact, damaged = true, false, true, false
 	dir := t.TempDir()
-	a := openCache(t, withDefaultMemory, keptBy(dir, true))
+	a := openCache(t, withDefaultMemory, keptBy(dir, commitsOnDisk))
 	a.SetVoters(alone())
 	a.promote(1)
 	a.disk.save(whileRunning)
 
 	// Note where the last frame begins, and what the file "intact" says before that frame is synced.
-	start, early := a.disk.copyFileSize, read(t, filepath.Join(dir, intactFileName))
-	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), false); err != nil {
+	start, intactBeforeSync := a.disk.copyFileSize, read(t, filepath.Join(dir, intactFileName))
+	if _, err := a.named().Write(t.Context(), "k", bytes.Repeat([]byte("v"), 8*sectorSize), asFinished); err != nil {
 		t.Fatal(err)
 	}
 	a.disk.save(whileRunning)
 
-	second := (start/sectorSize + 1) * sectorSize
+	nextSector := (start/sectorSize + 1) * sectorSize
 	for name, c := range map[string]struct {
 		change       func(b []byte)
 		acknowledged bool
 		intact       bool
 	}{
-		"first sector":        {func(b []byte) { clear(b[start:second]) }, false, true},
-		"a sector within":     {func(b []byte) { clear(b[second : second+sectorSize]) }, false, true},
-		"a flipped bit":       {func(b []byte) { b[second]++ }, false, false},
-		"after it was synced": {func(b []byte) { clear(b[start:second]) }, true, false},
+		"first sector":        {func(b []byte) { clear(b[start:nextSector]) }, unacked, intact},
+		"a sector within":     {func(b []byte) { clear(b[nextSector : nextSector+sectorSize]) }, unacked, intact},
+		"a flipped bit":       {func(b []byte) { b[nextSector]++ }, unacked, damaged},
+		"after it was synced": {func(b []byte) { clear(b[start:nextSector]) }, acked, damaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			after := dirAfterCrash(t, dir)
@@ -41,10 +42,10 @@ func TestTornFrameInReservedRoom(t *testing.T) {
 			c.change(b)
 			write(t, filepath.Join(after, copyFileName), b)
 			if !c.acknowledged {
-				write(t, filepath.Join(after, intactFileName), early)
+				write(t, filepath.Join(after, intactFileName), intactBeforeSync)
 			}
 
-			again := openCache(t, withDefaultMemory, keptBy(after, true))
+			again := openCache(t, withDefaultMemory, keptBy(after, commitsOnDisk))
 			if got := again.Integrity().Intact; got != c.intact || again.disk.hasUnloadedEntries == c.intact {
 				t.Errorf("intact %v and set aside %v, want intact %v", got, again.disk.hasUnloadedEntries, c.intact)
 			}

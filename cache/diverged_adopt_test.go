@@ -138,6 +138,8 @@ func TestMasterSkipsDivergedEntriesThatItHasOrHasDropped(t *testing.T) {
 	}
 }
 
+// The master lists one diverged entry, and counts as having the most that it keeps. The new entry k=new may replace a
+// finished one, or an older version of itself. Otherwise it is refused.
 func TestAtTheLimitANewDivergedEntryHasToReplaceAFinishedOne(t *testing.T) {
 	for _, tt := range []struct {
 		name         string
@@ -173,6 +175,8 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newAdoptingMaster(t)
+
+			// Each case has one entry more than fits into a batch. Merge runs within a batch, and sees what is left.
 			mostPending := 0
 			m.cache.cfg.Merge = func(_, _ []byte) ([]byte, bool) {
 				mostPending = max(mostPending, len(m.cache.pendingDiverged))
@@ -192,6 +196,8 @@ func TestDivergedEntriesAreAdoptedInBatchesOfLimitedCountAndSize(t *testing.T) {
 	}
 }
 
+// To adopt a diverged entry, the master indexes the records that have finished or removed a key. The index covers the
+// whole log, also one of several segments.
 func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
 	m := newAdoptingMaster(t)
 	m.finish("fills a segment", strings.Repeat("v", oplog.SegmentSize))
@@ -202,6 +208,7 @@ func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
 		t.Errorf("the index ends at record %d, want %d", got, last)
 	}
 
+	// Twice the lifetime of the index passes.
 	m.cache.openedAt = m.cache.openedAt.Add(-2 * completionIndexLifetime)
 	m.adoptPending()
 	if m.cache.completionIndex.lastByKey != nil {
@@ -209,6 +216,7 @@ func TestCompletionIndexIsBuiltBeforeAdoptionAndFreedWhenUnused(t *testing.T) {
 	}
 }
 
+// A pending diverged entry is dropped once the replicated copy has it, either as a current entry or as a diverged one.
 func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
 	m := newAdoptingMaster(t)
 	m.finish("same", "v")
@@ -233,6 +241,8 @@ func TestSlaveStopsOfferingDivergedEntriesThatItsMasterHas(t *testing.T) {
 	}
 }
 
+// The loops that add and prune pending entries call a pause function before each entry. If that returns false, as
+// storeGiveUp does, they stop and return false.
 func TestPendingDivergedEntriesStayUnchangedAfterARefusedPause(t *testing.T) {
 	m := newAdoptingMaster(t)
 	m.finish("k", "v")
@@ -248,18 +258,24 @@ func TestPendingDivergedEntriesStayUnchangedAfterARefusedPause(t *testing.T) {
 	}
 }
 
+// Of the pending diverged entries with the same cache, key and term, only that of the latest record is kept.
 func TestOfEqualOrphansTheNewestIsKept(t *testing.T) {
 	id := divergedID{"c", "k", Reign{1, InstanceID{1}}}
-	other := divergedID{"c", "k", Reign{2, InstanceID{1}}}
-	table := divergedID{"d", "k", Reign{1, InstanceID{1}}}
+	otherTerm := divergedID{"c", "k", Reign{2, InstanceID{1}}}
+	otherCache := divergedID{"d", "k", Reign{1, InstanceID{1}}}
+
 	c := newCache(Config{})
-	c.addPendingDiverged([]*divergedEntry{{divergedID: id, originalRecord: 5}, {divergedID: id, originalRecord: 7},
-		{divergedID: other, originalRecord: 1},
+	c.addPendingDiverged([]*divergedEntry{
+		{divergedID: id, originalRecord: 5},
+		{divergedID: id, originalRecord: 7},
+		{divergedID: otherTerm, originalRecord: 1},
 		{divergedID: id, originalRecord: 6},
-		{divergedID: table, originalRecord: 2}}, func() bool { return true })
+		{divergedID: otherCache, originalRecord: 2},
+	}, storeNoPause)
+
 	got := c.pendingDiverged
-	if len(got) != 3 || got[id].originalRecord != 7 || got[other].originalRecord != 1 ||
-		got[table].originalRecord != 2 {
+	if len(got) != 3 || got[id].originalRecord != 7 || got[otherTerm].originalRecord != 1 ||
+		got[otherCache].originalRecord != 2 {
 		t.Fatalf("pending diverged entries = %+v, want those of the records 7, 1 and 2", got)
 	}
 }

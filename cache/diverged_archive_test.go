@@ -8,22 +8,27 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// A record of a slave's own would take the number of the master's next one.
+// A slave does not append a pending diverged entry of the archive to its log. A record of its own would take the number
+// of the master's next one.
 func TestSlaveLogsNoNoteOfTheArchive(t *testing.T) {
-	a := openCache(t)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	slave := openCache(t)
+	slave.mu.Lock()
+	defer slave.mu.Unlock()
+
 	note := &divergedEntry{
 		divergedID: divergedID{table: archive.Name, key: "remember/1h0m0s/orders"},
 		value:      []byte("1 0"),
 	}
-	a.pendingDiverged[note.divergedID] = note
-	a.adoptPendingDiverged()
-	if a.local.log.Last() != 0 {
-		t.Errorf("the slave has logged %d records", a.local.log.Last())
+	slave.pendingDiverged[note.divergedID] = note
+
+	slave.adoptPendingDiverged()
+	if slave.local.log.Last() != 0 {
+		t.Errorf("the slave has logged %d records, want none", slave.local.log.Last())
 	}
 }
 
+// A note of the archive, such as a promise to remember ids, decides which other diverged entries are archived. So it is
+// moved to the front, while the others keep their order.
 func TestOnlyNotesOfTheArchiveAreSentFirst(t *testing.T) {
 	segment := divergedOfArchive("segment", storeSegment())
 	lookalike := storeDiverged(storePromiseKey, "an entry of the default cache", asFinished)
@@ -49,8 +54,10 @@ func TestMasterCreatesItsArchiveForADivergedNoteAndAdoptsThatFirst(t *testing.T)
 	}
 }
 
-// The diverged promise was written at 100 ms.
+// Two masters have written the same promise to their archives. The diverged one, written at 100 ms, replaces the
+// master's own if it is later. With a quorum it also has to be committed.
 func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
+	const quorum, noQuorum, committed, uncommitted = true, false, true, false
 	const own, diverged = "own 0", "diverged 0"
 	for _, tt := range []struct {
 		name              string
@@ -58,10 +65,10 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 		quorum, committed bool
 		want              string
 	}{
-		{"it is later", 99, false, false, diverged},
-		{"it is not later", 100, false, false, own},
-		{"it is committed", 99, true, true, diverged},
-		{"it is not committed", 99, true, false, own},
+		{"it is later", 99, noQuorum, uncommitted, diverged},
+		{"it is not later", 100, noQuorum, uncommitted, own},
+		{"it is committed", 99, quorum, committed, diverged},
+		{"it is not committed", 99, quorum, uncommitted, own},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, func(cfg *Config) { cfg.Quorum = tt.quorum })
@@ -81,6 +88,8 @@ func TestLaterWriteToTheArchiveWinsUnlessItLacksANeededCommit(t *testing.T) {
 	}
 }
 
+// The master has evicted a message, and then adopts a finished diverged one. If that is the older of the two, it
+// becomes a current entry only if the archive would remember its id. The archive's promise lasts an hour.
 func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *testing.T) {
 	summarizer := func(archivable bool) archive.Summarizer {
 		return func([]byte) (archive.Item, bool) { return archive.Item{Workflow: "orders"}, archivable }

@@ -7,48 +7,59 @@ import (
 	"testing"
 )
 
+// After a partition, Config.Merge decides about the diverged entries first. Here it makes the value "done" win, and
+// leaves "again" and "plain" to the ordinary rules, which restore only entries in flight.
 func TestMergeDecidesBeforeTheOrdinaryRules(t *testing.T) {
-	a, b := start(t, "a", doneWins), start(t, "b", doneWins)
-	a.promote(1)
-	a.write("open", asInFlight, "inherited")
-	a.write("done", asFinished, "begun again")
-	a.lead(1, b)
-	b.Release()
-	b.promote(2)
-	a.write("done", asFinished, "inherited", "only a")
-	a.write("plain", asFinished, "plain")
-	a.write("again", asInFlight, "begun again")
-	a.returnTo(b)
-	awaitSameCopy(t, b, a)
+	deposed, successor := start(t, "a", doneWins), start(t, "b", doneWins)
+	deposed.promote(1)
+	deposed.write("open", asInFlight, "inherited")
+	deposed.write("done", asFinished, "begun again")
+	deposed.lead(1, successor)
+
+	// The successor takes over, while the deposed master keeps writing.
+	successor.Release()
+	successor.promote(2)
+	deposed.write("done", asFinished, "inherited", "only a")
+	deposed.write("plain", asFinished, "plain")
+	deposed.write("again", asInFlight, "begun again")
+
+	deposed.returnTo(successor)
+	awaitSameCopy(t, successor, deposed)
 	want := map[string]string{"inherited": "done", "only a": "done", "begun again": "again"}
-	got := b.contents()
-	if !maps.Equal(got, want) || !slices.Equal(b.entriesInFlight(), []string{"begun again=again*"}) {
-		t.Errorf("the entries are %v, and in flight are %q", got, b.entriesInFlight())
+	got := successor.contents()
+	if !maps.Equal(got, want) || !slices.Equal(successor.entriesInFlight(), []string{"begun again=again*"}) {
+		t.Errorf("the entries are %v, and in flight are %q, want %v with only the last write restored in flight",
+			got, successor.entriesInFlight(), want)
 	}
 
-	if err := b.named().Remove(t.Context(), "only a"); err != nil {
+	// A finished entry is merged only once.
+	if err := successor.named().Remove(t.Context(), "only a"); err != nil {
 		t.Fatal(err)
 	}
-	b.promote(3)
-	b.withReplica(func(*replica) { b.adoptPendingDiverged() })
-	if _, ok := b.named().Get("only a"); ok {
+	successor.promote(3)
+	successor.withReplica(func(*replica) { successor.adoptPendingDiverged() })
+	if _, ok := successor.named().Get("only a"); ok {
 		t.Error("the next term has restored an entry that was removed after the merge")
 	}
 }
 
+// A deposed master warns of an acknowledged write that its successor lacks, unless the merge restores it. Here the
+// merge restores the value "done", but not "plain".
 func TestMergedEntryIsNotReportedAsLost(t *testing.T) {
 	for value, want := range map[string]int{"done": 0, "plain": 1} {
 		t.Run(value, func(t *testing.T) {
 			config := func(cfg *Config) { synchronous(cfg); doneWins(cfg) }
-			a, b := start(t, "a", config), start(t, "b", config)
-			a.promote(1)
-			a.lead(1, b)
-			b.Release()
-			b.promote(2)
-			a.write(value, asFinished, "k")
-			a.returnTo(b)
-			await(t, "the event", func() bool { return a.countEvents(EventOrphans) > 0 })
-			if got := a.countEvents(EventMaybeLost); got != want {
+			deposed, successor := start(t, "a", config), start(t, "b", config)
+			deposed.promote(1)
+			deposed.lead(1, successor)
+
+			successor.Release()
+			successor.promote(2)
+			deposed.write(value, asFinished, "k")
+
+			deposed.returnTo(successor)
+			await(t, "the event", func() bool { return deposed.countEvents(EventOrphans) > 0 })
+			if got := deposed.countEvents(EventMaybeLost); got != want {
 				t.Errorf("%s: %d warnings of a loss, want %d", value, got, want)
 			}
 		})
@@ -69,6 +80,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			a.promote(2)
 			a.write("done", asFinished, "1", "2")
 
+			// The master's entries are of 1000 ms or later. The diverged one has the time 0, and is not committed.
 			o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{1, InstanceID{9}}},
 				value: []byte("done")}
 			if err := a.adoptDiverged(o.append(nil)); err != nil {
@@ -76,7 +88,7 @@ func TestOrphansThatAreNotMerged(t *testing.T) {
 			}
 
 			if _, ok := a.named().Get("k"); ok || len(a.named().Orphans()) != 1 {
-				t.Error("the orphan is not merely listed")
+				t.Errorf("current = %v with %d diverged entries, want false and 1", ok, len(a.named().Orphans()))
 			}
 		})
 	}
@@ -111,6 +123,7 @@ func TestMergeReceivesNilOnlyForAMissingEntry(t *testing.T) {
 	}
 }
 
+// Config.Merge always returns an entry in flight here. If both entries are finished, the master ignores that result.
 func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 	for _, tt := range []struct {
 		name             string
@@ -118,12 +131,12 @@ func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 		divergedInFlight bool
 		want             string
 	}{
-		{"only the diverged entry is in flight", storeCopy.finish, true, "merged in flight"},
-		{"only the current entry is in flight", storeCopy.begin, false, "merged in flight"},
-		{"neither is in flight", storeCopy.finish, false, "own"},
+		{"only the diverged entry is in flight", storeCopy.finish, asInFlight, "merged in flight"},
+		{"only the current entry is in flight", storeCopy.begin, asFinished, "merged in flight"},
+		{"neither is in flight", storeCopy.finish, asFinished, "own"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, divergedMergesTo("merged", true))
+			m := newAdoptingMaster(t, divergedMergesTo("merged", asInFlight))
 			tt.write(m.storeCopy, "k", "own")
 
 			m.adopt(storeDiverged("k", "diverged", tt.divergedInFlight))
@@ -135,7 +148,7 @@ func TestMergeLeavesAnEntryInFlightOnlyIfOneSideHasItInFlight(t *testing.T) {
 }
 
 func TestRevivalDoesNotOverwriteTheResultOfAMerge(t *testing.T) {
-	m := newAdoptingMaster(t, divergedMergesTo("merged", true))
+	m := newAdoptingMaster(t, divergedMergesTo("merged", asInFlight))
 	m.adopt(storeDiverged("k", "diverged", asInFlight))
 
 	if got, want := m.current("k"), "merged in flight"; got != want {
@@ -144,7 +157,7 @@ func TestRevivalDoesNotOverwriteTheResultOfAMerge(t *testing.T) {
 }
 
 func TestMergeThatFinishesAnEntryEndsTheWorkOfBothMasters(t *testing.T) {
-	m := newAdoptingMaster(t, divergedMergesTo("same value", false))
+	m := newAdoptingMaster(t, divergedMergesTo("same value", asFinished))
 	m.begin("k", "same value")
 
 	m.adopt(storeDiverged("k", "diverged", asInFlight))
@@ -171,7 +184,7 @@ func TestMergeAppliesOnlyToReplicatedMessagesOfTheDefaultCache(t *testing.T) {
 		{"an entry of a map", asMaps(evictWhenFull), DefaultName, "v", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, false))
+			m := newAdoptingMaster(t, tt.config, divergedMergesTo(tt.value, asFinished))
 			o := storeDiverged("k", tt.value, asFinished)
 			o.table = tt.cache
 
@@ -190,9 +203,9 @@ func TestDivergedEntryIsRestoredOnlyIfTheMergeYieldsItsValue(t *testing.T) {
 		cache, value string
 		want         bool
 	}{
-		{"the merge yields its value", divergedMergesTo("v", false), DefaultName, "v", true},
-		{"the merge yields another value", divergedMergesTo("other", false), DefaultName, "v", false},
-		{"the cache is unknown", divergedMergesTo("v", false), "unknown", "v", false},
+		{"the merge yields its value", divergedMergesTo("v", asFinished), DefaultName, "v", true},
+		{"the merge yields another value", divergedMergesTo("other", asFinished), DefaultName, "v", false},
+		{"the cache is unknown", divergedMergesTo("v", asFinished), "unknown", "v", false},
 		{"an empty value is not merged", nil, DefaultName, "", false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -77,29 +77,29 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 // If the master has finished a key, it drops a diverged entry in flight for that key. It keeps a finished diverged
 // entry, so that an operator can inspect it.
 func TestFinishedOrphanStays(t *testing.T) {
-	a, b := start(t, "a", nil), start(t, "b", nil)
-	a.promote(3)
-	b.Follow(a.term(3), a.Addr())
-	a.put("k", "of a")
+	master, slave := start(t, "a", nil), start(t, "b", nil)
+	master.promote(3)
+	slave.Follow(master.term(3), master.Addr())
+	master.put("k", "of a")
 
-	adopt := func(from byte, value string, inFlight bool) {
+	adoptFromEpoch := func(epoch byte, value string, inFlight bool) {
 		t.Helper()
-		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(from), InstanceID{from}}},
+		o := &divergedEntry{divergedID: divergedID{DefaultName, "k", Reign{uint64(epoch), InstanceID{epoch}}},
 			value:          []byte(value),
 			originalRecord: 5, inFlight: inFlight}
-		if err := a.adoptDiverged(o.append(nil)); err != nil {
+		if err := master.adoptDiverged(o.append(nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	adopt(1, "finished", false)
-	adopt(2, "in flight", true)
-	adopt(2, "in flight", true) // another slave has it too
+	adoptFromEpoch(1, "finished", asFinished)
+	adoptFromEpoch(2, "in flight", asInFlight)
+	adoptFromEpoch(2, "in flight", asInFlight) // another slave has it too
 
-	awaitSameCopy(t, a, b)
-	for _, i := range []*instance{a, b} {
+	awaitSameCopy(t, master, slave)
+	for _, i := range []*instance{master, slave} {
 		if all := i.named().Orphans(); len(all) != 1 || string(all[0].Value) != "finished" {
-			t.Errorf("%s has the diverged entries %+v", i.cfg.Name, all)
+			t.Errorf("%s has the diverged entries %+v, want only the finished one", i.cfg.Name, all)
 		}
 	}
 }
@@ -108,6 +108,8 @@ func TestFinishedOrphanStays(t *testing.T) {
 func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
+
+	// Log the diverged entry without restoring it, as that release did.
 	a.withReplica(func(r *replica) {
 		o := &divergedEntry{divergedID: divergedID{DefaultName, "o-17", Reign{1, InstanceID{9}}}, value: []byte("v"),
 			originalRecord: 5,
@@ -117,9 +119,10 @@ func TestOrphansOfAnEarlierReleaseAreInFlight(t *testing.T) {
 			t.Error(err)
 		}
 	})
+
 	a.promote(2)
 	if !slices.Equal(a.entriesInFlight(), []string{"o-17=v*"}) {
-		t.Errorf("in flight are %q", a.entriesInFlight())
+		t.Errorf("in flight are %q, want the restored entry o-17", a.entriesInFlight())
 	}
 }
 
@@ -190,7 +193,8 @@ func TestDivergedEntryWithTheSameValue(t *testing.T) {
 	}
 }
 
-// A master returns after the cluster has finished its work, evicted the entry, and overwritten that part of the ring.
+// A former master returns with work in flight. The cluster has finished that work, but has evicted its entry and
+// dropped its records from memory. The master cannot know the outcome, so it warns, and does not resume the work.
 func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	var warned atomic.Bool
 	a := start(t, "a", func(cfg *Config) {
@@ -211,16 +215,19 @@ func TestWorkOfLongAgoIsOnlyListed(t *testing.T) {
 	}
 
 	if flying, listed := a.entriesInFlight(), a.named().Orphans(); len(flying) > 0 || len(listed) != 1 {
-		t.Fatalf("in flight are %q, and %d are listed", flying, len(listed))
+		t.Fatalf("in flight are %q, and %d are listed, want none and 1", flying, len(listed))
 	}
 	await(t, "the warning", warned.Load)
 }
 
+// A deposed master returns with five entries in flight. Its successor has finished or removed three of them, so only
+// "again" and "new" are restored (marked by a star). Large values push records out of the log in memory, the ring.
 func TestEndedWorkIsNotRevived(t *testing.T) {
-	t.Run("evicted", func(t *testing.T) { checkRevived(t, 1, 1, "again=a*", "new=a*") })
-	t.Run("beyond the ring", func(t *testing.T) { checkRevived(t, 100, MaxValue, "again=a*", "new=a*") })
+	const roomForOne, roomForAll, smallValue = 1, 100, 1
+	t.Run("evicted", func(t *testing.T) { checkRevived(t, roomForOne, smallValue, "again=a*", "new=a*") })
+	t.Run("beyond the ring", func(t *testing.T) { checkRevived(t, roomForAll, MaxValue, "again=a*", "new=a*") })
 	// Nothing shows any more whether the cluster has finished these two as well.
-	t.Run("evicted beyond the ring", func(t *testing.T) { checkRevived(t, 1, MaxValue) })
+	t.Run("evicted beyond the ring", func(t *testing.T) { checkRevived(t, roomForOne, MaxValue) })
 }
 
 // checkRevived lets a deposed master return to a cache of so many entries, which has written three values of a size.
@@ -228,24 +235,28 @@ func checkRevived(t *testing.T, entries, size int, want ...string) {
 	small := func(cfg *Config) {
 		cfg.Caches, cfg.RingBytes = []Spec{{Name: DefaultName, MaxEntries: entries, Eternal: true}}, 1<<20
 	}
-	a, b := start(t, "a", small), start(t, "b", small)
-	a.promote(1)
-	a.write("begun", asInFlight, "long ago")
-	a.put("again", "of yesterday")
-	a.lead(1, b)
-	b.Release()
-	b.promote(2)
-	a.write("a", asInFlight, "long ago", "removed", "evicted", "again", "new")
-	if err := b.named().Remove(t.Context(), "long ago"); err != nil {
+	deposed, successor := start(t, "a", small), start(t, "b", small)
+	deposed.promote(1)
+	deposed.write("begun", asInFlight, "long ago")
+	deposed.put("again", "of yesterday")
+	deposed.lead(1, successor)
+
+	successor.Release()
+	successor.promote(2)
+	deposed.write("a", asInFlight, "long ago", "removed", "evicted", "again", "new")
+
+	// The successor ends the work of three of those keys.
+	if err := successor.named().Remove(t.Context(), "long ago"); err != nil {
 		t.Fatal(err)
 	}
-	b.write(string(make([]byte, size)), asFinished, "1", "2", "3") // large ones make the log in memory forget that
-	b.write("b", asInFlight, "removed")
-	if err := b.named().Remove(t.Context(), "removed"); err != nil {
+	successor.write(string(make([]byte, size)), asFinished, "1", "2", "3") // Large ones displace that removal.
+	successor.write("b", asInFlight, "removed")
+	if err := successor.named().Remove(t.Context(), "removed"); err != nil {
 		t.Fatal(err)
 	}
-	b.write("done", asFinished, "evicted", "4")
-	if got := a.returnTo(b); !slices.Equal(got, want) {
+	successor.write("done", asFinished, "evicted", "4")
+
+	if got := deposed.returnTo(successor); !slices.Equal(got, want) {
 		t.Errorf("in flight are %q, want %q", got, want)
 	}
 }
@@ -346,17 +357,17 @@ func TestSlaveStoresTheCommitPoint(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	neverIdle := func(cfg *Config) { byQuorum(cfg); cfg.SocketTimeout = time.Hour }
-	a, b := start(t, "a", neverIdle), start(t, "b", durableIn(dir))
-	a.SetVoters(withVoters(b))
-	a.promote(1)
-	a.lead(1, b)
+	master, slave := start(t, "a", neverIdle), start(t, "b", durableIn(dir))
+	master.SetVoters(withVoters(slave))
+	master.promote(1)
+	master.lead(1, slave)
 
-	a.put("k", "v")
-	want := a.Pos().N
+	master.put("k", "v")
+	want := master.Pos().N
 	await(t, "the commit point is stored", func() bool {
-		a.put("busy", "v")
-		v, _ := b.disk.readPositionFile(committedFileName)
-		return v.Pos.N >= want
+		master.put("busy", "v")
+		stored, _ := slave.disk.readPositionFile(committedFileName)
+		return stored.Pos.N >= want
 	})
 
 	if got := openCache(t, durableIn(dirAfterCrash(t, dir))).local.knownCommitPoint; got < want {
@@ -405,7 +416,9 @@ func TestWriteIsUnacknowledgedOnlyIfItsWriterAwaitedAQuorumInVain(t *testing.T) 
 	}
 }
 
-// The former master had k in flight, with the value v.
+// The master adopts the diverged entry k=v in flight. It drops the entry if the work is known to have ended, and only
+// lists it if the work may have ended or was never acknowledged. Otherwise it resumes the work, if the cache is
+// replicated.
 func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 	type outcome struct {
 		entry, listed string
@@ -459,6 +472,8 @@ func TestDivergedWorkIsResumedListedOrDropped(t *testing.T) {
 	}
 }
 
+// The master has evicted a message and dropped its log, so it cannot know whether diverged work was completed. It warns
+// once for two entries in flight, and not at all for finished ones.
 func TestWorkThatMayBeCompleteCausesOneWarningForAllItsEntries(t *testing.T) {
 	for inFlight, want := range map[bool]int{true: 1, false: 0} {
 		t.Run(fmt.Sprint("inFlight=", inFlight), func(t *testing.T) {
@@ -515,6 +530,8 @@ func TestFinishedDivergedEntriesAreNotLoggedAgainIfNoneIsInFlight(t *testing.T) 
 	}
 }
 
+// The periodic adoption resumes a diverged entry in flight that the log already lists. A second round skips that entry,
+// which the count of the calls of Merge shows.
 func TestListedWorkIsExaminedOnceInATerm(t *testing.T) {
 	merges := 0
 	m := newAdoptingMaster(t, func(cfg *Config) {
@@ -574,8 +591,9 @@ func TestRevivalSkipsUndeclaredCachesAndKeysWithoutDivergedEntries(t *testing.T)
 	}
 }
 
-// The copy has a term of epoch 2 from record 1, and one of epoch 3 from record 20. A snapshot lacks one of its entries,
-// which is record 15 unless a case names another.
+// A snapshot replaces a copy, and lacks one of its entries. The instance warns if a caller may have relied on that
+// entry, and the master will not restore it. The copy has epoch 2 from record 1, and epoch 3 from record 20. The entry
+// is record 15 unless a case names another, and fork is the last record that both logs have.
 func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 	withMaps := func(internal string) func(*Config) {
 		return func(cfg *Config) {
@@ -628,7 +646,9 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 	}
 }
 
-// The logs diverge after record 10. This instance last became master with record 20.
+// Two logs diverge after record 10, the fork. A term that began earlier has commits after the fork only if the known
+// commit point says so. A later term may always have some, unless it is this instance's last one, from record 20, and
+// has committed nothing.
 func TestTermMayHaveCommitsAfterTheForkUnlessTheCopyKnowsBetter(t *testing.T) {
 	own := Reign{Epoch: 3, Instance: termOfEpoch(2).Instance}
 	other := termOfEpoch(3)

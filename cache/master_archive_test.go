@@ -112,6 +112,8 @@ func (i *instance) loggedLoss() string {
 	return string(e.Value)
 }
 
+// The master has promised to remember the ids of "orders" for an hour. Before an eviction it archives such a message,
+// if that is younger and has an outcome. The flags of the eviction say whether the workflow has a promise at all.
 func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
 	const undeclared, declared = oplog.FlagKnowsArchive, oplog.FlagKnowsArchive | oplog.FlagDeclared
 
@@ -161,12 +163,14 @@ func TestArchivingNeedsAnArchiveASummarizerAndAMasterThatWrites(t *testing.T) {
 	}
 }
 
+// A promise covers only the default cache. An entry of another cache is neither archived nor flagged as covered, even
+// if it looks like a message of the promised workflow.
 func TestEntryOfAnotherCacheIsNeverDeclaredForTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedArchiver(t)
 		other := m.local.tableNamed("other")
 		other.workflowShares = m.defaultTable().workflowShares // Only the name tells the two caches apart.
-		m.putWithoutLimits(other, "id", []byte("orders id ok"), m.now(), false)
+		m.putWithoutLimits(other, "id", []byte("orders id ok"), m.now(), asFinished)
 
 		flags := m.archiveBeforeRemoval(other, other.peek("id"))
 		if flags != oplog.FlagKnowsArchive || m.isArchived("id") {
@@ -207,6 +211,8 @@ func TestMessageThatTheArchiveHasIsNotWrittenAgain(t *testing.T) {
 	})
 }
 
+// The archive has the id of one message. Another message with that id counts as archived only if its workflow, content
+// and outcome are the same, and it was not written later.
 func TestArchivedIDStandsOnlyForTheSameDeliveryOfNoLaterTime(t *testing.T) {
 	for name, c := range map[string]struct {
 		workflow, content, outcome string
@@ -233,6 +239,8 @@ func TestArchivedIDStandsOnlyForTheSameDeliveryOfNoLaterTime(t *testing.T) {
 	}
 }
 
+// With the message "first", the master archives its neighbours of the same workflow. The search does not reach the
+// message "last" if too many others lie between the two.
 func TestSearchForNeighboursToArchiveIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		workflow, outcome string
@@ -265,6 +273,7 @@ func TestSearchForNeighboursToArchiveIsBounded(t *testing.T) {
 	}
 }
 
+// A message is archived together with its neighbours. Here one message is the neighbour of two others.
 func TestNeighbourIsArchivedOnlyOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedArchiver(t)
@@ -280,8 +289,9 @@ func TestNeighbourIsArchivedOnlyOnce(t *testing.T) {
 	})
 }
 
+// In a plain cache each entry counts as a message, in Records. An entry of a map counts in Others.
 func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
-	size := entryMemory(1, 1)
+	size := entryMemory(len("k"), len("v"))
 
 	runInBubble(t, "plain cache", func(t *testing.T) {
 		m := newSteppedMaster(t)
@@ -323,6 +333,8 @@ func TestArchiveBudgetListsTheMachinesThatKeepACopy(t *testing.T) {
 	})
 }
 
+// The archive has one segment, with one id. If the archive exceeds a limit, a master that writes evicts the segment,
+// and logs the cause of that loss. An empty cause means that the segment stays.
 func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
 	shrinkMemory := func(m *instance) { m.smallestMemoryLimit = 1 }
 
@@ -347,11 +359,11 @@ func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
 			m.archiveMessage("id")
 			c.change(m)
 
-			want := c.cause != ""
-			if more := m.evictToLimits(m.defaultTable()); more != want || m.isArchived("id") == want {
-				t.Fatalf("more = %v, archived = %v, want %v and %v", more, m.isArchived("id"), want, !want)
+			evicts := c.cause != ""
+			if more := m.evictToLimits(m.defaultTable()); more != evicts || m.isArchived("id") == evicts {
+				t.Fatalf("more = %v, archived = %v, want %v and %v", more, m.isArchived("id"), evicts, !evicts)
 			}
-			if got := m.loggedLoss(); (got != "") != want || !strings.Contains(got, string(c.cause)) {
+			if got := m.loggedLoss(); (got != "") != evicts || !strings.Contains(got, string(c.cause)) {
 				t.Errorf("the logged loss is %q, want the cause %q", got, c.cause)
 			}
 
@@ -362,6 +374,8 @@ func TestSegmentIsEvictedAndItsLossLoggedIfTheArchiveIsTooLarge(t *testing.T) {
 	}
 }
 
+// A copy has noted that it dropped an id before the promised time. The next round of expiry writes that loss to the
+// log, if the instance can write to the archive.
 func TestNotedLossIsLoggedOnlyByAMasterThatHasDeclaredTheArchive(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*instance)
@@ -385,11 +399,13 @@ func TestNotedLossIsLoggedOnlyByAMasterThatHasDeclaredTheArchive(t *testing.T) {
 	}
 }
 
+// The removal of a promise changes when the archive's entries expire. With evictionBatchSize entries, that work takes
+// two batches.
 func TestLargeArchiveIsRescheduledInSeveralBatchesAfterAPromiseIsRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedArchiver(t)
 		for i := range evictionBatchSize {
-			m.putWithoutLimits(m.local.archive, fmt.Sprint("note/", i), nil, m.now(), false)
+			m.putWithoutLimits(m.local.archive, fmt.Sprint("note/", i), nil, m.now(), asFinished)
 		}
 		if err := m.cacheNamed(archive.Name).Remove(t.Context(), "remember/1h0m0s/orders"); err != nil {
 			t.Fatal(err)

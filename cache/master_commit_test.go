@@ -11,27 +11,31 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
+// A put is committed by the ack of a present voter. The ack of any other slave in sync does not count.
 func TestOnlyVotersCount(t *testing.T) {
 	system.MostlyWaits(t)
-	a, voter, spare := start(t, "a", byQuorum), start(t, "b", byQuorum), start(t, "d", byQuorum)
-	a.SetVoters(withVoters(voter))
-	a.promote(1)
-	a.lead(1, spare)
-	put := a.pendingPut("k", "v")
-	a.awaitAck(spare)
-	a.wantUncommitted("only a spare has it")
-	a.lead(1, voter)
+	master, voter, spare := start(t, "a", byQuorum), start(t, "b", byQuorum), start(t, "d", byQuorum)
+	master.SetVoters(withVoters(voter))
+	master.promote(1)
+
+	master.lead(1, spare)
+	put := master.pendingPut("k", "v")
+	master.awaitAck(spare)
+	master.wantUncommitted("only a spare has it")
+	master.lead(1, voter)
 	awaitResult(t, put, nil)
 
-	v := withVoters(spare)
-	v.Seq = 2
-	a.SetVoters(v)
+	// The two slaves swap their roles, and the new voter disconnects.
+	swapped := withVoters(spare)
+	swapped.Seq = 2
+	master.SetVoters(swapped)
 	spare.Release()
-	await(t, "the new voter is out of sync", func() bool { return a.countEvents(EventOutOfStep) > 0 })
-	put = a.pendingPut("k", "w")
-	a.awaitAck(voter)
-	a.wantUncommitted("only a former voter has it")
-	a.lead(1, spare)
+	await(t, "the new voter is out of sync", func() bool { return master.countEvents(EventOutOfStep) > 0 })
+
+	put = master.pendingPut("k", "w")
+	master.awaitAck(voter)
+	master.wantUncommitted("only a former voter has it")
+	master.lead(1, spare)
 	awaitResult(t, put, nil)
 }
 
@@ -68,38 +72,42 @@ func TestVotesOfTheMasterAlone(t *testing.T) {
 // A master and a slave have an entry of the last term on disk. That does not commit it, until both have a record of
 // the new term there too.
 func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
-	a := openCache(t, durableIn(t.TempDir()))
-	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
-	a.promote(1)
-	put := a.pendingPut("k", "v")
-	a.disk.save(whileRunning)
-	inherited := a.Pos().N
-	a.Release()
+	master := openCache(t, durableIn(t.TempDir()))
+	master.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
+	master.promote(1)
+	put := master.pendingPut("k", "v")
+	master.disk.save(whileRunning)
+	inherited := master.Pos().N
+	master.Release()
 	awaitResult(t, put, ErrOutcome)
 
-	a.promote(2)
-	slave := &follower{cache: a.Cache, votes: 1}
-	keeps := func(n uint64) (counted uint64) {
-		a.withReplica(func(*replica) {
-			a.followers[slave] = struct{}{}
+	master.promote(2)
+	slave := &follower{cache: master.Cache, votes: 1}
+	slaveVotesUpTo := func(n uint64) (counted uint64) {
+		master.withReplica(func(*replica) {
+			master.followers[slave] = struct{}{}
 			slave.advanceVotedRecord(n)
-			a.releaseCommitted()
-			counted = a.lastRecordWithQuorum(0)
-			delete(a.followers, slave)
+			master.releaseCommitted()
+			counted = master.lastRecordWithQuorum(0)
+			delete(master.followers, slave)
 		})
 		return counted
 	}
-	term := a.waiting(a.AwaitTerm)
-	a.disk.save(whileRunning)
-	if n := keeps(inherited); n != 0 || a.waiters() != 1 {
-		t.Fatalf("record %d of the last term counts, and %d calls wait", n, a.waiters())
+
+	// The slave votes only for the record of the last term.
+	termCommitted := master.waiting(master.AwaitTerm)
+	master.disk.save(whileRunning)
+	if n := slaveVotesUpTo(inherited); n != 0 || master.waiters() != 1 {
+		t.Fatalf("record %d of the last term counts, and %d calls wait, want 0 and 1", n, master.waiters())
 	}
-	if e, ok := a.named().Get("k"); ok {
+	if e, ok := master.named().Get("k"); ok {
 		t.Errorf("the master shows %q, which is not committed", e.Value)
 	}
-	keeps(a.Pos().N)
-	awaitResult(t, term, nil)
-	if _, ok := a.named().Get("k"); !ok {
+
+	// Now it votes for the records of the new term too.
+	slaveVotesUpTo(master.Pos().N)
+	awaitResult(t, termCommitted, nil)
+	if _, ok := master.named().Get("k"); !ok {
 		t.Error("the entry is committed with the new term, and still hidden")
 	}
 }
@@ -107,37 +115,39 @@ func TestOnlyRecordsOfTheOwnTermCommit(t *testing.T) {
 // The election changes the voters, borrows votes and returns them by what Commits reports.
 func TestCommitsReport(t *testing.T) {
 	system.MostlyWaits(t)
-	a, b := start(t, "a", byQuorum), start(t, "b", byQuorum)
-	a.SetVoters(withVoters(b))
-	a.promote(1)
+	master, slave := start(t, "a", byQuorum), start(t, "b", byQuorum)
+	master.SetVoters(withVoters(slave))
+	master.promote(1)
 
 	// Without a slave the commits lag, but nobody waits for them.
-	await(t, "the copies lag", func() bool { return a.Commits().Lagging })
-	if c := a.Commits(); c.Needed || c.Seq != 1 || !slices.Equal(c.Complete, []InstanceID{a.Instance()}) {
-		t.Errorf("without a slave and a caller: %+v", c)
+	await(t, "the copies lag", func() bool { return master.Commits().Lagging })
+	if c := master.Commits(); c.Needed || c.Seq != 1 || !slices.Equal(c.Complete, []InstanceID{master.Instance()}) {
+		t.Errorf("without a slave and a caller: %+v, want Seq 1, no votes needed, and only the master complete", c)
 	}
 
 	// A waiting put makes the master need votes, until the slave connects.
-	put := a.pendingPut("k", "v")
-	await(t, "votes are needed", func() bool { return a.Commits().Needed })
-	a.lead(1, b)
+	put := master.pendingPut("k", "v")
+	await(t, "votes are needed", func() bool { return master.Commits().Needed })
+	master.lead(1, slave)
 	awaitResult(t, put, nil)
 	await(t, "the copies keep up", func() bool {
-		c := a.Commits()
-		return !c.Lagging && !c.Needed && slices.Contains(c.Complete, b.Instance())
+		c := master.Commits()
+		return !c.Lagging && !c.Needed && slices.Contains(c.Complete, slave.Instance())
 	})
 
-	a.Release()
-	if c := a.Commits(); c.Seq != 0 {
-		t.Errorf("after the term: %+v", c)
+	master.Release()
+	if c := master.Commits(); c.Seq != 0 {
+		t.Errorf("after the term: %+v, want nothing", c)
 	}
 }
 
-// Even in memory, a master that goes on alone acknowledges only what outlasts its crash.
+// A master that commits with borrowed votes may have the only copy. So a put waits for its disk, even without
+// Config.Durable.
 func TestLentVotesCountForTheDisk(t *testing.T) {
-	a := openCache(t, keptBy(t.TempDir(), false))
+	a := openCache(t, keptBy(t.TempDir(), commitsInMemory))
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
 	a.promote(1)
+
 	put := a.pendingPut("k", "v")
 	a.disk.save(whileRunning)
 	awaitResult(t, put, nil)
@@ -150,26 +160,30 @@ func TestOnlyReadersBorrow(t *testing.T) {
 	a := start(t, "a", byQuorum)
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 	a.promote(1)
+
 	if err := a.AwaitSlaves(t.Context()); !errors.Is(err, ErrNoReplica) || a.Commits().Needed {
-		t.Fatalf("%v, and %+v", err, a.Commits())
+		t.Fatalf("AwaitSlaves = %v with %+v, want ErrNoReplica and no votes needed", err, a.Commits())
 	}
+
 	read := a.waiting(a.AwaitTerm)
 	await(t, "the votes are needed", func() bool { return a.Commits().Needed })
 	a.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lent: 1, Lendable: 1})
 	awaitResult(t, read, nil)
 }
 
-// The value that a swap has found may be a write of the last master that the next one lacks.
+// A swap reports a mismatch only after the master's term is committed. Until then, the value that it has found may be a
+// write of the last master that the next one lacks.
 func TestSwapRefusalWaitsForTheTerm(t *testing.T) {
 	a := openCache(t, byQuorum)
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1})
 	a.promote(1)
+
 	swap := a.waiting(func(ctx context.Context) error { return a.named().Swap(ctx, "k", []byte("old"), nil) })
-	a.SetVoters(Voters{Seq: 2, Quorum: 1, Own: 1})
+	a.SetVoters(Voters{Seq: 2, Quorum: 1, Own: 1}) // The master's own vote now commits the term.
 	awaitResult(t, swap, ErrChanged)
 }
 
-// The borrowed votes never come, as if the witness hung.
+// A read waits for a vote that the master could borrow. If that never comes, as when the witness hangs, the read fails.
 func TestReadGivesUpWithoutALoan(t *testing.T) {
 	a := start(t, "a", func(cfg *Config) {
 		byQuorum(cfg)
@@ -177,8 +191,9 @@ func TestReadGivesUpWithoutALoan(t *testing.T) {
 	})
 	a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
 	a.promote(1)
+
 	if _, _, err := a.named().Read(t.Context(), "k"); !errors.Is(err, ErrNoReplica) {
-		t.Error(err)
+		t.Errorf("Read = %v, want %v", err, ErrNoReplica)
 	}
 }
 
@@ -186,16 +201,18 @@ func TestReadGivesUpWithoutALoan(t *testing.T) {
 func TestCommitDoesNotWaitForAWitness(t *testing.T) {
 	for _, witness := range []bool{true, false} {
 		patient := func(cfg *Config) { byQuorum(cfg); cfg.SocketTimeout = time.Hour }
-		a, b := start(t, "a", patient), start(t, "b", patient)
-		far := start(t, "c", func(cfg *Config) { patient(cfg); cfg.Follower = witness })
-		a.SetVoters(withVoters(b, far))
-		a.promote(1)
-		a.lead(1, b, far)
-		far.Release()
-		a.write("v", asFinished, "k")
-		a.awaitAck(b)
-		if committed := a.readCommitPoint() == a.Pos().N; committed != witness {
-			t.Errorf("witness %v: committed %v", witness, committed)
+		master, slave := start(t, "a", patient), start(t, "b", patient)
+		silent := start(t, "c", func(cfg *Config) { patient(cfg); cfg.Follower = witness })
+		master.SetVoters(withVoters(slave, silent))
+		master.promote(1)
+		master.lead(1, slave, silent)
+
+		// One slave disconnects, but still counts as in sync. The other one completes the quorum.
+		silent.Release()
+		master.write("v", asFinished, "k")
+		master.awaitAck(slave)
+		if committed := master.readCommitPoint() == master.Pos().N; committed != witness {
+			t.Errorf("committed = %v, want %v, as the silent slave is a witness: %[2]v", committed, witness)
 		}
 	}
 }
@@ -203,32 +220,37 @@ func TestCommitDoesNotWaitForAWitness(t *testing.T) {
 // Borrowed votes replace a slave that lags. They do not help a master whose own disk hangs.
 func TestVotesAreNeededOnlyIfTheSlaveIsBehind(t *testing.T) {
 	for _, ownDiskHangs := range []bool{true, false} {
-		a := openCache(t, durableIn(t.TempDir()))
-		a.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
-		a.promote(1)
-		a.disk.save(whileRunning)
+		master := openCache(t, durableIn(t.TempDir()))
+		master.SetVoters(Voters{Seq: 1, Quorum: 2, Own: 1, Lendable: 1})
+		master.promote(1)
+		master.disk.save(whileRunning)
 
-		f := &follower{cache: a.Cache, inSync: true, votes: 1, lastRecordVotedFor: a.Pos().N}
-		a.withReplica(func(*replica) { a.followers[f], a.slavesInSync = struct{}{}, 1 })
+		slave := &follower{cache: master.Cache, inSync: true, votes: 1, lastRecordVotedFor: master.Pos().N}
+		master.withReplica(func(*replica) { master.followers[slave], master.slavesInSync = struct{}{}, 1 })
 
 		// The put gets either the vote of the slave or that of the master's disk.
-		a.pendingPut("k", "v")
-		if f.Acked = a.Pos().N; ownDiskHangs {
-			f.lastRecordVotedFor = f.Acked
+		master.pendingPut("k", "v")
+		slave.Acked = master.Pos().N
+		if ownDiskHangs {
+			slave.lastRecordVotedFor = slave.Acked
 		} else {
-			a.disk.save(whileRunning)
+			master.disk.save(whileRunning)
 		}
 
 		// Three minutes pass.
 		for range 3 {
-			a.withReplica(func(*replica) { a.openedAt = a.openedAt.Add(-time.Minute); a.releaseCommitted() })
+			master.withReplica(func(*replica) {
+				master.openedAt = master.openedAt.Add(-time.Minute)
+				master.releaseCommitted()
+			})
 		}
-		if got := a.Commits(); !got.Lagging || got.Needed == ownDiskHangs {
-			t.Errorf("its own disk hangs: %v; %+v", ownDiskHangs, got)
+		if got := master.Commits(); !got.Lagging || got.Needed == ownDiskHangs {
+			t.Errorf("Commits = %+v, want Lagging, and Needed %v", got, !ownDiskHangs)
 		}
 	}
 }
 
+// Peer 1 has three streams when it gets two votes: a replaced one, an open one, and one on which it pulls the log.
 func TestNewVotersCountOnlyOnTheOpenStreamsOfSlaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
@@ -266,11 +288,13 @@ func TestOnlyAMasterWithAQuorumReportsCommits(t *testing.T) {
 	})
 }
 
+// Commits lists a copy as complete once that has synced the beginning of the term. Each new one causes one event.
 func TestCopyIsReportedOnceAsCompleteWhenItHasTheTermOnDisk(t *testing.T) {
+	const noEvent, oneEvent = 0, 1
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, steppedDurable)
 		f := m.connectSlave(1)
-		want := func(when string, events int, complete ...InstanceID) {
+		wantComplete := func(when string, events int, complete ...InstanceID) {
 			t.Helper()
 			m.wantNewEvents(EventCommits, events, when)
 			if got := m.Commits().Complete; !slices.Equal(got, complete) {
@@ -278,14 +302,15 @@ func TestCopyIsReportedOnceAsCompleteWhenItHasTheTermOnDisk(t *testing.T) {
 			}
 		}
 
-		f.handleAck(m.Pos().N, 1, 0)
-		want("before any sync", 0)
+		const clock, nothingSynced = 1, 0
+		f.handleAck(m.Pos().N, clock, nothingSynced)
+		wantComplete("before any sync", noEvent)
 		m.syncDisk()
-		want("after the master's sync", 1, m.Instance())
+		wantComplete("after the master's sync", oneEvent, m.Instance())
 		m.ackAll(f)
-		want("after the slave's sync", 1, m.Instance(), f.Instance)
+		wantComplete("after the slave's sync", oneEvent, m.Instance(), f.Instance)
 		m.ackAll(f)
-		want("after another ack", 0, m.Instance(), f.Instance)
+		wantComplete("after another ack", noEvent, m.Instance(), f.Instance)
 	})
 }
 
@@ -350,6 +375,8 @@ func TestCommitWaitsForAWitnessUnlessAQuorumAndAnotherSlaveReplaceIt(t *testing.
 	}
 }
 
+// The master lacks its slave, so a read waits for a commit. The master notes when that stall began, and forgets it when
+// the caller gives up.
 func TestStallCountsFromTheFirstWaitAndEndsWithTheLastOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
@@ -371,7 +398,11 @@ func TestStallCountsFromTheFirstWaitAndEndsWithTheLastOne(t *testing.T) {
 	})
 }
 
+// A master without its slave reports a lag after the timeout. It asks to borrow votes only when a caller waits too, and
+// keeps asking until the slave has caught up.
 func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
+	const noEvent, oneEvent = 0, 1
+	const lagging, notLagging, needed, notNeeded = true, false, true, false
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
 		m.takeEvents(EventCommits)
@@ -384,20 +415,20 @@ func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
 		}
 
 		m.letPass(steppedTimeout)
-		want("within the timeout", 0, false, false)
-		m.letPass(1)
-		want("after the timeout", 1, true, false)
+		want("within the timeout", noEvent, notLagging, notNeeded)
+		m.letPass(time.Nanosecond)
+		want("after the timeout", oneEvent, lagging, notNeeded)
 
 		m.SetVoters(Voters{Seq: 2, Quorum: 2, Own: 1, Lendable: 1, Slaves: steppedVoters().Slaves})
 		m.takeEvents(EventCommits)
 		read := m.startCall(m.AwaitTerm)
 		m.letPass(0)
-		want("when a caller waits", 1, true, true)
+		want("when a caller waits", oneEvent, lagging, needed)
 
 		read.cancel()
 		read.wantResult(context.Canceled)
 		m.letPass(0)
-		want("when the caller has given up", 0, true, true)
+		want("when the caller has given up", noEvent, lagging, needed)
 
 		m.slaveInSync(1)
 		if got := m.Commits(); got.Lagging || got.Needed {
@@ -406,6 +437,8 @@ func TestLagAndTheNeedForVotesAreAnnouncedOneAfterTheOther(t *testing.T) {
 	})
 }
 
+// A master without its slave asks to borrow votes for an uncommitted write. It does not ask if they would not help,
+// because of AloneBlock or because its own disk lacks the write.
 func TestVotesAreNeededOnlyForAWriteThatMayCommitWithoutSlaves(t *testing.T) {
 	put := func(m *instance) { m.beginPut("k", "v") }
 	abandonPut := func(m *instance) {
@@ -440,32 +473,36 @@ func TestVotesAreNeededOnlyForAWriteThatMayCommitWithoutSlaves(t *testing.T) {
 	}
 }
 
+// The master blames its slaves for stalled commits if their votes have not advanced for a timeout, or if too few of
+// them are in sync.
 func TestSlavesInSyncHoldUpCommitsOnlyAfterATimeoutWithoutProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
 		f := m.connectSlave(1)
 		f.inSync = true
-		want := func(when string, want bool) {
+		wantHeldUp := func(when string, wantHeldUp bool) {
 			t.Helper()
-			if got := m.commitsWaitForSlaves(m.uptime()); got != want {
-				t.Errorf("%s the slaves hold up commits: %v, want %v", when, got, want)
+			if got := m.commitsWaitForSlaves(m.uptime()); got != wantHeldUp {
+				t.Errorf("%s the slaves hold up commits: %v, want %v", when, got, wantHeldUp)
 			}
 		}
 
 		m.resetCommitState()
 		first := m.writeRecord().N
 		m.writeRecord()
-		want("at first", false)
+		wantHeldUp("at first", false)
 		time.Sleep(steppedTimeout + 1)
-		want("after the timeout", true)
+		wantHeldUp("after the timeout", true)
 
 		f.advanceVotedRecord(first)
-		want("after some progress", false)
+		wantHeldUp("after some progress", false)
 		f.inSync = false
-		want("without a quorum in sync", true)
+		wantHeldUp("without a quorum in sync", true)
 	})
 }
 
+// The master times how long one record, the probe, takes to reach a quorum. A lag begins if the probe is overdue. It
+// ends when a probe arrives within the timeout, or when the slave has the whole log.
 func TestLagBeginsWithASlowRecordAndEndsWithAQuickOne(t *testing.T) {
 	const probe, wholeLog = 1, 2
 	const slow = slowDiskFactor*steppedTimeout + 1
@@ -557,6 +594,7 @@ func TestReadWaitsForLentVotesOnlyIfTheyCanCommit(t *testing.T) {
 	}
 }
 
+// AloneBlock may prevent commits for days, so reads go on once a master with enough votes has lost its slaves.
 func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
 	runInBubble(t, "the slaves are lost", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, blocking)
@@ -565,7 +603,7 @@ func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
 
 		m.letPass(steppedTimeout)
 		read.wantBlocked()
-		m.letPass(1)
+		m.letPass(time.Nanosecond)
 		read.wantResult(nil)
 	})
 
@@ -578,7 +616,8 @@ func TestAwaitTermSucceedsIfOnlyAloneBlockPreventsCommits(t *testing.T) {
 	runInBubble(t, "a slave is in sync", func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum, blocking)
 		f := m.connectSlave(1)
-		f.handleAck(m.Pos().N, 1, 0)
+		const clock, nothingSynced = 1, 0
+		f.handleAck(m.Pos().N, clock, nothingSynced)
 
 		m.letPass(steppedTimeout + 1)
 		m.startCall(m.AwaitTerm).wantBlocked()

@@ -65,6 +65,8 @@ func TestAbandonedPutStaysHidden(t *testing.T) {
 	put := a.waiting(func(context.Context) error { return a.named().Put(ctx, "a", []byte("1")) })
 	cancel()
 	awaitResult(t, put, context.Canceled)
+
+	// The caller has given up, but the put takes effect with the next commit.
 	a.wantVisible(map[string]string{})
 	commit()
 	a.wantVisible(map[string]string{"a": "1"})
@@ -74,7 +76,7 @@ func TestAbandonedPutStaysHidden(t *testing.T) {
 func TestWriteAfterHiddenPut(t *testing.T) {
 	a, commit := openHidingMaster(t, nil)
 	a.pendingWrites(map[string]string{"a": "1", "b": "1"})
-	at, err := a.named().Write(t.Context(), "a", []byte("2"), false)
+	at, err := a.named().Write(t.Context(), "a", []byte("2"), asFinished)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,19 +99,23 @@ func TestWriteAfterHiddenPut(t *testing.T) {
 // ErrChanged is a read of the value that was compared, so it must wait until that value is committed.
 func TestSwapMismatchWaitsForTheCommit(t *testing.T) {
 	a, commit := openHidingMaster(t, nil)
-	create := func(ctx context.Context) error { return a.named().Swap(ctx, "a", nil, []byte("2")) }
+	createIfAbsent := func(ctx context.Context) error { return a.named().Swap(ctx, "a", nil, []byte("2")) }
+
 	put := a.pendingPut("a", "1")
-	swap := a.waiting(create)
+	swap := a.waiting(createIfAbsent)
 	commit()
 	awaitResult(t, put, nil)
 	awaitResult(t, swap, ErrChanged)
 
+	// An uncommitted write of another key does not delay the mismatch.
 	a.pendingPut("b", "1")
-	if err := create(t.Context()); !errors.Is(err, ErrChanged) {
-		t.Errorf("a mismatch with a committed value: %v", err)
+	if err := createIfAbsent(t.Context()); !errors.Is(err, ErrChanged) {
+		t.Errorf("a mismatch with a committed value = %v, want %v", err, ErrChanged)
 	}
+
+	// If the term ends before the commit, the swap reports that instead.
 	a.pendingPut("a", "3")
-	swap = a.waiting(create)
+	swap = a.waiting(createIfAbsent)
 	a.Release()
 	awaitResult(t, swap, ErrNotMaster)
 }
@@ -213,19 +219,22 @@ func TestDeposedMasterHidesNothing(t *testing.T) {
 	}
 }
 
+// In a cache for one entry, a second put evicts the first. Readers see that eviction only when the put is committed.
 func TestEvictionByHiddenPutIsHidden(t *testing.T) {
 	a, commit := openHidingMaster(t, func(c *Config) { c.Caches[0].MaxEntries = 1 })
 	first := a.pendingPut("old", "1")
 	commit()
 	awaitResult(t, first, nil)
+
 	second := a.pendingPut("new", "2")
 	if _, ok := a.named().Get("old"); !ok {
 		t.Error("a put that is not committed has evicted an entry for readers")
 	}
+
 	commit()
 	awaitResult(t, second, nil)
 	if _, ok := a.named().Get("old"); ok || a.named().Len() != 1 {
-		t.Errorf("%d entries after the commit, the old one among them: %v", a.named().Len(), ok)
+		t.Errorf("%d entries after the commit, the old one among them: %v, want only the new one", a.named().Len(), ok)
 	}
 }
 
@@ -286,6 +295,7 @@ func TestCommitBeforeAnyReadLeavesLaterPutsHidden(t *testing.T) {
 	})
 }
 
+// Until a put is committed, the master keeps the version that it has replaced. Afterwards it may reuse that memory.
 func TestCommitKeepsOnlyALimitedNumberOfSmallVersionsForReuse(t *testing.T) {
 	for name, c := range map[string]struct{ puts, size, want int }{
 		"small": {puts: 2, size: 1, want: 2},
@@ -310,6 +320,8 @@ func TestCommitKeepsOnlyALimitedNumberOfSmallVersionsForReuse(t *testing.T) {
 	}
 }
 
+// A hidden put keeps the replaced version in memory until its commit, while a visible Write keeps none. A wake-up shows
+// as a new channel from roomFreed.next.
 func TestCommitWakesWritersThatWaitForRoomOnlyIfItDropsVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := newSteppedHider(t)
@@ -329,6 +341,8 @@ func TestCommitWakesWritersThatWaitForRoomOnlyIfItDropsVersions(t *testing.T) {
 	})
 }
 
+// Two uncommitted puts replace one entry and create another. A listing of their cache has only the replaced entry, and
+// that of another cache has none.
 func TestListingAddsOnlyTheHiddenEntriesThatExistInItsCache(t *testing.T) {
 	for name, want := range map[string]int{DefaultName: 1, "other": 0} {
 		runInBubble(t, name, func(t *testing.T) {
@@ -349,6 +363,8 @@ func TestListingAddsOnlyTheHiddenEntriesThatExistInItsCache(t *testing.T) {
 	}
 }
 
+// Readers still see an evicted entry if its eviction follows an uncommitted put in the log, and its cache is
+// synchronous.
 func TestEvictionIsHiddenOnlyIfItIsLoggedBehindAHiddenWriteOfASynchronousCache(t *testing.T) {
 	for name, c := range map[string]struct {
 		cache                       string
@@ -362,7 +378,7 @@ func TestEvictionIsHiddenOnlyIfItIsLoggedBehindAHiddenWriteOfASynchronousCache(t
 		runInBubble(t, name, func(t *testing.T) {
 			m, _ := newSteppedHider(t)
 			table := m.local.tableNamed(c.cache)
-			m.putWithoutLimits(table, "k", nil, m.now(), false)
+			m.putWithoutLimits(table, "k", nil, m.now(), asFinished)
 			if c.hiddenWrite {
 				m.beginPut("a", "v")
 			}
@@ -378,6 +394,8 @@ func TestEvictionIsHiddenOnlyIfItIsLoggedBehindAHiddenWriteOfASynchronousCache(t
 	}
 }
 
+// One uncommitted put fills the memory for replaced versions. A put to the asynchronous cache "other" needs none, and
+// returns. A synchronous put waits, here until the master stops writing.
 func TestFullMemoryForHiddenWritesDelaysOnlyTheWritesToHide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newSteppedHider(t)
@@ -394,6 +412,7 @@ func TestFullMemoryForHiddenWritesDelaysOnlyTheWritesToHide(t *testing.T) {
 	})
 }
 
+// Uncommitted puts finish two keys. Readers still see the old versions, of which one is in flight.
 func TestKeyMayBeInFlightIfItsCommittedVersionIs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, _ := newSteppedHider(t)
@@ -445,6 +464,7 @@ func TestWatcherThatWaitsForACommitEndsWithItsCopyOrContext(t *testing.T) {
 	}
 }
 
+// Without a quorum no write is hidden, so awaitVisible returns a change at once, even after the shutdown.
 func TestWithoutAQuorumAWatcherGetsTheChangesThatItHasRead(t *testing.T) {
 	c := openCache(t).Cache
 	c.closed = true

@@ -39,7 +39,7 @@ func BenchmarkLock(b *testing.B) {
 			i := 0
 			return func() bool {
 				i++
-				t.set(nil, numberedKey(many+i), value, 1, 1, false)
+				t.set(nil, numberedKey(many+i), value, 1, 1, asFinished)
 				return i < many
 			}
 		}},
@@ -109,7 +109,7 @@ func BenchmarkLock(b *testing.B) {
 			for b.Loop() {
 				c, t := open(b, tt.spec)
 				for i := range many {
-					t.set(nil, numberedKey(i), value, uint64(i+1), 1, false)
+					t.set(nil, numberedKey(i), value, uint64(i+1), 1, asFinished)
 				}
 				next := tt.each(c, t)
 				runtime.GC()

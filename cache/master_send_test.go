@@ -21,6 +21,8 @@ func TestLargePutIsThrottledBetweenThePeriodicChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := openCache(t).Cache
 		c.followers[&follower{cache: c}] = struct{}{} // This slave has acknowledged nothing.
+
+		// A value counts as large from a 64th of the log's limit. Sixty of them fill the log.
 		large := int(c.local.log.Limit / 64)
 		for range 60 {
 			c.local.log.Append(&oplog.Record{Op: oplog.OpPut, Value: make([]byte, large)})
@@ -73,7 +75,10 @@ func TestDurableSlaveVotesOnlyForTheRecordsOnItsDisk(t *testing.T) {
 		f := m.connectSlave(1)
 		last := m.Pos().N
 
-		if err := f.readAcks(readerOf(frameOfNumbers(frame.Ack, last, 1, last-1))); !errors.Is(err, io.EOF) {
+		// The slave has received the last record, but has synced only the one before it.
+		const clock = 1
+		ack := frameOfNumbers(frame.Ack, last, clock, last-1)
+		if err := f.readAcks(readerOf(ack)); !errors.Is(err, io.EOF) {
 			t.Fatal(err)
 		}
 		if f.lastRecordVotedFor != last-1 {
@@ -82,6 +87,7 @@ func TestDurableSlaveVotesOnlyForTheRecordsOnItsDisk(t *testing.T) {
 	})
 }
 
+// A slave rejects the master of epoch 2 with a nack, which names the term that the slave follows.
 func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch  uint64
@@ -109,6 +115,7 @@ func TestNackDeposesOnlyAWritingMasterOfAnOlderTerm(t *testing.T) {
 	}
 }
 
+// The log ends at record 3, and a peer that had record 2 acknowledges record n. An ignored ack leaves it at 2.
 func TestAckCountsOnlyFromAnOpenSlaveAndWithinTheLog(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind     connKind
@@ -219,6 +226,8 @@ func TestWriteDoesNotWakeTheSenderToASlaveWithoutACopy(t *testing.T) {
 		if got := f.nextFrame(noPingDue, letBatchFill).kind; got != 0 {
 			t.Errorf("the next frame is of kind %d, want none", got)
 		}
+
+		// The sender goes to sleep, and the master checks its senders at the next write.
 		f.senderSleeps = true
 		m.wakeAtBytes = 0
 		m.put("k", "v")
@@ -345,6 +354,8 @@ func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {
 	})
 }
 
+// One frame is unacknowledged when a new record is written. The sender keeps that record back until the batch is full,
+// its delay is over, or a ping is due. While puts wait for the ack, only a witness gets even a full batch.
 func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 	for name, c := range map[string]struct {
 		hello                    func(*hello)
@@ -378,6 +389,8 @@ func TestRecordsAreBatchedWhileAFrameIsUnacknowledged(t *testing.T) {
 	}
 }
 
+// One frame is unacknowledged, and no record follows it. The sender asks to be woken by the next write, and not only by
+// a full batch.
 func TestBatchDelayBeginsOnlyWithItsFirstRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
@@ -406,6 +419,8 @@ func TestSlaveThatTheLogHasOvertakenIsCutOff(t *testing.T) {
 	})
 }
 
+// Puts that wait for the same ack share a commit group. Once their frame goes to a receiver that the commit waits for,
+// the next put begins a new group.
 func TestFrameClosesTheCommitGroupIfTheCommitDependsOnItsReceiver(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind              connKind
@@ -468,6 +483,8 @@ func (i *instance) appendLargeRecords(count int) (size int) {
 	return len(value)
 }
 
+// The log in memory is full with 60 records. A large put pauses if a slave lags by half of them, or during a snapshot
+// by most of them.
 func TestPutIsThrottledByHowFarASlaveLags(t *testing.T) {
 	for name, c := range map[string]struct {
 		records   int
@@ -502,6 +519,8 @@ func TestPutIsThrottledByHowFarASlaveLags(t *testing.T) {
 	}
 }
 
+// One slave lags by all 60 records of a full log, and another by 35. An ack could end a put's pause for the second, but
+// the first demands the full pause.
 func TestAckDoesNotEndThePauseWhileAnySlaveLagsFar(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
@@ -559,6 +578,7 @@ func TestPayloadIsSentOnce(t *testing.T) {
 // A master throttles puts when a slave lags by half of the log in memory. An ack ends that pause, unless the lag
 // exceeds three quarters. A silent slave causes no pause.
 func TestPutsAreThrottledWhileASlaveLags(t *testing.T) {
+	const pauses, noPause, untilAck, notUntilAck = true, false, true, false
 	const limit = 4 << 20
 	a := start(t, "a", func(cfg *Config) { cfg.RingBytes = limit })
 	a.promote(1)
@@ -566,11 +586,12 @@ func TestPutsAreThrottledWhileASlaveLags(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
-	r := &c.local.log
-	for r.Memory() < limit*3/4 || r.Last()%throttleCheckRecords != 0 {
-		r.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 200)})
+	// Fill three quarters of the log, up to a record at which the master checks the lag.
+	log := &c.local.log
+	for log.Memory() < limit*3/4 || log.Last()%throttleCheckRecords != 0 {
+		log.Append(&oplog.Record{Op: oplog.OpPut, Key: []byte("k"), Value: make([]byte, 200)})
 	}
-	held := r.RecordsInMemory() * limit / uint64(r.Memory())
+	capacity := log.RecordsInMemory() * limit / uint64(log.Memory())
 
 	for _, tt := range []struct {
 		name  string
@@ -579,14 +600,14 @@ func TestPutsAreThrottledWhileASlaveLags(t *testing.T) {
 		waits bool
 		acked bool // an ack ends the pause
 	}{
-		{"in sync", 10, 0, false, false},
-		{"behind by a third", held / 3, 0, false, false},
-		{"behind by more than half", held * 6 / 10, 0, true, true},
-		{"behind by more than three quarters", held * 8 / 10, 0, true, false},
-		{"silent", held * 6 / 10, 2 * maxSilenceForThrottle, false, false},
+		{"in sync", 10, 0, noPause, notUntilAck},
+		{"behind by a third", capacity / 3, 0, noPause, notUntilAck},
+		{"behind by more than half", capacity * 6 / 10, 0, pauses, untilAck},
+		{"behind by more than three quarters", capacity * 8 / 10, 0, pauses, notUntilAck},
+		{"silent", capacity * 6 / 10, 2 * maxSilenceForThrottle, noPause, notUntilAck},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			f := &follower{cache: c, Follower: Follower{Acked: r.Last() - tt.lag}, lastAckAt: c.uptime() - tt.heard}
+			f := &follower{cache: c, Follower: Follower{Acked: log.Last() - tt.lag}, lastAckAt: c.uptime() - tt.heard}
 			c.followers[f] = struct{}{}
 			waits, acked := c.shouldThrottle(0)
 			delete(c.followers, f)

@@ -49,6 +49,8 @@ func TestPullEndsIfItsHandshakeFails(t *testing.T) {
 	}
 }
 
+// A slave says that it is a witness by a memory limit of 0 in its hello. The first release sends no limit, so its 0
+// does not count.
 func TestOnlyASlaveThatDeclaresNoRoomIsAWitness(t *testing.T) {
 	firstRelease := func(h *hello) {
 		h.acceptsDeltas = false
@@ -105,6 +107,7 @@ func TestNewStreamOfASlaveTakesOverItsVotes(t *testing.T) {
 	})
 }
 
+// The master has only its last record in memory. A slave that lacks two records needs a snapshot.
 func TestSnapshotIsSentOnlyIfTheSlavesLogCannotBeContinued(t *testing.T) {
 	for name, c := range map[string]struct {
 		hello    func(*hello)
@@ -126,6 +129,8 @@ func TestSnapshotIsSentOnlyIfTheSlavesLogCannotBeContinued(t *testing.T) {
 	}
 }
 
+// A slave returns after so many terms that the master has forgotten the slave's last one. The slave gets a snapshot,
+// and none of its records counts as diverged.
 func TestLogBeforeAllRememberedTermsCountsAsCommon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)
@@ -170,7 +175,7 @@ func TestFollowersAreBounded(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(1)
 	c := a.Cache
-	comes := func(id int) (*follower, error) {
+	connect := func(id int) (*follower, error) {
 		h := hello{mode: modeFollow, cluster: clusterTag(c.cfg.Cluster)}
 		h.instance = InstanceID{byte(id), byte(id >> 8), 1}
 		f, _, err := c.addFollower(secure.NewConn(newScriptedConn(), false), &h, connSlave)
@@ -179,7 +184,7 @@ func TestFollowersAreBounded(t *testing.T) {
 
 	var all []*follower
 	for id := range maxFollowers {
-		f, err := comes(id)
+		f, err := connect(id)
 		if err != nil {
 			t.Fatalf("slave %d of %d: %v", id+1, maxFollowers, err)
 		}
@@ -189,14 +194,14 @@ func TestFollowersAreBounded(t *testing.T) {
 		t.Errorf("%d are served, want 256", len(all))
 	}
 
-	if _, err := comes(maxFollowers); !errors.Is(err, errBusy) {
+	if _, err := connect(maxFollowers); !errors.Is(err, errBusy) {
 		t.Errorf("one more: %v, want %v", err, errBusy)
 	}
 
 	c.mu.Lock()
 	delete(c.followers, all[0])
 	c.mu.Unlock()
-	if _, err := comes(maxFollowers); err != nil {
+	if _, err := connect(maxFollowers); err != nil {
 		t.Errorf("one more, when another has left: %v", err)
 	}
 

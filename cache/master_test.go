@@ -25,6 +25,8 @@ func TestCacheWithAnyLocalOperationIsDeclaredAsPartlyReplicated(t *testing.T) {
 	}
 }
 
+// The inherited log declares the default cache, and a cache that this master does not configure. The master replicates
+// the default cache fully, so it declares that again only if the log says "partly".
 func TestNewMasterDeclaresOnlyItsCachesWhoseReplicationHasChanged(t *testing.T) {
 	for name, c := range map[string]struct {
 		partial bool
@@ -91,6 +93,8 @@ func TestFormerMasterForgetsASlaveThatWasOnlyKeptForBeingInSync(t *testing.T) {
 	})
 }
 
+// A peer announces its term to the master of epoch 2. A sealed master steps down for a newer term too, but emits no
+// EventDeposed.
 func TestOnlyANewerTermDeposesAMasterThatWrites(t *testing.T) {
 	for name, c := range map[string]struct {
 		epoch       uint64
@@ -130,6 +134,7 @@ func TestAsynchronousPutIsRefusedAfterTheLeaseHasExpired(t *testing.T) {
 	})
 }
 
+// Borrowed votes count only for the records on the master's disk, so a commit with them has to wait for a sync.
 func TestDiskIsWokenForUnsyncedRecordsOnlyIfLentVotesNeedIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		lent    int

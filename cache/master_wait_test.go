@@ -38,12 +38,12 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 			defer cancel()
 			err := a.named().Put(ctx, "k", nil)
 			if waited := errors.Is(err, context.DeadlineExceeded); waited != tt.waits || !tt.waits && err != nil {
-				t.Fatalf("put: %v", err)
+				t.Fatalf("Put = %v, want a timeout: %v, and no other error", err, tt.waits)
 			}
 
 			await(t, "the event", func() bool { return a.countEvents(EventAlone) == 1 })
 			if err := a.Flush(t.Context()); !errors.Is(err, ErrNoReplica) {
-				t.Fatalf("flush: %v", err)
+				t.Fatalf("Flush = %v, want %v", err, ErrNoReplica)
 			}
 		})
 	}
@@ -52,42 +52,42 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 // The removal of a missing key waits for a commit too. An earlier removal may be uncommitted, and if that were lost,
 // the entry would return.
 func TestRemoveOfTheAbsent(t *testing.T) {
-	a, b := start(t, "a", blocking), start(t, "b", blocking)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	if err := a.named().Put(t.Context(), "k", nil); err != nil {
+	master, slave := start(t, "a", blocking), start(t, "b", blocking)
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
+	if err := master.named().Put(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
 
 	// The slave applies no records while its lock is held.
-	b.mu.Lock()
+	slave.mu.Lock()
 	for _, which := range []string{"first", "second"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-		if err := a.named().Remove(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
+		if err := master.named().Remove(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the %s removal, which no slave knows of: %v", which, err)
 		}
-		if err := a.named().DropOrphan(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
+		if err := master.named().DropOrphan(ctx, "k"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("orphans dropped, which no slave knows of: %v", err)
 		}
 		cancel()
 	}
-	b.mu.Unlock()
+	slave.mu.Unlock()
 
 	// Such a removal is logged, unless no entry can have its key.
-	at := a.Pos()
+	at := master.Pos()
 	for key, records := range map[string]uint64{"k": 1, "": 0, strings.Repeat("k", MaxKey+1): 0} {
 		t.Run(fmt.Sprintf("a key of %d bytes", len(key)), func(t *testing.T) {
-			if err := a.named().Remove(t.Context(), key); err != nil {
+			if err := master.named().Remove(t.Context(), key); err != nil {
 				t.Errorf("key of %d bytes: %v", len(key), err)
 			}
 			// This key is too long for the length field of a record.
-			if err := a.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil {
+			if err := master.named().DropOrphan(t.Context(), key+strings.Repeat("k", 1<<16)); err != nil {
 				t.Errorf("orphans of a long key: %v", err)
 			}
-			if wrote := a.Pos().N - at.N; wrote != records {
+			if wrote := master.Pos().N - at.N; wrote != records {
 				t.Errorf("key of %d bytes: %d records, want %d", len(key), wrote, records)
 			}
-			at = a.Pos()
+			at = master.Pos()
 		})
 	}
 }
@@ -118,36 +118,37 @@ func TestMinInStep(t *testing.T) {
 	}
 }
 
-// A slave whose stream broke is not waited for, and the waiting put returns
-// only when the others know the new set.
+// One of two slaves stops. Synchronous puts go on with the other one, which receives the new list of the slaves in
+// sync.
 func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
 	system.MostlyWaits(t)
-	a, b, c := start(t, "a", synchronous), start(t, "b", synchronous), start(t, "c", synchronous)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	c.Follow(a.term(1), a.Addr())
-	await(t, "both in sync", func() bool { return a.countEvents(EventInStep) == 2 })
+	master := start(t, "a", synchronous)
+	lost, remaining := start(t, "b", synchronous), start(t, "c", synchronous)
+	master.promote(1)
+	lost.Follow(master.term(1), master.Addr())
+	remaining.Follow(master.term(1), master.Addr())
+	await(t, "both in sync", func() bool { return master.countEvents(EventInStep) == 2 })
 
-	b.stop()
-	a.put("k", "v")
-	if _, ok := c.named().Get("k"); !ok {
-		t.Fatal("c does not hold it")
+	lost.stop()
+	master.put("k", "v")
+	if _, ok := remaining.named().Get("k"); !ok {
+		t.Fatal("the remaining slave lacks an acknowledged put")
 	}
 
-	await(t, "b out of sync", func() bool { return a.countEvents(EventOutOfStep) == 1 })
-	a.put("l", "v")
-	await(t, "c to hear the new set", func() bool {
-		_, sync, sure := c.Standing()
-		return sync && sure > c.cfg.Now()
+	await(t, "the lost slave is out of sync", func() bool { return master.countEvents(EventOutOfStep) == 1 })
+	master.put("l", "v")
+	await(t, "the remaining slave has the new list", func() bool {
+		_, sync, sureUntil := remaining.Standing()
+		return sync && sureUntil > remaining.cfg.Now()
 	})
 
-	c.withReplica(func(r *replica) {
-		if len(r.inSync) != 1 || r.inSync[0] != c.Instance() {
-			t.Fatalf("in sync: %v", r.inSync)
+	remaining.withReplica(func(r *replica) {
+		if len(r.inSync) != 1 || r.inSync[0] != remaining.Instance() {
+			t.Fatalf("slaves in sync = %v, want only the remaining one", r.inSync)
 		}
 	})
 
-	if _, _, sure := a.Standing(); sure != 0 {
+	if _, _, sureUntil := master.Standing(); sureUntil != 0 {
 		t.Fatal("a master is surely in sync with itself")
 	}
 }
@@ -155,14 +156,16 @@ func TestASlaveThatIsLostIsLeftOut(t *testing.T) {
 // A deposed master's waiting puts fail, they do not hang.
 func TestADeposedMastersPutsFail(t *testing.T) {
 	block := func(cfg *Config) { synchronous(cfg); cfg.WhenAlone = AloneBlock }
-	a, b := start(t, "a", block), start(t, "b", block)
-	a.promote(1)
+	master, successor := start(t, "a", block), start(t, "b", block)
+	master.promote(1)
+
 	done := make(chan error, 1)
-	go func() { done <- a.named().Put(t.Context(), "k", nil) }()
-	await(t, "the put waits", func() bool { return a.Pos().N > 2 })
-	a.Follow(b.term(2), b.Addr())
+	go func() { done <- master.named().Put(t.Context(), "k", nil) }()
+	await(t, "the put waits", func() bool { return master.Pos().N > 2 })
+
+	master.Follow(successor.term(2), successor.Addr())
 	if err := <-done; !errors.Is(err, ErrNotMaster) {
-		t.Fatal(err)
+		t.Fatalf("Put = %v, want %v", err, ErrNotMaster)
 	}
 }
 
@@ -185,7 +188,7 @@ func TestInFlightHasItsOwnBound(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	if err := n.PutInFlight(ctx, "two", nil); !errors.Is(err, ErrFull) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatal(err)
+		t.Fatalf("PutInFlight of a second key = %v, want ErrFull after the deadline", err)
 	}
 
 	done := make(chan error, 1)
@@ -239,43 +242,48 @@ func TestWaitingPutWakesTheWatcherOnlyWithoutSlaves(t *testing.T) {
 // another master, so nobody is in sync and no put would wait. None is acknowledged,
 // neither the one that was under way nor a new one.
 func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
-	var until atomic.Int64
-	until.Store(int64(boottime.Now() + time.Hour))
-	a := start(t, "a", func(cfg *Config) {
+	var leaseEnd atomic.Int64
+	leaseEnd.Store(int64(boottime.Now() + time.Hour))
+	master := start(t, "a", func(cfg *Config) {
 		synchronous(cfg)
-		cfg.SocketTimeout = 2 * time.Second // so long b counts, though it does not answer
-		cfg.Lease = func() time.Duration { return time.Duration(until.Load()) }
+		cfg.SocketTimeout = 2 * time.Second // A silent slave stays in sync for this long.
+		cfg.Lease = func() time.Duration { return time.Duration(leaseEnd.Load()) }
 	})
-	b := start(t, "b", synchronous)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	await(t, "b in sync", func() bool { return a.countEvents(EventInStep) == 1 })
-	a.put("before", "v")
+	slave := start(t, "b", synchronous)
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
+	await(t, "the slave is in sync", func() bool { return master.countEvents(EventInStep) == 1 })
+	master.put("before", "v")
 
-	b.mu.Lock() // so that it acknowledges nothing
+	slave.mu.Lock() // so that it acknowledges nothing
 	put := make(chan error, 1)
-	go func() { put <- a.named().Put(t.Context(), "under way", nil) }()
+	go func() { put <- master.named().Put(t.Context(), "under way", nil) }()
 	await(t, "the put to wait", func() (waits bool) {
-		a.withReplica(func(*replica) { waits = len(a.putGroups) > 0 })
+		master.withReplica(func(*replica) { waits = len(master.putGroups) > 0 })
 		return waits
 	})
-	ended := a.now()
-	until.Store(int64(boottime.Now()))
-	await(t, "the next look at the lease", func() bool { return a.now() > ended })
-	a.mu.Lock()
-	for f := range a.followers {
-		a.removeInSync(f, "it follows another master")
+
+	// The lease ends. The master checks it at most once in a millisecond.
+	ended := master.now()
+	leaseEnd.Store(int64(boottime.Now()))
+	await(t, "the next look at the lease", func() bool { return master.now() > ended })
+
+	// The slave drops out of sync, so the put has nothing left to wait for.
+	master.mu.Lock()
+	for f := range master.followers {
+		master.removeInSync(f, "it follows another master")
 	}
-	a.mu.Unlock()
-	b.mu.Unlock()
+	master.mu.Unlock()
+	slave.mu.Unlock()
 	if err := <-put; !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
-		t.Errorf("the put that was under way: %v", err)
+		t.Errorf("the put that was under way = %v, want ErrNotMaster and ErrOutcome", err)
 	}
+
 	for name, write := range map[string]func() error{
-		"put":         func() error { return a.named().Put(t.Context(), "late", nil) },
-		"in flight":   func() error { return a.named().PutInFlight(t.Context(), "late", nil) },
-		"remove":      func() error { return a.named().Remove(t.Context(), "before") },
-		"drop orphan": func() error { return a.named().DropOrphan(t.Context(), "before") },
+		"put":         func() error { return master.named().Put(t.Context(), "late", nil) },
+		"in flight":   func() error { return master.named().PutInFlight(t.Context(), "late", nil) },
+		"remove":      func() error { return master.named().Remove(t.Context(), "before") },
+		"drop orphan": func() error { return master.named().DropOrphan(t.Context(), "before") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if err := write(); !errors.Is(err, ErrNotMaster) {
@@ -283,7 +291,7 @@ func TestNoPutIsAcknowledgedAfterTheLease(t *testing.T) {
 			}
 		})
 	}
-	if _, ok := a.named().Get("late"); ok {
+	if _, ok := master.named().Get("late"); ok {
 		t.Error("a put was refused and written all the same")
 	}
 }
@@ -293,6 +301,7 @@ func (i *instance) startHeld(at Pos) steppedCall {
 	return i.startCall(func(ctx context.Context) error { return i.Held(ctx, at) })
 }
 
+// A Flush without a slave fails with ErrNoReplica. The expired lease does not turn that into ErrNotMaster.
 func TestFailedFenceKeepsItsErrorAfterTheLeaseHasExpired(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, withLeaseOfAnHour)
@@ -369,6 +378,8 @@ func TestPutLeavesTheCommitStateToTheAckWhileTheSlavesKeepUp(t *testing.T) {
 	})
 }
 
+// A call of Held wakes the goroutine that drops silent slaves. It need not if a synchronous master with a quorum can
+// expect the next ack in time.
 func TestFenceWakesTheWatcherUnlessTheSlavesKeepUp(t *testing.T) {
 	lendVote := func(m *instance, f *follower) {
 		m.removeInSync(f, "it does not answer")
@@ -437,7 +448,7 @@ func TestHeldAfterTheShutdownSaysThatTheCacheIsClosed(t *testing.T) {
 func TestFlushFailsAtOnceIfTheSlavesInSyncHaveNoVotes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, byQuorum)
-		m.slaveInSync(2)
+		m.slaveInSync(2) // Only slave 1 has a vote.
 		m.startCall(m.Flush).wantResult(ErrNoReplica)
 	})
 }
@@ -616,12 +627,12 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 		inFlight bool
 		want     error
 	}{
-		{"one", true, nil},
-		{"two", true, ErrFull},
-		{"one", true, nil},
-		{"two", false, nil},
-		{"one", false, nil},
-		{"two", true, nil},
+		{"one", asInFlight, nil},
+		{"two", asInFlight, ErrFull},
+		{"one", asInFlight, nil},
+		{"two", asFinished, nil},
+		{"one", asFinished, nil},
+		{"two", asInFlight, nil},
 	} {
 		at, err := n.Write(t.Context(), tt.key, nil, tt.inFlight)
 		if !errors.Is(err, tt.want) || (err == nil) != (at == a.Pos()) {
@@ -633,9 +644,9 @@ func TestWriteDoesNotWaitForRoom(t *testing.T) {
 // While an ack is outstanding, the master delays a small frame, but sends it after maxBatchDelay. It sends a large
 // frame at once, unless puts wait for the previous one.
 func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
-	a, b := start(t, "a", nil), start(t, "b", nil)
+	a, slave := start(t, "a", nil), start(t, "b", nil)
 	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
+	slave.Follow(a.term(1), a.Addr())
 	await(t, "in sync", func() bool { return a.countEvents(EventInStep) == 1 })
 	await(t, "all acknowledged", func() bool { return a.Flush(t.Context()) == nil })
 
@@ -649,8 +660,8 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	}
 
 	// The slave sends no acks while its lock is held.
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	slave.mu.Lock()
+	defer slave.mu.Unlock()
 	a.put("k", "v")
 	await(t, "the first", func() bool { return sent() == a.Pos().N })
 	a.put("k", "v")
@@ -687,18 +698,19 @@ func TestALittleIsHeldBackAndALotIsNot(t *testing.T) {
 	a.mu.Unlock()
 }
 
-// A sender that waited for an ack does not sleep through the next put: until the
-// next ping, that is, which takes a quarter of a minute here.
+// A sender that has waited for an ack wakes up for the next put. If it slept until the next ping, which takes 15 s
+// here, the puts would miss their deadline.
 func TestPutsAfterAnAckAreSentAtOnce(t *testing.T) {
 	minute := func(cfg *Config) { synchronous(cfg); cfg.SocketTimeout = time.Minute }
-	a, b := start(t, "a", minute), start(t, "b", minute)
-	a.promote(1)
-	b.Follow(a.term(1), a.Addr())
-	await(t, "in sync", func() bool { return a.countEvents(EventInStep) == 1 })
+	master, slave := start(t, "a", minute), start(t, "b", minute)
+	master.promote(1)
+	slave.Follow(master.term(1), master.Addr())
+	await(t, "in sync", func() bool { return master.countEvents(EventInStep) == 1 })
+
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	for i := range 200 {
-		if err := a.named().Put(ctx, "k", nil); err != nil {
+		if err := master.named().Put(ctx, "k", nil); err != nil {
 			t.Fatalf("put %d: %v", i, err)
 		}
 	}
@@ -803,21 +815,24 @@ func TestHeldNeedsALoan(t *testing.T) {
 	awaitResult(t, held, ErrNoReplica)
 }
 
+// With a quorum, a slave in sync that has no vote cannot make a call of Held or HeldOrAlone succeed.
 func TestHeldCountsOnlyVoters(t *testing.T) {
 	patient := func(cfg *Config) { // no slave drops out of sync on a busy machine
 		byQuorum(cfg)
 		cfg.SocketTimeout = time.Minute
 	}
-	a, voter, spare := start(t, "a", patient), start(t, "b", patient), start(t, "d", patient)
-	a.SetVoters(withVoters(voter))
-	a.promote(1)
-	a.lead(1, spare)
-	if err := a.HeldOrAlone(t.Context(), a.writeRecord()); !errors.Is(err, ErrNoReplica) {
-		t.Errorf("with a spare in sync: %v", err)
+	master, voter, spare := start(t, "a", patient), start(t, "b", patient), start(t, "d", patient)
+	master.SetVoters(withVoters(voter))
+	master.promote(1)
+
+	master.lead(1, spare)
+	if err := master.HeldOrAlone(t.Context(), master.writeRecord()); !errors.Is(err, ErrNoReplica) {
+		t.Errorf("with a spare in sync HeldOrAlone = %v, want %v", err, ErrNoReplica)
 	}
-	a.lead(1, voter)
-	at := a.writeRecord()
-	if err := a.Held(t.Context(), at); err != nil || voter.Pos().Less(at) {
+
+	master.lead(1, voter)
+	at := master.writeRecord()
+	if err := master.Held(t.Context(), at); err != nil || voter.Pos().Less(at) {
 		t.Errorf("with a voter in sync: %v; the write is at %v, and the voter at %v", err, at, voter.Pos())
 	}
 }
@@ -826,6 +841,7 @@ func TestHeldCountsOnlyVoters(t *testing.T) {
 func TestHoldEnds(t *testing.T) {
 	a, _ := openHidingMaster(t, nil)
 	at := a.writeRecord()
+
 	ctx, cancel := context.WithCancel(t.Context())
 	held := a.waiting(func(context.Context) error { return a.Held(ctx, at) })
 	cancel()
@@ -836,19 +852,22 @@ func TestHoldEnds(t *testing.T) {
 	a.Release()
 	awaitResult(t, held, ErrNotMaster)
 	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) {
-		t.Errorf("after the term: %v", err)
+		t.Errorf("after the term HeldOrAlone = %v, want ErrNotMaster", err)
 	}
+
 	a.promote(2)
 	a.disk.save(whileRunning)
 	if err := hold(t.Context()); !errors.Is(err, ErrNotMaster) || !errors.Is(err, ErrOutcome) {
-		t.Errorf("in a later term: %v", err)
+		t.Errorf("in a later term HeldOrAlone = %v, want ErrNotMaster and ErrOutcome", err)
 	}
 }
 
+// Without a slave, HeldOrAlone waits for the master's disk. It fails if that cannot be written.
 func TestHeldOrAloneFailsWithTheDisk(t *testing.T) {
 	dir, _ := brokenDir(t)
 	a := openCache(t, keptIn(dir))
 	a.promote(1)
+
 	at := a.writeRecord()
 	held := a.waiting(func(ctx context.Context) error { return a.HeldOrAlone(ctx, at) })
 	a.disk.save(whileRunning)

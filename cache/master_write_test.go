@@ -35,6 +35,8 @@ func TestEvictionAfterTheSealIsNotLogged(t *testing.T) {
 	})
 }
 
+// The master logs a read at most once in an eighth of the time to idle, so that a successor keeps an entry that is in
+// use. The record of a read has the operation OpDropDiverged.
 func TestReadOfAReplicatedFinishedEntryIsLoggedOnceInAPeriod(t *testing.T) {
 	for name, c := range map[string]struct {
 		local, inFlight bool
@@ -59,6 +61,8 @@ func TestReadOfAReplicatedFinishedEntryIsLoggedOnceInAPeriod(t *testing.T) {
 	}
 }
 
+// The write of a message removes an older version of it under its alternate key, which is its id with a suffix. An
+// entry of a map that happens to have that key stays.
 func TestMessageDoesNotRemoveAMapEntryUnderItsAlternateKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t, asMaps(evictWhenFull))
