@@ -47,7 +47,8 @@ func TestConfigFaults(t *testing.T) {
 	}
 }
 
-// TestTimers holds the relations of PROTOCOL.md §2 over the whole range.
+// The timers have their documented defaults, and keep the relations of PROTOCOL.md §2 over the whole range of the
+// settings, even if clocks run 0.1 % slow or fast.
 func TestTimers(t *testing.T) {
 	d := election.NewTimers(time.Second, 5)
 	want := election.Timers{
@@ -59,23 +60,26 @@ func TestTimers(t *testing.T) {
 	if d != want {
 		t.Errorf("defaults %+v\nwant     %+v", d, want)
 	}
+
 	m, err := election.New(config(me), election.State{}, 0)
 	if err != nil || m.Timers() != d {
 		t.Errorf("the machine goes by %+v (%v)", m.Timers(), err)
 	}
+
 	for delay := 10 * time.Millisecond; delay <= time.Hour; delay *= 3 {
 		for retries := 2; retries <= 1000; retries += 7 {
-			x := election.NewTimers(delay, retries)
+			timers := election.NewTimers(delay, retries)
 			slow, fast := func(d time.Duration) time.Duration { return d * 1001 / 1000 }, func(d time.Duration) time.Duration { return d * 999 / 1000 }
 			switch {
-			case slow(x.Lease) > fast(x.Down):
+			case slow(timers.Lease) > fast(timers.Down):
 				t.Errorf("%v×%d: a lease on a slow clock outlives a promise on a fast one", delay, retries)
-			case x.Lease+x.Down/5 > x.Down+x.Window:
+			case timers.Lease+timers.Down/5 > timers.Down+timers.Window:
 				t.Errorf("%v×%d: the work may outlast the next claim", delay, retries)
-			case x.Embargo < slow(slow(x.Down)):
+			case timers.Embargo < slow(slow(timers.Down)):
 				t.Errorf("%v×%d: the embargo is shorter than an old promise", delay, retries)
-			case x.Backoff < x.Window+2*x.Delay || x.Short > max(5*time.Millisecond, x.Window) || x.Slot/2 <= 0:
-				t.Errorf("%v×%d: %+v", delay, retries, x)
+			case timers.Backoff < timers.Window+2*timers.Delay ||
+				timers.Short > max(5*time.Millisecond, timers.Window) || timers.Slot/2 <= 0:
+				t.Errorf("%v×%d: %+v", delay, retries, timers)
 			}
 		}
 	}

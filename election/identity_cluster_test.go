@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// This instance may join a cluster, but not found one. Its view says that it waits, until it has a sign of a cluster.
 func TestJoinerAwaitsMembersUntilItKnowsThatTheClusterExists(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it knows nothing", true, unchanged},
@@ -29,7 +30,8 @@ func TestJoinerAwaitsMembersUntilItKnowsThatTheClusterExists(t *testing.T) {
 	}
 }
 
-// One configured host name stands for both b and c.
+// This instance may found a cluster only in contact with each configured host, and with all three votes. One configured
+// host name stands for both b and c.
 func TestFoundingNeedsContactWithAllHostsAndAllVotes(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"all are in contact", true, unchanged},
@@ -62,6 +64,8 @@ func TestFoundingNeedsContactWithAllHostsAndAllVotes(t *testing.T) {
 	}
 }
 
+// This instance has joined a new cluster. It delays its first claim for a lease if a peer is as suitable, because that
+// may be the machine on which `interlok-ha init` was run.
 func TestMachineOfInitHasAHeadStartInTheFirstElection(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peers are as suitable", true, unchanged},
@@ -87,6 +91,8 @@ func TestMachineOfInitHasAHeadStartInTheFirstElection(t *testing.T) {
 	}
 }
 
+// In a new cluster, this instance waits after a failed claim. A packet shows that b, which could not vote just after
+// its start (the embargo), now can. That ends the wait.
 func TestEndOfAPeersEmbargoEndsTheBackOffInTheFirstElection(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the embargo ends", false, unchanged},
@@ -131,6 +137,8 @@ func (r *rig) effectsOfClusterCheck() string {
 	return facts.String()
 }
 
+// A packet arrives from a cluster that was founded separately. It is dropped, and its sender is recorded as a stranger.
+// An empty result means that the packet is accepted.
 func TestPacketsOfAClusterWithUnrelatedVotersAreDropped(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the lists are unrelated", "dropped, recorded", unchanged},
@@ -163,6 +171,8 @@ func TestPacketsOfAClusterWithUnrelatedVotersAreDropped(t *testing.T) {
 	}
 }
 
+// An unknown sender has no list of voters. It belongs to another cluster if it is master, or knows of a term and has
+// records. Its epochs are learned all the same. An empty result means that its packet is accepted.
 func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 	const stranger = "dropped, recorded, epochs learned"
 
@@ -189,6 +199,8 @@ func TestSenderWithoutAListIsAStrangerOnlyIfItHasAPast(t *testing.T) {
 	}
 }
 
+// This instance has only copied a list of voters that lacks it. It exchanges that for the list of another cluster's
+// master, unless it has taken part in its present cluster.
 func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
 	const stays = "dropped, recorded"
 
@@ -213,7 +225,8 @@ func TestInstanceWithoutAPastTakesTheListOfAnyMaster(t *testing.T) {
 	}
 }
 
-// This instance has copied the log of the master b, which the sender follows too.
+// This instance has records but no agreed voters, and a packet arrives from a cluster that has them. It counts as a
+// member (an empty result) if its records come from the master b that the sender follows too. Otherwise it gives way.
 func TestInstanceWithoutAListGivesWayUnlessItHasTheLogOfTheVotersMaster(t *testing.T) {
 	const givesWay = "recorded, gives way"
 
@@ -245,6 +258,8 @@ func TestInstanceWithoutAListGivesWayUnlessItHasTheLogOfTheVotersMaster(t *testi
 	}
 }
 
+// This instance claims or is master without an agreed list of voters. Then a packet arrives from a cluster whose agreed
+// voters do not include it. Only an operator's force lets it go on.
 func TestAgreedVotersEndATermOrClaimThatTheyDidNotElect(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"a term", heartbeat.StateStopping, func(r *rig) { r.lead(r.b) }},
@@ -265,7 +280,11 @@ func TestAgreedVotersEndATermOrClaimThatTheyDidNotElect(t *testing.T) {
 	}
 }
 
+// A restore from a backup raises the log's epoch by more than restoredEpochGap. The view uses that to mark an instance
+// of another cluster as restored.
 func TestStrangerCountsAsRestoredIfItsLogIsFarAheadOfOurAgreedList(t *testing.T) {
+	const ignored = false
+
 	for _, c := range []rigCase[bool]{
 		{"it is far enough ahead", true, unchanged},
 		{"it is one epoch short of that", false, func(r *rig) { r.incoming.Log.Epoch-- }},
@@ -277,12 +296,14 @@ func TestStrangerCountsAsRestoredIfItsLogIsFarAheadOfOurAgreedList(t *testing.T)
 			r.incoming.Log.Epoch = quorumRigEpoch + restoredEpochGap
 			c.vary(r)
 
-			r.recordStranger(&r.incoming, r.incomingFrom, false)
+			r.recordStranger(&r.incoming, r.incomingFrom, ignored)
 			c.check(t, "is restored", r.View(r.now).Strangers[0].Restored)
 		})
 	}
 }
 
+// The upper bits of a list's number N identify the cluster. A new master republishes the list under its own epoch, and
+// keeps only those bits.
 func TestListOfANewMasterInheritsTheClusterNumber(t *testing.T) {
 	r := quorumRig(t)
 	want := heartbeat.Version{Epoch: quorumRigEpoch + 1, N: clusterNumberOf(&r.voters)}

@@ -7,6 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// This instance is master of a restored cluster by the vote of the witness database. A machine from before the restore
+// drops its heartbeats. If that machine names it as master, and has heard no other machine, it must have read that in
+// the same record of the database (the register).
 func TestOldMachineThatNamesThisMasterAndHearsOnlyItsDatabaseReadsTheSameRegister(t *testing.T) {
 	hearMachineOnce := func(r *rig) {
 		earlier := r.incoming
@@ -43,6 +46,9 @@ func TestOldMachineThatNamesThisMasterAndHearsOnlyItsDatabaseReadsTheSameRegiste
 	}
 }
 
+// A machine from before a restore has just started, and listens for 5 s before it may claim. The restored master may
+// work until 1 s before that. Each earlier packet of the machine stands for up to 1.05 s that have passed. The deadline
+// is 0 if the listening may be over.
 func TestMasterWaitsForEvidenceOnlyWhileTheOldMachineSurelyListens(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"its first packet", rigNow + 4*time.Second, unchanged},
@@ -68,6 +74,8 @@ func (r *rig) awaitEvidence() {
 	r.oldMachines[0].database.dueAt = r.now + time.Second
 }
 
+// A machine from before the restore has 1 s left to show that it uses the same record (register) in the witness
+// database as this master. Until it has, the master's right to work (the guard) ends then, and not with its lease.
 func TestGuardOfARestoredMasterEndsWhenAwaitedEvidenceIsDue(t *testing.T) {
 	const lease = 4 * time.Second
 
@@ -90,6 +98,8 @@ func TestGuardOfARestoredMasterEndsWhenAwaitedEvidenceIsDue(t *testing.T) {
 	}
 }
 
+// The witness database votes for the master of a restored cluster. Its vote is not counted for a machine from before
+// the restore if that has shown that it uses the same record there, or still has time (1 s) to show it.
 func TestDatabaseIsDiscountedWhileEvidenceIsAwaitedOrPresent(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the evidence is awaited", true, unchanged},
@@ -110,6 +120,7 @@ func TestDatabaseIsDiscountedWhileEvidenceIsAwaitedOrPresent(t *testing.T) {
 	}
 }
 
+// This instance is master, and r.d is the witness database, which has just voted for it.
 func TestVoteOfTheDatabaseCountsOnlyForAMasterAndForOneLease(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the vote is fresh", true, unchanged},
@@ -128,6 +139,8 @@ func TestVoteOfTheDatabaseCountsOnlyForAMasterAndForOneLease(t *testing.T) {
 	}
 }
 
+// The master of a restored cluster hears its peer b, and has no vote of the witness database r.d. It needs that vote
+// only if b cannot complete the quorum.
 func TestRestoredClusterDependsOnTheDatabaseIfItHasOrNeedsItsVote(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a second restored machine is heard", false, unchanged},

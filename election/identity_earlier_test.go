@@ -6,7 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This instance has copied the old machine's list, and b has the restored log.
+// This empty instance has copied the list of voters of a machine from before a restore, and b has the restored log. A
+// restored cluster begins without a list, so b is a sign of one only while it has none.
 func TestEmptyInstanceSuspectsARestoreOnlyIfThePeerWithTheLogHasNoList(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer with the log has no list", true, unchanged},
@@ -48,6 +49,7 @@ func TestIgnoredOldMachinesStopBeingPeers(t *testing.T) {
 	}
 }
 
+// After a restore, the old machine x has sent its packet 9. Then the first packet of the old machine y arrives.
 func TestOldMachinesAreTrackedWhileTheyAreHeard(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"a second one has a lower sequence number", 2, unchanged},
@@ -72,6 +74,8 @@ func TestOldMachinesAreTrackedWhileTheyAreHeard(t *testing.T) {
 	}
 }
 
+// A machine from before a restore acknowledges the packets of the instance that the case names. If that one is unknown
+// here, it is hidden, for example by a firewall, and may give the old machine a vote.
 func TestOnlyAnUnknownInstanceThatAnOldMachineHearsIsHidden(t *testing.T) {
 	hear := func(r *rig, id heartbeat.InstanceID) {
 		r.incoming.Heard = []heartbeat.Heard{{Instance: id.Prefix(), Seq: 1}}
@@ -97,6 +101,8 @@ func TestOnlyAnUnknownInstanceThatAnOldMachineHearsIsHidden(t *testing.T) {
 	}
 }
 
+// A machine from before a restore says that it follows the master that the case names. The instances of the restored
+// cluster have no agreed list of voters yet.
 func TestMasterThatAnOldMachineNamesIsOldUnlessItIsOfTheRestoredCluster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"this instance", false, func(r *rig) { r.incoming.Master.Instance = r.cfg.Self }},
@@ -113,6 +119,8 @@ func TestMasterThatAnOldMachineNamesIsOldUnlessItIsOfTheRestoredCluster(t *testi
 	}
 }
 
+// A machine from before a restore needs a second vote to elect a master. A hidden peer is one that only it hears. Its
+// votes are counted twice: with those of its witness database, and without.
 func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
 	hide := func(r *rig, prefix [8]byte) {
 		r.oldMachines[0].hidden = []hiddenPeer{{first: heartbeat.Heard{Instance: prefix}, runs: true}}
@@ -122,7 +130,9 @@ func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
 
 	for _, c := range []rigCase[quorum]{
 		{"it is alone", quorum{}, unchanged},
-		{"it hears a hidden machine", quorum{true, true}, func(r *rig) { hide(r, [8]byte{'y'}) }},
+		{"it hears a hidden machine", quorum{withDatabase: true, withoutDatabase: true}, func(r *rig) {
+			hide(r, [8]byte{'y'})
+		}},
 		{"that one has become a peer since", quorum{}, func(r *rig) { hide(r, r.b.Instance.Prefix()) }},
 		{"it hears its database", quorum{withDatabase: true}, func(r *rig) {
 			hide(r, databaseIDOf(r.incoming.Instance))
@@ -137,12 +147,17 @@ func TestOldMachineFindsItsSecondVoteInAHiddenPeerOrTheDatabase(t *testing.T) {
 			r.trackSender()
 			c.vary(r)
 
-			got := quorum{r.oldVotesSuffice(r.oldMachines[0], false), r.oldVotesSuffice(r.oldMachines[0], true)}
+			got := quorum{
+				withDatabase:    r.oldVotesSuffice(r.oldMachines[0], false),
+				withoutDatabase: r.oldVotesSuffice(r.oldMachines[0], true),
+			}
 			c.check(t, "has quorum", got)
 		})
 	}
 }
 
+// The master of a restored cluster has so far ignored a machine from before the restore. That machine now reports a
+// master of its own, so the service might run twice.
 func TestRestoredMasterStepsDownOnceIgnoredMachinesMayRunTheService(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"an old machine reports a master", "stops", unchanged},

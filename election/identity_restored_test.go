@@ -12,6 +12,8 @@ func progressAtRecord(n uint64) heartbeat.LogPos {
 	return heartbeat.LogPos{Epoch: quorumRigEpoch, N: n}
 }
 
+// An instance stores the furthest log position that it has reached, so that peers can notice a restored snapshot. This
+// slave is at record 10, and its master at 20.
 func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
 	const noSave = -1
 	savedRecord := func(r *rig) int {
@@ -46,6 +48,8 @@ func TestChangedProgressIsSavedWhenItIsDue(t *testing.T) {
 	}
 }
 
+// A peer is stale if it runs on an old copy of its state directory. Packets name it until it has acknowledged that. A
+// stale clone, whose original may still run, is named for longer if there is room.
 func TestPacketsNameUpToTwoStalePeers(t *testing.T) {
 	acknowledge := func(r *rig) { r.b.staleReportedAt = r.b.ackedPacketSentAt - 1 }
 
@@ -103,6 +107,8 @@ func (r *rig) restartBehind() {
 	r.d = r.addPeer(r.incoming.Instance)
 }
 
+// The voter b had reached record 20. Its new process r.d reports only record 10 in its first packet, so its state
+// directory must be an old copy.
 func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is behind", true, unchanged},
@@ -126,6 +132,8 @@ func TestRestartedVoterIsStaleIfItIsBehindItsRememberedPosition(t *testing.T) {
 	}
 }
 
+// This instance remembers record 20 for the voter b. A packet of a new process of b reports record 10. The result is
+// the record that is remembered for the sender afterwards.
 func TestGreatestPositionOfEachListedVoterIsRemembered(t *testing.T) {
 	const nothing = -1
 	remembered := func(r *rig) int {
@@ -173,6 +181,8 @@ func (r *rig) effectsOfCloneCheck() string {
 	return facts.String()
 }
 
+// The process r.d runs on an old copy of the state directory of the voter b, and has chosen a new mark. It is a clone
+// while b may still run, and is remembered by that mark.
 func TestStaleInstanceIsACloneIfItsOriginalMayStillRun(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the original runs", "clone, remembered", unchanged},
@@ -195,7 +205,8 @@ func TestStaleInstanceIsACloneIfItsOriginalMayStillRun(t *testing.T) {
 	}
 }
 
-// The clone has restarted, and no longer looks stale.
+// A clone of the voter b is remembered by its mark 2. It has restarted, and no longer looks stale. It still counts as a
+// clone, until a list of voters has that mark in b's seat, or lacks b's id.
 func TestStaleCloneIsRememberedUntilItIsAdmitted(t *testing.T) {
 	const remembered = "clone, remembered"
 
@@ -225,6 +236,8 @@ func TestStaleCloneIsRememberedUntilItIsAdmitted(t *testing.T) {
 	}
 }
 
+// The peer b reports that this instance runs on an old copy of its state directory. The instance chooses a new mark or
+// id, so that it no longer matches its entry in the list of voters.
 func TestInstanceThatIsReportedStaleGivesUpItsVote(t *testing.T) {
 	const newMark = "reported, new mark"
 

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// An identity has the form "id-mark". An empty one matches none.
 func TestIdentitiesShareAnIDWhateverTheirMarks(t *testing.T) {
 	for _, c := range []struct {
 		one, other Identity
@@ -42,15 +43,19 @@ func TestPeerWithoutAMarkHasNoIdentity(t *testing.T) {
 	}
 }
 
+// The instance keeps the epochs that it knows, and drops its vote, mark and id.
 func TestRenamedContainerWithoutAgreedVotersGetsANewID(t *testing.T) {
+	const inContainer = true
+
 	before := State{MaxEpoch: 4, Reigned: 3, Granted: 4, Mark: 7, ID: "old"}
 	want := State{MaxEpoch: 4, Reigned: 3}
 
-	if got, keepsID := before.Renamed(true); got != want || keepsID {
+	if got, keepsID := before.Renamed(inContainer); got != want || keepsID {
 		t.Errorf("Renamed = %+v, %v, want %+v, false", got, keepsID, want)
 	}
 }
 
+// The peer c is silent. The first packet of d names c's id as its former one, so c was renamed, and is not missing.
 func TestFirstPacketOfARenamedInstanceExplainsItsMissingName(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the packet names the silent peer", false, unchanged},
@@ -89,6 +94,8 @@ func (r *rig) addTwin() {
 	r.d.Mark = 2
 }
 
+// The peer r.d has this instance's id under the name z. A burst of packets may be late ones of an earlier process, so
+// it does not show that a twin runs.
 func TestTwinsAreRunningPeersWithThisIDAndAnotherName(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the peer is in contact", "z", unchanged},
@@ -113,6 +120,8 @@ func TestTwinsAreRunningPeersWithThisIDAndAnotherName(t *testing.T) {
 
 func (r *rig) effectsOfFaultCheck() string { return r.effectsOnIdentity(r.checkFault) }
 
+// The peer r.d has this instance's name, and the better position. This instance reports the clone, and enters the state
+// fault, in which it does not vote.
 func TestOnlyOneOfTwoInstancesWithOneNameVotes(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the peer goes first", "reported, at fault", unchanged},
@@ -142,7 +151,8 @@ func TestOnlyOneOfTwoInstancesWithOneNameVotes(t *testing.T) {
 	}
 }
 
-// The twin has a newer list of voters, in which it has the seat.
+// The peer r.d has this instance's id under another name, and a newer list of voters in which it has the seat. So this
+// instance reports the clone and takes a new id, unless it has a term.
 func TestTwinThatIsNoVoterTakesANewID(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the twin's list is newer", "reported, new id", unchanged},

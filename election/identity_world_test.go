@@ -22,6 +22,8 @@ func foundersAt(hosts ...byte) (in election.Founders) {
 	return in
 }
 
+// Instance 1 may found the cluster only in contact with all listed founders, and with all three votes. The other
+// instances, which the cases name by their numbers, may only join.
 func TestFounderWaitsForAllFounders(t *testing.T) {
 	for name, tt := range map[string]struct {
 		founders election.Input
@@ -40,34 +42,41 @@ func TestFounderWaitsForAllFounders(t *testing.T) {
 			for _, b := range tt.running {
 				w.node(b, founding(election.FoundNever))
 			}
+
 			w.run(4 * down)
 			if v := n.m.View(w.now); v.State.Reigns() != tt.founds || v.Awaits == tt.founds {
-				t.Errorf("the state is %v, and Awaits is %v", v.State, v.Awaits)
+				t.Errorf("state = %v, awaits members = %v, want master = %v, awaits = %v",
+					v.State, v.Awaits, tt.founds, !tt.founds)
 			}
 		})
 	}
 }
 
+// One founder is listed under another address than its packets come from. The cluster is founded only once that peer
+// announces the listed address as that of its cache.
 func TestFounderBehindNATIsFoundByItsAnnouncedAddress(t *testing.T) {
+	const listedHost = 9
+
 	w := newWorld(t)
 	n := w.node(me, founding(election.FoundWithAll))
-	n.step(foundersAt(low, 9))
+	n.step(foundersAt(low, listedHost))
 	w.voter(low, 2)
-	hidden := w.voter(high, 2)
+	behindNAT := w.voter(high, 2)
 	w.run(4 * down)
 	n.wantState(heartbeat.StateSlave)
 
-	hidden.p.Cache = address(9)
+	behindNAT.p.Cache = address(listedHost)
 	n.runUntil(heartbeat.StateMaster, 2*down)
 }
 
+// All three instances may only join a cluster, so none becomes master until an operator forces it.
 func TestJoinerFoundsOnlyByForce(t *testing.T) {
 	w := mesh(t, 3, founding(election.FoundNever))
 	n := w.nodes[0]
-	n.step(foundersAt(0x33, 0x36))
+	n.step(foundersAt(0x33, 0x36)) // These are the other two instances.
 	w.run(4 * down)
 	if got := w.promotions(); got != 0 {
-		t.Fatalf("%d instances have become master", got)
+		t.Fatalf("%d instances have become master, want none", got)
 	}
 
 	n.step(election.Promote{Force: true})
@@ -108,7 +117,8 @@ func (n *node) ignores(f *fake) bool {
 	})
 }
 
-// TestRestoredInstanceIgnoresOldMachine changes one thing at a time before the old machine x sends a heartbeat.
+// This instance was restored from a backup, and x is a machine from before the restore. A heartbeat of x is ignored
+// only while the old machines have no master, and are too few to elect one. A hidden peer is one that only x hears.
 func TestRestoredInstanceIgnoresOldMachine(t *testing.T) {
 	const beat = heartbeat.KindHeartbeat
 	hearsY := func(x *fake, seq uint32) { x.too = []heartbeat.Heard{{Instance: id(oldY).Prefix(), Seq: seq}} }
@@ -185,7 +195,8 @@ func TestRestoredInstanceIgnoresOldMachine(t *testing.T) {
 	}
 }
 
-// An empty instance learns of the restore from the log of a live peer that has no list of voters.
+// An empty instance learns of the restore from the log of a live peer that has no list of voters. It then ignores a
+// machine from before the restore.
 func TestEmptyInstanceLearnsOfRestore(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change  func(w *world, restored *fake)
@@ -196,13 +207,13 @@ func TestEmptyInstanceLearnsOfRestore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			n, restored, x := w.node(me, quorum(2)), w.listless(high), w.oldMachine(oldX)
+			n, restored, old := w.node(me, quorum(2)), w.listless(high), w.oldMachine(oldX)
 			restored.p.Log = pos(restoredEpoch, 5)
 			restored.send(heartbeat.KindHeartbeat)
 
 			tt.change(w, restored)
-			x.send(heartbeat.KindHeartbeat)
-			if got := n.ignores(x); got != tt.ignored {
+			old.send(heartbeat.KindHeartbeat)
+			if got := n.ignores(old); got != tt.ignored {
 				t.Errorf("the old machine is ignored = %v, want %v", got, tt.ignored)
 			}
 		})
@@ -250,15 +261,18 @@ func renamedAs(container bool) option {
 
 func anotherInstance(c *election.Config, _ *election.State) { c.Self[0]++ }
 
+// A peer remembers that the voter low has reached record 5. If that voter starts from a directory that has reached only
+// record 4, it chooses a new mark, or a new id if it is a renamed container. A peer with a new generation has discarded
+// what it remembered.
 func TestOutdatedCopyOfAStateDirectoryGetsANewMarkOrID(t *testing.T) {
-	raised := func(c *election.Config, _ *election.State) { c.Generation = 1 }
+	newGeneration := func(c *election.Config, _ *election.State) { c.Generation = 1 }
 	for name, tt := range map[string]struct {
 		peer, copy     []option
 		newMark, newID bool
 	}{
 		"the original":          {copy: []option{seatedAs(low, 5)}},
 		"a snapshot":            {copy: []option{seatedAs(low, 4)}, newMark: true},
-		"another generation":    {copy: []option{seatedAs(low, 4), raised}, peer: []option{raised}},
+		"another generation":    {copy: []option{seatedAs(low, 4), newGeneration}, peer: []option{newGeneration}},
 		"a container made anew": {copy: []option{seatedAs(low, 5), renamedAs(true)}},
 		"a cloned container":    {copy: []option{seatedAs(low, 4), renamedAs(true)}, newID: true},
 	} {
@@ -267,38 +281,41 @@ func TestOutdatedCopyOfAStateDirectoryGetsANewMarkOrID(t *testing.T) {
 			w.node(me, append([]option{seatedAs(me, 5)}, tt.peer...)...)
 			n := w.node(low, tt.copy...)
 			w.run(4 * delay) // the embargo lasts longer, so nobody has voted yet
+
 			first, last := n.sent[0], n.lastSent(heartbeat.KindHeartbeat)
 			if (first.Mark != last.Mark) != tt.newMark || (first.Node != last.Node) != tt.newID {
-				t.Errorf("from id %x and mark %d to %x and %d", first.Node, first.Mark, last.Node, last.Mark)
+				t.Errorf("id %x and mark %d became %x and %d, want a new id = %v, a new mark = %v",
+					first.Node, first.Mark, last.Node, last.Mark, tt.newID, tt.newMark)
 			}
 			if got := countEvents(n, election.EventClone); (got == 1) != (tt.newMark || tt.newID) {
-				t.Errorf("%d events clone", got)
+				t.Errorf("%d clone events, want one exactly if the id or the mark is new", got)
 			}
 			if stale := w.nodes[0].lastSent(heartbeat.KindHeartbeat).Progress.Stale; stale != [2][4]byte{} {
-				t.Errorf("the peer still names %x", stale)
+				t.Errorf("the peer still names %x as stale, want nobody", stale)
 			}
 		})
 	}
 }
 
-// A directory whose log has come as far as a peer remembers has forgotten nothing. It has noted less if it was
-// restored, and has then caught up under an earlier release.
+// A peer remembers that the voter low has reached record 5, but that voter's stored progress is 0. It is reported as an
+// old copy only if its log is behind too. The log may have grown under an earlier release, which stores no progress.
 func TestLongLogIsNoOldCopy(t *testing.T) {
-	for record, events := range map[uint64]int{4: 1, 5: 0} {
+	for record, want := range map[uint64]int{4: 1, 5: 0} {
 		t.Run(fmt.Sprint("record=", record), func(t *testing.T) {
 			w := newWorld(t)
 			w.node(me, seatedAs(me, 5))
 			n := w.node(low, seatedAs(low, 0))
 			n.step(election.LogAt{Log: heartbeat.LogPos{Epoch: 1, N: record}})
+
 			w.run(4 * delay)
-			if got := countEvents(n, election.EventClone); got != events {
-				t.Errorf("with a log up to record %d there are %d events clone, want %d", record, got, events)
+			if got := countEvents(n, election.EventClone); got != want {
+				t.Errorf("with a log up to record %d there are %d events clone, want %d", record, got, want)
 			}
 		})
 	}
 }
 
-// An instance sends only a position that is stored, and never less than before.
+// The stored progress is record 5. Heartbeats carry a later position only once that is stored, and never go back.
 func TestProgressIsSentOnceStored(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, seatedAs(me, 5))
@@ -325,35 +342,42 @@ func TestCloneMeetsOriginal(t *testing.T) {
 	original := w.node(me, seatedAs(me, 5))
 	clone := w.node(me, seatedAs(me, 5), renamedAs(true), anotherInstance)
 	clone.addr = address(me + 1)
+
+	// The clone shares the id only briefly, so the view is sampled often. The clone's name is x.
 	var twins []string
 	for range 400 {
 		w.run(delay / 100)
 		twins = append(twins, original.m.View(w.now).Twins...)
 	}
+
 	if !slices.Contains(twins, "x") || len(original.m.View(w.now).Twins) > 0 {
-		t.Errorf("the original has had the twins %q", slices.Compact(twins))
+		t.Errorf("the original has had the twins %q, want x for a while and none at the end", slices.Compact(twins))
 	}
 	if countEvents(original, election.EventClone) != 1 || countEvents(clone, election.EventClone) != 1 {
-		t.Errorf("the events are %q and %q", original.eventTypes(), clone.eventTypes())
+		t.Errorf("the events are %q and %q, want one clone event each", original.eventTypes(), clone.eventTypes())
 	}
 	if original.disk.ID != "" || clone.disk.ID == "" {
-		t.Errorf("the drawn ids are %q and %q", original.disk.ID, clone.disk.ID)
+		t.Errorf("the drawn ids are %q and %q, want one only for the clone", original.disk.ID, clone.disk.ID)
 	}
 }
 
+// A peer crashes, and its state directory starts again under a new name. The old name is then no longer missing.
 func TestFormerNameIsNotMissed(t *testing.T) {
+	const inContainer = false
+
 	w := newWorld(t)
 	n, old := w.node(me, seatedAs(me, 5), witness), w.node(low, seatedAs(low, 5), witness)
 	w.run(3 * delay)
+
 	old.frozen = true
 	w.run(2 * down)
 	if got := n.m.View(w.now).Missing; !slices.Equal(got, []string{old.cfg.Name}) {
-		t.Errorf("after the crash %q is missing", got)
+		t.Errorf("after the crash %q is missing, want %q", got, old.cfg.Name)
 	}
 
-	w.node(low, seatedAs(low, 5), renamedAs(false), anotherInstance)
+	w.node(low, seatedAs(low, 5), renamedAs(inContainer), anotherInstance)
 	w.run(delay)
 	if got := n.m.View(w.now).Missing; len(got) > 0 {
-		t.Errorf("after the start under a new name %q is missing", got)
+		t.Errorf("after the start under a new name %q is missing, want nobody", got)
 	}
 }

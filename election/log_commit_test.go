@@ -11,6 +11,7 @@ func (r *rig) publishesHolders() bool {
 	return r.out.Holders != nil
 }
 
+// The holders tell the cache whose acknowledgements count for a commit.
 func TestOnlyAMasterThatCommitsByQuorumPublishesHolders(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it commits by a quorum", true, unchanged},
@@ -30,6 +31,7 @@ func TestOnlyAMasterThatCommitsByQuorumPublishesHolders(t *testing.T) {
 	}
 }
 
+// The master has told its cache once whose acknowledgements count for a commit (the holders). Seat 0 is its own.
 func TestHoldersArePublishedAgainOnlyAfterAChangeOrInANewTerm(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"nothing has changed", false, unchanged},
@@ -54,6 +56,7 @@ func TestHoldersArePublishedAgainOnlyAfterAChangeOrInANewTerm(t *testing.T) {
 	}
 }
 
+// The holders are the instances whose acknowledgements count for a commit. A reinstalled machine has a new mark.
 func TestOnlyListedVotersWithVotesAreHolders(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"both slaves are listed", 2, unchanged},
@@ -74,6 +77,8 @@ func TestOnlyListedVotersWithVotesAreHolders(t *testing.T) {
 	}
 }
 
+// The master's cache has reported that b has all committed records. That is void after a change of the holders, the
+// instances whose acknowledgements count.
 func TestCommitReportCountsOnlyForThePresentHolders(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the report names the slave", true, unchanged},
@@ -94,6 +99,8 @@ func TestCommitReportCountsOnlyForThePresentHolders(t *testing.T) {
 	}
 }
 
+// The master and b have all committed records, and c may not. A list of voters is safe only if those that may lack
+// records cannot elect a master. A witness that has lent its vote knows where the records are, which is enough.
 func TestVotersChangeOnlyIfThoseThatLackRecordsAreNoQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"two of three have all records", true, unchanged},
@@ -121,6 +128,8 @@ func TestVotersChangeOnlyIfThoseThatLackRecordsAreNoQuorum(t *testing.T) {
 	}
 }
 
+// No voter is known to have all committed records, so a change of the voters has to wait. The test checks again after
+// two timeouts.
 func TestWaitForANewVotersCopyIsLimitedUnlessNoLossIsPromised(t *testing.T) {
 	outcome := func(r *rig) string {
 		if r.keepsCommittedRecords(r.voters) {

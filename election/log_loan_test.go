@@ -17,6 +17,7 @@ func (r *rig) lagWithLender() {
 	r.term.lastCommitReport.Needed = true
 }
 
+// Releases up to 0.1.0 have no flag that says that an instance keeps no copy of the cache. The peer b runs one.
 func TestPeerOfAnOldReleaseKeepsNoCopyIfItIsNoCandidateAndHasNoRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"its log is empty", true, unchanged},
@@ -34,6 +35,8 @@ func TestPeerOfAnOldReleaseKeepsNoCopyIfItIsNoCandidateAndHasNoRecords(t *testin
 	}
 }
 
+// To commit without its slave, the master has asked for the votes of c, which keeps no copy of the cache. They count
+// once c has answered that request, and names this master as the borrower.
 func TestLentVotesCountOnceTheLenderHasStoredThisMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender has answered", true, unchanged},
@@ -63,6 +66,8 @@ func (r *rig) borrowsAfterTick() bool {
 	return r.term.borrowRequestSeq > 0
 }
 
+// The slave b lags, so a write cannot be committed. The master borrows the votes of c, which keeps no copy. They will
+// count for the master's own copy, so that must be complete.
 func TestMasterWithAllRecordsBorrowsVotesForAWaitingWrite(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a write waits", true, unchanged},
@@ -89,6 +94,8 @@ func TestMasterWithAllRecordsBorrowsVotesForAWaitingWrite(t *testing.T) {
 	}
 }
 
+// The votes of c, which keeps no copy, are still lent to the earlier master b, which may never return. This master
+// borrows them although no write waits.
 func TestMasterWithALaggingSlaveTakesOverTheLoanOfAnEarlierMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender names an earlier master", true, unchanged},
@@ -107,6 +114,8 @@ func TestMasterWithALaggingSlaveTakesOverTheLoanOfAnEarlierMaster(t *testing.T) 
 	}
 }
 
+// The slave b lags while a write waits. The voter c keeps no copy, and has to store when the master borrows or returns
+// its votes. So the master does not wait for its regular heartbeat.
 func TestMasterAnnouncesAChangeOfTheLoanAtOnceIfALenderHasToAct(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it begins to borrow", true, unchanged},
@@ -132,6 +141,8 @@ func TestMasterAnnouncesAChangeOfTheLoanAtOnceIfALenderHasToAct(t *testing.T) {
 	}
 }
 
+// The flag CopyReturn ends the loan of a witness's votes. A master must not send it while only its own copy may have a
+// committed record.
 func TestMasterReturnsVotesOnceAQuorumHasAllCommittedRecords(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.CopyFlags]{
 		{"a slave has all records", heartbeat.CopyReturn, unchanged},
@@ -154,6 +165,7 @@ func TestMasterReturnsVotesOnceAQuorumHasAllCommittedRecords(t *testing.T) {
 	}
 }
 
+// This instance keeps no copy of the cache. Its master b asks to borrow its votes, so it stores b as the borrower.
 func TestVoterWithoutACopyLendsOnlyToTheLatestMasterThatItFollows(t *testing.T) {
 	lent := Loan{Known: true, To: voterSeatNamed("b").Machine()}
 
@@ -184,6 +196,7 @@ func TestVoterWithoutACopyLendsOnlyToTheLatestMasterThatItFollows(t *testing.T) 
 	}
 }
 
+// This voter has changed its record of who borrows its votes. Its master may rely on that only once it is on disk.
 func TestLenderAnswersItsMasterOnlyOnceTheLoanIsStored(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the write is under way", "", unchanged},
@@ -202,6 +215,7 @@ func TestLenderAnswersItsMasterOnlyOnceTheLoanIsStored(t *testing.T) {
 	}
 }
 
+// A voter without a copy has no records to lose. It reports itself as intact if it knows who has borrowed its votes.
 func TestLenderIsIntactOnlyIfItsLoanIsUpToDate(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the loan may be outdated", false, unchanged},
@@ -218,6 +232,7 @@ func TestLenderIsIntactOnlyIfItsLoanIsUpToDate(t *testing.T) {
 	}
 }
 
+// CopyRelied means that a program has waited for a commit. A copy without CopyIntact may have lost records in a crash.
 func TestWithoutAQuorumPacketsReportOnlyACrashThatMayHaveLostCommits(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.CopyFlags]{
 		{"no caller has waited for a commit", 0, unchanged},

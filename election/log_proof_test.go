@@ -29,6 +29,8 @@ func (r *rig) clone(peers ...*peer) {
 	}
 }
 
+// Each committed record is on a majority, so the logs of a majority that has lost nothing contain all of them. A crash
+// may lose records, and an old release commits without a majority.
 func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"all copies are intact", logProvedComplete, unchanged},
@@ -89,6 +91,8 @@ func TestAbsentVoterIsAwaitedOnlyIfItCanCompleteTheProof(t *testing.T) {
 	}
 }
 
+// Both peers have crashed, so this log cannot be proved complete. If one of them may be a clone, its original may have
+// later records, and is worth waiting for (logMayLackCommits). logUnprovable means that waiting would not help.
 func TestCloneDoesNotReplaceAVoterWhileAListedMajorityIsPresent(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"one voter may be a clone", logMayLackCommits, func(r *rig) { r.clone(r.b) }},
@@ -107,6 +111,8 @@ func TestCloneDoesNotReplaceAVoterWhileAListedMajorityIsPresent(t *testing.T) {
 	}
 }
 
+// The voter c keeps no copy, and has lent its votes to b, which may have committed records alone. So c helps to prove
+// this log complete only if b is intact and reachable too.
 func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"both are intact", logProvedComplete, unchanged},
@@ -131,6 +137,8 @@ func TestLenderProvesALogOnlyTogetherWithItsBorrower(t *testing.T) {
 	}
 }
 
+// The voter c has lent its votes to b, which may have committed records alone. A clone of b stands in for it only if no
+// majority of the listed voters is present.
 func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the borrower is away", true, func(r *rig) { r.silence(r.b) }},
@@ -160,6 +168,7 @@ func TestBorrowerIsMissingUnlessItsMachineIsReachable(t *testing.T) {
 	}
 }
 
+// The voter c keeps no copy, and has lent its votes to b. Its packets name the borrower in Copy.Sole.
 func TestLoanIsOpenOnlyIfAPresentListedVoterNamesABorrower(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lender names a borrower", true, unchanged},
@@ -193,6 +202,8 @@ func TestEarlierProcessOfAVoterDoesNotCountAsHeard(t *testing.T) {
 	}
 }
 
+// This slave follows b. The peer c runs a release that commits without a quorum, so no log can be proved complete if c
+// may have been master last.
 func TestCandidateOfAnOldReleaseMayHaveBeenTheLastMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is running", true, unchanged},
@@ -239,6 +250,8 @@ func TestLogOfAPeerThatRefusesConnectionsCountsOnlyIfItHasNothingNew(t *testing.
 	}
 }
 
+// This instance has just won. Only a report that b has sent since then counts, because the previous master could add
+// records until the election.
 func TestLogCountsAsCopiedUpToTheLatestEndThatItsPeerHasReported(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer has no more records", true, unchanged},
@@ -260,12 +273,14 @@ func TestLogCountsAsCopiedUpToTheLatestEndThatItsPeerHasReported(t *testing.T) {
 	}
 }
 
+// This instance has just won, and neither peer has acknowledged a packet since. It needs a fresh report from one of
+// them to prove that it has all commits.
 func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"none has reported", true, unchanged},
 		{"one has reported", false, func(r *rig) { r.renewContact(r.b) }},
 		{"its log is known to be complete", false, func(r *rig) { r.term.logKnownComplete = true }},
-		{"an operator forces it", false, func(r *rig) { r.promote(true) }},
+		{"an operator forces it", false, func(r *rig) { r.promote(withForce) }},
 		{"its cache does not commit", false, func(r *rig) { r.cfg.Commits = false }},
 		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleProof }},
 	} {
@@ -282,14 +297,18 @@ func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 	}
 }
 
+// The winner cannot prove that it has all commits, because b has crashed and c is absent. It works all the same, unless
+// c may yet complete the proof or the settings demand an operator.
 func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the absent copy was only in memory", true, unchanged},
 		{"an operator must decide for a synchronous cache", false, func(r *rig) {
-			r.cfg.PromoteWait = -1
+			r.cfg.PromoteWait = waitForOperator
 			r.syncReplication = true
 		}},
-		{"the cache is asynchronous, so no operator decides", true, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"the cache is asynchronous, so no operator decides", true, func(r *rig) {
+			r.cfg.PromoteWait = waitForOperator
+		}},
 		{"the absent voter keeps no copy", true, func(r *rig) { r.keepNoCopy(r.c) }},
 		{"the absent voter keeps no copy, and commits are durable", false, func(r *rig) {
 			r.keepNoCopy(r.c)
@@ -313,6 +332,8 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 	}
 }
 
+// The silent peer c had two more records than the winner, whose log is proved to have all commits. Those were never
+// committed, so cache.lost is reported only if some writes did not wait for their commit.
 func TestRecordsBeyondAProvedLogAreALossOnlyWithAsynchronousWrites(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"every write has waited for its commit", "state promoted", unchanged},
@@ -333,6 +354,8 @@ func TestRecordsBeyondAProvedLogAreALossOnlyWithAsynchronousWrites(t *testing.T)
 	}
 }
 
+// The winner could not copy the longer log of b, and steps down for it. It does so only once, because b may be unable
+// to become master.
 func TestWinnerYieldsOnceToEachReachableLongerLog(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a peer has more records", true, unchanged},
@@ -351,6 +374,8 @@ func TestWinnerYieldsOnceToEachReachableLongerLog(t *testing.T) {
 	}
 }
 
+// The peer b has committed alone with the votes of c, and now runs with another mark, as a clone would. The text
+// explains why this slave does not take over.
 func TestOperatorLearnsWhetherTheBorrowerIsAwayOrMayHaveBeenCloned(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"a possible clone is reachable", "b has the state of a machine that went on alone", unchanged},
@@ -371,6 +396,8 @@ func TestOperatorLearnsWhetherTheBorrowerIsAwayOrMayHaveBeenCloned(t *testing.T)
 	}
 }
 
+// All logs are empty. A peer's list of voters still shows that the cluster is older than this instance's state
+// directory, if the list lacks that directory's mark.
 func TestAgreedListWithoutThisDirectoryShowsThatTheClusterIsOlder(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the list has this directory", false, unchanged},
@@ -389,6 +416,8 @@ func TestAgreedListWithoutThisDirectoryShowsThatTheClusterIsOlder(t *testing.T) 
 	}
 }
 
+// A known term without agreed voters is the sign of a restore. This empty instance may not become master then, until
+// all founders are present and empty too.
 func TestEmptyInstanceWaitsForAPeerThatMayHaveRestoredABackup(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a peer has records", true, unchanged},

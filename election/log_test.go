@@ -8,6 +8,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// waitForOperator is the Config.PromoteWait with which only an operator may accept a possible loss of records.
+const waitForOperator = -1
+
+// A claimer notes the last record of each longer log, to copy it after winning; 0 means none. The log of the master b
+// counts even if b is silent, and reaches at least to its resignation.
 func TestClaimNotesHowFarEachLongerLogReaches(t *testing.T) {
 	type ends struct{ b, c uint64 }
 
@@ -54,6 +59,7 @@ func TestNotedEndOfALongerLogNeverShrinks(t *testing.T) {
 	}
 }
 
+// The claimer b lacks one record. A packet BEHIND makes it copy that before it starts its work.
 func TestSlaveReportsItsLongerLogToAPeerThatIsBecomingMaster(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the peer requests votes", "behind", unchanged},
@@ -100,6 +106,8 @@ func TestWinnerKnowsItsLogCompleteAfterADeathInSyncOrInANewCluster(t *testing.T)
 	}
 }
 
+// An operator forces this instance while both other voters are away. They may have further commits, and may have
+// elected a later master.
 func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
 	type doubts struct{ commits, laterMaster bool }
 
@@ -127,6 +135,7 @@ func TestForcedWinnerNotesWhatTheMissingVotersMayHave(t *testing.T) {
 	}
 }
 
+// A resignation names the last record of its term. The winner has copied the log up to record 12.
 func TestWinnerHasAllAcknowledgedRecordsOnceItReachesTheLastResignation(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has copied the last record", true, func(r *rig) { r.seeResignationFor(r.c.Instance, rigRecord(12)) }},
@@ -158,11 +167,13 @@ func TestWinnerCopiesFromReachablePeersAndFromTheResignedMaster(t *testing.T) {
 			r := logRig(t)
 			c.vary(r)
 
-			c.check(t, "number of sources", len(r.catchUpSources(r.b.Instance)))
+			resignedMaster := r.b.Instance
+			c.check(t, "number of sources", len(r.catchUpSources(resignedMaster)))
 		})
 	}
 }
 
+// BarrierDone reports that the cache has copied up to record 12 for the term 5. A late report is ignored.
 func TestEndOfCopyingCountsOnlyForTheTermThatIsOpening(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.LogPos]{
 		{"the term is opening", rigRecord(12), unchanged},
@@ -180,6 +191,8 @@ func TestEndOfCopyingCountsOnlyForTheTermThatIsOpening(t *testing.T) {
 	}
 }
 
+// After a round of copying, the winner still lacks records of b. After a pause it requests another round with an
+// EventBarrier, which names the peer and the address of its cache.
 func TestWinnerCopiesAgainFromThePeerThatStillHasMore(t *testing.T) {
 	type barrier struct {
 		peer      string
@@ -207,6 +220,7 @@ func TestWinnerCopiesAgainFromThePeerThatStillHasMore(t *testing.T) {
 	}
 }
 
+// The winner lacks two records of b, and waits while it can hope to copy them.
 func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 	stuck := func(r *rig) { r.term.logLastGrewAt -= rigPeerTimeout }
 
@@ -214,7 +228,7 @@ func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 		{"the peer is reachable", false, unchanged},
 		{"the peer receives nothing", true, func(r *rig) { r.deafen(r.b) }},
 		{"the peer refuses connections", true, func(r *rig) { r.b.refusesConnections = true }},
-		{"an operator forces it", true, func(r *rig) { r.promote(true) }},
+		{"an operator forces it", true, func(r *rig) { r.promote(withForce) }},
 		{"the rule is off", true, func(r *rig) { r.cfg.Off = RuleBehind }},
 		{"nothing has arrived for long", true, stuck},
 		{"a record has just arrived", false, func(r *rig) {
@@ -223,7 +237,7 @@ func TestWinnerStartsItsWorkOnceMissingRecordsCannotBeCopied(t *testing.T) {
 		}},
 		{"only an operator may give up", false, func(r *rig) {
 			stuck(r)
-			r.cfg.PromoteWait = -1
+			r.cfg.PromoteWait = waitForOperator
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -250,6 +264,8 @@ func TestLossIsReportedUpToTheLongestUnreachableLog(t *testing.T) {
 	}
 }
 
+// An asynchronous cache may lose its latest writes. A new master warns of that only if a program has waited for a
+// commit, which the flag CopyRelied records.
 func TestAsynchronousCacheWarnsOfLossOnlyIfACallerReliedOnCommits(t *testing.T) {
 	reliedHere := func(r *rig) { r.copyFlags = heartbeat.CopyRelied | heartbeat.CopyIntact }
 
@@ -295,6 +311,7 @@ func TestFirstMasterAfterAGracefulStopDoesNotWarnOfLoss(t *testing.T) {
 	}
 }
 
+// The voters that were unreachable may have elected another master since, whose records this log lacks.
 func TestMasterForcedWithoutVotersWarnsAlthoughItsLogSeemsComplete(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the voters are missing", "cache.maybe-lost", unchanged},
@@ -335,6 +352,7 @@ func TestStateDirectoryIsNewOnlyUntilItsLogHasRecords(t *testing.T) {
 	}
 }
 
+// Only a voter without a copy of the cache keeps track of which master has borrowed its votes.
 func TestStoredLoanIsOutdatedOnceTheVoterKeepsACopy(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it keeps no copy", true, func(r *rig) { r.updateLogState(LogAt{Copy: heartbeat.CopyNone}) }},
@@ -454,6 +472,7 @@ func TestFormerMasterHasAllRecordsIfAQuorumKnowsOfNoLaterTerm(t *testing.T) {
 	}
 }
 
+// The log was restored from a backup under the epoch 5, so no other copy can have more until a later term.
 func TestRestoredLogHasAllRecordsUntilThereIsAMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"there has been no master since", true, unchanged},
@@ -475,6 +494,7 @@ func TestRestoredLogHasAllRecordsUntilThereIsAMaster(t *testing.T) {
 	}
 }
 
+// A start is cold if no records can be lost by it, so the instance need not wait for a better copy.
 func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"all copies are empty", true, unchanged},
@@ -482,9 +502,9 @@ func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
 		{"it has been master", false, func(r *rig) { r.lastEpochAsMaster = 5 }},
 		{"it has records", false, func(r *rig) { r.log = rigRecord(1) }},
 		{"a peer has records", false, func(r *rig) { r.b.Log = rigRecord(1) }},
-		{"an operator must decide after an earlier term", false, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"an operator must decide after an earlier term", false, func(r *rig) { r.cfg.PromoteWait = waitForOperator }},
 		{"an operator must decide, but there was no term", true, func(r *rig) {
-			r.cfg.PromoteWait = -1
+			r.cfg.PromoteWait = waitForOperator
 			r.disk.Reigned = 0
 		}},
 	} {
@@ -498,10 +518,11 @@ func TestStartIsColdOnlyWithoutAnySignOfRecords(t *testing.T) {
 	}
 }
 
+// The cache is synchronous, and the master is gone. The delay lets a peer with a better copy go first.
 func TestSlaveThatMayLackAcknowledgedPutsDelaysItsClaim(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"it is not sure of its copy", rigPeerTimeout, unchanged},
-		{"an operator must decide", never, func(r *rig) { r.cfg.PromoteWait = -1 }},
+		{"an operator must decide", never, func(r *rig) { r.cfg.PromoteWait = waitForOperator }},
 		{"a peer is sure of its copy", 3 * rigPeerTimeout, func(r *rig) { r.b.Flags |= heartbeat.FlagSure }},
 		{"the cache is asynchronous", 0, func(r *rig) { r.syncReplication = false }},
 		{"the start is cold", 0, (*rig).emptyLogs},
@@ -535,6 +556,8 @@ func TestSlaveThatMayLackDurableCommitsNeverClaims(t *testing.T) {
 	}
 }
 
+// A slave that may lack records usually waits for a better copy before it claims. It skips that wait if it was in sync
+// at its master's last heartbeat. With a quorum it waits, because the voters may yet prove its copy complete.
 func TestSlaveInSyncReplacesASilentMasterWithoutTheExtraWait(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it was in sync at the last heartbeat", true, unchanged},
@@ -561,6 +584,8 @@ func TestSlaveInSyncReplacesASilentMasterWithoutTheExtraWait(t *testing.T) {
 	}
 }
 
+// This slave was in sync at the last heartbeat of its master b, which would let it claim without an extra wait. But the
+// slave c has one more record.
 func TestSlaveInSyncStillWaitsForAnEligibleSlaveWithMoreRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"that slave can take over", true, unchanged},
@@ -581,6 +606,7 @@ func TestSlaveInSyncStillWaitsForAnEligibleSlaveWithMoreRecords(t *testing.T) {
 	}
 }
 
+// This instance and c are still copying the cache, and only b has all of it.
 func TestWholeCopyIsBetterOnlyIfItsPeerCanBecomeMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer has a whole copy", true, unchanged},

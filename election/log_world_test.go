@@ -11,22 +11,27 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// Otherwise one machine would have two votes, and could commit by itself.
+// The holders are the instances whose acknowledgements count for a commit. A second process with the identity of the
+// master a is not among them. Otherwise one machine would have two votes, and could commit by itself.
 func TestAnotherProcessOfTheMastersMachineIsNoHolder(t *testing.T) {
 	w, a, b, _ := threeVoters(t, allKeepCopies)
 	want, own := slices.Clone(a.holders.Slaves), a.lastSent(heartbeat.KindHeartbeat)
+
 	other := w.fake(9)
 	other.p.Node, other.p.Name, other.p.Mark = own.Node, own.Name, own.Mark
 	other.p.Quorum, other.p.Traits, other.p.Voters = own.Quorum, own.Traits, own.Voters
+
 	other.send(heartbeat.KindHeartbeat)
 	a.reports(commitsKeepUp, a, b)
 	w.run(delay)
+
 	if !slices.Equal(a.holders.Slaves, want) {
 		t.Errorf("the slaves are %v, want %v", a.holders.Slaves, want)
 	}
 }
 
-// A forced master commits alone, so a slave that was complete a moment ago may lack a committed record.
+// The slave b is forced to be master while the other voters are down. It must not return the votes that a witness may
+// have lent. A forced master commits alone, so a slave that was complete a moment ago may lack a committed record.
 func TestForcedMasterEndsNoLoan(t *testing.T) {
 	w, a, b, lender := threeVoters(t, thirdKeepsNoCopy)
 	a.frozen, lender.frozen = true, true
@@ -34,10 +39,11 @@ func TestForcedMasterEndsNoLoan(t *testing.T) {
 	b.step(election.Promote{Force: true})
 	b.runUntil(heartbeat.StateMaster, 2*down)
 	w.run(delay)
+
 	b.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
 	if flags := b.lastSent(heartbeat.KindHeartbeat).Copy.Flags; !b.holders.Forced || flags.Has(heartbeat.CopyReturn) {
-		t.Errorf("the holders are %+v, and the flags %v", b.holders, flags)
+		t.Errorf("holders = %+v, flags = %v, want forced holders and no CopyReturn", b.holders, flags)
 	}
 }
 
@@ -89,15 +95,19 @@ func threeVoters(t *testing.T, lender bool, more ...option) (w *world, a, b, c *
 	return w, a, b, c
 }
 
+// A fourth instance has a copy of the cache, but no vote. The master a counts only the acknowledgements of the voters b
+// and c for its commits.
 func TestOnlyVotersAreHolders(t *testing.T) {
 	w, a, b, c := threeVoters(t, allKeepCopies)
 	w.node(4, committing(4)).has(5, intactOnDisk)
 	w.run(2 * down)
+
 	want := []election.Holder{{Instance: b.cfg.Self, Votes: 1}, {Instance: c.cfg.Self, Votes: 1}}
 	if h := a.holders; h.Own != 1 || h.Quorum != 2 || !slices.Equal(h.Slaves, want) {
 		t.Errorf("the holders are %+v, want the slaves %v", h, want)
 	}
 
+	// The view names a voter whose copy is no longer on disk.
 	c.has(5, heartbeat.CopyIntact)
 	w.run(2 * delay)
 	if v := a.commit(); !v.Durable || !slices.Equal(v.InMemory, []string{c.cfg.Name}) {
@@ -105,50 +115,60 @@ func TestOnlyVotersAreHolders(t *testing.T) {
 	}
 }
 
+// The master fails. The two intact copies prove the successor's log complete, so it neither waits nor warns.
 func TestQuorumOfIntactCopiesTakesOverAtOnce(t *testing.T) {
-	_, a, b, _ := threeVoters(t, allKeepCopies)
-	a.frozen = true
-	b.runUntil(heartbeat.StateMaster, down+delay)
-	if b.warned() {
-		t.Errorf("the events are %q", b.eventTypes())
+	_, oldMaster, successor, _ := threeVoters(t, allKeepCopies)
+
+	oldMaster.frozen = true
+	successor.runUntil(heartbeat.StateMaster, down+delay)
+
+	if successor.warned() {
+		t.Errorf("the events are %q, want no warning of a loss", successor.eventTypes())
 	}
 }
 
+// One slave has lost records, and then the master fails. A single intact copy cannot prove that it has all commits, so
+// its instance becomes master only by force, and warns of a possible loss.
 func TestDamagedCopyDoesNotVouch(t *testing.T) {
-	w, a, b, c := threeVoters(t, allKeepCopies)
-	c.has(2, heartbeat.CopyDurable)
-	a.frozen = true
+	w, oldMaster, intact, damaged := threeVoters(t, allKeepCopies)
+	damaged.has(2, heartbeat.CopyDurable)
+
+	oldMaster.frozen = true
 	w.run(5 * down)
-	b.wantState(heartbeat.StateSlave)
-	if why := b.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
-		t.Errorf("the reason is %q", why)
+	intact.wantState(heartbeat.StateSlave)
+	if why := intact.commit().Lacking; !strings.Contains(why, "too few voters have an intact copy") {
+		t.Errorf("the reason is %q, want that too few copies are intact", why)
 	}
 
-	b.step(election.Promote{Force: true})
-	b.runUntil(heartbeat.StateMaster, down)
-	if !b.warned() {
-		t.Errorf("a forced master does not warn: %q", b.eventTypes())
+	intact.step(election.Promote{Force: true})
+	intact.runUntil(heartbeat.StateMaster, down)
+	if !intact.warned() {
+		t.Errorf("a forced master does not warn: %q", intact.eventTypes())
 	}
 }
 
-// The successor was away when the first fence was committed, so only the other voter has noted that there are any.
+// The successor of an asynchronous cache cannot prove its log complete. It warns only if a program has waited for a
+// commit (CopyRelied), even if only the other voter knows of that.
 func TestRelianceOfAnotherVoter(t *testing.T) {
 	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true} {
 		t.Run(fmt.Sprint("flags=", flags), func(t *testing.T) {
-			w, a, b, c := threeVoters(t, allKeepCopies)
-			a.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
-			b.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
-			c.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
+			w, oldMaster, successor, otherVoter := threeVoters(t, allKeepCopies)
+			oldMaster.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
+			successor.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: heartbeat.CopyIntact})
+			otherVoter.step(election.LogAt{Log: pos(1, 5), Async: true, Copy: flags})
 			w.run(2 * delay)
-			a.frozen = true
-			b.runUntil(heartbeat.StateMaster, 3*down)
-			if b.warned() != want {
-				t.Errorf("with the flags %b the events are %q", flags, b.eventTypes())
+
+			oldMaster.frozen = true
+			successor.runUntil(heartbeat.StateMaster, 3*down)
+			if successor.warned() != want {
+				t.Errorf("events = %q, want a warning of a loss = %v", successor.eventTypes(), want)
 			}
 		})
 	}
 }
 
+// CopyRelied means that a program has waited for a commit of the asynchronous cache. The first master after a start
+// then warns of a possible loss.
 func TestWithoutAQuorumOnlyAStartFromAReliedCopyWarnsOfLoss(t *testing.T) {
 	relied := election.LogAt{Log: pos(7, 5), Async: true, Copy: heartbeat.CopyRelied}
 	for at, want := range map[election.LogAt]bool{relied: true, {Log: pos(7, 5), Async: true}: false} {
@@ -157,20 +177,23 @@ func TestWithoutAQuorumOnlyAStartFromAReliedCopyWarnsOfLoss(t *testing.T) {
 			n.step(at)
 			n.runUntil(master, 3*down)
 			if n.warned() != want {
-				t.Errorf("after a start with %+v the events are %q", at, n.eventTypes())
+				t.Errorf("events = %q, want a warning of a loss = %v", n.eventTypes(), want)
 			}
 		})
 	}
+
+	// A slave that takes over with such a copy does not warn.
 	_, n, m := slaveWithMaster(t)
 	n.step(relied)
 	m.live = false
 	n.runUntil(master, 3*down)
 	if n.warned() {
-		t.Errorf("after a takeover the events are %q", n.eventTypes())
+		t.Errorf("after a takeover the events are %q, want no warning", n.eventTypes())
 	}
 }
 
-// The winner was stopped gracefully before the others crashed, so only they know of the crash.
+// A new master warns of a possible loss if a peer has crashed after a program waited for a commit (CopyRelied), and has
+// not caught up since. The winner was stopped gracefully before the others crashed, so only they know of the crash.
 func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
 	caughtUp := heartbeat.CopyRelied | heartbeat.CopyIntact
 	for flags, want := range map[heartbeat.CopyFlags]bool{0: false, heartbeat.CopyRelied: true, caughtUp: false} {
@@ -180,155 +203,189 @@ func TestCrashOfOthersWithoutAQuorum(t *testing.T) {
 			winner.step(election.LogAt{Log: pos(7, 5), Async: true})
 			other.step(election.LogAt{Log: pos(7, 5), Async: true, Copy: flags})
 			other.step(election.Drain{})
+
 			winner.runUntil(master, 3*down)
 			if winner.warned() != want {
-				t.Errorf("with the flags %b the events are %q", flags, winner.eventTypes())
+				t.Errorf("events = %q, want a warning of a loss = %v", winner.eventTypes(), want)
 			}
 		})
 	}
 }
 
+// A drained voter has 9 records, and the winner of the election only 5. The missing ones never arrive, so the winner
+// steps down without starting its work.
 func TestWinnerThatCannotPullGivesUp(t *testing.T) {
-	w, a, b, c := threeVoters(t, allKeepCopies)
-	c.step(election.Drain{})
-	c.has(9, intactOnDisk)
-	a.frozen = true
-	b.runUntil(heartbeat.StateOpening, 2*down)
+	w, oldMaster, winner, ahead := threeVoters(t, allKeepCopies)
+	ahead.step(election.Drain{})
+	ahead.has(9, intactOnDisk)
+
+	oldMaster.frozen = true
+	winner.runUntil(heartbeat.StateOpening, 2*down)
 	w.run(down + delay)
-	b.wantState(heartbeat.StateSlave)
-	if strings.Contains(b.eventTypes(), "promoted") {
-		t.Errorf("it has opened without the records: %q", b.eventTypes())
+
+	winner.wantState(heartbeat.StateSlave)
+	if strings.Contains(winner.eventTypes(), "promoted") {
+		t.Errorf("it has opened without the records: %q", winner.eventTypes())
 	}
 }
 
+// While its slave b lags, the master a borrows the vote of a witness, so that it can commit alone.
 func TestLoanCountsOnceStoredAndEndsWhenTheSlaveHasCaughtUp(t *testing.T) {
-	w, a, b, c := threeVoters(t, thirdKeepsNoCopy)
-	c.holdSave = true
+	w, a, b, lender := threeVoters(t, thirdKeepsNoCopy)
+
+	// The vote counts only once the witness has stored the loan.
+	lender.holdSave = true
 	a.reports(commitsLag, a)
 	w.run(delay / 2)
-	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
-		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, c.disk.Loan)
+	if a.holders.Lent != 0 || lender.disk.Loan.To.IsZero() {
+		t.Fatalf("%d votes are lent before the loan %+v is stored", a.holders.Lent, lender.disk.Loan)
 	}
 
-	c.holdSave = false
-	c.step(election.Saved{Seq: c.saveSeq})
+	lender.holdSave = false
+	lender.step(election.Saved{Seq: lender.saveSeq})
 	w.run(2 * flight)
 	if a.holders.Lent != 1 || !a.commit().Borrowing {
-		t.Fatalf("the holders are %+v after the loan is stored", a.holders)
+		t.Fatalf("the holders are %+v after the loan is stored, want one lent vote", a.holders)
 	}
 
-	a.reports(commitsKeepUp, a, b) // the report is about the time before the last commits with the lent vote
+	// The slave catches up. The first report does not cover the last commits with the lent vote, so only the second
+	// one ends the loan.
+	a.reports(commitsKeepUp, a, b)
 	w.run(2 * delay)
-	if a.holders.Lent != 0 || c.disk.Loan.To.IsZero() {
-		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, c.disk.Loan)
+	if a.holders.Lent != 0 || lender.disk.Loan.To.IsZero() {
+		t.Fatalf("%d votes count and the loan is %+v, want none and the loan kept", a.holders.Lent, lender.disk.Loan)
 	}
 
 	a.reports(commitsKeepUp, a, b)
 	w.run(4 * flight)
-	if want := (election.Loan{Known: true}); c.disk.Loan != want {
-		t.Errorf("the loan is %+v, want it returned", c.disk.Loan)
+	if want := (election.Loan{Known: true}); lender.disk.Loan != want {
+		t.Errorf("the loan is %+v, want it returned", lender.disk.Loan)
 	}
 }
 
+// The master borrows the witness's vote to commit without its lagging slave, and then fails. The slave may lack
+// commits, so it does not take over, and says why.
 func TestStaleCopyWaitsForTheBorrower(t *testing.T) {
-	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
-	a.reports(commitsLag, a)
+	w, borrower, lagging, _ := threeVoters(t, thirdKeepsNoCopy)
+	borrower.reports(commitsLag, borrower)
 	w.run(delay)
-	a.frozen = true
+
+	borrower.frozen = true
 	w.run(5 * down)
-	b.wantState(heartbeat.StateSlave)
-	if why := b.commit().Lacking; !strings.HasPrefix(why, a.cfg.Name+" went on alone") {
-		t.Errorf("the reason is %q", why)
+
+	lagging.wantState(heartbeat.StateSlave)
+	if why := lagging.commit().Lacking; !strings.HasPrefix(why, borrower.cfg.Name+" went on alone") {
+		t.Errorf("the reason is %q, want that the master went on alone", why)
 	}
 }
 
-// A borrower that is back under a new name may be an older clone. The advice must not be to bring it back.
+// The master a commits alone with the witness's vote, fails, and returns under a new name. It may be an older clone, so
+// no instance takes over. The advice must not be to bring it back.
 func TestRenamedBorrowerNeedsAnOperator(t *testing.T) {
+	const sameNodeAsA, inContainer = 27, true
+
 	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
 	a.reports(commitsLag, a)
 	w.run(delay)
+
 	a.frozen = true
-	renamed := w.node(27, committing(1), func(c *election.Config, st *election.State) {
+	renamed := w.node(sameNodeAsA, committing(1), func(c *election.Config, st *election.State) {
 		c.Name = "renamed"
-		*st, _ = a.disk.Renamed(true)
+		*st, _ = a.disk.Renamed(inContainer)
 	})
 	renamed.has(5, intactOnDisk)
 	w.run(5 * down)
+
 	for _, n := range []*node{b, renamed} {
 		n.wantState(heartbeat.StateSlave)
 		if why := n.commit().Lacking; !strings.HasPrefix(why, "renamed has the state of a machine") {
-			t.Errorf("the reason of %s is %q", n.cfg.Name, why)
+			t.Errorf("the reason of %s is %q, want that the renamed instance may be a clone", n.cfg.Name, why)
 		}
 	}
 }
 
-// Two spares must not both get a vote before one of them has the committed records.
+// The voters c and b fail in turn, and the spares d and e lag behind the master a. The second spare gets a vote only
+// once the first has all committed records.
 func TestVotersWaitForACopy(t *testing.T) {
 	w, a, b, c := threeVoters(t, allKeepCopies)
 	d, e := w.node(4, committing(4)), w.node(5, committing(5))
 	d.has(1, intactOnDisk)
 	e.has(1, intactOnDisk)
 	w.run(2 * down)
-	goesOn := func(complete ...*node) {
+	runWithCompleteCopiesOn := func(complete ...*node) {
 		for range 4 * retries {
 			a.reports(commitsKeepUp, complete...)
 			w.run(delay)
 		}
 	}
+
 	c.frozen = true
-	goesOn(a, b)
+	runWithCompleteCopiesOn(a, b)
 	b.frozen = true
-	goesOn(a)
+	runWithCompleteCopiesOn(a)
 	if spares := a.m.View(w.now).Spares; !slices.Equal(spares, []string{e.cfg.Name}) {
 		t.Fatalf("the spares are %v, want %s", spares, e.cfg.Name)
 	}
 
-	goesOn(a, d)
+	runWithCompleteCopiesOn(a, d)
 	if spares := a.m.View(w.now).Spares; len(spares) > 0 {
 		t.Errorf("the spares are %v, want none", spares)
 	}
 }
 
-// The machine that went on alone is installed anew, so its entries are lost for good.
+// The master commits alone with the witness's vote, and its machine is then reinstalled. Those records are lost for
+// good, so the slave takes over, and warns.
 func TestLostBorrowerIsReported(t *testing.T) {
-	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy)
-	b.step(election.LogAt{Log: b.log.Log, Async: true, Copy: heartbeat.CopyIntact})
-	a.reports(commitsLag, a)
+	const sameNameAsBorrower = 27
+
+	w, borrower, successor, _ := threeVoters(t, thirdKeepsNoCopy)
+	successor.step(election.LogAt{Log: successor.log.Log, Async: true, Copy: heartbeat.CopyIntact})
+	borrower.reports(commitsLag, borrower)
 	w.run(delay)
-	a.frozen = true
-	w.node(27, committing(1), witness) // it has the name of a
-	b.runUntil(heartbeat.StateMaster, 5*down)
-	if !b.warned() {
-		t.Errorf("the events are %q", b.eventTypes())
+
+	borrower.frozen = true
+	w.node(sameNameAsBorrower, committing(1), witness)
+	successor.runUntil(heartbeat.StateMaster, 5*down)
+	if !successor.warned() {
+		t.Errorf("the events are %q, want a warning of a loss", successor.eventTypes())
 	}
 }
 
+// A master is stopped while its slave lags, and commits need the witness's vote. It hands over only once the slave has
+// caught up.
 func TestBorrowerWaitsForItsSuccessor(t *testing.T) {
 	handoverWait := func(c *election.Config, _ *election.State) { c.HandoverWait = 2 * down }
-	w, a, b, _ := threeVoters(t, thirdKeepsNoCopy, handoverWait)
-	a.reports(commitsLag, a)
-	a.step(election.Stop{})
-	w.run(down)
-	a.wantState(heartbeat.StateMaster)
+	w, borrower, successor, _ := threeVoters(t, thirdKeepsNoCopy, handoverWait)
+	borrower.reports(commitsLag, borrower)
 
-	a.reports(commitsKeepUp, a, b)
-	b.runUntil(heartbeat.StateMaster, delay)
+	borrower.step(election.Stop{})
+	w.run(down)
+	borrower.wantState(heartbeat.StateMaster)
+
+	borrower.reports(commitsKeepUp, borrower, successor)
+	successor.runUntil(heartbeat.StateMaster, delay)
 }
 
+// The master borrows the witness's vote, and restarts without commits by a quorum, like an early release. It would
+// never return the vote, so the witness drops the loan.
 func TestEarlierMasterEndsALoan(t *testing.T) {
-	w, a, b, c := threeVoters(t, thirdKeepsNoCopy)
+	const sameNameAsBorrower = 27
+
+	w, borrower, b, lender := threeVoters(t, thirdKeepsNoCopy)
 	b.step(election.Drain{})
-	a.reports(commitsLag, a)
+	borrower.reports(commitsLag, borrower)
 	w.run(delay)
-	a.frozen = true
-	w.node(27, quorum(2), saved(a.disk)).runUntil(heartbeat.StateMaster, 5*down)
+
+	borrower.frozen = true
+	w.node(sameNameAsBorrower, quorum(2), saved(borrower.disk)).runUntil(heartbeat.StateMaster, 5*down)
 	w.run(2 * delay)
-	if c.disk.Loan != (election.Loan{}) {
-		t.Errorf("the loan is %+v", c.disk.Loan)
+	if lender.disk.Loan != (election.Loan{}) {
+		t.Errorf("the loan is %+v, want none", lender.disk.Loan)
 	}
 }
 
-// The peer's log grows after the election, and the winner never copies it.
+// The peer's log grows after the election, and the winner never copies it. The winner steps down for that peer only if
+// the cache is synchronous, and the peer can take over.
 func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 	for name, tt := range map[string]struct {
 		sync, drained bool
@@ -339,7 +396,7 @@ func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 		"no commit was awaited":  {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, a, b, c := threeVoters(t, allKeepCopies)
+			w, oldMaster, winner, peer := threeVoters(t, allKeepCopies)
 			at := func(record uint64) election.LogAt {
 				return election.LogAt{Log: pos(1, record), Sync: tt.sync, Async: !tt.sync}
 			}
@@ -347,21 +404,29 @@ func TestWinnerYieldsToAnEligiblePeerWithALongerLog(t *testing.T) {
 				n.step(at(5))
 			}
 			if tt.drained {
-				c.step(election.Drain{})
+				peer.step(election.Drain{})
 			}
 			w.run(2 * delay)
-			a.frozen, b.holdBarrier = true, true
-			b.runUntil(heartbeat.StateOpening, 2*down)
-			b.clear()
-			c.step(at(9))
+
+			// The master fails, and the winner is held while it copies.
+			oldMaster.frozen, winner.holdBarrier = true, true
+			winner.runUntil(heartbeat.StateOpening, 2*down)
+			winner.clear()
+
+			// The peer reports more records, and the copying ends without them.
+			peer.step(at(9))
 			w.run(2 * delay)
-			b.holdBarrier = false
-			b.step(election.BarrierDone{Epoch: b.m.View(w.now).Epoch})
+			winner.holdBarrier = false
+			winner.step(election.BarrierDone{Epoch: winner.m.View(w.now).Epoch})
 			w.run(2 * down)
-			forCache := func(e election.Event) bool { return strings.Contains(e.Detail, "may be missing here") }
-			yielded := slices.ContainsFunc(b.events, forCache)
-			if yielded != tt.yields || (b.state() == heartbeat.StateMaster) == tt.yields {
-				t.Errorf("the state is %v, and the events are %q", b.state(), b.eventTypes())
+
+			namesMissingRecords := func(e election.Event) bool {
+				return strings.Contains(e.Detail, "may be missing here")
+			}
+			yielded := slices.ContainsFunc(winner.events, namesMissingRecords)
+			if yielded != tt.yields || (winner.state() == heartbeat.StateMaster) == tt.yields {
+				t.Errorf("state = %v, events = %q, want yielding = %v",
+					winner.state(), winner.eventTypes(), tt.yields)
 			}
 		})
 	}
@@ -394,27 +459,32 @@ func TestTakeoverFromASilentMaster(t *testing.T) {
 	}
 }
 
+// A single instance restarts with a synchronous log of the term 7. It warns of a possible loss, unless that term was
+// the last one and ended with a graceful stop.
 func TestRestartWithoutAQuorum(t *testing.T) {
 	for name, tt := range map[string]struct {
 		concluded bool
 		lastTerm  uint64
 		warns     bool
 	}{
-		"a graceful stop": {true, 7, false},
-		"a crash":         {false, 7, true},
-		"a later term":    {true, 8, true},
+		"a graceful stop": {concluded: true, lastTerm: 7},
+		"a crash":         {lastTerm: 7, warns: true},
+		"a later term":    {concluded: true, lastTerm: 8, warns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newWorld(t).node(me, saved(election.State{Reigned: tt.lastTerm, MaxEpoch: tt.lastTerm}))
 			n.step(election.LogAt{Log: pos(7, 5), Sync: true, Concluded: tt.concluded})
+
 			n.runUntil(master, 4*down)
 			if n.warned() != tt.warns {
-				t.Errorf("after %s the events are %q", name, n.eventTypes())
+				t.Errorf("events = %q, want a warning of a loss = %v", n.eventTypes(), tt.warns)
 			}
 		})
 	}
 }
 
+// A peer falls silent shortly before the election. The winner still lists its cache as a source (in EventBarrier),
+// unless the peer's host refuses connections.
 func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
 	for refuses, want := range map[bool]int{false: 1, true: 0} {
 		t.Run(fmt.Sprint("refuses=", refuses), func(t *testing.T) {
@@ -441,21 +511,25 @@ func TestNewMasterCopiesFromNoPeerThatRefuses(t *testing.T) {
 	}
 }
 
+// A peer that cannot become master has 100 records more. The winner stays in the state opening as long as each round of
+// copying, which ends with BarrierDone, brings records.
 func TestWinnerWaitsForALongerLogOnlyWhileRecordsArrive(t *testing.T) {
 	for _, brings := range []bool{true, false} {
 		t.Run(fmt.Sprint("brings=", brings), func(t *testing.T) {
 			w := newWorld(t)
 			n := w.node(me)
 			n.holdBarrier = true
-			f := w.slave(low)
-			f.p.Log, f.p.Flags = pos(7, 100), heartbeat.FlagVoter
+			ahead := w.slave(low)
+			ahead.p.Log, ahead.p.Flags = pos(7, 100), heartbeat.FlagVoter
 			n.runUntil(opening, 3*down)
+
 			for range 5 {
 				w.run(down)
 				if n.state() == opening {
 					n.step(election.BarrierDone{Epoch: n.m.View(w.now).Epoch, Brought: brings})
 				}
 			}
+
 			if got := n.state() == opening; got != brings {
 				t.Errorf("still waits = %v, want %v", got, brings)
 			}

@@ -84,6 +84,7 @@ func TestInstanceThatCommitsByQuorumSavesItsStateAtTheStart(t *testing.T) {
 	}
 }
 
+// The stored state has the term 3, and a vote for a claim of the epoch 4 whose outcome is unknown.
 func TestLastClaimBeforeARestartCountsAsWonOnlyWithoutAQuorum(t *testing.T) {
 	claimer := heartbeat.InstanceID{9}
 	saved := State{MaxEpoch: 4, Reigned: 3, Granted: 4, GrantedTo: claimer}
@@ -120,6 +121,8 @@ func TestInstanceStartsWithAnEmbargoOnVotingOnlyWithAQuorum(t *testing.T) {
 	}
 }
 
+// The log is empty until the input that also brings the claim of b. The answer BEHIND shows that the claim was compared
+// with the new log.
 func TestLogThatComesWithAPacketIsAppliedFirst(t *testing.T) {
 	r := slaveRig(t)
 	claim := r.packetFrom(r.b)
@@ -155,6 +158,7 @@ func TestClusterStaysOnLoopbackOnlyWhileTheCacheDoes(t *testing.T) {
 	}
 }
 
+// The step comes 2 s late, as after a freeze of the process. An opening master has won, but has not started its work.
 func TestStallEndsATermOnlyWhileItIsOpening(t *testing.T) {
 	opening := withState(heartbeat.StateOpening)
 	for _, c := range []rigCase[heartbeat.State]{
@@ -172,6 +176,7 @@ func TestStallEndsATermOnlyWhileItIsOpening(t *testing.T) {
 	}
 }
 
+// The process wakes 2 s late, so it may have missed objections to its claim.
 func TestStallEndsAClaim(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"a claim", heartbeat.StateSlave, unchanged},
@@ -188,6 +193,8 @@ func TestStallEndsAClaim(t *testing.T) {
 	}
 }
 
+// The slave's step comes 2 s late, so it may have missed heartbeats. Repeated stalls must not keep a silent master
+// alive for ever.
 func TestStallRestartsTheTimeoutOfAMasterThatWasHeardSinceTheLastStall(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the first stall", true, unchanged},
@@ -222,6 +229,7 @@ func TestMasterChecksForIsolationBetweenItsHeartbeats(t *testing.T) {
 	}
 }
 
+// No packet has arrived for 4.5 s, and the master times out after 5 s.
 func TestSlaveDoesNotCheckForIsolationWhileItsMasterIsLive(t *testing.T) {
 	r := followingRig(t)
 	r.pass(4500 * time.Millisecond)
@@ -254,6 +262,7 @@ func TestStateCountsAsStoredOnlyAfterItsSave(t *testing.T) {
 	}
 }
 
+// Two saves are under way: one for a drain, and a later one with version 2 of the list.
 func TestListOfVotersIsPublishedOnlyAfterItsOwnSave(t *testing.T) {
 	r := followingRig(t)
 	r.useQuorum()

@@ -14,26 +14,29 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
+// One to nine instances start together. The one with the lowest id becomes master, and no other ever does.
 func TestColdStartElectsTheFirstInstanceOnce(t *testing.T) {
-	for _, q := range []bool{false, true} {
-		t.Run(fmt.Sprint("quorum=", q), func(t *testing.T) {
+	for _, withQuorum := range []bool{false, true} {
+		t.Run(fmt.Sprint("quorum=", withQuorum), func(t *testing.T) {
 			for count := 1; count <= 9; count++ {
 				w := newWorld(t)
 				for i := range count {
-					n := byte(0x30 + 3*i)
-					if q {
-						w.node(n, quorum(uint8(count/2+1)))
+					number := byte(0x30 + 3*i)
+					if withQuorum {
+						w.node(number, quorum(uint8(count/2+1)))
 					} else {
-						w.node(n)
+						w.node(number)
 					}
 				}
+
 				w.run(20 * time.Second)
-				m := w.onlyMaster()
+				elected := w.onlyMaster()
 				if got := w.promotions(); got != 1 {
-					t.Errorf("%d instances, quorum %v: %d promotions, want 1", count, q, got)
+					t.Errorf("%d instances, quorum %v: %d promotions, want 1", count, withQuorum, got)
 				}
-				if m != w.nodes[0] {
-					t.Errorf("%d instances, quorum %v: %s reigns, want the first in the line", count, q, m.cfg.Name)
+				if elected != w.nodes[0] {
+					t.Errorf("%d instances, quorum %v: %s reigns, want the first in the line",
+						count, withQuorum, elected.cfg.Name)
 				}
 			}
 		})
@@ -71,8 +74,9 @@ func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
 	old := w.onlyMaster()
+
 	old.frozen = true
-	again := w.node(0x70, func(c *election.Config, s *election.State) {
+	restarted := w.node(0x70, func(c *election.Config, s *election.State) {
 		c.Node, c.Name = old.cfg.Node, old.cfg.Name
 		*s = old.disk
 	})
@@ -85,23 +89,26 @@ func TestRestartedMasterDoesNotInheritItsEarlierTerm(t *testing.T) {
 	if m := w.onlyMaster(); m != w.nodes[1] {
 		t.Errorf("%s is master, want the one that was there", m.cfg.Name)
 	}
-	again.wantState(slave)
-	if got := countEvents(again, election.EventClone); got != 0 {
+	restarted.wantState(slave)
+	if got := countEvents(restarted, election.EventClone); got != 0 {
 		t.Error("the old instance was taken for a clone")
 	}
 }
 
+// The joiner also knows of a term with the epoch 500. The master raises its epoch above that, and works on.
 func TestJoinerWithABetterPositionDoesNotReplaceTheMaster(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
 	old := w.onlyMaster()
-	first := w.node(1, saved(election.State{MaxEpoch: 500, Reigned: 500}),
+
+	joiner := w.node(1, saved(election.State{MaxEpoch: 500, Reigned: 500}),
 		func(c *election.Config, _ *election.State) { c.Position = 1 })
 	w.run(time.Minute)
+
 	if w.onlyMaster() != old {
 		t.Error("one that joins took over")
 	}
-	first.wantState(slave)
+	joiner.wantState(slave)
 	if old.guard.Epoch != 501 {
 		t.Errorf("reigns under epoch %d, want above the one that the joiner knew", old.guard.Epoch)
 	}
@@ -110,7 +117,8 @@ func TestJoinerWithABetterPositionDoesNotReplaceTheMaster(t *testing.T) {
 	}
 }
 
-// Without a quorum, each side of a partition has a master.
+// Without a quorum, each side of a partition has a master. The second one is elected later, with the epoch 2. After the
+// heal, the first steps down within one heartbeat interval.
 func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	w := mesh(t, 2)
 	w.run(20 * time.Second)
@@ -118,7 +126,7 @@ func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 	w.cut = func(from, to netip.AddrPort) bool { return true }
 	w.run(20 * time.Second)
 	if got := len(w.masters()); got != 2 {
-		t.Fatalf("%d masters on two sides", got)
+		t.Fatalf("%d masters on two sides, want 2", got)
 	}
 
 	second := w.nodes[1]
@@ -136,20 +144,24 @@ func TestHealedPartitionKeepsTheMasterWithTheGreaterEpoch(t *testing.T) {
 
 	w.run(20 * time.Second)
 	if first.state() != slave || w.onlyMaster().guard.Epoch != 2 {
-		t.Errorf("%v, epoch %d", first.state(), w.onlyMaster().guard.Epoch)
+		t.Errorf("first master's state = %v, epoch = %d, want slave and 2", first.state(), w.onlyMaster().guard.Epoch)
 	}
 }
 
-// Both sides of the partition elect a master with the epoch 1.
+// Both sides of the partition elect a master with the epoch 1. After the heal, the one with the greater id stays, and
+// takes an epoch that it shares with nobody.
 func TestMasterRaisesItsEpochAboveThatOfAnEqualRival(t *testing.T) {
 	w := mesh(t, 2)
 	w.cut = func(from, to netip.AddrPort) bool { return true }
 	w.run(20 * time.Second)
+
 	w.cut = nil
 	w.run(20 * time.Second)
-	m := w.onlyMaster()
-	if m != w.nodes[1] || m.guard.Epoch == 1 || countEvents(m, election.EventEpoch) != 1 {
-		t.Errorf("%s reigns under epoch %d, want the higher instance above 1, raised once", m.cfg.Name, m.guard.Epoch)
+
+	survivor := w.onlyMaster()
+	if survivor != w.nodes[1] || survivor.guard.Epoch == 1 || countEvents(survivor, election.EventEpoch) != 1 {
+		t.Errorf("%s reigns under epoch %d, want the higher instance above 1, raised once",
+			survivor.cfg.Name, survivor.guard.Epoch)
 	}
 }
 
@@ -180,28 +192,31 @@ func TestMinorityOfAPartitionLosesItsMaster(t *testing.T) {
 func TestInstanceOutsideTheConfiguredVotersNeverBecomesMaster(t *testing.T) {
 	w := newWorld(t)
 	voters := []heartbeat.NodeID{config(0x40).Node, config(0x50).Node, config(0x60).Node}
-	among := func(c *election.Config, _ *election.State) { c.Voters = voters }
-	mirror := w.node(0x30, quorum(2), among, func(c *election.Config, _ *election.State) { c.Position = 1 })
+	withVoters := func(c *election.Config, _ *election.State) { c.Voters = voters }
+	mirror := w.node(0x30, quorum(2), withVoters, func(c *election.Config, _ *election.State) { c.Position = 1 })
 	w.run(20 * time.Second)
 	if v := mirror.m.View(w.now); v.State != slave || v.Position != 0 {
 		t.Errorf("alone: %v, position %d, want a slave in no line", v.State, v.Position)
 	}
 
-	a, b, c := w.node(0x40, quorum(2), among), w.node(0x50, quorum(2), among), w.node(0x60, quorum(2), among, witness)
+	a, b := w.node(0x40, quorum(2), withVoters), w.node(0x50, quorum(2), withVoters)
+	c := w.node(0x60, quorum(2), withVoters, witness)
 	w.run(20 * time.Second)
-	if m := w.onlyMaster(); m != a && m != b {
-		t.Fatalf("%s is master, want a voter", m.cfg.Name)
+	if elected := w.onlyMaster(); elected != a && elected != b {
+		t.Fatalf("%s is master, want a voter", elected.cfg.Name)
 	}
 
-	m := w.onlyMaster()
-	if err := m.m.CanHandOver(w.now, mirror.cfg.Self); !errors.Is(err, election.ErrNotEligible) {
-		t.Errorf("a hand-over to the mirror: %v", err)
+	// A handover to the mirror is refused.
+	elected := w.onlyMaster()
+	if err := elected.m.CanHandOver(w.now, mirror.cfg.Self); !errors.Is(err, election.ErrNotEligible) {
+		t.Errorf("a hand-over to the mirror: %v, want ErrNotEligible", err)
 	}
 
-	m.step(election.Handover{To: mirror.cfg.Self})
+	elected.step(election.Handover{To: mirror.cfg.Self})
 	w.run(5 * time.Second)
-	m.wantState(master)
+	elected.wantState(master)
 
+	// So is a promotion, even while both candidates are down.
 	a.frozen, b.frozen = true, true
 	w.run(20 * time.Second)
 	mirror.step(election.Promote{})
@@ -215,6 +230,7 @@ func TestInstanceOutsideTheConfiguredVotersNeverBecomesMaster(t *testing.T) {
 }
 
 func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
+	// With a witness, the second machine can take over, but only while the witness runs.
 	w := newWorld(t)
 	a, b := w.node(0x30, quorum(2)), w.node(0x40, quorum(2))
 	third := w.node(0x50, quorum(2), witness)
@@ -235,9 +251,10 @@ func TestPairReachesAQuorumByAWitnessOrADoubleVote(t *testing.T) {
 		t.Error("reigns without a majority")
 	}
 
-	two := func(c *election.Config, _ *election.State) { c.Votes = 2 }
+	// Without a witness, only the machine with two of the three votes can be master alone.
+	twoVotes := func(c *election.Config, _ *election.State) { c.Votes = 2 }
 	w = newWorld(t)
-	a, b = w.node(0x30, quorum(2), two), w.node(0x40, quorum(2))
+	a, b = w.node(0x30, quorum(2), twoVotes), w.node(0x40, quorum(2))
 	w.run(20 * time.Second)
 	b.frozen = true
 	w.run(20 * time.Second)
@@ -295,6 +312,7 @@ func TestNamedSuccessorTakesOverWithinAFewRoundTrips(t *testing.T) {
 }
 
 func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
+	// A master that resigns with a pause of a minute does not claim during it, although no peer takes over.
 	w, n, a, b := masterWithSlaves(t)
 	n.step(election.Handover{NoClaimFor: time.Minute, Reason: "its work fails"})
 	a.live, b.live = false, false
@@ -317,9 +335,9 @@ func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
 		t.Error("drained is not saved")
 	}
 
-	x := w.node(me+1, saved(n.disk))
+	restarted := w.node(me+1, saved(n.disk))
 	w.run(4 * down)
-	x.wantState(slave)
+	restarted.wantState(slave)
 
 	// A master that is unhealthy resigns; a second report changes nothing.
 	_, n, a, _ = masterWithSlaves(t)
@@ -338,11 +356,13 @@ func TestPauseDrainAndFailedCheckKeepAnInstanceASlave(t *testing.T) {
 	n.wantState(slave)
 }
 
+// The winner is held in the state opening, where it copies records. Its heartbeats cannot be sent, so its lease ends.
 func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me)
 	n.holdBarrier = true
 	n.runUntil(opening, 2*down)
+
 	for range 40 {
 		n.step(election.SendFailed{Seq: n.seq})
 		w.run(delay / 10)
@@ -353,6 +373,7 @@ func TestWinnerThatLosesItsLeaseWhileCopyingStartsNoWork(t *testing.T) {
 	}
 	n.wantState(slave)
 
+	// The late end of the copying changes nothing.
 	n.step(election.BarrierDone{Epoch: 1})
 	n.wantState(slave)
 }
@@ -376,31 +397,34 @@ func TestFirstHeartbeatsOfATermComeQuickly(t *testing.T) {
 	}
 }
 
-// Otherwise the master would have to raise its epoch, and restart its work.
+// A slave claims, withdraws when its master is back, and restarts. It must not report the claim's epoch as that of a
+// term. Otherwise the master would have to raise its epoch, and restart its work.
 func TestWithdrawnClaimDoesNotCountAsATermAfterARestart(t *testing.T) {
-	w, n, m := slaveWithMaster(t)
+	w, n, itsMaster := slaveWithMaster(t)
 	n.runUntil(claiming, 2*down)
 	w.run(flight)
-	m.send(heartbeat.KindHeartbeat) // it was silent for a while
+	itsMaster.send(heartbeat.KindHeartbeat) // it was silent for a while
 	n.wantState(slave)
 
-	again := w.node(low, saved(n.disk))
+	restarted := w.node(low, saved(n.disk))
 	w.run(delay)
-	if p := again.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch > m.p.Epoch {
-		t.Errorf("tells after a restart that epoch %d has reigned, and it was %d", p.MaxEpoch, m.p.Epoch)
+	if p := restarted.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch > itsMaster.p.Epoch {
+		t.Errorf("tells after a restart that epoch %d has reigned, and it was %d", p.MaxEpoch, itsMaster.p.Epoch)
 	}
 }
 
-// The process may end just after it has stored its vote for the raised epoch. That epoch then counts as a term.
+// A peer reports a term with the epoch 40, so the master raises its own to 41. The process may end just after it has
+// stored its vote for the raised epoch. That epoch then counts as a term.
 func TestRaisedEpochIsKnownAfterRestart(t *testing.T) {
-	w, n, a, _ := masterWithSlaves(t)
+	w, n, peer, _ := masterWithSlaves(t)
 	n.holdSave = true
-	a.p.MaxEpoch = 40
-	a.send(heartbeat.KindHeartbeat)
+	peer.p.MaxEpoch = 40
+	peer.send(heartbeat.KindHeartbeat)
 	w.run(delay)
-	again := w.node(me-1, saved(n.disk))
+
+	restarted := w.node(me-1, saved(n.disk))
 	w.run(delay)
-	if p := again.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch != 41 {
+	if p := restarted.lastSent(heartbeat.KindHeartbeat); p.MaxEpoch != 41 {
 		t.Errorf("tells after a restart that epoch %d was the last, want 41", p.MaxEpoch)
 	}
 }
@@ -417,14 +441,17 @@ func TestNewEpochExceedsThatOfTheLog(t *testing.T) {
 	}
 }
 
+// A voter fails to store its vote for a claim. It retries with each heartbeat, and sends the vote only after a save has
+// succeeded.
 func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 	w, n, _ := slaveWithMaster(t, quorum(2))
 	w.run(down)
-	c := w.fake(low).claimEpoch(8)
-	c.p.Quorum = 2
+	claimer := w.fake(low).claimEpoch(8)
+	claimer.p.Quorum = 2
 	n.holdSave = true
 	n.clear()
-	c.send(heartbeat.KindClaim)
+	claimer.send(heartbeat.KindClaim)
+
 	saves := n.saves
 	for range 3 {
 		n.step(election.SaveFailed{Seq: n.saveSeq})
@@ -435,7 +462,7 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 
 	w.run(delay * 11 / 10)
 	if beats := strings.Count(n.kinds(), "heartbeat"); n.saves-saves != beats || beats == 0 {
-		t.Fatalf("%d saves with %d heartbeats", n.saves-saves, beats)
+		t.Fatalf("%d saves with %d heartbeats, want one with each", n.saves-saves, beats)
 	}
 
 	for _, p := range n.sent {
@@ -449,24 +476,26 @@ func TestFailedSaveIsRetriedOnceWithEachHeartbeat(t *testing.T) {
 }
 
 func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
+	// A rival with the same epoch usually makes a master raise its own. The greatest epoch stays as it is.
 	w := newWorld(t)
 	n := w.node(me, saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Reigned: heartbeat.MaxEpoch}))
 	n.runUntil(master, 2*down)
 	w.run(3 * delay) // world fails on a packet that cannot be sent
-	x := w.fake(low).masterOfEpoch(heartbeat.MaxEpoch)
-	x.send(heartbeat.KindHeartbeat)
-	x.stepDown().send(heartbeat.KindHeartbeat)
+	rival := w.fake(low).masterOfEpoch(heartbeat.MaxEpoch)
+	rival.send(heartbeat.KindHeartbeat)
+	rival.stepDown().send(heartbeat.KindHeartbeat)
 	w.run(3 * delay)
 	n.wantState(master)
 	if n.guard.Epoch != heartbeat.MaxEpoch {
-		t.Errorf("epoch %d", n.guard.Epoch)
+		t.Errorf("epoch = %d, want heartbeat.MaxEpoch", n.guard.Epoch)
 	}
 
+	// Two voters that have granted the greatest epoch can elect no further master.
 	w = newWorld(t)
 	n = w.node(me, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
-	o := w.node(low, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
+	other := w.node(low, quorum(2), saved(election.State{MaxEpoch: heartbeat.MaxEpoch, Granted: heartbeat.MaxEpoch}))
 	w.run(time.Duration(effort.Count(3, 20)) * down)
-	if n.state().Reigns() || o.state().Reigns() {
+	if n.state().Reigns() || other.state().Reigns() {
 		t.Error("the greatest epoch was granted twice")
 	}
 }
@@ -475,10 +504,11 @@ func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 func TestNewEpochExceedsThatOfTheListOfVoters(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(1), saved(election.State{Unsure: true, Voters: heartbeat.Voters{Epoch: 50, Quorum: 1}}))
+
 	n.runUntil(claiming, 10*time.Second)
 	w.run(flight)
 	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 51 {
-		t.Errorf("claims epoch %d", p.Epoch)
+		t.Errorf("claims epoch %d, want 51", p.Epoch)
 	}
 }
 
@@ -540,8 +570,8 @@ func TestNoAllocations(t *testing.T) {
 			}
 
 			now := time.Duration(0)
-			var seq uint64
-			var last uint64
+			var peerSeq uint64
+			var lastSentSeq uint64
 			var peers []heartbeat.Packet
 			for i := range byte(2) {
 				k := config(0x81 + i)
@@ -554,11 +584,13 @@ func TestNoAllocations(t *testing.T) {
 				}
 				peers = append(peers, p)
 			}
+
+			// step passes an input to the machine, and confirms each save and each request to copy at once.
 			step := func(in election.Input) {
 				for {
 					out := m.Step(now, in)
 					for _, msg := range out.Send {
-						last = msg.Packet.Seq
+						lastSentSeq = msg.Packet.Seq
 					}
 					barrier := uint64(0)
 					for _, e := range out.Events {
@@ -576,6 +608,7 @@ func TestNoAllocations(t *testing.T) {
 					}
 				}
 			}
+
 			var wake election.Input = election.Wake{}
 			var from [2]netip.AddrPort
 			for i := range from {
@@ -586,18 +619,20 @@ func TestNoAllocations(t *testing.T) {
 			round := func() { // of heartbeats: one's own, then each peer's
 				now = max(now, m.WakeAt())
 				step(wake)
-				seq++
+				peerSeq++
 				for i := range peers {
 					p := &peers[i]
-					p.Seq = seq
-					p.Heard[0].Seq = uint32(last)
+					p.Seq = peerSeq
+					p.Heard[0].Seq = uint32(lastSentSeq)
 					if epoch > 0 {
-						p.Promise = heartbeat.Sighting{Instance: cfg.Self, Epoch: epoch, Seq: last}
+						p.Promise = heartbeat.Sighting{Instance: cfg.Self, Epoch: epoch, Seq: lastSentSeq}
 					}
 					received[i] = election.Received{Packet: p, From: from[i]}
 					step(received[i])
 				}
 			}
+
+			// The machine settles in its role before the measurement.
 			for range 100 {
 				round()
 				if c.master && c.quorum > 0 {
@@ -605,7 +640,7 @@ func TestNoAllocations(t *testing.T) {
 				}
 			}
 			if got := m.View(now).State; got.Reigns() != c.master {
-				t.Fatalf("state %v", got)
+				t.Fatalf("state = %v, want master = %v", got, c.master)
 			}
 			if got := testing.AllocsPerRun(200, round); got != 0 {
 				t.Errorf("%v allocations in each round of heartbeats, want 0", got)

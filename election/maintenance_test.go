@@ -22,6 +22,7 @@ func TestExpiredMaintenanceIsReportedOnce(t *testing.T) {
 	}
 }
 
+// This slave knows version 5 of the maintenance window, which has ended. A heartbeat of b has an active window.
 func TestMaintenanceOfAPeerIsAdoptedIfItIsNewerOrWinsATie(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -86,6 +87,7 @@ func TestNewMaintenanceEndsAClaimUnlessItIsForced(t *testing.T) {
 	}
 }
 
+// A maintenance keeps the master where it is, so only the last master may claim during it.
 func TestMaintenanceBarsAllButTheLastMaster(t *testing.T) {
 	wasMaster := func(r *rig) { r.lastMaster = r.cfg.Self }
 	restarted := func(ownEpoch, lastEpoch uint64) func(*rig) {
@@ -113,6 +115,8 @@ func TestMaintenanceBarsAllButTheLastMaster(t *testing.T) {
 	}
 }
 
+// This instance was master in the epoch 6, and has 9 records. Its successor r.master has stepped down with only 5. This
+// instance may claim despite the maintenance, because the other records would be lost.
 func TestMaintenanceDoesNotBarAMasterWhoseSuccessorSteppedDownWithoutItsRecords(t *testing.T) {
 	neverMaster := func(r *rig) {
 		r.lastEpochAsMaster = 0
@@ -143,6 +147,7 @@ func TestMaintenanceDoesNotBarAMasterWhoseSuccessorSteppedDownWithoutItsRecords(
 	}
 }
 
+// A peer that has just started would be in the state listening.
 func TestPeerWasRunningAlreadyIfItsFirstPacketIsThatOfASlave(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave", true, unchanged},
@@ -152,7 +157,7 @@ func TestPeerWasRunningAlreadyIfItsFirstPacketIsThatOfASlave(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := slaveRig(t)
-			r.b.Seq = 0
+			r.b.Seq = 0 // No packet of b has arrived yet.
 			c.vary(r)
 
 			r.receiveFrom(r.b, heartbeat.KindHeartbeat)
@@ -171,6 +176,7 @@ func TestFailedHealthCheckEndsAClaimDuringMaintenanceToo(t *testing.T) {
 	}
 }
 
+// The master's health check has failed during a maintenance, which deferred the handover. The maintenance is over.
 func TestDeferredHandoverBeginsOnlyIfTheMasterIsStillUnhealthy(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the check still fails", true, unchanged},
@@ -189,6 +195,7 @@ func TestDeferredHandoverBeginsOnlyIfTheMasterIsStillUnhealthy(t *testing.T) {
 	}
 }
 
+// A maintenance defers the handover of an unhealthy master. Then the master's lease runs out.
 func TestDeferredHandoverIsDroppedWhenTheTermEnds(t *testing.T) {
 	r := masterRig(t)
 	withMaintenance(r)

@@ -7,6 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// The master has sent PREPARE to its successor b, and then sends the packet that the case names. If that arrives first,
+// b drops the PREPARE as outdated.
 func TestPrepareIsRepeatedIfAnotherPacketMayOvertakeIt(t *testing.T) {
 	toSuccessor := func(r *rig) { r.sendTo(heartbeat.KindHeartbeat, r.b.addr) }
 	toOther := func(r *rig) { r.sendTo(heartbeat.KindHeartbeat, r.c.addr) }
@@ -32,6 +34,7 @@ func TestPrepareIsRepeatedIfAnotherPacketMayOvertakeIt(t *testing.T) {
 	}
 }
 
+// This slave has answered READY and then sent a heartbeat. If that arrives first, the master drops the READY.
 func TestReadyIsRepeatedOnlyWhileItStillApplies(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"nothing has changed", true, unchanged},

@@ -51,14 +51,16 @@ func TestHeartbeatIsUnicastUnlessTheRuleForItsStateIsOff(t *testing.T) {
 }
 
 func TestOnlyASlavesHeartbeatIsUnicastToPartOfALargeCluster(t *testing.T) {
+	const allPeers = 64
+
 	for _, c := range []struct {
 		state heartbeat.State
 		kind  heartbeat.Kind
 		want  int
 	}{
 		{heartbeat.StateSlave, heartbeat.KindHeartbeat, heartbeat.MaxHeard},
-		{heartbeat.StateSlave, heartbeat.KindLeave, 64},
-		{heartbeat.StateMaster, heartbeat.KindHeartbeat, 64},
+		{heartbeat.StateSlave, heartbeat.KindLeave, allPeers},
+		{heartbeat.StateMaster, heartbeat.KindHeartbeat, allPeers},
 	} {
 		t.Run(fmt.Sprintf("state=%v,kind=%v", c.state, c.kind), func(t *testing.T) {
 			r := slaveRig(t)
@@ -100,6 +102,7 @@ func TestPacketToOnePeerDoesNotRenewTheMastersOwnVote(t *testing.T) {
 	}
 }
 
+// The delay is 1 s, so a second extra packet is allowed 100 ms after the first.
 func TestExtraPacketsAreLimitedToOnePerTenthOfTheDelay(t *testing.T) {
 	r := bootedRig(t)
 	for _, step := range []struct {
@@ -126,6 +129,7 @@ func TestSequenceNumberZeroNamesNoPacket(t *testing.T) {
 	}
 }
 
+// Sent packets are kept in a ring. The newer packet has taken the place of the old one when that is reported as failed.
 func TestLateSendFailureDoesNotAffectANewerPacket(t *testing.T) {
 	r := masterRig(t)
 	old := r.lastSentSeq
@@ -138,6 +142,7 @@ func TestLateSendFailureDoesNotAffectANewerPacket(t *testing.T) {
 	}
 }
 
+// The last packet of a claimer could not be sent. If that was the claim, no peer has had a chance to object.
 func TestUnsentClaimRestartsTheWaitForObjections(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the claim", true, unchanged},
@@ -157,7 +162,7 @@ func TestUnsentClaimRestartsTheWaitForObjections(t *testing.T) {
 	}
 }
 
-// The machine remembers its last 1,024 packets.
+// The machine remembers its last 1,024 packets, so of 1,100 those from number 77 on.
 func TestOnlyARecentPacketThatWasSentToEveryoneRenewsTheLease(t *testing.T) {
 	m := newRig(t, rigConfig(), State{}, time.Hour)
 	for range 1100 {
@@ -169,6 +174,8 @@ func TestOnlyARecentPacketThatWasSentToEveryoneRenewsTheLease(t *testing.T) {
 			t.Errorf("packet %d of 1100 is known: %v, want %v", seq, ok, want)
 		}
 	}
+
+	// A packet that could not be sent does not count, so the lease runs from the one before.
 	m.handleSendFailed(1100)
 	if _, ok := m.sentAt(1100); ok {
 		t.Error("a packet that failed proves something")
@@ -185,6 +192,7 @@ func TestOnlyARecentPacketThatWasSentToEveryoneRenewsTheLease(t *testing.T) {
 		t.Errorf("lease until %v, want it from the last heartbeat to everyone", got)
 	}
 
+	// If all packets have failed, there is no lease.
 	m.now--
 	for seq := range uint64(1100) {
 		m.handleSendFailed(seq)

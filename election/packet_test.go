@@ -38,8 +38,10 @@ func TestOnlyAClaimerNamesASilentMaster(t *testing.T) {
 }
 
 func TestPacketAsksForVotesOnlyDuringAStoredClaim(t *testing.T) {
+	const claimedEpoch = 8
+
 	for _, c := range []rigCase[uint64]{
-		{"a stored claim", 8, unchanged},
+		{"a stored claim", claimedEpoch, unchanged},
 		{"the claim is not stored yet", 0, func(r *rig) { r.claim.stored = false }},
 		{"the claim was withdrawn", 0, func(r *rig) { r.withdrawClaim("test") }},
 	} {
@@ -90,6 +92,7 @@ func TestPacketSaysWhetherThePresentMasterWasElectedInIsolation(t *testing.T) {
 	}
 }
 
+// A borrowRequestSeq above 0 means that the master wants the votes of a witness to count for its own copy.
 func TestMasterThatCommitsByQuorumRequestsALoanInItsPackets(t *testing.T) {
 	r := masterRig(t)
 	r.useQuorum()
@@ -101,6 +104,7 @@ func TestMasterThatCommitsByQuorumRequestsALoanInItsPackets(t *testing.T) {
 	}
 }
 
+// Sections are optional parts of a packet. The seniority says since when an instance has been a voter.
 func TestPacketHasSectionsForASeniorityOrAFormerID(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"neither", false, unchanged},
@@ -116,17 +120,19 @@ func TestPacketHasSectionsForASeniorityOrAFormerID(t *testing.T) {
 }
 
 func TestPacketHasTheDigestOfTheMembersIfItFits(t *testing.T) {
+	const digest, omitted = 42, 0
+
 	for _, c := range []rigCase[uint32]{
-		{"no quorum", 42, unchanged},
-		{"a voter", 42, (*rig).useQuorum},
-		{"a renamed voter", 42, withAll((*rig).useQuorum, withFormerName)},
-		{"a voter with many peers", 42, withAll((*rig).useQuorum, withCrowd)},
-		{"a renamed voter with many peers", 0, withAll((*rig).useQuorum, withFormerName, withCrowd)},
-		{"a quorum without a list of voters", 0, withAll((*rig).useQuorum, withoutRule(RuleAgreed))},
+		{"no quorum", digest, unchanged},
+		{"a voter", digest, (*rig).useQuorum},
+		{"a renamed voter", digest, withAll((*rig).useQuorum, withFormerName)},
+		{"a voter with many peers", digest, withAll((*rig).useQuorum, withCrowd)},
+		{"a renamed voter with many peers", omitted, withAll((*rig).useQuorum, withFormerName, withCrowd)},
+		{"a quorum without a list of voters", omitted, withAll((*rig).useQuorum, withoutRule(RuleAgreed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := followingRig(t)
-			r.cfg.Members.Digest = 42
+			r.cfg.Members.Digest = digest
 			c.vary(r)
 			c.check(t, "digest", r.nextHeartbeat().Members)
 		})
@@ -195,6 +201,7 @@ func TestClaimerIsFlaggedWithTheKindOfItsClaim(t *testing.T) {
 	}
 }
 
+// The master of a synchronous cache dies. A slave that was in sync at that moment has every acknowledged put.
 func TestOnlyASlaveWithAllAcknowledgedPutsIsFlaggedSure(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave that was in sync", true, unchanged},
@@ -252,6 +259,7 @@ func TestPacketAcknowledgesEachLivePeerOnce(t *testing.T) {
 	}
 }
 
+// Each case gives the peer c a role. As a plain slave it comes after b.
 func TestPacketAcknowledgesMastersAndClaimersFirst(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave", false, unchanged},

@@ -25,6 +25,8 @@ func TestMasterStepsDownForOneThatOutranksIt(t *testing.T) {
 	}
 }
 
+// The second master c ranks lower, but has acknowledged no packet for 3 s, so it will not give way. This master does
+// instead, unless c hears nobody while a slave still hears this one.
 func TestMasterStepsDownForOneThatDoesNotReceiveItsPackets(t *testing.T) {
 	deaf := func(r *rig) { r.c.hearsNobody = true }
 	for _, c := range []rigCase[bool]{
@@ -48,6 +50,7 @@ func TestMasterStepsDownForOneThatDoesNotReceiveItsPackets(t *testing.T) {
 	}
 }
 
+// If two masters have used one epoch, the next epoch is recorded without a master, so that the survivor raises its own.
 func TestEachRecordedEpochHasOneMaster(t *testing.T) {
 	var unknown heartbeat.InstanceID
 	first := heartbeat.InstanceID{1}
@@ -80,6 +83,7 @@ func TestEachRecordedEpochHasOneMaster(t *testing.T) {
 	}
 }
 
+// This instance has stored a vote for b in the epoch 8, and learns that c has won that epoch.
 func TestStoredVoteForALoserIsReplacedByTheWinner(t *testing.T) {
 	type outcome struct{ namesWinner, saved bool }
 	for _, c := range []rigCase[outcome]{
@@ -138,6 +142,7 @@ func TestConflictIsForgottenWhenOneOfTheMastersIsGone(t *testing.T) {
 	}
 }
 
+// Both peers have been silent for longer than their timeout. The result counts the reports of isolation.
 func TestOnlyASlaveOrAnElectedMasterWithoutAQuorumDetectsIsolation(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"an elected master", 1, unchanged},
@@ -160,6 +165,8 @@ func TestOnlyASlaveOrAnElectedMasterWithoutAQuorumDetectsIsolation(t *testing.T)
 	}
 }
 
+// Without a quorum, a master whose peers all fall silent at once assumes that it is cut off itself. A silence with
+// another explanation does not count.
 func TestMasterStopsIfTwoPeersFallSilentTogetherAndNoneIsLeft(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"two silent peers", true, unchanged},
@@ -181,6 +188,7 @@ func TestMasterStopsIfTwoPeersFallSilentTogetherAndNoneIsLeft(t *testing.T) {
 	}
 }
 
+// This master has the epoch 7, but won it while it heard no peer. It then ranks below a master of the epoch 6.
 func TestElectionInIsolationLowersTheRankIfAllPeersKnowThatRule(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"elected in isolation", true, unchanged},
@@ -201,6 +209,7 @@ func TestElectionInIsolationLowersTheRankIfAllPeersKnowThatRule(t *testing.T) {
 	}
 }
 
+// A master that won while it heard no peer ranks below other masters, until a slave's packet names it as master.
 func TestMasterElectedInIsolationRegainsItsRankWithAFollower(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave follows it", false, unchanged},
@@ -220,6 +229,7 @@ func TestMasterElectedInIsolationRegainsItsRankWithAFollower(t *testing.T) {
 	}
 }
 
+// No packet has arrived since the start. The instance may delay its claim, to let its peers or the network come up.
 func TestInstanceWithoutAnyPacketWaitsOnlyIfItExpectsAndNeedsPeers(t *testing.T) {
 	solo := func(r *rig) { r.disk.Solo = true }
 	for _, c := range []rigCase[bool]{
@@ -239,6 +249,7 @@ func TestInstanceWithoutAnyPacketWaitsOnlyIfItExpectsAndNeedsPeers(t *testing.T)
 	}
 }
 
+// Both other voters are silent, and the time to wait for peers after a start (AloneWait) is not over.
 func TestOnlyANewClusterWaitsForMoreVoters(t *testing.T) {
 	newCluster := func(r *rig) {
 		r.voters.Epoch = 0
@@ -260,6 +271,7 @@ func TestOnlyANewClusterWaitsForMoreVoters(t *testing.T) {
 	}
 }
 
+// This master of the epoch 7 does not hear its rival of the epoch 9, but the slave b reports that rival twice.
 func TestMasterStepsDownIfASlaveKeepsReportingOneThatOutranksIt(t *testing.T) {
 	longPause := func(r *rig) {
 		r.pass(5 * time.Second)

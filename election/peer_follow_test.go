@@ -8,20 +8,26 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// The machine sees packet 5 of each of 40 masters, which is more than it remembers. A sighting is new if it names a
+// later packet, or a master that was forgotten.
 func TestOnlyTheLatestMastersAreRemembered(t *testing.T) {
+	const oldest, newest = 0, 39
+
 	m := newRig(t, rigConfig(), State{}, time.Hour)
-	s := func(i byte, seq uint64) heartbeat.Sighting {
+	sighting := func(i byte, seq uint64) heartbeat.Sighting {
 		return heartbeat.Sighting{Instance: heartbeat.InstanceID{100, i}, Seq: seq}
 	}
+
 	for i := range byte(40) {
-		m.storeSighting(s(i, 5))
+		m.storeSighting(sighting(i, 5))
 	}
 	if len(m.masterSightings) != maxSightings {
 		t.Errorf("%d masters remembered, want %d", len(m.masterSightings), maxSightings)
 	}
 
-	m.storeSighting(s(39, 9))
-	if m.isNewSighting(s(39, 9)) || !m.isNewSighting(s(39, 10)) || !m.isNewSighting(s(0, 1)) {
+	m.storeSighting(sighting(newest, 9))
+	if m.isNewSighting(sighting(newest, 9)) || !m.isNewSighting(sighting(newest, 10)) ||
+		!m.isNewSighting(sighting(oldest, 1)) {
 		t.Error("want only a later packet, or one of a forgotten master, to count as new")
 	}
 }
@@ -153,6 +159,7 @@ func TestFurtherPacketsOfAFormerMasterDoNotPostponeTheClaim(t *testing.T) {
 	}
 }
 
+// The slave b reports packet 15 of the master, of which this slave has received only packet 10.
 func TestSlaveFollowsAReportedMasterIfTheReportIsNews(t *testing.T) {
 	earlierTerm := func(r *rig) { r.followed.Epoch = 6 }
 	otherMaster := func(r *rig) { r.followed.Instance = heartbeat.InstanceID{0x70} }
@@ -197,6 +204,7 @@ func TestReportOfALiveMasterEndsTheClaimsThatAssumeThereIsNone(t *testing.T) {
 	}
 }
 
+// The master's own packets have announced 20 retries of 1 s. A report from b, which has 5, does not shorten that.
 func TestReportedMasterKeepsTheLeaseOfItsOwnPackets(t *testing.T) {
 	r := followingRig(t)
 	r.master.Retries = 20

@@ -31,6 +31,7 @@ func withAllVotesNeeded(r *rig) {
 	r.voters.Quorum = 3
 }
 
+// In each step the process runs and then stalls. Stalls at most 1 s apart count as one, with the time between them.
 func TestStallsThatAreCloseTogetherAreMeasuredAsOne(t *testing.T) {
 	r := slaveRig(t)
 	for _, step := range []struct {
@@ -52,6 +53,7 @@ func TestStallsThatAreCloseTogetherAreMeasuredAsOne(t *testing.T) {
 	}
 }
 
+// A slave measures how long its master is silent, so that the status can report a needless failover.
 func TestSlaveMeasuresTheSilenceOfAWorkingMasterFromTheEndOfItsLease(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the lease is over", true, unchanged},
@@ -70,6 +72,7 @@ func TestSlaveMeasuresTheSilenceOfAWorkingMasterFromTheEndOfItsLease(t *testing.
 	}
 }
 
+// The slave already measures its master's silence. A new measurement would erase the marker that the test sets.
 func TestMeasurementOfASilenceIsNotStartedAgain(t *testing.T) {
 	r := silentMasterRig(t)
 	r.gaps.silence.StalledPeer = "stalled"
@@ -80,6 +83,8 @@ func TestMeasurementOfASilenceIsNotStartedAgain(t *testing.T) {
 	}
 }
 
+// The master loses its role, some time after the last packet from a peer. It measures the gap for the status only if
+// the lack of contact was the cause.
 func TestMasterMeasuresItsOwnSilenceIfThatEndsItsTerm(t *testing.T) {
 	for _, c := range []struct {
 		name  string
@@ -107,6 +112,8 @@ func TestMasterMeasuresItsOwnSilenceIfThatEndsItsTerm(t *testing.T) {
 	}
 }
 
+// This instance lost its term after 3.5 s without packets, and 2.5 s more have passed. The view reports that gap of 6 s
+// once the same peers answer again, or if a stall explains it.
 func TestOwnSilenceIsReportedWhenEarlierPeersAreBack(t *testing.T) {
 	slaveIsBack := func(r *rig) { r.renewContact(r.b) }
 	stalledFor := func(d time.Duration) func(*rig) {
@@ -138,6 +145,7 @@ func TestOwnSilenceIsReportedWhenEarlierPeersAreBack(t *testing.T) {
 	}
 }
 
+// The view has an earlier gap of a minute. A new silence has begun, and is not over yet.
 func TestReportedSilenceStaysUntilTheNextOneIsMeasured(t *testing.T) {
 	r := ownSilenceRig(t)
 	r.gaps.result.Length = time.Minute
@@ -148,6 +156,7 @@ func TestReportedSilenceStaysUntilTheNextOneIsMeasured(t *testing.T) {
 	}
 }
 
+// This instance has lost its term in a silence, which an answer of b now ends. The cases vary the peer c.
 func TestReportedSilenceNamesAPeerThatWasStalledDuringIt(t *testing.T) {
 	flagged := func(r *rig) { r.c.Flags |= heartbeat.FlagStalled }
 	isBack := func(r *rig) { r.renewContact(r.c) }
@@ -168,6 +177,7 @@ func TestReportedSilenceNamesAPeerThatWasStalledDuringIt(t *testing.T) {
 	}
 }
 
+// The master has been silent for 6 s. The measured length stays 0 until the silence is over.
 func TestSilenceOfTheMasterEndsOnlyWithItsOwnPacket(t *testing.T) {
 	masterIsBack := func(r *rig) { r.master.heardAt = r.now }
 	stalled := func(r *rig) { r.gaps.stalledUntil = r.now }
@@ -188,6 +198,7 @@ func TestSilenceOfTheMasterEndsOnlyWithItsOwnPacket(t *testing.T) {
 	}
 }
 
+// This slave measures its master's silence, and wins an election. It records whether the silence was the cause.
 func TestInstanceSucceedsASilentMasterOnlyByAClaimAfterThatSilence(t *testing.T) {
 	resigned := func(r *rig) {
 		r.handleResignation(&heartbeat.Resignation{Instance: r.master.Instance, Epoch: 7}, CauseStop)
@@ -210,6 +221,8 @@ func TestInstanceSucceedsASilentMasterOnlyByAClaimAfterThatSilence(t *testing.T)
 	}
 }
 
+// This instance has replaced a master that was silent for 6 s, and is now back as a slave. The failover was needless,
+// so the view reports the gap.
 func TestSuccessorReportsTheSilenceOfAMasterThatReturnsAndGivesWay(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"the old master has given way", 6 * time.Second, unchanged},

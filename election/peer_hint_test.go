@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// A hint is an address at which a peer may be. It gets one heartbeat every 5 s, and never two copies of one.
 func TestHintedAddressGetsAnOccasionalHeartbeatWhileItIsSilent(t *testing.T) {
 	hinted := rigAddr(0x30)
 	tried := func(r *rig) { r.broadcast(heartbeat.KindHeartbeat) }

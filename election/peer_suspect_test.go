@@ -10,6 +10,7 @@ import (
 // withTwoRetries leaves no time for a query about the master.
 func withTwoRetries(r *rig) { r.cfg.Retries = 2 }
 
+// The master has been silent for 4 of its 5 s. The slave asks its peers, with a heartbeat, whether they still hear it.
 func TestSlaveQueriesItsPeersOneIntervalBeforeTheMasterTimesOut(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave", true, unchanged},
@@ -55,6 +56,7 @@ func TestMasterThatHasNeverReceivedAPacketSendsNoQuery(t *testing.T) {
 	}
 }
 
+// After 4 s of silence, a slave asks its peers about its master, and a master asks whether they still hear it.
 func TestMasterRepeatsItsQueryMoreOftenThanASlave(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"a slave", 3, unchanged},
@@ -92,6 +94,8 @@ func TestPacketsCarryTheQueryUntilItIsAnswered(t *testing.T) {
 	}
 }
 
+// The peer b asks whether the master is alive, and names the last packet of it that it knows. The answer is a
+// heartbeat.
 func TestQueryIsAnsweredIfEitherSideIsMasterOrThereIsNews(t *testing.T) {
 	hasNews := func(r *rig) { r.followed.Seq++ }
 	for _, c := range []rigCase[bool]{
@@ -114,6 +118,7 @@ func TestQueryIsAnsweredIfEitherSideIsMasterOrThereIsNews(t *testing.T) {
 	}
 }
 
+// The slave has asked its peers about its silent master, and none had news. Its claim then waits 250 ms and not 1 s.
 func TestUnansweredQueryShortensTheWaitForObjections(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"a query for 1 s", 250 * time.Millisecond, unchanged},
@@ -133,6 +138,8 @@ func TestUnansweredQueryShortensTheWaitForObjections(t *testing.T) {
 	}
 }
 
+// Slaves that ask each other about a silent master take over sooner. So a master checks for isolation 1 s before the
+// end of its lease of 4 s.
 func TestIsolatedMasterStopsEarlierIfItsSlavesUseQueries(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"a master", 3 * time.Second, unchanged},
@@ -158,6 +165,8 @@ func withTrustedRefusals(r *rig) {
 	r.cfg.TrustRefusal = true
 }
 
+// The master's host refuses a connection. That proves little if the cache's stream to the master is still open, or if
+// the master runs a command that may outlive it.
 func TestRefusedConnectionStartsASuspicionOnlyIfItSuggestsTheMastersDeath(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the master refuses", true, unchanged},
@@ -195,6 +204,7 @@ func TestSuspectedMasterLosesTheVoteAndNoLongerSeemsAlive(t *testing.T) {
 	}
 }
 
+// The slave suspects that its master is dead, because of a refused connection. A stream is a connection of the cache.
 func TestSuspicionEndsWithAnOpenStreamToTheMasterOrWithItsTerm(t *testing.T) {
 	opens := func(r *rig, to heartbeat.InstanceID) { r.handleStreamChange(Stream{Peer: to, Open: true}) }
 	closes := func(r *rig, to heartbeat.InstanceID) { r.handleStreamChange(Stream{Peer: to}) }
@@ -215,6 +225,7 @@ func TestSuspicionEndsWithAnOpenStreamToTheMasterOrWithItsTerm(t *testing.T) {
 	}
 }
 
+// This instance claims because its master's host has refused a connection. Then the cache connects to that master.
 func TestClearedSuspicionEndsOnlyAClaimThatIsBasedOnIt(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"a claim after the refusal", heartbeat.StateSlave, unchanged},
@@ -232,6 +243,7 @@ func TestClearedSuspicionEndsOnlyAClaimThatIsBasedOnIt(t *testing.T) {
 	}
 }
 
+// A silent peer that refuses connections has stopped, and is not merely cut off. A later connection undoes that sign.
 func TestMasterWithAnOpenStreamNoLongerCountsAsRefusing(t *testing.T) {
 	r := followingRig(t)
 	withRefusingMaster(r)
@@ -256,6 +268,8 @@ func TestSlaveIsFlaggedConnectedWhileItHasAStreamToAMaster(t *testing.T) {
 	}
 }
 
+// This instance claims because its master's host has refused a connection. It drops the suspicion if b is still
+// connected to that master after it has seen the claim.
 func TestClaimAfterARefusalYieldsToAPeerThatIsStillConnected(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer has seen the claim", false, unchanged},
@@ -279,6 +293,7 @@ func TestClaimAfterARefusalYieldsToAPeerThatIsStillConnected(t *testing.T) {
 	}
 }
 
+// The peer b claims because the master's host has refused a connection. The objection is a heartbeat to b.
 func TestInstanceThatKnowsTheMasterToBeAliveObjectsToAClaimAfterARefusal(t *testing.T) {
 	connected := func(vary func(*rig)) func(*rig) { return withAll(withStreamToMaster, vary) }
 	for _, c := range []rigCase[bool]{
@@ -303,6 +318,7 @@ func TestInstanceThatKnowsTheMasterToBeAliveObjectsToAClaimAfterARefusal(t *test
 	}
 }
 
+// The wait is three round trips to the dead master, or a default of 50 ms.
 func TestWaitForObjectionsAfterADeathFollowsTheRoundTrip(t *testing.T) {
 	measured := func(d time.Duration) func(*rig) {
 		return func(r *rig) { r.handleStreamChange(Stream{Peer: r.master.Instance, RoundTrip: d}) }

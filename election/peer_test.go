@@ -8,7 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// An acknowledgement carries only the low 32 bits of a sequence number.
+// An acknowledgement carries only the low 32 bits of a sequence number. The machine sends five packets from the number
+// start on, one a second, and must find the time of each.
 func TestAcknowledgementFindsItsPacketBeyond32Bits(t *testing.T) {
 	cfg := Config{Self: heartbeat.InstanceID{1}, Name: "a", Delay: time.Second, Retries: 5}
 	for _, start := range []uint64{1, 200, 1<<32 - 2, 1 << 32, 1<<32 + 1, 1<<40 - 1} {
@@ -24,6 +25,7 @@ func TestAcknowledgementFindsItsPacketBeyond32Bits(t *testing.T) {
 				m.packetsInUse, m.recipients = 0, nil
 				m.sendEverywhere(heartbeat.KindHeartbeat)
 			}
+
 			for i := range uint64(5) {
 				p := &peer{}
 				m.recordAck(p, uint32(start+i))
@@ -66,6 +68,7 @@ func TestTwoWayContactNeedsALivePeerAndItsAcknowledgement(t *testing.T) {
 	}
 }
 
+// The table has as many departed peers as it may. The peer b has been silent for longer, but has not said goodbye.
 func TestNewPeerReplacesTheInactiveOneThatWasSilentLongest(t *testing.T) {
 	r := slaveRig(t)
 	for i := range byte(maxInactivePeers) {
@@ -124,6 +127,7 @@ func TestSilenceIsReportedUnlessThePeerIsKnownToBeGone(t *testing.T) {
 	}
 }
 
+// The peer b has been silent for a minute. It stays a known peer, moves to the list of missing ones, or is forgotten.
 func TestLongSilentPeerIsForgottenUnlessItIsAVoterThatMayReturn(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"a peer without a vote", "missing", unchanged},
@@ -148,6 +152,7 @@ func TestLongSilentPeerIsForgottenUnlessItIsAVoterThatMayReturn(t *testing.T) {
 	}
 }
 
+// The proof of a death (an obituary) is a secret whose hash the peer has sent in its packets.
 func TestPeerIsProvedDeadOnceAndOnlyByItsOwnSecret(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"the right secret", 1, unchanged},
@@ -250,6 +255,8 @@ func TestPacketIsDroppedIfItWasOvertakenOrItsSenderIsDead(t *testing.T) {
 	}
 }
 
+// The peer b is proved dead, so its packets are dropped. The exception is a goodbye, which another instance sends for
+// it when an operator forgets it.
 func TestDeadPeerLeavesOnlyWithAGoodbyeOnItsBehalf(t *testing.T) {
 	for kind, want := range map[heartbeat.Kind]bool{heartbeat.KindLeave: true, heartbeat.KindHeartbeat: false} {
 		t.Run(fmt.Sprint("kind=", kind), func(t *testing.T) {
@@ -293,6 +300,7 @@ func TestPeerJoinsWithItsFirstPacketAndWhenItReturns(t *testing.T) {
 	}
 }
 
+// A slave backs off when a peer claims. The field asks is the epoch for which the packet requests votes, or 0.
 func TestHeartbeatOfAClaimerThatAsksForVotesCountsAsItsClaim(t *testing.T) {
 	for _, c := range []struct {
 		kind  heartbeat.Kind
@@ -343,6 +351,7 @@ func TestSlaveWaitsOnlyWhileAPeersFirstClaimLasts(t *testing.T) {
 	}
 }
 
+// The peer c was listening, and its next packet says that it is a slave.
 func TestOtherChangesOfStateAreNoAttemptsToBecomeMaster(t *testing.T) {
 	r := slaveRig(t)
 	packet := r.packetFrom(r.c)
@@ -364,6 +373,8 @@ func TestFirstPacketFromAPeerEndsTheSoloStateOnDisk(t *testing.T) {
 	}
 }
 
+// A voter that has just restarted (FlagEmbargo) may still be bound by an earlier vote. Its vote counts only if that one
+// was for this master too.
 func TestVoteCountsIfItIsForThisInstanceAndItsVoterMayGiveIt(t *testing.T) {
 	restarted := func(r *rig) { r.b.Flags |= heartbeat.FlagEmbargo }
 	votedBeforeRestart := func(r *rig) {
@@ -464,6 +475,7 @@ func TestPacketDoesNotMakeAUsedStateDirectoryNew(t *testing.T) {
 	}
 }
 
+// The latest known term has the epoch 7. A claim of the epoch 9 is no term yet.
 func TestLatestTermIsLearnedFromWorkingMastersAndFromReports(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -8,6 +8,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// These constants name the last argument of promote and requestHandover.
+const withForce, withoutForce = true, false
+
 func TestClaimWaitsForObjections(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been announced", true, unchanged},
@@ -23,15 +26,18 @@ func TestClaimWaitsForObjections(t *testing.T) {
 	}
 }
 
+// The last term had the epoch 5. The silent voters may have elected later masters, which a forced one must outrank.
 func TestForcedClaimSkipsTheEpochsThatMissingVotersMayHaveUsed(t *testing.T) {
+	const nextEpoch = 6
+
 	for _, c := range []rigCase[uint64]{
-		{"most voters are away", 6 + forcedEpochGap, func(r *rig) { r.startClaim(claimForced) }},
-		{"the claim is not forced", 6, func(r *rig) { r.startClaim(claimAfterSilence) }},
-		{"a majority is present", 6, func(r *rig) {
+		{"most voters are away", nextEpoch + forcedEpochGap, func(r *rig) { r.startClaim(claimForced) }},
+		{"the claim is not forced", nextEpoch, func(r *rig) { r.startClaim(claimAfterSilence) }},
+		{"a majority is present", nextEpoch, func(r *rig) {
 			r.renewContact(r.b)
 			r.startClaim(claimForced)
 		}},
-		{"no earlier term is known", 6, func(r *rig) {
+		{"no earlier term is known", nextEpoch, func(r *rig) {
 			r.disk.Reigned = 0
 			r.startClaim(claimForced)
 		}},
@@ -69,6 +75,7 @@ func TestClaimIsSentOnlyOnceItsEpochIsStored(t *testing.T) {
 	}
 }
 
+// A claim is announced once its epoch is stored. A later save must not restart its wait.
 func TestWaitForObjectionsBeginsOnlyWithTheSaveOfARunningClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the claim waits for that save", true, unchanged},
@@ -87,6 +94,8 @@ func TestWaitForObjectionsBeginsOnlyWithTheSaveOfARunningClaim(t *testing.T) {
 	}
 }
 
+// A voter that is still writing its vote to disk names the claimer without an epoch. A failed claim emits no-majority,
+// and a change of state.
 func TestClaimWithoutVotesFailsAtItsDeadlineUnlessVotesAreBeingStored(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"no voter has answered", "no-majority state", unchanged},
@@ -106,6 +115,8 @@ func TestClaimWithoutVotesFailsAtItsDeadlineUnlessVotesAreBeingStored(t *testing
 	}
 }
 
+// A claim after a refused connection waits for objections only for timers.Refused, and is sent three times in that
+// time.
 func TestClaimAfterARefusalIsRepeatedWithinItsShortWait(t *testing.T) {
 	r := logRig(t)
 	r.campaign(claimAfterRefusal)
@@ -198,6 +209,7 @@ func (r *rig) competeWithPeer() {
 	r.b.Epoch = 6
 }
 
+// This instance and b claim at the same time. The position 1 ranks b better, and the position 0 (none) ranks it worse.
 func TestClaimGivesWayToABetterOneThatCanWin(t *testing.T) {
 	cannotGetVotes := func(r *rig) {
 		r.useQuorum()
@@ -231,6 +243,8 @@ func TestClaimGivesWayToABetterOneThatCanWin(t *testing.T) {
 	}
 }
 
+// This instance withdraws for the better claim of b. The witness database (cfg.Store) may have voted for it, and is
+// then bound for a timeout. A voter need not wait that out, because its vote for b keeps it from claiming.
 func TestLoserWithoutAVoteAlsoWaitsForTheVoteOfTheDatabaseToExpire(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"it has no vote", rigBackoff + rigPeerTimeout, unchanged},
@@ -243,7 +257,7 @@ func TestLoserWithoutAVoteAlsoWaitsForTheVoteOfTheDatabaseToExpire(t *testing.T)
 			r.competeWithPeer()
 			r.b.Order.Position = 1
 			r.cfg.Store = true
-			r.voters.Seats[0].Node = [4]byte{'d'}
+			r.voters.Seats[0].Node = [4]byte{'d'} // Another machine has the seat of this instance.
 			c.vary(r)
 
 			r.handleCompetingClaim(r.b, &r.b.Packet)
@@ -252,6 +266,7 @@ func TestLoserWithoutAVoteAlsoWaitsForTheVoteOfTheDatabaseToExpire(t *testing.T)
 	}
 }
 
+// This instance claims the epoch 6, and so does b, which ranks worse. A raised epoch is sent only once it is stored.
 func TestBetterClaimOutbidsItsRivalOnceAndOtherwiseRepeatsItself(t *testing.T) {
 	type answer struct {
 		epoch uint64
@@ -280,15 +295,18 @@ func TestBetterClaimOutbidsItsRivalOnceAndOtherwiseRepeatsItself(t *testing.T) {
 	}
 }
 
+// The voter b refuses a claim of the epoch 6, and names the epoch of its last vote.
 func TestClaimRaisesItsEpochIfARefusingVoterHasUsedIt(t *testing.T) {
+	const kept, raised = 6, 7
+
 	for _, c := range []rigCase[uint64]{
-		{"the voter has used the epoch", 7, unchanged},
-		{"the voter has used a lower one", 6, func(r *rig) { r.b.Promise.Epoch = 5 }},
-		{"the vote was for this claim", 6, func(r *rig) { r.b.Promise.Instance = r.cfg.Self }},
-		{"the claim is not stored", 6, func(r *rig) { r.claim.stored = false }},
-		{"the claim is forced", 6, func(r *rig) { r.claim.kind = claimForced }},
-		{"the claim was withdrawn", 6, func(r *rig) { r.withdrawClaim("drained") }},
-		{"the rule is off", 6, func(r *rig) { r.cfg.Off = RuleRaise }},
+		{"the voter has used the epoch", raised, unchanged},
+		{"the voter has used a lower one", kept, func(r *rig) { r.b.Promise.Epoch = 5 }},
+		{"the vote was for this claim", kept, func(r *rig) { r.b.Promise.Instance = r.cfg.Self }},
+		{"the claim is not stored", kept, func(r *rig) { r.claim.stored = false }},
+		{"the claim is forced", kept, func(r *rig) { r.claim.kind = claimForced }},
+		{"the claim was withdrawn", kept, func(r *rig) { r.withdrawClaim("drained") }},
+		{"the rule is off", kept, func(r *rig) { r.cfg.Off = RuleRaise }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t) // The last term had the epoch 5.
@@ -303,6 +321,8 @@ func TestClaimRaisesItsEpochIfARefusingVoterHasUsedIt(t *testing.T) {
 	}
 }
 
+// The voter b refuses each epoch as used, and the claim raises it. Without a limit, two claimers that share the votes
+// would outbid each other for ever.
 func TestClaimOutbidsAVoteThatIsStillBoundOnlyAFewTimes(t *testing.T) {
 	const refusals = maxOutbids + 2
 
@@ -337,7 +357,7 @@ func TestPlainPromoteClaimsOnlyIfThatIsSafe(t *testing.T) {
 		{"a peer has a better copy", false, func(r *rig) { r.awaitsSnapshot = true }},
 		{"an operator must accept a possible loss", false, func(r *rig) {
 			r.syncReplication = true
-			r.cfg.PromoteWait = -1
+			r.cfg.PromoteWait = waitForOperator
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -345,12 +365,13 @@ func TestPlainPromoteClaimsOnlyIfThatIsSafe(t *testing.T) {
 			c.vary(r)
 
 			before := r.claim.epoch
-			r.promote(false)
+			r.promote(withoutForce)
 			c.check(t, "claims", r.claim.epoch > before)
 		})
 	}
 }
 
+// "request" and "withdraw" are packets. Each "state" is the event of a change between slave and claiming.
 func TestForcedPromoteClaimsOrRequestsAHandover(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"there is no master", "state", unchanged},
@@ -363,24 +384,25 @@ func TestForcedPromoteClaimsOrRequestsAHandover(t *testing.T) {
 			c.vary(r)
 			r.clearOutput()
 
-			r.promote(true)
+			r.promote(withForce)
 			r.tickRequest()
 			c.check(t, "sent packets and events", strings.TrimSpace(r.sentKinds()+" "+r.eventTypes()))
 		})
 	}
 }
 
+// A forced promotion lets a winner work without copying missing records. A plain one neither does nor undoes that.
 func TestPlainPromoteDoesNotChangeWhetherAWinnerWaitsForRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it was not forced", true, unchanged},
-		{"it was forced before", false, func(r *rig) { r.promote(true) }},
+		{"it was forced before", false, func(r *rig) { r.promote(withForce) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.winWithAllVotes()
 			c.vary(r)
 
-			r.promote(false)
+			r.promote(withoutForce)
 			c.check(t, "waits for missing records", !r.term.skipCatchUp)
 		})
 	}

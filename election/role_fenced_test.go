@@ -34,6 +34,8 @@ func TestPeerIsBeingFencedWhileACommandRunsForItsNameOrAddress(t *testing.T) {
 	}
 }
 
+// The slave b has requested a handover, to the peer in Resigned.Heir or to any. A fence command runs for c. The master
+// sends b a notice if that is why the request fails.
 func TestFenceNoticeNamesARunningPeerThatWasRequested(t *testing.T) {
 	outcome := func(r *rig) string {
 		r.sendFenceNotice(r.b, r.b.Resigned.Heir)
@@ -61,6 +63,8 @@ func TestFenceNoticeNamesARunningPeerThatWasRequested(t *testing.T) {
 	}
 }
 
+// This slave has requested a handover to any peer. A heartbeat of its master b names c in Resigned.Heir, which means
+// that a fence command runs for c.
 func TestOnlyItsMastersFenceNoticeEndsTheRequestOfASlave(t *testing.T) {
 	outcome := func(r *rig) string {
 		r.handleFenceNotice(&r.b.Packet)
@@ -72,10 +76,10 @@ func TestOnlyItsMastersFenceNoticeEndsTheRequestOfASlave(t *testing.T) {
 
 	for _, c := range []rigCase[string]{
 		{"any successor was requested", "fails for c", unchanged},
-		{"the fenced peer was requested", "fails for c", func(r *rig) { r.requestHandover(r.c.Instance, true) }},
+		{"the fenced peer was requested", "fails for c", func(r *rig) { r.requestHandover(r.c.Instance, withForce) }},
 		{"this instance is fenced", "fails for a", func(r *rig) { r.b.Resigned.Heir = r.cfg.Self }},
 		{"the fenced peer is unknown", "fails for the successor", func(r *rig) { r.b.Resigned.Heir[0] = 9 }},
-		{"another peer was requested", "pending", func(r *rig) { r.requestHandover(r.cfg.Self, true) }},
+		{"another peer was requested", "pending", func(r *rig) { r.requestHandover(r.cfg.Self, withForce) }},
 		{"the heartbeat names no peer", "pending", func(r *rig) { r.b.Resigned = heartbeat.Resignation{} }},
 		{"the packet is a PREPARE", "pending", func(r *rig) { r.b.Kind = heartbeat.KindPrepare }},
 		{"the sender has resigned", "pending", func(r *rig) { r.b.State = heartbeat.StateSlave }},
@@ -84,7 +88,7 @@ func TestOnlyItsMastersFenceNoticeEndsTheRequestOfASlave(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.follow(r.b)
-			r.requestHandover(heartbeat.InstanceID{}, true)
+			r.requestHandover(heartbeat.InstanceID{}, withForce)
 			r.b.Resigned.Heir = r.c.Instance
 			c.vary(r)
 			r.clearOutput()

@@ -7,6 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// The caller of a switchover to b stops waiting. That must not affect another handover that is under way.
 func TestSwitchoverIsAbandonedOnlyByItsOwnCaller(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the caller has ordered it", true, unchanged},
@@ -24,6 +25,8 @@ func TestSwitchoverIsAbandonedOnlyByItsOwnCaller(t *testing.T) {
 	}
 }
 
+// An operator has given up on a switchover to b, and orders one to c. That replaces the first only while b is silent
+// and the work still runs.
 func TestNewSwitchoverReplacesAnAbandonedOneToASilentPeer(t *testing.T) {
 	var order Handover
 
@@ -53,6 +56,7 @@ func TestNewSwitchoverReplacesAnAbandonedOneToASilentPeer(t *testing.T) {
 	}
 }
 
+// A winner has not started its work, so it has nothing to hand over. An order with NoClaimFor makes it resign.
 func TestWinnerThatMustResignStepsDownWithoutAHandover(t *testing.T) {
 	mustResign := Handover{NoClaimFor: time.Minute}
 
@@ -76,7 +80,10 @@ func TestWinnerThatMustResignStepsDownWithoutAHandover(t *testing.T) {
 	}
 }
 
+// A master that must resign, and is neither drained nor being stopped, has failed.
 func TestDrainedMasterWaitsForASuccessorButAFailedOneDoesNot(t *testing.T) {
+	const mustResign = true
+
 	for _, c := range []rigCase[time.Duration]{
 		{"it is drained", time.Minute, (*rig).drain},
 		{"it has failed", 0, unchanged},
@@ -86,11 +93,13 @@ func TestDrainedMasterWaitsForASuccessorButAFailedOneDoesNot(t *testing.T) {
 			r.cfg.HandoverWait = time.Minute
 			c.vary(r)
 
-			c.check(t, "wait for a successor", r.successorDeadline(true)-r.now)
+			c.check(t, "wait for a successor", r.successorDeadline(mustResign)-r.now)
 		})
 	}
 }
 
+// Both voters are silent, so the lease cannot be renewed. A stopping master then needs the rest of it to stop its work,
+// and does not wait for a successor.
 func TestOnlyAStoppingMasterThatNeedsVotesHurriesWithoutAMajority(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is stopping", true, unchanged},
@@ -136,6 +145,7 @@ func (r *rig) nextHandoverStep() string {
 	return "waits"
 }
 
+// The master looks for a successor, and only b is a candidate. A running fence command may yet switch its target off.
 func TestHandoverAsksTheBestPeerThatIsNotBeingFenced(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"there is one candidate", "asks b", unchanged},
@@ -160,6 +170,7 @@ func TestHandoverAsksTheBestPeerThatIsNotBeingFenced(t *testing.T) {
 	}
 }
 
+// The only candidate, b, reports a problem with its address, so it would be no better as master.
 func TestHinderedPeerTakesOverOnlyByNameOrAsALastResort(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master may stay", "fails", unchanged},
@@ -178,6 +189,7 @@ func TestHinderedPeerTakesOverOnlyByNameOrAsALastResort(t *testing.T) {
 	}
 }
 
+// The service of the only candidate, b, is still starting, and may never get ready.
 func TestStartingPeerTakesOverOnlyAsALastResort(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master may stay", "fails", unchanged},
@@ -196,6 +208,7 @@ func TestStartingPeerTakesOverOnlyAsALastResort(t *testing.T) {
 	}
 }
 
+// The only candidate is b. The master has no time to wait unless the case allows it.
 func TestHandoverWaitsForAPeerToGetReadyOnlyWhileTimeIsLeft(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the peer has no records yet", "waits", func(r *rig) {
@@ -220,6 +233,7 @@ func TestHandoverWaitsForAPeerToGetReadyOnlyWhileTimeIsLeft(t *testing.T) {
 	}
 }
 
+// The master has asked its only candidate, b, which is still testing its disk with a write.
 func TestHandoverWaitsForATestWriteIfThereIsNoOtherPeerAndNoHurry(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master may stay", "waits", unchanged},
@@ -245,6 +259,8 @@ func TestHandoverWaitsForATestWriteIfThereIsNoOtherPeerAndNoHurry(t *testing.T) 
 	}
 }
 
+// The successor b needs a second vote. But c has just started and may not vote yet, and the master's own disk has not
+// passed its test write.
 func TestHandoverWaitsUntilEnoughVotersCanElectTheSuccessor(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master may wait", "waits", (*rig).allowWait},
@@ -302,13 +318,14 @@ func TestWaitForASuccessorIsReportedOnce(t *testing.T) {
 	}
 }
 
+// The master b sends PREPARE, which names the wanted successor in Resigned.Heir.
 func TestOnlyAFitSlaveThatItsMasterHasNamedAnswersReady(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"it is fit", "ready", unchanged},
 		{"the master names another peer", "", func(r *rig) { r.b.Resigned.Heir = r.c.Instance }},
 		{"it follows another master", "", func(r *rig) { r.followed.Instance = r.c.Instance }},
 		{"its own work is still stopping", "", func(r *rig) { r.state = heartbeat.StateStopping }},
-		{"it is unhealthy", "", func(r *rig) { r.handleHealth(false) }},
+		{"it is unhealthy", "", func(r *rig) { r.handleHealth(checkFails) }},
 		{"it is at fault", "", func(r *rig) { r.faultReason = removedMessage }},
 		{"it is paused", "", func(r *rig) { r.orderHandover(Handover{NoClaimFor: time.Minute}) }},
 		{"it is stopping", "", func(r *rig) { r.beginStop(CauseStop) }},
@@ -327,6 +344,7 @@ func TestOnlyAFitSlaveThatItsMasterHasNamedAnswersReady(t *testing.T) {
 	}
 }
 
+// The master has asked b to take over, and b answers READY. A peer with FlagEmbargo has just started, and may not vote.
 func TestMasterStopsItsWorkWhenTheAskedPeerIsReadyAndCanWin(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer can win at once", true, unchanged},
@@ -356,6 +374,7 @@ func TestMasterStopsItsWorkWhenTheAskedPeerIsReadyAndCanWin(t *testing.T) {
 	}
 }
 
+// The master has asked b to take over, and waits while b tests its disk. Then b answers READY.
 func TestReadyOfTheAskedPeerEndsTheWaitForItsTestWrite(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer is being asked", true, unchanged},
@@ -397,6 +416,8 @@ func (r *rig) closeLog() {
 	r.handleWorkStopped()
 }
 
+// In a switchover to b, the work has stopped. The master stays draining, and emits EventSeal, so that its cache accepts
+// no more records and b can copy the rest.
 func TestMasterClosesItsLogForTheSuccessorsCacheBeforeItResigns(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the work has stopped", true, unchanged},
@@ -414,6 +435,7 @@ func TestMasterClosesItsLogForTheSuccessorsCacheBeforeItResigns(t *testing.T) {
 	}
 }
 
+// In a handover, the master resigns when its cache reports with Sealed that the log is closed.
 func TestSealedCountsOnlyAsTheAnswerForThePresentTerm(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"it answers this term", heartbeat.StateSlave, unchanged},
@@ -431,6 +453,7 @@ func TestSealedCountsOnlyAsTheAnswerForThePresentTerm(t *testing.T) {
 	}
 }
 
+// In a handover, the master has stopped its work, and waits for b to copy the rest of the log. Then it becomes a slave.
 func TestWaitForTheClosedLogEndsAtItsDeadlineOrWithTheSuccessor(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the successor is copying", false, unchanged},
@@ -468,6 +491,7 @@ func TestResignationNamesOnlyASuccessorThatCanStillTakeOver(t *testing.T) {
 	}
 }
 
+// Sealed.Acked says whether the successor b has acknowledged the whole log. If not, EventSealed has a text about it.
 func TestResigningMasterReportsASuccessorThatLacksPartOfTheLog(t *testing.T) {
 	var acked bool
 
@@ -489,6 +513,8 @@ func TestResigningMasterReportsASuccessorThatLacksPartOfTheLog(t *testing.T) {
 	}
 }
 
+// A stopping voter offers its seat to a spare. Only the next master can change the voters, so a resignation extends the
+// offer.
 func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it offers its seat", true, func(r *rig) { r.offersSeat = true }},
@@ -505,6 +531,7 @@ func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	}
 }
 
+// A packet of c passes a resignation on. The event "master" reports that there is no master any more.
 func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master has resigned", "master", func(r *rig) {
@@ -528,6 +555,7 @@ func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *test
 	}
 }
 
+// This instance has voted for b, and learns that b has resigned.
 func TestResignationOfAForgottenPeerDoesNotFreeTheVoteForIt(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer is known", true, unchanged},
@@ -561,6 +589,7 @@ func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
 	}
 }
 
+// The master has resigned, and named this instance. That lets it claim at once, without waiting for its turn.
 func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been named", true, unchanged},

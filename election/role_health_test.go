@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// These constants name the argument of handleHealth.
+const checkPasses, checkFails = true, false
+
+// A health check passes. If that is a change, the slave clears its turn to claim, so that it is computed anew.
 func TestChangeOfHealthRecomputesTheTurnToClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the check passes again", true, func(r *rig) { r.unhealthy = true }},
@@ -15,7 +19,7 @@ func TestChangeOfHealthRecomputesTheTurnToClaim(t *testing.T) {
 			r.claimTurn.ownTurnAt = r.now + rigDelay
 			c.vary(r)
 
-			r.handleHealth(true)
+			r.handleHealth(checkPasses)
 			c.check(t, "the turn is recomputed", r.claimTurn == claimTurn{})
 		})
 	}
@@ -42,7 +46,7 @@ func TestResumeCancelsOnlyADrainThatStillWaitsForItsSuccessor(t *testing.T) {
 		{"the successor has not answered", true, unchanged},
 		{"the work is stopping", false, (*rig).beginDraining},
 		{"the handover has another cause", false, func(r *rig) { r.handover.cause = CauseSwitchover }},
-		{"the health check fails too", false, func(r *rig) { r.handleHealth(false) }},
+		{"the health check fails too", false, func(r *rig) { r.handleHealth(checkFails) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)

@@ -16,6 +16,7 @@ func (r *rig) stopAsVoter() {
 	r.beginStop(CauseStop)
 }
 
+// The goodbye (leave) is sent three times, because packets may be lost.
 func TestStoppingInstanceEndsItsClaimOrTermBeforeItLeaves(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"it is a slave", "leave leave leave", unchanged},
@@ -35,6 +36,7 @@ func TestStoppingInstanceEndsItsClaimOrTermBeforeItLeaves(t *testing.T) {
 	}
 }
 
+// Until a majority has stored the new list of voters, an election may still need this instance's vote.
 func TestStoppingVoterStaysUntilTheListWithoutItIsStored(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peers have not stored it", true, unchanged},
@@ -46,7 +48,7 @@ func TestStoppingVoterStaysUntilTheListWithoutItIsStored(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.stopAsVoter()
-			r.voters.Seats[0].Node = [4]byte{'d'}
+			r.voters.Seats[0].Node = [4]byte{'d'} // Another machine has the seat of this instance.
 			c.vary(r)
 
 			r.tickLeave()
@@ -55,6 +57,8 @@ func TestStoppingVoterStaysUntilTheListWithoutItIsStored(t *testing.T) {
 	}
 }
 
+// This slave is being stopped, and the other slave c is silent. It delays its stop, because its master b may be stopped
+// too, and needs a majority until its work has ended.
 func TestLastSlaveWaitsOnlyForAMasterThatDependsOnItsVote(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the master depends on it", true, unchanged},
@@ -76,6 +80,8 @@ func TestLastSlaveWaitsOnlyForAMasterThatDependsOnItsVote(t *testing.T) {
 	}
 }
 
+// This slave of b is being stopped. It may leave at once if the slave c knows of that, and can stand in as voter and
+// copy. A Wish of 0 votes announces a stop.
 func TestStoppingSlaveIsReplacedOnlyByAnInformedVoterWithAWholeCopy(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the other slave stays", true, unchanged},
@@ -99,6 +105,8 @@ func TestStoppingSlaveIsReplacedOnlyByAnInformedVoterWithAWholeCopy(t *testing.T
 	}
 }
 
+// This slave's usual wait after a stop is over, and c has no whole copy to stand in with. Its master b is ending its
+// work (draining). A Wish of 0 votes announces that b is being stopped.
 func TestStoppingSlaveWaitsLongerForAMasterThatIsStoppingOrLacksVotesToDrain(t *testing.T) {
 	awaitsSuccessor := func(r *rig) {
 		r.b.State = heartbeat.StateMaster
@@ -132,6 +140,7 @@ func TestStoppingSlaveWaitsLongerForAMasterThatIsStoppingOrLacksVotesToDrain(t *
 	}
 }
 
+// The slave c announces its stop with a Wish of 0 votes, and waits to learn whether this instance stays.
 func TestSlaveAnswersAtOnceWhenAnotherSlaveBeginsToStop(t *testing.T) {
 	var packet heartbeat.Packet
 
@@ -193,6 +202,7 @@ func TestStoppingInstanceStaysWhileItHasTheOnlyWholeCopy(t *testing.T) {
 	}
 }
 
+// This instance is being stopped, and has the only whole copy of the cache. The peer b is silent, so c decides.
 func TestStoppingInstanceKeepsItsCopyOnlyForAPeerThatMayStillWantIt(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer is silent", false, func(r *rig) { r.silence(r.c) }},

@@ -25,6 +25,7 @@ func TestTermRecordsWhetherItWasWonInIsolation(t *testing.T) {
 	}
 }
 
+// Each result has the form "state: events".
 func TestWinnerStartsItsWorkOnlyWithALeaseAndANetwork(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"it has both", "master: state promoted", unchanged},
@@ -47,6 +48,8 @@ func TestWinnerStartsItsWorkOnlyWithALeaseAndANetwork(t *testing.T) {
 	}
 }
 
+// mayWorkUntil is the end of the right to work (the guard) that the caller was last given. Once that has passed, the
+// term ends even if the lease is still valid.
 func TestTermEndsWithTheGuardThatTheCallerHasSeen(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"the guard is open", heartbeat.StateMaster, unchanged},
@@ -63,12 +66,14 @@ func TestTermEndsWithTheGuardThatTheCallerHasSeen(t *testing.T) {
 	}
 }
 
+// The master gets votes for a heartbeat at sentAt, and sends another one interval later, which nobody has answered.
 func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
 	const sentAt = time.Hour
+	const lease = rigPeerTimeout * 4 / 5
 
 	for _, c := range []rigCase[time.Duration]{
-		{"no votes are needed", sentAt + rigDelay + rigPeerTimeout*4/5, unchanged},
-		{"the latest heartbeat has no votes yet", sentAt + rigPeerTimeout*4/5, (*rig).useQuorum},
+		{"no votes are needed", sentAt + rigDelay + lease, unchanged},
+		{"the latest heartbeat has no votes yet", sentAt + lease, (*rig).useQuorum},
 		{"RuleLease is off", sentAt + rigDelay + rigPeerTimeout*11/10, func(r *rig) { r.cfg.Off = RuleLease }},
 		{"RuleGuard is off", math.MaxInt64, func(r *rig) { r.cfg.Off = RuleGuard }},
 	} {
@@ -84,6 +89,7 @@ func TestLeaseCountsFromTheLastHeartbeatThatHasTheVotesItNeeds(t *testing.T) {
 	}
 }
 
+// The master of the epoch 5 learns of a term with the epoch 6, so it needs the epoch 7. The result is 0 while it waits.
 func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {
 	restartVoters := func(r *rig) {
 		for _, p := range r.peers {
@@ -118,6 +124,7 @@ func TestMasterChoosesAGreaterEpochOnceItsVotersCanGrantIt(t *testing.T) {
 	}
 }
 
+// The master raises its epoch from 5 to 6.
 func TestMasterUsesAGreaterEpochOnlyOnceItIsStored(t *testing.T) {
 	for _, c := range []rigCase[uint64]{
 		{"the write is under way", 5, unchanged},
@@ -135,6 +142,7 @@ func TestMasterUsesAGreaterEpochOnlyOnceItIsStored(t *testing.T) {
 	}
 }
 
+// A forced master needs no votes. Once it has those of a majority, it depends on them like any other.
 func TestForcedMasterBecomesNormalOnceItWorksWithAMajority(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a majority votes for it", true, unchanged},

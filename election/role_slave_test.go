@@ -41,6 +41,8 @@ func TestNewInstanceListensForItsWholeTime(t *testing.T) {
 	}
 }
 
+// The master's host refuses a connection, so this slave claims, which is the event "state". The event "master" reports
+// that the master is gone.
 func TestSuspectedMasterIsReportedGoneOnlyAfterItsTimeout(t *testing.T) {
 	type takeover struct {
 		events string
@@ -65,10 +67,12 @@ func TestSuspectedMasterIsReportedGoneOnlyAfterItsTimeout(t *testing.T) {
 	}
 }
 
+// This slave lacks the last record, so its settings would make it wait for an operator. But the master has resigned in
+// its favour.
 func TestNamedSuccessorDoesNotWaitForAnOperator(t *testing.T) {
 	r := logRig(t) // All logs end at record 10.
 	r.syncReplication = true
-	r.cfg.PromoteWait = -1
+	r.cfg.PromoteWait = waitForOperator
 	r.seeResignationFor(r.cfg.Self, rigRecord(11))
 	r.noMasterSince -= 2 * rigPeerTimeout
 	r.clearOutput()
@@ -79,6 +83,7 @@ func TestNamedSuccessorDoesNotWaitForAnOperator(t *testing.T) {
 	}
 }
 
+// Slaves claim one slot of time apart. A peer with a position goes before this slave, which has none.
 func TestSlaveTakesTheSlotOfItsRank(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"one peer goes first", 1, unchanged},
@@ -142,6 +147,8 @@ func TestOnlyEligibleSlavesInContactRankAhead(t *testing.T) {
 	}
 }
 
+// The machine on which `interlok-ha init` was run has the service's files. So an instance that has joined later does
+// not claim at its first turn.
 func TestJoinedInstanceLeavesTheFirstElectionToTheMachineOfInit(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"the election is the first", heartbeat.StateSlave, func(r *rig) { r.disk.Reigned = 0 }},
@@ -169,6 +176,8 @@ func (r *rig) missingCandidateText() string {
 	return text
 }
 
+// The master of a synchronous cache is gone, and this slave may lack records. The result is its message to the
+// operator.
 func TestSlaveThatMustWaitForEverCallsForAnOperator(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"no copy is sure", "no instance surely holds all that was acknowledged", unchanged},
@@ -181,7 +190,7 @@ func TestSlaveThatMustWaitForEverCallsForAnOperator(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.syncReplication = true
-			r.cfg.PromoteWait = -1
+			r.cfg.PromoteWait = waitForOperator
 			c.vary(r)
 			r.clearOutput()
 
@@ -190,6 +199,7 @@ func TestSlaveThatMustWaitForEverCallsForAnOperator(t *testing.T) {
 	}
 }
 
+// All instances are drained, and there has long been no master. The result is the message to the operator, if any.
 func TestSlaveExplainsOnceWhyNoInstanceBecomesMaster(t *testing.T) {
 	const allDrained, other = "all instances are drained", "no instance may become master"
 
@@ -207,7 +217,7 @@ func TestSlaveExplainsOnceWhyNoInstanceBecomesMaster(t *testing.T) {
 		}},
 		{"this instance is unhealthy instead", other, func(r *rig) {
 			r.resume()
-			r.handleHealth(false)
+			r.handleHealth(checkFails)
 		}},
 		{"the cluster awaits its members", "", func(r *rig) {
 			r.cfg.Founding = FoundNever
@@ -227,6 +237,7 @@ func TestSlaveExplainsOnceWhyNoInstanceBecomesMaster(t *testing.T) {
 	}
 }
 
+// The first slave may claim after the wait, and each further one a slot later.
 func TestClaimScheduleBeginsWhenTheMasterIsFoundGone(t *testing.T) {
 	type schedule struct{ wait, slot time.Duration }
 	const slot = rigDelay / 5
@@ -270,6 +281,8 @@ func TestOtherSlavesWaitForTheNamedSuccessor(t *testing.T) {
 	}
 }
 
+// This instance still has to listen for a master for one timeout before it may claim. It has heard the master b
+// meanwhile.
 func TestListeningEndsEarlyOnlyWithTheDeathOfAMasterThatWasHeard(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"that master has died", 0, (*rig).seeDeath},
@@ -309,6 +322,7 @@ func TestSlaveClaimsOnlyOnceItsOwnVoteIsFree(t *testing.T) {
 	}
 }
 
+// This instance expects peers, and has received no packet since its start. It waits up to a minute for them.
 func TestNewInstanceReportsOnceThatItWaitsForItsPeers(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"no packet has arrived", "alone", unchanged},
@@ -342,6 +356,7 @@ func TestNewInstanceReportsOnceThatItWaitsForItsPeers(t *testing.T) {
 	}
 }
 
+// The settings name only b as a voter. The result says whether this instance may become master.
 func TestConfiguredVotersLimitTheCandidatesOnlyWithAQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"there is no quorum", true, unchanged},
@@ -357,6 +372,7 @@ func TestConfiguredVotersLimitTheCandidatesOnlyWithAQuorum(t *testing.T) {
 	}
 }
 
+// A paused instance may not become master. With a quorum, it would have to store its claim.
 func TestFailedSavePausesAnInstanceOnlyWithAQuorum(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"there is no quorum", "", unchanged},
@@ -387,6 +403,7 @@ func TestRemovedInstanceIsPausedOnlyAfterItsTerm(t *testing.T) {
 	}
 }
 
+// This voter is being stopped, and offers its seat to a spare. A paused instance may not become master.
 func TestStoppingVoterIsPausedUnlessItIsMasterOrHasTheOnlyWholeCopy(t *testing.T) {
 	loseSeat := func(r *rig) { r.voters.Seats[0].Node = [4]byte{'d'} }
 
@@ -448,6 +465,8 @@ func (r *rig) claimsAfterRefusal() {
 	r.c.Master = r.followed.Sighting
 }
 
+// The peer c claims, after a silence of the master or after a refused connection. The result says where the master's
+// heartbeat goes.
 func TestMasterObjectsToAClaimWithOneHeartbeat(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the claim follows a silence", "to all", unchanged},
@@ -465,6 +484,8 @@ func TestMasterObjectsToAClaimWithOneHeartbeat(t *testing.T) {
 	}
 }
 
+// The peer c claims against the master b, and the result says where this slave's objection goes. After a refused
+// connection, an earlier heartbeat proves nothing, but an open stream of the cache does.
 func TestSlaveObjectsToAClaimIfItKnowsThatTheMasterIsAlive(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the claim follows a silence", "to all", unchanged},
@@ -487,6 +508,7 @@ func TestSlaveObjectsToAClaimIfItKnowsThatTheMasterIsAlive(t *testing.T) {
 	}
 }
 
+// The peer c claims for the first time. This slave postpones its own claim if c can win.
 func TestSlaveWaitsOnlyForAClaimThatMaySucceed(t *testing.T) {
 	cannotGetVotes := func(r *rig) {
 		r.useQuorum()
@@ -561,9 +583,10 @@ func TestClaimsAndMastersAreOrderedByTheirFirstDifference(t *testing.T) {
 			}
 		})
 	}
+
 	for i, c := range []struct{ greater, lower masterRank }{
-		{masterRank{false, 2, one}, masterRank{false, 1, two}},
-		{masterRank{false, 2, two}, masterRank{false, 2, one}},
+		{masterRank{epoch: 2, instance: one}, masterRank{epoch: 1, instance: two}},
+		{masterRank{epoch: 2, instance: two}, masterRank{epoch: 2, instance: one}},
 	} {
 		t.Run(fmt.Sprint("masters=", i), func(t *testing.T) {
 			if !c.greater.outranks(c.lower) || c.lower.outranks(c.greater) || c.lower.outranks(c.lower) {

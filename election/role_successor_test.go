@@ -7,6 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// An operator requests a handover to c. A master sends PREPARE to c, and a slave sends REQUEST to its master, which
+// accepts only a signed or forced one.
 func TestRequestIsCarriedOutOrForwardedToAMasterThatAcceptsIt(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"this instance is master", "prepare", (*rig).leadWithAllVotes},
@@ -23,7 +25,7 @@ func TestRequestIsCarriedOutOrForwardedToAMasterThatAcceptsIt(t *testing.T) {
 			c.vary(r)
 			r.clearOutput()
 
-			r.requestHandover(r.c.Instance, false)
+			r.requestHandover(r.c.Instance, withoutForce)
 			r.tickRequest()
 			c.check(t, "sent packets", r.sentKinds())
 		})
@@ -41,7 +43,7 @@ func TestRequestIsRepeatedOnlyBrieflyAndToTheSameMaster(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.follow(r.b)
-			r.requestHandover(r.cfg.Self, true)
+			r.requestHandover(r.cfg.Self, withForce)
 			c.vary(r)
 			r.clearOutput()
 
@@ -51,6 +53,7 @@ func TestRequestIsRepeatedOnlyBrieflyAndToTheSameMaster(t *testing.T) {
 	}
 }
 
+// The slave b requests a handover to c. It repeats its packet, which must not start a failed handover again.
 func TestMasterAcceptsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
 	refuse := func(r *rig, successor *peer) {
 		r.refusedRequest = handoverRequest{master: r.b.Instance, successor: successor.Instance, expiresAt: r.now + 1}
@@ -81,6 +84,8 @@ func TestMasterAcceptsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
 	}
 }
 
+// With a quorum, a successor has to store its claim, so it first tests its disk. PREPARE requests that with a number in
+// Resigned.Epoch.
 func TestPrepareRequestsATestWriteOnlyWithAQuorum(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"there is a quorum", true, (*rig).useQuorum},
@@ -98,23 +103,30 @@ func TestPrepareRequestsATestWriteOnlyWithAQuorum(t *testing.T) {
 	}
 }
 
+// Before a handover, the master b asks this slave to test its disk with a write. Each case has completed one such
+// write.
 func TestTestWriteCountsForOneHandoverOfOneMaster(t *testing.T) {
+	const earlierHandover, thisHandover = 6, 7
+
 	for _, c := range []rigCase[bool]{
-		{"it was for this handover", true, func(r *rig) { r.ensureTestWrite(r.b, 7) }},
-		{"it was for an earlier handover", false, func(r *rig) { r.ensureTestWrite(r.b, 6) }},
-		{"it was for another master", false, func(r *rig) { r.ensureTestWrite(r.c, 7) }},
+		{"it was for this handover", true, func(r *rig) { r.ensureTestWrite(r.b, thisHandover) }},
+		{"it was for an earlier handover", false, func(r *rig) { r.ensureTestWrite(r.b, earlierHandover) }},
+		{"it was for another master", false, func(r *rig) { r.ensureTestWrite(r.c, thisHandover) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			c.vary(r)
 
 			r.storeState()
-			c.check(t, "the test write is done", r.ensureTestWrite(r.b, 7))
+			c.check(t, "the test write is done", r.ensureTestWrite(r.b, thisHandover))
 		})
 	}
 }
 
+// The master b has asked this slave to test its disk with a write before it takes over.
 func TestSuccessorSendsReadyOnceWhenItsTestWriteIsDone(t *testing.T) {
+	const handoverNumber = 7
+
 	for _, c := range []rigCase[string]{
 		{"the write is done", "ready", unchanged},
 		{"only an earlier write is done", "", func(r *rig) { r.disk.storedSeq-- }},
@@ -125,7 +137,7 @@ func TestSuccessorSendsReadyOnceWhenItsTestWriteIsDone(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
 			r.follow(r.b)
-			r.ensureTestWrite(r.b, 7)
+			r.ensureTestWrite(r.b, handoverNumber)
 			r.disk.storedSeq = r.testWrite.saveSeq
 			c.vary(r)
 			r.clearOutput()
@@ -136,6 +148,7 @@ func TestSuccessorSendsReadyOnceWhenItsTestWriteIsDone(t *testing.T) {
 	}
 }
 
+// The master has asked b to take over. A packet of b says, in the field Resigned, that it is still testing its disk.
 func TestWorkingMasterExtendsItsWaitOnlyForTheTestWriteOfTheAskedPeer(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the asked peer is writing", true, unchanged},

@@ -11,43 +11,50 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A slave repeats a request that it forwards. The master reports one failure, and one start if it succeeds later.
+// The slave a keeps requesting a handover to a peer that is absent. The master reports one start and one failure for
+// all those packets.
 func TestRepeatedRequestForAHandoverIsReportedOnce(t *testing.T) {
+	const absent = 0x77
+
 	w, n, a, b := masterWithSlaves(t, signed)
 	n.holdWork = true
-	none := func(p *heartbeat.Packet) { p.Resigned = heartbeat.Resignation{Heir: id(0x77)} }
-	pass := func() {
+	toAbsentPeer := func(p *heartbeat.Packet) { p.Resigned = heartbeat.Resignation{Heir: id(absent)} }
+	repeatRequestForASecond := func() {
 		for range 20 {
-			a.send(heartbeat.KindRequest, none)
+			a.send(heartbeat.KindRequest, toAbsentPeer)
 			w.run(50 * time.Millisecond)
 		}
 	}
-	count := func(want int) {
+	wantReports := func(want int) {
 		t.Helper()
 		begun, failed := countEvents(n, election.EventHandover), countEvents(n, election.EventHandoverFails)
 		if begun != want || failed != want {
 			t.Errorf("told of %d hand-overs and %d that failed, want %d", begun, failed, want)
 		}
 	}
+
 	n.clear()
-	pass()
-	count(1)
-	b.send(heartbeat.KindRequest, none) // The request of another slave is reported separately.
-	n.step(election.Handover{To: id(0x77)})
-	count(3)
+	repeatRequestForASecond()
+	wantReports(1)
+
+	b.send(heartbeat.KindRequest, toAbsentPeer) // The request of another slave is reported separately.
+	n.step(election.Handover{To: id(absent)})
+	wantReports(3)
+
 	w.run(200 * time.Millisecond)
-	pass() // So is the next request of the first slave.
-	count(4)
+	repeatRequestForASecond() // So is the next request of the first slave.
+	wantReports(4)
 	n.clear()
+
 	// The same request succeeds once the named peer is there.
-	c := w.slave(0x77)
-	c.p.Flags = heartbeat.FlagCandidate
-	c.send(heartbeat.KindHeartbeat)
-	a.send(heartbeat.KindRequest, none)
-	c.send(heartbeat.KindReady)
+	successor := w.slave(absent)
+	successor.p.Flags = heartbeat.FlagCandidate
+	successor.send(heartbeat.KindHeartbeat)
+	a.send(heartbeat.KindRequest, toAbsentPeer)
+	successor.send(heartbeat.KindReady)
 	n.wantState(draining)
 	if countEvents(n, election.EventHandover) != 1 {
-		t.Errorf("told %q", n.eventTypes())
+		t.Errorf("events = %q, want one handover", n.eventTypes())
 	}
 }
 
@@ -58,11 +65,12 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	w.run(delay)
 	n.step(election.Promote{Force: true})
 	n.clear()
-	m := w.fake(high).masterOfEpoch(4)
-	m.send(heartbeat.KindHeartbeat)
+
+	existing := w.fake(high).masterOfEpoch(4)
+	existing.send(heartbeat.KindHeartbeat)
 	n.want(slave, sent("withdraw request"), emitted("peer.joined state master"), guardClosed)
 	if p := n.lastSent(heartbeat.KindRequest); p.Resigned.Heir != n.cfg.Self {
-		t.Errorf("asks for %v", p.Resigned.Heir)
+		t.Errorf("asks for a handover to %v, want to itself", p.Resigned.Heir)
 	}
 
 	// Two forced claims do not yield to each other: both were ordered.
@@ -70,32 +78,34 @@ func TestForcedClaimYieldsToAMasterButNotToAForcedClaim(t *testing.T) {
 	n = w.node(me)
 	w.run(delay)
 	n.step(election.Promote{Force: true})
-	c := w.fake(low).claimEpoch(9)
-	c.p.Flags |= heartbeat.FlagForced
-	c.send(heartbeat.KindClaim)
+	rival := w.fake(low).claimEpoch(9)
+	rival.p.Flags |= heartbeat.FlagForced
+	rival.send(heartbeat.KindClaim)
 	n.wantState(claiming)
 }
 
-// The voter cannot grant a lower epoch any more, so the master's lease would run out.
+// The master raises its epoch to 41, but the voter that it depends on has granted 50 to a failed claim. That voter
+// cannot grant a lower epoch any more, so the master goes on to 51.
 func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
-	w, n, a, b := masterWithSlaves(t, quorum(2))
-	b.live, b.grants = false, false
-	a.grants = false
-	a.p.MaxEpoch = 40
-	a.send(heartbeat.KindHeartbeat) // a term with epoch 40 is known
+	w, n, voter, absent := masterWithSlaves(t, quorum(2))
+	absent.live, absent.grants = false, false
+	voter.grants = false
+
+	voter.p.MaxEpoch = 40
+	voter.send(heartbeat.KindHeartbeat) // a term with epoch 40 is known
 	if p := n.lastSent(heartbeat.KindHeartbeat); p.Asks != 41 {
 		t.Fatalf("asks for epoch %d, want 41", p.Asks)
 	}
 
-	a.p.Promise.Epoch = 50 // what it granted to a claim that failed
-	a.p.Promise.Seq = 0
-	a.send(heartbeat.KindHeartbeat)
+	voter.p.Promise.Epoch = 50 // what it granted to a claim that failed
+	voter.p.Promise.Seq = 0
+	voter.send(heartbeat.KindHeartbeat)
 	w.run(flight)
 	if p := n.lastSent(heartbeat.KindHeartbeat); p.Asks != 51 {
 		t.Fatalf("asks for epoch %d, want 51", p.Asks)
 	}
 
-	a.grants = true
+	voter.grants = true
 	w.run(2 * delay)
 	n.wantState(master)
 	if n.guard.Epoch != 51 {
@@ -103,11 +113,13 @@ func TestRaisedEpochExceedsAVoteForAFailedClaim(t *testing.T) {
 	}
 }
 
-// A store may have seen the rival's token, which may be the greater one.
+// A second master with the same epoch 1 sends one heartbeat. A store may have seen the rival's token, which may be the
+// greater one.
 func TestMasterRaisesItsEpochAfterAnEqualRivalFallsSilent(t *testing.T) {
 	w, n, _, _ := masterWithSlaves(t)
-	x := w.fake(low - 1).masterOfEpoch(1)
-	x.send(heartbeat.KindHeartbeat)
+	rival := w.fake(low - 1).masterOfEpoch(1)
+
+	rival.send(heartbeat.KindHeartbeat)
 	w.run(2 * down)
 	n.wantState(master)
 	if n.guard.Epoch != 2 {
@@ -116,18 +128,20 @@ func TestMasterRaisesItsEpochAfterAnEqualRivalFallsSilent(t *testing.T) {
 }
 
 func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
+	// This instance has voted for a peer, so it may not claim.
 	w, n, _ := slaveWithMaster(t, quorum(2))
 	w.run(down)
-	c := w.fake(low).claimEpoch(8)
-	c.p.Quorum = 2
-	c.send(heartbeat.KindClaim)
-	if n.kinds() == "" || n.lastSent(heartbeat.KindGrant).Promise.Instance != c.id() {
+	claimer := w.fake(low).claimEpoch(8)
+	claimer.p.Quorum = 2
+	claimer.send(heartbeat.KindClaim)
+	if n.kinds() == "" || n.lastSent(heartbeat.KindGrant).Promise.Instance != claimer.id() {
 		t.Fatal("no promise was given")
 	}
 
 	n.step(election.Promote{})
 	n.wantState(slave)
 
+	// This one has just started, and may still be bound by a long vote from before (the embargo).
 	w = newWorld(t)
 	n = w.node(me, quorum(2), saved(election.State{Promise: 10 * down}))
 	w.run(2 * down)
@@ -137,12 +151,14 @@ func TestPlainPromoteRespectsAPromisedVoteAndTheEmbargo(t *testing.T) {
 	n.wantState(slave)
 }
 
+// A peer with the same id and name puts this instance into the state fault.
 func TestForcedPromoteOverridesAFault(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
 	clone := w.slave(low)
 	clone.p.Node, clone.p.Name, clone.p.Quorum = n.cfg.Node, n.cfg.Name, 2
 	n.runUntil(fault, down)
+
 	n.step(election.Promote{Force: true})
 	n.wantState(claiming)
 
@@ -169,12 +185,14 @@ func TestForcedPromoteWorksDuringAClaim(t *testing.T) {
 	n.wantState(master)
 }
 
-// The other voter claims again and again, so one of its claims may arrive while the forced one is still being saved.
+// A forced claim does not give its vote to a rival. The other voter claims again and again, so one of its claims may
+// arrive while the forced one is still being saved.
 func TestForcedKeepsItsVote(t *testing.T) {
 	w, n, _ := slaveWithMaster(t, quorum(2))
 	other := w.slave(low)
 	other.p.Quorum = 2
 	n.runUntil(claiming, 3*down)
+
 	n.holdSave = true
 	n.step(election.Promote{Force: true})
 	other.claimEpoch(20).send(heartbeat.KindClaim)
@@ -185,10 +203,12 @@ func TestForcedKeepsItsVote(t *testing.T) {
 	n.runUntil(master, 2*delay)
 }
 
+// The master is silent. Around this slave's turn to claim, a health check passes every 10 ms.
 func TestPassingHealthChecksDoNotPostponeAClaim(t *testing.T) {
 	w, n, _ := slaveWithMaster(t)
 	w.slave(low) // goes first, so the turn is a slot away
 	w.run(down - 10*time.Millisecond)
+
 	for range 60 {
 		w.run(10 * time.Millisecond)
 		n.step(election.Health{OK: true})
@@ -198,14 +218,14 @@ func TestPassingHealthChecksDoNotPostponeAClaim(t *testing.T) {
 	}
 }
 
-// A firewall on a slave's own machine makes its sends fail. The window after a query is shorter than the pause between
-// two claims, so it must not run out between two failures: the real master would have to restart its work under a new
-// epoch, for a term of which nobody has heard.
+// A slave claims while a firewall on its machine makes all its sends fail. The short wait for objections must not run
+// out between two failures. Otherwise the real master would have to raise its epoch above a term that nobody has seen.
 func TestClaimThatNeverLeftIsNotWon(t *testing.T) {
-	w, n, m := slaveWithMaster(t)
-	withTraits(m).send(heartbeat.KindHeartbeat)
-	m.live = false
+	w, n, realMaster := slaveWithMaster(t)
+	withTraits(realMaster).send(heartbeat.KindHeartbeat)
+	realMaster.live = false
 	n.runUntil(claiming, 2*down)
+
 	for end := w.now + 3*down; w.now < end; w.run(flight) {
 		for len(n.sent) > 0 {
 			seq := n.sent[0].Seq
@@ -213,7 +233,8 @@ func TestClaimThatNeverLeftIsNotWon(t *testing.T) {
 			n.step(election.SendFailed{Seq: seq})
 		}
 	}
-	if n.disk.Reigned != m.p.Epoch {
+
+	if n.disk.Reigned != realMaster.p.Epoch {
 		t.Errorf("a term with the epoch %d is recorded, though no claim was sent", n.disk.Reigned)
 	}
 	n.runUntil(master, 3*down) // its packets leave again
@@ -243,10 +264,13 @@ func TestStoppingSlaveLeavesAtOnceIfAnotherStays(t *testing.T) {
 	}
 }
 
+// One slave is down, so the master needs the vote of the other. When that one is stopped, it waits a moment in case the
+// whole cluster is being stopped.
 func TestLastSlaveWaitsBrieflyForItsMasterToStop(t *testing.T) {
 	w, _, slaves := threeThatWait(t)
 	slaves[1].frozen = true
 	w.run(2 * down)
+
 	slaves[0].step(election.Stop{})
 	w.run(20 * flight)
 	if slaves[0].hasLeft() {
@@ -280,28 +304,36 @@ func TestSlavesKeepTheMajorityUntilTheMastersWorkHasStopped(t *testing.T) {
 	}
 }
 
+// A peer has the position 1, so this slave is second in the order of takeover. It is first if the peer reports a reason
+// for not being ready. Only a failed health check makes the peer ineligible too.
 func TestUnreadySlaveRanksLastWhateverItsPosition(t *testing.T) {
 	for _, why := range []heartbeat.Reasons{
 		0, heartbeat.ReasonStarting, heartbeat.ReasonCommand, heartbeat.ReasonHealth,
 	} {
 		t.Run(fmt.Sprint("reasons=", why), func(t *testing.T) {
-			w, n, m := slaveWithMaster(t)
-			b := w.fake(low)
-			b.p.Position, b.p.Flags = 1, heartbeat.FlagCandidate
-			b.p.Reasons = why
+			w, n, itsMaster := slaveWithMaster(t)
+			preferred := w.fake(low)
+			preferred.p.Position, preferred.p.Flags = 1, heartbeat.FlagCandidate
+			preferred.p.Reasons = why
 			if why != 0 {
-				b.p.Traits, b.p.Flags = heartbeat.TraitTold|heartbeat.TraitReasons, b.p.Flags|heartbeat.FlagUnhealthy
+				preferred.p.Traits = heartbeat.TraitTold | heartbeat.TraitReasons
+				preferred.p.Flags |= heartbeat.FlagUnhealthy
 			}
-			b.send(heartbeat.KindHeartbeat)
-			m.send(heartbeat.KindHeartbeat)
+			preferred.send(heartbeat.KindHeartbeat)
+			itsMaster.send(heartbeat.KindHeartbeat)
+
 			v := n.m.View(w.now)
-			if got, want := v.Position, map[bool]int{true: 2, false: 1}[why == 0]; got != want {
+			want := 1
+			if why == 0 {
+				want = 2
+			}
+			if got := v.Position; got != want {
 				t.Errorf("beside a slave with position 1 and reasons %b: place %d, want %d", why, got, want)
 			}
 
 			for _, p := range v.Peers {
-				if p.ID == b.id() && (p.Why != why || p.Eligible != (why != heartbeat.ReasonHealth)) {
-					t.Errorf("reasons %b: %+v", why, p)
+				if p.ID == preferred.id() && (p.Why != why || p.Eligible != (why != heartbeat.ReasonHealth)) {
+					t.Errorf("peer = %+v, want the reasons %b, and eligible unless unhealthy", p, why)
 				}
 			}
 		})
@@ -328,13 +360,14 @@ func TestHeartbeatsSayWhyAnInstanceIsNotReady(t *testing.T) {
 	}
 }
 
-// The peers must not take a new master's service for working before its health check has passed.
+// The peers must not take a new master's service for working before its health check has passed. So a master reports
+// that it is starting until then, which a slave does not.
 func TestNewMasterAwaitsItsCheck(t *testing.T) {
-	slaves, slave, _ := slaveWithMaster(t)
+	slaveWorld, slave, _ := slaveWithMaster(t)
 	slave.step(election.Readiness{AwaitsCheck: true})
-	slaves.run(2 * delay)
+	slaveWorld.run(2 * delay)
 	if got := slave.lastSent(heartbeat.KindHeartbeat).Reasons; got != 0 {
-		t.Errorf("a slave sent the reasons %b", got)
+		t.Errorf("a slave sent the reasons %b, want none", got)
 	}
 
 	w, n, _, _ := masterWithSlaves(t)
@@ -365,7 +398,7 @@ func TestUnreadyClaimsLast(t *testing.T) {
 // Unless the operator names a successor, the master also chooses none that is less fit than itself.
 func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 	w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
-	unready := func(why heartbeat.Reasons) {
+	slavesReport := func(why heartbeat.Reasons) {
 		for _, f := range []*fake{a, b} {
 			f.p.Traits, f.p.Reasons = heartbeat.TraitTold|heartbeat.TraitReasons, why
 			f.send(heartbeat.KindHeartbeat)
@@ -373,17 +406,20 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 		w.run(flight)
 		n.clear()
 	}
-	unready(heartbeat.ReasonDisk)
+
+	// With failing disks on both slaves, the handover fails at once.
+	slavesReport(heartbeat.ReasonDisk)
 	if err := n.m.CanHandOver(w.now, heartbeat.InstanceID{}); err != election.ErrNoHeir {
-		t.Errorf("to slaves without a disk: %v", err)
+		t.Errorf("to slaves without a disk: %v, want ErrNoHeir", err)
 	}
 
 	n.step(election.Handover{})
 	if n.eventTypes() != "handover handover.failed" {
-		t.Errorf("to slaves without a disk: %q", n.eventTypes())
+		t.Errorf("to slaves without a disk: %q, want a failed handover", n.eventTypes())
 	}
 
-	unready(heartbeat.ReasonStarting)
+	// A slave that is starting is awaited, until HandoverWait is over.
+	slavesReport(heartbeat.ReasonStarting)
 	n.step(election.Handover{To: b.id()})
 	w.run(delay)
 	if strings.Contains(n.kinds(), "prepare") {
@@ -401,61 +437,70 @@ func TestPlannedHandoverWaitsForAReadySlave(t *testing.T) {
 			n.kinds(), n.eventTypes())
 	}
 	n.step(election.Handover{To: b.id()})
-	unready(0)
+
+	// This time the slaves get ready during the wait.
+	slavesReport(0)
 	w.run(delay)
 	if !strings.Contains(n.kinds(), "prepare") {
 		t.Error("a slave that is ready was not asked")
 	}
 }
 
+// With a quorum, a successor tests its disk with a write before it agrees to take over. Here that takes 10 s.
 func TestMasterWorksOnUntilTheSuccessorsTestWriteIsDone(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
-	b.holdSave = true
-	a.step(election.Handover{To: b.cfg.Self})
-	w.run(10 * time.Second)
-	a.wantState(heartbeat.StateMaster)
+	w, oldMaster, successor, _ := threeMembers(t)
+	successor.holdSave = true
 
-	b.holdSave = false
-	b.step(election.Saved{Seq: b.saveSeq})
-	b.runUntil(heartbeat.StateMaster, delay)
+	oldMaster.step(election.Handover{To: successor.cfg.Self})
+	w.run(10 * time.Second)
+	oldMaster.wantState(heartbeat.StateMaster)
+
+	successor.holdSave = false
+	successor.step(election.Saved{Seq: successor.saveSeq})
+	successor.runUntil(heartbeat.StateMaster, delay)
 }
 
+// The successor never completes the write that tests its disk, so the master gives up and stays.
 func TestFailedHandOverNamesThePeerWhoseDiskHangs(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
-	b.holdSave = true
-	a.step(election.Handover{To: b.cfg.Self})
+	w, oldMaster, successor, _ := threeMembers(t)
+	successor.holdSave = true
+	oldMaster.step(election.Handover{To: successor.cfg.Self})
 	w.run(14 * time.Second)
-	a.wantState(heartbeat.StateMaster)
+	oldMaster.wantState(heartbeat.StateMaster)
 
 	namesDisk := func(e election.Event) bool {
-		return e.Type == election.EventHandoverFails && strings.HasPrefix(e.Detail, "the disk of "+b.cfg.Name+" ")
+		return e.Type == election.EventHandoverFails &&
+			strings.HasPrefix(e.Detail, "the disk of "+successor.cfg.Name+" ")
 	}
-	if !slices.ContainsFunc(a.events, namesDisk) {
-		t.Errorf("the events are %+v", a.events)
+	if !slices.ContainsFunc(oldMaster.events, namesDisk) {
+		t.Errorf("the events are %+v, want a failed handover that names the successor's disk", oldMaster.events)
 	}
 }
 
+// The successor reports a stall, and answers READY only after 1.4 s. The master keeps asking, and then hands over.
 func TestSwitchoverOutlastsAShortPauseOfTheSuccessor(t *testing.T) {
 	for _, order := range []election.Handover{{}, {To: id(low)}} {
 		t.Run(fmt.Sprint("named=", !order.To.IsZero()), func(t *testing.T) {
-			w, n, a, _ := masterWithSlaves(t, waitsForSuccessor)
+			w, n, successor, _ := masterWithSlaves(t, waitsForSuccessor)
 			n.step(order)
 			w.run(700 * time.Millisecond)
-			a.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
+			successor.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Flags |= heartbeat.FlagStalled })
 			w.run(700 * time.Millisecond)
 			n.wantState(master)
 
 			for range 6 {
-				a.send(heartbeat.KindReady)
+				successor.send(heartbeat.KindReady)
 				w.run(100 * time.Millisecond)
 			}
 			if n.state() == master || countEvents(n, election.EventHandoverFails) > 0 {
-				t.Errorf("after %+v the state is %v, with the events %q", order, n.state(), n.eventTypes())
+				t.Errorf("state = %v, events = %q, want a completed handover", n.state(), n.eventTypes())
 			}
 		})
 	}
 }
 
+// No slave answers READY. A switchover then fails, and does so sooner if the successor is drained. A drained master
+// resigns without a successor.
 func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
 	for name, tt := range map[string]struct {
 		order    election.Input
@@ -469,13 +514,16 @@ func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
 		"the master has to go":     {election.Drain{}, 0, delay / 2, slave, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, n, a, _ := masterWithSlaves(t, waitsForSuccessor)
+			w, n, successor, _ := masterWithSlaves(t, waitsForSuccessor)
+
 			n.step(tt.order)
-			a.p.Flags |= tt.flags
-			a.send(heartbeat.KindHeartbeat)
+			successor.p.Flags |= tt.flags
+			successor.send(heartbeat.KindHeartbeat)
 			w.run(tt.within)
+
 			if n.state() != tt.want || countEvents(n, election.EventHandoverFails) != tt.failures {
-				t.Errorf("the state is %v, with the events %q", n.state(), n.eventTypes())
+				t.Errorf("state = %v, events = %q, want %v and %d failed handovers",
+					n.state(), n.eventTypes(), tt.want, tt.failures)
 			}
 		})
 	}
@@ -483,16 +531,19 @@ func TestHandoverGivesUpOnASuccessorThatDoesNotAnswer(t *testing.T) {
 
 func waitsForSuccessor(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down }
 
-// A slave repeats its request for less time than the master would wait for the first successor.
+// The slaves a and b each request a handover to themselves, and never answer READY. The second request makes the first
+// handover fail early. A slave repeats its request for less time than the master would wait for the first successor.
 func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
 	w, n, a, b := masterWithSlaves(t, waitsForSuccessor, func(c *election.Config, _ *election.State) {
 		c.Signed = true
 	})
+
 	for failures, requester := range []*fake{a, b} {
 		for range 12 {
 			requester.send(heartbeat.KindRequest, func(p *heartbeat.Packet) { p.Resigned.Heir = requester.id() })
 			w.run(50 * time.Millisecond)
 		}
+
 		asked := n.lastSent(heartbeat.KindPrepare).Resigned.Heir
 		if asked != requester.id() || countEvents(n, election.EventHandoverFails) != failures {
 			t.Errorf("%v is asked after a request of %v, with the events %q", asked, requester.id(), n.eventTypes())
@@ -500,6 +551,7 @@ func TestAnotherRequestEndsTheWaitForAnAnswer(t *testing.T) {
 	}
 }
 
+// The only candidate has long been silent, so the handover fails at once although the settings allow a wait.
 func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
 	w, n, silent, witness := masterWithSlaves(t, waitsForSuccessor)
 	silent.live = false
@@ -513,11 +565,12 @@ func TestHandOverDoesNotWaitForASilentPeer(t *testing.T) {
 	}
 }
 
+// A slave repeats its request to a master that does not answer, but not for longer than 2 s.
 func TestRequestForHandOverExpires(t *testing.T) {
 	w, n, _ := slaveWithMaster(t, signed)
 	n.step(election.Request{To: n.cfg.Self})
 	w.run(2 * time.Second)
-	n.lastSent(heartbeat.KindRequest)
+	n.lastSent(heartbeat.KindRequest) // This fails the test if none was sent.
 
 	n.clear()
 	w.run(time.Second)
@@ -526,8 +579,8 @@ func TestRequestForHandOverExpires(t *testing.T) {
 	}
 }
 
-// The successor of a planned change must be ready: the work goes on until then,
-// for as long as is allowed.
+// The only successor still copies the cache, or may not vote yet after its start (the embargo). A master that is
+// stopped, drained or ordered to hand over works on until that has ended, even if the successor answers READY.
 func TestHandoverWaitsForSuccessor(t *testing.T) {
 	for name, flag := range map[string]heartbeat.Flags{
 		"copying": heartbeat.FlagCopying,
@@ -542,12 +595,14 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 				w.run(2 * down)
 				a.p.Flags |= flag
 				a.send(heartbeat.KindHeartbeat)
+
 				n.step(order)
 				for range 2 * retries {
 					a.send(heartbeat.KindReady) // as earlier versions do
 					w.run(delay)
 					n.wantState(master)
 				}
+
 				a.p.Flags &^= flag
 				a.send(heartbeat.KindHeartbeat)
 				w.run(n.m.Timers().Prepared)
@@ -556,8 +611,9 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 					t.Errorf("%s, %T: %s is ready, and not taken", name, order, a.p.Name)
 				}
 			}
+
 			// If no successor gets ready, a drained master resigns after the wait, and an unhealthy one at once.
-			w, n, a, b := masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			w, n, a, b := masterWithSlaves(t, waitsForSuccessor)
 			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
 			w.run(2 * delay)
 			n.step(election.Drain{})
@@ -565,10 +621,10 @@ func TestHandoverWaitsForSuccessor(t *testing.T) {
 				t.Errorf("drained after %v, want to wait %v", took, 4*down)
 			}
 
-			w, n, a, b = masterWithSlaves(t, func(c *election.Config, _ *election.State) { c.HandoverWait = 4 * down })
+			w, n, a, b = masterWithSlaves(t, waitsForSuccessor)
 			a.p.Flags, b.p.Flags = a.p.Flags|flag, b.p.Flags|flag
 			w.run(2 * delay)
-			n.step(election.Health{})
+			n.step(election.Health{OK: false})
 			if took := n.runUntil(slave, 5*down); took > delay {
 				t.Errorf("a master whose work fails goes after %v", took)
 			}
@@ -675,16 +731,20 @@ func TestLastInstanceLeavesAtOnceOnlyIfItsCacheIsOnDisk(t *testing.T) {
 	}
 }
 
+// The master hands over to a peer that never claims. It claims again only after the successor's head start and one more
+// timeout, which lets all other slaves go first.
 func TestResignedMasterClaimsLastIfItsSuccessorFallsSilent(t *testing.T) {
-	_, n, a, b := masterWithSlaves(t)
-	b.p.Flags = 0 // is there, and may not be master
-	n.step(election.Handover{To: a.id()})
-	a.send(heartbeat.KindReady)
+	const headStart = 3 * delay
+
+	_, n, successor, bystander := masterWithSlaves(t)
+	bystander.p.Flags = 0 // is there, and may not be master
+	n.step(election.Handover{To: successor.id()})
+	successor.send(heartbeat.KindReady)
 	n.wantState(slave)
 
-	a.live = false
+	successor.live = false
 	took := n.runUntil(claiming, 4*down)
-	if least := 3*delay + down; took < least || took > least+delay/2 {
+	if least := headStart + down; took < least || took > least+delay/2 {
 		t.Errorf("claims after %v, want %v", took, least)
 	}
 }
@@ -719,7 +779,7 @@ func TestMasterCheckEndsInPause(t *testing.T) {
 	n.runUntil(slave, down)
 	w.run(delay)
 	if v := n.m.View(w.now); v.PauseLeft < down || v.Pause != "the health check has failed" {
-		t.Errorf("the pause %q lasts %v", v.Pause, v.PauseLeft)
+		t.Errorf("the pause %q lasts %v, want one for the failed check of at least %v", v.Pause, v.PauseLeft, down)
 	}
 
 	w.run(2 * down)
@@ -728,27 +788,33 @@ func TestMasterCheckEndsInPause(t *testing.T) {
 	}
 }
 
+// The master's check fails during a maintenance, which defers the handover. After the maintenance, the master stays if
+// the check passes within the time Recheck.
 func TestHealthIsCheckedAgainAfterMaintenance(t *testing.T) {
 	for _, recovers := range []bool{true, false} {
 		t.Run(fmt.Sprint("recovers=", recovers), func(t *testing.T) {
 			w, n, _, _ := masterWithSlaves(t)
 			n.step(election.SetMaintenance{For: time.Hour})
-			n.step(election.Health{NoClaimFor: time.Hour, Recheck: 2 * down})
+			n.step(election.Health{OK: false, NoClaimFor: time.Hour, Recheck: 2 * down})
 			w.run(3 * down)
+
+			// The operator ends the maintenance.
 			n.step(election.SetMaintenance{})
 			w.run(down)
 			if recovers {
 				n.step(election.Health{OK: true})
 			}
 			w.run(2 * down)
+
 			if state := n.m.View(w.now).State; (state == heartbeat.StateMaster) != recovers {
-				t.Errorf("recovers %v: the state is %v", recovers, state)
+				t.Errorf("state = %v, want master = %v", state, recovers)
 			}
 		})
 	}
 }
 
-// A master that restarts during maintenance takes its role back only if it finds the cluster running.
+// A master that restarts during maintenance takes its role back only if it finds the cluster running. A peer whose
+// first packet has the state listening has just restarted too.
 func TestWholeClusterRestartsInMaintenance(t *testing.T) {
 	for first, want := range map[heartbeat.State]heartbeat.State{
 		heartbeat.StateSlave:     heartbeat.StateMaster,

@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// The last term had the epoch 7, so the claim has the next one.
 func TestViewOfAClaimerHasTheEpochOfItsClaim(t *testing.T) {
 	r := claimingRig(t, claimAfterSilence)
 
@@ -50,6 +51,7 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 	}
 }
 
+// A master borrows the votes of a witness to commit without its slave. The witness names it in Copy.Sole.
 func TestViewShowsBorrowingWhileAVoterHasLentItsVotes(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a master without lent votes", false, func(r *rig) { r.lead(r.b) }},
@@ -88,6 +90,8 @@ func TestViewExplainsMissingRecordsOnlyForASlaveWithoutAMaster(t *testing.T) {
 	}
 }
 
+// The list of voters has this instance with the mark 1, but its state directory has the mark 2, as after a
+// reinstallation.
 func TestViewIsUnsureIfTheOwnSeatHasAnotherMark(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the seat has another mark", true, unchanged},
@@ -143,6 +147,7 @@ func TestViewListsAsSparesThePeersThatCouldTakeASeat(t *testing.T) {
 	}
 }
 
+// The result is the view's entry for the voter b, whose id may belong to several processes.
 func TestViewNamesAVoterAfterItsListedProcessInContact(t *testing.T) {
 	addRenamed := func(r *rig) *peer {
 		p := r.add("z")
@@ -192,6 +197,7 @@ func TestViewShowsARestoredLogUntilATermAddsToIt(t *testing.T) {
 	}
 }
 
+// This instance was just resumed after a drain. View.Unaware says that a peer may still regard it as drained.
 func TestViewIsUnawareWhileAPeerInContactHasNotAcknowledgedAResume(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"all have acknowledged it", false, unchanged},

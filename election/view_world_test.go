@@ -9,19 +9,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// The master has three peers: one that cannot become master, one with the position 1, and one that has left. Its view
+// describes the first two, until they have long been silent.
 func TestViewOfMaster(t *testing.T) {
-	w, n, a, b := masterWithSlaves(t)
-	b.p.Position = 1
-	b.send(heartbeat.KindHeartbeat)
-	a.p.Flags = 0
-	a.send(heartbeat.KindHeartbeat)
+	w, n, noCandidate, preferred := masterWithSlaves(t)
+	preferred.p.Position = 1
+	preferred.send(heartbeat.KindHeartbeat)
+	noCandidate.p.Flags = 0
+	noCandidate.send(heartbeat.KindHeartbeat)
 	gone := w.fake(high + 1)
 	gone.send(heartbeat.KindHeartbeat)
 	gone.send(heartbeat.KindLeave)
+
 	v := n.m.View(w.now)
 	if v.State != master || v.Epoch != 1 || v.Position != 0 || v.GuardLeft <= 0 || !v.Follow.Instance.IsZero() ||
 		v.Forced {
-		t.Errorf("view %+v", v)
+		t.Errorf("view = %+v, want an elected master of the epoch 1 with an open guard", v)
 	}
 	if len(v.Peers) != 2 {
 		t.Fatalf("%d peers, want 2: who left is not one", len(v.Peers))
@@ -29,47 +32,50 @@ func TestViewOfMaster(t *testing.T) {
 
 	for _, p := range v.Peers {
 		if !p.Confirmed || p.Votes != 1 || p.Age != 0 || p.Addr != address(p.ID[0]) {
-			t.Errorf("peer %+v", p)
+			t.Errorf("peer = %+v, want it confirmed and just heard, with one vote and its address", p)
 		}
 
 		switch p.ID {
-		case a.id():
+		case noCandidate.id():
 			if p.Eligible || p.Position != 0 {
-				t.Errorf("a witness: %+v", p)
+				t.Errorf("a witness: %+v, want it ineligible and without a place", p)
 			}
-		case b.id():
-			if !p.Eligible || p.Position != 1 || p.Set != 1 || p.Name != b.p.Name {
-				t.Errorf("the next: %+v", p)
+		case preferred.id():
+			if !p.Eligible || p.Position != 1 || p.Set != 1 || p.Name != preferred.p.Name {
+				t.Errorf("the next: %+v, want it eligible and in the first place", p)
 			}
 		}
 	}
+
 	v.Peers[0].Name = "x" // shares nothing
 	if n.m.View(w.now).Peers[0].Name == "x" {
 		t.Error("the view shares memory with the machine")
 	}
 
 	w.run(3 * down)
-	a.live, b.live = false, false
+	noCandidate.live, preferred.live = false, false
 	w.run(2*down + delay)
 	if got := len(n.m.View(w.now).Peers); got != 0 {
 		t.Errorf("%d peers after a long silence, want none", got)
 	}
 }
 
+// The slave follows a master of the epoch 7, and is second in the order of takeover, behind a peer with a lower id.
 func TestViewOfSlave(t *testing.T) {
-	w, n, m := slaveWithMaster(t, quorum(2))
-	o := w.fake(low)
-	o.p.Quorum = 2
-	o.send(heartbeat.KindHeartbeat)
-	m.send(heartbeat.KindHeartbeat)
+	w, n, itsMaster := slaveWithMaster(t, quorum(2))
+	otherSlave := w.fake(low)
+	otherSlave.p.Quorum = 2
+	otherSlave.send(heartbeat.KindHeartbeat)
+	itsMaster.send(heartbeat.KindHeartbeat)
 	w.run(delay / 4)
+
 	v := n.m.View(w.now)
 	if v.State != slave || v.Epoch != 0 || v.Position != 2 || v.GuardLeft != 0 || v.FollowAge != delay/4 ||
-		v.Follow != (heartbeat.Sighting{Instance: m.id(), Epoch: 7, Seq: m.p.Seq}) {
-		t.Errorf("view %+v", v)
+		v.Follow != (heartbeat.Sighting{Instance: itsMaster.id(), Epoch: 7, Seq: itsMaster.p.Seq}) {
+		t.Errorf("view = %+v, want the second slave, with its master's last heartbeat", v)
 	}
-	if v.FollowLease != m.p.Lease() {
-		t.Errorf("the master's lease is %v, want %v", v.FollowLease, m.p.Lease())
+	if v.FollowLease != itsMaster.p.Lease() {
+		t.Errorf("the master's lease is %v, want %v", v.FollowLease, itsMaster.p.Lease())
 	}
 
 	// A drained slave has no place in the order of takeover.
@@ -85,7 +91,7 @@ func TestViewOfSlave(t *testing.T) {
 		t.Errorf("resumed: %+v", v)
 	}
 
-	for _, f := range []*fake{o, m} {
+	for _, f := range []*fake{otherSlave, itsMaster} {
 		if v := n.m.View(w.now); !v.Unaware {
 			t.Errorf("before all have answered: %+v", v)
 		}
@@ -95,28 +101,30 @@ func TestViewOfSlave(t *testing.T) {
 		t.Errorf("after all have answered: %+v", v)
 	}
 
-	x := w.node(high+5, quorum(2))
-	if v := x.m.View(w.now); !v.Embargo || v.State != listening {
+	restarted := w.node(high+5, quorum(2))
+	if v := restarted.m.View(w.now); !v.Embargo || v.State != listening {
 		t.Errorf("a restarted voter: %+v", v)
 	}
 }
 
+// Only a master can hand over, only to an eligible peer in contact, and only once at a time.
 func TestCanHandOver(t *testing.T) {
-	var nobody heartbeat.InstanceID
-	w, n, a, b := masterWithSlaves(t)
-	a.p.Flags |= heartbeat.FlagUnhealthy
-	a.send(heartbeat.KindHeartbeat)
+	var anyPeer heartbeat.InstanceID
+	w, n, unhealthy, healthy := masterWithSlaves(t)
+	unhealthy.p.Flags |= heartbeat.FlagUnhealthy
+	unhealthy.send(heartbeat.KindHeartbeat)
 	stranger := w.fake(high + 1)
 	stranger.deaf = true
 	stranger.send(heartbeat.KindHeartbeat)
+
 	for _, c := range []struct {
 		name string
 		to   heartbeat.InstanceID
 		want error
 	}{
-		{"anyone", nobody, nil},
-		{"a peer", b.id(), nil},
-		{"one that may not", a.id(), election.ErrNotEligible},
+		{"anyone", anyPeer, nil},
+		{"a peer", healthy.id(), nil},
+		{"one that may not", unhealthy.id(), election.ErrNotEligible},
 		{"one that hears nobody", stranger.id(), election.ErrNoPeer},
 		{"one unknown", id(1), election.ErrNoPeer},
 		{"itself", n.cfg.Self, election.ErrNoPeer},
@@ -127,19 +135,20 @@ func TestCanHandOver(t *testing.T) {
 			}
 		})
 	}
-	n.step(election.Handover{To: b.id()})
-	if got := n.m.CanHandOver(w.now, nobody); got != election.ErrBusy {
-		t.Errorf("while one is under way: %v", got)
+
+	n.step(election.Handover{To: healthy.id()})
+	if got := n.m.CanHandOver(w.now, anyPeer); got != election.ErrBusy {
+		t.Errorf("while one is under way: %v, want ErrBusy", got)
 	}
 
-	n.step(election.Handover{To: a.id()}) // the first goes on
+	n.step(election.Handover{To: unhealthy.id()}) // the first goes on
 	if n.eventTypes() != "peer.joined handover" {
 		t.Errorf("events %q, want one hand-over", n.eventTypes())
 	}
 
-	_, o, _ := slaveWithMaster(t)
-	if got := o.m.CanHandOver(o.w.now, nobody); got != election.ErrNotMaster {
-		t.Errorf("of a slave: %v", got)
+	_, follower, _ := slaveWithMaster(t)
+	if got := follower.m.CanHandOver(follower.w.now, anyPeer); got != election.ErrNotMaster {
+		t.Errorf("of a slave: %v, want ErrNotMaster", got)
 	}
 }
 
@@ -151,12 +160,13 @@ func TestViewOfMasterHeardByOthers(t *testing.T) {
 		w.run(delay)
 		other.send(heartbeat.KindHeartbeat, sees(m, m.p.Seq+1+i))
 	}
+
 	v := n.m.View(w.now)
 	known := slices.ContainsFunc(v.Peers, func(p election.PeerView) bool {
 		return p.ID == m.id() && p.Name == m.p.Name && p.Age > 2*down
 	})
 	if v.Follow.Instance != m.id() || !known || len(v.Missing) > 0 {
-		t.Errorf("view %+v", v)
+		t.Errorf("view = %+v, want the master followed, among the peers, and not missing", v)
 	}
 }
 
@@ -199,17 +209,20 @@ func TestViewOfMissing(t *testing.T) {
 			f := w.slave(low)
 			f.p.Flags = heartbeat.FlagCandidate // there are no votes
 			w.run(2 * down)
+
 			f.live = false
 			if c.ends != nil {
 				c.ends(n, other, f)
 			}
-			for _, soon := range []bool{true, false} { // while it is a peer yet, and after
+			for _, firstCheck := range []bool{true, false} { // The view is checked before and after c.returns.
 				w.run(11 * down)
-				if c.returns != nil && !soon {
+				if c.returns != nil && !firstCheck {
 					c.returns(w, n, other, f)
 				}
-				if got := len(n.m.View(w.now).Missing) > 0; got != (c.missing || soon && c.returns != nil) {
-					t.Errorf("missing %v, soon %v", got, soon)
+
+				want := c.missing || firstCheck && c.returns != nil
+				if got := len(n.m.View(w.now).Missing) > 0; got != want {
+					t.Errorf("missing = %v, want %v (first check: %v)", got, want, firstCheck)
 				}
 			}
 		})
@@ -227,6 +240,7 @@ func TestMasterHasNoPlaceInTheOrderOfTakeover(t *testing.T) {
 	}
 }
 
+// The third voter has never sent a packet, so its name is unknown.
 func TestViewNamesEachVoter(t *testing.T) {
 	w := newWorld(t)
 	n, peer := w.node(me, seatedAs(me, 5)), w.node(low, seatedAs(low, 5))

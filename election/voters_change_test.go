@@ -17,6 +17,8 @@ func (r *rig) listAfterUpdate() string {
 	return r.listInWords()
 }
 
+// The voter c is silent, and the spare d can replace it. "2 of abc, 5.3" is the unchanged list: its quorum, its voters
+// and its version.
 func TestOnlyAMasterChangesAnAgreedList(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"a master", "3 of abcd, 5.4", func(r *rig) { r.lead(r.b, r.d) }},
@@ -38,6 +40,8 @@ func TestOnlyAMasterChangesAnAgreedList(t *testing.T) {
 	}
 }
 
+// The master of the epoch 6 wants to add the spare d to the list "2 of abc, 5.3" (quorum, voters, version). It first
+// republishes that list, which cancels any change that its predecessor left unfinished.
 func TestNewMasterFirstStoresThePresentListUnderItsEpoch(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the rule applies", "2 of abc, 6.0", unchanged},
@@ -54,6 +58,8 @@ func TestNewMasterFirstStoresThePresentListUnderItsEpoch(t *testing.T) {
 	}
 }
 
+// The list is "2 of abc, 5.3" (quorum, voters, version), c is silent, and d is a spare. An elected master would change
+// the list in small steps. An apostrophe marks a reinstalled voter.
 func TestMasterThatTheListedVotersDidNotElectReplacesTheListAtOnce(t *testing.T) {
 	electByReinstalled := func(r *rig) {
 		r.disk.Mark = 2
@@ -83,6 +89,8 @@ func TestMasterThatTheListedVotersDidNotElectReplacesTheListAtOnce(t *testing.T)
 	}
 }
 
+// No voters are agreed yet, and this master has the vote of b. A result has the quorum, the voters and the version. The
+// version 0.0 means that the list is still only this instance's own choice.
 func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"three can store it", "2 of abc, 5.0", unchanged},
@@ -111,6 +119,7 @@ func TestMasterMakesTheFirstListOnceEnoughVotersCanStoreIt(t *testing.T) {
 	}
 }
 
+// The version 0.0 means that the list of voters is still only this instance's own choice.
 func TestClaimerDoesNotMakeTheFirstList(t *testing.T) {
 	r := quorumRig(t)
 	r.dropAgreedVoters()
@@ -121,6 +130,8 @@ func TestClaimerDoesNotMakeTheFirstList(t *testing.T) {
 	}
 }
 
+// The master wants to replace the silent voter c by the spare d, and its first step is to add d. A list is written as
+// its quorum, its voters and its version.
 func TestStepOfTheVotersWaitsUntilItIsSafe(t *testing.T) {
 	const (
 		waits = "2 of abc, 5.3"
@@ -205,6 +216,7 @@ func TestFailedStepOfTheVotersIsTakenBack(t *testing.T) {
 	}
 }
 
+// The master has added c, and all voters have stored that list. It then forgets the previous one.
 func TestCompletedChangeOfTheVotersCannotBeTakenBack(t *testing.T) {
 	r := quorumRig(t)
 	r.lead(r.b, r.c)
@@ -217,6 +229,7 @@ func TestCompletedChangeOfTheVotersCannotBeTakenBack(t *testing.T) {
 	}
 }
 
+// The voter c has an older list, so a majority for the present one depends on b.
 func TestOnlyListedVotersInContactShowThatAListIsStored(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a second voter has stored it", true, unchanged},
@@ -233,6 +246,8 @@ func TestOnlyListedVotersInContactShowThatAListIsStored(t *testing.T) {
 	}
 }
 
+// The master is ready to replace the silent voter c by a spare, which it would do with its next heartbeat. News in a
+// packet of b makes it act at once.
 func TestPacketThatMayAllowAStepOfTheVotersIsActedOnAtOnce(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"an ordinary heartbeat", false, unchanged},

@@ -62,6 +62,7 @@ func TestRemovedMasterWorksOnUntilAPeerCanTakeOver(t *testing.T) {
 	}
 }
 
+// This instance was removed, and the voters have stored a list without it. Their later silence does not bring it back.
 func TestRemovedInstanceStaysAtFaultWhenTheVotersFallSilent(t *testing.T) {
 	r := quorumRig(t)
 	r.storeEverywhere(votersNamed(2, "bc"))
@@ -76,6 +77,7 @@ func TestRemovedInstanceStaysAtFaultWhenTheVotersFallSilent(t *testing.T) {
 	}
 }
 
+// The peers b and c are silent, and an operator forgets c. This instance sends a goodbye on its behalf, three times.
 func TestForgetSaysGoodbyeOnlyForTheNamedPeerThatHasVanished(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"it has vanished", 3, unchanged},
@@ -94,6 +96,7 @@ func TestForgetSaysGoodbyeOnlyForTheNamedPeerThatHasVanished(t *testing.T) {
 	}
 }
 
+// The peer b has left, and an operator forgets the silent c. An instance that is solo waits for no peers at its start.
 func TestInstanceThatForgetsItsLastPeerStartsAloneNextTime(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the other peer has left", true, unchanged},

@@ -8,6 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
+// A silent or stopping voter stays listed unless a spare replaces it. "2 of abc" is a quorum of 2 of the voters a, b
+// and c.
 func TestSeatsThatNobodyWantsStayWithTheirVoters(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"a voter is silent", "2 of abc", func(r *rig) { r.silence(r.c) }},
@@ -32,8 +34,10 @@ func TestSeatsThatNobodyWantsStayWithTheirVoters(t *testing.T) {
 	}
 }
 
+// A list has room for MaxSeats voters. If enough instances run for the configured quorum, but do not fit, the quorum
+// becomes the majority of a full list.
 func TestQuorumIsLoweredOnlyIfAFullListCannotReachIt(t *testing.T) {
-	crowd := func(instances int, quorum uint8) func(*rig) {
+	withInstancesAndQuorum := func(instances int, quorum uint8) func(*rig) {
 		return func(r *rig) {
 			for name := 'd'; 1+len(r.peers) < instances; name++ {
 				r.add(string(name))
@@ -47,9 +51,9 @@ func TestQuorumIsLoweredOnlyIfAFullListCannotReachIt(t *testing.T) {
 	}
 
 	for _, c := range []rigCase[uint8]{
-		{"only the size of the list is in the way", 8, crowd(heartbeat.MaxSeats+1, 16)},
-		{"all instances together cannot reach it", 16, crowd(heartbeat.MaxSeats, 16)},
-		{"the full list reaches it", 9, crowd(heartbeat.MaxSeats+1, 9)},
+		{"only the size of the list is in the way", 8, withInstancesAndQuorum(heartbeat.MaxSeats+1, 16)},
+		{"all instances together cannot reach it", 16, withInstancesAndQuorum(heartbeat.MaxSeats, 16)},
+		{"the full list reaches it", 9, withInstancesAndQuorum(heartbeat.MaxSeats+1, 9)},
 		{"the list has room, but a peer has too many votes", 2, func(r *rig) {
 			r.b.Wish = 3
 			r.c.left = true
@@ -67,6 +71,8 @@ func TestQuorumIsLoweredOnlyIfAFullListCannotReachIt(t *testing.T) {
 
 func (r *rig) considersSpare() bool { return r.isVoterCandidate(r.d) }
 
+// The voter c is silent, and r.d is a spare. A slave only predicts the master's choice, so it needs no acknowledgement
+// from the spare.
 func TestSlaveExpectsAnyHeardPeerThatMayVoteToGetASeat(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the peer is in contact", true, unchanged},
@@ -86,6 +92,7 @@ func TestSlaveExpectsAnyHeardPeerThatMayVoteToGetASeat(t *testing.T) {
 	}
 }
 
+// The result says whether the peer r.d is considered when this instance chooses the voters.
 func TestWithoutAnAgreedListOnlyAMasterDropsASilentPeer(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a slave with a silent peer", true, func(r *rig) { r.silence(r.d) }},
@@ -107,6 +114,7 @@ func TestWithoutAnAgreedListOnlyAMasterDropsASilentPeer(t *testing.T) {
 	}
 }
 
+// Adding the spare r.d raises the quorum for a moment, so it must already send this master fresh votes.
 func TestMasterAdmitsASpareThatRenewsItsLeaseAndHasStoredTheList(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it renews the lease, and has stored the list", true, unchanged},
@@ -130,6 +138,8 @@ func TestMasterAdmitsASpareThatRenewsItsLeaseAndHasStoredTheList(t *testing.T) {
 	}
 }
 
+// This instance is not on the list of voters. It still sends its master a vote, which is needed as soon as it gets a
+// seat.
 func TestSpareOfAnAgreedListVotesOnlyForAMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a master asks", true, unchanged},
@@ -149,7 +159,8 @@ func TestSpareOfAnAgreedListVotesOnlyForAMaster(t *testing.T) {
 	}
 }
 
-// The voters a and b have the setting 2, and c has 3.
+// The voters a and b are configured with the quorum 2, and c with 3. The agreed quorum changes only if more than half
+// of the votes have another setting. join adds one peer for each letter.
 func TestQuorumFollowsTheSettingOfMostPresentAndFormerVoters(t *testing.T) {
 	join := func(r *rig, names string, quorum uint8, seniority heartbeat.Seniority) {
 		for _, name := range names {
@@ -201,6 +212,8 @@ func TestQuorumFollowsTheSettingOfMostPresentAndFormerVoters(t *testing.T) {
 	}
 }
 
+// Seats go to the instances that became voters earliest. The result is the sort key of the peer r.d, which is b unless
+// the case chooses another. b has been a voter since the epoch 1.
 func TestSeniorityIsTheListThatFirstIncludedAVoter(t *testing.T) {
 	const (
 		first = 0
@@ -275,6 +288,7 @@ func TestInstanceAtFaultHasNoPriorityForASeat(t *testing.T) {
 	}
 }
 
+// This instance has been a voter since the epoch 1, which gives it priority for a seat. The result 0 means none.
 func TestOwnSeniorityLastsUntilTheInstanceHasNoVotesOrIsDeclaredGone(t *testing.T) {
 	loseSeat := func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }
 
@@ -299,7 +313,8 @@ func TestOwnSeniorityLastsUntilTheInstanceHasNoVotesOrIsDeclaredGone(t *testing.
 	}
 }
 
-// The master's next list lacks this instance.
+// The master's next list lacks this voter. If it was running and in contact, it was only standing in for one that has
+// returned, so it loses its priority for a seat (its seniority).
 func TestSubstituteThatLosesItsSeatWhileItRunsLosesItsSeniority(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it was running and in contact", false, unchanged},
@@ -326,6 +341,7 @@ func TestSubstituteThatLosesItsSeatWhileItRunsLosesItsSeniority(t *testing.T) {
 	}
 }
 
+// A vote does not count just after a start (the embargo), or before the instance has stored a list that admits it.
 func TestSlaveIsJoiningUntilItsVoteCounts(t *testing.T) {
 	beAdmitted := func(r *rig) {
 		r.follow(r.b)
@@ -371,6 +387,7 @@ func TestSlaveIsJoiningUntilItsVoteCounts(t *testing.T) {
 	}
 }
 
+// A stopping voter offers its seat to a spare for a limited time. The result is how much of that is left.
 func TestOnlyAnAgreedVoterOffersItsSeatAndOnlyOnce(t *testing.T) {
 	for _, c := range []rigCase[time.Duration]{
 		{"a voter", maxStopWait, unchanged},
@@ -396,6 +413,8 @@ func TestOnlyAnAgreedVoterOffersItsSeatAndOnlyOnce(t *testing.T) {
 // beginMaintenance keeps the slaves from taking over for a minute.
 func (r *rig) beginMaintenance() { r.maintenance.until = r.now + time.Minute }
 
+// This voter is being stopped, and offers its seat to the spare r.d. Only a master can make that change, which is
+// complete once a majority has stored it.
 func TestStoppingVoterStaysWhileASpareCanReplaceIt(t *testing.T) {
 	beReplaced := func(r *rig) { r.storeEverywhere(votersNamed(2, "bcd")) }
 

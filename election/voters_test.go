@@ -38,6 +38,7 @@ func TestInstanceAnnouncesItsSeniorityOnlyIfItUsesAList(t *testing.T) {
 	}
 }
 
+// The quorum is 2. Before any voters are agreed, two separate groups of instances could each reach it.
 func TestFirstMasterOfUnknownVotersNeedsOneMoreVote(t *testing.T) {
 	for _, c := range []rigCase[int]{
 		{"the cluster is new", 3, unchanged},
@@ -59,6 +60,7 @@ func TestFirstMasterOfUnknownVotersNeedsOneMoreVote(t *testing.T) {
 	}
 }
 
+// The instance adopts the list of a, b and c. Each case sets the list that it had before.
 func TestListIsReportedIfItIsTheFirstOrHasOtherVoters(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"only the version changes", false, func(r *rig) { r.voters.N-- }},
@@ -75,6 +77,7 @@ func TestListIsReportedIfItIsTheFirstOrHasOtherVoters(t *testing.T) {
 	}
 }
 
+// The peer r.d sends a newer list of voters. It is a spare unless the case says otherwise.
 func TestNewerListIsTakenFromAVoterOrTheFollowedMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"from a voter", true, func(r *rig) { r.d = r.b }},
@@ -116,6 +119,8 @@ func TestNewerListIsTakenFromAVoterOrTheFollowedMaster(t *testing.T) {
 	}
 }
 
+// The peer b asks for a vote. A removed master keeps it until it has handed over. An early release (no Traits) does not
+// check the list of voters itself.
 func TestRemovedSlavesAndUnlistedEarlyReleasesGetNoVote(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a removed slave", false, func(r *rig) { r.remove(r.b) }},
@@ -139,6 +144,8 @@ func TestRemovedSlavesAndUnlistedEarlyReleasesGetNoVote(t *testing.T) {
 	}
 }
 
+// The peers use a quorum, and this instance lacks that setting. That is a fault while they are enough to elect a
+// master.
 func TestInstanceEntersAndLeavesTheFaultUnlessItHasATerm(t *testing.T) {
 	beAtFault := func(r *rig) {
 		r.checkFault()
@@ -203,7 +210,7 @@ func TestMissingQuorumSettingIsAFaultIfThePeersCanElectAMaster(t *testing.T) {
 	}
 }
 
-// The process d has a greater instance id than b.
+// r.b and r.d are two processes of one machine, and r.d has the greater id. The result is about r.b.
 func TestLastHeardProcessOfAMachineIsItsNewest(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the other was heard earlier", true, func(r *rig) { r.d.heardAt-- }},
@@ -224,6 +231,8 @@ func TestLastHeardProcessOfAMachineIsItsNewest(t *testing.T) {
 	}
 }
 
+// A master delays a handover while the voters that would elect its successor are about to be ready. Here c is silent,
+// so both this master and b are needed. A voter in its embargo has just started, and may not vote yet.
 func TestVotersAreStartingIfTooFewAreReadyButEnoughAreExpected(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the second voter is ready", false, unchanged},

@@ -15,6 +15,7 @@ func (r *rig) reinstallWithPeer() {
 
 func (r *rig) hasLease() bool { return r.now < r.leaseUntil() }
 
+// This master needs two votes, and has its own and that of b.
 func TestLeaseRestsOnVotesThatAnswerPacketsOfTheTerm(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a second voter renews", true, unchanged},
@@ -35,6 +36,8 @@ func TestLeaseRestsOnVotesThatAnswerPacketsOfTheTerm(t *testing.T) {
 	}
 }
 
+// This master and its voter b both have new state directories, with the mark 2 where the list has 1. One such voter
+// alone is never a majority, because the machine that it replaces may still run.
 func TestReinstalledVotersCountOnlyAmongThemselves(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"two reinstalled voters", true, unchanged},
@@ -78,7 +81,8 @@ func TestClaimCountsOnlyVotesForItsEpochFromPeersWithoutANewerList(t *testing.T)
 	}
 }
 
-// The process d has replaced b.
+// The voter b has voted for this master, and has restarted as r.d. While the earlier vote is valid, the master knows
+// that b cannot have voted for another instance.
 func TestRestartedVoterIsBoundOnlyByItsUnexpiredVoteInThisTerm(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"its earlier process has voted", true, unchanged},
@@ -99,6 +103,8 @@ func TestRestartedVoterIsBoundOnlyByItsUnexpiredVoteInThisTerm(t *testing.T) {
 	}
 }
 
+// Original and reinstalled voters are counted separately, and a single reinstalled one counts for nothing.
+// reinstallBoth reinstalls this instance and b, and silences c.
 func TestReachableVotesAreThoseOfTheLargerGroupInContact(t *testing.T) {
 	reinstallBoth := func(r *rig) {
 		r.reinstallWithPeer()
@@ -135,6 +141,7 @@ func TestReachableVotesAreThoseOfTheLargerGroupInContact(t *testing.T) {
 	}
 }
 
+// Both other voters are silent. The newcomer d is in contact, but has no seat.
 func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 	const (
 		tooFew = "1 vote is heard, 2 votes are needed"
@@ -162,6 +169,7 @@ func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 	}
 }
 
+// The voter b names this claimer without an epoch, which means that it is still writing its vote to disk.
 func TestClaimWaitsForVotersWhoseStoredVotesWillCompleteItsMajority(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"a voter is storing its vote", true, unchanged},
@@ -227,10 +235,12 @@ func TestOwnVoteIsFreeUnlessItIsPromisedToALivePeer(t *testing.T) {
 	}
 }
 
+// The peer b claims the next epoch, and the result is this voter's answer.
 func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 	const (
-		grant   = heartbeat.KindGrant
-		refusal = heartbeat.KindRefusal
+		grant    = heartbeat.KindGrant
+		refusal  = heartbeat.KindRefusal
+		noAnswer = 0
 	)
 	useEpoch := func(r *rig) { r.disk.Granted = r.b.Asks }
 	bindToOther := func(r *rig) { r.promiseTo(r.c) }
@@ -252,7 +262,7 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 
 		{"the epoch went to another", refusal, useEpoch},
 		{"the rule of greater epochs is off", grant, without(RuleEpoch, useEpoch)},
-		{"even then a packet must ask for the vote", 0, without(RuleEpoch, func(r *rig) { r.b.Asks = 0 })},
+		{"even then a packet must ask for the vote", noAnswer, without(RuleEpoch, func(r *rig) { r.b.Asks = 0 })},
 		{"the epoch went to this claimer", grant, func(r *rig) {
 			useEpoch(r)
 			r.disk.GrantedTo = r.b.Instance
@@ -273,7 +283,7 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 			missOurPackets(r)
 			r.promiseTo(r.b)
 		}},
-		{"a voter in its embargo does not answer", 0, (*rig).beginEmbargo},
+		{"a voter in its embargo does not answer", noAnswer, (*rig).beginEmbargo},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -285,12 +295,15 @@ func TestClaimIsGrantedOnlyByAnUnboundVoterForAGreaterEpoch(t *testing.T) {
 	}
 }
 
-// This instance has since voted for a claim with a greater epoch, which has failed.
+// The master b asks for this instance's vote. This instance has since voted for a claim with a greater epoch, which has
+// failed.
 func TestMasterGetsItsVoteRenewedForItsOwnEpoch(t *testing.T) {
+	const noAnswer = 0
+
 	for _, c := range []rigCase[heartbeat.Kind]{
 		{"it asks for its epoch", heartbeat.KindGrant, unchanged},
 		{"this instance follows another master", heartbeat.KindGrant, func(r *rig) { r.follow(r.c) }},
-		{"it asks for a new epoch that is too low", 0, func(r *rig) { r.b.Asks++ }},
+		{"it asks for a new epoch that is too low", noAnswer, func(r *rig) { r.b.Asks++ }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -303,13 +316,16 @@ func TestMasterGetsItsVoteRenewedForItsOwnEpoch(t *testing.T) {
 	}
 }
 
+// This instance has decided to vote for b, and b repeats its claim.
 func TestGrantIsSentAtOnceOnlyIfItIsStored(t *testing.T) {
+	const noAnswer = 0
+
 	store := func(r *rig) { r.disk.storedSeq = r.promise.saveSeq }
 
 	for _, c := range []rigCase[heartbeat.Kind]{
-		{"the vote is being stored", 0, unchanged},
+		{"the vote is being stored", noAnswer, unchanged},
 		{"it is stored", heartbeat.KindGrant, store},
-		{"the rule is off", 0, func(r *rig) {
+		{"the rule is off", noAnswer, func(r *rig) {
 			store(r)
 			r.cfg.Off = RuleAckAtOnce
 		}},
@@ -326,12 +342,15 @@ func TestGrantIsSentAtOnceOnlyIfItIsStored(t *testing.T) {
 	}
 }
 
+// A vote for b is sent once it is on disk. Saves are numbered, and number 2 completes.
 func TestSaveSendsOnlyTheVoteThatWasWaitingForIt(t *testing.T) {
+	const noPacket = 0
+
 	for _, c := range []rigCase[heartbeat.Kind]{
 		{"the vote waits for this save", heartbeat.KindGrant, unchanged},
-		{"it waits for a later one", 0, func(r *rig) { r.promise.saveSeq = 3 }},
-		{"it was sent before", 0, func(r *rig) { r.promise.saveSeq = 0 }},
-		{"its receiver is forgotten", 0, func(r *rig) { r.peers = nil }},
+		{"it waits for a later one", noPacket, func(r *rig) { r.promise.saveSeq = 3 }},
+		{"it was sent before", noPacket, func(r *rig) { r.promise.saveSeq = 0 }},
+		{"its receiver is forgotten", noPacket, func(r *rig) { r.peers = nil }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := quorumRig(t)
@@ -345,6 +364,8 @@ func TestSaveSendsOnlyTheVoteThatWasWaitingForIt(t *testing.T) {
 	}
 }
 
+// This instance has voted for b. The result lists the parts of that vote which its packets carry. The holder alone is
+// no vote, and only asks the claimer to wait.
 func TestPacketsNameTheHolderOfAVoteThatIsValidOrBeingStored(t *testing.T) {
 	beStoring := func(r *rig) { r.promise.saveSeq = r.requestSave() }
 	const whole = "holder, epoch, sequence number"
@@ -382,6 +403,7 @@ func TestPacketsNameTheHolderOfAVoteThatIsValidOrBeingStored(t *testing.T) {
 	}
 }
 
+// The master has resigned in favour of b. That peer is claiming, but asks for no votes until its claim is on disk.
 func TestSlaveBacksOffWhileTheNamedSuccessorStoresItsFirstClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"the successor is storing", true, unchanged},

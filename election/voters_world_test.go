@@ -10,7 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The instance may have promised its vote to another one before it lost its state.
+// One of three voters starts with a state that it cannot trust (Unsure). It may have promised its vote before, so it
+// chooses a new mark, and its vote counts only once a master has listed that mark.
 func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 	w := newWorld(t)
 	list := heartbeat.Voters{Epoch: 1, Quorum: 2}
@@ -21,6 +22,8 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 	for _, f := range []*fake{a, b} {
 		f.p.Traits, f.p.Mark, f.p.Wish, f.p.Voters = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1, list
 	}
+
+	// Its own vote and that of a do not elect it.
 	n := w.node(me, quorum(2), saved(election.State{Unsure: true, Mark: 1, Reigned: 1}))
 	b.live, b.grants = false, false
 	w.run(3 * down)
@@ -28,7 +31,9 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 		t.Errorf("mark %d, %+v: want a new mark, and no master by two votes of which one is in doubt",
 			n.disk.Mark, n.m.View(w.now))
 	}
-	b.live, b.grants = true, true // two others know what was promised
+
+	// The votes of a and b do. As master, it then lists itself again.
+	b.live, b.grants = true, true
 	n.runUntil(master, 3*down)
 	for range 5 {
 		a.p.Voters, b.p.Voters = n.disk.Voters, n.disk.Voters // they store what it changes
@@ -39,7 +44,9 @@ func TestInstanceThatLostItsStateVotesOnlyAfterItIsListedAgain(t *testing.T) {
 	}
 }
 
-// A majority of the earlier list could elect a second master beside one of the later list.
+// The claimer has version 1 of the list of voters, and gets a vote from x, which has version 3. It then learns version
+// 2 from a, which lists x. The vote still must not count. A majority of the earlier list could elect a second master
+// beside one of the later list.
 func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 	w := newWorld(t)
 	a, x := w.voter(low, 2), w.voter(high, 2)
@@ -50,15 +57,18 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 		}
 		return list
 	}
+
 	self, gone, other := config(me).Node, heartbeat.NodeID{98}, heartbeat.NodeID{99}
 	for _, f := range []*fake{a, x} {
 		f.p.Traits, f.p.Mark, f.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 1, 1
 	}
 	a.grants, a.p.Voters, x.p.Voters = false, voters(1, self, a.p.Node, gone), voters(3, a.p.Node, x.p.Node, other)
+
 	n := w.node(me, quorum(2), saved(election.State{Mark: 1, Reigned: 1, Voters: a.p.Voters}))
 	n.runUntil(claiming, 9*down)
 	w.run(3 * flight) // x has voted, and is not listed
 	x.live, x.grants = false, false
+
 	a.p.Voters = voters(2, self, a.p.Node, x.p.Node) // now it is
 	a.send(heartbeat.KindHeartbeat)
 	if n.disk.Voters != a.p.Voters {
@@ -73,7 +83,10 @@ func TestVoteOfAPeerWithALaterListDoesNotCount(t *testing.T) {
 	}
 }
 
+// After a start, an instance votes for no new master while its last vote may be valid (the embargo). State.Promise
+// stores the lifetime of that vote.
 func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
+	// A new vote overwrites the longer lifetime of an earlier one.
 	w, n, m := slaveWithMaster(t, quorum(2), saved(election.State{Promise: 10 * down}))
 	w.run(11 * down)
 	m.send(heartbeat.KindHeartbeat)
@@ -103,23 +116,24 @@ func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
 // During its embargo a voter grants no claim, but votes for a master, which checks whether the vote counts. A master
 // of the first release gets no vote, because it would count every one.
 func TestEmbargoedVoterRenews(t *testing.T) {
-	told := func(f *fake) { f.p.Traits = heartbeat.TraitTold }
+	runLaterRelease := func(peer *fake) { peer.p.Traits = heartbeat.TraitTold }
 	for name, c := range map[string]struct {
 		change func(*fake)
 		want   bool
 	}{
-		"a reign":                      {func(f *fake) { told(f.masterOfEpoch(7)) }, true},
-		"a claim":                      {func(f *fake) { told(f.claimEpoch(7)) }, false},
-		"a reign of the first release": {func(f *fake) { f.masterOfEpoch(7) }, false},
+		"a reign":                      {func(peer *fake) { runLaterRelease(peer.masterOfEpoch(7)) }, true},
+		"a claim":                      {func(peer *fake) { runLaterRelease(peer.claimEpoch(7)) }, false},
+		"a reign of the first release": {func(peer *fake) { peer.masterOfEpoch(7) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			n := w.node(me, quorum(2))
-			f := w.fake(low)
-			f.p.Quorum = 2
-			c.change(f)
+			peer := w.fake(low)
+			peer.p.Quorum = 2
+			c.change(peer)
 			w.run(flight)
-			f.send(heartbeat.KindHeartbeat)
+
+			peer.send(heartbeat.KindHeartbeat)
 			if got := strings.Contains(n.kinds(), "grant"); got != c.want {
 				t.Errorf("granted %v, want %v", got, c.want)
 			}
@@ -127,26 +141,29 @@ func TestEmbargoedVoterRenews(t *testing.T) {
 	}
 }
 
+// The master of the epoch 7 requests votes for the epoch 9. A slow disk of the voter must not cost it its lease.
 func TestVoterGrantsTheOldEpochUntilTheRaisedOneIsStored(t *testing.T) {
-	w, n, m := slaveWithMaster(t, quorum(2))
+	w, n, itsMaster := slaveWithMaster(t, quorum(2))
 	w.run(down / 5)
-	m.send(heartbeat.KindHeartbeat)
+	itsMaster.send(heartbeat.KindHeartbeat)
+
 	n.holdSave = true
 	n.clear()
-	m.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Asks = 9 })
-	g := n.lastSent(heartbeat.KindGrant)
-	if g.Promise.Instance != m.id() || g.Promise.Epoch != 7 || g.Promise.Seq != m.p.Seq {
-		t.Errorf("told %+v before epoch 9 is stored, want a vote for epoch 7", g.Promise)
+	itsMaster.send(heartbeat.KindHeartbeat, func(p *heartbeat.Packet) { p.Asks = 9 })
+	grant := n.lastSent(heartbeat.KindGrant)
+	if grant.Promise.Instance != itsMaster.id() || grant.Promise.Epoch != 7 || grant.Promise.Seq != itsMaster.p.Seq {
+		t.Errorf("told %+v before epoch 9 is stored, want a vote for epoch 7", grant.Promise)
 	}
 
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
-	if g := n.lastSent(heartbeat.KindGrant); g.Promise.Epoch != 9 {
-		t.Errorf("told %+v, want epoch 9", g.Promise)
+	if grant := n.lastSent(heartbeat.KindGrant); grant.Promise.Epoch != 9 {
+		t.Errorf("told %+v, want epoch 9", grant.Promise)
 	}
 }
 
-// A voter that has stored the list, and whose vote may be with a claimer, does not allow the next step.
+// A master changes the list of voters only once a majority has stored the present list and votes for it. A voter that
+// has stored the list but sends no vote does not count, because its vote may be with a claimer.
 func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
@@ -160,12 +177,14 @@ func TestStepWaitsForVotersOfTheMaster(t *testing.T) {
 	leaving.grants = false
 	n.runUntil(master, 4*down)
 	w.run(down)
+
+	// The voter stores the list and offers its seat, and a spare appears.
 	first := n.disk.Voters
 	leaving.p.Voters, leaving.p.Wish = first, 0
 	voter(high + 2)
 	w.run(2 * down)
 	if first.Total() != 3 || n.disk.Voters != first {
-		t.Fatalf("the voters were %v, and are %v", first, n.disk.Voters)
+		t.Fatalf("the voters were %v, and are %v, want the same three", first, n.disk.Voters)
 	}
 
 	leaving.grants = true
@@ -212,6 +231,8 @@ func TestJoiningLastsUntilTheLastStep(t *testing.T) {
 	n := w.node(me, quorum(2), saved(election.State{Mark: 1}))
 	voters := []*fake{w.voter(high, 2).masterOfEpoch(5), w.voter(high+1, 2)}
 	own, dead := [4]byte(n.cfg.Node[:4]), [4]byte{9}
+
+	// publish lets the two peers send a list that has them and the given others.
 	publish := func(number uint32, q uint8, others ...[4]byte) {
 		list := heartbeat.Voters{Epoch: 5, N: number, Quorum: q}
 		for _, node := range append(others, [4]byte(voters[0].p.Node[:4]), [4]byte(voters[1].p.Node[:4])) {
@@ -223,11 +244,15 @@ func TestJoiningLastsUntilTheLastStep(t *testing.T) {
 		}
 		w.run(2 * down)
 	}
+
+	// The master adds this instance, with a quorum of 3.
 	publish(1, 2, dead)
 	publish(2, 3, dead, own)
 	if !n.m.View(w.now).Joining {
 		t.Error("it counts as one of four voters, of which three are needed")
 	}
+
+	// The master removes the dead voter, and the quorum is 2 again.
 	publish(3, 2, own)
 	if n.m.View(w.now).Joining {
 		t.Error("it does not count after the last step")
@@ -241,64 +266,71 @@ func removalOf(n *node) election.Members {
 }
 
 func TestRemovedMasterHandsOverAndLosesItsSeat(t *testing.T) {
-	w, a, b, _ := threeMembers(t)
+	w, removed, successor, _ := threeMembers(t)
+
 	for _, n := range w.nodes {
-		n.step(removalOf(a))
+		n.step(removalOf(removed))
 	}
-	b.runUntil(heartbeat.StateMaster, down)
-	a.runUntil(heartbeat.StateFault, 4*down)
-	if v := a.m.View(w.now); !v.Removed || !strings.Contains(v.Fault, "removed") {
-		t.Errorf("Removed is %v, and the fault is %q", v.Removed, v.Fault)
+	successor.runUntil(heartbeat.StateMaster, down)
+	removed.runUntil(heartbeat.StateFault, 4*down)
+
+	if v := removed.m.View(w.now); !v.Removed || !strings.Contains(v.Fault, "removed") {
+		t.Errorf("Removed is %v, and the fault is %q, want both to show the removal", v.Removed, v.Fault)
 	}
-	if voters := b.m.View(w.now).Voters; len(voters) != 2 {
+	if voters := successor.m.View(w.now).Voters; len(voters) != 2 {
 		t.Errorf("the voters are %+v, want the other two", voters)
 	}
 }
 
-// The master has not learned of the removal, so it keeps the member on the list of voters.
+// The master has not learned of the removal, so it keeps the member on the list of voters. With the third voter down,
+// that member's vote keeps the master's lease.
 func TestRemovedMemberVotesWhileItIsListed(t *testing.T) {
-	w, a, b, c := threeMembers(t)
-	b.step(removalOf(b))
-	c.frozen = true
+	w, itsMaster, removed, third := threeMembers(t)
+	removed.step(removalOf(removed))
+
+	third.frozen = true
 	w.run(3 * down)
-	a.wantState(heartbeat.StateMaster)
-	b.wantState(heartbeat.StateSlave)
-	if why := b.m.View(w.now).Pause; !strings.Contains(why, "removed") {
+	itsMaster.wantState(heartbeat.StateMaster)
+	removed.wantState(heartbeat.StateSlave)
+	if why := removed.m.View(w.now).Pause; !strings.Contains(why, "removed") {
 		t.Errorf("the reason why it may not become master is %q", why)
 	}
 }
 
-// The member has not learned of its removal, so it claims.
+// The master fails. The only candidate has not learned of its own removal, so it claims. The remaining voter elects it
+// unless it knows of the removal.
 func TestRemovedMemberGetsNoVote(t *testing.T) {
 	for _, removed := range []bool{false, true} {
 		t.Run(fmt.Sprint("removed=", removed), func(t *testing.T) {
-			w, a, b, c := threeMembers(t)
-			c.step(election.Drain{})
+			w, oldMaster, candidate, voter := threeMembers(t)
+			voter.step(election.Drain{})
 			if removed {
-				c.step(removalOf(b))
+				voter.step(removalOf(candidate))
 			}
-			a.frozen = true
+
+			oldMaster.frozen = true
 			w.run(4 * down)
-			if b.state().Reigns() == removed {
-				t.Errorf("removed %v: the state is %v", removed, b.state())
+			if candidate.state().Reigns() == removed {
+				t.Errorf("state = %v, want master = %v", candidate.state(), !removed)
 			}
 		})
 	}
 }
 
 func TestSilentMemberThatIsDeclaredGoneIsNotMissed(t *testing.T) {
-	w, a, _, c := threeMembers(t)
-	in := removalOf(c)
-	in.Removals[0].Final = false
-	c.frozen = true
+	w, observer, _, crashed := threeMembers(t)
+	declaredGone := removalOf(crashed)
+	declaredGone.Removals[0].Final = false
+
+	crashed.frozen = true
 	w.run(2 * down)
-	if missing := a.m.View(w.now).Missing; len(missing) != 1 {
-		t.Fatalf("after the crash %q is missing", missing)
+	if missing := observer.m.View(w.now).Missing; len(missing) != 1 {
+		t.Fatalf("after the crash %q is missing, want one member", missing)
 	}
 
-	a.step(in)
-	if missing := a.m.View(w.now).Missing; len(missing) > 0 {
-		t.Errorf("after the removal %q is missing", missing)
+	observer.step(declaredGone)
+	if missing := observer.m.View(w.now).Missing; len(missing) > 0 {
+		t.Errorf("after the removal %q is missing, want nobody", missing)
 	}
 }
 
@@ -308,7 +340,7 @@ func without(r election.Rules) option {
 
 // A claim of the epoch 1 needs one more vote. Each case spoils that vote in one way.
 func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
-	for name, vote := range map[string]func(n *node, p *heartbeat.Packet){
+	for name, spoil := range map[string]func(n *node, p *heartbeat.Packet){
 		"another epoch":    func(n *node, p *heartbeat.Packet) { p.Promise.Epoch = 2 },
 		"an old packet":    func(n *node, p *heartbeat.Packet) { p.Promise.Seq = 1 },
 		"a future packet":  func(n *node, p *heartbeat.Packet) { p.Promise.Seq = n.seq + 1 },
@@ -319,26 +351,28 @@ func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			v := w.slave(high)
-			v.p.Quorum, v.p.Votes = 2, 1
+			voter := w.slave(high)
+			voter.p.Quorum, voter.p.Votes = 2, 1
 			n := w.node(me, quorum(2), func(c *election.Config, _ *election.State) {
-				c.Voters = []heartbeat.NodeID{c.Node, v.p.Node}
+				c.Voters = []heartbeat.NodeID{c.Node, voter.p.Node}
 			})
 			n.runUntil(claiming, 3*down)
 			w.run(flight)
-			v.live = false
+			voter.live = false
+
 			validVote := func(p *heartbeat.Packet) {
 				p.Promise = heartbeat.Sighting{Instance: n.cfg.Self, Epoch: 1, Seq: n.seq}
 			}
 			for range 2 {
-				v.send(heartbeat.KindGrant, validVote, func(p *heartbeat.Packet) { vote(n, p) })
+				voter.send(heartbeat.KindGrant, validVote, func(p *heartbeat.Packet) { spoil(n, p) })
 				w.run(delay * 3 / 4)
 			}
 			if n.state().Reigns() {
 				t.Fatal("the flawed vote has won the claim")
 			}
 
-			v.send(heartbeat.KindGrant, validVote)
+			// As a control, the same vote without the flaw wins. Two cases are exempt from this check.
+			voter.send(heartbeat.KindGrant, validVote)
 			w.run(delay * 3 / 4)
 			if !n.state().Reigns() && name != "another epoch" && name != "the node's clone" {
 				t.Errorf("state %v: the good vote was not counted", n.state())
@@ -347,39 +381,43 @@ func TestFlawedVoteDoesNotWinAClaim(t *testing.T) {
 	}
 }
 
-// For the claimer's delay × retries, the voter neither votes for another instance nor claims.
+// For the claimer's delay × retries, the voter neither votes for another instance nor claims. That is 9 s here, while
+// the voter's own timeout is 5 s.
 func TestVoteIsBoundForTheTimeoutOfTheClaimer(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
-	c, o := w.fake(low), w.fake(high)
-	c.p.Quorum, o.p.Quorum, c.p.Retries = 2, 2, 9
+	claimer, rival := w.fake(low), w.fake(high)
+	claimer.p.Quorum, rival.p.Quorum, claimer.p.Retries = 2, 2, 9
 	w.run(down - delay/10)
-	c.send(heartbeat.KindHeartbeat) // goes first
+	claimer.send(heartbeat.KindHeartbeat) // goes first
 	w.run(delay/10 + 20*time.Millisecond)
+
 	n.clear()
-	c.claimEpoch(5).send(heartbeat.KindClaim)
+	claimer.claimEpoch(5).send(heartbeat.KindClaim)
 	if n.kinds() != "grant" {
-		t.Fatalf("sent %q", n.kinds())
+		t.Fatalf("sent %q, want a grant", n.kinds())
 	}
 
 	w.run(8*delay + delay/2)
 	n.wantState(slave)
 
 	n.clear()
-	o.claimEpoch(9).send(heartbeat.KindClaim)
+	rival.claimEpoch(9).send(heartbeat.KindClaim)
 	if n.kinds() != "refusal" {
 		t.Errorf("sent %q, want a refusal: the promise holds for 9s", n.kinds())
 	}
 
-	o.stepDown().send(heartbeat.KindWithdraw)
+	rival.stepDown().send(heartbeat.KindWithdraw)
 	if took := n.runUntil(claiming, down); took < delay/2 || took > delay {
 		t.Errorf("claims %v later, want when the 9s are over", took)
 	}
 }
 
+// This slave has voted for its master m of the epoch 7. A rival gets the vote only after news that this term is over.
+// RuleObject is off, so that only the earlier vote can be in the way.
 func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 	for name, c := range map[string]struct {
-		say  func(m, o *fake)
+		say  func(m, rival *fake)
 		free bool
 	}{
 		"stopping": {func(m, _ *fake) {
@@ -387,22 +425,24 @@ func TestVoteIsFreedWhenItsTermOrClaimHasEnded(t *testing.T) {
 			m.send(heartbeat.KindHeartbeat)
 		}, false},
 		"slave":              {func(m, _ *fake) { m.stepDown().send(heartbeat.KindHeartbeat) }, true},
-		"an old resignation": {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 6)) }, false},
-		"a resignation":      {func(m, o *fake) { o.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
+		"an old resignation": {func(m, rival *fake) { rival.send(heartbeat.KindHeartbeat, resignsAt(m, 6)) }, false},
+		"a resignation":      {func(m, rival *fake) { rival.send(heartbeat.KindHeartbeat, resignsAt(m, 7)) }, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, n, m := slaveWithMaster(t, quorum(2), without(election.RuleObject))
-			o := w.fake(low)
-			o.p.Quorum = 2
-			o.send(heartbeat.KindHeartbeat)
-			c.say(m, o)
+			rival := w.fake(low)
+			rival.p.Quorum = 2
+			rival.send(heartbeat.KindHeartbeat)
+
+			c.say(m, rival)
 			n.clear()
-			o.claimEpoch(9).send(heartbeat.KindClaim)
+			rival.claimEpoch(9).send(heartbeat.KindClaim)
 			if got := countKind(n, heartbeat.KindGrant) == 1; got != c.free {
 				t.Errorf("sent %q, want the vote free: %v", n.kinds(), c.free)
 			}
 		})
 	}
+
 	// An instance that withdraws its claim frees its own vote.
 	w, n := claimingNode(t, quorum(2))
 	c := w.fake(low)
@@ -425,19 +465,21 @@ func TestOldResignationDoesNotEndALaterTerm(t *testing.T) {
 	}
 }
 
+// The master's packets do not reach this voter, but a peer keeps reporting new ones.
 func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
-	m, r, c := w.fake(high).masterOfEpoch(7), w.slave(low), w.fake(low+1)
-	r.p.Quorum, c.p.Quorum = 2, 2
+	unheard, reporter, claimer := w.fake(high).masterOfEpoch(7), w.slave(low), w.fake(low+1)
+	reporter.p.Quorum, claimer.p.Quorum = 2, 2
 	for i := range uint64(8) {
 		w.run(delay)
-		r.send(heartbeat.KindHeartbeat, sees(m, i+1))
+		reporter.send(heartbeat.KindHeartbeat, sees(unheard, i+1))
 	}
-	c.send(heartbeat.KindHeartbeat)
+
+	claimer.send(heartbeat.KindHeartbeat)
 	n.clear()
-	c.claimEpoch(9).send(heartbeat.KindClaim)
-	if p := n.lastSent(heartbeat.KindRefusal); p.Master.Instance != m.id() {
+	claimer.claimEpoch(9).send(heartbeat.KindClaim)
+	if p := n.lastSent(heartbeat.KindRefusal); p.Master.Instance != unheard.id() {
 		t.Error("the refusal does not name the master")
 	}
 	if n.disk.Granted != 0 {
@@ -445,28 +487,32 @@ func TestVoterRefusesAClaimWhileAPeerReportsALiveMaster(t *testing.T) {
 	}
 }
 
+// This instance may still be bound by a vote from before its start (the embargo). When the master resigns in its
+// favour, it only reports that the master is gone.
 func TestNamedSuccessorDoesNotClaimDuringItsEmbargo(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2), saved(election.State{Promise: 3 * down}))
-	m := w.slave(high).masterOfEpoch(7)
-	m.p.Quorum = 2
+	oldMaster := w.slave(high).masterOfEpoch(7)
+	oldMaster.p.Quorum = 2
 	w.run(2 * down) // the embargo lasts on
-	m.live = false
+
+	oldMaster.live = false
 	n.clear()
-	m.stepDown().send(heartbeat.KindResign, resigns(m, n.cfg.Self))
+	oldMaster.stepDown().send(heartbeat.KindResign, resigns(oldMaster, n.cfg.Self))
 	n.want(slave, noPackets, emitted("master"), guardClosed)
 }
 
-// That is safe, because the voter has an embargo when it starts again.
+// The master's lease depends on one voter, which dies. Its last vote still counts. That is safe, because a restarted
+// voter elects no new master while that vote may be valid.
 func TestVoteOfADeadVoterCountsUntilItExpires(t *testing.T) {
-	w, n, a, b := masterWithSlaves(t, quorum(2))
-	b.live, b.grants = false, false
+	w, n, lastVoter, absent := masterWithSlaves(t, quorum(2))
+	absent.live, absent.grants = false, false
 	w.run(2 * down)
 	n.wantState(master)
 
 	n.clear()
-	a.live, a.grants = false, false
-	n.step(election.Died{Obituary: a.obituary()})
+	lastVoter.live, lastVoter.grants = false, false
+	n.step(election.Died{Obituary: lastVoter.obituary()})
 	n.wantState(master)
 
 	w.run(down)
@@ -488,42 +534,47 @@ func TestUnansweredClaimBecomesRare(t *testing.T) {
 		}
 		return count
 	}
+
 	w.run(delay / 20)
 	if got := claims(); got < 3 {
-		t.Errorf("%d claims in the first %v", got, w.now-from)
+		t.Errorf("%d claims in the first %v, want at least 3", got, w.now-from)
 	}
 
 	n.runUntil(slave, 2*down)
 	if took := w.now - from; took < down-delay {
-		t.Errorf("withdrawn after %v", took)
+		t.Errorf("withdrawn after %v, want at least %v", took, down-delay)
 	}
 	if got := claims(); got > 40 {
-		t.Errorf("%d claims in %v that nobody answered", got, w.now-from)
+		t.Errorf("%d claims in %v that nobody answered, want at most 40", got, w.now-from)
 	}
 }
 
+// Both voters fall silent. The guard tells the caller until when the master may work.
 func TestMasterWithoutVotesStepsDownExactlyWhenItsGuardEnds(t *testing.T) {
 	w, n, a, b := masterWithSlaves(t, quorum(2))
 	a.live, b.live, a.grants, b.grants = false, false, false, false
 	w.run(delay)
 	until := n.guard.Until
+
 	n.runUntil(slave, 2*down)
 	if late := w.now - until; late < 0 || late > flight {
-		t.Errorf("stops %v after its guard", late)
+		t.Errorf("stops %v after its guard, want between 0 and %v", late, flight)
 	}
 }
 
+// Two masters have the epoch 1, and the one that ranks lower reports a term with the epoch 40.
 func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
 	w, n, _, _ := masterWithSlaves(t)
-	x := w.slave(low - 1).masterOfEpoch(1)
-	x.p.MaxEpoch = 40
+	rival := w.slave(low - 1).masterOfEpoch(1)
+	rival.p.MaxEpoch = 40
+
 	w.run(2 * delay)
 	n.wantState(master)
 	if n.guard.Epoch != 1 {
-		t.Errorf("epoch %d while another master is heard", n.guard.Epoch)
+		t.Errorf("epoch %d while another master is heard, want 1", n.guard.Epoch)
 	}
 
-	x.stepDown()
+	rival.stepDown()
 	w.run(2 * delay)
 	if n.guard.Epoch != 41 {
 		t.Errorf("epoch %d afterwards, want 41", n.guard.Epoch)
@@ -531,16 +582,18 @@ func TestMasterRaisesItsEpochOnlyAfterItsRivalHasSteppedDown(t *testing.T) {
 }
 
 func TestClaimRaisesAnEpochThatARivalOrAVoterHasUsed(t *testing.T) {
+	// This instance claims the epoch 1, and so does a rival that ranks worse.
 	w, n := claimingNode(t)
 	w.fake(high).claimEpoch(1).send(heartbeat.KindClaim)
 	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 2 {
 		t.Errorf("crossed: claims epoch %d, want 2", p.Epoch)
 	}
 
+	// A voter refuses, because it has voted in the epoch 1 already.
 	w, n = claimingNode(t, quorum(2))
-	v := w.fake(high)
-	v.p.Quorum = 2
-	v.send(heartbeat.KindRefusal, func(p *heartbeat.Packet) { p.Promise.Epoch = 1 })
+	voter := w.fake(high)
+	voter.p.Quorum = 2
+	voter.send(heartbeat.KindRefusal, func(p *heartbeat.Packet) { p.Promise.Epoch = 1 })
 	if p := n.lastSent(heartbeat.KindClaim); p.Epoch != 2 {
 		t.Errorf("refused: claims epoch %d, want 2", p.Epoch)
 	}
@@ -604,6 +657,7 @@ func TestOperatorsOrdersOverruleMaintenanceAndIsolation(t *testing.T) {
 }
 
 func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
+	// An instance that hears no voter advises force, unless its own network is down.
 	alone := newWorld(t)
 	n := alone.node(me, quorum(2))
 	alone.run(down + 2*delay)
@@ -615,9 +669,10 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 
 	n.step(election.Carrier{Up: false})
 	if got := n.m.View(alone.now).NoMajority; strings.Contains(got, "force") {
-		t.Errorf("cut off: %q", got)
+		t.Errorf("cut off: %q, want no advice to force", got)
 	}
 
+	// It also does so beside a reinstalled voter, whose mark is not the listed one.
 	w := newWorld(t)
 	seat := func(b byte, mark uint16) heartbeat.Seat {
 		node := config(b).Node
@@ -629,14 +684,15 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 		Seats:  [heartbeat.MaxSeats]heartbeat.Seat{seat(me, 1), seat(low, 2), seat(high, 3)},
 	}
 	n = w.node(me, quorum(2), saved(election.State{Reigned: 1, Mark: 1, Voters: list}))
-	anew := w.voter(low, 2)
-	anew.p.Traits, anew.p.Mark, anew.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
+	reinstalled := w.voter(low, 2)
+	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
 	w.run(4 * down)
 	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
 	if got := n.m.View(w.now).NoMajority; !strings.HasPrefix(got, needsMaster) || !strings.Contains(got, "force") {
 		t.Errorf("beside a voter that was installed anew: %q", got)
 	}
 
+	// If all voters are present but drained, the advice is to resume one.
 	w = newWorld(t)
 	n = w.node(me, quorum(2))
 	w.voter(low, 2).p.Flags |= heartbeat.FlagDrained
@@ -648,17 +704,19 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 		t.Errorf("all are drained: %q, want nothing about votes", got)
 	}
 
-	var told string
+	var advice string
 	for _, e := range n.events {
 		if e.Type == election.EventNoCandidate {
-			told = e.Detail
+			advice = e.Detail
 		}
 	}
-	if want := "all instances are drained: resume one"; told != want {
-		t.Errorf("told %q, want %q", told, want)
+	if want := "all instances are drained: resume one"; advice != want {
+		t.Errorf("told %q, want %q", advice, want)
 	}
 }
 
+// The save of the claim's epoch hangs. Without a quorum, the claim goes on after a timeout. With one, it waits for the
+// save.
 func TestSlowDiskDelaysAClaimButDoesNotEndIt(t *testing.T) {
 	for _, q := range []uint8{0, 2} {
 		t.Run(fmt.Sprint("quorum=", q), func(t *testing.T) {
@@ -668,6 +726,7 @@ func TestSlowDiskDelaysAClaimButDoesNotEndIt(t *testing.T) {
 			if q > 0 {
 				w.voter(low, q)
 			}
+
 			n.runUntil(claiming, 10*time.Second)
 			w.run(2 * down)
 			if q > 0 {
@@ -680,25 +739,29 @@ func TestSlowDiskDelaysAClaimButDoesNotEndIt(t *testing.T) {
 	}
 }
 
+// This instance's disk hangs while it stores its own claim, and a rival claims a greater epoch. Once the save is done,
+// its packets give the vote to the rival, and never take it back.
 func TestVoteForARivalEndsAClaimThatIsNotYetStored(t *testing.T) {
 	w := newWorld(t)
 	n := w.node(me, quorum(2))
 	n.holdSave = true
-	c := w.fake(high)
-	c.p.Quorum, c.live = 2, true
+	rival := w.fake(high)
+	rival.p.Quorum, rival.live = 2, true
 	n.runUntil(claiming, 10*time.Second)
-	c.claimEpoch(n.disk.MaxEpoch + 5)
+
+	rival.claimEpoch(n.disk.MaxEpoch + 5)
 	for range 3 * retries {
-		c.send(heartbeat.KindClaim)
+		rival.send(heartbeat.KindClaim)
 		w.run(delay)
 	}
 	n.clear()
 	n.step(election.Saved{Seq: n.saveSeq})
 	w.run(delay)
+
 	granted := false
 	for _, p := range n.sent {
-		granted = granted || p.Promise.Instance == c.id()
-		if granted && p.Promise.Instance != c.id() {
+		granted = granted || p.Promise.Instance == rival.id()
+		if granted && p.Promise.Instance != rival.id() {
 			t.Fatalf("a %v gives the vote to %v while another has it", p.Kind, p.Promise.Instance)
 		}
 	}
