@@ -113,7 +113,6 @@ var handlers = map[string]func(context.Context) error{
 	"group-mutex":   cancellable(shareMutex),
 	"group-channel": cancellable(shareChannel),
 	"long":          failAfter(ignoreLimit),
-	"partial":       failAfter(oneRow(nil)),
 	"rejected":      oneRow(profiler.Permanent(errors.New("rejected"))),
 }
 
@@ -126,6 +125,20 @@ func main() {
 	http.HandleFunc("/{handler}", func(w http.ResponseWriter, r *http.Request) {
 		id := r.PathValue("handler")
 		fmt.Fprint(w, batches.Deliver(ctx, id, handlers[id]))
+	})
+
+	// While the receiver is down, this batch is cut off after its first row.
+	http.HandleFunc("/partial", func(w http.ResponseWriter, _ *http.Request) {
+		ctx, cutOff := context.WithCancel(ctx)
+		defer cutOff()
+		fmt.Fprint(w, batches.Deliver(ctx, "partial", func(ctx context.Context) error {
+			if err := oneRow(nil)(ctx); err != nil || !world.Has("down") {
+				return err
+			}
+			cutOff()
+			<-ctx.Done()
+			return ctx.Err()
+		}))
 	})
 	world.Serve(http.DefaultServeMux)
 }
