@@ -181,7 +181,7 @@ func kafkaBatches(t *testing.T) batchBroker {
 func TestBatches(t *testing.T) {
 	system.Test(t)
 	if !lab.Full() && !*all {
-		t.Skip("needs -full or -all")
+		t.Skip("without -all, it needs -full")
 	}
 
 	for name, open := range map[string]func(*testing.T) batchBroker{"Kafka": kafkaBatches, "NATS": natsBatches} {
