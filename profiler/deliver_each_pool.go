@@ -106,7 +106,9 @@ func (p *partPool) run(ctx context.Context, it *item) error {
 			slog.Warn("profiler: a part was rejected", "id", ID(ctx), "name", it.name, "part", it.number,
 				"error", cause)
 		}
-		if err == nil || IsPermanent(err) || try == partTries || p.owner.whyRefused() != nil {
+
+		isSettled := err == nil || IsPermanent(err)
+		if isSettled || try == partTries || p.owner.whyRefused() != nil {
 			return err
 		}
 

@@ -109,10 +109,15 @@ type doubtList struct {
 	searched, overflowed bool
 }
 
+// needsAttention reports whether an operator should look at a message that has ended.
+func (r *Record) needsAttention() bool {
+	return r.NeedsCheck() || r.HasOverruledCancel() || r.IsPartlyDone()
+}
+
 // update adds a record to the list if an operator should check it, and otherwise removes it. age is the time since its
 // message has changed.
 func (list *doubtList) update(r *Record, age time.Duration) {
-	belongs := r.State != StateInFlight && (r.NeedsCheck() || r.HasOverruledCancel() || r.IsPartlyDone())
+	belongs := r.State != StateInFlight && r.needsAttention()
 
 	list.mu.Lock()
 	defer list.mu.Unlock()
