@@ -55,9 +55,12 @@ func pausesPage(h header, all []*series, missing []string) string {
 		runtime.NumCPU(), h.loadBefore, h.loadAfter, len(all), overrun.Milliseconds()+1)
 
 	p("# Needless restarts\n\n")
+	p("A row names a tool and its lease: the time between heartbeats × the number of missed heartbeats that starts " +
+		"a takeover. A column names the length of a pause.\n\n")
 	p("Each number counts the restarts in %d pauses. A single number is for pauses of the master. "+
 		"Three numbers are for pauses of the master, of the other machines, and of the switch. "+
-		"In each cluster the master's machine then dies, and the last column has the median.\n\n| |", h.runs)
+		"In each cluster the master's machine then dies, and the last column has the median time of the takeover."+
+		"\n\n| |", h.runs)
 	for _, length := range pauseLengths {
 		p(" %v s |", length.Seconds())
 	}
