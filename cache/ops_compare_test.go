@@ -155,6 +155,7 @@ func compareUnderLoad(t *testing.T) {
 	for i := range 3000 {
 		a.put(fmt.Sprintf("k%04d", i), "value")
 	}
+
 	ctx, stop := context.WithCancel(t.Context())
 	var load sync.WaitGroup
 	load.Go(func() {
@@ -169,12 +170,20 @@ func compareUnderLoad(t *testing.T) {
 	})
 	defer load.Wait()
 	defer stop()
+
 	for _, i := range []*instance{a, b, c} {
-		was := a.Pos().N
-		if got := i.compare(); got.text() != "equal true" || got.Seq < i.Pos().N-was && got.Seq == 0 {
-			t.Errorf("%s: comparison = %s at record %d, want equal copies", i.cfg.Name, got.text(), got.Seq)
+		before := i.Pos().N
+		got := i.compare()
+		after := i.Pos().N
+
+		if got.text() != "equal true" {
+			t.Errorf("%s: comparison = %.1000s, want equal copies", i.cfg.Name, got.text())
+		}
+		if got.Seq < before || got.Seq > after {
+			t.Errorf("%s: the copies were compared at record %d, want %d to %d", i.cfg.Name, got.Seq, before, after)
 		}
 	}
+
 	await(t, "b has k0001", func() bool { _, ok := b.named().Get("k0001"); return ok })
 	b.plant("k0001", "another")
 	planted := b.Pos().N // A copy that lags could compare at a record from before the change.
