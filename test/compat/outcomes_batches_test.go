@@ -40,7 +40,8 @@ func TestOutcomesOfBatches(t *testing.T) {
 	})
 }
 
-// Release 0.8.0 reads the records with notes on inner deliveries and overflows, and serves a program that sends them.
+// Release 0.8.0 reads the records with notes on inner deliveries, overflows and a handler without a status, and serves
+// a program that sends them.
 func TestBatchesBesideRelease080(t *testing.T) {
 	system.Test(t)
 	p, old := userProgram{name: "batch"}, programOf(t, release080)
@@ -63,12 +64,14 @@ func TestBatchesBesideRelease080(t *testing.T) {
 		}
 
 		r.create("down")
-		for _, path := range []string{"/partial", "/long", "/long", "/rejected"} {
+		for _, path := range []string{"/webhook", "/partial", "/long", "/long", "/rejected"} {
 			r.post(path, "")
 		}
+		webhook := r.messages("?workflow=webhooks")[0].ID
 
 		changeTo(old)
 		expectShown("partial", "It runs again with its next delivery")
+		expectShown(webhook, "Deliver it again, or cancel it")
 		expectShown("rejected", "A further delivery fails")
 		_, err := admin.NewClient(r.cluster.Socket("a")).AcknowledgeMessages(t.Context(), "partial")
 		if admin.KindOf(err) != admin.KindRefused {
@@ -77,6 +80,7 @@ func TestBatchesBesideRelease080(t *testing.T) {
 
 		changeTo(lab.Binary())
 		expectShown("partial", "others may be missing")
+		expectShown(webhook, "has to call WriteHeader")
 		lab.Wait(t, "the problem", time.Minute, func() bool { return prints("profiler.Each", "status") })
 		if !prints("rejected#1", "messages", "retry", "rejected") {
 			t.Error("the retry does not name the rejected row")
@@ -87,11 +91,19 @@ func TestBatchesBesideRelease080(t *testing.T) {
 
 		changeTo(old)
 		r.remove("down")
-		outcomes := map[string]string{"/partial": `"<nil>"`, "/long": `"<nil>"`, "/rejected": `"rejected"`}
+		outcomes := map[string]string{
+			"/partial":  `"<nil>"`,
+			"/long":     `"<nil>"`,
+			"/rejected": `"rejected"`,
+			"/webhook":  `"noted"`,
+		}
 		for path, want := range outcomes {
 			if got, err := r.send(t.Context(), path, "", nil); !strings.HasSuffix(got, want) {
 				t.Errorf("with 0.8.0, %s gets %s, %v, want %s", path, got, err, want)
 			}
+		}
+		if got := r.count("noted the webhook"); got != 1 {
+			t.Errorf("the effect of the webhook has run %d times, want once", got)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
 )
 
@@ -116,6 +117,19 @@ var handlers = map[string]func(context.Context) error{
 	"rejected":      oneRow(profiler.Permanent(errors.New("rejected"))),
 }
 
+// serveWebhook completes an effect, and answers with its result. While the receiver is down, it writes no status.
+func serveWebhook(w http.ResponseWriter, r *http.Request) {
+	note := func(context.Context, string) (string, error) {
+		fmt.Println("noted the webhook")
+		return "noted", nil
+	}
+
+	result := world.Must(profiler.Effect(r.Context(), "note", "", note))
+	if !world.Has("down") {
+		fmt.Fprint(w, result)
+	}
+}
+
 func main() {
 	ctx := context.Background()
 	p := world.Must(profiler.Connect(ctx))
@@ -140,5 +154,11 @@ func main() {
 			return ctx.Err()
 		}))
 	})
+
+	o := httphook.Options{
+		Caller: func(*http.Request) string { return "ann" },
+		Key:    func(*http.Request) string { return "webhook" },
+	}
+	http.Handle("/webhook", httphook.Middleware(p.Workflow("webhooks"), o)(http.HandlerFunc(serveWebhook)))
 	world.Serve(http.DefaultServeMux)
 }
