@@ -69,7 +69,7 @@ type Error struct {
 	Mend string
 	// Taken is how many of the steps or lines in the request were recorded before the error.
 	Taken int
-	// State is "in-flight" or "done", the state of the message. It is set only with KindDuplicate.
+	// State is "in-flight" or "done", the state of the message. It is set only if Kind is "duplicate".
 	State string
 	// Err is the cause, if there is one.
 	Err error

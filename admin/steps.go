@@ -58,7 +58,7 @@ type Step struct {
 	ID string `json:"id"`
 	// Kind says whether the step is the whole workflow, a producer that publishes, or a step without such an effect.
 	Kind string `json:"kind"`
-	// Step is the name of the step. If Kind is [StepWorkflow], it is the name of the workflow.
+	// Step is the name of the step. If Kind is "workflow", it is the name of the workflow.
 	Step string `json:"step"`
 	// Instance distinguishes steps with the same name. It may be empty.
 	Instance string `json:"instance,omitempty"`
@@ -66,38 +66,41 @@ type Step struct {
 	Phase string `json:"phase"`
 	// Error says why the step failed.
 	Error string `json:"error,omitempty"`
-	// TookUs is how many microseconds the step has taken, up to a year. Only the report of an end can have it.
-	// Without it, the time between the arrivals of start and end counts.
+	// TookUs is the duration of the step in microseconds, up to a year. Set it only when you report the step's end. By
+	// default, the instance measures the time between the reports of the start and the end.
 	TookUs *int64 `json:"tookUs,omitempty"`
 	// Fence makes the request wait until the step is committed. Set it only at the start of a producer step,
 	// which publishes the message, and publish only after a successful response. After a failover, the new
 	// master then knows that the message may have been published. The request fails if too few slaves are in
 	// sync, or if this instance is no longer master.
 	Fence bool `json:"fence,omitempty"`
-	// Alone is set together with Fence. If no slave is in sync, a master without a quorum then permits the publish as
-	// soon as the step is on its own disk. It has no effect with failover.cache.when.alone=block.
+	// Alone permits a publish although no slave is in sync, as soon as the step is on the master's own disk. Set it
+	// together with Fence. It works only in a cluster without a quorum, and not with failover.cache.when.alone=block.
 	Alone bool `json:"alone,omitempty"`
 	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
-	// the step has completed, the message lists it in [CacheEntry].Digests.
+	// the step has completed, the message's cache entry lists the digest in its field "digests".
 	Digest string `json:"digest,omitempty"`
-	// Parcel, at the start of a producer, is the id of what the producer publishes, if that is not the message itself.
-	// The message lists this id in [CacheEntry].Parcels. With Fence, the id also gets a cache entry of its own.
+	// Parcel is the id of an outgoing message that has its own id, such as one of an order's shipments. Set it when
+	// you report the start of the producer. The order's cache entry then lists the id in its field "parcels". With
+	// Fence, the parcel also gets its own cache entry.
 	Parcel string `json:"parcel,omitempty"`
-	// Once rejects duplicate messages. If it is set, starting a workflow fails with KindDuplicate when this
-	// instance is still processing the message, or when the message has already been processed.
+	// Once rejects duplicate messages. If it is set, starting a workflow fails with an error of the kind "duplicate"
+	// when this instance is still processing the message, or when the message has already been processed.
 	Once bool `json:"once,omitempty"`
 	// Payload is the content of the message. It can be sent with the start of a workflow, and is stored
 	// if failover.profiler.payload is set.
 	Payload string `json:"payload,omitempty"`
 	// PayloadEncoding is "base64" if the payload is not UTF-8.
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
-	// Repeats, at the start of a workflow, says that the source redelivers each message for which it got no answer.
+	// Repeats declares that the message's source redelivers each message for which it got no answer. Set it when you
+	// report the start of a workflow.
 	Repeats bool `json:"repeats,omitempty"`
-	// Stamp, at the start of a workflow, distinguishes messages that have the same id. It has at most 64 bytes.
-	// At the start of a producer it is used as Parcel, because the stream of steps has no field for that.
+	// Stamp distinguishes messages that have the same id, and has at most 64 bytes. Set it when you report the start
+	// of a workflow. At the start of a producer it means the same as Parcel, for which the streaming protocol has no
+	// field.
 	Stamp string `json:"stamp,omitempty"`
-	// Commit, in a report of a workflow, delays the answer until all reports so far are committed. The start of a
-	// workflow waits only if it is refused because the message is done.
+	// Commit delays the answer until all reports so far are committed. Set it when you report the end of a workflow.
+	// At the start of a workflow, it delays only the answer that refuses a message as already done.
 	Commit bool `json:"commit,omitempty"`
 }
 

@@ -42,9 +42,9 @@ func TestReference(t *testing.T) {
 		text = scrape(t, addr)
 	}
 
-	page := "# Metrics\n\n`/metrics` has these in the text format of Prometheus; [monitor.md](../monitor.md) " +
-		"says how to use them. Each name begins with `interlok_ha_`. Those that go on with `step` need the " +
-		"[plugin](hooks.md#plugins-and-payloads) `metrics`. " +
+	page := "# Metrics\n\n`/metrics` serves these metrics in Prometheus's text format, and " +
+		"[monitor.md](../monitor.md) says how to use them. Each name begins with `interlok_ha_`. " +
+		"The metrics `step_…` and `steps_total` need the [plugin](hooks.md#plugins-and-payloads) `metrics`. " +
 		"`interlok-ha run` also has the counter `log_dropped_total`, " +
 		"for log lines that could not be written.\n" + manual.Header("name", "type", "labels", "meaning")
 	family := regexp.MustCompile(`^interlok_ha_(\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)

@@ -29,7 +29,7 @@ func TestReference(t *testing.T) {
 	page += "\n" + adviceSection
 	page += "\n## Why an instance is not ready\n\n" +
 		"Each instance sends these reasons with its heartbeats, so `status` shows them for all instances " +
-		"(`unready` in JSON). A slave that has one answers `/readyz` with 503. " +
+		"(`unready` in JSON). A slave with any of these reasons answers `/readyz` with 503. " +
 		"In protocol 3.3 an instance knows only its own reasons.\n" +
 		manual.Header("reason", "meaning", "the slave takes over", "`switchover --to` it", "a master")
 	for i, r := range reasons {
@@ -40,18 +40,18 @@ func TestReference(t *testing.T) {
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
-	page += "\nA switchover waits for `failover.workload.stop.timeout`. " +
+	page += "\nA switchover waits up to `failover.workload.stop.timeout` for its target to become ready. " +
 		"For an instance that is late or does not answer, it waits only a moment (PROTOCOL.md §6.6). " +
 		"If the instance is not ready by then, " +
 		"the master keeps working, and the exit code is 1. With a quorum, a master that cannot store its own vote " +
 		"hands over only if the others have enough votes without it.\n\n" +
 		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
-		"memory and swap is left. `late` lasts for one delay.\n\n" +
+		"memory and swap is left. `late` lasts for one `failover.delay`.\n\n" +
 		"An instance also reports `joining` about itself while its vote does not count: " +
 		"for one lease after its start, and until the master has admitted it.\n\n" +
 		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
 		"(cluster.md#the-same-service-everywhere). " +
-		"It is the only reason that leaves `/readyz` at 200, so that a rollout can go on.\n"
+		"It is the only reason that leaves `/readyz` at 200, so that a rollout can continue.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 
