@@ -39,7 +39,7 @@ func (a *attempt) awaitInnerEffects(ctx context.Context, p part) {
 		return
 	}
 
-	wait, cancel := context.WithDeadline(ctx, a.endOfInnerWait())
+	wait, cancel := context.WithDeadline(ctx, a.endOfInnerWait(ctx))
 	defer cancel()
 	context.AfterFunc(wait, func() { a.addInnerEffects(0) }) // wakes the loop below
 
@@ -57,14 +57,19 @@ func (a *attempt) handlerCanCancel(ctx context.Context) bool {
 
 // endOfInnerWait returns until when a refusal may wait, or the zero time outside a planned stop. An effect may itself
 // be waiting for the refused call, as for a mutex that its caller has locked. So all refusals of the attempt together
-// take only half of the stop's remaining time, and leave the other half to such an effect.
-func (a *attempt) endOfInnerWait() time.Time {
+// take only half of the remaining time, and leave the other half to such an effect. That time ends with the stop, or at
+// the deadline of ctx, because the effect probably has the same timeout.
+func (a *attempt) endOfInnerWait(ctx context.Context) time.Time {
 	answer, _ := a.call(ledger.Call{Op: ledger.OpLease}) // after an error no planned stop is known
+	left := time.Duration(answer.StopMs) * time.Millisecond
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.innerWaitEnd.IsZero() && answer.StopMs > 0 {
-		a.innerWaitEnd = time.Now().Add(time.Duration(answer.StopMs) * time.Millisecond / 2)
+	if a.innerWaitEnd.IsZero() && left > 0 {
+		a.innerWaitEnd = time.Now().Add(left / 2)
 	}
 	return a.innerWaitEnd
 }

@@ -32,7 +32,7 @@ func TestHowLongARefusedInnerDeliveryWaits(t *testing.T) {
 		"for an effect at any depth":          {group, beginStop, 2, 2 * s, 2 * s},
 		"not for the outer message's effect":  {group, beginStop, 0, 2 * s, 0},
 		"for half of the stop in all":         {group, beginStop, 1, 8 * s, 9 * s / 2},
-		"until its context ends":              {brief, beginStop, 1, 2 * s, s},
+		"for half of its timeout":             {brief, beginStop, 1, 2 * s, s / 2},
 		"not under the handler's own context": {own, beginStop, 1, 2 * s, 0},
 		"not if nobody can cancel":            {detached, beginStop, 1, 2 * s, 0},
 		"not without a planned stop":          {detachedGroup, (*ledger.Ledger).End, 1, 2 * s, 0},
