@@ -173,3 +173,39 @@ func TestBatchIsSetAsideWithItsInnerMessage(t *testing.T) {
 		deliver("batch", nil, "done", false)
 	}, profiler.Attempts(1))
 }
+
+// A handler that skips invalid rows also skips a given-up one, because both errors are permanent.
+func TestBatchOfABrokerIsSetAsideAlthoughItsHandlerSkipsTheRow(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		// Each delivery gets a new master, and only the rows have a limit.
+		deliver := func(ctx context.Context, id string, rowErr error) error {
+			p, l := masterOf(&j.cluster, false)
+			j.ledger = l
+			rows := p.Workflow("rows", profiler.Attempts(1))
+
+			return p.Workflow("files").Deliver(ctx, id, func(ctx context.Context) error {
+				_ = rows.Deliver(ctx, id+"-row", func(context.Context) error { return rowErr })
+				return nil
+			})
+		}
+		consume := func(id string, rowErr error, want string) {
+			j.Helper()
+			exchange := new(delivery.Exchange)
+			j.wantEnd(deliver(delivery.WithExchange(j.Context(), exchange), id, rowErr), want)
+
+			if wantAside := want != "done"; exchange.SetAside != wantAside {
+				j.Errorf("SetAside of the batch %q = %v, want %v", id, exchange.SetAside, wantAside)
+			}
+		}
+
+		j.wantEnd(deliver(j.Context(), "outbox", errClosed), "done")
+		consume("invalid", profiler.Permanent(errClosed), "done")
+
+		consume("batch", errClosed, "permanent waits for a retry")
+		consume("batch", nil, "permanent waits for a retry")
+
+		j.retry("batch-row")
+		j.retry("batch")
+		consume("batch", nil, "done")
+	})
+}
