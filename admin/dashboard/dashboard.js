@@ -486,6 +486,7 @@ async function lookAtCache() {
     at("caches").replaceChildren(...facts([
       [cache.name, entriesOf(cache)],
       ["Copy on " + instance.name, cache.copy && lagOf(cache.copy)],
+      ...(cache.copy ? [] : cache.inSync).map((name) => ["Copy on " + name, make("span", "good", "in sync")]),
     ]));
     text("cache-note", "The limits are not shown: " + explain(failed));
   }
