@@ -120,7 +120,7 @@ type Problem struct {
 	Mend string `json:"mend,omitempty"`
 	// Taken is the number of steps or lines in the request that were accepted before the error.
 	Taken *int `json:"taken,omitempty"`
-	// State is "in-flight" or "done", the state of the message. It is set only with KindDuplicate.
+	// State is "in-flight" or "done", the state of the message. It is set only if Kind is "duplicate".
 	State string `json:"state,omitempty"`
 }
 

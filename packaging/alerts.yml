@@ -66,8 +66,8 @@ groups:
             No heartbeat has arrived since this instance started, or heartbeats arrive only by unicast.
             Make the switch forward the group (IGMP snooping needs a querier), or set `failover.peers`.
             {{- else if eq $labels.code "unresolved" -}}
-            A name in `failover.peers` has no address. In protocol 3.3, no ping comes from a peer.
-            Correct the name, or write addresses if the service is the name server. In protocol 3.3, add each instance to `failover.tcp.peers` of the others.
+            A name in `failover.peers` has no address. Or, in protocol 3.3, a peer's pings do not arrive.
+            Correct the name. If the cluster runs your DNS server, list IP addresses instead of names. In protocol 3.3, add each instance to `failover.tcp.peers` of the others.
             {{- else if eq $labels.code "peer-silent" -}}
             No heartbeat has arrived from a member, or a host in `failover.peers`, since this instance started.
             Start that instance, open the firewall, or put the address from which it sends into `failover.peers`. If a member will not return, run `interlok-ha members rm NAME`.
