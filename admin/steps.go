@@ -56,7 +56,7 @@ const (
 type Step struct {
 	// ID is the id of the message.
 	ID string `json:"id"`
-	// Kind says whether the step is the whole workflow, a producer that publishes, or a step without such an effect.
+	// Kind says whether the step is the whole workflow, a producer that publishes, or a step that does not publish.
 	Kind string `json:"kind"`
 	// Step is the name of the step. If Kind is "workflow", it is the name of the workflow.
 	Step string `json:"step"`
@@ -74,15 +74,16 @@ type Step struct {
 	// master then knows that the message may have been published. The request fails if too few slaves are in
 	// sync, or if this instance is no longer master.
 	Fence bool `json:"fence,omitempty"`
-	// Alone permits a publish although no slave is in sync, as soon as the step is on the master's own disk. Set it
-	// together with Fence. It works only in a cluster without a quorum, and not with failover.cache.when.alone=block.
+	// Alone lets a step with Fence succeed when no slave is in sync. The request then waits only until the step is on
+	// the master's own disk. Alone has no effect if the cluster is configured with a quorum, or with
+	// failover.cache.when.alone=block.
 	Alone bool `json:"alone,omitempty"`
-	// Digest identifies what a step with Fence publishes, such as a hash of the content. It has at most 64 bytes. Once
-	// the step has completed, the message's cache entry lists the digest in its field "digests".
+	// Digest identifies the content that a producer publishes, for example by a hash. It needs Fence, and has at most
+	// 64 bytes. Once the step has completed, the message's cache entry lists the digest in its field "digests".
 	Digest string `json:"digest,omitempty"`
-	// Parcel is the id of an outgoing message that has its own id, such as one of an order's shipments. Set it when
-	// you report the start of the producer. The order's cache entry then lists the id in its field "parcels". With
-	// Fence, the parcel also gets its own cache entry.
+	// Parcel is for a producer that sends a message with an id of its own, such as one shipment of an order. Set it to
+	// the shipment's id when you report the producer's start. The order's cache entry then lists that id in its field
+	// "parcels". If Fence is set, the shipment also gets its own cache entry.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with an error of the kind "duplicate"
 	// when this instance is still processing the message, or when the message has already been processed.
@@ -92,15 +93,16 @@ type Step struct {
 	Payload string `json:"payload,omitempty"`
 	// PayloadEncoding is "base64" if the payload is not UTF-8.
 	PayloadEncoding string `json:"payloadEncoding,omitempty"`
-	// Repeats declares that the message's source redelivers each message for which it got no answer. Set it when you
-	// report the start of a workflow.
+	// Repeats declares that the source, such as a broker, delivers the message again if the service does not
+	// acknowledge it. Set it when you report the start of a workflow.
 	Repeats bool `json:"repeats,omitempty"`
-	// Stamp distinguishes messages that have the same id, and has at most 64 bytes. Set it when you report the start
-	// of a workflow. At the start of a producer it means the same as Parcel, for which the streaming protocol has no
-	// field.
+	// Stamp distinguishes messages that have the same id, and has at most 64 bytes. Set it when you report the start of
+	// a workflow. The hooks' streaming protocol has no field for Parcel, so a stamp sent with a producer's start is
+	// read as Parcel.
 	Stamp string `json:"stamp,omitempty"`
-	// Commit delays the answer until all reports so far are committed. Set it when you report the end of a workflow.
-	// At the start of a workflow, it delays only the answer that refuses a message as already done.
+	// Commit makes the request wait until all reports so far are committed. Set it when you report the end of a
+	// workflow. If you set it at a workflow's start, the request waits only when the message is rejected as already
+	// done.
 	Commit bool `json:"commit,omitempty"`
 }
 

@@ -44,7 +44,7 @@ func TestReference(t *testing.T) {
 
 	page := "# Metrics\n\n`/metrics` serves these metrics in Prometheus's text format, and " +
 		"[monitor.md](../monitor.md) says how to use them. Each name begins with `interlok_ha_`. " +
-		"The metrics `step_…` and `steps_total` need the [plugin](hooks.md#plugins-and-payloads) `metrics`. " +
+		"To get `step_…` and `steps_total`, enable the [`metrics` plugin](hooks.md#plugins-and-payloads). " +
 		"`interlok-ha run` also has the counter `log_dropped_total`, " +
 		"for log lines that could not be written.\n" + manual.Header("name", "type", "labels", "meaning")
 	family := regexp.MustCompile(`^interlok_ha_(\w+) (.*)\n# TYPE \w+ (\w+)\n(.*)`)

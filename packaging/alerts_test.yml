@@ -27,7 +27,7 @@ tests:
           - exp_labels: {cluster: orders, code: clone, severity: warning}
             exp_annotations:
               summary: Cluster orders has the problem clone; interlok-ha status says more
-              description: Two live instances have one name, or copies of one state directory. Give each its own `failover.name`. If the names differ, remove the clone's state directory.
+              description: Two running instances have the same name, or use copies of the same state directory. Give each its own `failover.name`. If the names differ, remove the clone's state directory.
   - interval: 1m
     input_series: # targets with a label "cluster": mail has no master in east; shop spans both sites, and is down
       - {series: 'interlok_ha_info{job="ha", instance="a", cluster="east", exported_cluster="mail"}', values: '1x9'}

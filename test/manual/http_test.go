@@ -89,14 +89,14 @@ const introduction = "# HTTP API\n\n" +
 	"This page lists the [routes](#routes) and the [errors](#errors), and the fields of a [step](#step) and of an " +
 	"[error](#problem). The fields of all other types are in [openapi.json](../../admin/openapi.json), which each " +
 	"instance serves at `/v1/openapi.json`. The Go packages [admin](../../admin) and " +
-	"[flowapi](../../internal/flowapi) explain them, as in `go doc ./admin Status`. " +
+	"[flowapi](../../internal/flowapi) explain those fields: try `go doc ./admin Status`. " +
 	"Later releases may add fields to the answers.\n\n" +
-	"The access of a route says who may call it over TCP. [SECURITY.md](../../SECURITY.md) has the details, " +
-	"and the rules for the Unix socket.\n\n" +
+	"Each route has an access level, which says who may call it over TCP. " +
+	"[SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
 	"| access | who may call |\n|---|---|\n" +
 	"| open | anybody |\n" +
-	"| local | anybody if the API listens on a loopback address, and otherwise a caller with the token |\n" +
-	"| token | a caller with the token of `failover.admin.token.file` |\n"
+	"| local | anybody if the API listens on a loopback address, and otherwise a caller with the API token |\n" +
+	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
 // TestReference describes the HTTP API by admin/openapi.json, and the fields of two types by their comments in Go.
 func TestReference(t *testing.T) {

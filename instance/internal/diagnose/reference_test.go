@@ -15,9 +15,11 @@ import (
 var adviceSection string
 
 func TestReference(t *testing.T) {
-	page := "# Problems\n\n`status` shows problems as alarms, and `status -o json` has their codes in `problems`. " +
-		"Each code is also a series of the metric `interlok_ha_problem`. " +
-		"If you have a symptom and no code, begin with [troubleshooting](../recover.md#other-symptoms).\n" +
+	page := "# Problems\n\n" +
+		"`status` shows problems as alarms, and `status -o json` has their codes in `problems`. Each code is also a " +
+		"series of the metric `interlok_ha_problem`. The [glossary](../concepts.md#glossary) explains terms such as " +
+		"lease, candidate and protocol 3.3. If you have a symptom and no code, begin with " +
+		"[troubleshooting](../recover.md#other-symptoms).\n" +
 		manual.Header("code", "meaning", "remedy")
 	for _, p := range admin.ProblemTable() {
 		remedy := p.Remedy
@@ -28,10 +30,10 @@ func TestReference(t *testing.T) {
 	}
 	page += "\n" + adviceSection
 	page += "\n## Why an instance is not ready\n\n" +
-		"Each instance sends these reasons with its heartbeats, so `status` shows them for all instances " +
-		"(`unready` in JSON). A slave with any of these reasons answers `/readyz` with 503. " +
-		"In protocol 3.3 an instance knows only its own reasons.\n" +
-		manual.Header("reason", "meaning", "the slave takes over", "`switchover --to` it", "a master")
+		"An instance that is not ready to run the service sends the reason with its heartbeats. `status` therefore " +
+		"shows the reasons of all instances (`unready` in JSON), or in protocol 3.3 only those of the local " +
+		"instance. A slave answers `/readyz` with 503 for every reason in this table.\n" +
+		manual.Header("reason", "meaning", "such a slave takes over", "a switchover to it", "such a master")
 	for i, r := range reasons {
 		why := heartbeat.Reasons(1) << i
 		switchover := "fails"
@@ -40,18 +42,21 @@ func TestReference(t *testing.T) {
 		}
 		page += manual.Row(manual.Code(r.code), r.text, effectOnSlave(why), switchover, effectOnMaster(why))
 	}
-	page += "\nA switchover waits up to `failover.workload.stop.timeout` for its target to become ready. " +
-		"For an instance that is late or does not answer, it waits only a moment (PROTOCOL.md §6.6). " +
-		"If the instance is not ready by then, " +
-		"the master keeps working, and the exit code is 1. With a quorum, a master that cannot store its own vote " +
-		"hands over only if the others have enough votes without it.\n\n" +
-		"`disk` includes a write that takes 5 s, and is tested every 10 s. `memory` means that less than 2 % of " +
-		"memory and swap is left. `late` lasts for one `failover.delay`.\n\n" +
-		"An instance also reports `joining` about itself while its vote does not count: " +
-		"for one lease after its start, and until the master has admitted it.\n\n" +
-		"`lacking` takes the place of `command` on a candidate that lacks a part of the [others' service]" +
-		"(cluster.md#the-same-service-everywhere). " +
-		"It is the only reason that leaves `/readyz` at 200, so that a rollout can continue.\n"
+	page += "\nWhere the table says that a switchover waits, the target has `failover.workload.stop.timeout` to " +
+		"become ready. A target that is `late` or does not answer gets only a moment (PROTOCOL.md §6.6). If the time " +
+		"runs out, the master keeps working, and `switchover` exits with 1.\n\n" +
+		"Some reasons need more explanation:\n\n" +
+		"- `late` means that the instance's process was paused briefly. The reason lasts for one `failover.delay`.\n" +
+		"- `disk` is tested with a write every 10 s, and a write that takes over 7 s counts as failed. In a cluster " +
+		"with a quorum, a faulty disk can keep the master from storing its vote. That master hands over only if the " +
+		"others have enough votes without it.\n" +
+		"- `memory` means that less than 2 % of memory and swap is left.\n\n" +
+		"You may also see these reasons:\n\n" +
+		"- `joining` means that the instance's vote does not count yet. The vote counts once the instance has run " +
+		"for one lease, and the master has admitted it. Only the instance itself shows this reason.\n" +
+		"- `lacking` is shown instead of `command` if a candidate lacks a command, unit or floating address that " +
+		"[the others have](cluster.md#the-same-service-everywhere). It is the only reason for which `/readyz` still " +
+		"answers 200, so that you can change the service on one machine at a time.\n"
 	manual.Generated(t, "docs/reference/problems.md", page)
 }
 
@@ -62,7 +67,7 @@ func effectOnSlave(why heartbeat.Reasons) string {
 	case why.Has(heartbeat.Hindering):
 		return "as the last resort"
 	}
-	return "if no ready one can"
+	return "if no ready slave can"
 }
 
 func effectOnMaster(why heartbeat.Reasons) string {
@@ -72,7 +77,7 @@ func effectOnMaster(why heartbeat.Reasons) string {
 	case why.Has(HandOverReasons):
 		return "hands over if another instance is ready"
 	case why.Has(NotWorking):
-		return "stays, and `/master` is 503"
+		return "stays master, and `/master` is 503"
 	case why.Has(heartbeat.ReasonLate | heartbeat.ReasonMemory):
 		return "keeps working"
 	}
