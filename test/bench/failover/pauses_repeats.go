@@ -115,8 +115,8 @@ func repeatsSection(all []*repeatSeries, runs int) string {
 	var page strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&page, format, args...) }
 
-	p("\n## Repeated effects\n\nA cell counts the repeated effects/the restarts in %d pauses of a master with the "+
-		"advised lease.\n\n| deliveries in progress |", runs)
+	p("\n## Repeated effects\n\nEach cell has the number of repeated effects, and then that of restarts, "+
+		"in %d pauses of a master with the advised lease.\n\n| deliveries in progress |", runs)
 	for _, length := range pauseLengths {
 		p(" %v s |", length.Seconds())
 	}
