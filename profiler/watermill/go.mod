@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.3
-	github.com/interlok-ha/interlok-ha v0.0.0-20270102062359-14609d399a23
+	github.com/interlok-ha/interlok-ha v0.0.0-20270102101327-75950ecbb9b0
 	go.uber.org/goleak v1.3.0
 )
 

@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/ThreeDotsLabs/watermill v1.5.3
 	github.com/ThreeDotsLabs/watermill-amqp/v3 v3.0.2
-	github.com/interlok-ha/interlok-ha v0.0.0-20270102062359-14609d399a23
+	github.com/interlok-ha/interlok-ha v0.0.0-20270102101327-75950ecbb9b0
 	github.com/interlok-ha/interlok-ha/profiler/franz v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/grpc v0.0.0
 	github.com/interlok-ha/interlok-ha/profiler/natshook v0.0.0
