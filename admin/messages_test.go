@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -122,5 +123,19 @@ func TestMessagesNeedTheToken(t *testing.T) {
 				t.Errorf("remote %v: %s %s: %d", remote, r.method, r.path, resp.StatusCode)
 			}
 		}
+	}
+}
+
+func TestEarlierReleaseRefusesACorrectedRetry(t *testing.T) {
+	c := clientOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Today's API treats this field as release 0.9.0 treats the real one.
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(strings.NewReader(strings.ReplaceAll(string(body), "corrected", "correctedLater")))
+		newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(0)}, nil).ServeHTTP(w, r)
+	}))
+
+	_, err := c.RetryMessage(t.Context(), MessageRef{ID: "1", Corrected: true}, 0)
+	if refusal, ok := err.(*Error); !ok || !strings.Contains(refusal.Mend, "nothing was retried") {
+		t.Errorf("the error is %#v, want a refusal that says that nothing was retried", err)
 	}
 }

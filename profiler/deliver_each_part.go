@@ -109,6 +109,19 @@ func (a *attempt) forgetTry(try *partTry, isDone bool) {
 	})
 }
 
+// hasCompletedEffect reports whether an effect inside the item's part has completed.
+func (a *attempt) hasCompletedEffect(it *item) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	for n, r := range a.results {
+		if r.Value != nil && strings.HasPrefix(n.id, it.innerPrefix()) {
+			return true
+		}
+	}
+	return false
+}
+
 // roomOf implements partOwner.
 func (a *attempt) roomOf(it *item) (entries, bytes int) {
 	a.mu.Lock()

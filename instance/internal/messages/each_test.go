@@ -154,3 +154,23 @@ func TestOnlyCopyIsSetAsideBeyondTheLimit(t *testing.T) {
 	}
 	m.expectCorrection("work queue")
 }
+
+func TestOnlyACorrectedRetryAcceptsAnotherItemForAnInterruptedPart(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "a.csv"})
+	program.Post(ledger.Call{Op: ledger.OpEach, Effect: "post"})
+	program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "post", EffectID: "1", Digest: 7})
+	program.Close()
+
+	for _, corrected := range []bool{false, true} {
+		m.must(m.cfg.Ledger.Cancel("a.csv"))
+		_, err := m.Retry(t.Context(), admin.MessageRef{ID: "a.csv", Corrected: corrected})
+		m.must(err)
+
+		m.deliver("a.csv", new(splitFile).handle)
+		if isDone := m.show("a.csv", false).State == admin.MessageDone; isDone != corrected {
+			t.Errorf("after a retry with Corrected = %v, done = %v, want the same", corrected, isDone)
+		}
+	}
+}

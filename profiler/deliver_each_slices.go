@@ -1,0 +1,129 @@
+package profiler
+
+import (
+	"fmt"
+	"hash/maphash"
+	"math"
+	"reflect"
+)
+
+// An input may reuse a slice inside its items, as a json.Decoder does that fills one struct again and again. This file
+// notices if such a slice changes between the reading of its item and the start of its part. The part cannot have made
+// that change. The item's digest would not do, because it also covers shared state behind pointers, such as a counter.
+
+// maxSliceDepth is how many levels of an item are searched for slices. It also ends the search in a cycle.
+const maxSliceDepth = 8
+
+var sliceSeed = maphash.MakeSeed()
+
+// watchedSlice is a slice inside an item, with the hash that its elements had when the item was read.
+type watchedSlice struct {
+	elements reflect.Value
+	hash     uint64
+}
+
+// watchSlices records the slices in v, which is the item's value or lies inside it. It follows no pointers and maps.
+func (it *item) watchSlices(v reflect.Value, depth int) {
+	if depth > maxSliceDepth {
+		return
+	}
+
+	switch v.Kind() {
+	case reflect.Interface:
+		it.watchSlices(v.Elem(), depth+1)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			it.watchSlices(v.Field(i), depth+1)
+		}
+	case reflect.Array:
+		it.watchElements(v, depth+1)
+	case reflect.Slice:
+		elements := v.Slice(0, v.Len()) // The input cannot change the bounds of this copy.
+		it.watched = append(it.watched, watchedSlice{elements, hashElements(elements)})
+		it.watchElements(elements, depth+1)
+	}
+}
+
+// watchElements records the slices inside the elements of a list.
+func (it *item) watchElements(list reflect.Value, depth int) {
+	switch list.Type().Elem().Kind() {
+	case reflect.Interface, reflect.Struct, reflect.Array, reflect.Slice:
+		for i := range list.Len() {
+			it.watchSlices(list.Index(i), depth)
+		}
+	}
+}
+
+// checkSlices returns an error if a slice inside the item has changed before the program's function has first seen it.
+// The error is permanent, because further deliveries would creep through the input and hide the mistake.
+func (it *item) checkSlices() error {
+	for _, s := range it.watched {
+		it.isOverwritten = it.isOverwritten || !s.isUnchanged()
+	}
+	it.watched = nil // From now on, the function may write to its own item.
+
+	if !it.isOverwritten {
+		return nil
+	}
+	return Permanent(fmt.Errorf("the input has overwritten item %d, and perhaps items in progress; "+
+		"give each %T slices of its own", it.number, it.value))
+}
+
+// isUnchanged reports whether the slice still has the elements with which it was read.
+func (s watchedSlice) isUnchanged() bool {
+	// A faulty input may be writing an interface right now. Reading half of it can panic, and the result is then false.
+	defer func() { _ = recover() }()
+	return hashElements(s.elements) == s.hash
+}
+
+// hashElements returns a hash of the elements of a slice or an array.
+func hashElements(list reflect.Value) (hash uint64) {
+	if list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Uint8 {
+		return maphash.Bytes(sliceSeed, list.Bytes())
+	}
+
+	for i := range list.Len() {
+		hash = hashPair(hash, hashShallow(list.Index(i)))
+	}
+	return hash
+}
+
+// hashShallow returns a hash of the value itself. Strings and slices count by their address and length, because those
+// two may not belong together while a faulty input writes them.
+func hashShallow(v reflect.Value) (hash uint64) {
+	switch v.Kind() {
+	case reflect.String, reflect.Slice:
+		return hashPair(uint64(v.Pointer()), uint64(v.Len()))
+	case reflect.Pointer, reflect.Map:
+		return uint64(v.Pointer())
+	case reflect.Interface:
+		return hashShallow(v.Elem())
+	case reflect.Array:
+		return hashElements(v)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			hash = hashPair(hash, hashShallow(v.Field(i)))
+		}
+		return hash
+	}
+	return bitsOf(v)
+}
+
+// bitsOf returns the bits of a number or a bool, and 0 for any other value.
+func bitsOf(v reflect.Value) uint64 {
+	switch {
+	case v.CanInt():
+		return uint64(v.Int())
+	case v.CanUint():
+		return v.Uint()
+	case v.CanFloat():
+		return math.Float64bits(v.Float())
+	case v.CanComplex():
+		return hashPair(math.Float64bits(real(v.Complex())), math.Float64bits(imag(v.Complex())))
+	case v.Kind() == reflect.Bool && v.Bool():
+		return 1
+	}
+	return 0
+}
+
+func hashPair(a, b uint64) uint64 { return maphash.Comparable(sliceSeed, [2]uint64{a, b}) }

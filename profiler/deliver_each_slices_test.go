@@ -1,0 +1,87 @@
+package profiler_test
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// postOverwritten delivers two items. The input reuses their slice, which wrap puts into an item.
+func postOverwritten[E any](t *testing.T, first, second E, wrap func([]E) any) {
+	t.Helper()
+	withFileJob(t, func(j *fileJob) {
+		// The start of the first part is committed only after the input has overwritten its item.
+		overwritten := make(chan struct{})
+		j.cluster.BeforeCommit = func() error { <-overwritten; return nil }
+
+		items := func(yield func(any, error) bool) {
+			reused := []E{first}
+			yield(wrap(reused), nil)
+			reused[0] = second
+			close(overwritten)
+			yield(wrap(reused), nil)
+		}
+		err := j.handle(func(ctx context.Context) error {
+			return profiler.Each(ctx, "post", items, 1, func(context.Context, string, any) error {
+				j.note("post")
+				return nil
+			})
+		})
+		j.wantEnd(err, "permanent has overwritten item 1")
+		j.wantCalls("")
+
+		// The corrected program loses no item.
+		j.retry("f")
+		j.wantEnd(j.deliver("a b", 1), "done")
+		j.wantCalls("a b")
+	})
+}
+
+func inStruct[E any](list []E) any { return struct{ list []E }{list} }
+
+func TestEachStopsAtAReusedSliceInsideAnItem(t *testing.T) {
+	type line struct{ amounts [1]uint }
+	postOverwritten(t, byte(1), 2, inStruct)
+	postOverwritten(t, "kettle", "teapot", inStruct)
+	postOverwritten(t, 1.5, 2.5, inStruct)
+	postOverwritten(t, 1i, 2i, inStruct)
+	postOverwritten(t, false, true, inStruct)
+	postOverwritten(t, new(1), new(2), inStruct)
+	postOverwritten(t, line{[1]uint{1}}, line{[1]uint{2}}, inStruct)
+	postOverwritten[any](t, nil, 2, inStruct)
+
+	postOverwritten(t, 1, 2, func(list []int) any { return &struct{ list []int }{list} })
+	postOverwritten(t, 1, 2, func(list []int) any { return [1]any{list} })
+	postOverwritten(t, 1, 2, func(list []int) any { return inStruct([][]int{list}) })
+}
+
+func TestPartMayChangeItsOwnSliceAndASharedCounter(t *testing.T) {
+	type row struct {
+		tries  []int
+		Shared []any
+	}
+
+	withFileJob(t, func(j *fileJob) {
+		var calls atomic.Int32
+		shared := []any{struct{ calls *atomic.Int32 }{&calls}, math.NaN(), nil}
+		shared[2] = shared
+
+		rows := func(yield func(row, error) bool) {
+			_ = yield(row{[]int{0}, shared}, nil) && yield(row{[]int{0}, shared}, nil)
+		}
+		failOnce := func(_ context.Context, _ string, r row) error {
+			calls.Add(1)
+			r.tries[0]++
+			if r.tries[0] == 1 {
+				return errClosed
+			}
+			return nil
+		}
+
+		err := j.handle(func(ctx context.Context) error { return profiler.Each(ctx, "post", rows, 1, failOnce) })
+		j.wantEnd(err, "done")
+	})
+}
