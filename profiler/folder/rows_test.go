@@ -16,8 +16,11 @@ import (
 )
 
 // readRows returns "ITEM|PRICE" for each row, and the text of each permanent error.
-func readRows(t *testing.T, file string) (all []string) {
-	for row, err := range Rows(strings.NewReader(file), "item", "price") {
+func readRows(t *testing.T, file string) []string { return readRowsAs(t, Format{}, file) }
+
+// readRowsAs is like readRows, with a declared format.
+func readRowsAs(t *testing.T, format Format, file string) (all []string) {
+	for row, err := range format.Rows(strings.NewReader(file), "item", "price") {
 		switch {
 		case err == nil && len(row) == 2:
 			all = append(all, row["item"]+"|"+row["price"])
@@ -91,6 +94,10 @@ func TestOneErrorEndsTheRows(t *testing.T) {
 		{"open quote before others", "item,price\n\"cup,2\n\"pot\",3\npan,4\n", "line 2: a quote is not closed"},
 		{"open quote after a bare one", "item,price\n3\" cup,\"2\npot,3\n", "line 2: a quote is not closed"},
 		{"second header", "item,price\nprice,item\n3,pot\n", "line 2: a second header changes the order"},
+		{"huge quote", "item,price\n\"" + strings.Repeat("cup,two\n", maxRecord/7), "line 2: the record is larger"},
+		{"wide record", "item,price\n" + strings.Repeat(",", maxFields), "line 2: the record has more than a million"},
+		{"wide title", strings.Repeat(";", maxFields), "line 1: the record has more than a million"},
+		{"missing column beside an accent", "item,co\xfbt\n", `line 1: the header is missing "price"`},
 		{"huge record", "item,price\n" + strings.Repeat("x", maxRecord) + ",\npot,3\n", "line 2: the record is larger"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -102,19 +109,58 @@ func TestOneErrorEndsTheRows(t *testing.T) {
 }
 
 func TestReadErrorGivesNoHalfRowAndIsNotPermanent(t *testing.T) {
-	const file = "item,price\r\n\"cup\",25\r\n"
+	const file = "price,item\r\n25,\"cup\"\r\n25, \"cup\r\n\"\r\n25,cup\r\n"
 	for length := range len(file) + 1 {
 		var last error
 		r := io.MultiReader(strings.NewReader(file[:length]), iotest.ErrReader(io.ErrUnexpectedEOF))
 		for row, err := range Rows(r, "item", "price") {
 			last = err
-			if err == nil && row["price"] != "25" {
-				t.Errorf("after %d bytes the row is %q, want the price 25", length, row)
+			if err == nil && !strings.HasPrefix(row["item"], "cup") {
+				t.Errorf("after %d bytes the row is %q, want the item cup", length, row)
 			}
 		}
 
 		if !errors.Is(last, io.ErrUnexpectedEOF) || profiler.IsPermanent(last) {
 			t.Errorf("after %d bytes the last error is %v, want the ordinary error of the reader", length, last)
+		}
+	}
+}
+
+// rowsCase is a file with the rows that it has to give, and the beginnings of its errors.
+type rowsCase struct {
+	name, file string
+	want       []string
+}
+
+func checkRowsCases(t *testing.T, format Format, cases []rowsCase) {
+	matches := func(got, want string) bool {
+		return got == want || (strings.HasPrefix(want, "line ") && strings.HasPrefix(got, want))
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			if got := readRowsAs(t, format, c.file); !slices.EqualFunc(got, c.want, matches) {
+				t.Errorf("rows = %.300q, want %.300q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestRaggedRows(t *testing.T) {
+	checkRowsCases(t, Format{Ragged: true}, []rowsCase{
+		{"trailing separators", "item,price\ncup,4,\npot,5, ,\n", []string{"cup|4", "pot|5"}},
+		{"short rows", "item,price,note\ncup,4\npot\n", []string{"cup|4", "pot|"}},
+		{"surplus value", "item,price\ncup,4,50,\n", []string{"line 2: the row has too many fields"}},
+		{"short header", "item,price,note\nitem,price\ncup,4\n", []string{"line 2: the row repeats", "cup|4"}},
+		{"a million fields", "item,price\ncup,4" + strings.Repeat(",", maxFields-2), []string{"cup|4"}},
+	})
+}
+
+func TestRejectedRowNamesBothRemedies(t *testing.T) {
+	const ragged = "set folder.Format.Ragged, which also accepts a row that was cut off"
+	for row, want := range map[string]string{"cup": ragged, "cup,4,": ragged, "\xe9,4": "set folder.Format.Fallback"} {
+		got := readRows(t, "item,price\n"+row)[0]
+		if !strings.Contains(got, want) || !strings.Contains(got, "save the file") {
+			t.Errorf("error for %q = %q, want how to save the file, and %q", row, got, want)
 		}
 	}
 }
@@ -127,6 +173,7 @@ func FuzzRows(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text string) {
 		readRows(t, text)
+		checkFormatKeepsRows(t, "item,price\n"+text)
 		if !utf8.ValidString(text) || strings.Contains(text, "\r") {
 			return
 		}
@@ -140,6 +187,35 @@ func FuzzRows(f *testing.F) {
 			want := []string{text + "|1", "pot|" + text}
 			if got := readRows(t, file.String()); !slices.Equal(got, want) {
 				t.Errorf("rows of %q = %q, want %q", file.String(), got, want)
+			}
+		}
+	})
+}
+
+// BenchmarkRows reads the same export with Rows, and with encoding/csv, which makes no maps.
+func BenchmarkRows(b *testing.B) {
+	const row = "10472,2026-03-01,\"kettle, steel\",30.50,EUR,Zürich\r\n"
+	file := "order,day,item,price,currency,town\r\n" + strings.Repeat(row, 10_000)
+
+	b.Run("folder", func(b *testing.B) {
+		b.SetBytes(int64(len(file)))
+		for b.Loop() {
+			for _, err := range Rows(strings.NewReader(file), "item", "price") {
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		}
+	})
+	b.Run("csv", func(b *testing.B) {
+		b.SetBytes(int64(len(file)))
+		for b.Loop() {
+			r := csv.NewReader(strings.NewReader(file))
+			r.ReuseRecord = true
+			for _, err := r.Read(); err != io.EOF; _, err = r.Read() {
+				if err != nil {
+					b.Fatal(err)
+				}
 			}
 		}
 	})

@@ -1,0 +1,90 @@
+package folder
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// recordKind says whether a record below the header is a further header, as in files that were joined.
+type recordKind int
+
+const (
+	// dataRow is no header.
+	dataRow recordKind = iota
+	// repeatedHeader has the declared columns in their places, so the rows below it can be read.
+	repeatedHeader
+	// reorderedHeader has them in other places, and the rows below it look like those above.
+	reorderedHeader
+	// otherHeader begins a table with another width or separator, after which the first table may continue.
+	otherHeader
+)
+
+// classify returns the kind of a record.
+func (h *header) classify(r record) recordKind {
+	// If a file lacks its last line end, the next file begins within a record.
+	fields := r.fields
+	mark := bytes.Index(r.text, []byte(byteOrderMark))
+	if mark > 0 && len(fields) > len(h.names) {
+		fields, _ = splitText(r.text[mark:], h.separator) // A text without fields is no header.
+	}
+
+	switch {
+	case h.hasOtherSeparator(fields):
+		return otherHeader
+	case !h.isNamedBy(fields, mark == 0):
+		return dataRow
+	case h.hasColumnsInPlace(fields):
+		return repeatedHeader
+	case len(fields) == len(h.names) || h.hasAllNamesIn(fields):
+		return reorderedHeader
+	default:
+		return otherHeader
+	}
+}
+
+// isNamedBy reports whether the fields are a header with the declared columns.
+func (h *header) isNamedBy(fields []string, isBehindMark bool) bool {
+	// This test is cheap, and excludes nearly all rows.
+	first := trimName(h.columns[0].name)
+	if !slices.ContainsFunc(fields, func(field string) bool { return strings.EqualFold(trimName(field), first) }) {
+		return false
+	}
+
+	// A single name could as well be a value, so it needs a byte order mark or the unread columns beside it.
+	if len(h.declared.names) == 1 && !isBehindMark {
+		return len(h.names) > 1 && h.hasAllNamesIn(fields)
+	}
+	return h.declared.isIn(fields)
+}
+
+// hasOtherSeparator reports whether the fields are a header that the file's separator has not split.
+func (h *header) hasOtherSeparator(fields []string) bool {
+	if len(fields) != 1 || len(h.names) == 1 {
+		return false
+	}
+
+	text := []byte(fields[0] + "\n")
+	return slices.ContainsFunc([]byte(separators), func(separator byte) bool {
+		if bytes.IndexByte(text, separator) < 0 {
+			return false
+		}
+		names, _ := splitText(text, separator) // A text without fields is no header.
+		return h.isNamedBy(names, false)
+	})
+}
+
+// hasColumnsInPlace reports whether the fields name each declared column where the header does.
+func (h *header) hasColumnsInPlace(fields []string) bool {
+	return !slices.ContainsFunc(h.columns, func(c column) bool {
+		return !isSameName(fieldAt(fields, c.position), c.name)
+	})
+}
+
+// hasAllNamesIn reports whether the fields have all names of the header, also those of the unread columns.
+func (h *header) hasAllNamesIn(fields []string) bool {
+	if h.all.names == nil {
+		h.all = newNameSet(h.names)
+	}
+	return h.all.isIn(fields)
+}

@@ -1,0 +1,40 @@
+package folder
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestBlanksAroundQuotes(t *testing.T) {
+	const head = "item,price\n"
+	commas := strings.Repeat(",", maxFields)
+	checkRowsCases(t, Format{}, []rowsCase{
+		{"before and after", head + " \"a, b\"\t,\t\" 4\" \n", []string{"a, b| 4"}},
+		{"in the header", " \"item\" ; \"price\"\ncup;4\n", []string{"cup|4"}},
+		{"several lines", head + "cup, \"4\n\nnet\" \npot\n", []string{"cup|4\n\nnet", "line 5: the row has too few"}},
+		{"tabs that separate", "a\titem\tb\tprice\n\t\"cup\"\t\t4\n", []string{"cup|4"}},
+		{"quoted separators", head + "cup, \"" + commas + "\"\n", []string{"cup|" + commas}},
+	})
+}
+
+// These files give the same rows as with release 0.9.0.
+func TestTypedQuotesStay(t *testing.T) {
+	const head = "price,item\n"
+	long := strings.Repeat("x", maxRecord/2)
+	checkRowsCases(t, Format{}, []rowsCase{
+		{"quoted word", head + `4, "Big" pot`, []string{` "Big" pot|4`}},
+		{"never closed", head + "4, \"cup\n\n5\n6,pan", []string{` "cup|4`, "line 4: the row has too few", "pan|6"}},
+		{"before a quoted value", head + "4, \"cup\n5,\"pot\"\n", []string{` "cup|4`, "pot|5"}},
+		{"ditto marks", head + "4, \"\n5,pot\n6, \"\n", []string{` "|4`, "pot|5", ` "|6`}},
+		{"loosely quoted", head + `4","a "b" , ""c"""`, []string{`a "b" , "c"|4"`}},
+		{"loosely quoted over two rows", head + "4\",\"a\" b\n5,\"c\"\n", []string{"line 2: a quote is not closed"}},
+		{
+			"not closed within the limit", head + "4, \"cup\n5," + long + "\n6," + long + "\n7,pan\n",
+			[]string{` "cup|4`, long + "|5", long + "|6", "pan|7"},
+		},
+	})
+}
+
+func TestPaddedEmptyRowKeepsItsPosition(t *testing.T) {
+	checkRowsCases(t, Format{}, []rowsCase{{"", "item,price\n\"\", \"\"\ncup,4\n", []string{"|", "cup|4"}}})
+}
