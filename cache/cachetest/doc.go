@@ -12,6 +12,9 @@
 // what happens and when. It does not determine which of several ready goroutines runs first, so a rare
 // failure may need several runs of its seed.
 //
+// TestModel/full plays histories on caches that are full by bytes. It checks that a copy keeps every entry when its
+// file is reopened with unchanged settings, or when it is promoted while it is in sync.
+//
 // TestCommitModel runs a fifth as many schedules on caches that commit by a quorum, with disks that lose what was
 // not synced. It checks that every later master has what a master has acknowledged or shown to a reader.
 //
