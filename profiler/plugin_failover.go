@@ -26,6 +26,7 @@ const maxConnections = 64
 // The hooks call it directly, and not through Observe. The instance must receive the start of a workflow before a
 // fence, and the end before the program exits, even if Run has not begun or the buffer is full.
 type failover struct {
+	instance remoteInstance
 	standby  *standby
 	log      func(string)
 	warned   atomic.Bool
@@ -34,15 +35,22 @@ type failover struct {
 }
 
 func openFailover(cfg PluginConfig) (Plugin, error) {
-	f := &failover{standby: newStandby(), log: cfg.Log}
+	return newFailover(instanceOfCommand(), cfg), nil
+}
+
+func newFailover(instance remoteInstance, cfg PluginConfig) *failover {
+	f := &failover{instance: instance, log: cfg.Log}
+	if !instance.ofUnit { // A unit runs only on the master.
+		f.standby = newStandby()
+	}
 	if f.log == nil {
 		f.log = func(text string) { fmt.Fprintln(os.Stderr, text) }
 	}
 
 	for range maxConnections {
-		f.tracker.Reporters = append(f.tracker.Reporters, report.New(report.Socket()))
+		f.tracker.Reporters = append(f.tracker.Reporters, report.New(instance.socket))
 	}
-	return f, nil
+	return f
 }
 
 var errWrapped = errors.New("the plugin failover must be in Config.Plugins itself, and not inside another plugin")
@@ -84,5 +92,6 @@ func (f *failover) Fence(ctx context.Context, _ string, ev Event) (context.Conte
 func (f *failover) Seen(id string) bool {
 	f.tracker.Settle(id)
 	var item struct{ Message struct{ State string } }
-	return getJSON(context.Background(), entryPath(id), &item) == nil && item.Message.State == "done"
+	err := getJSON(context.Background(), f.instance.socket, entryPath(id), &item)
+	return err == nil && item.Message.State == "done"
 }

@@ -65,7 +65,7 @@ func inherited(ctx context.Context) (list []Unfinished, _ error) {
 			Entries            []inFlightEntry
 			Next, NextEncoding string
 		}
-		if err := getJSON(ctx, "/v1/in-flight?"+query.Encode(), &page); err != nil {
+		if err := getJSON(ctx, report.Socket(), "/v1/in-flight?"+query.Encode(), &page); err != nil {
 			return nil, err
 		}
 
@@ -120,7 +120,7 @@ func (e inFlightEntry) messageWithPayload(ctx context.Context) (Unfinished, erro
 	var item struct {
 		Message struct{ Payload, PayloadEncoding string }
 	}
-	err = getJSON(ctx, entryPath(m.ID), &item)
+	err = getJSON(ctx, report.Socket(), entryPath(m.ID), &item)
 	if missing, ok := errors.AsType[*report.Error](err); ok && missing.Kind == "unknown" {
 		return m, nil // the entry was removed since it was listed
 	}
@@ -143,8 +143,8 @@ func decodeText(text, encoding string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-func getJSON(ctx context.Context, path string, into any) error {
-	body, err := report.Get(ctx, report.Socket(), path)
+func getJSON(ctx context.Context, socket, path string, into any) error {
+	body, err := report.Get(ctx, socket, path)
 	if err != nil {
 		return err
 	}
