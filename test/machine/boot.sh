@@ -10,6 +10,7 @@ exec unshare --cgroup --mount --propagation private sh -c '
 	mkdir $r/dev/pts $r/dev/shm; mount -t devpts -o newinstance,ptmxmode=0666 devpts $r/dev/pts; ln -s pts/ptmx $r/dev/ptmx; ln -s /proc/self/fd $r/dev/fd
 	for d in dev/shm tmp root var/log/journal; do mkdir -p $r/$d; mount -t tmpfs tmpfs $r/$d; done
 	mount -t tmpfs -o mode=755 tmpfs $r/run
+	[ ! -d $0/shared ] || { mkdir -p $r/srv/shared; mount --bind $0/shared $r/srv/shared; }
 	cat $r/etc/hostname >/proc/sys/kernel/hostname
 	mkdir $r/run/old; cd $r; pivot_root . run/old; umount -l /run/old; rmdir /run/old
 	mount --make-rshared / # else credentials do not reach a service

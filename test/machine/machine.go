@@ -31,11 +31,15 @@ const (
 	units    = "etc/systemd/system"
 )
 
+// Shared is a folder that has the same content on all machines. A bind mount of it stands for a file server.
+const Shared = "/srv/shared"
+
 // Network is the switch that joins the machines.
 type Network struct {
 	t        testing.TB
 	base     string // of the names of its namespaces
 	cgroups  string // where the machines have theirs
+	shared   string // shared is the folder that the machines see as Shared.
 	Machines []*Machine
 }
 
@@ -62,6 +66,7 @@ func New(t testing.TB, n int) *Network {
 	w.run("ip", "netns", "add", w.base)
 	t.Cleanup(func() { _ = exec.Command("ip", "netns", "del", w.base).Run() })
 	w.onSwitch(system.Bridge("br0"))
+	w.shared = t.TempDir()
 	for i := 1; i <= n; i++ {
 		w.Machines = append(w.Machines, w.machine(i))
 	}
@@ -112,6 +117,9 @@ func (w *Network) machine(i int) *Machine {
 		}
 	}
 	if err := os.Chmod(dir, 0o755); err != nil {
+		w.t.Fatal(err)
+	}
+	if err := os.Symlink(w.shared, filepath.Join(dir, "shared")); err != nil {
 		w.t.Fatal(err)
 	}
 	// Nothing that this machine has enabled or stored is there.
