@@ -1,10 +1,12 @@
-// Package grpc reports to a profiler what gRPC servers and clients do. It has four
-// interceptors: UnaryServer and StreamServer for calls that a server handles, and
-// UnaryClient and StreamClient for calls that a client makes. The package is a
-// module of its own, so that only its users depend on gRPC.
+// Package grpc connects gRPC servers and clients to a profiler. It is a module of its own, so that only its users
+// depend on gRPC.
 //
-// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
-// [profiler.Step.Deliver] and [profiler.Effect] in your method instead.
+// To have completed work skipped after a takeover, use the interceptor [Deliver], and call [profiler.Effect] in your
+// method. Do not call [profiler.Step.Deliver] around the code that builds a reply: a repeated call skips that code, and
+// would get an empty reply with the status OK.
+//
+// The other four interceptors only report, and the rest of this text is about them. UnaryServer and StreamServer are
+// for calls that a server handles, and UnaryClient and StreamClient for calls that a client makes.
 //
 // # What an event means here
 //
