@@ -1,9 +1,12 @@
-// Package watermill reports to a profiler what Watermill's routers and publishers do.
-// Middleware wraps a handler, and Publisher wraps a publisher. The package is a module
-// of its own, so that only its users depend on Watermill.
+// Package watermill connects Watermill's routers and publishers to a profiler. It is a module of its own, so that only
+// its users depend on Watermill.
 //
-// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
-// [profiler.Step.Deliver] and [profiler.Effect] in your handler instead.
+// To have completed work skipped after a takeover, use the middleware [Deliver], and call [profiler.Effect] in your
+// handler. Do not call [profiler.Step.Deliver] in a handler that returns messages: if their publish fails, the
+// redelivery is skipped, and they are lost.
+//
+// The other two hooks only report, and the rest of this text is about them. Middleware wraps a handler, and Publisher
+// wraps a publisher.
 //
 // # What an event means here
 //

@@ -1,0 +1,230 @@
+package watermill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ThreeDotsLabs/watermill/message"
+
+	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// Options configures [Deliver].
+type Options struct {
+	// Publisher publishes the messages that a handler returns, in place of the handler's own publisher, and those for
+	// PoisonTopic. It is required. It must wait until the broker has a message, which for AMQP needs ConfirmDelivery.
+	Publisher message.Publisher
+	// PoisonTopic receives the messages that have failed for good. It is required, because an ack would delete their
+	// only copy, and a nack would block the queue. With AMQP, declare its queue first, and that of each handler's
+	// output: RabbitMQ confirms and discards a message that has no queue.
+	PoisonTopic string
+	// ID returns what identifies a message in place of its UUID, such as the number of an order. If it is nil or
+	// returns "", the UUID applies. The id always begins with the handler's name and a slash, so that each handler gets
+	// the message once.
+	ID func(*message.Message) string
+}
+
+// Deliver returns a middleware that passes each message to [profiler.Step.Deliver], so that the handler can call
+// [profiler.Effect] with the message's context. It replaces [Middleware] and [Publisher]. The handler must not write in
+// a transaction that its subscriber or outer middleware commits: the message is done before that commit, so a crash
+// would lose the writes. TxFromContext of watermill-sql therefore panics in the handler, which fails the message.
+// Commit a transaction of your own inside an effect.
+//
+// Add Deliver last, so that each try of Retry is a delivery of its own, and PoisonQueue does not see a planned stop.
+//
+// Deliver itself publishes what the handler returns, to the handler's topic, before the message counts as done and is
+// acked. Outer middleware and the router's publisher decorators do not see those messages; they inherit the correlation
+// id. If a publish is repeated, up to 32 KiB of messages keep the UUIDs and the content of the first try.
+//
+// A message that has failed for good, has used up its [profiler.Attempts], was cancelled or has no id is published to
+// Options.PoisonTopic, as PoisonQueue would do, and then acked. To run it again, use interlok-ha messages retry ID, and
+// then move it back. Any other error of the handler is returned after one second. If the cluster refuses a message or a
+// publish fails, the message is nacked without an error, so that PoisonQueue leaves it alone. That too takes one
+// second, and during a planned stop up to 16.
+//
+// The handler keeps the deadline of the message, but goes on when the router closes. Its own Ack has no effect, and its
+// Nack counts as an error. With package ha, run the router in Config.Work, so that only the master subscribes.
+//
+// Deliver panics if step is not a workflow, or a required option is missing.
+func Deliver(step *profiler.Step, o Options) message.HandlerMiddleware {
+	if step.Kind() != profiler.Workflow {
+		panic("watermill: Deliver needs a workflow; pass the result of Profiler.Workflow")
+	}
+	if o.Publisher == nil {
+		panic("watermill: Options.Publisher is required; pass a publisher that waits for the broker's confirmation")
+	}
+	if o.PoisonTopic == "" {
+		panic("watermill: Options.PoisonTopic is required; name a topic for the messages that have failed for good")
+	}
+	if skipsConfirmations(o.Publisher) {
+		slog.Warn("watermill: Options.Publisher does not wait for the broker, so messages can be lost; "+
+			"set Publish.ConfirmDelivery in its amqp.Config", "workflow", step.Name())
+	}
+
+	return func(next message.HandlerFunc) message.HandlerFunc {
+		d := &deliverer{Options: o, step: step, next: next}
+		return func(msg *message.Message) ([]*message.Message, error) { return nil, d.deliver(msg) }
+	}
+}
+
+const (
+	// failurePause follows each failure, because many subscribers deliver the message again at once. It ignores the
+	// message's context, which Timeout may have ended.
+	failurePause = time.Second
+	// handoverPause limits the wait for the router to close, because the same program may become master again.
+	handoverPause = 15 * time.Second
+)
+
+var errNoID = errors.New("the message has no UUID; let its sender set one, or set Options.ID")
+
+// deliverer is Deliver for one handler.
+type deliverer struct {
+	Options
+	step *profiler.Step
+	next message.HandlerFunc
+}
+
+// deliver processes a message, and returns the error for the router.
+func (d *deliverer) deliver(msg *message.Message) error {
+	w, err := consumer.Open(msg.Context(), "watermill", d.step)
+	if err != nil {
+		return d.nack(msg, err)
+	}
+
+	received := msg.Copy() // The handler may change the metadata.
+	id := consumer.ID(w, msg, d.ownID, ID)
+	if id == "" {
+		return d.poison(msg, received, errNoID)
+	}
+
+	t := &try{next: d.next, publisher: d.Publisher, msg: msg}
+	t.exchange = &delivery.Exchange{Retained: true, MayRerun: true}
+	err = w.Try(msg.Context(), id, t.exchange, t.run)
+
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, delivery.ErrUnrecorded):
+		return d.nack(msg, err)
+	case t.poisoned != nil:
+		return nil
+	case profiler.IsPermanent(err):
+		return d.poison(msg, received, err)
+	case !t.handlerFailed, errors.Is(err, delivery.ErrRerun):
+		return d.nack(msg, err)
+	}
+
+	time.Sleep(failurePause)
+	return err
+}
+
+// ownID returns the id that results from Options.ID, or "".
+func (d *deliverer) ownID(msg *message.Message) string {
+	if d.ID == nil {
+		return ""
+	}
+
+	id := d.ID(msg)
+	handler := message.HandlerNameFromCtx(msg.Context())
+	if id == "" || handler == "" {
+		return id
+	}
+	return handler + "/" + strings.TrimPrefix(id, handler+"/")
+}
+
+// poison publishes received, which is msg as it has arrived, to the poison topic. If that fails, it nacks msg.
+func (d *deliverer) poison(msg, received *message.Message, why error) error {
+	// Watermill's Requeuer moves each poisoned message back, which would otherwise spin.
+	if received.Metadata.Get(poisonReason) != "" {
+		time.Sleep(failurePause)
+	}
+
+	markAsPoisoned(msg.Context(), received, why)
+	if err := d.Publisher.Publish(d.PoisonTopic, received); err != nil {
+		return d.nack(msg, fmt.Errorf("publish to the poison topic %q: %w", d.PoisonTopic, err))
+	}
+
+	slog.Warn("watermill: a message was moved to the poison topic",
+		"workflow", d.step.Name(), "uuid", msg.UUID, "topic", d.PoisonTopic, "error", why)
+	return nil
+}
+
+// nack returns a message to its source, and hides the reason from outer middleware, because the handler is not to
+// blame. The router's later ack has no effect.
+func (d *deliverer) nack(msg *message.Message, why error) error {
+	slog.Warn("watermill: a message goes back to its source", "workflow", d.step.Name(), "uuid", msg.UUID, "error", why)
+	time.Sleep(failurePause)
+	if consumer.IsHandover(why) { // Each nack may count against the broker's limit of deliveries.
+		consumer.Sleep(msg.Context(), handoverPause)
+	}
+
+	if !msg.Nack() { // An outer InstantAck has acked the message.
+		return why
+	}
+	return nil
+}
+
+// try is one delivery of a message.
+type try struct {
+	next      message.HandlerFunc
+	publisher message.Publisher
+	msg       *message.Message
+	exchange  *delivery.Exchange
+
+	// handlerFailed says that the handler has returned an error, or has panicked.
+	handlerFailed bool
+	// poisoned is the error that an inner PoisonQueue has hidden. The message is then acked, but is not done.
+	poisoned error
+}
+
+// run calls the handler, and publishes its output.
+func (t *try) run(ctx context.Context) error {
+	ctx = withoutTransaction{ctx}
+	mayOweOutput := t.exchange.Begun.Load() && hasPublisher(ctx) // An earlier try may have stored some.
+
+	t.handlerFailed = true
+	out, err := t.callHandler(ctx)
+	if err != nil {
+		return err
+	}
+	t.handlerFailed = false
+
+	if len(out) == 0 && !mayOweOutput {
+		return nil
+	}
+	return t.publish(ctx, out)
+}
+
+// callHandler passes a copy of the message to the handler, so that an ack cannot reach the broker before the commit.
+func (t *try) callHandler(ctx context.Context) ([]*message.Message, error) {
+	if deadline, ok := t.msg.Context().Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+
+	own := message.NewMessageWithContext(ctx, t.msg.UUID, slices.Clone(t.msg.Payload))
+	if t.msg.Metadata != nil {
+		own.Metadata = t.msg.Metadata // Outer middleware reads what inner middleware sets, such as a delay.
+	}
+
+	poisoned := watchPoison(own)
+	out, err := t.next(own)
+
+	// PoisonQueue also sets its metadata if its publish fails, but then it returns an error.
+	if why := poisoned(); err == nil {
+		t.poisoned = why
+	}
+	if err == nil && isClosed(own.Nacked()) {
+		err = errNacked
+	}
+	return out, cmp.Or(err, t.poisoned)
+}
