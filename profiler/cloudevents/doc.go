@@ -4,8 +4,12 @@
 // its own, so that only its users depend on the SDK. In this package, "event"
 // means a CloudEvents event.
 //
-// These hooks only report. To have completed work skipped after a takeover, leave them out, and call
-// [profiler.Step.Deliver] and [profiler.Effect] in your receiving function instead.
+// These hooks only report. To have completed work skipped after a takeover, leave them out, and call [profiler.Effect]
+// in your receiving function. Over HTTP, put httphook.Middleware around the receiver, as the example Deliver does. A
+// repeated event then gets the first response event again.
+//
+// With another protocol, call [profiler.Step.Deliver] in your function, and send each resulting event inside an effect.
+// Do not return it as the response: a repeated event skips the code that builds it, and is acknowledged without it.
 //
 // # What a step means here
 //

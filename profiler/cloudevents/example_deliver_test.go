@@ -1,0 +1,67 @@
+package cloudevents_test
+
+import (
+	"context"
+	"crypto/rand"
+	"log"
+	"net/http"
+	"time"
+
+	"github.com/cloudevents/sdk-go/v2/client"
+	"github.com/cloudevents/sdk-go/v2/event"
+	"github.com/cloudevents/sdk-go/v2/protocol"
+	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/cloudevents"
+	"github.com/interlok-ha/interlok-ha/profiler/httphook"
+)
+
+// once makes an HTTP receiver process each event once, and answer a repetition with the first response event.
+func once(workflow *profiler.Step) cehttp.Option {
+	return cehttp.WithMiddleware(httphook.Middleware(workflow, httphook.Options{
+		Caller: func(*http.Request) string { return "broker" }, // Use what your authentication has found.
+		Key: func(r *http.Request) string {
+			e, err := cehttp.NewEventFromHTTPRequest(r)
+			if err != nil {
+				return ""
+			}
+			return cloudevents.ID(*e)
+		},
+		Wait: time.Minute, // The SDK's sender does not retry the 409 for an event that is in progress.
+	}))
+}
+
+// bill charges an order, and responds with its invoice.
+func bill(ctx context.Context, _ event.Event) (*event.Event, protocol.Result) {
+	receipt, err := profiler.Effect(ctx, "charge", "", func(context.Context, string) (string, error) {
+		return rand.Text(), nil // Call the bank here, with the context and the key.
+	})
+	if profiler.IsPermanent(err) {
+		return nil, cehttp.NewResult(http.StatusBadRequest, "%w", err)
+	}
+	if err != nil {
+		return nil, cehttp.NewResult(http.StatusServiceUnavailable, "%w", err) // The SDK does not retry a 500.
+	}
+
+	invoice := event.New()
+	invoice.SetID(receipt)
+	invoice.SetSource("shop")
+	invoice.SetType("invoice")
+	return &invoice, nil
+}
+
+// This receiver skips completed effects after a takeover, and repeats its response event.
+func Example_deliver() {
+	ctx := context.Background()
+	p, err := profiler.Connect(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	receiver, err := client.NewHTTP(once(p.Workflow("orders")))
+	if err != nil {
+		log.Fatal(err)
+	}
+	log.Fatal(receiver.StartReceiver(ctx, bill))
+}
