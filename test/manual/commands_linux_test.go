@@ -24,7 +24,9 @@ func TestCommands(t *testing.T) {
 	runtime.LockOSThread() // the shell dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	sh := newShell(t)
-	sh.follow("tutorial.md", "Tutorial: a failover on one machine", "Write a service", "Start a cluster")
+	// A workspace stands in for the clone, so that the test writes nothing there.
+	sh.must(fmt.Sprintf("go mod init example.com/clone && go work init . %q", Root(t)))
+	sh.follow("tutorial.md", "Write a service", "Start a cluster")
 
 	// The guides are written for one instance on each machine, and begin on the master a.
 	sh.must(`export INTERLOK_HA_SOCKET=$(find "$XDG_RUNTIME_DIR" -name a.sock)`)
@@ -38,7 +40,7 @@ func TestCommands(t *testing.T) {
 	sh.console("$ cat out.txt\nnew\n")
 
 	sh.must("interlok-ha switchover --to a && unset INTERLOK_HA_SOCKET")
-	sh.follow("tutorial.md", "Kill the master", "Clean up")
+	sh.follow("tutorial.md", "Place an order", "Kill the master", "Inspect the cache", "Clean up")
 }
 
 type block struct{ language, text string }
@@ -64,6 +66,8 @@ type shell struct {
 	input  io.Writer
 	output *os.File
 	lines  *bufio.Scanner
+	// address replaces that of the tutorial's service, whose port may be in use.
+	address string
 }
 
 const patience = time.Minute
@@ -76,7 +80,6 @@ func newShell(t *testing.T) *shell {
 		}
 	}
 	dir := t.TempDir()
-	check(os.Symlink(filepath.Join(Root(t), "clients"), filepath.Join(dir, "clients"))) // as in a clone
 	build := exec.Command("go", "install", "./cmd/interlok-ha")
 	build.Dir, build.Env = Root(t), append(os.Environ(), "GOBIN="+dir)
 	build.Stderr = os.Stderr
@@ -88,7 +91,6 @@ func newShell(t *testing.T) *shell {
 	cmd.Env = append(os.Environ(),
 		"PATH="+dir+":"+os.Getenv("PATH"),
 		"XDG_RUNTIME_DIR="+filepath.Join(dir, "run"),
-		"PYTHONDONTWRITEBYTECODE=1",
 		fmt.Sprint("INTERLOK_HA_FAILOVER_PORT=", port),
 		"INTERLOK_HA_FAILOVER_DELAY=500ms", // the processor may be too busy for a shorter one
 	)
@@ -110,7 +112,9 @@ func newShell(t *testing.T) *shell {
 			t.Logf("%s:\n%s", filepath.Base(name), text)
 		}
 	})
-	return &shell{t: t, input: input, output: output, lines: bufio.NewScanner(output)}
+
+	address := fmt.Sprint("127.0.0.1:", system.FreePort(t))
+	return &shell{t: t, input: input, output: output, lines: bufio.NewScanner(output), address: address}
 }
 
 // run returns what the commands printed, and whether the last one succeeded.
@@ -143,7 +147,7 @@ func (s *shell) follow(page string, titles ...string) {
 	for _, title := range titles {
 		for _, b := range blocks(s.t, page, title) {
 			if b.language == "sh" {
-				s.must(b.text)
+				s.must(strings.ReplaceAll(b.text, "127.0.0.1:8080", s.address))
 			} else {
 				s.console(b.text)
 			}
@@ -152,7 +156,7 @@ func (s *shell) follow(page string, titles ...string) {
 }
 
 // looks matches the commands that change nothing. A reader repeats them until the cluster has got that far.
-var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache in-flight|messages (ls|show)))\b`)
+var looks = regexp.MustCompile(`^(cat|interlok-ha (status|history|cache (ls|in-flight)|messages (ls|show)))\b`)
 
 // console runs each line that begins with "$ ". It must succeed, and print the lines below it, if there are any.
 func (s *shell) console(text string) {
