@@ -1,6 +1,9 @@
 // Package profiler lets a program go on with its messages on another machine if this one fails, and reports how long
 // their steps take. It needs nothing but the standard library.
 //
+// Put what Interlok calls a producer into an [Effect], which the next master skips once it has completed. A step from
+// [Profiler.Producer] only reports, and runs again after a takeover.
+//
 // In the design of Interlok's failover, this package is the profiler: the hooks around workflow, service and producer,
 // which write the state of each message to FAILOVER_CACHE. The program [examples/mirrored] shows all parts of the
 // design at work.
@@ -50,9 +53,9 @@
 // [Remember] says for how long a done message has to be recognised. [Each] splits a message into parts, such as the
 // rows of a file, and [Attempts] sets a message aside that keeps failing.
 //
-// The adapters httphook.Middleware, franz.Consume and natshook.Consume call Deliver for HTTP, Kafka and NATS. Package
-// profilertest plays a takeover in a test. Choose package flow instead if the cluster is to store the input of the
-// work, and to run its timers.
+// The adapters httphook.Middleware, grpc.Deliver, franz.Consume, natshook.Consume, watermill.Deliver and folder.Consume
+// call Deliver for HTTP, gRPC, Kafka, NATS, other brokers and files. Package profilertest plays a takeover in a test.
+// Choose package flow instead if the cluster is to store the input of the work, and to run its timers.
 //
 // # Hooks that only report
 //
