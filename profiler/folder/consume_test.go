@@ -20,6 +20,9 @@ func TestInvalidOptionIsNamed(t *testing.T) {
 		`Pattern is "a*["`:      {Dir: "feeds", Pattern: "a*["},
 		`Pattern is "in/*.csv"`: {Dir: "feeds", Pattern: "in/*.csv"},
 		"Quiet is 10ns":         {Dir: "feeds", Quiet: 10},
+		`Marker is ".done"`:     {Dir: "feeds", Marker: ".done"},
+		`Pattern is "*.c?v"`:    {Dir: "feeds", Pattern: "*.c?v", Marker: "*.ok"},
+		"would be markers":      {Dir: "feeds", Pattern: "*.csv", Marker: "*.CSV"},
 	} {
 		t.Run(want, func(t *testing.T) {
 			p, _ := profilertest.New(t)
@@ -32,7 +35,12 @@ func TestInvalidOptionIsNamed(t *testing.T) {
 }
 
 // BenchmarkBacklog measures how long three instances need for a folder of small files, from the first to the last.
-func BenchmarkBacklog(b *testing.B) {
+func BenchmarkBacklog(b *testing.B) { benchmarkBacklog(b, "") }
+
+// BenchmarkMarkers is like BenchmarkBacklog, with an empty marker for each file.
+func BenchmarkMarkers(b *testing.B) { benchmarkBacklog(b, "*.ok") }
+
+func benchmarkBacklog(b *testing.B, marker string) {
 	for _, files := range []int{1000, 10_000} {
 		b.Run(fmt.Sprint(files), func(b *testing.B) {
 			master := hatest.New(b, 3, ha.Config{Lease: 3 * time.Second}, nil).Master()
@@ -40,7 +48,7 @@ func BenchmarkBacklog(b *testing.B) {
 
 			for b.Loop() {
 				b.StopTimer()
-				options := Options{Dir: writeBacklog(b, files), Quiet: time.Second}
+				options := Options{Dir: writeBacklog(b, files, marker), Quiet: time.Second, Marker: marker}
 				ctx, stop := context.WithCancel(b.Context())
 				delivered := 0
 
@@ -61,13 +69,21 @@ func BenchmarkBacklog(b *testing.B) {
 	}
 }
 
-func writeBacklog(b *testing.B, files int) (dir string) {
+func writeBacklog(b *testing.B, files int, marker string) (dir string) {
 	dir = b.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "in"), 0o777); err != nil {
 		b.Fatal(err)
 	}
 	for i := range files {
 		if err := os.WriteFile(filepath.Join(dir, "in", fmt.Sprint(i)), []byte("item\nkettle\n"), 0o666); err != nil {
+			b.Fatal(err)
+		}
+		if marker == "" {
+			continue
+		}
+
+		name := strings.Replace(marker, "*", fmt.Sprint(i), 1)
+		if err := os.WriteFile(filepath.Join(dir, "in", name), nil, 0o666); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -2,6 +2,7 @@ package folder
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"runtime"
 	"syscall"
@@ -37,4 +38,23 @@ func (localDisk) sync(path string) error {
 // isUnsupported reports whether the kernel or the file system lacks the operation that has returned err.
 func isUnsupported(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL)
+}
+
+// freshStat describes a file or a folder. It opens the path, because an NFS client answers a plain stat from its cache;
+// see "Close-to-open cache consistency" in nfs(5).
+func freshStat(path string) (fs.FileInfo, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Stat()
+}
+
+// unlessMissing returns err, or nil if err says that a file does not exist.
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }

@@ -21,7 +21,7 @@ type activity int
 const (
 	scanning activity = iota
 	moving
-	findingDueFiles
+	findingOwners
 	activities
 )
 

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -30,10 +31,7 @@ var stepsOfAFile = []string{
 
 func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
 	withRig(t, func(r *rig) {
-		r.disk.intercept(func(op, path string, do func() error) error {
-			r.post(op + " " + r.short(path))
-			return do()
-		})
+		r.postDiskCalls()
 		r.handle = func(context.Context, *os.File) error {
 			r.post("handle")
 			return nil
@@ -53,13 +51,48 @@ func TestEachStepIsDurableBeforeTheNext(t *testing.T) {
 	})
 }
 
-// A cut after a rename and before its syncs can leave the new name, the old name, or both.
-func TestPowerCutAfterARenameSendsEachRowOnce(t *testing.T) {
-	cuts := map[string]func(target, source string) error{
-		"new name":   func(string, string) error { return nil },
-		"old name":   os.Rename,
-		"both names": os.Link,
+// cuts has what a power cut can leave after a rename and before its syncs: the new name, the old name, or both.
+var cuts = map[string]func(target, source string) error{
+	"new name":   func(string, string) error { return nil },
+	"old name":   os.Rename,
+	"both names": os.Link,
+}
+
+// cutPowerAt ends the term after the call of the disk that has this text. leave then undoes what was not on the disk.
+func (r *rig) cutPowerAt(call string, leave func(path string) error) {
+	var isOff atomic.Bool
+	r.disk.intercept(func(op, path string, do func() error) error {
+		if isOff.Load() {
+			return syscall.EIO
+		}
+		if err := do(); op+" "+r.short(path) != call {
+			return err
+		}
+
+		isOff.Store(true)
+		r.ledger.End()
+		if err := leave(path); err != nil {
+			r.Error(err)
+		}
+		return syscall.EIO
+	})
+
+	r.pass(15 * time.Second)
+	r.disk.intercept(nil)
+	if !isOff.Load() {
+		r.Fatalf("the call %q has not happened", call)
 	}
+}
+
+// postDiskCalls posts each call of the disk.
+func (r *rig) postDiskCalls() {
+	r.disk.intercept(func(op, path string, do func() error) error {
+		r.post(op + " " + r.short(path))
+		return do()
+	})
+}
+
+func TestPowerCutAfterARenameSendsEachRowOnce(t *testing.T) {
 	for _, target := range []string{"work/new/a", "work/HASH/a", "done/HASH/a"} {
 		for leaves, cut := range cuts {
 			t.Run(fmt.Sprint(target, " leaves ", leaves), func(t *testing.T) {
@@ -152,4 +185,34 @@ func TestDuplicateWithTheLongestNameGetsAFreeOne(t *testing.T) {
 			r.Errorf("the duplicate is named %q, want %d bytes", got, maxName)
 		}
 	})
+}
+
+func TestFailedMoveOfADuplicateIsReportedAndRepeated(t *testing.T) {
+	logged := logOf(t, func(r *rig) {
+		r.upload("a", "content", 1)
+		r.promote()
+		r.pass(15 * time.Second)
+
+		r.disk.intercept(func(op, path string, do func() error) error {
+			if op == "rename" && r.short(path) == "done/HASH/a.2" {
+				time.Sleep(time.Second) // Without this pause, a worker that ignored the error would stop the clock.
+				return syscall.ENOSPC
+			}
+			return do()
+		})
+		r.upload("a", "content", 1)
+		r.pass(15 * time.Second)
+		r.wantReport("no space")
+		r.wantFiles("done/HASH/a", "work/new/a")
+
+		r.disk.intercept(nil)
+		r.pass(5 * time.Second)
+		r.wantReport("")
+		r.wantPosts("content")
+		r.wantFiles("done/HASH/a", "done/HASH/a.2")
+	})
+
+	if got := strings.Count(logged, "a duplicate was put"); got != 1 {
+		t.Errorf("the duplicate was logged %d times, want once", got)
+	}
 }

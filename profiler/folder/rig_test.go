@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"io/fs"
+	"log"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,7 +27,9 @@ type rig struct {
 	cluster *memory.Cluster
 	// ledger is that of the present master.
 	ledger *ledger.Ledger
-	disk   *hookedDisk
+	// start runs a further call of Consume in the program of the present master.
+	start func(o Options, fn handler) (stop func())
+	disk  *hookedDisk
 	// handle is the program's handler. By default it posts the file's content.
 	handle handler
 
@@ -77,12 +80,22 @@ func (plugin) Observe([]profiler.Event) {}
 
 func (p plugin) Ledger() *ledger.Ledger { return p.ledger }
 
+// timedStore records when an attempt has begun, as the store of an instance does.
+type timedStore struct{ *memory.Store }
+
+func (s timedStore) Save(r *ledger.Record) error {
+	if r.Attempts != s.Peek(r.Key).Attempts {
+		r.Began = time.Now().UnixMilli()
+	}
+	return s.Store.Save(r)
+}
+
 // promote starts a master and its consumer. The former master's consumer keeps running, as a deposed program may.
 func (r *rig) promote() (stop func()) {
 	if r.ledger != nil {
 		r.ledger.End()
 	}
-	r.ledger = ledger.New(r.cluster.Promote(true))
+	r.ledger = ledger.New(timedStore{r.cluster.Promote(true)})
 	r.ledger.SetCluster("test")
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
 	r.must(err)
@@ -91,12 +104,18 @@ func (r *rig) promote() (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = p.Run(ctx) })
 	synctest.Wait()
-	running.Go(func() {
-		if err := consume(ctx, p.Workflow("files", profiler.Attempts(3)), r.options, r.handle, r.disk); err != nil {
-			r.Error(err)
-		}
-	})
-	synctest.Wait()
+
+	r.start = func(o Options, fn handler) func() {
+		ctx, cancel := context.WithCancel(ctx)
+		running.Go(func() {
+			if err := consume(ctx, p.Workflow("files", profiler.Attempts(3)), o, fn, r.disk); err != nil {
+				r.Error(err)
+			}
+		})
+		synctest.Wait()
+		return cancel
+	}
+	r.start(r.options, r.handle)
 
 	stop = func() {
 		cancel()
@@ -142,9 +161,11 @@ func (r *rig) wantPosts(want ...string) {
 	}
 }
 
-// short returns a path from Options.Dir on, with HASH in place of a hash.
+// short returns a path from Options.Dir on, with HASH, KEY and TRY in place of the parts that vary.
 func (r *rig) short(path string) string {
 	relative, _ := filepath.Rel(r.options.Dir, path)
+	relative = regexp.MustCompile(`interlok-[0-9a-f-]{36}`).ReplaceAllString(relative, "KEY")
+	relative = regexp.MustCompile(`[A-Z2-7]{26}`).ReplaceAllString(relative, "TRY")
 	return regexp.MustCompile(`[0-9a-f]{24}`).ReplaceAllString(filepath.ToSlash(relative), "HASH")
 }
 
@@ -167,10 +188,64 @@ func (r *rig) wantFiles(want ...string) {
 // wantReport checks that the error which the master has of the folder contains a text. "" stands for no error.
 func (r *rig) wantReport(text string) {
 	r.Helper()
-	source := r.ledger.Sources()[0]
-	if !source.IsFolder() || !strings.Contains(source.Error, text) || (text == "") != (source.Error == "") {
-		r.Errorf("report = %+v, want a folder with the error %q", source, text)
+	for _, source := range r.sources() {
+		if !source.IsFolder() || !hasText(source.Error, text) {
+			r.Errorf("report = %+v, want a folder with the error %q", source, text)
+		}
 	}
+}
+
+// wantAdvice is like wantReport for the advice.
+func (r *rig) wantAdvice(text string) {
+	r.Helper()
+	for _, source := range r.sources() {
+		if !hasText(source.Advice, text) {
+			r.Errorf("advice = %q, want %q", source.Advice, text)
+		}
+	}
+}
+
+func (r *rig) sources() []ledger.Source {
+	r.Helper()
+	sources := r.ledger.Sources()
+	if len(sources) == 0 {
+		r.Fatal("the master has no source, want the folder")
+	}
+	return sources
+}
+
+// hasText reports whether got contains want. Only "" matches "".
+func hasText(got, want string) bool {
+	return strings.Contains(got, want) && (got == "") == (want == "")
+}
+
+// retry is the operator's retry of the file with this name.
+func (r *rig) retry(name string) {
+	r.Helper()
+	r.must(r.ledger.Retry(name + "@" + filepath.Base(filepath.Dir(r.only("error/*/"+name)))))
+}
+
+// blockOn makes the handler wait at the file with this name, until the test calls release.
+func (r *rig) blockOn(name string) (release func()) {
+	blocked, release := context.WithCancel(r.Context())
+	next := r.handle
+	r.handle = func(ctx context.Context, f *os.File) error {
+		if filepath.Base(f.Name()) == name {
+			<-blocked.Done()
+		}
+		return next(ctx, f)
+	}
+	return release
+}
+
+// logOf runs a test with a rig, and returns its log.
+func logOf(t *testing.T, test func(r *rig)) string {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+
+	withRig(t, test)
+	return logged.String()
 }
 
 // hookedDisk calls a test's function in place of each of its calls. It leaves the syncs out, which only cost time.

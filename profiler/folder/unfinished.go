@@ -1,0 +1,113 @@
+package folder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// unfinishedFile is a file in the folder "work", or one in the folder "error" whose message is due again.
+type unfinishedFile struct {
+	place
+	// firstMs is when a retried file was first delivered, or 0 if the instance does not say.
+	firstMs int64
+}
+
+// nextUnfinished returns the file that precedes all new ones, or nil. A claimed file comes first, and then one that an
+// operator has retried. If mustWait is true, it is too early to choose.
+func (w *worker) nextUnfinished(ctx context.Context) (next *place, mustWait bool, _ error) {
+	retried, err := w.findRetried(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	claimed, err := w.tree.claimed()
+	if err != nil {
+		return nil, false, err
+	}
+
+	byOwner := map[owner][]unfinishedFile{}
+	for _, file := range slices.Concat(claimed, retried) {
+		owner := w.member.ownerOf(file.name)
+		byOwner[owner] = append(byOwner[owner], file)
+	}
+	w.health.set(findingOwners, w.errUnowned(byOwner[nobody]))
+
+	own := byOwner[thisCall]
+	if len(own) > 0 && own[0].folder == workFolder {
+		return &own[0].place, false, nil
+	}
+
+	// One command retries its messages one after another, so the earliest file may still be to come.
+	hasGrown := len(own) > w.retriedCount
+	w.retriedCount = len(own)
+	if hasGrown || len(byOwner[undecided]) > 0 {
+		return nil, true, nil
+	}
+	return w.earliest(own), false, nil
+}
+
+// errUnowned returns the error for the files that no call of Consume owns, or nil if there are none.
+func (w *worker) errUnowned(files []unfinishedFile) error {
+	if len(files) == 0 {
+		return nil
+	}
+	return fmt.Errorf("the file %s is unfinished, but none of the folder's patterns selects it; widen the Pattern of "+
+		"its handler, or remove the file and cancel its message", w.tree.pathOf(files[0].place))
+}
+
+// findRetried returns the files in the folder "error" whose messages are due again. It also records the due messages
+// whose files are nowhere in this folder.
+func (w *worker) findRetried(ctx context.Context) (retried []unfinishedFile, _ error) {
+	due, err := w.listDue(ctx)
+	if err != nil {
+		w.member.setDeposed()
+		return nil, err
+	}
+
+	lacking := map[string]bool{}
+	for _, message := range due {
+		hash := hashInID(message.ID)
+		if hash == "" {
+			continue
+		}
+
+		file, err := w.tree.find(hash, workFolder, errorFolder)
+		switch {
+		case err != nil:
+			return nil, err
+		case file == nil:
+			lacking[message.ID] = true
+		case file.folder == errorFolder:
+			retried = append(retried, unfinishedFile{*file, message.FirstMs})
+		}
+	}
+
+	w.member.setLacking(lacking)
+	return retried, nil
+}
+
+// earliest returns the retried file that was delivered first, or nil. The time of modification only breaks a tie,
+// because a correction renews it.
+func (w *worker) earliest(retried []unfinishedFile) *place {
+	if len(retried) == 0 {
+		return nil
+	}
+
+	modified := func(file unfinishedFile) time.Time {
+		info, err := w.tree.stat(file.place)
+		if err != nil {
+			return time.Time{} // The move of this file will report the error.
+		}
+		return info.ModTime()
+	}
+
+	first := slices.MinFunc(retried, func(a, b unfinishedFile) int {
+		if a.firstMs != b.firstMs {
+			return cmp.Compare(a.firstMs, b.firstMs)
+		}
+		return cmp.Or(modified(a).Compare(modified(b)), cmp.Compare(a.name, b.name))
+	})
+	return &first.place
+}
