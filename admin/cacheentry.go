@@ -59,9 +59,9 @@ type CacheEntry struct {
 	// in flight whose key has such an unreplicated write: two masters may then have processed the message.
 	Orphan *Orphan `json:"orphan,omitempty"`
 
-	unsettled bool // whether a publish has failed or not ended, or the message is that of an Interlok adapter
-	run       bool // whether the entry is the run of a workflow
-	givenUp   bool // whether the entry is a run that was given up, or a delivery that is set aside
+	unsettled  bool // whether a publish has failed or not ended, or the message is that of an Interlok adapter
+	run        bool // whether the entry is the run of a workflow
+	needsRetry bool // whether the entry is a run that was given up, or a delivery that is set aside
 
 	epoch uint64 // the epoch in which the last attempt began
 }
@@ -92,7 +92,7 @@ func (e *CacheEntry) Advise(runs bool) {
 	}
 
 	switch {
-	case e.givenUp:
+	case e.needsRetry:
 		e.Todo = TodoRetry
 	case runs, e.run:
 		e.Todo = TodoWait
@@ -155,10 +155,10 @@ func DescribeEntry(key string, value []byte, inFlight bool) CacheEntry {
 		e.epoch = m.Epoch
 
 		e.run = m.Flow()
-		e.givenUp = m.Flow() && m.State == mirror.Failed
+		e.needsRetry = m.Flow() && m.State == mirror.Failed
 		e.Delivered = m.Delivered()
 		if e.Delivered && inFlight {
-			e.givenUp = m.Record().GivenUp
+			e.needsRetry = new(m.Record()).IsSetAside()
 		}
 		e.Cancelled = m.Cancelled() && !inFlight
 

@@ -56,7 +56,7 @@ func measureArchive(b *testing.B, ids int) {
 	master.stop()
 	timed("takeover-ms", func() { c.elect(slave).wantRuns(orderFor(72*time.Hour, "first"), 1, 1) })
 	for i := 0; i < ids; i += 97 {
-		if slave.deliver(orderFor(0, fmt.Sprint("o-", i))).State != ledger.Completed {
+		if slave.deliver(orderFor(0, fmt.Sprint("o-", i))).State != ledger.AnswerCompleted {
 			b.Fatalf("the message %d is forgotten", i)
 		}
 	}

@@ -265,10 +265,10 @@ func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
 	}
 
 	switch {
-	case r.State == ledger.StateDone:
+	case r.Stage() == ledger.StageDone:
 		m.endParcels(r.ID(), msg.Parcels, "")
 		msg.Parcels = nil
-	case r.State != ledger.StateInFlight, msg.doubtOf != "":
+	case !r.Stage().IsInFlight(), msg.doubtOf != "":
 		m.endParcels(r.ID(), msg.Parcels, parcelAbandoned)
 	}
 }

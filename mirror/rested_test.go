@@ -60,7 +60,8 @@ func TestAcknowledgedMessageKeepsItsRestUntilItsNextDelivery(t *testing.T) {
 }
 
 func TestReplacedRecordStaysOutOfTheArchive(t *testing.T) {
-	j := ledger.Journal{Final: true, Effects: []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}}
+	j := ledger.NewRecord("", "", ledger.StageReplaced).Journal
+	j.Effects = []ledger.Effect{{Name: "charge", State: ledger.EffectCompleted}}
 	value, _ := Message{ID: "t/0/1 (replaced 7)", Stamp: "7", State: Failed, journal: j.Append(nil)}.MarshalBinary()
 
 	item, _ := summarize(value)

@@ -122,8 +122,5 @@ func (s deliveryStore) Complete(id, step string) {
 	_, _ = m.write(f) // errors are counted in m.stats
 }
 
-// Drop marks a message in flight as failed, unless a workflow is processing it.
-func (s deliveryStore) Drop(id string, why error) error { return s.mirror.failIdleMessage(id, why) }
-
 // Term returns a number that changes each time this instance becomes master.
 func (s deliveryStore) Term() uint64 { return s.mirror.termCount.Load() }

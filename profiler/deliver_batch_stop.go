@@ -29,9 +29,9 @@ func (a *attempt) addInnerEffects(n int) {
 
 // awaitInnerEffects waits until no inner delivery has an effect in progress, if a planned stop has refused the inner
 // delivery p. ctx is the context of that call.
-func (a *attempt) awaitInnerEffects(ctx context.Context, p part) {
+func (a *attempt) awaitInnerEffects(ctx context.Context, p subtask) {
 	a.mu.Lock()
-	_, isRefused := a.refusedParts[p]
+	_, isRefused := a.refusedInner[p]
 	endangersEffects := isRefused && a.innerEffects > 0
 	a.mu.Unlock()
 

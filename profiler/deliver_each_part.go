@@ -55,8 +55,8 @@ func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Con
 	case rejection != "":
 		return Permanent(failure.Stored(rejection))
 	case awaitsUndo:
-		a.noteGivenUp(it.name)
-		return Permanent(errGivenUp)
+		a.noteAbandoned(it.name)
+		return Permanent(errAbandoned)
 	}
 
 	err := e.run(ctx, func(ctx context.Context, key string) error { return e.closePart(fn(ctx, key)) })
@@ -93,7 +93,7 @@ func (a *attempt) forgetTry(try *partTry, isDone bool) {
 	defer a.mu.Unlock()
 	for _, n := range try.inner {
 		delete(a.called, n)
-		delete(a.failed, part{name: n.name, id: n.id})
+		delete(a.failed, subtask{name: n.name, id: n.id})
 	}
 	if !isDone {
 		return

@@ -5,7 +5,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // checkID returns an error unless the ledger can store id. The error is not permanent, or a source that sets no ids
@@ -35,7 +34,7 @@ func (s *Step) reportInvalidID(cause string) {
 	if session := s.profiler.deliveries.session; session != nil {
 		session.Post(c)
 	} else if s.profiler.failover != nil {
-		if remote, err := ledger.Dial(report.Socket()); err == nil {
+		if remote, err := ledger.Dial(s.profiler.failover.instance.socket); err == nil {
 			remote.Post(c)
 		}
 	}

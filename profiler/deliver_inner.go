@@ -99,7 +99,8 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 	}
 
 	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
-	a.post(ledger.Call{Op: ledger.OpStep, Mode: strings.ToLower(kind.String()), Step: name, Run: runOf(r.event.Order)})
+	mode := ledger.Mode(strings.ToLower(kind.String()))
+	a.post(ledger.Call{Op: ledger.OpStep, Mode: mode, Step: name, Run: runOf(r.event.Order)})
 	return ctx, sp, nil
 }
 

@@ -76,7 +76,7 @@ func (a *attempt) reportMisfit(end *ledger.Call) {
 	// The text of a permanent error stays as it is, because later calls of Deliver return it to the program. That does
 	// not apply to an HTTP request, whose repetition gets the stored response. Any other error gets the description of
 	// the misfit, which quotes no part of the result.
-	isRequest := a.exchange != nil && a.exchange.Fingerprint != ""
+	isRequest := a.origin == ledger.FromRequest
 	isReplayed := end.Mode == ledger.Permanent && !isRequest
 	if end.Mode != ledger.Completed && !isReplayed {
 		if strings.Contains(end.Error, m.err.Error()) {

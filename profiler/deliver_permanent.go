@@ -23,16 +23,16 @@ func ownError(ctx context.Context, err error) error {
 	return err
 }
 
-// part is an effect of an attempt, or a message that its handler delivers.
-type part struct {
+// subtask is an effect of an attempt, or a message that its handler delivers.
+type subtask struct {
 	name, id  string
 	isMessage bool
 }
 
-// notePart records whether an effect or an inner call of Deliver needs a retry. The call was made with ctx, and has
+// noteSubtask records whether an effect or an inner call of Deliver needs a retry. The call was made with ctx, and has
 // returned err. It needs a retry if err is an ordinary error, unless the handler itself has cancelled ctx. A handler
 // that cancels its other work after a permanent error does so in each delivery, so a retry would not help.
-func (a *attempt) notePart(ctx context.Context, p part, err error) {
+func (a *attempt) noteSubtask(ctx context.Context, p subtask, err error) {
 	needsTry := err != nil && !IsPermanent(err) && !a.cancelledByHandler(ctx)
 
 	a.mu.Lock()
@@ -41,7 +41,7 @@ func (a *attempt) notePart(ctx context.Context, p part, err error) {
 	case !needsTry:
 		delete(a.failed, p)
 	case a.failed == nil:
-		a.failed = map[part]error{p: err}
+		a.failed = map[subtask]error{p: err}
 	default:
 		a.failed[p] = err
 	}
@@ -52,9 +52,9 @@ func (a *attempt) cancelledByHandler(ctx context.Context) bool {
 	return errors.Is(ctx.Err(), context.Canceled) && a.Err() == nil
 }
 
-// unlessPartFailed returns err, but without the mark of [Permanent] if err is joined with the error of an effect or an
-// inner delivery that needs a retry. That retry would otherwise never happen.
-func (a *attempt) unlessPartFailed(err error) error {
+// unlessSubtaskFailed returns err, but without the mark of [Permanent] if err is joined with the error of an effect or
+// an inner delivery that needs a retry. That retry would otherwise never happen.
+func (a *attempt) unlessSubtaskFailed(err error) error {
 	if !IsPermanent(err) {
 		return err
 	}

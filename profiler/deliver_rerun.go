@@ -41,7 +41,7 @@ func (a *attempt) checkRepetition(e *effect) error {
 	case isTaken && mayReplay:
 		a.rerun.note(e.name)
 	case isTaken:
-		return fmt.Errorf("this delivery has called it with the id %q before; give each call an id of its own", e.id)
+		return fmt.Errorf("this delivery has called it with the id %q before; %w", e.id, delivery.ErrNeedsID)
 	case !wasCalled && !e.nested:
 		return a.rerun.err
 	}

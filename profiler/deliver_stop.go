@@ -36,7 +36,7 @@ const (
 type refusals struct {
 	// mu guards the fields below, which are nil unless a signal is awaited.
 	mu        sync.Mutex
-	counts    map[part]int
+	counts    map[subtask]int
 	signalled chan struct{}
 }
 
@@ -47,12 +47,12 @@ func (r *refusals) count(a *attempt) (n int, signalled <-chan struct{}) {
 	defer r.mu.Unlock()
 
 	if r.signalled == nil {
-		r.counts = map[part]int{}
+		r.counts = map[subtask]int{}
 		r.signalled = make(chan struct{})
 		go r.awaitSignal(a.caller)
 	}
 
-	message := part{name: a.workflow.name, id: a.id}
+	message := subtask{name: a.workflow.name, id: a.id}
 	if r.counts[message] > 0 || len(r.counts) < maxRefused {
 		r.counts[message]++
 	}

@@ -458,7 +458,7 @@ func TestWorkersThatResumeShareThePauses(t *testing.T) {
 			return errors.Join(effect(ctx, "charge", "", succeed), errClosed)
 		})
 		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Resume, Workflow: "orders", Message: "o-17"}
-		for _, want := range []string{ledger.Gone, ""} {
+		for _, want := range []ledger.AnswerState{ledger.Gone, ""} {
 			a, err := l.NewSession().Call(begin)
 			if err != nil || a.State != want {
 				t.Errorf("got the state %q and the error %v, want %q", a.State, err, want)

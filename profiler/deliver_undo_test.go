@@ -187,7 +187,7 @@ func TestProgramWithoutUndoCannotEndWhatOwesOne(t *testing.T) {
 	c := new(memory.Cluster)
 	new(saga).deliver(t, c, "charge -refund?")
 	_, l := masterOf(c, true)
-	for _, mode := range []string{ledger.Completed, ledger.Permanent} {
+	for _, mode := range []ledger.Mode{ledger.Completed, ledger.Permanent} {
 		s := l.NewSession()
 		s.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
 		_, err := s.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode})

@@ -56,7 +56,7 @@ func TestFailureLastsUntilTheSourceIsRead(t *testing.T) {
 		s := w.Source([]string{"kafka:9092"})
 		for i, step := range []struct {
 			err  error
-			mode string
+			mode ledger.Mode
 			age  time.Duration
 		}{
 			{Missing("the topic", false), ledger.Waiting, 0},

@@ -66,9 +66,10 @@ func TestWhatAReportLogsAndSends(t *testing.T) {
 		w, m := open(t)
 		s, refused := w.Source(nil), errors.New("refused")
 		for i, step := range []struct {
-			after        time.Duration
-			err          error
-			logged, sent string
+			after  time.Duration
+			err    error
+			logged string
+			sent   ledger.Mode
 		}{
 			{0, nil, "", ledger.Reading},
 			{time.Second, nil, "", ""},
@@ -81,7 +82,8 @@ func TestWhatAReportLogsAndSends(t *testing.T) {
 		} {
 			time.Sleep(step.after)
 			s.Report(t.Context(), step.err)
-			var logged, sent string
+			var logged string
+			var sent ledger.Mode
 			for _, line := range strings.Split(m.log.String(), "level=")[1:] {
 				logged += strings.Fields(line)[0]
 			}

@@ -76,9 +76,9 @@ func (l *Ledger) saveAcknowledged(r *Record) error {
 	acknowledged.Advanced = 0
 	acknowledged.Acknowledged = r.Acknowledged || hasDoubt
 	acknowledged.dropLooseEnd()
-	// If the source had given up a message that is still in flight, the write counts as a change. That starts a new
-	// period in which the source can deliver the message again.
-	acknowledged.Tidied = !isLoose || r.State != StateInFlight
+	// If the source had stopped delivering a message that is still in flight, the write counts as a change. That starts
+	// a new period in which the source can deliver the message again.
+	acknowledged.Tidied = !isLoose || !r.Stage().IsInFlight()
 	acknowledged.KeepsAge = !isLoose // Scripts select the messages in doubt by their age.
 
 	if err := l.store.Save(&acknowledged); err != nil {

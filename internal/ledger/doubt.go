@@ -18,7 +18,7 @@ const maxDoubts = 100_000
 // with an ordinary error. It omits those that an undo with the same id has reversed. If the message is done, it returns
 // only those of [Record.Unknown], because the handler has ignored the other failures on purpose.
 func (r *Record) EffectsInDoubt() (all []Effect) {
-	if r.State == StateDone {
+	if r.Stage() == StageDone {
 		return r.Unknown()
 	}
 
@@ -36,7 +36,7 @@ func (r *Record) EffectsInDoubt() (all []Effect) {
 // That is so if the message has not succeeded, and either has an effect with an unknown outcome or has lost its id to
 // another message. An operator's acknowledgement ends that need.
 func (r *Record) NeedsCheck() bool {
-	if r.State == StateDone || r.Acknowledged {
+	if r.Stage() == StageDone || r.Acknowledged {
 		return false
 	}
 	return r.IsReplaced() || len(r.EffectsInDoubt()) > 0
@@ -57,7 +57,7 @@ const ConflictError = "status 409 Conflict"
 // has run to its end, its undos have succeeded, and the outcomes of all effects are known. The status 409 does not end
 // a message permanently, but a further delivery of this one would change nothing.
 func (r *Record) IsSettledConflict() bool {
-	isConflict := r.Conflict || (r.Fingerprint != "" && r.Error == ConflictError)
+	isConflict := r.Conflict || (r.Origin() == FromRequest && r.Error == ConflictError)
 	if !isConflict || r.Open {
 		return false
 	}
@@ -117,7 +117,7 @@ func (r *Record) needsAttention() bool {
 // update adds a record to the list if an operator should check it, and otherwise removes it. age is the time since its
 // message has changed.
 func (list *doubtList) update(r *Record, age time.Duration) {
-	belongs := r.State != StateInFlight && r.needsAttention()
+	belongs := !r.Stage().IsInFlight() && r.needsAttention()
 
 	list.mu.Lock()
 	defer list.mu.Unlock()
@@ -183,13 +183,4 @@ func (l *Ledger) FindDoubts(keys iter.Seq[string]) {
 		}
 		l.store.Unlock()
 	}
-}
-
-// NoteGivenUp is called after the master has marked a message as failed directly in the store, because its source did
-// not deliver it again. It lists that message if an operator should check it.
-func (l *Ledger) NoteGivenUp(key string) {
-	l.store.Lock()
-	defer l.store.Unlock()
-	r := l.load(key)
-	l.doubts.update(&r, 0)
 }

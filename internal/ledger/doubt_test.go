@@ -11,12 +11,13 @@ func TestFieldsAboutDoubtsKeepTheirBytes(t *testing.T) {
 	const stored = "\x80\x7c\x00\x00\x00\x00\x00\x00" + "\x01\x01a\x00\x81\x01\x01\x00" +
 		"\x05" + "\x09overruled\x07" + "\x01\x05mails\x01m"
 	want := Journal{
-		Effects:         []Effect{{Name: "a", State: EffectFailed, Tries: 1, Retried: true}},
-		Acknowledged:    true,
-		Conflict:        true,
-		Rested:          5 * time.Millisecond,
-		OverruledCancel: 7,
-		Parts:           []Part{{Workflow: "mails", ID: "m"}},
+		Effects: []Effect{{Name: "a", State: EffectFailed, Tries: 1, Retried: true}},
+		Notes: Notes{
+			OperatorNotes: OperatorNotes{Acknowledged: true, OverruledCancel: 7},
+			HandlerNotes:  HandlerNotes{Conflict: true},
+			InnerNotes:    InnerNotes{RefusedInner: []Inner{{Workflow: "mails", ID: "m"}}},
+		},
+		Tries: Tries{Rested: 5 * time.Millisecond},
 	}
 
 	encoded := want.Append(nil)
@@ -29,41 +30,47 @@ func TestFieldsAboutDoubtsKeepTheirBytes(t *testing.T) {
 	}
 }
 
-func TestEndOfADeliveryCarriesItsRefusedParts(t *testing.T) {
-	few := []Part{{Workflow: "mails", ID: "m"}}
-	tooLong := []Part{{Workflow: "mails", ID: strings.Repeat("m", maxPartBytes)}}
+func TestEndOfADeliveryCarriesItsRefusedInnerDeliveries(t *testing.T) {
+	few := []Inner{{Workflow: "mails", ID: "m"}}
+	tooLong := []Inner{{Workflow: "mails", ID: strings.Repeat("m", maxInnerBytes)}}
 
-	for _, tt := range []struct{ sent, want []Part }{{few, few}, {tooLong, nil}} {
-		sent := Call{Op: OpEnd, Mode: Completed, Incomplete: true, Parts: tt.sent}
+	for _, tt := range []struct{ sent, want []Inner }{{few, few}, {tooLong, nil}} {
+		sent := Call{Op: OpEnd, Mode: Completed, Incomplete: true, RefusedInner: tt.sent}
 		got, err := ParseLine(sent.AppendLine(nil))
-		if err != nil || !got.Incomplete || !reflect.DeepEqual(got.Parts, tt.want) {
+		if err != nil || !got.Incomplete || !reflect.DeepEqual(got.RefusedInner, tt.want) {
 			t.Errorf("the line has %+v, %v, want the parts %v", got, err, tt.want)
 		}
 	}
 }
 
 // A later attempt skips a completed effect, and so cannot report the parts that were refused inside it.
-func TestPartsAreListedOnlyIfAllAreKnown(t *testing.T) {
-	a, b := Part{"mails", "a"}, Part{"mails", "b"}
+func TestInnerDeliveriesAreListedOnlyIfAllAreKnown(t *testing.T) {
+	a, b := Inner{"mails", "a"}, Inner{"mails", "b"}
 	batch := []Effect{{Name: "batch", State: EffectCompleted, Incomplete: true}}
 
 	for name, tt := range map[string]struct {
-		before     Journal
-		sent, want []Part
+		effects            []Effect
+		isOpen             bool
+		before, sent, want []Inner
 	}{
-		"the handler calls them again":     {Journal{Parts: []Part{a}}, []Part{b}, []Part{b}},
-		"an effect hides one":              {Journal{Effects: batch, Parts: []Part{a}}, []Part{b}, []Part{a, b}},
-		"the last attempt was interrupted": {Journal{Effects: batch, Parts: []Part{a}, Open: true}, []Part{b}, nil},
-		"an earlier program named none":    {Journal{Effects: batch}, []Part{b}, nil},
-		"this program names none":          {Journal{Effects: batch, Parts: []Part{a}}, nil, nil},
+		"the handler calls them again":     {nil, false, []Inner{a}, []Inner{b}, []Inner{b}},
+		"an effect hides one":              {batch, false, []Inner{a}, []Inner{b}, []Inner{a, b}},
+		"the last attempt was interrupted": {batch, true, []Inner{a}, []Inner{b}, nil},
+		"an earlier program named none":    {batch, false, nil, []Inner{b}, nil},
+		"this program names none":          {batch, false, []Inner{a}, nil, nil},
 	} {
-		r := reserve(Record{Journal: tt.before}, &Call{}, 1)
+		var stored Record
+		stored.Effects = tt.effects
+		stored.Open = tt.isOpen
+		stored.RefusedInner = tt.before
+
+		r := reserve(stored, &Call{}, 1)
 		r.State = StateDone
 		r.Loose = Loose{Incomplete: true}
 
-		got := r.partsAtEnd(&Call{Incomplete: true, Parts: tt.sent})
+		got := r.refusedAtEnd(&Call{Incomplete: true, RefusedInner: tt.sent})
 		if !reflect.DeepEqual(got, tt.want) {
-			t.Errorf("%s: the parts are %v, want %v", name, got, tt.want)
+			t.Errorf("%s: the refused messages are %v, want %v", name, got, tt.want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestPartsAndAttemptsKeepTheirBytes(t *testing.T) {
 
 	const stored = "\x80\x80\x03\x00\x00\x00\x00\x00\x00\x00\x05"
 	j, err := ParseJournal([]byte(stored))
-	if err != nil || j.Failures != 5 || !j.GivenUp || string(j.Append(nil)) != stored {
+	if err != nil || j.Failures != 5 || !j.flags.setAside || string(j.Append(nil)) != stored {
 		t.Errorf("the journal is %+v, %v, want one that is given up after 5 failures, and keeps its bytes", j, err)
 	}
 }
@@ -51,7 +51,7 @@ func FuzzCheckpoint(f *testing.F) {
 		r.endEffect(part)
 		r.endPart(part)
 
-		if got := r.beginPart(part); got != Completed {
+		if got := r.beginPart(part); got != AnswerCompleted {
 			t.Errorf("a second start is answered with %q, want %q", got, Completed)
 		}
 		if got, want := len(r.current().Checkpoints()), len(r.checkpoints); got != want {

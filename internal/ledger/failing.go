@@ -12,13 +12,9 @@ func (l *Ledger) Failing(tries uint32) (all []Record) {
 			continue
 		}
 		seen[f.key] = true
-		if r := l.load(f.key); r.isBareFailure() || r.State == StateInFlight {
+		if r := l.load(f.key); r.isBareFailure() || r.Stage().IsInFlight() {
 			all = append(all, r)
 		}
 	}
 	return all
 }
-
-// IsConsumed reports whether the message comes from the Consume function of a broker's adapter. The only other adapter
-// that delivers is the one for HTTP, whose requests all have a fingerprint.
-func (r *Record) IsConsumed() bool { return r.Source != "" && r.Fingerprint == "" }

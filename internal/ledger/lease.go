@@ -3,7 +3,7 @@ package ledger
 import "time"
 
 // OpLease is like an OpRenew for all deliveries of the session. Its answer also says how long a planned stop may last.
-const OpLease = "lease"
+const OpLease Op = "lease"
 
 // describeLease carries out OpLease. A delivery that the answer excludes learns the reason from its own OpRenew.
 func (s *Session) describeLease() (Answer, error) {
@@ -18,7 +18,7 @@ func (s *Session) describeLease() (Answer, error) {
 	}
 
 	for number, r := range s.open {
-		if r.term != term || r.State == StateCancelled {
+		if r.term != term || r.Stage() == StageCancelled {
 			a.Excluded = append(a.Excluded, number)
 		}
 	}

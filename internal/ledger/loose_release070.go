@@ -6,7 +6,7 @@ import "slices"
 // release does not. In that case one effect has failed permanently after another had an ordinary error, and the message
 // has no undo.
 func (r *Record) isDeclinedBy070() bool {
-	isDeclined := r.isFinal() && r.Has(EffectPermanent)
+	isDeclined := r.Stage().IsFinal() && r.Has(EffectPermanent)
 	if !isDeclined || r.failedLastEffect() != "" || slices.ContainsFunc(r.Effects, Effect.IsMark) {
 		return false
 	}

@@ -16,8 +16,9 @@ func TestOrderThatRelease070HasDeclinedHasNoLooseEnd(t *testing.T) {
 		"the order was undone":          {[]Effect{track, charge, mark}, true},
 		"the effect was interrupted":    {[]Effect{{Name: "track", Unknown: true}, charge}, true},
 	} {
-		r := Record{State: StateFailed}
-		r.Journal = Journal{Final: true, Loose: Loose{Effect: "track"}, Effects: tt.effects}
+		r := NewRecord("o-17", "orders", StageFinal)
+		r.Loose.Effect = "track"
+		r.Effects = tt.effects
 		if got := r.HasLooseEnd(); got != tt.want {
 			t.Errorf("%s: HasLooseEnd() = %v, want %v", name, got, tt.want)
 		}

@@ -10,7 +10,11 @@ const looseJournal = "\xc0\x01\x00\x00\x00\x00\x00\x00\x01" + "\x05label\x00\x0a
 
 func TestLooseEndsAndUndosKeepTheirBytes(t *testing.T) {
 	label := Effect{Name: "label", State: EffectCompleted, Tries: 1, Result: []byte("1"), Nested: true}
-	want := Journal{Effects: []Effect{label}, Loose: Loose{Effect: "charge"}, Owed: "refund"}
+	want := Journal{
+		Effects: []Effect{label},
+		Notes:   Notes{Loose: Loose{Effect: "charge"}},
+		Owed:    "refund",
+	}
 	if b := want.Append(nil); string(b) != looseJournal || !MayBeLoose(b) || MayBeLoose([]byte(storedJournal)) {
 		t.Errorf("got %q", b)
 	}

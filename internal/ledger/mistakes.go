@@ -14,7 +14,7 @@ import (
 func (r *reservation) noteMistakes() {
 	r.Silent = r.IsSilent()
 
-	if r.State != StateInFlight {
+	if !r.Stage().IsInFlight() {
 		r.Overflows = 0
 	} else if r.wasFull && r.lostResult {
 		r.Overflows++
@@ -28,7 +28,7 @@ const SilentError = "the handler wrote no status"
 // IsSilent reports whether the handler of an HTTP request has completed all the effects that it has begun, and has then
 // returned without a status. Package net/http answers 200 in that case.
 func (r *Record) IsSilent() bool {
-	wroteNothing := r.Silent || (r.Fingerprint != "" && r.Error == SilentError)
+	wroteNothing := r.Silent || (r.Origin() == FromRequest && r.Error == SilentError)
 	if !wroteNothing || r.Open || len(r.Effects) == 0 {
 		return false
 	}
@@ -38,7 +38,7 @@ func (r *Record) IsSilent() bool {
 }
 
 // OpInvalid says that Deliver has rejected an id in Call.Workflow, for the reason in Call.Error.
-const OpInvalid = "invalid"
+const OpInvalid Op = "invalid"
 
 const (
 	// invalidIDLifetime is for how long the last invalid id of a workflow is reported.

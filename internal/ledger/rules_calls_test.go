@@ -14,16 +14,16 @@ import (
 // is 1 by default.
 func (s *scene) callOf(c command) ledger.Call {
 	o := c.options
-	call := ledger.Call{Op: c.verb, Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
-	switch c.verb {
+	call := ledger.Call{Op: ledger.Op(c.verb), Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
+	switch call.Op {
 	case ledger.OpBegin: // begin [MESSAGE]
-		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), o["mode"]
+		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), ledger.Mode(o["mode"])
 		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
 		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
 	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [incomplete]
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
-		call.Mode, call.Error, call.Result = c.word(1), o["error"], []byte(o["result"])
+		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
 		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
 			mark := ledger.MarkOf(undo, call.EffectID)
@@ -31,9 +31,9 @@ func (s *scene) callOf(c command) ledger.Call {
 		}
 	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
 		call.Step, _, _ = strings.Cut(c.word(0), "/")
-		call.Run, call.Mode, call.Error = c.word(0), c.word(1), o["error"]
+		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
 	case ledger.OpEnd: // end MODE [exhausted]
-		call.Mode, call.Error = c.word(0), o["error"]
+		call.Mode, call.Error = c.mode(0), o["error"]
 		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"
 		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
 	case ledger.OpDue:
@@ -41,7 +41,7 @@ func (s *scene) callOf(c command) ledger.Call {
 	case ledger.OpExhausted: // exhausted [MESSAGE]
 		call.Workflow, call.Message, call.Error = c.workflow(), c.message(), o["error"]
 	case ledger.OpSource: // source MODE
-		call.Workflow, call.Brokers, call.Mode = c.workflow(), o["brokers"], c.word(0)
+		call.Workflow, call.Brokers, call.Mode = c.workflow(), o["brokers"], c.mode(0)
 		call.Error, call.Lasted = o["error"], duration(o["for"])
 	}
 	return call
@@ -51,7 +51,7 @@ func (s *scene) callOf(c command) ledger.Call {
 func (s *scene) call(c command) string {
 	commits := s.store.commits
 	a, err := s.session.Call(s.callOf(c))
-	parts := []string{cmp.Or(a.State, "ok")}
+	parts := []string{cmp.Or(string(a.State), "ok")}
 	if err != nil {
 		parts[0] = describeError(err)
 	}

@@ -64,10 +64,10 @@ func (s *scene) run(c command) string {
 func (s *scene) act(c command) string {
 	switch l := s.ledger; c.verb {
 	case "run": // run EFFECT [MODE] begins an effect and ends it.
-		if answer := s.call(command{ledger.OpEffect, c.words[:1], c.options}); answer != "ok, committed" {
+		if answer := s.call(command{"effect", c.words[:1], c.options}); answer != "ok, committed" {
 			return "not begun: " + answer
 		}
-		return s.call(command{ledger.OpEffectEnd, append(c.words, ledger.Completed), c.options})
+		return s.call(command{"effect-end", append(c.words, "completed"), c.options})
 	case "session":
 		s.useSession(c.word(0))
 	case "crash": // The program dies and starts again.
@@ -97,7 +97,7 @@ func (s *scene) act(c command) string {
 	case "watch-effects":
 		s.unfinished = l.WatchEffects()
 	case "refuse":
-		l.Refuse(s.callOf(command{ledger.OpBegin, c.words, c.options}))
+		l.Refuse(s.callOf(command{"begin", c.words, c.options}))
 	case "cancel":
 		return describeError(l.Cancel(c.message()))
 	case "retry":
@@ -216,7 +216,7 @@ func describeRecord(r ledger.Record, names []string) string {
 			list = append(list, describeReply(r.Reply))
 		case "Steps":
 			for _, step := range r.Steps {
-				list = append(list, step.Name+" "+cmp.Or(step.Outcome, "runs"))
+				list = append(list, step.Name+" "+cmp.Or(string(step.Outcome), "runs"))
 			}
 		case "Effects":
 			for _, e := range r.Effects {

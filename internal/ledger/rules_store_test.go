@@ -149,3 +149,5 @@ func (s *tableStore) evict(key string) {
 }
 
 func (s *tableStore) Peek(key string) ledger.Record { return s.Load(key) }
+
+func (s *tableStore) SaveEnd(r *ledger.Record) error { return s.Save(r) }

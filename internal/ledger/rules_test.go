@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // TestRules runs the tables in testdata/rules. Each paragraph states a rule, and then shows it on a new ledger:
@@ -78,6 +80,10 @@ func runRule(t *testing.T, lines []string) {
 			}
 		}
 	}
+
+	if err := ledger.CheckTransitions(); err != nil {
+		t.Error(err)
+	}
 }
 
 func matches(got, want string) bool {
@@ -118,6 +124,8 @@ func (c command) word(i int) string {
 	}
 	return ""
 }
+
+func (c command) mode(i int) ledger.Mode { return ledger.Mode(c.word(i)) }
 
 // A command is about the message o-1 of the workflow "orders", unless it names another one.
 func (c command) message() string  { return cmp.Or(c.word(0), "o-1") }

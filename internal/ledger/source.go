@@ -12,17 +12,17 @@ import (
 // This file keeps what the program's consumers report about their brokers. It is neither stored nor replicated.
 
 // OpSource reports whether a consumer can read. Call.Delivery is the number of the consumer.
-const OpSource = "source"
+const OpSource Op = "source"
 
 // The modes of OpSource are these, Failed, and Withdrawn for a consumer that has ended.
 const (
 	// Reading says that the consumer can read.
-	Reading = "reading"
+	Reading Mode = "reading"
 	// Waiting says that one of the consumer's topics does not exist, and that the consumer has never read that topic.
-	Waiting = "waiting"
+	Waiting Mode = "waiting"
 	// Absent says that the consumer has nothing to read: its stream does not exist, or none of its topics does. It has
 	// never read them, but an earlier master may have.
-	Absent = "absent"
+	Absent Mode = "absent"
 )
 
 const (
@@ -36,7 +36,7 @@ const (
 type Source struct {
 	Workflow, Brokers string
 	// Mode is Reading, Waiting, Absent or Failed, and Since is when that began.
-	Mode  string
+	Mode  Mode
 	Since time.Time
 	Error string
 	// Advice says how the broker's settings differ from the program's. Only a consumer that can read has any.

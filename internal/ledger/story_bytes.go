@@ -28,7 +28,7 @@ const (
 	actRepeated    = 16
 )
 
-var actOutcomes = [actOutcomeMask + 1]string{"", Failed, Completed, Permanent, Skipped}
+var actOutcomes = [actOutcomeMask + 1]Mode{"", Failed, Completed, Permanent, Skipped}
 
 // DroppedStory returns what a store keeps in place of Record.EncodedStory if it has no room for that.
 func DroppedStory() []byte { return []byte{} }

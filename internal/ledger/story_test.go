@@ -24,6 +24,7 @@ func playStory(script string) *Record {
 			}
 			r.Instance = fmt.Sprint("m", r.Attempts)
 			r = reserve(r.Record, &Call{}, 1)
+			r.moveTo(StageActive, onDelivery)
 		case name == "end":
 			r.Open, r.Error = false, text
 			r.noteAttemptFailed()
@@ -46,13 +47,13 @@ func playStory(script string) *Record {
 			r.beginEffect(&Call{Effect: mark.Name, EffectID: mark.ID})
 			r.endEffect(&Call{Effect: mark.Name, EffectID: mark.ID, Mode: Completed, Result: mark.Value})
 		case kind != "" && ends:
-			r.endStep(&Call{Run: name, Mode: outcome, Error: text})
+			r.endStep(&Call{Run: name, Mode: Mode(outcome), Error: text})
 		case kind != "":
-			r.beginStep(&Call{Step: name[1:], Run: name, Mode: kind})
+			r.beginStep(&Call{Step: name[1:], Run: name, Mode: Mode(kind)})
 		case ends:
-			r.endEffect(&Call{Effect: name, Mode: outcome, Error: text})
+			r.endEffect(&Call{Effect: name, Mode: Mode(outcome), Error: text})
 		default:
-			r.beginEffect(&Call{Effect: name, Mode: text})
+			r.beginEffect(&Call{Effect: name, Mode: Mode(text)})
 		}
 	}
 	return &r.Record
@@ -66,7 +67,7 @@ func storyText(s Story) string {
 			if act.Repeated {
 				words = append(words, "again")
 			}
-			words = append(words, strings.TrimRight(act.Name+":"+act.Outcome+"="+act.Error, ":="))
+			words = append(words, strings.TrimRight(act.Name+":"+string(act.Outcome)+"="+act.Error, ":="))
 		}
 		if a.Error != "" {
 			words = append(words, "end="+a.Error)
@@ -120,7 +121,7 @@ func TestProducerInsideADeliveryIsRepeated(t *testing.T) {
 		r := playStory(c[0])
 		got := fmt.Sprint(r.Repeated)
 		for _, p := range r.Story().Producers {
-			got += " " + p.Name + ":" + p.Outcome
+			got += " " + p.Name + ":" + string(p.Outcome)
 		}
 		if got != c[1] {
 			t.Errorf("%s: got %s, want %s", c[0], got, c[1])

@@ -38,7 +38,7 @@ func (r *reservation) flagUnknown(end *Call) {
 			e.Unknown = followsRefusal && (unreached || e.State == EffectFailed)
 		case e.State == EffectBegun: // if it has run in this delivery, the handler has got a result that is not stored
 			e.Unknown = unreached
-		case r.marks > 0: // an undo gives the effect up
+		case r.marks > 0: // an undo abandons the effect
 			e.Unknown = true
 		case isDeclined: // scripts retry the messages that may be half done, and this one has to stay failed
 			e.Unknown = false

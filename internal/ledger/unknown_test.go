@@ -8,10 +8,13 @@ import (
 
 func TestUnknownOutcomesAndUnkeptRefusalsKeepTheirBytes(t *testing.T) {
 	const stored = "\x80\x02\x00\x00\x00\x00\x00\x00\x02" + "\x01a\x00\x31\x01\x00" + "\x01b\x00\x42\x01\x00" + "\x07"
-	want := Journal{Unkept: 7, Effects: []Effect{
-		{Name: "a", State: EffectFailed, Tries: 1, Outer: true, Unknown: true},
-		{Name: "b", State: EffectCompleted, Tries: 1, Incomplete: true},
-	}}
+	want := Journal{
+		Notes: Notes{Unkept: 7},
+		Effects: []Effect{
+			{Name: "a", State: EffectFailed, Tries: 1, Outer: true, Unknown: true},
+			{Name: "b", State: EffectCompleted, Tries: 1, Incomplete: true},
+		},
+	}
 	if b := want.Append(nil); string(b) != stored {
 		t.Errorf("got %q", b)
 	}
@@ -22,14 +25,14 @@ func TestUnknownOutcomesAndUnkeptRefusalsKeepTheirBytes(t *testing.T) {
 
 func TestNoKindOfLooseEndDisplacesAnother(t *testing.T) {
 	l := New(nil)
-	for kind, j := range []Journal{
+	for kind, notes := range []Notes{
 		{Loose: Loose{Effect: "ship"}},
 		{Loose: Loose{Refused: true}},
 		{Loose: Loose{Refused: true}, Unkept: 1},
 		{Loose: Loose{Exhausted: true}},
 	} {
 		for i := range maxLoose + 1 {
-			l.loose.add(&Record{Key: fmt.Sprint(kind, i), Journal: j}, 0)
+			l.loose.add(&Record{Key: fmt.Sprint(kind, i), Journal: Journal{Notes: notes}}, 0)
 		}
 		if got := len(l.LooseEnds()); got != (kind+1)*maxLoose {
 			t.Errorf("after %d kinds the list has %d", kind+1, got)

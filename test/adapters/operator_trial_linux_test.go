@@ -222,7 +222,7 @@ func (s *trial) wantLogged(text string, want int) {
 	}
 }
 
-func (s *trial) awaitReport(mode, text string) {
+func (s *trial) awaitReport(mode ledger.Mode, text string) {
 	s.t.Helper()
 	s.await("the consumer reports: "+mode+" "+text, func() bool {
 		return slices.ContainsFunc(s.ledger.Sources(), func(r ledger.Source) bool {

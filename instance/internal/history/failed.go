@@ -42,7 +42,7 @@ func hadFailed(value []byte, previousEpoch uint64) bool {
 	// A delivery still counts as interrupted if its attempt has not ended, or if the new master continues it. That
 	// holds for the messages of a broker, and for those of Resume.
 	r := m.Record()
-	if r.Open || r.IsConsumed() || r.Resumed {
+	if r.Open || r.Origin() == ledger.FromBroker || r.Resumed {
 		return false
 	}
 

@@ -23,15 +23,15 @@ func delivered(t *testing.T, id, failure string, j ledger.Journal) mirror.Messag
 }
 
 func TestHistoryLeavesOutRequestsThatHadFailedEarlier(t *testing.T) {
-	request := ledger.Journal{Source: ledger.Repeats, Fingerprint: "f"}
+	request := ledger.Journal{Sender: ledger.Sender{Source: ledger.Repeats, Fingerprint: "f"}}
 	running := request
 	running.Open = true
 
 	h, c := inherit(t, 0,
 		delivered(t, "failed", "status 502", request),
 		delivered(t, "owing", "an undo is owed: no; deliver it again", request),
-		delivered(t, "record", "no", ledger.Journal{Source: ledger.Ordered}),
-		delivered(t, "resumed", "no", ledger.Journal{Resumed: true}),
+		delivered(t, "record", "no", ledger.Journal{Sender: ledger.Sender{Source: ledger.Ordered}}),
+		delivered(t, "resumed", "no", ledger.Journal{Sender: ledger.Sender{Resumed: true}}),
 		delivered(t, "running", "status 502", running),
 		delivered(t, "stopped", "the service is being handed over; deliver it again", request))
 	h.RecordLeftovers(c)

@@ -14,7 +14,7 @@ func TestWorkflowFindsADeliveryWhoseIDAnotherWorkflowUsedFirst(t *testing.T) {
 	m := newMaster(t)
 	m.cfg.Ledger = m.cfg.Mirror.Deliveries().(ledger.Keeper).Ledger()
 	program := m.cfg.Ledger.NewSession()
-	deliver := func(workflow, outcome string) {
+	deliver := func(workflow string, outcome ledger.Mode) {
 		_, err := program.Call(ledger.Call{Op: ledger.OpBegin, Delivery: 1, Workflow: workflow, Message: "o-1"})
 		m.must(err)
 		_, err = program.Call(ledger.Call{Op: ledger.OpEnd, Delivery: 1, Mode: outcome})

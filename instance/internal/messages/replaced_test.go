@@ -16,7 +16,7 @@ func TestFewReplacedRecordsTakeTheRoomOfDoneIDs(t *testing.T) {
 		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 2*each + kept, Eternal: true}}
 	})
 	program := m.cfg.Ledger.NewSession()
-	consume := func(id, stamp, charge, end string) (warning string) {
+	consume := func(id, stamp string, charge, end ledger.Mode) (warning string) {
 		begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: id, Stamp: stamp}
 		answer, err := program.Apply(&begin)
 		m.must(err)

@@ -45,7 +45,7 @@ func (s *Sweeper) readSources(a *API, now time.Time) {
 func (a *API) hasConsumed(workflow string) (found bool) {
 	a.entries.Walk("", func(e *cache.Entry) bool {
 		if m, err := mirror.Unmarshal(e.Value); err == nil && m.Workflow == workflow {
-			found = m.Delivered() && m.Record().Fingerprint == ""
+			found = m.Delivered() && new(m.Record()).Origin() != ledger.FromRequest
 		}
 		return !found
 	})

@@ -21,7 +21,7 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
 	for _, c := range []struct {
-		mode             string
+		mode             ledger.Mode
 		lasts            time.Duration
 		problems, advice int
 	}{
@@ -56,7 +56,8 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 func TestMessageThatFailsBeforeItsFirstEffectIsFound(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	for i, outcome := range []string{ledger.Failed, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Completed} {
+	outcomes := []ledger.Mode{ledger.Failed, ledger.Failed, ledger.Failed, ledger.Failed, ledger.Completed}
+	for i, outcome := range outcomes {
 		program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"})
 		_, err := program.Call(ledger.Call{Op: ledger.OpEnd, Mode: outcome})
 		m.must(err)
@@ -76,7 +77,8 @@ func TestMissingTopicIsAProblemOnceTheWorkflowHasConsumed(t *testing.T) {
 	program.Post(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Ordered, Workflow: "orders", Message: "o-17"})
 	program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed})
 	for _, c := range []struct {
-		workflow, mode   string
+		workflow         string
+		mode             ledger.Mode
 		problems, advice int
 	}{
 		{"orders", ledger.Absent, 1, 0},

@@ -17,7 +17,7 @@ const droppedLabel = "details were dropped to save memory; raise failover.cache.
 
 // actTypes maps the outcome of a step or effect ([ledger.Act]) to the type of the event that shows it. The empty
 // outcome means that none was recorded.
-var actTypes = map[string]string{
+var actTypes = map[ledger.Mode]string{
 	"":               runs.EventInDoubt,
 	ledger.Completed: runs.EventCompleted,
 	ledger.Failed:    runs.EventError,
@@ -47,7 +47,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		switch {
 		case isLast && m.Runs:
 			continue
-		case isLast && m.State == ledger.StateDone:
+		case isLast && m.Stage() == ledger.StageDone:
 			if m.OverruledCancel != 0 {
 				all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: timeOf(m.OverruledCancel)})
 			}
@@ -63,7 +63,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 
 	// An operator's retry resets m.Since to 0.
 	switch {
-	case m.State == ledger.StateCancelled:
+	case m.Stage() == ledger.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
 	case m.InFlight && m.Since == 0:
 		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})

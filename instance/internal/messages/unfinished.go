@@ -32,7 +32,7 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 
 	if e.InFlight && a.cfg.Runs.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
-		if known.Delivered && known.IsConsumed() && !known.Runs {
+		if known.Delivered && known.Origin() == ledger.FromBroker && !known.Runs {
 			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
 		}
 
@@ -97,7 +97,7 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
 		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
 		a.cfg.Ledger.FindDoubts(a.doubtKeys)
-		a.cfg.Ledger.SettleParts()
+		a.cfg.Ledger.SettleInner()
 	}
 }
 
@@ -116,7 +116,7 @@ func mayBeUnfinished(e *cache.Entry, m *mirror.Message) bool {
 	}
 	mayKeepFailing := m.State == mirror.Failed && m.Attempts >= stuck.StallTries
 	mayStall := e.InFlight || mayKeepFailing
-	return mayStall || m.Error == stuck.ErrNotRepeated.Error() || ledger.MayBeLoose(e.Value)
+	return mayStall || ledger.IsDropError(m.Error) || ledger.MayBeLoose(e.Value)
 }
 
 // troubles returns what is wrong with a message, the most severe first.

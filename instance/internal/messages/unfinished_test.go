@@ -22,7 +22,7 @@ func wantPart(t *testing.T, got any, part string) {
 	}
 }
 
-func TestOwedUndoIsShownAndNeverGivenUp(t *testing.T) {
+func TestOwedUndoIsShownAndNeverDropped(t *testing.T) {
 	m := newMaster(t)
 	_ = m.profiler.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
 		return errors.Join(

@@ -16,21 +16,27 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 		{Name: "refund", State: ledger.EffectCompleted},
 	}
 	for _, tt := range []struct {
-		journal             ledger.Journal
+		notes               ledger.Notes
+		effects             []ledger.Effect
 		status, show, never string
 	}{
-		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects}, key, key, "is undone"},
-		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects}, key, key, "profiler.Undo"},
-		{ledger.Journal{Loose: ledger.Loose{Effect: "ship"}, Effects: effects[:1]}, key, "profiler.Undo", "is undone"},
-		{ledger.Journal{Loose: ledger.Loose{Effect: "charge"}, Effects: effects[:1]}, key, key, "is undone"},
-		{ledger.Journal{Effects: effects}, "", key, "is undone"},
-		{ledger.Journal{Effects: effects[:1]}, "", "", key},
-		{ledger.Journal{Loose: ledger.Loose{Effect: "charge"}}, `"charge"`, `"charge"`, "key"},
-		{ledger.Journal{Loose: ledger.Loose{Incomplete: true}}, "inside its handler", "inside its handler", "effect"},
-		{ledger.Journal{Loose: ledger.Loose{Refused: true}, Unkept: 44}, "44 further", "planned stop", "key"},
-		{ledger.Journal{Loose: ledger.Loose{Refused: true}}, "planned stop", "planned stop", "further"},
+		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects, key, key, "is undone"},
+		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects, key, key, "profiler.Undo"},
+		{ledger.Notes{Loose: ledger.Loose{Effect: "ship"}}, effects[:1], key, "profiler.Undo", "is undone"},
+		{ledger.Notes{Loose: ledger.Loose{Effect: "charge"}}, effects[:1], key, key, "is undone"},
+		{ledger.Notes{}, effects, "", key, "is undone"},
+		{ledger.Notes{}, effects[:1], "", "", key},
+		{ledger.Notes{Loose: ledger.Loose{Effect: "charge"}}, nil, `"charge"`, `"charge"`, "key"},
+		{
+			ledger.Notes{Loose: ledger.Loose{Incomplete: true}}, nil,
+			"inside its handler", "inside its handler", "effect",
+		},
+		{ledger.Notes{Loose: ledger.Loose{Refused: true}, Unkept: 44}, nil, "44 further", "planned stop", "key"},
+		{ledger.Notes{Loose: ledger.Loose{Refused: true}}, nil, "planned stop", "planned stop", "further"},
 	} {
-		m := &Message{Record: ledger.Record{Key: "o-17", Workflow: "orders", Journal: tt.journal}}
+		m := &Message{Record: ledger.Record{Key: "o-17", Workflow: "orders"}}
+		m.Notes = tt.notes
+		m.Effects = tt.effects
 		m.State = ledger.StateDone
 		report, verdict, status := Report{}, Classify(m, time.Now()), ""
 		for _, trouble := range verdict.Troubles {

@@ -14,8 +14,13 @@ const storedJournal = "\x25\x02\x80\x01\x02fp\x03201\x02ok\x01\x04mail\x03" +
 
 func TestJournalKeepsItsBytes(t *testing.T) {
 	want := Journal{
-		Source: Ordered, Open: true, Resumed: true, Crashes: 2, Since: 128, Fingerprint: "fp",
-		Reply:   delivery.Reply{Head: []byte("201"), Body: []byte("ok")},
+		Sender: Sender{
+			Source:      Ordered,
+			Resumed:     true,
+			Fingerprint: "fp",
+			Reply:       delivery.Reply{Head: []byte("201"), Body: []byte("ok")},
+		},
+		Tries:   Tries{Open: true, Crashes: 2, Since: 128},
 		Earlier: []string{"mail"},
 		Effects: []Effect{
 			{Name: "card", State: EffectPermanent, Tries: 1, Result: []byte("declined"), Followed: true},
@@ -41,7 +46,12 @@ func TestJournalKeepsItsBytes(t *testing.T) {
 const storedBatch = "\x80\x80\x3c\x00\x00\x00\x00\x00\x00\x00" + "\x80\x01" + "\x04rows\x017" + "\x02"
 
 func TestJournalOfABatchKeepsItsBytes(t *testing.T) {
-	want := Journal{Advanced: 128, FailedInner: Part{Workflow: "rows", ID: "7"}, Overflows: 2, Silent: true}
+	want := Journal{
+		Notes: Notes{
+			InnerNotes:   InnerNotes{Advanced: 128, FailedInner: Inner{Workflow: "rows", ID: "7"}},
+			HandlerNotes: HandlerNotes{Overflows: 2, Silent: true},
+		},
+	}
 	if b := want.Append(nil); string(b) != storedBatch {
 		t.Errorf("got %q, want %q", b, storedBatch)
 	}

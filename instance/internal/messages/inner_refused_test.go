@@ -8,27 +8,27 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// While too many messages are in flight, the cluster refuses the parts of each batch.
+// While too many messages are in flight, the cluster refuses the refused of each batch.
 func TestNamesOfRefusedPartsTakeLittleMemoryTogether(t *testing.T) {
 	const batches, most = 200, 64 << 10
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()
-	parts := []ledger.Part{{Workflow: "mails", ID: strings.Repeat("m", 2000)}}
+	refused := []ledger.Inner{{Workflow: "mails", ID: strings.Repeat("m", 2000)}}
 
 	stored := 0
 	for i := range batches {
 		id := fmt.Sprint("batch-", i)
 		program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: id})
-		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed, Incomplete: true, Parts: parts})
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed, Incomplete: true, RefusedInner: refused})
 
 		f, _ := m.get(id)
-		for _, p := range f.Record().Parts {
+		for _, p := range f.Record().RefusedInner {
 			stored += len(p.ID)
 		}
 	}
 
 	if stored == 0 || stored > most {
-		t.Errorf("the names of the parts take %d bytes, want some, and at most %d", stored, most)
+		t.Errorf("the names of the refused take %d bytes, want some, and at most %d", stored, most)
 	}
 	wantOrder(t, m.advice(), fmt.Sprintf("(and %d more)", batches-1))
 }
