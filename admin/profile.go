@@ -40,8 +40,8 @@ type ProfileRow struct {
 	P99Us *int64 `json:"p99Us"`
 	// MaxUs is the longest of all durations. It is nil if no run was timed.
 	MaxUs *int64 `json:"maxUs"`
-	// Share is TotalUs divided by the workflow's TotalUs, or 0 if the latter is 0. The shares of nested and parallel
-	// steps can add up to more than 1.
+	// Share is the row's time divided by its workflow's time, or 0 if the latter is 0. Both are TotalUs plus the time
+	// that the open runs have taken so far. The shares of nested and parallel steps can add up to more than 1.
 	Share float64 `json:"share"`
 }
 

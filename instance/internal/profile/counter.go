@@ -57,7 +57,8 @@ type message struct {
 // span is a workflow or step in progress.
 type span struct {
 	place
-	order uint32 // see profiler.Event.Order
+	order uint32        // see profiler.Event.Order
+	began time.Duration // see profiler.Event.At
 }
 
 // maxSpare limits how many slices of spans a Counter keeps for reuse, and the capacity of each.
@@ -135,7 +136,7 @@ func (c *Counter) apply(e *profiler.Event) {
 			m.workflow = e.Step
 		}
 		if at.workflow != nil {
-			m.open = append(m.open, span{at, e.Order})
+			m.open = append(m.open, span{at, e.Order, e.At})
 		}
 		return
 	}
@@ -220,7 +221,7 @@ func (c *Counter) inProgress(m *message) bool {
 		(c.cfg.Delivering(m.id) || c.cfg.Delivering(ledger.SecondKey(m.workflow.Name(), m.id)))
 }
 
-// countOpen sets the numbers of the workflows and steps in progress.
+// countOpen sets the numbers of the workflows and steps in progress, and their times so far.
 func (c *Counter) countOpen() {
 	if c.endsMayBeLost {
 		c.sweep()
@@ -228,11 +229,16 @@ func (c *Counter) countOpen() {
 
 	for _, r := range c.table.rows {
 		r.open = 0
+		r.openTime = 0
 	}
 
+	now := time.Now()
 	count := func(m message) {
 		for _, s := range m.open {
-			c.table.rowOf(s.place).open++
+			start := profiler.Event{Step: s.workflow, At: s.began}
+			r := c.table.rowOf(s.place)
+			r.open++
+			r.openTime += float64(max(0, now.Sub(start.Time())))
 		}
 	}
 	count(c.current)

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -57,12 +58,20 @@ func (r *rig) profile() admin.Profile {
 	return r.counter.Profile()
 }
 
-// expect compares the rows, each as "workflow/step kind runs failures open total share".
+// expect compares the rows, each as "workflow/step kind runs failures open total share". The share is "~" while the
+// workflow has open runs, because it then changes with time.
 func (r *rig) expect(want ...string) {
 	r.t.Helper()
 	var got []string
+	isOpen := map[string]bool{}
 	for _, s := range r.profile().Steps {
-		figures := fmt.Sprint(s.Runs, s.Failures, s.Open, s.TotalUs, s.Share)
+		isOpen[s.Workflow] = isOpen[s.Workflow] || s.Open > 0
+		share := fmt.Sprint(s.Share)
+		if isOpen[s.Workflow] {
+			share = "~"
+		}
+
+		figures := fmt.Sprint(s.Runs, s.Failures, s.Open, s.TotalUs, " ", share)
 		got = append(got, s.Workflow+"/"+s.Step+" "+s.Kind+" "+figures)
 	}
 	if !slices.Equal(got, want) {
@@ -106,24 +115,24 @@ func TestStepsAreOpenUntilTheyOrTheirMessagesEnd(t *testing.T) {
 		_, ship := r.Producer("ship").Begin(ctx, "")
 		orders, ships = append(orders, order), append(ships, ship)
 	}
-	r.expect("orders/ workflow 0 0 100 0 0", "orders/ship producer 0 0 100 0 0")
+	r.expect("orders/ workflow 0 0 100 0 ~", "orders/ship producer 0 0 100 0 ~")
 	for i := range 10 {
 		ships[i].EndAfter(0, nil)
 		orders[50+i].EndAfter(0, errors.New("abandoned"))
 	}
-	r.expect("orders/ workflow 10 10 90 0 0", "orders/ship producer 10 0 80 0 0")
+	r.expect("orders/ workflow 10 10 90 0 ~", "orders/ship producer 10 0 80 0 ~")
 	if s := r.profile().Steps[1]; s.P50Us != nil || s.P99Us != nil || s.MaxUs != nil {
 		t.Errorf("runs without a time have given times: %+v", s)
 	}
 	r.counter.Reset()
-	r.expect("orders/ workflow 0 0 90 0 0", "orders/ship producer 0 0 80 0 0")
+	r.expect("orders/ workflow 0 0 90 0 ~", "orders/ship producer 0 0 80 0 ~")
 }
 
 func TestTwoWorkflowsThatDeliverOneIDAtOnceKeepTheirOwnSteps(t *testing.T) {
 	r := newRig(t)
 	inOrders, order := r.Workflow("orders", profiler.Stored()).Begin(ledger.Apart, "o-1")
 	inBilling, bill := r.Workflow("billing", profiler.Stored()).Begin(ledger.Apart, "o-1")
-	r.expect("billing/ workflow 0 0 1 0 0", "orders/ workflow 0 0 1 0 0")
+	r.expect("billing/ workflow 0 0 1 0 ~", "orders/ workflow 0 0 1 0 ~")
 	timed(inOrders, r.Producer("ship"), 10, nil)
 	order.EndAfter(20*time.Microsecond, nil)
 	timed(inBilling, r.Producer("charge"), 5, nil)
@@ -169,10 +178,10 @@ func TestMessagesWhoseEndsWereLostAreForgotten(t *testing.T) {
 	orders := r.Workflow("orders")
 	_, running := orders.Begin(t.Context(), "running")
 	r.counter.Observe([]profiler.Event{{ID: "over", Step: orders, Order: 1, Phase: profiler.Started}})
-	r.expect("orders/ workflow 0 0 2 0 0")
+	r.expect("orders/ workflow 0 0 2 0 ~")
 	r.counter.Observe([]profiler.Event{{ID: "running", Step: orders, Order: 1, Phase: profiler.Started}})
 	r.counter.Lost(1)
-	r.expect("orders/ workflow 0 0 2 0 0") // an earlier message with that id cannot be told apart yet
+	r.expect("orders/ workflow 0 0 2 0 ~") // an earlier message with that id cannot be told apart yet
 	running.EndAfter(0, nil)
 	r.expect("orders/ workflow 1 0 0 0 0")
 }
@@ -184,9 +193,25 @@ func TestOpenDeliveriesOutlastTheLossOfOtherEvents(t *testing.T) {
 	ctx, _ := orders.Begin(ledger.Apart, "o-1")
 	orders.Begin(ledger.Apart, "o-2")
 	orders.Begin(ledger.Apart, "over")
-	r.expect("orders/ workflow 0 0 3 0 0")
+	r.expect("orders/ workflow 0 0 3 0 ~")
 	r.counter.Lost(1)
-	r.expect("orders/ workflow 0 0 2 0 0")
+	r.expect("orders/ workflow 0 0 2 0 ~")
 	timed(ctx, r.Producer("ship"), 10, nil)
-	r.expect("orders/ workflow 0 0 2 0 0", "orders/ship producer 1 0 0 10 0")
+	r.expect("orders/ workflow 0 0 2 0 ~", "orders/ship producer 1 0 0 10 ~")
+}
+
+func TestShareCountsTheTimeOfOpenRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		files := r.Workflow("files")
+		timed(t.Context(), files, 1, nil)
+
+		ctx, _ := files.Begin(t.Context(), "long.csv")
+		time.Sleep(4 * time.Second)
+		timed(ctx, r.Producer("send"), 3_000_000, nil)
+
+		if got := r.profile().Steps[1].Share; got < 0.74 || got > 0.76 {
+			t.Errorf("a step that took 3 s of an open run of 4 s has the share %v, want 0.75", got)
+		}
+	})
 }

@@ -53,6 +53,7 @@ type row struct {
 	runs, failures uint64
 	open           int
 	total          float64 // in nanoseconds; many runs that sleep for days would overflow a Duration
+	openTime       float64 // how long the open runs have taken so far, in nanoseconds
 	max            time.Duration
 	recent         []time.Duration // the most recent durations, as a ring buffer
 	next           int             // index of the oldest duration, once the ring buffer is full
@@ -165,15 +166,17 @@ func (t *table) sorted() []admin.ProfileRow {
 	list := make([]admin.ProfileRow, 0, len(t.rows))
 	totals := map[string]int64{}
 	for n, r := range t.rows {
-		list = append(list, r.figures(n))
-		if n.step == "" {
-			totals[n.workflow] = list[len(list)-1].TotalUs
-		}
-	}
+		figures := r.figures(n)
 
-	for i, r := range list {
-		if total := totals[r.Workflow]; total > 0 {
-			list[i].Share = float64(r.TotalUs) / float64(total)
+		// Open runs count, because the steps of a long message end long before their workflow does.
+		workflow := t.rows[rowName{workflow: n.workflow, kind: profiler.Workflow}]
+		if whole := workflow.total + workflow.openTime; whole > 0 {
+			figures.Share = (r.total + r.openTime) / whole
+		}
+
+		list = append(list, figures)
+		if n.step == "" {
+			totals[n.workflow] = figures.TotalUs
 		}
 	}
 
