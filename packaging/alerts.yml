@@ -130,7 +130,7 @@ groups:
             Start the remaining instances, or set `failover.voters`.
             {{- else if eq $labels.code "in-flight" -}}
             The number of messages in flight is close to `failover.cache.max.in.flight`, or a message is stuck. A stuck message keeps failing, has used up its tries, has an unfinished undo, or was not resumed after an interruption.
-            Raise the limit if it is too low. For stuck messages, run `interlok-ha messages ls --state in-flight`, and check whether the steps under `DOUBT` took effect in the systems that they called. Then deliver each message again, or end it with `interlok-ha messages cancel ID`.
+            Raise the limit if it is too low. For stuck messages, run `interlok-ha messages ls --state in-flight`, and check whether the steps under `DOUBT` took effect in the systems that they called. Then deliver each message again, or end it with `interlok-ha messages cancel ID`. Interlok keeps an interrupted file as `NAME.wip`. Remove its half-written output, and then rename the file with `mv -n`, which keeps a newer file of that name.
             {{- else if eq $labels.code "source" -}}
             A Kafka or NATS consumer has been unable to read, commit or acknowledge messages for a minute. Or a polled folder is missing, full, read-only or unresponsive, or lacks a file that is still in flight. Only the master reports this problem.
             Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a host name, set `nats.PingInterval`, so that the client leaves a dead server sooner.

@@ -107,58 +107,31 @@ function show(status) {
   if (changed || !master && Date.now() - drawn > 1.5 * every) lookAtHistory();
 }
 
-// A finding names a message as: the message "ID" of the workflow "NAME". The pattern matches other quoted texts too,
-// so that it never begins inside one.
-const quotedName = /(the messages? |such as |(?<="), )?("(?:[^"\\]|\\.)*")(?: of the workflow ("(?:[^"\\]|\\.)*"))?/g;
-const longestQuoted = { id: 200, workflow: 64 }; // The status cuts a name off after this many characters.
-
-// statesByCode has the states of the messages that a finding can be about, by its code.
-const statesByCode = {
-  "in-flight": ["unfinished", "in-flight"], unfinished: ["unfinished"], "in-doubt": ["in-doubt"],
-  "cancel-overruled": [], workflow: ["given-up", "running"], "runs-wait": ["queued"],
-};
-
-// unquote returns the name in a string that Go has quoted, or "" if the name may be cut off or cannot be decoded.
-function unquote(quoted, longest) {
-  try {
-    const name = JSON.parse(quoted);
-    return [...name].length < longest ? name : "";
-  } catch {
-    return "";
-  }
-}
-
-// withMessageLinks splits the text of a finding into plain pieces, and links to the messages that it names.
-function withMessageLinks(words) {
-  const pieces = [];
-  let end = 0;
-  for (const match of words.matchAll(quotedName)) {
-    const [, lead, quotedId, quotedWorkflow] = match;
-    const id = lead && unquote(quotedId, longestQuoted.id);
-    if (!id) continue;
-
-    const start = match.index + lead.length;
-    pieces.push(words.slice(end, start), messageLink(quotedId, id, "", unquote(quotedWorkflow, longestQuoted.workflow)));
-    end = start + quotedId.length;
-  }
-  return [...pieces, words.slice(end)];
-}
-
 function stateLink(state) {
   const link = make("a", "", "list " + state);
   link.href = "#" + query({ state });
   return link;
 }
 
-// findingOf returns the text of a finding with links: to each message that it names, and to the list that it
-// recommends. If it has neither, its code decides on the lists.
-function findingOf(finding) {
-  if (!statesByCode[finding.code]) return finding.text;
+// remedyOf returns one item in the list of a finding's remedies.
+function remedyOf(remedy) {
+  const item = make("li", "", remedy.text);
+  if (remedy.risk) item.append(" ", make("span", "bad", "Risk: " + remedy.risk));
+  if (remedy.command) item.append(make("p", "quiet", "Run on " + remedy.on + ":"), make("code", "", remedy.command));
+  return item;
+}
 
-  const pieces = withMessageLinks(finding.text);
-  const recommended = finding.text.replace(quotedName, "").match(/(?<=messages ls --state )[a-z-]+/g);
-  const states = recommended || (pieces.length > 1 ? [] : statesByCode[finding.code]);
-  return make("span", "", ...pieces, ...states.flatMap((state) => [" · ", stateLink(state)]));
+// findingOf returns the parts of a finding, with links to its messages.
+function findingOf(finding) {
+  const code = finding.code ? [make("span", "badge", finding.code), " "] : [];
+  const links = (finding.links || []).map((link) =>
+    link.state ? stateLink(link.state) : messageLink(link.id, link.id, "", link.workflow));
+
+  return make("div", "finding",
+    make("p", "", ...code, make("b", "", finding.summary || finding.text)),
+    make("p", "", finding.detail || ""),
+    make("ul", "", ...(finding.remedies || []).map(remedyOf)),
+    make("p", "", ...links.flatMap((link, i) => i ? [" · ", link] : [link])));
 }
 
 // drawFindings lists the problems or the advice. It leaves an unchanged list alone, so that a link keeps the focus.
@@ -368,7 +341,7 @@ async function look() {
 const todo = {
   wait: "nothing: under way", repeat: "begin it anew", check: "look where it was sent, then repeat what is missing",
   finish: "it was published: do only what follows", look: "ask who put it: it is no message",
-  retry: "it was given up: retry or cancel it",
+  retry: "it waits for you: retry or cancel it",
 };
 
 // isUnderWay reports whether the master works on a message. A slave gives no advice, and knows only whether the last

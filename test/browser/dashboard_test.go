@@ -209,7 +209,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	p.see("votes", "2 of 3 votes heard")
 	p.see("voters", slave.Name+" is silent")
 	if *picture != "" { // this problem counts only once it has lasted
-		p.see("problems", "one more failure stops the service")
+		p.see("problems", "One more failure stops the service")
 	}
 	p.picture("dead slave")
 	master.KillHard()

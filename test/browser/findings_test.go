@@ -5,11 +5,11 @@ package browser
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -56,6 +56,13 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 	p.eval("document.querySelector('#problems a[href^=\"#id\"]').click()")
 	p.see("message-title", id)
 	p.see("message-facts", "2 done")
+	p.see("troubles", "interlok-ha messages retry")
+	p.fits()
+	const cutOff = "[...at('message').querySelectorAll('dd, .finding, .finding *')].filter((e) => e.scrollHeight > " +
+		"e.clientHeight + 1 || e.scrollWidth > e.clientWidth + 1).length"
+	if got := p.eval(cutOff); got != "0" {
+		t.Errorf("a phone cuts off %s parts of the message's page, want none", got)
+	}
 	p.picture("parts")
 
 	p.eval("document.querySelector('#problems a[href^=\"#state\"]').click()")
@@ -64,17 +71,6 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 		t.Errorf("the page has the faults %q, want none", got)
 	}
 
-	const several = `{ code: 'cancel-overruled', text: 'the messages "a", "b" were cancelled' }`
-	if got := p.eval("findingOf(" + several + ").querySelectorAll('a').length"); got != "2" {
-		t.Errorf("advice about two messages has %s links, want 2", got)
-	}
-
-	// An id that the status cannot spell out must not become a link to another message.
-	for _, id := range []string{"\xff", strings.Repeat("x", 300)} {
-		text := quote(fmt.Sprintf("the message %.200q hangs", id))
-		got := p.eval("findingOf({ code: 'unfinished', text: " + text + " }).querySelector('a').hash")
-		if got != "#state=unfinished" {
-			t.Errorf("%s links to %s, want the list of unfinished messages", text, got)
-		}
-	}
+	// The id is markup, and has to stay text in the command too.
+	p.see("problems", "interlok-ha messages retry --workflow files "+strings.TrimSuffix(finding.Quote(id), "'"))
 }

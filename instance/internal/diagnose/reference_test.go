@@ -16,7 +16,8 @@ var adviceSection string
 
 func TestReference(t *testing.T) {
 	page := "# Problems\n\n" +
-		"`status` shows problems as alarms, and `status -o json` has their codes in `problems`. Each code is also a " +
+		"`status` shows problems as [alarms](../monitor.md#read-an-alarm), on a terminal with their codes in " +
+		"brackets. `status -o json` has the codes in `problems`. Each code is also a " +
 		"series of the metric `interlok_ha_problem`. The [glossary](../concepts.md#glossary) explains terms such as " +
 		"lease, candidate and protocol 3.3. If you have a symptom and no code, begin with " +
 		"[troubleshooting](../recover.md#other-symptoms).\n" +

@@ -51,7 +51,7 @@ func TestStatusListAndShowAgree(t *testing.T) {
 	}
 	t.Log(seen)
 	for _, label := range []string{"", "fails", "is half done", "has not ended", "owes an undo", "is not taken up",
-		"has a loose end", "was given up", "was given up after an undo", "is being undone"} {
+		"has a loose end", "was dropped", "was dropped after an undo", "is being undone"} {
 		if seen[label] == 0 {
 			t.Errorf("no message %s", label)
 		}

@@ -21,6 +21,8 @@ type Inspector struct {
 	// ReserveExitCode1 is the PreRun hook of a subcommand whose exit code 1 has a meaning of its own, such as "the
 	// copies differ". It makes errors exit with 3 instead.
 	ReserveExitCode1 func(*cobra.Command, []string)
+	// AimRemedies adds the flags that choose an instance to the commands in findings.
+	AimRemedies func(*cobra.Command, admin.Status, ...[]admin.Finding)
 }
 
 // instanceCommand sets up cmd as a subcommand that connects to an instance.

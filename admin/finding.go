@@ -1,0 +1,41 @@
+package admin
+
+// Finding is a problem that exists now, or advice.
+type Finding struct {
+	Code string `json:"code"`
+	// Text is the whole finding on one line. Logs and pipes get it, and scripts may search it.
+	Text string `json:"text"`
+	// Of names what the problem is about, such as a peer. It distinguishes problems that have the same Code.
+	Of string `json:"-"`
+
+	// Summary says in one sentence what is wrong. It and the following fields are for people, so their wording may
+	// change. They are empty in a reason why an instance is not ready, and if the instance runs 0.9.0 or earlier.
+	Summary string `json:"summary,omitempty"`
+	// Detail gives the cause or the consequences. It may be empty.
+	Detail string `json:"detail,omitempty"`
+	// Remedies lists what an operator can do. The first one is safe.
+	Remedies List[Remedy] `json:"remedies,omitempty"`
+	// Links names the messages that the finding is about.
+	Links List[FindingLink] `json:"links,omitempty"`
+}
+
+// Remedy is one thing that an operator can do about a [Finding].
+type Remedy struct {
+	// Text says what to do, and under which condition.
+	Text string `json:"text"`
+	// Risk says what harm the remedy can do. It is empty for a safe remedy.
+	Risk string `json:"risk,omitempty"`
+	// Command is one command with its arguments, which are quoted for a POSIX shell. It may be empty.
+	Command string `json:"command,omitempty"`
+	// On says where to run Command. It is the name of an instance, or a phrase such as "the master".
+	On string `json:"on,omitempty"`
+}
+
+// FindingLink names either one message, or a list of messages.
+type FindingLink struct {
+	// ID is the key of a message, and Workflow is its workflow, if that is known.
+	ID       string `json:"id,omitempty"`
+	Workflow string `json:"workflow,omitempty"`
+	// State is the state or phase that selects the list.
+	State string `json:"state,omitempty"`
+}

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+)
+
+// printFindings prints the alarms and the advice of a status. A terminal gets their parts. A pipe gets one line for
+// each, because scripts search those.
+func printFindings(out *screen.Page, s admin.Status) {
+	show := func(label string, f admin.Finding, paint func(string) string) {
+		if out.Columns == 0 {
+			out.Field(label, paint(f.Text))
+			return
+		}
+		out.Line("")
+		out.Finding(out.Faint(fmt.Sprintf("%-10s", label)), f, paint)
+	}
+
+	all := slices.Concat(s.Problems, s.Advice)
+	for _, text := range s.Alarms {
+		alarm := admin.Finding{Text: text}
+		if i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Text == text }); i >= 0 {
+			alarm = all[i]
+		}
+		show("alarm", alarm, out.Red)
+	}
+
+	for _, advice := range s.Advice {
+		if !slices.Contains(s.Alarms, advice.Text) {
+			show("advice", advice, out.Yellow)
+		}
+	}
+}
+
+// printsForPerson reports whether the output is a table on a terminal.
+func (a *app) printsForPerson() bool {
+	return a.printer.Format == "table" && screen.ForPerson(a.stdout)
+}
+
+// aimRemedies adds the flags that choose an instance to the commands in these findings, if they go to a terminal.
+// Otherwise a pasted command could act on another cluster of this machine. s is the status of the answering instance.
+func (a *app) aimRemedies(cmd *cobra.Command, s admin.Status, lists ...[]admin.Finding) {
+	if !a.printsForPerson() {
+		return
+	}
+
+	local, _ := admin.FindAll(a.clientRoot(), "", "") // After an error, only the given flags count.
+	for _, list := range lists {
+		for i := range list {
+			remedies := list[i].Remedies.Items()
+			for j, r := range remedies {
+				remedies[j].Command = withFlags(cmd.Root(), r.Command, flagsFor(cmd, s, local, r.On))
+			}
+			list[i].Remedies = admin.ListOf(remedies)
+		}
+	}
+}
+
+// flagsFor returns the flags with which a command reaches the instance that [admin.Remedy].On names, each after a
+// space. local lists the instances of this machine.
+func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string) (flags string) {
+	if on == finding.Master && s.Master != nil {
+		on = s.Master.Name
+	}
+	if socket, _ := cmd.Flags().GetString("socket"); socket != "" && on == s.Instance.Name {
+		return " --socket " + finding.Quote(socket)
+	}
+
+	own := slices.DeleteFunc(slices.Clone(local), func(f admin.Found) bool { return f.Cluster != s.Cluster })
+	if len(own) < len(local) || cmd.Flags().Changed("cluster") {
+		flags += " --cluster " + finding.Quote(s.Cluster)
+	}
+
+	isLocal := slices.ContainsFunc(own, func(f admin.Found) bool { return f.Name == on })
+	if isLocal && (len(own) > 1 || cmd.Flags().Changed("instance")) {
+		flags += " --instance " + finding.Quote(on)
+	}
+	return flags
+}
+
+// withFlags inserts flags after the subcommand in a line, if that subcommand connects to an instance.
+func withFlags(root *cobra.Command, line, flags string) string {
+	sub, _, _ := root.Find(strings.Fields(strings.TrimPrefix(line, root.Name()))) // An unknown word yields root.
+	rest, isOurs := strings.CutPrefix(line, sub.CommandPath())
+	if !isOurs || sub.Flags().Lookup("instance") == nil {
+		return line
+	}
+	return sub.CommandPath() + flags + rest
+}

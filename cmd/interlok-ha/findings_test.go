@@ -1,0 +1,89 @@
+package main
+
+import (
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/test/findings"
+)
+
+func TestFindings(t *testing.T) {
+	out := &screen.Page{Columns: screen.UsualColumns}
+	for _, f := range findings.All(t) {
+		s := admin.Status{Advice: []admin.Finding{f}}
+		if slices.Contains(admin.Problems(), f.Code) {
+			s.Alarms = []string{f.Text}
+		}
+		printFindings(out, s)
+	}
+	findings.Compare(t, "terminal.golden", out.String())
+}
+
+func TestEachAdvisedCommandIsAccepted(t *testing.T) {
+	redirection := regexp.MustCompile(` [<>] .*`)
+	for _, f := range findings.All(t) {
+		for _, r := range f.Remedies.Items() {
+			line, isOurs := strings.CutPrefix(redirection.ReplaceAllString(r.Command, ""), "interlok-ha ")
+			if !isOurs {
+				continue
+			}
+
+			cmd, args, err := (&app{}).root().Find(strings.Fields(line))
+			err = errors.Join(err, cmd.ParseFlags(args))
+			if err = errors.Join(err, cmd.ValidateArgs(cmd.Flags().Args())); err != nil {
+				t.Errorf("%s is refused: %v", r.Command, err)
+			}
+		}
+	}
+}
+
+func TestPipesAndEarlierInstancesKeepTheText(t *testing.T) {
+	for _, c := range []struct {
+		columns       int
+		summary, want string
+	}{
+		{0, "New words.", "alarm     b is master too\n"},
+		{80, "", "\nalarm     [two-masters] b is master too\n"},
+	} {
+		f := admin.Finding{Code: admin.ProblemTwoMasters, Text: "b is master too", Summary: c.summary}
+		out := &screen.Page{Columns: c.columns}
+		printFindings(out, admin.Status{Problems: []admin.Finding{f}, Alarms: []string{f.Text}})
+		if got := out.String(); got != c.want {
+			t.Errorf("with %d columns the alarm is %q, want %q", c.columns, got, c.want)
+		}
+	}
+}
+
+func TestPastedCommandReachesTheSameCluster(t *testing.T) {
+	s := admin.Status{Cluster: "shop", Instance: admin.Instance{Name: "a"}, Master: &admin.Master{Name: "b"}}
+	a := admin.Found{Cluster: "shop", Name: "a"}
+	b := admin.Found{Cluster: "shop", Name: "b"}
+	other := admin.Found{Cluster: "dns", Name: "a"}
+
+	for _, c := range []struct {
+		local                 []admin.Found
+		flags, on, line, want string
+	}{
+		{[]admin.Found{a}, "", "a", "switchover", "switchover"},
+		{[]admin.Found{a, other}, "", "b", "switchover", "switchover --cluster shop"},
+		{[]admin.Found{a, b}, "", finding.Master, "messages show -- -1", "messages show --instance b -- -1"},
+		{[]admin.Found{a, b}, "", "a", "doctor", "doctor"},
+		{nil, "--socket /s", "a", "resume", "resume --socket /s"},
+	} {
+		cmd, _, err := (&app{}).root().Find([]string{"status"})
+		if err = errors.Join(err, cmd.ParseFlags(strings.Fields(c.flags))); err != nil {
+			t.Fatal(err)
+		}
+
+		got := withFlags(cmd.Root(), "interlok-ha "+c.line, flagsFor(cmd, s, c.local, c.on))
+		if want := "interlok-ha " + c.want; got != want {
+			t.Errorf("beside %v the command is %q, want %q", c.local, got, want)
+		}
+	}
+}

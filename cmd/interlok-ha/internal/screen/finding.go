@@ -1,0 +1,63 @@
+package screen
+
+import (
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+)
+
+// ForPerson reports whether w is a terminal. Unlike [IsTerminal], it is false for /dev/null, which scripts write to.
+func ForPerson(w io.Writer) bool { return columnsOf(w) > 0 }
+
+// Finding prints the code and the parts of a problem or advice after a label, and paints the summary. A finding of
+// release 0.9.0 or earlier has no parts, so its text is printed.
+func (out *Page) Finding(label string, f admin.Finding, paint func(string) string) {
+	indent := strings.Repeat(" ", textWidth(label))
+	head := cmp.Or(f.Summary, f.Text)
+	if f.Code != "" {
+		head = "[" + f.Code + "] " + head
+	}
+
+	out.Paragraph(label, paint(head))
+	out.Paragraph(indent, f.Detail)
+	for _, remedy := range f.Remedies.Items() {
+		out.remedy(indent, remedy)
+	}
+}
+
+// remedy prints an item of the list of remedies. The command is never wrapped, so that it can be pasted.
+func (out *Page) remedy(indent string, r admin.Remedy) {
+	text := r.Text
+	if r.Risk != "" {
+		text += " " + out.Red("Risk:") + " " + r.Risk
+	}
+	out.Paragraph(indent+"- ", text)
+
+	if r.Command != "" {
+		out.Line(indent + "  " + out.Faint("Run on "+r.On+":"))
+		out.Line(indent + "    " + out.Bold(r.Command))
+	}
+}
+
+// Paragraph prints a text after a label, unless the text is empty. Unlike [Page.Wrapped], it never breaks a word,
+// which may be a path or a key.
+func (out *Page) Paragraph(label, text string) {
+	if text == "" {
+		return
+	}
+
+	words := strings.Split(escape.Text(text, marks), " ")
+	line := label + words[0]
+	for _, word := range words[1:] {
+		if out.Columns > 0 && textWidth(line)+1+textWidth(word) > out.Columns {
+			out.Line(line)
+			line = strings.Repeat(" ", textWidth(label)) + word
+		} else {
+			line += " " + word
+		}
+	}
+	out.Line(line)
+}

@@ -1,0 +1,211 @@
+package diagnose
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/units"
+	examples "github.com/interlok-ha/interlok-ha/test/findings"
+)
+
+// furtherExamples cause the findings that problemCases lacks. Each changes the facts of well.
+var furtherExamples = []func(*Facts){
+	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures,
+	func(f *Facts) {
+		asMaster(f)
+		f.View.Removed = true
+		f.Cache.Followers = nil
+		f.Cache.Stalled = lease
+		f.Reports = map[heartbeat.InstanceID]peerinfo.Report{idB: {OtherMasters: []string{"d at 192.0.2.4"}}}
+		f.FenceError = "its address is unknown: make sure that the old machine is off, " +
+			"and run interlok-ha fence confirm m"
+	},
+	func(f *Facts) {
+		f.View.Strangers = []election.Stranger{{Name: "d", Restored: true}}
+		f.View.Peers[1].Removed = true
+		f.View.Twins = []string{"e"}
+	},
+	func(f *Facts) {
+		f.View.Peers[0].Service = heartbeat.ServiceOf(1, 1, 7) | heartbeat.ServiceCommand
+		f.Cache.Following.Connected = false
+		f.Cache.Following.Through = "b"
+	},
+	func(f *Facts) {
+		f.Work = &admin.Workload{State: "standby"}
+		f.View.Peers[1].Service = heartbeat.ServiceOf(0, 0, 7)
+	},
+	func(f *Facts) {
+		alone(f)
+		f.View.NoMajority = tooFew
+		f.View.Why = heartbeat.ReasonWitness
+	},
+	func(f *Facts) {
+		with33(f)
+		f.View.State = heartbeat.StateMaster
+		f.View.Peers = []election.PeerView{java("h:2", 1)}
+		f.View.Unhealthy = true
+		f.View.Pause = election.PauseHealth
+	},
+}
+
+func withPastEvents(f *Facts) {
+	f.WorstGap = "at 2030-01-01 03:00:00 a pause of 6s ended the term of m; failover.delay=2s would have outlasted it"
+	f.FailbackWait = time.Hour
+	f.WitnessForgot = f.Now.Add(time.Hour)
+	f.WitnessWrites = 2
+	f.Dropped = []string{"o-17"}
+	f.Cache.DiskWarning = "there is no room to compact the cache's file"
+	f.Cache.Caches = []cache.NamedStatus{{Forgets: true, Retention: time.Minute}}
+
+	remembered := archive.Status{Workflow: "orders", Promised: 72 * time.Hour, Kept: time.Hour}
+	remembered.Loss.Cause = archive.NoMemory
+	f.Remembered = []archive.Status{remembered}
+}
+
+func withEdits(f *Facts) {
+	f.Edits = "bootstrap.properties differs from the running settings; restart this instance to apply failover.delay"
+	f.KeyEdits = "cluster.key differs from the keys in use; reload or restart this instance to apply it"
+	f.CertificateFailed = true
+	f.UnreadFiles = []string{"/etc/interlok-ha/bootstrap.properties"}
+	f.View.Spares = []string{"d", "e"}
+	f.ClosedPorts = map[heartbeat.InstanceID]netip.AddrPort{idB: netip.MustParseAddrPort("192.0.2.2:2711")}
+	f.Reports = map[heartbeat.InstanceID]peerinfo.Report{
+		f.ID: {Settings: map[string]string{"failover.delay": "1s"}},
+		idB:  {Settings: map[string]string{"failover.delay": "2s"}},
+	}
+}
+
+func withUnitAdvice(f *Facts) {
+	const start = "run on the master: systemctl start dump.service"
+	add := func(kind units.AdviceKind, unit, text string) {
+		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Text: text})
+	}
+
+	f.Settings.Units = []string{"nginx.service", "dump.timer"}
+	f.CutJobs = units.Jobs{Cut: []string{`dump@a\x2db.service`}}.CutOff()
+	add(units.JobFailed, "dump.service", "the job dump.service failed at 2030-01-01 03:00:00 UTC: "+
+		"see journalctl -u dump.service; to repeat it, "+start)
+	add(units.JobSkipped, "dump.service", "the job dump.service was due at 2030-01-01 03:00:00 UTC, "+
+		"and the change of master may have skipped it; "+start)
+	add(units.TimerDiffers, "dump.timer", "dump.timer does not fire, because it needs a first run of the job; "+
+		"add OnActiveSec= to the timer, and for now "+start)
+	add(units.TimerDiffers, "dump.timer", "an earlier release has turned off the Persistent= of dump.timer; "+
+		"as root: interlok-ha unit setup dump.timer")
+	add(units.SystemdSlow, "", "at 2030-01-01 03:00:00 systemd left a request of this instance unanswered for 15s; "+
+		"to clear this: interlok-ha acknowledge")
+	add(units.StoppedByHand, "nginx.service", "deployments need interlok-ha maintenance on: nginx.service was "+
+		"stopped by hand or by a script on m; to end this advice: interlok-ha acknowledge")
+}
+
+func withWeakSettings(f *Facts) {
+	f.Unnamed = true
+	f.Settings.Election.Quorum = 0
+	f.Settings.Keys = slices.Grow(f.Settings.Keys, 1)[:1]
+	f.CacheLoss = "entries may be missing"
+	f.NotReloaded = []string{"cluster.key"}
+}
+
+func withFailures(f *Facts) {
+	f.View.Pause = election.PauseHealth
+	f.View.PauseLeft = time.Minute
+	f.View.Peers[0].Service |= heartbeat.ServiceCrashes | heartbeat.ServiceWorkflow | heartbeat.ServiceInFlight
+
+	end := f.Now.Add(versionGraceTime)
+	f.Uptime = Uptime{since: f.Now, outageSince: f.Now, outages: repeatedOutages}
+	for i := range flappingChanges {
+		to := &admin.Time{Time: end.Add(time.Duration(i-flappingChanges) * time.Minute)}
+		f.Terms = append(f.Terms, admin.Term{Instance: "b", To: to, Cause: "health"})
+	}
+}
+
+// fillIn gives lifelike values to the facts for which the cases have none, or only an "x".
+func fillIn(f *Facts) {
+	peer := netip.MustParseAddrPort("192.0.2.2:2710")
+	for i := range f.View.Peers {
+		f.View.Peers[i].Addr = peer
+	}
+	for i := range f.View.Strangers {
+		f.View.Strangers[i].Addr = netip.MustParseAddrPort("192.0.2.4:2710")
+	}
+	for i := range f.Cache.Caches {
+		f.Cache.Caches[i].Spec.Name = cache.DefaultName
+	}
+
+	for i := range f.Unheard {
+		f.Unheard[i].Addr = peer
+	}
+
+	f.View.Why.Set(f.View.Unhealthy, heartbeat.ReasonHealth)
+	f.Cache.Maps.Room = 64 << 20
+	f.Heard.From = peer.Addr()
+	f.Cache.Addr = netip.MustParseAddrPort("192.0.2.1:2711")
+	f.Settings.Network.Group = netip.MustParseAddr("230.0.0.1")
+	f.Settings.StateDir = "/var/lib/interlok-ha/shop"
+	f.Workflows = nil // Other packages word these.
+
+	if len(f.SetAside) > 0 {
+		f.SetAside = []string{f.Settings.StateDir + "/cache.aside"}
+	}
+	if len(f.UnitProblems) > 0 {
+		f.Settings.Units = []string{"nginx.service"}
+		f.UnitProblems = []string{"nginx.service is active although this instance is not master"}
+	}
+
+	for field, text := range map[*string]string{
+		&f.View.Fault: "the heartbeats cannot be sent",
+		&f.View.Pause: "its command has failed",
+		&f.View.Commit.Lacking: "m went on alone, and may be the only one with committed entries of the cache: " +
+			"bring it back",
+		&f.OpenLoss: "3 writes of m are missing here",
+		&f.StopTimeout: "at 2030-01-01 03:00:00 the service was killed because it had not stopped after " +
+			"10s; raise failover.workload.stop.timeout",
+		&f.NotifyFailure:   "exit status 1",
+		&f.FenceError:      "exit status 1",
+		&f.DiskFault:       "no space left on device",
+		&f.Cache.DiskFault: "no space left on device",
+	} {
+		if *field == "x" {
+			*field = text
+		}
+	}
+	if f.WitnessErr != nil {
+		f.WitnessErr = errors.New("connection refused")
+	}
+}
+
+func TestFindings(t *testing.T) {
+	var all []admin.Finding
+	collect := func(changes ...func(*Facts)) {
+		f := well()
+		for _, change := range append(changes, fillIn) {
+			if change != nil {
+				change(f)
+			}
+		}
+
+		f.Now = f.Now.Add(versionGraceTime)
+		f.Lasting = f.find(f.Protocol.Checks.transient)
+		status := f.Status()
+		all = slices.Concat(all, status.Problems, status.Advice)
+	}
+
+	for _, c := range problemCases {
+		collect(c.base, c.change)
+	}
+	for _, change := range furtherExamples {
+		collect(change)
+	}
+
+	slices.SortStableFunc(all, func(a, b admin.Finding) int { return cmp.Compare(a.Code, b.Code) })
+	examples.Record(t, "cluster", all)
+}

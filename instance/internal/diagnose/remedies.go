@@ -1,0 +1,89 @@
+package diagnose
+
+import (
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+)
+
+// This file has the remedies that several findings share.
+
+// here returns the place of a command that has to run on this instance's machine.
+func (f *Facts) here() string { return f.Settings.Name }
+
+// statusOn refers to the status of the instance that knows the cause.
+func statusOn(name string) func(*finding.Draft) {
+	return func(d *finding.Draft) {
+		d.Remedy("See the cause and its remedy in the status of %s.", name).Run(name, "interlok-ha status")
+	}
+}
+
+// logOn refers to the log of an instance and its service.
+func (f *Facts) logOn(name string) func(*finding.Draft) {
+	return func(d *finding.Draft) {
+		var units []string
+		for _, unit := range f.Settings.Units {
+			units = append(units, "-u", unit)
+		}
+
+		d.Remedy("Find the error in the log of %s, and fix it. Under systemd, this command shows the log.", name).
+			Run(name, "journalctl -n 50 -u 'interlok-ha*'", units...)
+	}
+}
+
+// testNetwork advises the checks of doctor.
+func (f *Facts) testNetwork(d *finding.Draft) {
+	d.Remedy("Test which machines and ports can be reached.").With(f.runDoctor)
+}
+
+// runDoctor adds doctor to the last remedy. Without the instance's file, doctor might examine another cluster.
+func (f *Facts) runDoctor(d *finding.Draft) {
+	if file := f.Settings.File(); file != "" {
+		d.Run(f.here(), "interlok-ha doctor", file)
+	} else {
+		d.Run(f.here(), "interlok-ha doctor")
+	}
+}
+
+// acknowledge says how to clear the report of a past event.
+func (f *Facts) acknowledge(d *finding.Draft) {
+	d.Remedy("Once you have dealt with it, clear this report.").
+		Risk("That also clears all other reports of past events, so read those first.").
+		Run(f.here(), "interlok-ha acknowledge")
+}
+
+// forceFurthest advises, as the last resort, a forced promotion of the instance that has the most writes.
+func (f *Facts) forceFurthest(d *finding.Draft) {
+	name := f.furthestCandidate()
+	d.Remedy("Only if the missing machines are switched off, force %s to become master.", name).
+		Risk("If they still run, there will be two masters. Writes that only they have are lost.").
+		Run(name, "interlok-ha promote --force --yes")
+}
+
+// checkDisk advises a look at the disk of the state directory.
+func (f *Facts) checkDisk(d *finding.Draft) {
+	d.Remedy("Check whether the disk is full, read-only or broken.").Run(f.here(), "df -h", f.Settings.StateDir)
+}
+
+// openCachePort has the remedies for a master's cache that slaves cannot reach.
+func (f *Facts) openCachePort(d *finding.Draft) {
+	d.Remedy("Open that port for TCP and UDP. You can choose a fixed port with failover.cache.bind.").
+		Remedy("If it is open, check whether a wrong MTU drops large packets.").
+		Remedy("Only if no slave reaches the master, move the service to another machine.").
+		Risk("Writes that only the master has are lost.").
+		Run(f.here(), "interlok-ha switchover")
+}
+
+// clauses splits a text that another package has worded as "FACT; REMEDY".
+func clauses(text string) (fact, remedy string) {
+	fact, remedy, _ = strings.Cut(text, "; ")
+	return fact, remedy
+}
+
+// capital begins another package's clause with a capital letter. The clause must not begin with a name.
+func capital(clause string) string {
+	if clause == "" {
+		return ""
+	}
+	return strings.ToUpper(clause[:1]) + clause[1:]
+}

@@ -1,0 +1,146 @@
+package stuck
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/test/findings"
+)
+
+// dayFile is the id that folder.Consume gives to a file day.csv.
+const dayFile = "day.csv@1c0191373b1f60a4c2d97e58"
+
+var exampleTime = time.Date(2030, 1, 1, 3, 0, 0, 0, time.UTC)
+
+// messageAt returns a delivery in a stage.
+func messageAt(key string, stage ledger.Stage) *Message {
+	m := &Message{Record: ledger.NewRecord(key, "orders", stage), InFlight: stage.IsInFlight()}
+	m.Delivered = true
+	return m
+}
+
+// withFailedInner returns a message of NATS whose handler has ignored a given-up inner delivery.
+func withFailedInner() *Message {
+	m := messageAt("o-17", ledger.StageKept)
+	m.Source = ledger.Repeats
+	m.Redelivery = time.Minute
+	m.FailedInner.ID = "line-1"
+	return m
+}
+
+// inStatus returns the findings of the status about some troubles.
+func inStatus(troubles ...Trouble) []admin.Finding {
+	report := Report{}
+	for _, t := range troubles {
+		report.Add(t)
+	}
+	f := report.Findings()
+	return slices.Concat(f.Problems, f.Advice)
+}
+
+// screensOf returns what the status and messages show say about a message.
+func screensOf(m *Message) (status []admin.Finding, show admin.MessageDetail) {
+	v := Classify(m, exampleTime)
+	show.Now = Explain(m, v)
+	Advise(&show, m, v)
+	return inStatus(v.Troubles...), show
+}
+
+func TestFindings(t *testing.T) {
+	var all []admin.Finding
+	trouble := Trouble{Key: "o-17", Workflow: "orders", Since: exampleTime, Effect: "refund"}
+	for c := none + 1; int(c) < len(cases); c++ {
+		trouble.Case = c
+		all = append(all, group{oldest: trouble, count: 1, isShown: !c.NamesDoubts()}.finding())
+	}
+
+	doubt := ledger.Doubt{Key: "o-17", Workflow: "orders", At: exampleTime, Effect: "ship", EffectKey: "5f1c9a0e"}
+	trouble.Case = halfDone
+	trouble.Doubt = doubt
+	trouble.source.origin = ledger.FromRequest
+
+	var doubts Doubts
+	doubts.Add(doubt)
+	doubts.Add(doubt)
+	doubts.Add(ledger.Doubt{Key: "o-18", Overruled: true})
+
+	all = append(all, Unclaimed(2, "it's 17", true), Unclaimed(1, "o-17", false))
+	all = slices.Concat(all, inStatus(trouble, trouble), doubts.Advice(), sourceExamples(), closedExamples())
+	findings.Record(t, "messages", all)
+}
+
+// closedExamples returns the findings about messages of each source that need a retry.
+func closedExamples() []admin.Finding {
+	record := messageAt("orders/3/4711", ledger.StageGivenUp)
+	record.Source = ledger.Ordered
+	record.Stamp = "1700000000000"
+
+	repeated := messageAt("o-17", ledger.StageGivenUp)
+	repeated.Source = ledger.Repeats
+
+	cancelled := messageAt("o-17", ledger.StageCancelled)
+
+	all := runFindings(&admin.Message{Key: "flow/orders/o-17", State: admin.MessageGivenUp})
+	for _, m := range []*Message{
+		messageAt(dayFile, ledger.StageKept), messageAt(dayFile, ledger.StageGivenUp), record, repeated,
+		withFailedInner(), cancelled,
+	} {
+		status, show := screensOf(m)
+		all = slices.Concat(all, status, show.Findings)
+	}
+	return all
+}
+
+func sourceExamples() []admin.Finding {
+	const folder = ledger.FolderScheme + "/srv/feeds"
+	var f Findings
+	for _, s := range []ledger.Source{
+		{Workflow: "feeds", Brokers: folder, Mode: ledger.Failed, Error: "permission denied"},
+		{Workflow: "feeds", Brokers: folder, Mode: ledger.Reading, Advice: "day.csv has changed after it was done"},
+		{Workflow: "orders", Brokers: "kafka:9092", Mode: ledger.Failed, Error: "connection refused"},
+		{Workflow: "orders", Brokers: "kafka:9092", Mode: ledger.Absent, Error: "the topic orders does not exist"},
+		{Workflow: "orders", Mode: ledger.Reading, Advice: "the consumer on the server has the filter orders.eu"},
+	} {
+		s.Since = exampleTime
+		f.AddSources([]ledger.Source{s}, exampleTime.Add(StallTime))
+	}
+
+	f.AddInvalidIDs([]ledger.InvalidID{{Workflow: "orders", At: exampleTime, Error: "its id is empty"}})
+	return slices.Concat(f.Problems, f.Advice)
+}
+
+func TestEachScreenNamesThePrecautionOfItsSourceBeforeTheRetry(t *testing.T) {
+	for _, c := range []struct {
+		m           *Message
+		want, never string
+	}{
+		{messageAt(dayFile, ledger.StageKept), "error/1c0191373b1f60a4c2d97e58/day.csv", "NATS"},
+		{messageAt(ledger.SecondKey("orders", dayFile), ledger.StageGivenUp), "all its rows", "NATS"},
+		{messageAt("order@507f1f77bcf86cd799439011", ledger.StageKept), "", "error/"},
+		{withFailedInner(), "its payload first", "Watermill"},
+	} {
+		status, show := screensOf(c.m)
+		screens := []string{status[0].Text, string(status[0].Remedies), show.Now, string(show.Findings[0].Remedies)}
+		for _, text := range screens {
+			before, _, _ := strings.Cut(text, "messages retry")
+			if !strings.Contains(before, c.want) || strings.Contains(text, c.never) {
+				t.Errorf("%s gets %s, want %q before the retry, and no %q", c.m.Key, text, c.want, c.never)
+			}
+		}
+		if strings.Contains(show.Situation, "messages retry") {
+			t.Errorf("%s has the situation %q, want no remedy in it", c.m.Key, show.Situation)
+		}
+	}
+}
+
+func TestOnlyWhatTheFilterListsIsCalledGivenUp(t *testing.T) {
+	for i, c := range cases {
+		if got := strings.Contains(c.label+c.text+c.summary+c.detail, "given up"); got != (Case(i) == outOfAttempts) {
+			t.Errorf("a message that %s is called given up: %v, want %v", c.label, got, !got)
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package stuck
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// source has the facts about a message's source that decide which remedies apply.
+type source struct {
+	origin ledger.Origin
+	// isKafka and isNATS name the broker. Only a master recognises NATS, so a broker with neither may be NATS too.
+	isKafka, isNATS bool
+	// stamp is empty if the program has chosen the id.
+	stamp string
+	// hidesInner says that an inner delivery has failed, perhaps inside an effect or a part that counts as done. A
+	// retry would then skip it and succeed, and a work queue would delete the only copy of its payload.
+	hidesInner bool
+}
+
+func (m *Message) source() source {
+	s := source{
+		origin:  m.Origin(),
+		isKafka: m.Source == ledger.Ordered,
+		isNATS:  m.Source == ledger.Repeats && m.Redelivery > 0,
+		stamp:   m.Stamp,
+	}
+	s.hidesInner = s.mayBeNATS() && m.FailedInner.ID != ""
+	return s
+}
+
+func (s source) mayBeNATS() bool { return s.origin == ledger.FromBroker && !s.isKafka }
+
+// idOf returns the id of the message with this key.
+func idOf(key, workflow string) string { return (&ledger.Record{Key: key, Workflow: workflow}).ID() }
+
+// fileID matches the id NAME@HASH that folder.Consume gives to a file.
+var fileID = regexp.MustCompile(`(?s)^([^/]+)@([0-9a-f]{24})$`)
+
+// errorPath returns where folder.Consume keeps the file of a failed message, or "" if the message is not a file. The
+// record does not say that, but the hash of a file begins with a hash of its name.
+func errorPath(key, workflow string) string {
+	match := fileID.FindStringSubmatch(idOf(key, workflow))
+	if match == nil {
+		return ""
+	}
+
+	name, hash := match[1], match[2]
+	isAltered := strings.Contains(name, "?") // The id has that for bytes that are not UTF-8.
+	if !isAltered && !strings.HasPrefix(hash, fmt.Sprintf("%.4x", sha256.Sum256([]byte(name)))) {
+		return ""
+	}
+	return "error/" + hash + "/" + name
+}
+
+// precautionText returns the clause that an operator has to read before the retry of a failed message, or "".
+func precautionText(key, workflow string, s source) string {
+	if path := errorPath(key, workflow); path != "" {
+		return fmt.Sprintf("correct the file in place, as %q, because a new upload would send all its rows again", path)
+	}
+	if s.hidesInner {
+		return "save its payload first, because a NATS work queue deletes it if the retry skips the failed inner " +
+			"delivery"
+	}
+	return ""
+}

@@ -1,0 +1,200 @@
+package stuck
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// remedy adds to a finding what an operator can do about a message.
+type remedy func(*finding.Draft, target)
+
+// target is the message that a remedy is about.
+type target struct {
+	Trouble
+	// isShown says that the operator is looking at the message already, and needs no command to show it.
+	isShown bool
+}
+
+// path returns where the message's file is kept after a failure, or "" if the message is not a file.
+func (t target) path() string { return errorPath(t.Key, t.Workflow) }
+
+// name returns the subject of a summary.
+func (t target) name() string {
+	if t.isShown {
+		return "It"
+	}
+	if path := t.path(); path != "" {
+		return fmt.Sprintf("The file %.200q", path[strings.LastIndex(path, "/")+1:])
+	}
+	return fmt.Sprintf("The message %.200q", t.Key)
+}
+
+// show adds the command that shows the message to the last remedy.
+func (t target) show(d *finding.Draft) {
+	d.If(!t.isShown).RunFor("interlok-ha messages show", t.Key, t.Workflow)
+}
+
+func fix(d *finding.Draft, t target) { d.Remedy("Read its error, and fix the cause.").With(t.show) }
+
+func inspect(d *finding.Draft, t target) { d.Remedy("Check what it has done so far.").With(t.show) }
+
+// askReceiver comes before all other remedies if an effect may have happened.
+func askReceiver(d *finding.Draft, doubt ledger.Doubt) {
+	d.If(doubt.Effect != "").
+		Explain("The effect %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
+		Remedy("Before you undo anything, ask the system that %.64q calls whether it has seen the idempotency "+
+			"key %s.", doubt.Effect, doubt.EffectKey)
+}
+
+// resend says how a message that is open to deliveries gets its next one.
+func resend(d *finding.Draft, t target) {
+	switch {
+	case t.source.isKafka:
+		rewindKafka(d, t)
+	case t.source.origin == ledger.FromRequest:
+		d.Remedy("To finish it, have its caller repeat the request with the same idempotency key.")
+	case t.path() != "":
+		d.Remedy("To finish it, let the service poll its folder. Do not upload the file again, " +
+			"because all its rows would be sent twice.")
+	default:
+		d.Remedy("To finish it, have its source send it again with the same id.")
+	}
+}
+
+// retry says how a message that is closed to deliveries runs again.
+func retry(d *finding.Draft, t target) {
+	if t.path() != "" {
+		retryFile(d, t)
+		return
+	}
+
+	d.If(t.source.hidesInner).
+		Remedy("Save its payload first. With NATS, fetch it from the stream by the sequence number in the " +
+			"service's log.").
+		Remedy("Retry the inner message that has failed. The details of this message name it.")
+	d.Remedy("Once the cause is fixed, retry it.").
+		RunFor("interlok-ha messages retry", t.Key, t.Workflow).
+		If(t.source.hidesInner).
+		Risk("If an effect or a part has ignored the inner error, the retry skips that work. " +
+			"A NATS work queue then deletes the only copy.")
+
+	switch {
+	case t.source.isNATS:
+		d.Remedy("If NATS does not redeliver it then, publish it again with its id in the header Nats-Msg-Id.")
+	case t.source.mayBeNATS():
+		d.Remedy("With Watermill, then move it from the poison topic back to its own topic. " +
+			"NATS normally redelivers it by itself.")
+	case t.source.origin == ledger.FromProgram:
+		d.Remedy("Unless the program calls Resume, then have its source send it again with the same id.")
+	default:
+		resend(d, t)
+	}
+}
+
+// retryFile says where to correct a file, and how to retry it.
+func retryFile(d *finding.Draft, t target) {
+	d.Remedy("If the file is wrong, edit it in place: %q, beside the folder \"in\". Neither add nor delete rows. "+
+		"Do not upload it again, because all its rows would be sent twice.", t.path()).
+		Remedy("Then retry it. Only the rows that are not done are sent.").
+		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+
+	d.If(t.Case == outOfAttempts).
+		Remedy("If you have changed a row that was tried, and its receiver does not have it, use this retry instead.").
+		Risk("A receiver that has the old row may ignore the new one.").
+		RunFor("interlok-ha messages retry --corrected", t.Key, t.Workflow)
+}
+
+// rewindKafka says how Kafka delivers a record again. Only the description of one message has all the steps.
+func rewindKafka(d *finding.Draft, t target) {
+	if !t.isShown {
+		d.Remedy("If the consumer has moved past it, rewind its Kafka partition. Its details list the steps, " +
+			"so read them first.")
+		return
+	}
+
+	d.Remedy("If the consumer has moved past it, stop the service to rewind its Kafka partition.").
+		Risk("The service is down until you resume it.").
+		Run("each slave, and then on the master", "interlok-ha drain --force").
+		Remedy("Wait 45 s, and reset the offset. You need the broker and the consumer group of the service.").
+		Risk("Later records run again if the cluster has forgotten them.")
+
+	if id := kafkaID.FindStringSubmatch(idOf(t.Key, t.Workflow)); id != nil && t.source.stamp != "" {
+		const reset = `kafka-consumer-groups.sh --bootstrap-server "${BROKER?}" --group "${GROUP?}"`
+		d.Run("a machine with Kafka's tools", reset, "--reset-offsets", "--execute", "--topic",
+			id[1]+":"+id[2], "--to-offset", id[3])
+	} else {
+		d.Explain("The service's log has its topic, partition and offset, for kafka-consumer-groups.sh.")
+	}
+	d.Remedy("Start the service again.").Run("each machine", "interlok-ha resume")
+}
+
+func republish(d *finding.Draft, _ target) {
+	d.Remedy("Once the stream's duplicate window has passed, publish it again with its id in the header Nats-Msg-Id.")
+}
+
+func passToResume(d *finding.Draft, t target) {
+	d.Remedy("Retry it, which passes it to the program's Resume. With profiler.Graceful that would be automatic.").
+		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+}
+
+func deliverInner(d *finding.Draft, t target) {
+	if inner := t.Loose.RefusedInner; len(inner) > 0 {
+		d.Explain("The first refused one is %s.", messageName(inner[0].ID, inner[0].Workflow))
+	}
+	d.Remedy("Send the refused messages again, unless the program's Resume does that.")
+}
+
+func cancel(d *finding.Draft, t target) {
+	d.Remedy("If it should never be finished, cancel it.").With(t.cancel)
+}
+
+func undoAndCancel(d *finding.Draft, t target) {
+	d.Remedy("If it should never be finished, undo by hand what remains of its effects, and cancel it.").With(t.cancel)
+}
+
+// cancel adds the command that cancels the message, and its risk, to the last remedy.
+func (t target) cancel(d *finding.Draft) {
+	risk := "Its remaining work is never done, and the cancel undoes nothing."
+	if t.source.mayBeNATS() {
+		risk += " Its broker may delete it."
+	}
+	d.Risk(risk).RunFor("interlok-ha messages cancel", t.Key, t.Workflow)
+}
+
+func settleByHand(d *finding.Draft, _ target) { d.Remedy("Complete or undo by hand what it has left.") }
+
+func acknowledge(d *finding.Draft, t target) {
+	d.Remedy("Then clear this report.").RunFor("interlok-ha acknowledge", t.Key, "")
+}
+
+func abandon(d *finding.Draft, t target) {
+	d.Remedy("If the rest of its work is not needed, clear this report.").
+		Risk("Nothing reminds you of the message afterwards.").
+		RunFor("interlok-ha acknowledge", t.Key, "")
+}
+
+func addTimeout(d *finding.Draft, _ target) {
+	d.Remedy("Check the system that it waits for. To limit such waits, give the workflow a Timeout.")
+}
+
+func makeRoom(d *finding.Draft, _ target) {
+	d.Remedy("If messages are dropped within less than a day, raise failover.cache.max.in.flight.")
+}
+
+func split(d *finding.Draft, _ target) {
+	d.Remedy("Change the program to split such messages with profiler.Each.")
+}
+
+func writeStatus(d *finding.Draft, t target) {
+	d.Remedy("Change the handler to call WriteHeader when it has succeeded.").
+		Remedy("If its caller needs no further answer, cancel it to clear this report. Its effects stay.").
+		Risk("A repetition of the request gets an error.").
+		RunFor("interlok-ha messages cancel", t.Key, t.Workflow)
+}
+
+func waitForUndo(d *finding.Draft, _ target) {
+	d.Remedy("Wait for the undo. The status reports the message if that takes over a minute.")
+}
