@@ -41,9 +41,7 @@ func decodeFields(fields []string, fallback encoding.Encoding) bool {
 // decodeNames converts the fields of a text that may be the header. A name that cannot be converted stays as it is,
 // because it may be that of an unread column.
 func decodeNames(names []string, text []byte, fallback encoding.Encoding) {
-	// The search decodes each line once for each separator, so this limit bounds its memory.
-	const maxDecodedHeader = 4 << 20
-	if len(text) <= maxDecodedHeader && !utf8.Valid(text) {
+	if len(text) <= maxCopiedHeader && !utf8.Valid(text) {
 		decodeFields(names, fallback)
 	}
 }

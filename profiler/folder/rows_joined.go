@@ -25,7 +25,7 @@ func (h *header) classify(r record) recordKind {
 	// If a file lacks its last line end, the next file begins within a record.
 	fields := r.fields
 	mark := bytes.Index(r.text, []byte(byteOrderMark))
-	if mark > 0 && len(fields) > len(h.names) {
+	if mark > 0 && len(fields) > len(h.names) && len(r.text)-mark <= maxCopiedHeader {
 		fields, _ = splitText(r.text[mark:], h.separator) // A text without fields is no header.
 	}
 
@@ -38,6 +38,8 @@ func (h *header) classify(r record) recordKind {
 		return repeatedHeader
 	case len(fields) == len(h.names) || h.hasAllNamesIn(fields):
 		return reorderedHeader
+	case h.isAppendedTo(fields):
+		return repeatedHeader
 	default:
 		return otherHeader
 	}
@@ -51,16 +53,23 @@ func (h *header) isNamedBy(fields []string, isBehindMark bool) bool {
 		return false
 	}
 
-	// A single name could as well be a value, so it needs a byte order mark or the unread columns beside it.
+	// A single name could as well be a value, so it needs a byte order mark or unread columns beside it.
 	if len(h.declared.names) == 1 && !isBehindMark {
-		return len(h.names) > 1 && h.hasAllNamesIn(fields)
+		return len(h.names) > 1 && (h.hasAllNamesIn(fields) || h.hasMostNamesIn(fields))
 	}
 	return h.declared.isIn(fields)
 }
 
+// isAppendedTo reports whether the fields are a row and then the header, without a line end between them. The row's
+// last value and the header's first name are then one field.
+func (h *header) isAppendedTo(fields []string) bool {
+	start := len(fields) - len(h.names)
+	return start > 0 && strings.Contains(fields[start], h.names[0]) && h.hasColumnsInPlace(fields[start:])
+}
+
 // hasOtherSeparator reports whether the fields are a header that the file's separator has not split.
 func (h *header) hasOtherSeparator(fields []string) bool {
-	if len(fields) != 1 || len(h.names) == 1 {
+	if len(fields) != 1 || len(h.names) == 1 || len(fields[0]) > maxCopiedHeader {
 		return false
 	}
 
@@ -82,9 +91,20 @@ func (h *header) hasColumnsInPlace(fields []string) bool {
 }
 
 // hasAllNamesIn reports whether the fields have all names of the header, also those of the unread columns.
-func (h *header) hasAllNamesIn(fields []string) bool {
+func (h *header) hasAllNamesIn(fields []string) bool { return h.allNames().isIn(fields) }
+
+// hasMostNamesIn reports whether the fields have more than half of the header's names. An empty field does not count.
+func (h *header) hasMostNamesIn(fields []string) bool {
+	all := h.allNames()
+	found := all.positionsIn(fields)
+	delete(found, "")
+	return len(found) > len(all.names)/2
+}
+
+// allNames returns the set of the header's names.
+func (h *header) allNames() nameSet {
 	if h.all.names == nil {
 		h.all = newNameSet(h.names)
 	}
-	return h.all.isIn(fields)
+	return h.all
 }

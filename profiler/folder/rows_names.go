@@ -55,6 +55,11 @@ func foldName(name string) string { return strings.Map(foldLetter, trimName(name
 
 // foldLetter returns the lowest code point among the cases of a letter.
 func foldLetter(letter rune) rune {
+	// An invalid byte would grow to three bytes. No other letter folds to one of lower-case ASCII.
+	if letter == utf8.RuneError {
+		return 'x'
+	}
+
 	lowest := letter
 	for other := unicode.SimpleFold(letter); other != letter; other = unicode.SimpleFold(other) {
 		lowest = min(lowest, other)

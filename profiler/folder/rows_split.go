@@ -128,7 +128,7 @@ func (s *recordReader) scanField() bool {
 	closing := s.findSingleQuote(opening + 1)
 	isWhole := closing < len(s.lines.text) && s.endsField(s.skipBlanks(closing+1))
 	switch {
-	case isPadded && (!isWhole || s.areInTwoRows(opening, closing)):
+	case isPadded && (!isWhole || s.isDittoMark(opening, closing)):
 		s.scanPlain()
 	case isWhole:
 		s.addQuoted(opening, closing)
@@ -193,12 +193,13 @@ func (s *recordReader) findSingleQuote(offset int) int {
 	return offset
 }
 
-// areInTwoRows reports whether two quotes stand in different lines, each of which is a complete row by itself. They are
-// then typed characters, such as ditto marks, and reading them as one value would swallow rows.
-func (s *recordReader) areInTwoRows(opening, closing int) bool {
+// isDittoMark reports whether the opening quote is alone in its field, and the two quotes stand in different lines that
+// are each a complete row. Reading them as one value would swallow rows.
+func (s *recordReader) isDittoMark(opening, closing int) bool {
 	text := s.lines.text
 	lastBreak := bytes.LastIndexByte(text[opening:closing], '\n')
-	if s.width == 0 || lastBreak < 0 {
+	isAlone := s.endsField(s.skipBlanks(opening + 1))
+	if s.width == 0 || lastBreak < 0 || !isAlone {
 		return false
 	}
 

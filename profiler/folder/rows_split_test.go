@@ -12,6 +12,7 @@ func TestBlanksAroundQuotes(t *testing.T) {
 		{"before and after", head + " \"a, b\"\t,\t\" 4\" \n", []string{"a, b| 4"}},
 		{"in the header", " \"item\" ; \"price\"\ncup;4\n", []string{"cup|4"}},
 		{"several lines", head + "cup, \"4\n\nnet\" \npot\n", []string{"cup|4\n\nnet", "line 5: the row has too few"}},
+		{"lines that look like rows", head + "cup, \"4\nnet, each\"\n", []string{"cup|4\nnet, each"}},
 		{"tabs that separate", "a\titem\tb\tprice\n\t\"cup\"\t\t4\n", []string{"cup|4"}},
 		{"quoted separators", head + "cup, \"" + commas + "\"\n", []string{"cup|" + commas}},
 	})

@@ -4,12 +4,14 @@ import (
 	"encoding/csv"
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
 	"unicode/utf8"
 
+	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -161,6 +163,28 @@ func TestRejectedRowNamesBothRemedies(t *testing.T) {
 		got := readRows(t, "item,price\n"+row)[0]
 		if !strings.Contains(got, want) || !strings.Contains(got, "save the file") {
 			t.Errorf("error for %q = %q, want how to save the file, and %q", row, got, want)
+		}
+	}
+}
+
+// A record of the greatest size may take 250 MB. The test adds up the allocations for a quarter of that size, so its
+// result does not depend on the garbage collector.
+func TestLargeRecordsTakeLimitedMemory(t *testing.T) {
+	const size = maxCopiedHeader + 1
+	const limit = 250_000_000 * size / maxRecord
+	euros := strings.Repeat("\x80", size)
+	for name, file := range map[string]string{
+		"one value": "item,price\n\"" + euros + ",;\t\"\n",
+		"one name":  "item,price," + euros + "\nprice,item\n",
+	} {
+		var before, after runtime.MemStats
+		format := Format{Fallback: charmap.Windows1252}
+		runtime.ReadMemStats(&before)
+		readRowsAs(t, format, file)
+		runtime.ReadMemStats(&after)
+
+		if got := after.TotalAlloc - before.TotalAlloc; got > limit {
+			t.Errorf("%s: allocated %d bytes, want at most %d", name, got, limit)
 		}
 	}
 }
