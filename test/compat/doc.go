@@ -35,8 +35,8 @@
 //
 // # Random programs
 //
-// TestRandomPrograms builds testdata/programs/random against the release and against today's code, and also against
-// release 0.7.0. That program draws its handlers, the types of their results, and its history from a seed.
+// TestRandomPrograms builds testdata/programs/random against the release and against today's code. That program draws
+// its handlers, the types of their results, and its history from a seed.
 //
 //   - Thousands of seeds run with package profilertest.
 //   - A few run on real instances with a cache of 100 entries, and meet kills and planned stops during a long list. In

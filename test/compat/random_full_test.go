@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 // leastMemory makes the memory limit a cache, long before its number of entries does.
@@ -42,4 +44,36 @@ func fillCache(t *testing.T, seed int, writer, reader randomBuild) (remembered i
 		t.Fatalf("seed %d: the program has printed\n%.2000s\nwant\n%s", seed, printed, strings.TrimSpace(format))
 	}
 	return remembered
+}
+
+// Release 0.9.0 freed the memory of failing messages without a record, so its file replays larger than its cache was.
+func TestFullCacheOfRelease090RestartsWhole(t *testing.T) {
+	system.Test(t)
+	old := buildRandom(t, release090, release090).with("-full-restart")
+	now := buildRandom(t, "", release090).with("-full-restart")
+	t.Parallel()
+
+	restart := func(name string, writer, reader randomBuild, wantsAll bool) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			printed := playTerms(t, 0, leastMemory, []randomBuild{writer, reader})
+
+			const format = "the cache remembers %d ids\nplease stop\nthe cache remembers %d ids\n"
+			var before, after int
+			if _, err := fmt.Sscanf(printed, format, &before, &after); err != nil {
+				t.Fatalf("the program has printed\n%.2000s\nwant\n%s", printed, format)
+			}
+
+			t.Logf("the cache remembers %d ids before the restart, and %d after it", before, after)
+			if keepsAll := after == before; keepsAll != wantsAll {
+				t.Errorf("all ids are kept: %v, want %v", keepsAll, wantsAll)
+			}
+		})
+	}
+
+	restart("upgrade", old, now, true)
+	if *all {
+		restart("going back", now, old, true)
+		restart("the release itself loses ids", old, old, false)
+	}
 }

@@ -35,9 +35,6 @@ var (
 func TestRandomPrograms(t *testing.T) {
 	system.Test(t)
 	pairs := releasesSince(release050)
-	if !*all { // Release 0.8.0 has broken programs of 0.7.0, so it cannot stand for that release.
-		pairs = slices.Insert(pairs, 0, release070)
-	}
 	if *between != "" {
 		pairs = []string{*between}
 	}
@@ -93,9 +90,7 @@ func compareRandomPrograms(t *testing.T, pair string) {
 		if release != release050 && release != release060 { // These releases store no errors of effects.
 			start(fmt.Sprint("outage/", seed), func(t *testing.T) { c.compareOutages(t, seed) })
 		}
-		if *all || release != release070 { // The latest release remembers more ids, so it is the harder test.
-			start(fmt.Sprint("full-cache/", seed), func(t *testing.T) { compareFullCaches(t, seed, c.was, c.is) })
-		}
+		start(fmt.Sprint("full-cache/", seed), func(t *testing.T) { compareFullCaches(t, seed, c.was, c.is) })
 	}
 }
 

@@ -43,6 +43,8 @@ func playOnInstance() {
 	switch {
 	case *fullCache:
 		play = playFullCache
+	case *fullRestart:
+		play = playFullRestart
 	case *withRuns:
 		play = playRuns
 	case *outage:
