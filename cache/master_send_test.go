@@ -263,6 +263,36 @@ func TestSenderEndsWithItsStream(t *testing.T) {
 	})
 }
 
+// lingeringConn notes whether its unsent bytes are to be discarded.
+type lingeringConn struct {
+	*scriptedConn
+	discards bool
+}
+
+func (c *lingeringConn) SetLinger(seconds int) error {
+	c.discards = seconds == 0
+	return nil
+}
+
+func TestFailedWriteDiscardsOnlyTheRestOfALargeEntry(t *testing.T) {
+	for size, want := range map[int]bool{100: false, MaxValue: true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newSteppedMaster(t, byQuorum)
+			f := m.connectSlave(1)
+			m.markSent(f)
+			m.write(string(make([]byte, size)), asFinished, "k")
+
+			conn := &lingeringConn{scriptedConn: connOf(f)}
+			conn.failNextWrite = true
+			f.conn.Conn = conn
+			m.startCall(f.send).wantResult(errScriptedWrite)
+			if conn.discards != want {
+				t.Errorf("the rest of %d bytes is discarded: %v, want %v", size, conn.discards, want)
+			}
+		})
+	}
+}
+
 func TestSentFrameStartsTheTimeoutsForTheWriteAndTheAck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newSteppedMaster(t)

@@ -1,0 +1,103 @@
+package cache
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+	"github.com/interlok-ha/interlok-ha/internal/amend"
+)
+
+// The limit has room for 59 entries of 100 kB. Each entry is written with its first size, and then with that one.
+func TestLoadDropsEntriesOnlyIfTheLimitWasLowered(t *testing.T) {
+	const size = 100_000
+	asWitness := func(cfg *Config) { cfg.Follower = true }
+
+	for name, tt := range map[string]struct {
+		entries, firstSize int
+		option             func(*Config)
+		want               int
+	}{
+		"unused capacity":                {59, size * 3 / 2, nil, 59},
+		"capacity above twice the limit": {59, size * 3, nil, 59},
+		"a write without its eviction":   {60, size, nil, 60},
+		"a lowered limit":                {63, size, nil, 59},
+		"a witness with less memory":     {110, size, asWitness, 110},
+		"a witness with far too little":  {125, size, asWitness, 59},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := Config{MaxBytes: lowestMaxBytes, RingBytes: lowestMaxBytes / logShareDivisor}
+			combined(tt.option)(&cfg)
+			f := loadedFile{replica: newReplica(&cfg)}
+			if err := f.declare(0, DefaultName, false); err != nil {
+				t.Fatal(err)
+			}
+
+			entries := f.tableNamed(DefaultName)
+			value := make([]byte, tt.firstSize)
+			for n := range uint64(tt.entries) {
+				e := entries.set(nil, fmt.Sprint(n), value, 2*n+1, 0, false)
+				entries.set(e, fmt.Sprint(n), value[:size], 2*n+2, 0, false)
+				f.fitDuringLoad(&cfg)
+			}
+			f.fitAfterLoad(&cfg)
+
+			if got := entries.len(); got != tt.want || f.trimmedAtLoad != (tt.want < tt.entries) {
+				t.Errorf("%d entries are loaded, and trimmedAtLoad is %v; want %d of %d",
+					got, f.trimmedAtLoad, tt.want, tt.entries)
+			}
+		})
+	}
+}
+
+func TestShrinkingFreesNoMoreThanItHasTo(t *testing.T) {
+	m := openMaster(t)
+	m.write(strings.Repeat("v", 400), asFinished, "a", "b")
+	m.write(strings.Repeat("v", 200), asFinished, "a", "b")
+	before := m.sums()
+
+	m.local.shrinkTo(m.local.totals().memory - 1)
+	if got, want := m.local.totals().memory, entryMemory(1, 200)+entryMemory(1, 400); got != want {
+		t.Errorf("the entries take %d bytes, want %d", got, want)
+	}
+	if got := m.sums(); got != before {
+		t.Errorf("the digests are %v, want %v as before", got, before)
+	}
+}
+
+// A slave of 0.9.0 frees unused capacity only if it receives a record.
+func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
+	m := openMaster(t)
+	m.named().Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte { return value }})
+	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
+	m.write(strings.Repeat("v", 200), asInFlight, "o-1")
+	before := m.countRecords(oplog.OpUpdate)
+
+	for range 2 {
+		m.reclaim(m.defaultTable(), m.defaultTable().peek("o-1"))
+	}
+	if got := m.countRecords(oplog.OpUpdate) - before; got != 1 {
+		t.Errorf("the master has logged %d amendments, want 1", got)
+	}
+}
+
+// BenchmarkShrink measures the worst case of a promotion, in which each entry has to be shrunk.
+func BenchmarkShrink(b *testing.B) {
+	for _, count := range []uint64{100_000, 1_000_000} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			value := make([]byte, 200)
+			for b.Loop() {
+				b.StopTimer()
+				r := newReplica(&Config{Caches: []Spec{{Name: DefaultName, Eternal: true}}})
+				for n := range count {
+					e := r.tables[0].set(nil, fmt.Sprint(n), value, 2*n+1, 0, false)
+					r.tables[0].set(e, e.key(), value[:100], 2*n+2, 0, false)
+				}
+
+				b.StartTimer()
+				r.shrinkTo(0)
+			}
+		})
+	}
+}
