@@ -56,8 +56,8 @@ func explainRefusal(err error) error {
 	for path := refusedPath(err); filepath.IsAbs(path) && path != "/"; path = filepath.Dir(path) {
 		if found, statErr := rightsOf(path); statErr == nil {
 			// The failed call comes last, because the status cuts a long text.
-			return fmt.Errorf("%s has %v, and refuses the user %d; give it a group that all masters are in, "+
-				"run chmod -R g+rwX on it, and set UMask=0007 for its creator: %w", path, found, os.Geteuid(), err)
+			return fmt.Errorf("%s has %v, and refuses the user %d; open it to a group of all masters with chgrp and "+
+				"chmod, and set UMask=0007 (docs/folder.md#run-it-on-servers): %w", path, found, os.Geteuid(), err)
 		}
 	}
 	return err
