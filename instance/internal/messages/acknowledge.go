@@ -110,7 +110,7 @@ func (a *API) listedByLedger() map[string]time.Time {
 // awaitsAcknowledgement reports whether nobody works on a delivery that is in doubt or partly done. It returns false
 // for a diverged one, because a write would hide that another master has had the message.
 func (a *API) awaitsAcknowledgement(e *cache.Entry, m *mirror.Message) bool {
-	if !mayBeInDoubt(m) {
+	if !mayBeInDoubt(e, m) {
 		return false
 	}
 	_, v := a.classify(e, m)

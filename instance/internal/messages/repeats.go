@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
@@ -35,7 +36,7 @@ func repeatedStepsOf(m *mirror.Message, journal []runs.Event) []string {
 }
 
 // mayRepeat is a quick test that is true for each message with repeated steps.
-func mayRepeat(m *mirror.Message) bool {
+func mayRepeat(_ *cache.Entry, m *mirror.Message) bool {
 	if !m.Flow() {
 		return len(m.Repeated) > 0
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -36,22 +37,18 @@ type group struct {
 
 // traits are the properties of a message by which a filter can skip it without reading it.
 type traits struct {
-	workflow, state          string
-	run, inFlight, mayRepeat bool
-	mayBeUnfinished          bool
-	mayBeInDoubt             bool
+	workflow, state string
+	run, inFlight   bool
+	// mayBeSelected has the result of each selector's quick test.
+	mayBeSelected [len(delivery.Filters)]bool
 }
 
 func traitsOf(e *cache.Entry, m *mirror.Message) traits {
-	return traits{
-		workflow:        m.Workflow,
-		state:           stateOf(m),
-		run:             m.Flow(),
-		inFlight:        e.InFlight,
-		mayRepeat:       mayRepeat(m),
-		mayBeUnfinished: mayBeUnfinished(e, m),
-		mayBeInDoubt:    mayBeInDoubt(m),
+	t := traits{workflow: m.Workflow, state: stateOf(m), run: m.Flow(), inFlight: e.InFlight}
+	for i := range selectors {
+		t.mayBeSelected[i] = selectors[i].maySelect(e, m)
 	}
+	return t
 }
 
 // summarise returns the blocks of the cache and their summaries. If ctx ends, the summaries are incomplete, and the
@@ -64,10 +61,16 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	blocks := a.entries.Blocks()
 	all := make([]summary, len(blocks.Versions))
 	copy(all, s.blocks)
+	var m mirror.Message // The selectors make it escape, so all entries share it.
 	for i, version := range blocks.Versions {
 		if (version == 0 || version != all[i].version) && ctx.Err() == nil {
 			all[i] = summary{version: version}
-			blocks.Walk(i, nil, all[i].add)
+			blocks.Walk(i, nil, func(e *cache.Entry) {
+				var ok bool
+				if m, ok = decode(e); ok {
+					all[i].add(e, &m)
+				}
+			})
 		}
 	}
 
@@ -75,14 +78,9 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 	return blocks, all
 }
 
-// add counts the message in an entry, if there is one.
-func (s *summary) add(e *cache.Entry) {
-	m, ok := decode(e)
-	if !ok {
-		return
-	}
-
-	t := traitsOf(e, &m)
+// add counts the message m of the entry e.
+func (s *summary) add(e *cache.Entry, m *mirror.Message) {
+	t := traitsOf(e, m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
 	if i < 0 {
 		i = len(s.groups)
@@ -106,8 +104,7 @@ type estimate struct {
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
-	readsMessages := f.onlyRepeated || f.onlyUnfinished || f.onlyInDoubt
-	e := estimate{exact: f.Search == "" && !readsMessages, newest: math.MinInt64}
+	e := estimate{exact: f.Search == "" && f.selector == nil, newest: math.MinInt64}
 	minAge := f.OlderMs
 	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
 
@@ -130,7 +127,7 @@ func (f *filter) admits(t *traits) bool {
 	switch {
 	case f.Workflow != "" && f.Workflow != t.workflow, f.State != "" && f.State != t.state:
 		return false
-	case f.onlyRepeated && !t.mayRepeat, f.onlyUnfinished && !t.mayBeUnfinished, f.onlyInDoubt && !t.mayBeInDoubt:
+	case f.selector != nil && !t.mayBeSelected[f.selectorAt]:
 		return false
 	}
 	return true
