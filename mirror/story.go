@@ -18,7 +18,7 @@ const (
 	storyShare = 100
 	// storyHeadroom applies if the cache reaches its limit of finished messages before it runs out of memory. The
 	// history of a message's attempts is then stored only while the entries in flight could still grow by this factor.
-	// Otherwise the histories would take so much memory in a long outage that the master gives up messages.
+	// Otherwise the histories would take so much memory in a long outage that the master drops messages.
 	storyHeadroom = 8
 	// entryOverhead is about how much memory the cache needs for an entry, besides its key and its value.
 	entryOverhead = 128

@@ -20,10 +20,12 @@ func (s *scene) callOf(c command) ledger.Call {
 		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), ledger.Mode(o["mode"])
 		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
 		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
+		call.Attempts = uint32(c.number("attempts"))
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
 	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [incomplete]
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
 		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
+		call.Digest = c.number("digest")
 		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
 			mark := ledger.MarkOf(undo, call.EffectID)
@@ -32,10 +34,20 @@ func (s *scene) callOf(c command) ledger.Call {
 	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
 		call.Step, _, _ = strings.Cut(c.word(0), "/")
 		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
-	case ledger.OpEnd: // end MODE [exhausted]
+	case ledger.OpEnd: // end MODE [exhausted | counts | retained]
 		call.Mode, call.Error = c.mode(0), o["error"]
 		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"
 		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
+		call.Counts = c.word(1) == "counts"
+		call.Retained = c.word(1) == "retained"
+		for id := range strings.FieldsSeq(o["refused"]) {
+			call.Incomplete = true
+			call.RefusedInner = append(call.RefusedInner, ledger.Inner{Workflow: c.workflow(), ID: id})
+		}
+	case ledger.OpEach: // each NAME [completed]
+		call.Effect, call.Mode = c.word(0), c.mode(1)
+	case ledger.OpInner: // inner MESSAGE MODE
+		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), c.mode(1)
 	case ledger.OpDue:
 		call.Workflow = c.workflow()
 	case ledger.OpExhausted: // exhausted [MESSAGE]
@@ -73,6 +85,8 @@ func (s *scene) call(c command) string {
 	add(describeReply(a.Reply) != "0+0", "reply "+describeReply(a.Reply))
 	add(a.Warning != "", "warning "+a.Warning)
 	add(a.WhyNotRemembered != "", "not remembered: "+a.WhyNotRemembered)
+	add(a.Attempt > 0, fmt.Sprint("attempt ", a.Attempt))
+	add(a.SetAside, "set aside")
 	add(s.store.commits > commits, "committed")
 	return strings.Join(parts, ", ")
 }

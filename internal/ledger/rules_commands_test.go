@@ -51,7 +51,7 @@ func (s *scene) useSession(name string) {
 
 // run carries out a command, and returns its answer.
 func (s *scene) run(c command) string {
-	for _, group := range []func(command) string{s.act, s.query, s.useStore} {
+	for _, group := range []func(command) string{s.act, s.change, s.query, s.useStore} {
 		if answer := group(c); answer != "" {
 			return answer
 		}
@@ -59,7 +59,7 @@ func (s *scene) run(c command) string {
 	return s.call(c)
 }
 
-// act carries out what an operator, the instance or a program does. Like the other groups of commands, it returns ""
+// act carries out what the instance or a program does. Like the other groups of commands, it returns ""
 // for a verb that is not its own.
 func (s *scene) act(c command) string {
 	switch l := s.ledger; c.verb {
@@ -98,6 +98,49 @@ func (s *scene) act(c command) string {
 		s.unfinished = l.WatchEffects()
 	case "refuse":
 		l.Refuse(s.callOf(command{"begin", c.words, c.options}))
+	default:
+		return ""
+	}
+	return "ok"
+}
+
+// waysTo has the commands that take a message, whose id stands in place of "$", from a failed effect to a stage.
+var waysTo = map[string]string{
+	"active":    "end failed",
+	"failed":    "end failed; drop $",
+	"given-up":  "end failed counts",
+	"kept":      "each rows; run rows/1; end permanent",
+	"final":     "end permanent",
+	"cancelled": "end failed; cancel $",
+}
+
+// reach creates a half-done message with the stamp 1 in a stage.
+func (s *scene) reach(id, stage string) string {
+	var last string
+	way := "begin $ stamp=1 attempts=1; run charge failed; " + waysTo[stage] + "; stage $"
+	for text := range strings.SplitSeq(strings.ReplaceAll(way, "$", id), ";") {
+		last = s.run(parseCommand(text))
+	}
+
+	if last != stage {
+		return "the stage " + last
+	}
+	return "ok"
+}
+
+// change carries out what an operator or the instance does to the records.
+func (s *scene) change(c command) string {
+	switch l := s.ledger; c.verb {
+	case "reach": // reach MESSAGE STAGE
+		return s.reach(c.word(0), c.word(1))
+	case "drop":
+		return describeError(l.Drop(c.message()))
+	case "done-elsewhere":
+		return describeError(l.NoteDoneElsewhere(c.message()))
+	case "settle-inner":
+		l.SettleInner()
+	case "retry-corrected":
+		return describeError(l.RetryCorrected(c.message()))
 	case "cancel":
 		return describeError(l.Cancel(c.message()))
 	case "retry":
@@ -133,6 +176,9 @@ func (s *scene) query(c command) string {
 		for _, e := range l.LooseEnds() {
 			list = append(list, e.Key+" "+e.Loose.String())
 		}
+		slices.Sort(list)
+	case "doubts":
+		l.VisitDoubts(func(d ledger.Doubt) { list = append(list, d.Key) })
 		slices.Sort(list)
 	case "interrupts":
 		for len(s.interrupts) > 0 {
@@ -185,6 +231,12 @@ func (s *scene) useStore(c command) string {
 		return fmt.Sprint(s.ledger.Yield(c.message(), c.workflow(), new(store.Load(c.message()))))
 	case "record": // record NAME... describes these fields and methods of a stored record.
 		return describeRecord(store.Load(cmp.Or(o["of"], "o-1")), c.words)
+	case "stage":
+		return new(store.Load(c.message())).Stage().String()
+	case "copy": // copy FROM TO writes a record as another master would.
+		r := store.Load(c.word(0))
+		r.Key = c.word(1)
+		store.put(r)
 	case "keys":
 		return describeList(store.keys())
 	case "promises":
@@ -212,6 +264,12 @@ func describeRecord(r ledger.Record, names []string) string {
 		switch name {
 		case "State":
 			list = append(list, stateNames[r.State])
+		case "Parts":
+			list = append(list, r.CountParts(r.Checkpoints()...).String())
+		case "OpenParts": // A part has the form NUMBER:DIGEST, and the digest 0 accepts any item.
+			for _, part := range r.Checkpoints()[0].Open {
+				list = append(list, fmt.Sprint(part.Number(), ":", part.Digest()))
+			}
 		case "Reply":
 			list = append(list, describeReply(r.Reply))
 		case "Steps":

@@ -127,6 +127,11 @@ func (c command) word(i int) string {
 
 func (c command) mode(i int) ledger.Mode { return ledger.Mode(c.word(i)) }
 
+// number returns the value of an option, which is 0 by default.
+func (c command) number(name string) uint64 {
+	return must(strconv.ParseUint(cmp.Or(c.options[name], "0"), 10, 64))
+}
+
 // A command is about the message o-1 of the workflow "orders", unless it names another one.
 func (c command) message() string  { return cmp.Or(c.word(0), "o-1") }
 func (c command) workflow() string { return cmp.Or(c.options["in"], "orders") }

@@ -39,10 +39,11 @@ var areas = map[string]area{
 	"deliveries": {
 		files: []string{
 			"internal/ledger/*.go", "internal/archive/*.go", "internal/consumer/*.go", "profiler/deliver*.go",
+			"profiler/folder/*.go",
 		},
 		suites: []string{
-			"internal/ledger", "internal/archive", "internal/consumer", "profiler", "profiler/httphook",
-			"instance/internal/steps", "instance/internal/messages", "mirror", "ha",
+			"internal/ledger", "internal/archive", "internal/consumer", "profiler", "profiler/folder",
+			"profiler/httphook", "instance/internal/steps", "instance/internal/messages", "mirror", "ha",
 		},
 	},
 	"election": {

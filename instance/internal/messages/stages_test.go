@@ -1,0 +1,85 @@
+package messages
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// fillStages creates a message in each stage but the first, and returns their keys.
+func (m *master) fillStages() map[ledger.Stage]string {
+	program := m.cfg.Ledger.NewSession()
+	deliver := func(begin ledger.Call, end ledger.Mode) string {
+		begin.Op = ledger.OpBegin
+		begin.Workflow = "orders"
+		program.Post(begin)
+		program.Post(ledger.Call{Op: ledger.OpEffect, Effect: "charge"})
+		program.Post(ledger.Call{Op: ledger.OpEnd, Mode: end, Counts: true})
+		return begin.Message
+	}
+
+	m.must(m.cfg.Ledger.Drop(deliver(ledger.Call{Message: "dropped"}, ledger.Failed)))
+	m.must(m.cfg.Ledger.Cancel(deliver(ledger.Call{Message: "cancelled"}, ledger.Failed)))
+	m.deliver("a.csv", (&splitFile{second: errDeclined}).handle)
+	deliver(ledger.Call{Message: "t/0/1", Stamp: "1"}, ledger.Failed)
+
+	return map[ledger.Stage]string{
+		ledger.StageActive:    deliver(ledger.Call{Message: "active"}, ledger.Failed),
+		ledger.StageFailed:    "dropped",
+		ledger.StageGivenUp:   deliver(ledger.Call{Message: "poison", Attempts: 1}, ledger.Failed),
+		ledger.StageKept:      "a.csv",
+		ledger.StageFinal:     deliver(ledger.Call{Message: "declined"}, ledger.Permanent),
+		ledger.StageCancelled: "cancelled",
+		ledger.StageReplaced:  "t/0/1 (replaced 1)",
+		ledger.StageDone:      deliver(ledger.Call{Message: "t/0/1", Stamp: "2"}, ledger.Completed),
+	}
+}
+
+func TestPictureOfTheStagesHasTheStatesThatListsPrint(t *testing.T) {
+	m := newMaster(t)
+	page, err := os.ReadFile("../../../docs/reference/deliver.md")
+	m.must(err)
+
+	for stage, key := range m.fillStages() {
+		f, _ := m.get(key)
+		state := m.show(key, true).State
+		if got := stageOf(&f.Message); got != stage || state != listedAs[stage] {
+			t.Errorf("%s is %v and listed as %s, want %v and %s", key, got, state, stage, listedAs[stage])
+		}
+
+		box := fmt.Sprintf(`%v["%s (%[1]v)"]`, stage, state)
+		if state == stage.String() {
+			box = fmt.Sprintf(`%v["%s"]`, stage, state)
+		}
+		if !strings.Contains(string(page), box) {
+			t.Errorf("the picture lacks the box %s", box)
+		}
+	}
+}
+
+func TestOnlyAPendingMessageCanBeCancelled(t *testing.T) {
+	m := newMaster(t)
+	for stage, key := range m.fillStages() {
+		if _, err := m.Cancel(t.Context(), admin.MessageRef{ID: key}); (err == nil) != stage.IsPending() {
+			t.Errorf("a cancel in the stage %v returns %v, want success = %v", stage, err, stage.IsPending())
+		}
+	}
+}
+
+func TestDashboardOffersEachFilter(t *testing.T) {
+	page, err := os.ReadFile("../../../admin/dashboard/index.html")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, name := range delivery.FilterNames() {
+		if option := "<option>" + name + "</option>"; !strings.Contains(string(page), option) {
+			t.Errorf("the dashboard lacks %s", option)
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package profiler_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+func TestEachStopsWhenItsRejectedPartsHaveHalfOfTheBytes(t *testing.T) {
+	// With its quotes and the text of the error, each part takes exactly 8 KiB.
+	receipt := strings.Repeat("x", 8<<10-2-len(errRejected.Error()))
+	chargeAndReject := func(ctx context.Context, _, _ string) error {
+		_, _ = profiler.Effect(ctx, "charge", "", func(context.Context, string) (string, error) { return receipt, nil })
+		return errRejected
+	}
+
+	withFileJob(t, func(j *fileJob) {
+		err := j.handle(func(ctx context.Context) error {
+			return profiler.Each(ctx, "post", wordsOf("a b c d e f"), 1, chargeAndReject)
+		})
+		j.wantEnd(err, "permanent stopped before part 5")
+		j.wantParts("0 done, 0 open, 4 rejected, 0 repeated")
+	})
+}
