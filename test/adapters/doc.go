@@ -15,4 +15,7 @@
 //
 // TestBatches needs -all or -full. It kills the master in the middle of profiler.Each under both consumers, and gets a
 // given-up message delivered again as `messages show` advises.
+//
+// The tests named TestDeliver… need -full. They run the guides' programs for gRPC and RabbitMQ as printed,
+// both adapters inside programs with package ha, and watermill-sql. They start Debian's rabbitmq-server and postgresql.
 package adapters
