@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/interlok-ha/interlok-ha v0.0.0-20270102101327-75950ecbb9b0
 	go.uber.org/goleak v1.3.0
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260921155816-b14227669459
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261214173527-5f09e1c32006
 	google.golang.org/grpc v1.86.0
 	google.golang.org/protobuf v1.36.12
 )
