@@ -1,6 +1,7 @@
 package profiler_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -36,4 +37,21 @@ func TestRefusedCorrectionNamesARemedyThatWorksWithoutAttempts(t *testing.T) {
 		j.wantEnd(j.deliver("a b", 1), "done")
 		j.wantCalls("a down down down b")
 	})
+}
+
+func TestCorrectedRowIsRepeatedOnlyIfItHadRun(t *testing.T) {
+	for row, want := range map[string]int{"garbled": 0, "bad": 1} {
+		withFileJob(t, func(j *fileJob) {
+			for range 2 {
+				j.wantEnd(j.deliver("a "+row+" c", 1), "permanent 1 part was rejected")
+				j.retry("f")
+			}
+			j.wantEnd(j.deliver("a b c", 1), "done")
+
+			j.wantParts(fmt.Sprintf("3 done, 0 open, 0 rejected, %d repeated", want))
+			if got := j.record().Repeated; len(got) != want {
+				j.Errorf("after the row %q, the repeated steps are %q, want %d", row, got, want)
+			}
+		})
+	}
 }

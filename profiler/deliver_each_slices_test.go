@@ -37,6 +37,7 @@ func postOverwritten[E any](t *testing.T, first, second E, wrap func([]E) any) {
 		j.retry("f")
 		j.wantEnd(j.deliver("a b", 1), "done")
 		j.wantCalls("a b")
+		j.wantParts("2 done, 0 open, 0 rejected, 0 repeated")
 	})
 }
 

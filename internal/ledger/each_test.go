@@ -59,3 +59,11 @@ func FuzzCheckpoint(f *testing.F) {
 		}
 	})
 }
+
+func TestLineOfAPartThatWasNotCalled(t *testing.T) {
+	const line = "effect-end\t1\tpermanent\t\"post\"\t\"2\"\t\"\"\t\"not-called\"\t0\t"
+	c, err := ParseLine([]byte(line))
+	if got := string(c.AppendLine(nil)); err != nil || !c.NotCalled || got != line {
+		t.Errorf("the call is %+v, %v, with the line %q, want NotCalled and %q", c, err, got, line)
+	}
+}

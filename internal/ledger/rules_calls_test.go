@@ -22,9 +22,10 @@ func (s *scene) callOf(c command) ledger.Call {
 		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
 		call.Attempts = uint32(c.number("attempts"))
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
-	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [incomplete]
+	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [FLAG]
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
 		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
+		call.NotCalled = c.word(2) == "not-called"
 		call.Digest = c.number("digest")
 		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
