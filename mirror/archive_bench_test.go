@@ -37,22 +37,26 @@ func measureArchive(b *testing.B, ids int) {
 		do()
 		b.ReportMetric(time.Since(began).Seconds()*1e3, unit)
 	}
+
 	c := newTinyCluster(b, func(cfg *cache.Config) { cfg.Caches[0].MaxEntries = 1000 })
 	master := c.elect(c.start("a"))
 	master.flood(orderFor(0, "fills the records and the log "), 20_000)
 	before := liveHeap()
 	master.wantRuns(orderFor(72*time.Hour, "o-"), ids, ids)
+
 	if ids > 0 {
 		b.ReportMetric((liveHeap()-before)/float64(ids), "heap-B/id")
 	}
 	master.stop()
 	timed("restart-ms", func() { master = c.elect(c.start("a")) })
 	slave := c.start("b")
+
 	timed("copy-ms", func() {
 		for c.follow(master); slave.Pos() != master.Pos(); {
 			time.Sleep(time.Millisecond)
 		}
 	})
+
 	master.stop()
 	timed("takeover-ms", func() { c.elect(slave).wantRuns(orderFor(72*time.Hour, "first"), 1, 1) })
 	for i := 0; i < ids; i += 97 {
@@ -77,6 +81,7 @@ func BenchmarkArchiveWithRefunds(b *testing.B) {
 	undo := append(completedEffect(mark.Name, mark.ID, mark.Value), completedEffect("refund", "", nil)...)
 	refusal := completedEffect("ship", "", nil)
 	refusal[1].Mode, refusal[1].Error = ledger.Permanent, "sold out"
+
 	for _, percent := range []int{1, 10, 50} {
 		b.Run(fmt.Sprint("percent=", percent), func(b *testing.B) {
 			for b.Loop() {
@@ -84,6 +89,7 @@ func BenchmarkArchiveWithRefunds(b *testing.B) {
 				master := c.elect(c.start("a"))
 				master.flood(orderFor(0, "fills the records and the log "), 20_000)
 				before := liveHeap()
+
 				for i := range ids {
 					calls := []ledger.Call{endsDone}
 					if i%100 < percent {

@@ -18,6 +18,7 @@ func BenchmarkObserve(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Run(ctx) }()
@@ -25,10 +26,12 @@ func BenchmarkObserve(b *testing.B) {
 	if err := c.Promote(cache.Reign{Epoch: 1, Instance: c.Instance()}); err != nil {
 		b.Fatal(err)
 	}
+
 	m, err := New(Config{Cache: c})
 	if err != nil {
 		b.Fatal(err)
 	}
+
 	h := newHooks(b)
 	const each = 100
 	for _, split := range []bool{false, true} {
@@ -41,16 +44,19 @@ func BenchmarkObserve(b *testing.B) {
 					{ID: id, Step: h.validate, Order: 2, Phase: profiler.Completed},
 					{ID: id, Step: h.validate, Order: 3, Phase: profiler.Completed},
 				}
+
 				end := []profiler.Event{
 					{ID: id, Step: h.audit, Order: 4, Phase: profiler.Completed},
 					{ID: id, Step: h.orders, Order: 1, Phase: profiler.Completed, Took: time.Millisecond},
 				}
+
 				if first = append(first, begin...); split {
 					second = append(second, end...)
 				} else {
 					first = append(first, end...)
 				}
 			}
+
 			b.ReportAllocs()
 			for i := 0; i < b.N; i += each {
 				m.Observe(first)

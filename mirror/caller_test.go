@@ -113,6 +113,7 @@ func TestParcelIsSeenWhetherItEndsBeforeItsCallerOrAfter(t *testing.T) {
 	a, _ := pair(t)
 	ship := a.profiler.Producer("ship", profiler.Fence())
 	var shipping sync.WaitGroup
+
 	for n := range orders {
 		ctx, order := a.profiler.Workflow("orders").Begin(t.Context(), fmt.Sprint("o-", n))
 		began := make(chan struct{})
@@ -126,6 +127,7 @@ func TestParcelIsSeenWhetherItEndsBeforeItsCallerOrAfter(t *testing.T) {
 		}
 		order.End(nil)
 	}
+
 	shipping.Wait()
 	a.settled(t)
 	for n := range orders {

@@ -17,6 +17,7 @@ func TestDigests(t *testing.T) {
 	a.promote(t, 1)
 	b.follow(t, a, 1)
 	errDown := errors.New("the receiver is down")
+
 	publish := func(ctx context.Context, name, digest string, result error) {
 		producer := a.profiler.Producer(name, profiler.Fence())
 		err := producer.Do(WithDigest(ctx, digest), "", func(context.Context) error { return result })
@@ -24,6 +25,7 @@ func TestDigests(t *testing.T) {
 			t.Errorf("the producer %s returned %v, want %v", name, err, result)
 		}
 	}
+
 	for _, tt := range []struct {
 		digest string
 		want   []string

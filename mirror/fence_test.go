@@ -228,6 +228,7 @@ func TestFenceAgainAfterTheEnd(t *testing.T) {
 	if _, err := publish.Fence(run); err != nil {
 		t.Errorf("the workflow runs: %v", err)
 	}
+
 	f.before = func() {
 		workflow.End(nil)
 		if err := p.Flush(ctx); err != nil {
@@ -237,6 +238,7 @@ func TestFenceAgainAfterTheEnd(t *testing.T) {
 	if _, err := publish.Fence(run); !errors.Is(err, profiler.ErrEnded) {
 		t.Errorf("the workflow has ended: %v, want ErrEnded", err)
 	}
+
 	if err := errors.Join(p.Flush(ctx), a.cache.Flush(ctx)); err != nil {
 		t.Fatal(err)
 	}
@@ -252,6 +254,7 @@ func TestFencedAtOnce(t *testing.T) {
 	a.promote(t, 1)
 	b.follow(t, a, 1)
 	bad := errors.New("no stock")
+
 	for id, step := range map[string]*profiler.Step{
 		"producers": a.profiler.Producer("publish", profiler.Fence()),
 		"workflows": a.profiler.Workflow("orders", profiler.Fence()),
@@ -263,6 +266,7 @@ func TestFencedAtOnce(t *testing.T) {
 		if m, _ := b.Get(id); m.State != InFlight {
 			t.Errorf("%s: one goes on, and the message is %v", id, m.State)
 		}
+
 		one.End(&bad)
 		a.settled(t)
 		if m, _ := b.Get(id); m.State != Done || len(m.Steps) != 0 {

@@ -17,15 +17,18 @@ func TestMessagesGoOnWhenTheMemoryIsFull(t *testing.T) {
 	b.follow(t, a, 1)
 	orders, send := a.profiler.Workflow("orders"), a.profiler.Producer("send", profiler.Fence())
 	var begun []context.Context
+
 	for a.Stats().Full == 0 {
 		in, _ := orders.BeginPayload(t.Context(), fmt.Sprint("o-", len(begun)), make([]byte, 50<<10))
 		begun = append(begun, in)
 		a.settled(t)
 	}
+
 	for n := 0; a.Stats().Full == 1; n++ { // small ones fill what is left
 		_, _ = orders.Begin(t.Context(), fmt.Sprint("small-", n))
 		a.settled(t)
 	}
+
 	for n, in := range begun[:len(begun)-1] {
 		if err := send.Do(in, "", func(context.Context) error { return nil }); err != nil {
 			t.Fatalf("message %d of %d: %v", n, len(begun)-1, err)

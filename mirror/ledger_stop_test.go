@@ -39,10 +39,12 @@ func TestRefusalsOfAStopLeaveRoomForDoneIDs(t *testing.T) {
 				ids = append(ids, a.refuse(ledger.Call{Workflow: "audit"}, 3)...)
 				a.refuse(ledger.Call{Workflow: "single"}, 1)
 				a.refuse(ledger.Call{Workflow: "graceful", Grace: time.Hour}, 50)
+
 				want := fmt.Sprint(map[string]int{"orders": 200 - kept, "audit": 2})
 				if got := fmt.Sprint(l.SaveUnkept()); got != want {
 					t.Errorf("the stop has not kept %s, want %s", got, want)
 				}
+
 				l.Open()
 				l.FindLooseEnds(slices.Values(ids))
 				listed := map[string]int{}

@@ -37,10 +37,12 @@ func TestBytes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		got, err := tt.m.MarshalBinary()
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%+v: got %x, %v, want %x", tt.m, got, err, want)
 		}
+
 		back, err := Unmarshal(want)
 		if err != nil || !reflect.DeepEqual(back, tt.m) {
 			t.Errorf("%x: got %+v, %v, want %+v", want, back, err, tt.m)
@@ -51,6 +53,7 @@ func TestBytes(t *testing.T) {
 				t.Errorf("%x with more behind: got %+v, %v", want, later, err)
 			}
 		}
+
 		if utf8.Valid(got) {
 			t.Errorf("%x could be taken for text", got)
 		}
@@ -83,6 +86,7 @@ func TestCutShort(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	old := full
 	old.Epoch, old.Begun, old.Steps, old.Instance = 0, 0, nil, ""
 	short, err := old.MarshalBinary()
@@ -92,6 +96,7 @@ func TestCutShort(t *testing.T) {
 	if m, err := Unmarshal(b[:len(short)]); err != nil || !reflect.DeepEqual(m, old) {
 		t.Errorf("what an older version wrote: %+v, %v", m, err)
 	}
+
 	for n := range b {
 		if n == len(short) || n == len(b)-len("\x01a") {
 			continue
@@ -133,6 +138,7 @@ func TestRefused(t *testing.T) {
 			t.Errorf("%s: %v, want %v %q", tt.name, err, tt.want, tt.says)
 		}
 	}
+
 	for _, m := range []Message{
 		{}, {State: 4},
 		{State: Done, ID: strings.Repeat("x", MaxName+1)},
@@ -182,11 +188,13 @@ func FuzzUnmarshal(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+
 	f.Add(b)
 	f.Add(append(b, 1, 2, 3))
 	f.Add([]byte("\xf5M\x01\x01\x00\x00\x00\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01abc"))
 	f.Add([]byte("\xf5M\x02"))
 	f.Add([]byte{})
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := Unmarshal(b)
 		if err != nil {
@@ -196,6 +204,7 @@ func FuzzUnmarshal(f *testing.F) {
 		if err != nil {
 			t.Fatalf("what was read cannot be written: %v", err)
 		}
+
 		back, err := Unmarshal(again)
 		if err != nil || !reflect.DeepEqual(back, m) {
 			t.Fatalf("%+v came back as %+v, %v", m, back, err)
@@ -234,6 +243,7 @@ func TestUnsettled(t *testing.T) {
 			t.Errorf("Unsettled with the steps %q = %v, want %v", tt.steps, got, tt.want)
 		}
 	}
+
 	many := Message{Steps: slices.Repeat(
 		[]Step{{Name: "line", Kind: profiler.Producer, Phase: profiler.Completed, Attempt: 2}},
 		maxEndedSteps,

@@ -38,6 +38,7 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 	t.Helper()
 	s := &side{inStep: make(chan struct{}, 16)}
 	s.open.Store(true)
+
 	cfg := cache.Config{
 		Cluster: "test", Name: name, Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Second,
 		OnEvent: func(e cache.Event) {
@@ -46,6 +47,7 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 			}
 		},
 	}
+
 	if change != nil {
 		change(&cfg)
 	}
@@ -53,6 +55,7 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 	if s.cache, err = cache.Open(cfg); err != nil {
 		t.Fatal(err)
 	}
+
 	s.Mirror, err = New(Config{
 		Cache: s.cache, Interrupted: func(at time.Time) bool { e := s.ending.Load(); return e != nil && at.After(*e) },
 		Guard: func() (bool, time.Duration) { return s.open.Load(), boottime.Now() + time.Minute },
@@ -60,10 +63,12 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	s.profiler, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{s.Mirror}, Overflow: profiler.Block, Payload: true, MaxPayload: 4 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	for _, run := range []func(context.Context) error{s.profiler.Run, s.cache.Run} {
@@ -73,6 +78,7 @@ func start(t *testing.T, name string, change func(*cache.Config)) *side {
 			}
 		})
 	}
+
 	for errors.Is(s.profiler.Flush(ctx), profiler.ErrNotRunning) {
 		runtime.Gosched()
 	}
@@ -225,11 +231,13 @@ func TestFull(t *testing.T) {
 	_, one := orders.Begin(t.Context(), "1")
 	_, _ = orders.Begin(t.Context(), "2")
 	a.settled(t)
+
 	third, _ := orders.Begin(t.Context(), "3")
 	err := publish.Do(third, "", func(context.Context) error { t.Error("the step runs"); return nil })
 	if !errors.Is(err, cache.ErrFull) {
 		t.Errorf("fence: %v", err)
 	}
+
 	fourth, span := orders.Begin(t.Context(), "4")
 	_, v := a.profiler.Service("validate").Begin(fourth, "")
 	a.settled(t)
@@ -238,12 +246,14 @@ func TestFull(t *testing.T) {
 	if st := a.Stats(); st.Full < 2 || st.InFlight != 2 {
 		t.Errorf("stats %+v", st)
 	}
+
 	span.End(nil) // that it was done is known all the same
 	one.End(nil)
 	a.settled(t)
 	if !a.Seen("4") || !a.Seen("1") {
 		t.Error("what was done is not seen")
 	}
+
 	_, _ = orders.Begin(t.Context(), "5")
 	a.settled(t)
 	if left := a.InFlight(); len(left) != 2 || left[0].ID != "2" || left[1].ID != "5" {
@@ -333,6 +343,7 @@ func TestMany(t *testing.T) {
 			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish", profiler.Fence())
 			const workers, each = 8, 200
 			var wg sync.WaitGroup
+
 			for w := range workers {
 				wg.Go(func() {
 					for i := range each {
@@ -354,6 +365,7 @@ func TestMany(t *testing.T) {
 					}
 				})
 			}
+
 			wg.Wait()
 			a.settled(t)
 			for w := range workers {
@@ -364,6 +376,7 @@ func TestMany(t *testing.T) {
 					}
 				}
 			}
+
 			if left, st := b.InFlight(), a.Stats(); len(left) > 0 || st.InFlight > 0 {
 				t.Errorf("%d in flight, stats %+v", len(left), st)
 			}

@@ -21,6 +21,7 @@ func TestOnce(t *testing.T) {
 	const messages, deliveries = 50, 16
 	var runs, refused [messages]atomic.Int32
 	var wg sync.WaitGroup
+
 	for range deliveries {
 		wg.Go(func() {
 			for n := range messages {
@@ -37,33 +38,39 @@ func TestOnce(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	for n := range messages {
 		if ran := runs[n].Load(); ran != 1 || refused[n].Load() != deliveries-1 {
 			t.Errorf("o-%d was worked on %d times and refused %d times, of %d", n, ran, refused[n].Load(), deliveries)
 		}
 	}
+
 	ctx, span := orders.Begin(t.Context(), "o-0")
 	if dup := profiler.Duplicate(ctx); dup == nil || !dup.Done || dup.Settle() != nil {
 		t.Errorf("begun after it was done: %v", dup)
 	}
+
 	span.End(nil)
 	_, span = orders.Begin(t.Context(), "under way")
 	ctx, again := orders.Begin(t.Context(), "under way")
 	if dup := profiler.Duplicate(ctx); dup == nil || dup.Done || dup.Settle() == nil {
 		t.Errorf("begun twice at once: %v", dup)
 	}
+
 	again.End(nil)
 	failed := errors.New("no stock")
 	span.End(&failed)
 	if err := a.leave("left"); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, id := range []string{"under way", "left"} {
 		if err := orders.Do(t.Context(), id, func(context.Context) error { return nil }); err != nil {
 			t.Errorf("Do(%q) = %v, want nil", id, err)
 		}
 	}
+
 	a.settled(t)
 	if n := len(a.InFlight()); n > 0 {
 		t.Errorf("%d are in flight in the end: %+v", n, a.InFlight())
@@ -104,15 +111,18 @@ func TestWhatIsRedoneIsNotInFlight(t *testing.T) {
 	a := start(t, "a", nil)
 	a.promote(t, 1)
 	const left = 3000
+
 	for n := range left {
 		if err := a.leave(fmt.Sprint("o-", n)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{a.Mirror}, Buffer: 128})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	orders, validate := p.Workflow("orders"), p.Service("validate")
 	for _, m := range a.InFlight() { // nobody takes the events yet
 		_ = orders.Do(t.Context(), m.ID, func(ctx context.Context) error {
@@ -122,6 +132,7 @@ func TestWhatIsRedoneIsNotInFlight(t *testing.T) {
 	if p.Stats().Untold == 0 {
 		t.Error("there was room for everything")
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.Run(ctx); err != nil {

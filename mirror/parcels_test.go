@@ -64,6 +64,7 @@ func TestParcelInDoubtIsSettledWithItsOrder(t *testing.T) {
 	run := func(workflow string, fn func(context.Context) error) func(*side) error {
 		return func(s *side) error { return s.profiler.Workflow(workflow).Do(context.Background(), "o-1", fn) }
 	}
+
 	for name, tt := range map[string]struct {
 		end  func(*side) error
 		want string
@@ -89,6 +90,7 @@ func TestParcelInDoubtEndsWithTheDeliveryOfItsOrder(t *testing.T) {
 	deliver := func(s *side, workflow string, fn func(context.Context) error) error {
 		return s.profiler.Workflow(workflow).Deliver(context.Background(), "o-1", fn)
 	}
+
 	t.Run("completed at the second attempt", func(t *testing.T) {
 		b, _ := leaveSecondParcel(t)
 		_ = deliver(b, "orders", fail)
@@ -97,12 +99,14 @@ func TestParcelInDoubtEndsWithTheDeliveryOfItsOrder(t *testing.T) {
 		b.wantRecord(t, "p-2", done)
 		b.wantRecord(t, "o-1", `done 3 "" [] false []`)
 	})
+
 	t.Run("rejected", func(t *testing.T) {
 		b, _ := leaveSecondParcel(t)
 		_ = deliver(b, "orders", reject)
 		b.wantRecord(t, "p-2", failed)
 		b.wantRecord(t, "p-1", `done 1 "" [] false []`)
 	})
+
 	t.Run("completed by another workflow", func(t *testing.T) {
 		b, c := leaveSecondParcel(t)
 		b.profiler.Workflow("notes").Begin(t.Context(), "o-1")
@@ -110,6 +114,7 @@ func TestParcelInDoubtEndsWithTheDeliveryOfItsOrder(t *testing.T) {
 		must(t, deliver(c, "notes", succeed))
 		c.wantRecord(t, "p-2", failed)
 	})
+
 	t.Run("cancelled", func(t *testing.T) {
 		b, _ := leaveSecondParcel(t)
 		_ = deliver(b, "orders", fail)

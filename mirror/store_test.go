@@ -30,6 +30,7 @@ func TestStampTellsMessagesWithOneIDApart(t *testing.T) {
 			t.Errorf("delivery %d, %+v: %v", i, tt, err)
 		}
 	}
+
 	a.settled(t)
 	if m, _ := a.Get("new"); m.Attempts != 1 || m.Redone {
 		t.Errorf("the new message has inherited from the old one: %+v", m)
@@ -113,6 +114,7 @@ func TestRepeatsAreStored(t *testing.T) {
 	a, _ := pair(t)
 	p, failure := a.profiler, errors.New("timeout")
 	orders, ship := p.Workflow("orders"), p.Producer("ship", profiler.Fence())
+
 	// Each letter is a call of ship, which succeeds (s), fails (f), is refused (r) or never ends (o). The workflow then
 	// completes (.), fails (!), or is left open (-) until the next one has ended.
 	for story, want := range map[string]bool{
@@ -127,6 +129,7 @@ func TestRepeatsAreStored(t *testing.T) {
 				ctx, span = orders.Begin(t.Context(), story)
 				open = append(open, span)
 			}
+
 			switch letter {
 			case 's':
 				must(t, ship.Do(ctx, "", succeed))
@@ -149,6 +152,7 @@ func TestRepeatsAreStored(t *testing.T) {
 				ctx, open = nil, nil
 			}
 		}
+
 		a.settled(t)
 		if m, _ := a.Get(story); slices.Equal(m.Repeated, []string{"ship"}) != want {
 			t.Errorf("%s: repeated are %q", story, m.Repeated)

@@ -53,17 +53,20 @@ func TestStoryGivesWayWhenMemoryIsFull(t *testing.T) {
 			_, err := a.mirror.named.Write(t.Context(), fmt.Sprint(n), make([]byte, size), true)
 			return err
 		}
+
 		closed := errors.New(strings.Repeat("closed", 100))
 		_ = a.ship("o-17", closed)
 		const entries = 150
 		for n := range entries {
 			succeeds(t, put(n, 0))
 		}
+
 		for n, size := 0, 128<<10; size > 0 && n < entries; n++ { // only growing entries can use all of the memory
 			if put(n, size) != nil {
 				size /= 2
 			}
 		}
+
 		_ = a.ship("o-17", closed)
 		if m, _ := a.mirror.Get("o-17"); m.hasStory() || m.Attempts != 2 {
 			t.Errorf("after %d attempts the story has %d bytes", m.Attempts, len(m.story))

@@ -363,10 +363,12 @@ func TestBookBounds(t *testing.T) {
 		t.Errorf("%d steps, %+v … %+v; want the open one and the last %d",
 			len(m.Steps), m.Steps[0], m.Steps[len(m.Steps)-1], maxEndedSteps)
 	}
+
 	p.observe(at(1100, h.publish, 1100, profiler.Failed, 1), at(1101, h.publish, 1101, profiler.Completed, 1))
 	if len(m.Steps) != 1+maxEndedSteps {
 		t.Error("others push it out")
 	}
+
 	for i := range 100 {
 		p.observe(at(1200+i, h.audit, uint32(1200+i), profiler.Completed, 1))
 	}
@@ -374,6 +376,7 @@ func TestBookBounds(t *testing.T) {
 		!m.Published("publish") || !m.Published("audit") {
 		t.Errorf("after many other publishes %d steps are known, without what became of the first: %+v", len(m.Steps), m.Steps)
 	}
+
 	open := 0
 	for i := range 1000 {
 		if p.fence(at(2000+i, h.publish, uint32(2000+i), profiler.Started, 0)) {
@@ -383,6 +386,7 @@ func TestBookBounds(t *testing.T) {
 	if m := p.cache["m"]; len(m.Steps) > MaxSteps || open != maxOpenSteps-1-maxEndedSteps {
 		t.Errorf("%d fences of 1000 found room, %d steps in all", open, len(m.Steps))
 	}
+
 	if _, err := p.cache["m"].MarshalBinary(); err != nil {
 		t.Error(err)
 	}

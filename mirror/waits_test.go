@@ -14,20 +14,24 @@ func TestFenceWaits(t *testing.T) {
 			t.Errorf("%s: %v, want %d s", what, got, want)
 		}
 	}
+
 	expect("no fence yet", 0, 0)
 	w.begin(at(0))
 	expect("a fence that has not returned", 2, 2)
 	w.end(at(2), false)
 	expect("a producer that may have given up", 4, 2)
+
 	w.begin(at(4))
 	w.end(at(5), false)
 	expect("a producer that has tried again", 5, 5)
 	expect("a producer that has given up", 9, 0)
+
 	w.begin(at(9))
 	w.begin(at(9))
 	expect("a new wait", 10, 1)
 	w.end(at(11), true)
 	expect("another producer got its fence", 12, 1)
+
 	w.end(at(12), true)
 	expect("all got their fences", 12, 0)
 }

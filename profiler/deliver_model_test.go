@@ -135,9 +135,11 @@ func (w *world) run() {
 		name := modelName{[]string{"orders", "audit"}[i%2], "o-" + strconv.Itoa(i/2)}
 		w.messages[name] = &modelMessage{effects: map[string]*modelEffect{}}
 	}
+
 	for name := range 2 * len(w.messages) { // each message has two sources
 		sources.Go(func() { w.source(modelName{[]string{"orders", "audit"}[name%2], "o-" + strconv.Itoa(name/4)}) })
 	}
+
 	faults.Go(func() {
 		for range 12 {
 			w.pause(30 * time.Millisecond)
@@ -147,6 +149,7 @@ func (w *world) run() {
 		w.calm = true
 		w.mu.Unlock()
 	})
+
 	sources.Wait()
 	faults.Wait()
 	w.checkRecords()
@@ -178,11 +181,13 @@ func (w *world) source(name modelName) {
 			w.t.Errorf("%v never ends", name)
 			return
 		}
+
 		w.pause(20 * time.Millisecond)
 		m := w.present()
 		err := m.p.Workflow(name.workflow).Deliver(w.t.Context(), name.id, func(ctx context.Context) error {
 			return w.handle(ctx, m, name)
 		})
+
 		switch {
 		case err == nil:
 			w.mu.Lock()
@@ -207,6 +212,7 @@ func (w *world) handle(ctx context.Context, m *modelMaster, name modelName) erro
 	if err != nil {
 		return err
 	}
+
 	var parcels sync.WaitGroup
 	errs := make([]error, 3)
 	for i := range errs {
@@ -215,6 +221,7 @@ func (w *world) handle(ctx context.Context, m *modelMaster, name modelName) erro
 			errs[i] = w.effect(ctx, m, name, "ship", strconv.Itoa(i))
 		})
 	}
+
 	parcels.Wait()
 	if w.chance(5) {
 		return profiler.Permanent(errClosed)
@@ -295,6 +302,7 @@ func (w *world) checkRecords() {
 	if len(records) != len(w.messages) {
 		w.t.Errorf("%d messages have %d records", len(w.messages), len(records))
 	}
+
 	for _, r := range records {
 		if r.State != ledger.StateDone {
 			w.t.Errorf("%s has the state %d", r.Key, r.State)
@@ -303,6 +311,7 @@ func (w *world) checkRecords() {
 		if card, invoice := effects["card"], effects["invoice"]; card.committed && invoice != nil && invoice.calls > 0 {
 			w.t.Errorf("%s was paid by card and by invoice", r.Key)
 		}
+
 		for _, e := range effects {
 			if e.calls > 0 && keys[e.key] {
 				w.t.Errorf("two effects have the key %s", e.key)

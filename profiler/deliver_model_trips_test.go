@@ -30,6 +30,7 @@ func TestDeliveriesModelWithParallelEffects(t *testing.T) {
 				trips[i] = modelTrip{w: w, id: fmt.Sprint("t-", i), undoesAll: i%4 == 0}
 				all.Go(trips[i].deliver)
 			}
+
 			for range 12 {
 				w.pause(15 * time.Millisecond)
 				w.fault()
@@ -40,10 +41,12 @@ func TestDeliveriesModelWithParallelEffects(t *testing.T) {
 			}
 			time.Sleep(2 * time.Hour) // for the timers of the leases
 		})
+
 		if t.Failed() {
 			t.Logf("replay with: go test ./profiler -run %s -histories=1 -history=%d", t.Name(), seed)
 		}
 	}
+
 	if t.Logf("%d bookings were left and named", named); *histories >= 10 && named == 0 {
 		t.Error("no history has left a booking")
 	}
@@ -112,10 +115,12 @@ func (trip *modelTrip) handle(ctx context.Context) error {
 			return errs[i]
 		})
 	}
+
 	err := g.Wait()
 	if !profiler.IsPermanent(err) {
 		return err
 	}
+
 	for i := range trip.parts {
 		b := &trip.parts[i]
 		if b.undone = b.undone || trip.undoesAll || errs[i] == nil; b.undone {

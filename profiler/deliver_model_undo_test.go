@@ -28,16 +28,19 @@ func TestDeliveriesModelWithUndos(t *testing.T) {
 				}
 				all.Go(s.deliver)
 			}
+
 			for range 12 {
 				w.pause(30 * time.Millisecond)
 				w.present().l.SetGrace(10 * time.Millisecond)
 				w.present().l.SignalIn(20 * time.Millisecond)
 				w.fault()
 			}
+
 			w.mu.Lock()
 			w.calm = true
 			w.mu.Unlock()
 			all.Wait()
+
 			for _, s := range sagas {
 				for what := range s.seen {
 					seen[what]++
@@ -45,10 +48,12 @@ func TestDeliveriesModelWithUndos(t *testing.T) {
 			}
 			time.Sleep(2 * time.Hour) // for the timers of the leases
 		})
+
 		if t.Failed() {
 			t.Logf("replay with: go test ./profiler -run %s -histories=1 -history=%d", t.Name(), seed)
 		}
 	}
+
 	if *histories >= 100 && min(seen["ship"], seen["refund"], seen["cancel while owed"]) == 0 {
 		t.Errorf("the histories had only %v", seen)
 	}
@@ -75,6 +80,7 @@ func (s *modelSaga) deliver() {
 		m := s.w.present()
 		err := m.p.Workflow("orders", s.options...).Deliver(t.Context(), s.id, s.handle)
 		owes := s.undoing && (!s.seen["refund"] || !s.seen["restock"])
+
 		switch {
 		case err == nil && (s.undoing || !s.seen["ship"]):
 			t.Errorf("%s is done after %v", s.id, s.seen)
@@ -86,6 +92,7 @@ func (s *modelSaga) deliver() {
 		default:
 			t.Errorf("%s has failed for good after %v: %v", s.id, s.seen, err)
 		}
+
 		if err == nil || failures == 3 || t.Failed() {
 			return
 		}
@@ -98,12 +105,14 @@ func (s *modelSaga) handle(ctx context.Context) (err error) {
 	do := func(name string) error {
 		return effect(ctx, name, "", func(context.Context) error { return s.receive(name) })
 	}
+
 	undo := func(name string) error {
 		return profiler.Undo(ctx, name, "", func(context.Context, string) error {
 			s.undoing = true
 			return s.receive(name)
 		})
 	}
+
 	if err := do("charge"); err != nil {
 		return err
 	}
@@ -114,6 +123,7 @@ func (s *modelSaga) handle(ctx context.Context) (err error) {
 			err = errors.Join(err, undo("refund"), undo("restock"))
 		}
 	}()
+
 	if s.w.chance(30) {
 		return profiler.Permanent(errors.New("sold out"))
 	}

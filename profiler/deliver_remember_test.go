@@ -16,6 +16,7 @@ func TestMisplacedRememberWarnsOnce(t *testing.T) {
 		Plugins: []profiler.Plugin{keeper{ledger.New(new(memory.Cluster).Promote(false))}},
 		Log:     func(text string) { logged = append(logged, text) },
 	})
+
 	day := profiler.Remember(24 * time.Hour)
 	for _, id := range []string{"o-1", "o-2"} {
 		for _, err := range []error{
@@ -29,6 +30,7 @@ func TestMisplacedRememberWarnsOnce(t *testing.T) {
 			}
 		}
 	}
+
 	for i, step := range []string{"validate", "reported", "unitless"} {
 		if len(logged) != 3 || !strings.Contains(logged[i], step) {
 			t.Fatalf("the log has %q", logged)

@@ -69,9 +69,11 @@ func TestTakeoverRepeatsOnlyTheEffectInDoubt(t *testing.T) {
 		}
 		return err
 	}
+
 	if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); !errors.Is(err, delivery.ErrUnrecorded) {
 		t.Fatalf("the deposed master has returned %v", err)
 	}
+
 	for range 2 {
 		if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); err != nil {
 			t.Fatal(err)
@@ -85,6 +87,7 @@ func TestPermanentErrorOfAnEffectSelectsTheSameBranchEachTime(t *testing.T) {
 	p, l := masterOf(c, false)
 	errDeclined, outcome := errors.New("declined"), errClosed
 	var calls []string
+
 	handle := func(ctx context.Context) error {
 		call := func(name string, err error) error {
 			return effect(ctx, name, "", func(context.Context) error { calls = append(calls, name); return err })
@@ -96,14 +99,17 @@ func TestPermanentErrorOfAnEffectSelectsTheSameBranchEachTime(t *testing.T) {
 		_ = call("invoice", nil)
 		return call("ship", outcome)
 	}
+
 	deliver := func() error { return p.Workflow("orders").Deliver(t.Context(), "o-17", handle) }
 	_ = deliver()
 	outcome = profiler.Permanent(errClosed)
+
 	for range 2 {
 		if err := deliver(); !profiler.IsPermanent(err) || !errors.Is(err, errClosed) {
 			t.Fatalf("got %v", err)
 		}
 	}
+
 	outcome = nil
 	if err := errors.Join(l.Retry("o-17"), deliver()); err != nil {
 		t.Fatal(err)
@@ -121,9 +127,11 @@ func TestPermanentErrorOfOtherWorkIsNotFinal(t *testing.T) {
 		_, err := new(http.Transport).RoundTrip(r)
 		return err
 	}
+
 	ship := func(ctx context.Context, group context.CancelCauseFunc) error {
 		return effect(ctx, "ship", "", func(ctx context.Context) error { return request(ctx, group) })
 	}
+
 	for id, first := range map[string]func(id string) error{
 		"another message ends the handler": func(id string) error {
 			ctx, group := context.WithCancelCause(t.Context())
@@ -220,6 +228,7 @@ func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
 	wantText(t, inside(func(ctx context.Context) error {
 		return effect(ctx, "ship", strings.Repeat("x", 201), never)
 	}), "200")
+
 	wantText(t, inside(func(ctx context.Context) error {
 		return p.Producer("send", profiler.Fence()).Do(ctx, "parcel-1", never)
 	}), "inside profiler.Effect")
@@ -229,6 +238,7 @@ func TestMisuseIsRefusedBeforeAnythingRuns(t *testing.T) {
 	wantText(t, p.Workflow("http").Do(t.Context(), "o-18", func(ctx context.Context) error {
 		return orders.Deliver(ctx, "o-18", never)
 	}), "another hook")
+
 	wantText(t, inside(func(ctx context.Context) error { return orders.Deliver(t.Context(), profiler.ID(ctx), never) }),
 		"under way")
 	var late context.Context
@@ -259,11 +269,13 @@ func TestResultNeverChangesInSilence(t *testing.T) {
 	} else {
 		wantText(t, err, "no exported field")
 	}
+
 	if got, _, err := resultOf(t, orders, "o-1", receipt{1, "x"}); got != (receipt{Number: 1}) || err != nil {
 		t.Errorf("the first call has returned %v, %v", got, err)
 	}
 	_, _, err := resultOf(t, orders, "o-1", struct{ No int }{})
 	wantText(t, err, `"Number"`)
+
 	_, _, err = resultOf(t, orders, "o-1", struct{ Number string }{})
 	wantText(t, err, "Number")
 	for id, value := range map[string]any{"large": strings.Repeat("x", 64<<10), "hidden": opaque{1}} {
@@ -354,10 +366,12 @@ func TestPlannedStopLetsEffectsFinishAndBeginsNone(t *testing.T) {
 			errHandover := errors.New("handed over")
 			work, handOver := context.WithCancelCause(context.WithValue(t.Context(), ledger.HandoverKey{}, errHandover))
 			var calls []string
+
 			handle := func(ctx context.Context) error {
 				group, cancel := context.WithCancel(ctx)
 				defer cancel()
 				var all sync.WaitGroup
+
 				for i, name := range []string{"charge", "ship"} {
 					all.Go(func() {
 						time.Sleep(time.Duration(i) * 2 * time.Second)
@@ -370,14 +384,17 @@ func TestPlannedStopLetsEffectsFinishAndBeginsNone(t *testing.T) {
 						}
 					})
 				}
+
 				all.Wait()
 				return verdict
 			}
+
 			time.AfterFunc(time.Second, func() { l.Drain(9 * time.Second); handOver(errHandover) })
 			err := p.Workflow("orders").Deliver(work, "o-17", handle)
 			if !errors.Is(err, ledger.ErrStopping) || profiler.IsPermanent(err) {
 				t.Errorf("got %v", err)
 			}
+
 			p, _ = masterOf(c, true)
 			if err := p.Workflow("orders").Deliver(t.Context(), "o-17", handle); !errors.Is(err, verdict) {
 				t.Errorf("the next master has returned %v", err)
@@ -437,6 +454,7 @@ func TestResumePausesDoubleAndSpareTheMessagesOfAdapters(t *testing.T) {
 		defer stop()
 		var pauses []int
 		last := time.Now()
+
 		err := orders.Resume(ctx, func(ctx context.Context) error {
 			if id := profiler.ID(ctx); id != "o-17" {
 				t.Errorf("%s was resumed", id)
@@ -480,10 +498,12 @@ func TestSuspectWithTheFewestCrashesIsResumedFirst(t *testing.T) {
 				dying.Close()
 			}
 		}
+
 		time.Sleep(2 * time.Minute)
 		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 		defer stop()
 		var order []string
+
 		_ = p.Workflow("orders").Resume(ctx, func(ctx context.Context) error {
 			order = append(order, profiler.ID(ctx))
 			time.Sleep(3 * time.Second)
@@ -538,17 +558,20 @@ func TestFailuresAndBodiesGoBeforeIDs(t *testing.T) {
 		})
 		return x
 	}
+
 	for i := range 1000 {
 		request(fmt.Sprint("invalid-", i), errClosed)
 	}
 	if n := len(c.Records()); n != 10 {
 		t.Errorf("%d failures are kept", n)
 	}
+
 	request("o-0", nil)
 	p, _ = masterOf(c, true)
 	for i := range 3 {
 		request(fmt.Sprint("o-", i+1), nil)
 	}
+
 	for id, size := range map[string]int{"o-0": 0, "o-1": 1000} {
 		x := request(id, nil)
 		if r := x.Reply; !x.Replayed || string(r.Head) != "201" || len(r.Body) != size || r.Cut != (size == 0) {

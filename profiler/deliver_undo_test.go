@@ -33,6 +33,7 @@ func (s *saga) do(ctx context.Context, word string) error {
 		}
 		return map[byte]error{'?': errClosed, '!': profiler.Permanent(errClosed)}[word[len(word)-1]]
 	}
+
 	switch {
 	case word == "ok", word == "":
 		return nil
@@ -56,6 +57,7 @@ func (s *saga) do(ctx context.Context, word string) error {
 	case word[0] == '-':
 		return profiler.Undo(ctx, name, id, receiver)
 	}
+
 	_, err := profiler.Effect(ctx, name, id, func(ctx context.Context, key string) (string, error) {
 		if name == "huge" {
 			return strings.Repeat("x", ledger.MaxResults), nil
@@ -75,6 +77,7 @@ func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome 
 		}
 		return err
 	})
+
 	r := c.Records()[0]
 	switch outcome = "open"; {
 	case err == nil:
@@ -84,6 +87,7 @@ func (s *saga) deliver(t *testing.T, c *memory.Cluster, script string) (outcome 
 	case r.OwedUndo() != "":
 		outcome = "owes " + r.OwedUndo()
 	}
+
 	if r.Loose.IsSet() {
 		outcome += ", check " + r.Loose.String()
 	}
@@ -202,6 +206,7 @@ func TestProgramWithoutUndoCannotShipARefundedOrder(t *testing.T) {
 	new(saga).deliver(t, c, "charge ship? -refund?")
 	_, l := masterOf(c, true)
 	s, begin := l.NewSession(), ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "o-17"}
+
 	for i, step := range []struct {
 		call    ledger.Call
 		refused bool

@@ -32,6 +32,7 @@ func TestWhichEffectsHaveNoKnownOutcome(t *testing.T) {
 	for i := range 40 {
 		many += fmt.Sprintf(" parcel#%d? parcel#%[1]d ", i)
 	}
+
 	for scripts, want := range map[string]string{
 		"track? charge!":                        " []",
 		"track?; charge!":                       " []",
@@ -90,6 +91,7 @@ func TestWhichEffectsHaveNoKnownOutcome(t *testing.T) {
 				s.deliver(t, c, script)
 			}
 		}
+
 		r, unknown := c.Records()[0], []string{}
 		for _, e := range r.Unknown() {
 			unknown = append(unknown, e.Name+e.ID)
@@ -122,12 +124,14 @@ func TestOwedUndoRunsDespiteItsEndedContext(t *testing.T) {
 				got += fmt.Sprintf("%v %v %v", ctx.Value(traceKey{}), time.Since(began), context.Cause(ctx))
 				return nil
 			}
+
 			handle := func(ctx context.Context) error {
 				ctx, cancel := context.WithTimeout(context.WithValue(ctx, traceKey{}, "traced"), tt.timeout)
 				cancel()
 				_ = profiler.Undo(ctx, "refund", "", refund)
 				return profiler.Undo(ctx, "refund", "", refund) // the first call does not make it an earlier one
 			}
+
 			for i, want := range []string{"", "traced " + tt.want} {
 				_ = p.Workflow("orders", profiler.Timeout(5*time.Minute)).Deliver(t.Context(), "o-17", handle)
 				if got != want {

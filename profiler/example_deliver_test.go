@@ -27,9 +27,11 @@ func Example() {
 		})
 		return err
 	}
+
 	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
 	outage = nil
 	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+
 	// Output:
 	// charging with the key 9528a049-da31-8357-93ea-b619a0cc964d
 	// shipping for receipt-1 with the key c264e98e-a121-86f5-8d73-94fefd855474
@@ -78,12 +80,15 @@ func ExampleEffect() {
 		if !carrierIsOpen {
 			return errors.New("the carrier is closed")
 		}
+
 		fmt.Println("shipping for", receipt)
 		return nil
 	}
+
 	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
 	carrierIsOpen = true
 	fmt.Println(orders.Deliver(context.Background(), "o-17", handle))
+
 	// Output:
 	// charging with the key 9528a049-da31-8357-93ea-b619a0cc964d
 	// the carrier is closed

@@ -17,6 +17,7 @@ func ExampleUndo() {
 	ship := func(context.Context, string) (any, error) {
 		return nil, profiler.Permanent(errors.New("no such street"))
 	}
+
 	handle := func(ctx context.Context) (err error) {
 		undoCtx := ctx // a timeout or an errgroup below may replace ctx, and end it before the refund
 		receipt, err := profiler.Effect(ctx, "charge", "", charge)
@@ -32,15 +33,18 @@ func ExampleUndo() {
 				err = errors.Join(err, profiler.Undo(undoCtx, "refund", "", refund))
 			}
 		}()
+
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		_, err = profiler.Effect(ctx, "ship", "", ship)
 		return err
 	}
+
 	for range 2 {
 		fmt.Println("final:", profiler.IsPermanent(orders.Deliver(context.Background(), "o-17", handle)))
 		bankError = nil
 	}
+
 	// Output:
 	// refund of receipt-1 returns: the bank is closed
 	// final: false
@@ -63,6 +67,7 @@ func ExampleUndo_parallel() {
 		<-ctx.Done()
 		return ctx.Err()
 	}
+
 	handle := func(ctx context.Context) error {
 		parts := []string{"flight", "hotel"}
 		g, groupCtx := errgroup.WithContext(ctx) // Wait ends groupCtx, so the undos need ctx
@@ -74,10 +79,12 @@ func ExampleUndo_parallel() {
 				return err
 			})
 		}
+
 		err := g.Wait()
 		if !profiler.IsPermanent(err) {
 			return err
 		}
+
 		for _, part := range parts { // the shared id declares which booking an undo covers
 			err = errors.Join(err, profiler.Undo(ctx, "cancel", part, func(ctx context.Context, _ string) error {
 				fmt.Println("cancelling any", part, "of", profiler.ID(ctx))
@@ -86,6 +93,7 @@ func ExampleUndo_parallel() {
 		}
 		return err
 	}
+
 	fmt.Println(inMemory().Workflow("trips").Deliver(context.Background(), "t-17", handle))
 	// Output:
 	// the airline books, but answers too late

@@ -17,11 +17,13 @@ func TestExamples(t *testing.T) {
 		"Step_Once": true, "Kind_String": true, "Phase_String": true,
 		"Step_ForAdapter": true, // only the project's adapters call it
 	}
+
 	var want []string
 	entries, err := os.ReadDir(".")
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, entry := range entries {
 		if !strings.HasSuffix(entry.Name(), ".go") {
 			continue
@@ -30,11 +32,13 @@ func TestExamples(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, d := range f.Decls {
 			fn, ok := d.(*ast.FuncDecl)
 			if !ok || !fn.Name.IsExported() {
 				continue
 			}
+
 			switch test := strings.HasSuffix(entry.Name(), "_test.go"); {
 			case test && fn.Recv == nil:
 				shown[strings.TrimPrefix(fn.Name.Name, "Example")] = true
@@ -45,9 +49,11 @@ func TestExamples(t *testing.T) {
 			}
 		}
 	}
+
 	if len(want) < 20 {
 		t.Fatalf("found only %q", want)
 	}
+
 	for _, name := range want {
 		if !shown[name] {
 			t.Errorf("there is no Example%s", name)

@@ -18,6 +18,7 @@ func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var committed atomic.Bool
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch id := path.Base(r.URL.Path); {
@@ -32,6 +33,7 @@ func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
 			fmt.Fprintf(w, `{"message":{"state":%q}}`, id)
 		}
 	})}
+
 	go func() { _ = server.Serve(l) }() // ends with ErrServerClosed
 	defer server.Close()
 	t.Setenv("INTERLOK_HA_SOCKET", l.Addr().String())
@@ -39,6 +41,7 @@ func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, id := range []string{"done", "failed", "in-flight", "unknown"} {
 		if got := plugins[0].(interface{ Seen(string) bool }).Seen(id); got != (id == "done") {
 			t.Errorf("Seen is %v for a message that is %s", got, id)

@@ -122,16 +122,19 @@ func TestPluginWakes(t *testing.T) {
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{l}, Buffer: anywhere})
 		synctest.Wait()
 		flow, check := p.Workflow("orders"), p.Service("check")
+
 		for i := range n {
 			_ = flow.Do(t.Context(), fmt.Sprint("m", i), func(ctx context.Context) error {
 				return check.Do(ctx, "", work(nil))
 			})
 			time.Sleep(3 * time.Millisecond)
 		}
+
 		l.wake()
 		synctest.Wait() // no longer stuck
 		flush(t, p)
 		ends := 0
+
 		for _, e := range l.events {
 			if e.Step == flow && e.Phase == profiler.Completed {
 				ends++
@@ -140,6 +143,7 @@ func TestPluginWakes(t *testing.T) {
 		if ends != n {
 			t.Errorf("heard %d ends of %d messages", ends, n)
 		}
+
 		if got, s := uint64(len(l.events))+l.lost, p.Stats(); got != s.Events || l.lost < anywhere || l.lost != s.Dropped {
 			t.Errorf("heard %d events, lost %d; %+v", len(l.events), l.lost, s)
 		}
@@ -167,6 +171,7 @@ func TestPluginBreaks(t *testing.T) {
 					Plugins: []profiler.Plugin{breaker{test.how}, tp},
 					Log:     func(string) { logged++; panic("bad logger") },
 				})
+
 				synctest.Wait()
 				flow := p.Workflow("orders")
 				for i := range 3 {
@@ -175,6 +180,7 @@ func TestPluginBreaks(t *testing.T) {
 					}
 					flush(t, p)
 				}
+
 				if got := len(tp.events); got != 3 {
 					t.Errorf("the other plugin heard %d events, want 3", got)
 				}
@@ -199,6 +205,7 @@ func TestPluginMeddles(t *testing.T) {
 				}
 			}
 		})
+
 		p = start(t, profiler.Config{Plugins: []profiler.Plugin{meddle, tp}, Buffer: 16, Overflow: profiler.Block})
 		synctest.Wait()
 		_ = p.Workflow("orders").Do(t.Context(), "m1", work(nil))
@@ -207,6 +214,7 @@ func TestPluginMeddles(t *testing.T) {
 		if got := perMessage(tp.lines())["m1"]; len(got) != 1 {
 			t.Errorf("heard %q", got)
 		}
+
 		if got := p.Stats().Events; got < 100 {
 			t.Errorf("%d events", got)
 		}
@@ -225,6 +233,7 @@ func TestDrop(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	flow, check := p.Workflow("orders"), p.Service("check")
 	var ends []func()
 	for i := range 1000 {
@@ -232,6 +241,7 @@ func TestDrop(t *testing.T) {
 		_, step := check.Begin(ctx, "")
 		ends = append(ends, func() { step.End(nil); span.End(nil) })
 	}
+
 	for _, end := range ends {
 		end()
 	}
@@ -239,11 +249,13 @@ func TestDrop(t *testing.T) {
 	if stats.Open != 0 {
 		t.Errorf("%d in flight", stats.Open)
 	}
+
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := p.Run(ctx); err != nil {
 		t.Fatal(err)
 	}
+
 	started, ended := map[string]bool{}, map[string]bool{}
 	for _, e := range tp.events {
 		key := fmt.Sprint(e.ID, e.Order)
@@ -253,6 +265,7 @@ func TestDrop(t *testing.T) {
 			ended[key] = true
 		}
 	}
+
 	for key := range started {
 		if !ended[key] {
 			t.Errorf("%s started and did not end", key)
@@ -271,6 +284,7 @@ func TestUntold(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		check := p.Service("check")
 		for range 100 { // all in m1's shard
 			_ = check.Do(t.Context(), "m1", work(nil))
@@ -280,6 +294,7 @@ func TestUntold(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- p.Run(running) }()
 		flush(t, p)
+
 		before := p.Stats()
 		_ = check.Do(ctx, "", work(nil))
 		span.End(nil)
@@ -287,11 +302,13 @@ func TestUntold(t *testing.T) {
 		if s := p.Stats(); s.Untold != 1 || s.Open != 0 || s.Dropped != before.Dropped+2 || s.Events != before.Events+1 {
 			t.Errorf("%+v, before %+v", s, before)
 		}
+
 		_ = p.Workflow("orders").Do(t.Context(), "m1", work(nil)) // the next attempt is told
 		flush(t, p)
 		if got := tp.lines(); got[len(got)-1] != "m1 1/0 1 orders completed" {
 			t.Errorf("heard %q last", got[len(got)-1])
 		}
+
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -308,21 +325,25 @@ func TestFlushOfStuck(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		running, cancel := context.WithCancel(t.Context())
 		ran := make(chan error, 1)
 		go func() { ran <- p.Run(running) }()
 		synctest.Wait()
 		check := p.Service("check")
+
 		for times := uint64(1); times <= 2; times++ {
 			_ = check.Do(t.Context(), "m1", work(nil))
 			flushed := make(chan error, 1)
 			go func() { flushed <- p.Flush(context.Background()) }()
 			time.Sleep(2 * time.Second)
+
 			select {
 			case err := <-flushed:
 				t.Fatalf("Flush did not wait: %v", err)
 			default:
 			}
+
 			_ = check.Do(t.Context(), "m1", work(nil)) // it is noticed with the next events
 			time.Sleep(time.Second)
 			if err := <-flushed; err != nil {
@@ -331,10 +352,12 @@ func TestFlushOfStuck(t *testing.T) {
 			if got := p.Stats().Stuck; got != times {
 				t.Errorf("stuck %d times, want %d", got, times)
 			}
+
 			wake <- struct{}{} // the first batch
 			wake <- struct{}{} // the second
 			synctest.Wait()
 		}
+
 		_ = check.Do(t.Context(), "m1", work(nil))
 		flushed := make(chan error, 1)
 		go func() { flushed <- p.Flush(context.Background()) }()
@@ -343,6 +366,7 @@ func TestFlushOfStuck(t *testing.T) {
 		if err := <-flushed; !errors.Is(err, profiler.ErrNotRunning) {
 			t.Errorf("Flush: %v, want ErrNotRunning", err)
 		}
+
 		close(wake)
 		if err := <-ran; err != nil {
 			t.Errorf("Run: %v", err)
@@ -358,6 +382,7 @@ func TestBlockHearsAll(t *testing.T) {
 	flow, check, out := p.Workflow("orders"), p.Service("check"), p.Producer("out")
 	const workers, each = 8, 200
 	var wg sync.WaitGroup
+
 	for w := range workers {
 		wg.Go(func() {
 			for i := range each {
@@ -370,11 +395,13 @@ func TestBlockHearsAll(t *testing.T) {
 			}
 		})
 	}
+
 	wg.Wait()
 	flush(t, p)
 	if s := p.Stats(); s.Dropped+s.Late+s.Untold != 0 || s.Events != uint64(len(tp.events)) {
 		t.Errorf("heard %d; %+v", len(tp.events), s)
 	}
+
 	ended := 0
 	last := map[string]uint32{}
 	for _, e := range tp.events {
@@ -387,6 +414,7 @@ func TestBlockHearsAll(t *testing.T) {
 		}
 		last[e.ID] = order
 	}
+
 	if ended != workers*each || len(last) != workers*each {
 		t.Errorf("heard of %d messages and %d ends, want %d", len(last), ended, workers*each)
 	}
@@ -402,6 +430,7 @@ func TestFlushInterval(t *testing.T) {
 		time.Sleep(4 * time.Millisecond)
 		synctest.Wait()
 		wantLines(t, tp)
+
 		time.Sleep(time.Millisecond)
 		synctest.Wait()
 		wantLines(t, tp, "m1 1/0 1 orders started")
@@ -409,6 +438,7 @@ func TestFlushInterval(t *testing.T) {
 		time.Sleep(5 * time.Millisecond)
 		synctest.Wait()
 		wantLines(t, tp, "m1 1/0 1 orders started", "m1 1/0 1 orders completed")
+
 		e := tp.events[1]
 		if e.Took != 5*time.Millisecond || e.At != e.Took || !e.Time().Equal(p.Base().Add(e.At)) {
 			t.Errorf("took %v until %v", e.Took, e.At)

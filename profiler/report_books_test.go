@@ -19,12 +19,14 @@ func TestNothingIsKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- p.Run(ctx) }()
 		synctest.Wait()
 		flow := p.Workflow("orders")
 		const n = 20_000
+
 		for i := range n {
 			_ = flow.Do(ctx, fmt.Sprint("m", i), func(context.Context) error { return errors.New("no") })
 			if i%100 == 0 {
@@ -33,6 +35,7 @@ func TestNothingIsKept(t *testing.T) {
 				}
 			}
 		}
+
 		cancel()
 		if err := <-done; err != nil {
 			t.Fatal(err)
@@ -40,6 +43,7 @@ func TestNothingIsKept(t *testing.T) {
 		if heard := p.Stats().Events; heard != n {
 			t.Errorf("%d events, want %d", heard, n)
 		}
+
 		zero := func(name string, events []Event) {
 			for _, e := range events[:cap(events)] {
 				if e != (Event{}) {
@@ -47,6 +51,7 @@ func TestNothingIsKept(t *testing.T) {
 				}
 			}
 		}
+
 		for i := range p.shards {
 			sh := &p.shards[i]
 			if len(sh.failed) == 0 || len(sh.failed) > maxFailed || len(sh.open) != 0 {
@@ -55,6 +60,7 @@ func TestNothingIsKept(t *testing.T) {
 			zero("a shard", sh.buf)
 			zero("a shard's spare", sh.spare)
 		}
+
 		for _, q := range p.queues {
 			zero("a queue", q.queue)
 			zero("a queue's spare", q.spare)
@@ -79,6 +85,7 @@ func TestEndTwiceForWantOfRoom(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		flow, check := p.Workflow("orders"), p.Service("check")
 		ctx, _ := flow.Begin(context.Background(), "m")
 		for range 2 * minBuffer {
@@ -89,6 +96,7 @@ func TestEndTwiceForWantOfRoom(t *testing.T) {
 		for range 2 {
 			go span.End(nil)
 		}
+
 		synctest.Wait()
 		p.shard("m").swapBuffers(false)
 		synctest.Wait()

@@ -43,9 +43,11 @@ func TestOnceAwaitsARecentEnd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			go func() { _ = p.Run(t.Context()) }()
 			synctest.Wait()
 			id, nothing := "", func(context.Context) error { return nil }
+
 			for _, drain := range drainsAfter {
 				id += "m"
 				if _ = p.Workflow("orders").Do(t.Context(), id, nothing); drain {
@@ -53,6 +55,7 @@ func TestOnceAwaitsARecentEnd(t *testing.T) {
 					synctest.Wait()
 				}
 			}
+
 			again := make(chan error, 1)
 			go func() { again <- p.Workflow("orders", profiler.Once()).Do(t.Context(), id, nothing) }()
 			synctest.Wait()

@@ -59,6 +59,7 @@ func TestFence(t *testing.T) {
 					flow, publish := p.Workflow("orders"), p.Producer("publish", profiler.Fence())
 					var ran context.Context
 					var err error
+
 					_ = flow.Do(t.Context(), "m1", func(ctx context.Context) error {
 						err = way.run(publish, ctx, func(ctx context.Context) error {
 							if way.name == "Begin" && ctx.Err() != nil {
@@ -72,6 +73,7 @@ func TestFence(t *testing.T) {
 						})
 						return nil
 					})
+
 					flush(t, p)
 					if (ran != nil) != (test.want == nil) {
 						t.Errorf("ran: %v", ran != nil)
@@ -82,6 +84,7 @@ func TestFence(t *testing.T) {
 					if want := []string{"m1 orders PRODUCER publish"}; !slices.Equal(f.asked, want) {
 						t.Errorf("asked %q, want %q", f.asked, want)
 					}
+
 					if test.name == "agrees" && ran.Value(key{}) != "guard" {
 						t.Error("it did not run with the Fencer's context")
 					}
@@ -155,6 +158,7 @@ func TestFenceWaits(t *testing.T) {
 		publish, check := p.Producer("publish", profiler.Fence()), p.Service("check")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
+
 		_ = p.Workflow("orders").Do(ctx, "m1", func(ctx context.Context) error {
 			done := make(chan error, 1)
 			go func() { done <- publish.Do(ctx, "", forbidden) }()
@@ -164,6 +168,7 @@ func TestFenceWaits(t *testing.T) {
 			if time.Since(before) != 0 {
 				t.Error("another step waited")
 			}
+
 			if err := <-done; !errors.Is(err, context.DeadlineExceeded) || time.Since(before) != time.Minute {
 				t.Errorf("error %v after %v", err, time.Since(before))
 			}
@@ -183,6 +188,7 @@ func TestEndWhileFenceIsAsked(t *testing.T) {
 			<-answer
 			return ctx, nil
 		}}
+
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{f}})
 		synctest.Wait()
 		flow := p.Workflow("orders", profiler.Fence())
@@ -193,6 +199,7 @@ func TestEndWhileFenceIsAsked(t *testing.T) {
 			_, err := first.Fence(t.Context())
 			asked <- err
 		}()
+
 		synctest.Wait()
 		first.End(nil)
 		answer <- struct{}{}
@@ -202,6 +209,7 @@ func TestEndWhileFenceIsAsked(t *testing.T) {
 		if open := p.Stats().Open; open != 1 {
 			t.Errorf("%d messages are open, want 1", open)
 		}
+
 		second.End(nil)
 		flush(t, p)
 	})

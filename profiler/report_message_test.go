@@ -67,11 +67,13 @@ func TestMessageEnds(t *testing.T) {
 					}
 					return ctx, nil
 				}}
+
 				p := start(t, profiler.Config{Plugins: []profiler.Plugin{&f.tape, asks{f}}})
 				synctest.Wait()
 				test.do(p.Workflow("orders"), p.Producer("publish", profiler.Fence()))
 				flush(t, p)
 				var got []string
+
 				for _, e := range f.events {
 					if e.Phase != profiler.Started && (e.Message != 0 || e.Parent == 0) {
 						line := fmt.Sprint(e.Order, " ", e.Phase)
@@ -81,6 +83,7 @@ func TestMessageEnds(t *testing.T) {
 						got = append(got, line)
 					}
 				}
+
 				if got := strings.Join(got, ", "); got != test.want {
 					t.Errorf("ends %s; want %s", got, test.want)
 				}
@@ -132,6 +135,7 @@ func TestNoRoomForStart(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			flow, check, publish := p.Workflow("orders"), p.Service("check"), p.Producer("publish", profiler.Fence())
 			one := profiler.Span{}
 			if first {
@@ -140,6 +144,7 @@ func TestNoRoomForStart(t *testing.T) {
 			for range 100 {
 				_ = check.Do(t.Context(), "m1", work(nil))
 			}
+
 			_ = flow.Do(t.Context(), "m1", func(ctx context.Context) error {
 				one.End(nil)
 				if first {
@@ -147,6 +152,7 @@ func TestNoRoomForStart(t *testing.T) {
 				}
 				return publish.Do(ctx, "", work(nil))
 			})
+
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			if err := p.Run(ctx); err != nil {
@@ -180,6 +186,7 @@ func TestFencerHearsEnds(t *testing.T) {
 		synctest.Wait()
 		flow, check, publish := p.Workflow("orders"), p.Service("check"), p.Producer("publish", profiler.Fence())
 		const n = 20_000
+
 		for i := range n {
 			_ = flow.Do(t.Context(), fmt.Sprint("m", i), func(ctx context.Context) error {
 				for range 5 {
@@ -192,11 +199,13 @@ func TestFencerHearsEnds(t *testing.T) {
 			})
 			time.Sleep(10 * time.Microsecond)
 		}
+
 		flush(t, p)
 		ended := map[string]bool{}
 		for _, e := range s.events {
 			ended[e.ID] = ended[e.ID] || e.Step == flow && e.Phase == profiler.Completed
 		}
+
 		for id, ended := range ended {
 			if !ended {
 				t.Errorf("%s began and did not end", id)

@@ -54,6 +54,7 @@ func TestPanic(t *testing.T) {
 				synctest.Wait()
 				flow, check := p.Workflow("orders"), p.Service("check")
 				value := errors.New("boom")
+
 				func() {
 					defer func() {
 						if got := recover(); got != value {
@@ -65,6 +66,7 @@ func TestPanic(t *testing.T) {
 						return way.run(check, ctx, func(context.Context) error { panic(value) })
 					})
 				}()
+
 				if s := p.Stats(); s.Open != 0 {
 					t.Errorf("%d messages are in flight, want 0", s.Open)
 				}
@@ -104,6 +106,7 @@ func TestUncaughtPanic(t *testing.T) {
 		_ = p.Workflow("orders").Do(context.Background(), "m1", breaks)
 		t.Fatal("the panic did not end the program") // and no child of a child
 	}
+
 	cmd := exec.Command(os.Args[0], "-test.run=^TestUncaughtPanic$")
 	cmd.Env = append(os.Environ(), "PROFILER_TEST_PANIC=1")
 	out, err := cmd.CombinedOutput()
@@ -111,6 +114,7 @@ func TestUncaughtPanic(t *testing.T) {
 	if !errors.As(err, &exit) || exit.ExitCode() != 2 {
 		t.Fatalf("the program ended with %v, want exit status 2", err)
 	}
+
 	for _, want := range []string{"panic: boom", "profiler_test.breaks(", "misuse_test.go:"} {
 		if !bytes.Contains(out, []byte(want)) {
 			t.Errorf("the trace does not show %q:\n%s", want, out)
@@ -129,12 +133,14 @@ func TestGoexit(t *testing.T) {
 				synctest.Wait()
 				flow, check := p.Workflow("orders"), p.Service("check")
 				ended := make(chan struct{})
+
 				go func() {
 					defer close(ended)
 					_ = way.run(flow, t.Context(), func(ctx context.Context) error {
 						return way.run(check, ctx, func(context.Context) error { time.Sleep(time.Millisecond); runtime.Goexit(); return nil })
 					})
 				}()
+
 				<-ended
 				flush(t, p)
 				wantLines(t, tp, "m1 1/0 1 orders started", "m1 2/1 1 check exited", "m1 1/0 1 orders exited")
@@ -161,6 +167,7 @@ func TestEndInDeferredFunction(t *testing.T) {
 				p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}})
 				synctest.Wait()
 				flow := p.Workflow("orders")
+
 				go func() {
 					defer func() { _ = recover() }()
 					var err error
@@ -168,6 +175,7 @@ func TestEndInDeferredFunction(t *testing.T) {
 					defer func() { span.End(&err) }()
 					test.how()
 				}()
+
 				synctest.Wait()
 				flush(t, p)
 				wantLines(t, tp, test.want)
@@ -234,6 +242,7 @@ func TestPayload(t *testing.T) {
 				p := start(t, test.cfg)
 				synctest.Wait()
 				body := bytes.Clone(test.body)
+
 				handle := profiler.Wrap(p.Workflow("orders"), func(ctx context.Context, n note) error {
 					if msg, _ := profiler.From(ctx); !bytes.Equal(msg.Payload, test.want) {
 						t.Errorf("the context has a payload of %d bytes, want %d", len(msg.Payload), len(test.want))
@@ -241,6 +250,7 @@ func TestPayload(t *testing.T) {
 					clear(n.body) // the copy is ours
 					return errors.New("no")
 				})
+
 				_ = handle(t.Context(), note{"m1", body})
 				flush(t, p)
 				if len(tp.events) != 1 || tp.events[0].Phase != profiler.Failed {
@@ -249,6 +259,7 @@ func TestPayload(t *testing.T) {
 				if got := tp.events[0].Detail; !bytes.Equal(got.Payload, test.want) || got.Err != "no" {
 					t.Errorf("heard of %d bytes and %q, want %d bytes and \"no\"", len(got.Payload), got.Err, len(test.want))
 				}
+
 				if got := p.Stats().Payloads; got != test.payloads {
 					t.Errorf("%d payloads were too long, want %d", got, test.payloads)
 				}
@@ -265,17 +276,20 @@ func TestEmptyID(t *testing.T) {
 		synctest.Wait()
 		flow, check := p.Workflow("orders"), p.Service("check")
 		var ids []string
+
 		for range 2 {
 			_ = flow.Do(t.Context(), "", func(ctx context.Context) error {
 				ids = append(ids, profiler.ID(ctx))
 				return check.Do(ctx, "", work(nil))
 			})
 		}
+
 		_ = check.Do(t.Context(), "", work(nil))
 		flush(t, p)
 		if !strings.HasPrefix(ids[0], "unnamed-") || ids[0] == ids[1] {
 			t.Errorf("the ids are %q; want two that differ", ids)
 		}
+
 		per := perMessage(tp.lines())
 		for _, id := range ids {
 			if got := len(per[id]); got != 3 {
@@ -285,6 +299,7 @@ func TestEmptyID(t *testing.T) {
 		if got := len(tp.events); got != 7 {
 			t.Errorf("heard %d events, want 7", got)
 		}
+
 		if got := p.Stats().Unnamed; got != 2 {
 			t.Errorf("%d unnamed, want 2", got)
 		}
@@ -306,6 +321,7 @@ func TestSameIDTwice(t *testing.T) {
 		if !p.Running("m1") {
 			t.Error("the message has ended with the first of its two workflows")
 		}
+
 		_ = check.Do(ctx2, "", work(nil))
 		two.End(nil)
 		flush(t, p)
@@ -329,6 +345,7 @@ func TestNeverEnds(t *testing.T) {
 		_, first := flow.Begin(t.Context(), "m1")
 		flow.Begin(t.Context(), "m2")
 		ran := false
+
 		err := flow.Do(t.Context(), "m3", func(ctx context.Context) error {
 			ran = true
 			if got := profiler.ID(ctx); got != "m3" {
@@ -339,16 +356,19 @@ func TestNeverEnds(t *testing.T) {
 			}
 			return publish.Do(ctx, "", work(nil))
 		})
+
 		if !ran || !errors.Is(err, profiler.ErrUntold) {
 			t.Errorf("ran: %v, error %v; want ErrUntold from the fenced step", ran, err)
 		}
 		if s := p.Stats(); s.Open != 2 || s.Untold != 1 {
 			t.Errorf("%d in flight, %d untold; want 2 and 1", s.Open, s.Untold)
 		}
+
 		first.End(nil)
 		if err := flow.Do(t.Context(), "m3", func(ctx context.Context) error { return publish.Do(ctx, "", work(nil)) }); err != nil {
 			t.Errorf("with room again: %v", err)
 		}
+
 		flush(t, p)
 		if got := len(perMessage(tp.lines())["m2"]); got != 1 || !p.Running("m2") {
 			t.Errorf("heard %d events of the message that never ends; in flight: %v", got, p.Running("m2"))
@@ -368,6 +388,7 @@ func TestEndTwice(t *testing.T) {
 		_, a := check.Begin(ctx, "")
 		again := a
 		a.End(nil)
+
 		_, b := check.Begin(ctx, "")
 		again.End(nil) // not b's end
 		one.End(nil)
@@ -375,6 +396,7 @@ func TestEndTwice(t *testing.T) {
 		if !p.Running("m1") {
 			t.Error("the second end of one span ended another")
 		}
+
 		b.End(nil)
 		two.End(nil)
 		flush(t, p)
@@ -390,11 +412,13 @@ func TestOddErrors(t *testing.T) {
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}})
 		synctest.Wait()
 		flow := p.Workflow("orders")
+
 		for i, err := range []error{(*oddError)(nil), errors.New(""), errors.New(strings.Repeat("é", 10_000))} {
 			if got := flow.Do(t.Context(), fmt.Sprint("m", i), work(err)); got != err {
 				t.Errorf("the error became %v", got)
 			}
 		}
+
 		flush(t, p)
 		for _, e := range tp.events {
 			want := map[string]string{
@@ -406,6 +430,7 @@ func TestOddErrors(t *testing.T) {
 				t.Errorf("%s %v: %q, want %q", e.ID, e.Phase, e.Detail.Err, want)
 			}
 		}
+
 		if len(tp.events) != 3 {
 			t.Errorf("heard %d events, want 3", len(tp.events))
 		}
@@ -423,6 +448,7 @@ func TestAfterRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	flow, check := p.Workflow("orders"), p.Service("check")
 	ctx, span := flow.Begin(t.Context(), "m1") // before Run: heard later
 	stopped, cancel := context.WithCancel(t.Context())
@@ -431,6 +457,7 @@ func TestAfterRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLines(t, tp, "m1 1/0 1 orders started")
+
 	if err := check.Do(ctx, "", work(errors.New("no"))); err == nil || err.Error() != "no" {
 		t.Errorf("the error became %v", err)
 	}
@@ -441,6 +468,7 @@ func TestAfterRun(t *testing.T) {
 	if err := p.Flush(t.Context()); !errors.Is(err, profiler.ErrNotRunning) {
 		t.Errorf("Flush: %v", err)
 	}
+
 	if err := p.Run(t.Context()); err == nil {
 		t.Error("Run ran twice")
 	}

@@ -26,6 +26,7 @@ func TestNoAllocations(t *testing.T) {
 	wrapped := profiler.Wrap(check, func(context.Context, *note) error { return nil })
 	m := &note{id: "m1"}
 	var none *profiler.Step
+
 	for _, test := range []struct {
 		name string
 		step func()
@@ -51,6 +52,7 @@ func TestDisabled(t *testing.T) {
 		if s != nil || s.Name() != "" || s.Instance() != "" || s.Kind() != 0 || s.Fenced() || s.String() != "none" {
 			t.Errorf("a nil profiler made %v", s)
 		}
+
 		for _, way := range ways {
 			want := errors.New("no")
 			if err := way.run(s, t.Context(), func(ctx context.Context) error {
@@ -62,9 +64,11 @@ func TestDisabled(t *testing.T) {
 				t.Errorf("%s: error %v", way.name, err)
 			}
 		}
+
 		_, span := s.BeginPayload(t.Context(), "m1", nil)
 		span.End(nil)
 	}
+
 	if p.Stats() != (profiler.Stats{}) || p.Flush(t.Context()) != nil || p.Running("m1") {
 		t.Error("a nil profiler does something")
 	}
@@ -78,6 +82,7 @@ func TestStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, test := range []struct {
 		step *profiler.Step
 		kind profiler.Kind
@@ -93,6 +98,7 @@ func TestStep(t *testing.T) {
 			t.Errorf("%v, want %s", test.step, test.text)
 		}
 	}
+
 	s := p.Producer("out", profiler.Fence(), profiler.Instance("queue-7"), profiler.Nest())
 	if !s.Fenced() || s.Instance() != "queue-7" {
 		t.Errorf("fenced %v, instance %q", s.Fenced(), s.Instance())

@@ -28,14 +28,17 @@ func TestJournalKeepsItsBytes(t *testing.T) {
 			{Name: "ship", ID: "2", Tries: 1},
 		},
 	}
+
 	if b := want.Append(nil); string(b) != storedJournal {
 		t.Errorf("got %q", b)
 	}
+
 	for _, later := range []string{"", "fields of a later release"} {
 		if got, err := ParseJournal([]byte(storedJournal + later)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v", got, err)
 		}
 	}
+
 	for n := range len(storedJournal) {
 		if _, err := ParseJournal([]byte(storedJournal[:n])); err == nil {
 			t.Errorf("the first %d bytes are accepted", n)

@@ -61,6 +61,7 @@ func TestMalformedLinesAreRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want an error with %q", tt.text, err, tt.want)
 		}
 	}
+
 	if _, err := ParseLine(append(lineOf(`renew|7||""|""|""|""|0|`), '!')); err == nil {
 		t.Error("a payload need not be base64")
 	}

@@ -68,16 +68,19 @@ func (s *scene) call(c command) string {
 	if err != nil {
 		parts[0] = describeError(err)
 	}
+
 	add := func(has bool, text string) {
 		if has {
 			parts = append(parts, text)
 		}
 	}
+
 	add(a.Begun, "begun")
 	for _, r := range a.Results {
 		add(r.Error == "", describeResult(r))
 		add(r.Error != "", r.Name+" failed with "+r.Error)
 	}
+
 	for _, due := range a.Due {
 		add(!due.Suspect, due.ID)
 		add(due.Suspect, "suspect "+due.ID)

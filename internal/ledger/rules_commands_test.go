@@ -208,6 +208,7 @@ func (s *scene) useStore(c command) string {
 	store, o := s.store, c.options
 	store.Lock()
 	defer store.Unlock()
+
 	switch c.verb {
 	case "store":
 		store.state = c.word(0)

@@ -38,11 +38,13 @@ func runTables(t *testing.T, long bool) {
 	if len(files) == 0 {
 		t.Fatal("there are no tables")
 	}
+
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		first := 1
 		for paragraph := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 			lines := strings.Split(paragraph, "\n")

@@ -141,10 +141,12 @@ func TestEndsOfParallelEffectsShareAWrite(t *testing.T) {
 					p.Call.Op, p.Call.Mode = ledger.OpEffectEnd, ledger.Completed
 					s.Post(p.Call)
 				}
+
 				tt.then(s)
 				if n := store.writes.Load(); n != 1 {
 					t.Errorf("%d writes, want 1", n)
 				}
+
 				for i, e := range c.Records()[0].Effects[:tt.ends] {
 					if e.State != ledger.EffectCompleted {
 						t.Fatalf("the end of the effect %d is not written", i)

@@ -17,6 +17,7 @@ func playStory(script string) *Record {
 		name, outcome, ends := strings.Cut(word, ":")
 		text = strings.ReplaceAll(text, "_", " ")
 		kind := map[byte]string{'+': producer, '~': "service"}[name[0]]
+
 		switch {
 		case name == "begin":
 			if r.EncodedStory == nil && len(r.Steps) > 0 {
