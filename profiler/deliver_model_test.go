@@ -89,6 +89,12 @@ func newWorld(t *testing.T, seed uint64) *world {
 		}
 		return nil
 	}}
+	t.Cleanup(func() {
+		if err := ledger.CheckTransitions(); err != nil {
+			t.Error(err)
+		}
+	})
+
 	w.takeOver(false)
 	return w
 }

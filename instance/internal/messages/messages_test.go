@@ -36,6 +36,8 @@ type master struct {
 
 func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 	m, yes := &master{t: t}, func() bool { return true }
+	t.Cleanup(func() { m.must(ledger.CheckTransitions()) })
+
 	cfg := cache.Config{Cluster: "test", Bind: netip.MustParseAddrPort("127.0.0.1:0"), SocketTimeout: time.Minute}
 	for _, option := range options {
 		option(&cfg)
