@@ -128,7 +128,7 @@ func (s *recordReader) scanField() bool {
 	closing := s.findSingleQuote(opening + 1)
 	isWhole := closing < len(s.lines.text) && s.endsField(s.skipBlanks(closing+1))
 	switch {
-	case isPadded && (!isWhole || s.isDittoMark(opening, closing)):
+	case isPadded && (!isWhole || s.wouldSwallowRows(opening, closing)):
 		s.scanPlain()
 	case isWhole:
 		s.addQuoted(opening, closing)
@@ -193,20 +193,32 @@ func (s *recordReader) findSingleQuote(offset int) int {
 	return offset
 }
 
-// isDittoMark reports whether the opening quote is alone in its field, and the two quotes stand in different lines that
-// are each a complete row. Reading them as one value would swallow rows.
-func (s *recordReader) isDittoMark(opening, closing int) bool {
+// wouldSwallowRows reports whether a line between two quotes is a complete row, or both of their own lines are. The
+// quotes are then unrelated, like two ditto marks, or an unclosed quote and an inch mark.
+func (s *recordReader) wouldSwallowRows(opening, closing int) bool {
 	text := s.lines.text
 	lastBreak := bytes.LastIndexByte(text[opening:closing], '\n')
-	isAlone := s.endsField(s.skipBlanks(opening + 1))
-	if s.width == 0 || lastBreak < 0 || !isAlone {
+	if s.width == 0 || lastBreak < 0 {
 		return false
 	}
 
-	restOfFirst := text[opening:s.lines.endOfLine(opening)]
-	firstWidth := len(s.spans) + 1 + bytes.Count(restOfFirst, []byte{s.separator})
-	last, _ := splitText(text[opening+lastBreak+1:s.lines.endOfLine(closing)], s.separator)
-	return firstWidth == s.width && len(last) == s.width
+	separator := []byte{s.separator}
+	secondLine := s.lines.endOfLine(opening)
+	lastLine := opening + lastBreak + 1
+	for line := range bytes.Lines(text[secondLine:lastLine]) {
+		if bytes.Count(line, separator)+1 == s.width {
+			return true
+		}
+	}
+
+	// The first line may be too wide, because a value is often quoted for the separators in it.
+	firstWidth := len(s.spans) + 1 + bytes.Count(text[opening:secondLine], separator)
+	if firstWidth < s.width {
+		return false
+	}
+
+	last, _ := splitText(text[lastLine:s.lines.endOfLine(closing)], s.separator) // A text without fields is no row.
+	return len(last) >= s.width && areBlank(last[s.width:])
 }
 
 // skipBlanks returns the offset behind the spaces and tabs at this offset. A tab that separates fields is no blank.

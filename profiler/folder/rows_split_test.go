@@ -12,7 +12,8 @@ func TestBlanksAroundQuotes(t *testing.T) {
 		{"before and after", head + " \"a, b\"\t,\t\" 4\" \n", []string{"a, b| 4"}},
 		{"in the header", " \"item\" ; \"price\"\ncup;4\n", []string{"cup|4"}},
 		{"several lines", head + "cup, \"4\n\nnet\" \npot\n", []string{"cup|4\n\nnet", "line 5: the row has too few"}},
-		{"lines that look like rows", head + "cup, \"4\nnet, each\"\n", []string{"cup|4\nnet, each"}},
+		{"only the last line is like a row", head + " \"big\ncup\",4\n", []string{"big\ncup|4"}},
+		{"lines that are wider than rows", head + "cup, \"4\na,b,c\nd,e,f\"\n", []string{"cup|4\na,b,c\nd,e,f"}},
 		{"tabs that separate", "a\titem\tb\tprice\n\t\"cup\"\t\t4\n", []string{"cup|4"}},
 		{"quoted separators", head + "cup, \"" + commas + "\"\n", []string{"cup|" + commas}},
 	})
@@ -33,6 +34,23 @@ func TestTypedQuotesStay(t *testing.T) {
 			"not closed within the limit", head + "4, \"cup\n5," + long + "\n6," + long + "\n7,pan\n",
 			[]string{` "cup|4`, long + "|5", long + "|6", "pan|7"},
 		},
+	})
+}
+
+// A quote that was never closed must not pair with an inch mark below it. Release 0.9.0 yields the rows between them.
+func TestForgottenQuoteSwallowsNoRow(t *testing.T) {
+	const (
+		head    = "price,item\n"
+		tooMany = "line 2: the row has too many"
+	)
+	checkRowsCases(t, Format{}, []rowsCase{
+		{"next row", head + "4, \"cup\n6,pan 9\"\n", []string{` "cup|4`, `pan 9"|6`}},
+		{"later row", head + "4, \"cup\n5,pot\n6,pan 9\"\n", []string{` "cup|4`, "pot|5", `pan 9"|6`}},
+		{"separator in the value", head + "4, \"cup, big\n6,pan 9\"\n", []string{tooMany, `pan 9"|6`}},
+	})
+	checkRowsCases(t, Format{Ragged: true}, []rowsCase{
+		{"short rows", "price,item,note\n4, \"cup\n5,pot,new\n6,pan 9\"\n", []string{` "cup|4`, "pot|5", `pan 9"|6`}},
+		{"trailing separators", head + "4, \"cup,\n6,pan 9\",\n", []string{` "cup|4`, `pan 9"|6`}},
 	})
 }
 
