@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/test/findings"
@@ -84,6 +85,27 @@ func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 		got := withFlags(cmd.Root(), "interlok-ha "+c.line, flagsFor(cmd, s, c.local, c.on))
 		if want := "interlok-ha " + c.want; got != want {
 			t.Errorf("beside %v the command is %q, want %q", c.local, got, want)
+		}
+	}
+}
+
+func TestDoctorShowsPartsOnlyOnATerminal(t *testing.T) {
+	r := doctorResult{
+		Checks: doctor.Checks{
+			{Name: "key", Result: doctor.Failed, Text: "it is unreadable", Remedy: "run chown ha /my key"},
+			{Name: "lease", Result: doctor.Warning, Text: "old words"},
+		},
+		Findings: []admin.Finding{{Code: admin.AdviceLeaseShort, Text: "old words", Summary: "New words."}},
+	}
+
+	for columns, want := range map[int]string{
+		0:  "it is unreadable; run chown ha /my key\nwarn  lease  old words\n",
+		80: "\n          chown ha '/my key'\nwarn  [lease-short] New words.\n",
+	} {
+		out := &screen.Page{Columns: columns}
+		r.print(out)
+		if got := out.String(); !strings.HasSuffix(got, want) {
+			t.Errorf("with %d columns doctor prints %q, want it to end with %q", columns, got, want)
 		}
 	}
 }

@@ -97,10 +97,11 @@ func closedExamples() []admin.Finding {
 
 func sourceExamples() []admin.Finding {
 	const folder = ledger.FolderScheme + "/srv/feeds"
+	const grown = "day.csv has changed after it was delivered; send what the receiver lacks as a new file"
 	var f Findings
 	for _, s := range []ledger.Source{
 		{Workflow: "feeds", Brokers: folder, Mode: ledger.Failed, Error: "permission denied"},
-		{Workflow: "feeds", Brokers: folder, Mode: ledger.Reading, Advice: "day.csv has changed after it was done"},
+		{Workflow: "feeds", Brokers: folder, Mode: ledger.Reading, Advice: grown},
 		{Workflow: "orders", Brokers: "kafka:9092", Mode: ledger.Failed, Error: "connection refused"},
 		{Workflow: "orders", Brokers: "kafka:9092", Mode: ledger.Absent, Error: "the topic orders does not exist"},
 		{Workflow: "orders", Mode: ledger.Reading, Advice: "the consumer on the server has the filter orders.eu"},

@@ -45,9 +45,11 @@ func inspect(d *finding.Draft, t target) { d.Remedy("Check what it has done so f
 func askReceiver(d *finding.Draft, doubt ledger.Doubt) {
 	d.If(doubt.Effect != "").
 		Explain("The effect %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
-		Remedy("Before you undo anything, ask the system that %.64q calls whether it has seen the idempotency "+
-			"key %s.", doubt.Effect, doubt.EffectKey)
+		Remedy("Before you undo anything, ask the receiver of %.64q whether it has seen the idempotency key %s.",
+			doubt.Effect, doubt.EffectKey)
 }
+
+const noUpload = "Do not upload the file again, because all its rows would be sent twice."
 
 // resend says how a message that is open to deliveries gets its next one.
 func resend(d *finding.Draft, t target) {
@@ -57,8 +59,7 @@ func resend(d *finding.Draft, t target) {
 	case t.source.origin == ledger.FromRequest:
 		d.Remedy("To finish it, have its caller repeat the request with the same idempotency key.")
 	case t.path() != "":
-		d.Remedy("To finish it, let the service poll its folder. Do not upload the file again, " +
-			"because all its rows would be sent twice.")
+		d.Remedy("To finish it, let the service poll its folder. " + noUpload)
 	default:
 		d.Remedy("To finish it, have its source send it again with the same id.")
 	}
@@ -88,7 +89,7 @@ func retry(d *finding.Draft, t target) {
 		d.Remedy("With Watermill, then move it from the poison topic back to its own topic. " +
 			"NATS normally redelivers it by itself.")
 	case t.source.origin == ledger.FromProgram:
-		d.Remedy("Unless the program calls Resume, then have its source send it again with the same id.")
+		d.Remedy("Then have its source send it again with the same id, unless the program calls Resume.")
 	default:
 		resend(d, t)
 	}
@@ -96,8 +97,8 @@ func retry(d *finding.Draft, t target) {
 
 // retryFile says where to correct a file, and how to retry it.
 func retryFile(d *finding.Draft, t target) {
-	d.Remedy("If the file is wrong, edit it in place: %q, beside the folder \"in\". Neither add nor delete rows. "+
-		"Do not upload it again, because all its rows would be sent twice.", t.path()).
+	d.Remedy("If the file is wrong, edit it in place: %q, beside the folder \"in\". Change only the failed rows, "+
+		"and neither add nor delete any. %s", t.path(), noUpload).
 		Remedy("Then retry it. Only the rows that are not done are sent.").
 		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
 
@@ -110,15 +111,16 @@ func retryFile(d *finding.Draft, t target) {
 // rewindKafka says how Kafka delivers a record again. Only the description of one message has all the steps.
 func rewindKafka(d *finding.Draft, t target) {
 	if !t.isShown {
-		d.Remedy("If the consumer has moved past it, rewind its Kafka partition. Its details list the steps, " +
-			"so read them first.")
+		d.Remedy("If the consumer has moved past it, rewind its Kafka partition. For the steps, " +
+			"show the message before you retry it.")
 		return
 	}
 
 	d.Remedy("If the consumer has moved past it, stop the service to rewind its Kafka partition.").
 		Risk("The service is down until you resume it.").
 		Run("each slave, and then on the master", "interlok-ha drain --force").
-		Remedy("Wait 45 s, and reset the offset. You need the broker and the consumer group of the service.").
+		Remedy("Wait 45 s, and reset the offset. First set the shell variables BROKER and GROUP to the service's " +
+			"values.").
 		Risk("Later records run again if the cluster has forgotten them.")
 
 	if id := kafkaID.FindStringSubmatch(idOf(t.Key, t.Workflow)); id != nil && t.source.stamp != "" {
