@@ -224,7 +224,7 @@ func (s *trial) wantLogged(text string, want int) {
 
 func (s *trial) awaitReport(mode ledger.Mode, text string) {
 	s.t.Helper()
-	s.await("the consumer reports: "+mode+" "+text, func() bool {
+	s.await("the consumer reports: "+string(mode)+" "+text, func() bool {
 		return slices.ContainsFunc(s.ledger.Sources(), func(r ledger.Source) bool {
 			return r.Mode == mode && strings.Contains(r.Error, text) && strings.Contains(r.Brokers, "127.0.0.1:")
 		})
