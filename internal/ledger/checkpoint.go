@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
@@ -68,6 +69,31 @@ func ParseCheckpoint(stored []byte) (*Checkpoint, error) {
 		previous = part.Number()
 	}
 	return p, nil
+}
+
+// encode returns what json.Marshal would, at a fraction of the cost. Each write of a message with parts calls it.
+func (p *Checkpoint) encode() []byte {
+	name, _ := json.Marshal(p.Name) // A string can always be encoded.
+	b := make([]byte, 0, 100+len(name)+32*len(p.Open))
+	b = append(append(b, `{"name":`...), name...)
+	b = strconv.AppendUint(append(b, `,"last":`...), p.Last, 10)
+	b = strconv.AppendUint(append(b, `,"sum":`...), p.Sum, 10)
+
+	b = append(b, `,"open":[`...)
+	for i, part := range p.Open {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = strconv.AppendUint(append(b, '['), part.Number(), 10)
+		b = strconv.AppendUint(append(b, ','), part.Digest(), 10)
+		b = append(b, ']')
+	}
+
+	b = strconv.AppendUint(append(b, `],"repeated":`...), p.Repeated, 10)
+	if p.Ended {
+		b = append(b, `,"ended":true`...)
+	}
+	return append(b, '}')
 }
 
 // Find returns the position of a part in Open.
