@@ -2,6 +2,7 @@ package profiler_test
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -22,5 +23,22 @@ func TestEachStopsWhenItsRejectedPartsHaveHalfOfTheBytes(t *testing.T) {
 		})
 		j.wantEnd(err, "permanent stopped before part 5")
 		j.wantParts("0 done, 0 open, 4 rejected, 0 repeated")
+	})
+}
+
+func TestPartThatEndsItsGoroutineStopsNoOther(t *testing.T) {
+	exitAtC := func(_ context.Context, _, row string) error {
+		if row == "c" {
+			runtime.Goexit()
+		}
+		return nil
+	}
+
+	withFileJob(t, func(j *fileJob) {
+		err := j.handle(func(ctx context.Context) error {
+			return profiler.Each(ctx, "post", wordsOf("a b c d e f"), 2, exitAtC)
+		})
+		j.wantEnd(err, "ordinary part 3")
+		j.wantParts("5 done, 1 open, 0 rejected, 0 repeated")
 	})
 }
