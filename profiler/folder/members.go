@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// startTime is how long a program may take between its calls of Consume for one folder.
-const startTime = 10 * time.Second
-
 // members has the calls of Consume that run in this program. Several can share a folder or a workflow.
 var members struct {
 	sync.Mutex // guards all, and the changing fields of each member
@@ -63,40 +60,11 @@ func (m *member) leave() {
 	members.all = slices.DeleteFunc(members.all, func(other *member) bool { return other == m })
 }
 
-// owner says which call of Consume has to deliver a claimed or retried file.
-type owner int
-
-const (
-	thisCall owner = iota
-	otherCall
-	// undecided means that the file's call may be about to begin.
-	undecided
-	// nobody means that the folder has several patterns, of which none selects the file.
-	nobody
-)
-
-// ownerOf returns the call whose pattern selects a file. A folder's only pattern also owns the files that it does not
-// select, because an earlier version of the program may have had a wider one.
-func (m *member) ownerOf(name string) owner {
-	if matches(m.pattern, name) {
-		return thisCall
-	}
-
+// patterns returns the member's pattern, and those of the calls that have run beside it on its folder.
+func (m *member) patterns() []string {
 	members.Lock()
 	defer members.Unlock()
-	for pattern := range m.otherPatterns {
-		if matches(pattern, name) {
-			return otherCall
-		}
-	}
-
-	switch {
-	case time.Since(m.joined) < startTime:
-		return undecided
-	case len(m.otherPatterns) > 0:
-		return nobody
-	}
-	return thisCall
+	return slices.AppendSeq([]string{m.pattern}, maps.Keys(m.otherPatterns))
 }
 
 // setLacking records the due files that the member's folder lacks.

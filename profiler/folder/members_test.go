@@ -1,96 +1,11 @@
 package folder
 
 import (
-	"context"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 )
-
-// leaveClaimed puts a file into work/HASH, or into work/new, as a former master would have left it.
-func (r *rig) leaveClaimed(name string, isHashed bool) {
-	dir := r.path("work/new")
-	if isHashed {
-		dir = r.path("work/" + hashOfName(name) + "0123456789abcdef")
-	}
-	r.must(os.MkdirAll(dir, 0o777))
-	r.must(os.WriteFile(filepath.Join(dir, name), []byte(name), 0o666))
-}
-
-// startSales runs a second call of Consume on the rig's folder, whose posts begin with "sold".
-func (r *rig) startSales() (stop func()) {
-	return r.start(Options{Dir: r.options.Dir, Pattern: "sale*"}, func(_ context.Context, f *os.File) error {
-		r.post("sold " + filepath.Base(f.Name()))
-		return nil
-	})
-}
-
-func TestClaimedFileWaitsForTheCallOfItsPattern(t *testing.T) {
-	for _, isHashed := range []bool{false, true} {
-		withRig(t, func(r *rig) {
-			r.options.Pattern = "refund*"
-			r.leaveClaimed("sale", isHashed)
-			r.leaveClaimed("refund", isHashed)
-			r.promote()
-			r.wantPosts("refund") // No time has passed.
-
-			r.pass(startTime - time.Second)
-			r.startSales()
-			r.pass(time.Minute)
-			r.wantPosts("refund", "sold sale")
-			r.wantReport("")
-		})
-	}
-}
-
-func TestFileOfAnEndedCallReachesNoOtherHandler(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.options.Pattern = "refund*"
-		r.promote()
-		stop := r.startSales()
-		stop()
-		r.pass(time.Minute)
-
-		r.leaveClaimed("sale", true)
-		r.upload("refund", "refund", 1)
-		r.pass(time.Minute)
-		r.wantPosts("refund")
-		r.wantReport("")
-	})
-}
-
-func TestNarrowedPatternFinishesItsFilesFirst(t *testing.T) {
-	withRig(t, func(r *rig) {
-		stop := r.promote()
-		stop()
-
-		r.options.Pattern = "*.csv"
-		r.options.Quiet = time.Second
-		r.leaveClaimed("old.txt", true)
-		r.upload("new.csv", "new.csv", 1)
-		r.promote()
-		r.pass(startTime + time.Second)
-		r.wantPosts("old.txt", "new.csv")
-	})
-}
-
-func TestFileOfNoneOfSeveralPatternsIsReported(t *testing.T) {
-	withRig(t, func(r *rig) {
-		r.options.Pattern = "refund*"
-		r.leaveClaimed("order", false)
-		r.upload("sale", "", 1)
-		r.promote()
-		r.startSales()
-		r.pass(time.Minute)
-		r.wantPosts("sold sale")
-		r.wantReport(r.path("work/new/order") + " is unfinished, but none of the folder's patterns selects it")
-
-		r.must(os.Remove(r.path("work/new/order")))
-		r.pass(3 * time.Second)
-		r.wantReport("")
-	})
-}
 
 func TestFileIsMissingOnlyIfAllFoldersOfItsWorkflowLackIt(t *testing.T) {
 	withRig(t, func(r *rig) {

@@ -27,9 +27,15 @@ func (w *worker) nextUnfinished(ctx context.Context) (next *place, mustWait bool
 		return nil, false, err
 	}
 
+	recorded, err := w.tree.recordedPatterns()
+	if err != nil {
+		return nil, false, err
+	}
+	w.tree.recordPatterns(w.member.patterns(), recorded)
+
 	byOwner := map[owner][]unfinishedFile{}
 	for _, file := range slices.Concat(claimed, retried) {
-		owner := w.member.ownerOf(file.name)
+		owner := w.member.ownerOf(file.name, recorded)
 		byOwner[owner] = append(byOwner[owner], file)
 	}
 	w.health.set(findingOwners, w.errUnowned(byOwner[nobody]))
@@ -53,8 +59,8 @@ func (w *worker) errUnowned(files []unfinishedFile) error {
 	if len(files) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the file %s is unfinished, but none of the folder's patterns selects it; widen the Pattern of "+
-		"its handler, or remove the file and cancel its message", w.tree.pathOf(files[0].place))
+	return fmt.Errorf("the file %s is unfinished, but no call of Consume selects it; start the call of its handler, "+
+		"or widen its Pattern, or remove the file and cancel its message", w.tree.pathOf(files[0].place))
 }
 
 // findRetried returns the files in the folder "error" whose messages are due again. It also records the due messages
