@@ -92,8 +92,8 @@ func checkGroup(dir string) error {
 		}
 
 		if obstacle := findPrivateFolder(dir, shared.group); obstacle != "" {
-			return fmt.Errorf("%s; run chgrp -R %d and chmod -R g+rwX on %s, run chmod g+s on it and its folders, "+
-				"and set UMask=0007 for this program", obstacle, shared.group, dir)
+			return fmt.Errorf("%s; run chgrp -R with a group of all masters and chmod -R g+rwX on %s, "+
+				"run chmod g+s on it and its folders, and set UMask=0007 for this program", obstacle, dir)
 		}
 		break
 	}
