@@ -33,7 +33,11 @@ func (e exporter) record(values []string) string {
 	var fields []string
 	for _, value := range values {
 		if e.quotesAll || strings.ContainsAny(value, "\"\n"+e.separator) {
-			value = e.padding + `"` + strings.ReplaceAll(value, `"`, `""`) + `"` + oneOf(e.random, "", e.padding)
+			before := e.padding
+			if strings.HasPrefix(strings.TrimLeft(value, strings.Trim(" \t", e.separator)), e.separator) {
+				before = "" // Behind a blank, this quote could be a ditto mark.
+			}
+			value = before + `"` + strings.ReplaceAll(value, `"`, `""`) + `"` + oneOf(e.random, "", e.padding)
 		}
 		fields = append(fields, value)
 	}

@@ -46,6 +46,8 @@ type recordReader struct {
 	// offset is how much of the lines' text belongs to the current record so far, and spans are its fields.
 	offset int
 	spans  []span
+	// completeLineEnd is where the record's first line ends if that looks like a complete row, and 0 otherwise.
+	completeLineEnd int
 	// isLenient is set in a header, and after a quote that does not begin its field. Such a record was typed by hand.
 	isLenient bool
 	// fields is the memory for the values, which all records share.
@@ -99,6 +101,11 @@ func (s *recordReader) next() (record, error) {
 
 // scanRecord finds the spans of the record with which the lines begin.
 func (s *recordReader) scanRecord() error {
+	s.completeLineEnd = 0
+	if end := s.lines.endOfLine(0); s.looksComplete(s.lines.text[:end]) {
+		s.completeLineEnd = end
+	}
+
 	for len(s.spans) < maxFields {
 		if !s.scanField() {
 			return errOpenQuote
@@ -128,7 +135,7 @@ func (s *recordReader) scanField() bool {
 	closing := s.findSingleQuote(opening + 1)
 	isWhole := closing < len(s.lines.text) && s.endsField(s.skipBlanks(closing+1))
 	switch {
-	case isPadded && (!isWhole || s.wouldSwallowRows(opening, closing)):
+	case isPadded && (!isWhole || s.areUnrelated(opening, closing)):
 		s.scanPlain()
 	case isWhole:
 		s.addQuoted(opening, closing)
@@ -193,8 +200,16 @@ func (s *recordReader) findSingleQuote(offset int) int {
 	return offset
 }
 
-// wouldSwallowRows reports whether a line between two quotes is a complete row, or both of their own lines are. The
-// quotes are then unrelated, like two ditto marks, or an unclosed quote and an inch mark.
+// areUnrelated reports whether two quotes only seem to enclose a value, like two ditto marks, or an unclosed quote and
+// an inch mark.
+func (s *recordReader) areUnrelated(opening, closing int) bool {
+	if closing < s.completeLineEnd {
+		return s.endsField(s.skipBlanks(opening + 1)) // A ditto mark is alone in its field.
+	}
+	return s.wouldSwallowRows(opening, closing)
+}
+
+// wouldSwallowRows reports whether a line between two quotes is a complete row, or both of their own lines are.
 func (s *recordReader) wouldSwallowRows(opening, closing int) bool {
 	text := s.lines.text
 	lastBreak := bytes.LastIndexByte(text[opening:closing], '\n')
@@ -202,23 +217,33 @@ func (s *recordReader) wouldSwallowRows(opening, closing int) bool {
 		return false
 	}
 
-	separator := []byte{s.separator}
 	secondLine := s.lines.endOfLine(opening)
 	lastLine := opening + lastBreak + 1
 	for line := range bytes.Lines(text[secondLine:lastLine]) {
-		if bytes.Count(line, separator)+1 == s.width {
+		if s.looksComplete(line) {
 			return true
 		}
 	}
 
 	// The first line may be too wide, because a value is often quoted for the separators in it.
-	firstWidth := len(s.spans) + 1 + bytes.Count(text[opening:secondLine], separator)
+	firstWidth := len(s.spans) + 1 + bytes.Count(text[opening:secondLine], []byte{s.separator})
 	if firstWidth < s.width {
 		return false
 	}
 
-	last, _ := splitText(text[lastLine:s.lines.endOfLine(closing)], s.separator) // A text without fields is no row.
-	return len(last) >= s.width && areBlank(last[s.width:])
+	last := text[lastLine:s.lines.endOfLine(closing)]
+	if s.looksComplete(last) {
+		return true
+	}
+
+	// The last line may also have quoted or trailing separators.
+	fields, _ := splitText(last, s.separator) // A text without fields is no row.
+	return len(fields) >= s.width && areBlank(fields[s.width:])
+}
+
+// looksComplete reports whether a line has as many fields as the header if its quotes are ignored.
+func (s *recordReader) looksComplete(line []byte) bool {
+	return bytes.Count(line, []byte{s.separator})+1 == s.width
 }
 
 // skipBlanks returns the offset behind the spaces and tabs at this offset. A tab that separates fields is no blank.

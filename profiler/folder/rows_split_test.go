@@ -57,3 +57,13 @@ func TestForgottenQuoteSwallowsNoRow(t *testing.T) {
 func TestPaddedEmptyRowKeepsItsPosition(t *testing.T) {
 	checkRowsCases(t, Format{}, []rowsCase{{"", "item,price\n\"\", \"\"\ncup,4\n", []string{"|", "cup|4"}}})
 }
+
+func TestDittoMarksInSeveralColumns(t *testing.T) {
+	const head = "day,item,price\n"
+	checkRowsCases(t, Format{}, []rowsCase{
+		{"in one row", head + "1, \", \"\n", []string{` "| "`}},
+		{"below another mark", head + "1,cup, \"\n2, \", \"\n", []string{`cup| "`, ` "| "`}},
+		{"a quoted separator is none", head + "1,kettle,30\n2, \", \",4\n", []string{"kettle|30", ", |4"}},
+		{"a short row has none", head + "1, \"cup, big\"\n", []string{"line 2: the row has too few"}},
+	})
+}
