@@ -97,7 +97,7 @@ func (h *header) hasAllNamesIn(fields []string) bool { return h.allNames().isIn(
 func (h *header) hasMostNamesIn(fields []string) bool {
 	all := h.allNames()
 	found := all.positionsIn(fields)
-	delete(found, "")
+	delete(found, all.numberOf(""))
 	return len(found) > len(all.names)/2
 }
 
