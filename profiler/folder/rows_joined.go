@@ -97,14 +97,16 @@ func (h *header) hasAllNamesIn(fields []string) bool { return h.allNames().isIn(
 func (h *header) hasMostNamesIn(fields []string) bool {
 	all := h.allNames()
 	found := all.positionsIn(fields)
-	delete(found, all.numberOf(""))
+	delete(found, "")
 	return len(found) > len(all.names)/2
 }
 
-// allNames returns the set of the header's names.
+// allNames returns the set of the header's names. Those of the first columns identify even a very wide header, and
+// comparing only them bounds the memory.
 func (h *header) allNames() nameSet {
+	const maxCompared = 20_000
 	if h.all.names == nil {
-		h.all = newNameSet(h.names)
+		h.all = newNameSet(h.names[:min(len(h.names), maxCompared)])
 	}
 	return h.all
 }

@@ -11,38 +11,34 @@ const severalPositions = -1
 
 // nameSet has names of columns, as [foldName] returns them.
 type nameSet struct {
-	// names gives each name a number above 0, which takes less memory as a key than the name does.
-	names map[string]int32
+	names map[string]bool
 	// longest is the size of the longest name in bytes.
 	longest int
 }
 
 func newNameSet(names []string) nameSet {
-	set := nameSet{names: make(map[string]int32, len(names))}
-	for i, name := range names {
+	set := nameSet{names: make(map[string]bool, len(names))}
+	for _, name := range names {
 		name = foldName(name)
-		set.names[name] = int32(i + 1)
+		set.names[name] = true
 		set.longest = max(set.longest, len(name))
 	}
 	return set
 }
 
-// numberOf returns the number of a name, or 0 if the set lacks it.
-func (s nameSet) numberOf(name string) int32 { return s.names[foldName(name)] }
-
-// positionsIn returns the index among the fields for each name of the set that they have, by the name's number.
-func (s nameSet) positionsIn(fields []string) map[int32]int32 {
-	positions := make(map[int32]int32, min(len(fields), len(s.names)))
+// positionsIn returns the index among the fields for each name of the set that they have.
+func (s nameSet) positionsIn(fields []string) map[string]int {
+	positions := make(map[string]int, min(len(fields), len(s.names)))
 	for i, field := range fields {
 		if len(trimName(field)) > utf8.UTFMax*s.longest {
 			continue // Folding would copy a field that cannot match.
 		}
 
-		number := s.numberOf(field)
-		if _, isRepeated := positions[number]; isRepeated {
-			positions[number] = severalPositions
-		} else if number > 0 {
-			positions[number] = int32(i)
+		name := foldName(field)
+		if _, isRepeated := positions[name]; isRepeated {
+			positions[name] = severalPositions
+		} else if s.names[name] {
+			positions[name] = i
 		}
 	}
 	return positions
