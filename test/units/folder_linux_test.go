@@ -229,13 +229,15 @@ func TestDoctorWarnsOfAPathBelowAMountPoint(t *testing.T) {
 	m.Write("/etc/fstab", `tmpfs /mnt/local tmpfs defaults
 tmpfs /mnt/my-nas tmpfs _netdev
 tmpfs /mnt/my\040disk tmpfs nofail
+tmpfs /mnt/up tmpfs _netdev
 tmpfs /mnt/auto tmpfs x-systemd.automount
 `)
-	m.Do("sh", "-ec", "mkdir /mnt/hand; mount -t tmpfs tmpfs /mnt/hand; mkdir /mnt/hand/a; ln -s /mnt/hand/a /srv/link")
+	m.Do("sh", "-ec", "mkdir /mnt/up; mount /mnt/up; mkdir /mnt/up/a; ln -s /mnt/up/a /srv/link")
 
 	warning := regexp.MustCompile(`below the mount point (.*?), so`)
 	for entry, want := range map[string]string{
 		"/var/lib/orders":  "",
+		"/root/a":          "", // The machine mounts /root before systemd starts.
 		"/mnt/local/a":     "",
 		"/mnt/my-nas/":     "",
 		"/mnt/my-nas2/a":   "",
@@ -243,8 +245,8 @@ tmpfs /mnt/auto tmpfs x-systemd.automount
 		"-/mnt/my-nas/a":   "/mnt/my-nas",
 		`"/mnt/my disk/a"`: "/mnt/my disk",
 		"/mnt/auto/a":      "/mnt/auto",
-		"/mnt/hand/a":      "/mnt/hand",
-		"/srv/link":        "/mnt/hand",
+		"/mnt/up/a":        "/mnt/up",
+		"/srv/link":        "/mnt/up",
 	} {
 		m.Write(override, "[Service]\nReadWritePaths="+entry+"\n")
 		m.Do("systemctl", "daemon-reload")

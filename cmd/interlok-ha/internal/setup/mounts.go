@@ -3,7 +3,6 @@ package setup
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -58,11 +57,11 @@ func optionalMountAbove(ctx context.Context, path string) string {
 	}
 
 	for dir := path; filepath.IsAbs(dir) && !slices.Contains(systemMounts, dir); dir = filepath.Dir(dir) {
-		exists, isRequired := mountAt(ctx, dir)
-		if !exists {
+		mount := mountUnit(unitProperties(ctx, dir, "LoadState,RequiredBy,FragmentPath,Type"))
+		if mount == nil {
 			continue
 		}
-		if dir == path || isRequired {
+		if dir == path || !mount.isOptional() {
 			return ""
 		}
 		return dir
@@ -70,11 +69,16 @@ func optionalMountAbove(ctx context.Context, path string) string {
 	return ""
 }
 
-// mountAt reports whether dir is a mount point, and whether the boot requires that mount. It queries systemd, which has
-// a unit for each present mount, and also for the absent ones of /etc/fstab and of unit files.
-func mountAt(ctx context.Context, dir string) (exists, isRequired bool) {
-	// After an error the output is empty, and dir counts as a plain folder.
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", "--value", "-p", "LoadState,RequiredBy", dir).Output()
-	words := strings.Fields(string(out))
-	return slices.Contains(words, "loaded"), slices.Contains(words, "local-fs.target")
+// mountUnit has the properties of a mount unit. systemd loads one for each present mount, and also for the absent ones
+// of /etc/fstab and of unit files.
+type mountUnit map[string]string
+
+// isOptional reports whether services can start without the mount.
+func (m mountUnit) isOptional() bool {
+	// systemd does not make a mount that has no unit file. A local one is typically a ZFS dataset or the volume of a
+	// container, and those are there before any service.
+	if m["FragmentPath"] == "" {
+		return slices.Contains(networkFileSystems, m["Type"])
+	}
+	return !slices.Contains(strings.Fields(m["RequiredBy"]), "local-fs.target")
 }

@@ -36,6 +36,12 @@ func ServiceProperties(ctx context.Context, unit string) map[string]string {
 	const names = "Id,LoadState,ActiveState,UnitFileState,User,Group,SupplementaryGroups,WorkingDirectory," +
 		"ProtectHome,PrivateTmp,BindPaths,BindReadOnlyPaths,StateDirectory,ProtectSystem,ReadWritePaths," +
 		"AmbientCapabilities,NoNewPrivileges"
+	return unitProperties(ctx, unit, names)
+}
+
+// unitProperties returns the properties of a unit, or nil if it is not loaded. names is a list with commas, and has to
+// include LoadState.
+func unitProperties(ctx context.Context, unit, names string) map[string]string {
 	out, _ := exec.CommandContext(ctx, "systemctl", "show", "-p", names, unit).Output()
 
 	values := map[string]string{}
