@@ -5,6 +5,7 @@ import (
 	"hash/maphash"
 	"math"
 	"reflect"
+	"sync"
 )
 
 // An input may reuse a slice inside its items, as a json.Decoder does that fills one struct again and again. This file
@@ -32,6 +33,9 @@ func (it *item) watchSlices(v reflect.Value, depth int) {
 	case reflect.Interface:
 		it.watchSlices(v.Elem(), depth+1)
 	case reflect.Struct:
+		if hasMutex(v) {
+			return
+		}
 		for i := range v.NumField() {
 			it.watchSlices(v.Field(i), depth+1)
 		}
@@ -42,6 +46,17 @@ func (it *item) watchSlices(v reflect.Value, depth int) {
 		it.watched = append(it.watched, watchedSlice{elements, hashElements(elements)})
 		it.watchElements(elements, depth+1)
 	}
+}
+
+// hasMutex reports whether a struct has a mutex. Other goroutines may then change it at any time, as with a sql.DB.
+func hasMutex(v reflect.Value) bool {
+	for i := range v.NumField() {
+		switch v.Field(i).Type() {
+		case reflect.TypeFor[sync.Mutex](), reflect.TypeFor[sync.RWMutex]():
+			return true
+		}
+	}
+	return false
 }
 
 // watchElements records the slices inside the elements of a list.

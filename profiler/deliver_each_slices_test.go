@@ -3,6 +3,7 @@ package profiler_test
 import (
 	"context"
 	"math"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -83,6 +84,32 @@ func TestPartMayChangeItsOwnSliceAndASharedCounter(t *testing.T) {
 		}
 
 		err := j.handle(func(ctx context.Context) error { return profiler.Each(ctx, "post", rows, 1, failOnce) })
+		j.wantEnd(err, "done")
+	})
+}
+
+func TestItemWithAMutexMayChangeBeforeItsPartBegins(t *testing.T) {
+	type pool struct {
+		mu   sync.Mutex
+		idle []int
+	}
+
+	withFileJob(t, func(j *fileJob) {
+		used := make(chan struct{})
+		j.cluster.BeforeCommit = func() error { <-used; return nil }
+
+		pools := func(yield func(*pool, error) bool) {
+			first := &pool{idle: []int{1}}
+			_ = yield(first, nil) && yield(new(pool), nil)
+
+			first.mu.Lock()
+			defer first.mu.Unlock()
+			first.idle[0]++
+			close(used)
+		}
+		err := j.handle(func(ctx context.Context) error {
+			return profiler.Each(ctx, "post", pools, 1, func(context.Context, string, *pool) error { return nil })
+		})
 		j.wantEnd(err, "done")
 	})
 }
