@@ -101,13 +101,22 @@ func (i *interceptor) intercept(
 		return nil, i.keyError()
 	}
 
-	content, err := contentOf(info.FullMethod, request)
+	fingerprints, err := fingerprintsOf(info.FullMethod, request)
 	if err != nil {
 		return nil, status.Errorf(codes.Internal, "the request cannot be recorded: %v", err)
 	}
 
-	c := &call{step: i.step, request: request, content: content, handler: handler}
-	return c.answer(ctx, c.deliver(ctx, delivery.RequestID(caller, key)))
+	c := &call{step: i.step, request: request, handler: handler}
+	for fingerprint := range fingerprints {
+		err = c.deliver(ctx, delivery.RequestID(caller, key), fingerprint)
+		if c.handled || !errors.Is(err, delivery.ErrDiffers) {
+			return c.answer(ctx, err)
+		}
+		if ctx.Err() != nil {
+			return nil, status.FromContextError(ctx.Err()).Err()
+		}
+	}
+	return nil, status.Error(codes.InvalidArgument, "the idempotency key was used for a different request")
 }
 
 // serveKeyless passes a call without a key to the method, and refuses it if the method turns out to have an effect.
@@ -128,7 +137,6 @@ func (i *interceptor) keyError() error {
 type call struct {
 	step     *profiler.Step
 	request  any
-	content  content
 	handler  grpc.UnaryHandler
 	exchange *delivery.Exchange
 
@@ -148,9 +156,9 @@ const (
 )
 
 // deliver calls Step.Deliver. The end of ctx ends only the waits for mastership and for a call in progress.
-func (c *call) deliver(ctx context.Context, id string) error {
+func (c *call) deliver(ctx context.Context, id, fingerprint string) error {
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		c.exchange = &delivery.Exchange{Fingerprint: c.content.fingerprint}
+		c.exchange = &delivery.Exchange{Fingerprint: fingerprint}
 		if _, err := c.step.ForAdapter().Prepare(ctx); err != nil {
 			return err
 		}
@@ -197,8 +205,6 @@ func isRejection(code codes.Code) bool {
 	}
 }
 
-var errReused = status.Error(codes.InvalidArgument, "the idempotency key was used for a different request")
-
 // answer returns what the client gets for a result of Step.Deliver.
 func (c *call) answer(ctx context.Context, err error) (any, error) {
 	// The ledger can overrule the method, for example if that has returned while an effect was running.
@@ -209,8 +215,6 @@ func (c *call) answer(ctx context.Context, err error) (any, error) {
 		return c.replay(ctx, err == nil)
 	case errors.Is(err, delivery.ErrUnrecorded):
 		return nil, c.unavailable(ctx, err)
-	case errors.Is(err, delivery.ErrDiffers):
-		return nil, errReused
 	case errors.Is(err, delivery.ErrCancelled):
 		return nil, status.Error(codes.FailedPrecondition, "an operator has cancelled the call with this key")
 	case methodDecides:

@@ -17,9 +17,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// This file stores a final answer, and sends it again. The head has the code and the request's content.header. The body
-// is a google.protobuf.Any with the reply, or with a google.rpc.Status unless the code is OK. So even an empty reply
-// has a body, and cannot be confused with one that was dropped.
+// This file stores a final answer, and sends it again. The head has the code. The body is a google.protobuf.Any with
+// the reply, or with a google.rpc.Status unless the code is OK. So even an empty reply has a body, and cannot be
+// confused with one that was dropped.
 
 // statusError returns a method's error with the status that the client gets, or nil for nil.
 func statusError(err error) error {
@@ -60,7 +60,7 @@ func (c *call) storedReply() delivery.Reply {
 		answer = status.Convert(c.err).Proto()
 	}
 
-	stored := delivery.Reply{Head: delivery.Head(int(status.Code(c.err)), c.content.header)}
+	stored := delivery.Reply{Head: delivery.Head(int(status.Code(c.err)), nil)}
 	if packed, err := anypb.New(answer); err == nil {
 		stored.Body, _ = proto.Marshal(packed) // An Any from anypb.New is valid.
 	}
@@ -71,10 +71,7 @@ func (c *call) storedReply() delivery.Reply {
 // error, because a client would take an empty reply for a real one.
 func (c *call) replay(ctx context.Context, isDone bool) (any, error) {
 	stored := c.exchange.Reply
-	number, header, _ := delivery.SplitHead(stored.Head) // A record without a head has no body either.
-	if c.content.differsFrom(header) {
-		return nil, errReused
-	}
+	number, _, _ := delivery.SplitHead(stored.Head) // A record without a head has no body either.
 
 	setTrailer(ctx, "idempotent-replayed", "true")
 	code := codes.Code(number)

@@ -6,8 +6,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
-	"math"
-	"strconv"
+	"iter"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -15,50 +15,63 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// This file finds out whether two calls with one key have the same request. Its results are stored, so its formulas
+// This file finds out whether two calls with one key have the same request. Fingerprints are stored, so their formulas
 // must never change.
 //
-// The bytes cannot simply be compared. A map has no fixed order, and a field moves when a new release of the program
-// learns its number. An upgrade is just when calls are repeated, so the fingerprint uses no schema. But without a
-// schema, a list of pairs looks like a map, and a text can look like a message. The fingerprint misses a new order
-// within those. So a second hash uses the schema, and is compared before a stored answer is sent, provided that both
-// programs have understood equally much of the request.
+// The bytes cannot simply be compared, because one request has many encodings. The exact fingerprint ignores just those
+// details of the encoding that have no meaning in the schema. But calls are repeated across upgrades, so a request may
+// have a field that this release lacks. If such a field has one of those details, its meaning is in doubt. The call is
+// then recorded with the loose fingerprint, which ignores all such details, so that any release can compute it.
 
-// content identifies a request.
-type content struct {
-	// fingerprint is the hash of the method and of hashWire. The ledger compares it.
-	fingerprint string
-	// header is the line "Request: UNKNOWN/HASH" for the head of the reply. It has the number of bytes in unknown
-	// fields, and the hash of the known fields.
-	header []byte
-}
+// detail is a set of the properties of an encoded field whose meaning depends on the schema.
+type detail uint8
 
-// contentOf identifies a request, in a time that is linear in its size.
-func contentOf(method string, request any) (content, error) {
+const (
+	// pairOrder is the order of elements that have only the fields 1 and 2. It counts in a list, but not in a map.
+	pairOrder detail = 1 << iota
+	// fieldOrder is the order of the fields in a value. It counts only in a value that is no message, such as a text.
+	fieldOrder
+	// zeroValue is the presence of a zero or an empty value. It counts in an optional field, but some clients also
+	// encode it in a plain one.
+	zeroValue
+
+	allDetails = pairOrder | fieldOrder | zeroValue
+)
+
+// fingerprintsOf returns the fingerprint with which this release records a request, followed by those that another
+// release may have recorded. Each takes a time that is linear in the size of the request.
+func fingerprintsOf(method string, request any) (iter.Seq[string], error) {
 	m := messageOf(request)
 	if m == nil {
-		return content{}, fmt.Errorf("a %T is not a message of Protocol Buffers", request)
+		return nil, fmt.Errorf("a %T is not a message of Protocol Buffers", request)
 	}
 	wire, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
 	if err != nil {
-		return content{}, err
+		return nil, err
 	}
 
-	fingerprint := hashBytes(hashWire(wire, maxNesting).appendTo([]byte(method)))
+	return func(yield func(string) bool) {
+		var h hasher
+		exact := func() string {
+			schema := m.ProtoReflect().Descriptor()
+			return h.fingerprint("exact"+method, wire, field{schema: schema, ignored: fieldOrder})
+		}
+		loose := func() string {
+			return h.fingerprint("loose"+method, wire, field{ignored: allDetails, ignoredInside: allDetails})
+		}
 
-	var hasher schemaHasher
-	known := hasher.hashMessage(m.ProtoReflect())
-	header := append(make([]byte, 0, 64), "Request: "...)
-	header = strconv.AppendInt(header, int64(hasher.unknown), 10)
-	header = known.appendHex(append(header, '/'))
+		if own := exact(); len(h.doubts) == 0 {
+			_ = yield(own) && yield(loose())
+			return
+		}
 
-	return content{fingerprint: string(fingerprint.appendHex(nil)), header: append(header, "\r\n"...)}, nil
-}
-
-// differsFrom reports whether the headers of a stored reply show that it belongs to another request.
-func (c content) differsFrom(stored []byte) bool {
-	upToHash := c.header[:bytes.IndexByte(c.header, '/')+1]
-	return bytes.HasPrefix(stored, upToHash) && !bytes.HasPrefix(stored, c.header)
+		// A release that has all the fields has recorded the exact fingerprint, so try each answer to the doubts.
+		guesses := min(1<<len(h.doubts), maxGuessedBytes/len(wire))
+		more := yield(loose())
+		for h.guess = 0; more && h.guess < guesses; h.guess++ {
+			more = yield(exact())
+		}
+	}, nil
 }
 
 // messageOf returns v as a message, or nil. It accepts the same types as gRPC's codec.
@@ -70,6 +83,154 @@ func messageOf(v any) proto.Message {
 		return protoadapt.MessageV2Of(m)
 	}
 	return nil
+}
+
+// field is what the schema says about a field of a request, or about the request itself.
+type field struct {
+	// path is a hash of the field numbers that lead here, and depth counts them.
+	path  uint64
+	depth int
+	// isUnknown says that the schema lacks this field, or one around it.
+	isUnknown bool
+	// schema is nil unless the value is known to be a message.
+	schema protoreflect.MessageDescriptor
+	// ignored has the details that do not count here. ignoredInside applies to all fields in a value without a schema.
+	ignored, ignoredInside detail
+}
+
+// child returns the field with this number in the value of f.
+func (f field) child(number protowire.Number) field {
+	c := field{path: f.path*1_000_003 + uint64(number), depth: f.depth + 1, isUnknown: f.isUnknown}
+	if f.schema == nil {
+		c.ignored, c.ignoredInside = f.ignoredInside, f.ignoredInside
+		return c
+	}
+
+	declared := f.schema.Fields().ByNumber(number)
+	if declared == nil {
+		c.isUnknown = true
+		return c
+	}
+
+	c.schema = declared.Message()
+	switch {
+	case f.schema.FullName() == "google.protobuf.Any": // It contains an encoded message, which may have maps.
+		c.ignored, c.ignoredInside = fieldOrder, fieldOrder|pairOrder
+	case declared.IsMap():
+		c.ignored = fieldOrder | pairOrder
+	case c.schema != nil:
+		c.ignored = fieldOrder
+	}
+	if f.schema.IsMapEntry() { // Go encodes a zero there, and other languages do not.
+		c.ignored |= zeroValue
+	}
+	return c
+}
+
+// doubt is a detail of an unknown field.
+type doubt struct {
+	path   uint64
+	detail detail
+}
+
+const (
+	// maxDoubts limits the doubts that are guessed one by one. Further ones share a guess for each detail.
+	maxDoubts = 6
+	// maxGuessedBytes limits what is hashed for all guesses together, because a reused key leads to each of them.
+	maxGuessedBytes = 16 << 20
+	// maxNesting is the depth at which a message is treated as plain bytes.
+	maxNesting = 100
+)
+
+// hasher computes the fingerprints of one request.
+type hasher struct {
+	// doubts lists those that have come up so far.
+	doubts []doubt
+	// guess has a bit for each doubt, which is set if its detail counts.
+	guess int
+}
+
+// counts reports whether a detail of a field belongs in the hash.
+func (h *hasher) counts(f field, d detail) bool {
+	if !f.isUnknown {
+		return f.ignored&d == 0
+	}
+
+	which := doubt{f.path, d}
+	if len(h.doubts) >= maxDoubts && !slices.Contains(h.doubts, which) {
+		which.path = 0
+	}
+	if !slices.Contains(h.doubts, which) {
+		h.doubts = append(h.doubts, which)
+	}
+	return h.guess&(1<<slices.Index(h.doubts, which)) != 0
+}
+
+func (h *hasher) fingerprint(prefix string, wire []byte, request field) string {
+	sum, _ := h.hashFields(wire, request)
+	return hex.EncodeToString(hashBytes(sum.appendTo([]byte(prefix))).appendTo(nil))
+}
+
+// hashFields hashes a value as a message if it parses as one, because a release that lacks f cannot do better. isPair
+// says that the value could be an entry of a map.
+func (h *hasher) hashFields(b []byte, f field) (sum digest, isPair bool) {
+	if f.depth == maxNesting || !isMessage(b) {
+		return hashBytes(b), false
+	}
+
+	var previous protowire.Number
+	var descents uint64 // It counts the fields with a lower number than their predecessor, and so reveals their order.
+	seen := map[protowire.Number]uint64{}
+	isPair = true
+
+	for len(b) > 0 {
+		number, kind, tagSize := protowire.ConsumeTag(b)
+		end := tagSize + protowire.ConsumeFieldValue(number, kind, b[tagSize:])
+		child := f.child(number)
+		value, mayBeEntry := h.hashValue(b[tagSize:end], kind, child)
+		b = b[end:]
+
+		if number < previous && h.counts(f, fieldOrder) {
+			descents++
+		}
+		previous = number
+
+		position := seen[number]
+		seen[number]++
+		if position > 0 && mayBeEntry && !h.counts(child, pairOrder) {
+			position = 0
+		}
+
+		if value != (digest{}) || h.counts(child, zeroValue) {
+			sum.add(digest{protowire.EncodeTag(number, kind), descents<<32 | position}, value)
+			isPair = isPair && number <= 2
+		}
+	}
+	return sum, isPair
+}
+
+// hashValue hashes the bytes after a tag. The digest of a zero or an empty value is zero.
+func (h *hasher) hashValue(b []byte, kind protowire.Type, f field) (_ digest, isPair bool) {
+	if kind == protowire.BytesType {
+		content, _ := protowire.ConsumeBytes(b)
+		return h.hashFields(content, f)
+	}
+	if len(bytes.TrimLeft(b, "\x00")) == 0 {
+		return digest{}, false
+	}
+	return hashBytes(b), false
+}
+
+// isMessage reports whether b is a sequence of fields. It does not look into their values.
+func isMessage(b []byte) bool {
+	for len(b) > 0 {
+		_, _, size := protowire.ConsumeField(b)
+		if size < 0 {
+			return false
+		}
+		b = b[size:]
+	}
+	return true
 }
 
 // digest is the first 128 bits of a SHA-256, or a sum of such hashes.
@@ -90,128 +251,4 @@ func (d *digest) add(place, value digest) {
 
 func (d digest) appendTo(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, d.high), d.low)
-}
-
-func (d digest) appendHex(b []byte) []byte {
-	var buffer [16]byte
-	return hex.AppendEncode(b, d.appendTo(buffer[:0]))
-}
-
-// maxNesting is the depth below which hashWire treats a message as plain bytes.
-const maxNesting = 100
-
-// hashWire hashes an encoded message without its schema. The order of different fields does not count. The order within
-// a repeated field counts, except for the elements that could be entries of a map.
-func hashWire(b []byte, depth int) (sum digest) {
-	if depth == 0 || !isMessage(b) {
-		return hashBytes(b)
-	}
-
-	counts := map[protowire.Number]uint64{}
-	for len(b) > 0 {
-		number, kind, tagSize := protowire.ConsumeTag(b)
-		end := tagSize + protowire.ConsumeFieldValue(number, kind, b[tagSize:])
-		value := b[tagSize:end]
-		b = b[end:]
-
-		counts[number]++
-		tag := protowire.EncodeTag(number, kind)
-		position := counts[number]
-		if kind != protowire.BytesType {
-			sum.add(digest{tag, position}, hashBytes(value))
-			continue
-		}
-
-		value, _ = protowire.ConsumeBytes(value)
-		if isPair(value) {
-			position = 0
-		}
-		sum.add(digest{tag, position}, hashWire(value, depth-1))
-	}
-	return sum
-}
-
-// isMessage reports whether b is a sequence of fields. It does not look into their values.
-func isMessage(b []byte) bool {
-	for len(b) > 0 {
-		_, _, size := protowire.ConsumeField(b)
-		if size < 0 {
-			return false
-		}
-		b = b[size:]
-	}
-	return true
-}
-
-// isPair reports whether b has just the fields 1 and 2, in either order, as an entry of a map does.
-func isPair(b []byte) bool {
-	first, _, firstSize := protowire.ConsumeField(b)
-	if firstSize < 0 {
-		return false
-	}
-	second, _, secondSize := protowire.ConsumeField(b[firstSize:])
-	return firstSize+secondSize == len(b) && first+second == 3
-}
-
-// schemaHasher hashes the fields of a message that its schema has.
-type schemaHasher struct {
-	// unknown counts the bytes of the other fields.
-	unknown int
-}
-
-func (h *schemaHasher) hashMessage(m protoreflect.Message) (sum digest) {
-	// An Any contains an encoded message, whose bytes may differ between tries. The fingerprint covers it.
-	if m.Descriptor().FullName() == "google.protobuf.Any" {
-		return sum
-	}
-
-	h.unknown += len(m.GetUnknown())
-	m.Range(func(field protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		sum.add(digest{low: uint64(field.Number())}, h.hashField(field, v))
-		return true
-	})
-	return sum
-}
-
-func (h *schemaHasher) hashField(field protoreflect.FieldDescriptor, v protoreflect.Value) (sum digest) {
-	switch {
-	case field.IsMap():
-		return h.hashMap(field, v.Map())
-	case field.IsList():
-		for i := range v.List().Len() {
-			sum.add(digest{low: uint64(i)}, h.hashValue(field, v.List().Get(i)))
-		}
-		return sum
-	}
-	return h.hashValue(field, v)
-}
-
-func (h *schemaHasher) hashMap(field protoreflect.FieldDescriptor, entries protoreflect.Map) (sum digest) {
-	entries.Range(func(key protoreflect.MapKey, v protoreflect.Value) bool {
-		sum.add(h.hashValue(field.MapKey(), key.Value()), h.hashValue(field.MapValue(), v))
-		return true
-	})
-	return sum
-}
-
-// hashValue hashes a single value of a field. A number stands for itself.
-func (h *schemaHasher) hashValue(field protoreflect.FieldDescriptor, v protoreflect.Value) digest {
-	switch field.Kind() {
-	case protoreflect.MessageKind, protoreflect.GroupKind:
-		return h.hashMessage(v.Message())
-	case protoreflect.StringKind:
-		return hashBytes([]byte(v.String()))
-	case protoreflect.BytesKind:
-		return hashBytes(v.Bytes())
-	case protoreflect.BoolKind:
-		return digest{low: protowire.EncodeBool(v.Bool())}
-	case protoreflect.EnumKind:
-		return digest{low: uint64(v.Enum())}
-	case protoreflect.FloatKind, protoreflect.DoubleKind:
-		return digest{low: math.Float64bits(v.Float())}
-	case protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.Fixed32Kind, protoreflect.Fixed64Kind:
-		return digest{low: v.Uint()}
-	default:
-		return digest{low: uint64(v.Int())}
-	}
 }

@@ -292,7 +292,7 @@ func TestReplayWithoutABodyIsAnError(t *testing.T) {
 		{"", false, codes.FailedPrecondition},
 	} {
 		archived := &delivery.Exchange{Reply: delivery.Reply{Head: []byte(c.head)}}
-		repetition := call{content: must(contentOf("", document)), exchange: archived}
+		repetition := call{exchange: archived}
 		_, err := repetition.replay(t.Context(), c.isDone)
 		wantCode(t, err, c.want)
 	}
