@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ThreeDotsLabs/watermill/message"
@@ -51,7 +52,8 @@ type Options struct {
 // second, and during a planned stop up to 16.
 //
 // The handler keeps the deadline of the message, but goes on when the router closes. Its own Ack has no effect, and its
-// Nack counts as an error. With package ha, run the router in Config.Work, so that only the master subscribes.
+// Nack counts as an error. With package ha, run the router in Config.Work, so that only the master subscribes. The
+// subscription has to be durable, which for Redis streams needs a ConsumerGroup.
 //
 // Deliver panics if step is not a workflow, or a required option is missing.
 func Deliver(step *profiler.Step, o Options) message.HandlerMiddleware {
@@ -90,10 +92,14 @@ type deliverer struct {
 	Options
 	step *profiler.Step
 	next message.HandlerFunc
+	// checked guards checkPublisher. Only the context of a message reveals the handler's publisher.
+	checked sync.Once
 }
 
 // deliver processes a message, and returns the error for the router.
 func (d *deliverer) deliver(msg *message.Message) error {
+	d.checked.Do(func() { d.checkPublisher(msg.Context()) })
+
 	w, err := consumer.Open(msg.Context(), "watermill", d.step)
 	if err != nil {
 		return d.nack(msg, err)
@@ -124,6 +130,21 @@ func (d *deliverer) deliver(msg *message.Message) error {
 
 	time.Sleep(failurePause)
 	return err
+}
+
+// checkPublisher warns if the handler's output may be meant for another broker. It cannot refuse that, because one
+// publisher may wrap the other.
+func (d *deliverer) checkPublisher(ctx context.Context) {
+	used := strings.TrimLeft(fmt.Sprintf("%T", d.Publisher), "*") // The router names a publisher in the same way.
+	if named, ok := d.Publisher.(fmt.Stringer); ok {
+		used = named.String()
+	}
+
+	if unused := message.PublisherNameFromCtx(ctx); hasPublisher(ctx) && unused != used {
+		slog.Warn("watermill: the handler's output goes to Options.Publisher, and not to the handler's own publisher; "+
+			"if handlers have different publishers, add a Deliver to each handler in place of the router",
+			"handler", message.HandlerNameFromCtx(ctx), "used", used, "unused", unused)
+	}
 }
 
 // ownID returns the id that results from Options.ID, or "".

@@ -1,10 +1,12 @@
 package watermill
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"strings"
 	"sync"
 	"testing"
@@ -34,6 +36,8 @@ type shop struct {
 	// handler is called after the effect charge. The default runs the effect ship, and returns an invoice.
 	handler func(*shop, *message.Message) ([]*message.Message, error)
 	id      func(*message.Message) string
+	// publisher replaces the shop as Options.Publisher.
+	publisher message.Publisher
 
 	source   *gochannel.GoChannel
 	takeover func() *profiler.Profiler
@@ -96,7 +100,7 @@ func (s *shop) open(t *testing.T, handlers ...string) {
 	s.source = gochannel.NewGoChannel(gochannel.Config{}, nil)
 
 	poisonQueue, _ := middleware.PoisonQueue(s, "queue") // Only an empty topic is an error.
-	options := Options{Publisher: s, PoisonTopic: "poison", ID: s.id}
+	options := Options{Publisher: cmp.Or[message.Publisher](s.publisher, s), PoisonTopic: "poison", ID: s.id}
 	known := map[string]message.HandlerMiddleware{
 		"Deliver":     Deliver(p.Workflow("orders", profiler.Attempts(4)), options),
 		"PoisonQueue": poisonQueue,
@@ -336,6 +340,26 @@ func TestOwnIDCountsOnceForEachHandler(t *testing.T) {
 		s.send(t, "1", "charge:2 got:2 out:2 ship:2")
 		s.send(t, "2", "charge:2 got:4 out:2 ship:2")
 	})
+}
+
+func TestOutputForAnotherPublisherGetsOneWarning(t *testing.T) {
+	defer log.SetOutput(log.Writer())
+	for want := range 2 {
+		var logged strings.Builder
+		log.SetOutput(&logged)
+		synctest.Test(t, func(t *testing.T) {
+			s := &shop{chain: "Deliver", fails: faults{"ship": {errDown}}}
+			if want == 1 {
+				s.publisher = struct{ *shop }{s}
+			}
+			s.open(t, "bill")
+			s.send(t, "o-17", "charge:1 got:2 out:1 ship:2")
+		})
+
+		if got := strings.Count(logged.String(), "the handler's own publisher"); got != want {
+			t.Errorf("warnings = %d, want %d", got, want)
+		}
+	}
 }
 
 func TestStoredOutputNeverChanges(t *testing.T) {
