@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -54,13 +53,7 @@ func (a *app) aimRemedies(cmd *cobra.Command, s admin.Status, lists ...[]admin.F
 
 	local, _ := admin.FindAll(a.clientRoot(), "", "") // After an error, only the given flags count.
 	for _, list := range lists {
-		for i := range list {
-			remedies := list[i].Remedies.Items()
-			for j, r := range remedies {
-				remedies[j].Command = withFlags(cmd.Root(), r.Command, flagsFor(cmd, s, local, r.On))
-			}
-			list[i].Remedies = admin.ListOf(remedies)
-		}
+		finding.Aim(list, func(on string) string { return flagsFor(cmd, s, local, on) })
 	}
 }
 
@@ -74,8 +67,10 @@ func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string
 		return " --socket " + finding.Quote(socket)
 	}
 
+	// The instance of dev is found by the current folder. It is not in the list, and --cluster would miss it.
 	own := slices.DeleteFunc(slices.Clone(local), func(f admin.Found) bool { return f.Cluster != s.Cluster })
-	if len(own) < len(local) || cmd.Flags().Changed("cluster") {
+	sharesMachine := len(own) > 0 && len(own) < len(local)
+	if sharesMachine || cmd.Flags().Changed("cluster") {
 		flags += " --cluster " + finding.Quote(s.Cluster)
 	}
 
@@ -84,14 +79,4 @@ func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string
 		flags += " --instance " + finding.Quote(on)
 	}
 	return flags
-}
-
-// withFlags inserts flags after the subcommand in a line, if that subcommand connects to an instance.
-func withFlags(root *cobra.Command, line, flags string) string {
-	sub, _, _ := root.Find(strings.Fields(strings.TrimPrefix(line, root.Name()))) // An unknown word yields root.
-	rest, isOurs := strings.CutPrefix(line, sub.CommandPath())
-	if !isOurs || sub.Flags().Lookup("instance") == nil {
-		return line
-	}
-	return sub.CommandPath() + flags + rest
 }

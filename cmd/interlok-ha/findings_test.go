@@ -28,7 +28,10 @@ func TestFindings(t *testing.T) {
 
 func TestEachAdvisedCommandIsAccepted(t *testing.T) {
 	redirection := regexp.MustCompile(` [<>] .*`)
-	for _, f := range findings.All(t) {
+	all := findings.All(t)
+	finding.InCluster(all, "shop")
+
+	for _, f := range all {
 		for _, r := range f.Remedies.Items() {
 			line, isOurs := strings.CutPrefix(redirection.ReplaceAllString(r.Command, ""), "interlok-ha ")
 			if !isOurs {
@@ -39,6 +42,11 @@ func TestEachAdvisedCommandIsAccepted(t *testing.T) {
 			err = errors.Join(err, cmd.ParseFlags(args))
 			if err = errors.Join(err, cmd.ValidateArgs(cmd.Flags().Args())); err != nil {
 				t.Errorf("%s is refused: %v", r.Command, err)
+			}
+
+			connects := cmd.Flags().Lookup("instance") != nil && cmd.Flags().Lookup("socket") != nil
+			if connects && !cmd.Flags().Changed("cluster") {
+				t.Errorf("%s names no cluster, want --cluster", r.Command)
 			}
 		}
 	}
@@ -75,6 +83,8 @@ func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 		{[]admin.Found{a, other}, "", "b", "switchover", "switchover --cluster shop"},
 		{[]admin.Found{a, b}, "", finding.Master, "messages show -- -1", "messages show --instance b -- -1"},
 		{[]admin.Found{a, b}, "", "a", "doctor", "doctor"},
+		{[]admin.Found{a, other}, "", "a", "unit setup nginx", "unit setup nginx"},
+		{[]admin.Found{other}, "", "a", "resume", "resume"}, // as under dev
 		{nil, "--socket /s", "a", "resume", "resume --socket /s"},
 	} {
 		cmd, _, err := (&app{}).root().Find([]string{"status"})
@@ -82,7 +92,11 @@ func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		got := withFlags(cmd.Root(), "interlok-ha "+c.line, flagsFor(cmd, s, c.local, c.on))
+		all := []admin.Finding{{Remedies: admin.ListOf([]admin.Remedy{{Command: "interlok-ha " + c.line, On: c.on}})}}
+		finding.InCluster(all, s.Cluster)
+		finding.Aim(all, func(on string) string { return flagsFor(cmd, s, c.local, on) })
+
+		got := all[0].Remedies.Items()[0].Command
 		if want := "interlok-ha " + c.want; got != want {
 			t.Errorf("beside %v the command is %q, want %q", c.local, got, want)
 		}

@@ -57,12 +57,20 @@ func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 // Advice returns a text for the operator if the workflow's deliveries were forgotten before their retention time was
 // over, or will be at the present rate. Otherwise it returns "".
 func (s Status) Advice() string {
+	if fact, remedy := s.AdviceParts(); fact != "" {
+		return fact + ": " + remedy
+	}
+	return ""
+}
+
+// AdviceParts returns the two halves of [Status.Advice].
+func (s Status) AdviceParts() (fact, remedy string) {
 	if s.Loss.Cause == "" && s.Shortage == nil {
-		return ""
+		return "", ""
 	}
 
-	text := fmt.Sprintf("the workflow %s is to remember its deliveries for %v, but ", s.Workflow, s.Promised)
-	lost := fmt.Sprintf(", and one that is older than %v may run again: ", s.Kept.Truncate(time.Second))
+	fact = fmt.Sprintf("the workflow %s is to remember its deliveries for %v, but ", s.Workflow, s.Promised)
+	lost := fmt.Sprintf(", and one that is older than %v may run again", s.Kept.Truncate(time.Second))
 	raise := "raise failover.cache.max.bytes on " + cmp.Or(s.Loss.Machines, "this machine")
 	if f := s.Shortage; f != nil {
 		raise = fmt.Sprintf("raise failover.cache.max.bytes to %dM on %s", f.MaxBytes>>20+1, f.Machines)
@@ -70,22 +78,23 @@ func (s Status) Advice() string {
 
 	switch s.Loss.Cause {
 	case "":
-		return text + fmt.Sprintf("at %.1f deliveries a second memory will run out in about %v: %s",
-			s.Shortage.Rate, s.Shortage.In.Round(time.Second), raise)
+		return fact + fmt.Sprintf("at %.1f deliveries a second memory will run out in about %v",
+			s.Shortage.Rate, s.Shortage.In.Round(time.Second)), raise
 	case NoMemory:
-		return text + "memory ran out" + lost + raise
+		return fact + "memory ran out" + lost, raise
 	case TooManySegments:
-		text += fmt.Sprintf("the archive has reached its limit of %d entries", MaxSegments) + lost +
-			"shorten the time, or let fewer messages fail after an effect, because each of those takes an entry"
+		fact += fmt.Sprintf("the archive has reached its limit of %d entries", MaxSegments) + lost
+		remedy = "shorten the time, or let fewer messages fail after an effect, because each of those takes an entry"
 	case EarlierRelease:
-		text += "a master of release 0.5.0 or earlier has evicted some" + lost +
-			"upgrade every machine that can be master"
+		fact += "a master of release 0.5.0 or earlier has evicted some" + lost
+		remedy = "upgrade every machine that can be master"
 	default:
-		text += "some were dropped" + lost + "see the status of the machine with the newest release"
+		fact += "some were dropped" + lost
+		remedy = "see the status of the machine with the newest release"
 	}
 
 	if s.Shortage != nil {
-		text += "; memory will run out too, so " + raise
+		remedy += "; memory will run out too, so " + raise
 	}
-	return text
+	return fact, remedy
 }

@@ -2,6 +2,7 @@ package finding
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,6 +51,14 @@ func Operands(args ...string) []string {
 	return args
 }
 
+// Path makes a path absolute, because a command is not pasted in the working directory of the instance.
+func Path(path string) string {
+	if full, err := filepath.Abs(path); err == nil {
+		return full
+	}
+	return path
+}
+
 // plainWord matches the words that need no quotes.
 var plainWord = regexp.MustCompile(`^[\w@:./,+-]+$`)
 
@@ -72,4 +81,30 @@ func Quote(text string) string {
 		}
 	}
 	return string(word) + "'"
+}
+
+// connecting matches the beginning of each advised command that connects to an instance, and the flag of [InCluster].
+var connecting = regexp.MustCompile(`^(interlok-ha (?:(?:cache|fence|maintenance|members|messages) [a-z-]+|` +
+	`acknowledge|drain|forget|history|promote|resume|status|switchover))(?: --cluster \S+)?`)
+
+// Aim sets the flags that choose an instance in the commands of these findings. flagsFor returns them for the place of
+// a command, each after a space. They replace the flag of [InCluster].
+func Aim(all []admin.Finding, flagsFor func(on string) string) {
+	for i := range all {
+		remedies := all[i].Remedies.Items()
+		for j, r := range remedies {
+			if match := connecting.FindStringSubmatch(r.Command); match != nil {
+				remedies[j].Command = match[1] + flagsFor(r.On) + r.Command[len(match[0]):]
+			}
+		}
+		all[i].Remedies = admin.ListOf(remedies)
+	}
+}
+
+// InCluster names the cluster in the commands of these findings, because a machine may run several. It does nothing if
+// the name is empty.
+func InCluster(all []admin.Finding, cluster string) {
+	if plainWord.MatchString(cluster) {
+		Aim(all, func(string) string { return " --cluster " + cluster })
+	}
 }

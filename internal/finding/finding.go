@@ -38,7 +38,7 @@ func (d *Draft) So(format string, args ...any) *Draft {
 
 // Because adds a reason to the text and to the detail.
 func (d *Draft) Because(format string, args ...any) *Draft {
-	return d.addText(", because ", format, args...).Explain(format, args...)
+	return d.addText(", because ", format, args...).Explain("Cause: "+format, args...)
 }
 
 // And adds a further fact to the text and to the detail.

@@ -83,6 +83,10 @@ type Advice struct {
 	Kind AdviceKind
 	Unit string
 	Text string
+	// Fact says what has happened, without the remedy that Text includes.
+	Fact string
+	// Job is the service that an operator may have to start, or empty.
+	Job string
 }
 
 // AdviceKind says what an Advice is about.

@@ -73,8 +73,6 @@ func withPastEvents(f *Facts) {
 }
 
 func withEdits(f *Facts) {
-	f.Edits = "bootstrap.properties differs from the running settings; restart this instance to apply failover.delay"
-	f.KeyEdits = "cluster.key differs from the keys in use; reload or restart this instance to apply it"
 	f.CertificateFailed = true
 	f.UnreadFiles = []string{"/etc/interlok-ha/bootstrap.properties"}
 	f.View.Spares = []string{"d", "e"}
@@ -86,25 +84,22 @@ func withEdits(f *Facts) {
 }
 
 func withUnitAdvice(f *Facts) {
-	const start = "run on the master: systemctl start dump.service"
-	add := func(kind units.AdviceKind, unit, text string) {
-		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Text: text})
+	const job = "dump.service"
+	add := func(kind units.AdviceKind, unit, toStart, fact string) {
+		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Job: toStart, Fact: fact, Text: fact})
 	}
 
 	f.Settings.Units = []string{"nginx.service", "dump.timer"}
-	f.CutJobs = units.Jobs{Cut: []string{`dump@a\x2db.service`}}.CutOff()
-	add(units.JobFailed, "dump.service", "the job dump.service failed at 2030-01-01 03:00:00 UTC: "+
-		"see journalctl -u dump.service; to repeat it, "+start)
-	add(units.JobSkipped, "dump.service", "the job dump.service was due at 2030-01-01 03:00:00 UTC, "+
-		"and the change of master may have skipped it; "+start)
-	add(units.TimerDiffers, "dump.timer", "dump.timer does not fire, because it needs a first run of the job; "+
-		"add OnActiveSec= to the timer, and for now "+start)
-	add(units.TimerDiffers, "dump.timer", "an earlier release has turned off the Persistent= of dump.timer; "+
-		"as root: interlok-ha unit setup dump.timer")
-	add(units.SystemdSlow, "", "at 2030-01-01 03:00:00 systemd left a request of this instance unanswered for 15s; "+
-		"to clear this: interlok-ha acknowledge")
-	add(units.StoppedByHand, "nginx.service", "deployments need interlok-ha maintenance on: nginx.service was "+
-		"stopped by hand or by a script on m; to end this advice: interlok-ha acknowledge")
+	f.UnitProblems = []string{"the units wait for their restart (exit status 1)"}
+	f.CutJobs = []string{`dump@a\x2db.service`}
+
+	add(units.JobFailed, job, job, "the job dump.service failed at 2030-01-01 03:00:00 UTC")
+	add(units.JobSkipped, job, job, "the job dump.service was due at 2030-01-01 03:00:00 UTC, "+
+		"and the change of master may have skipped it")
+	add(units.TimerDiffers, "dump.timer", job, "dump.timer does not fire, because it needs a first run of the job")
+	add(units.TimerDiffers, "dump.timer", "", "an earlier release has turned off the Persistent= of dump.timer")
+	add(units.SystemdSlow, "", "", "at 2030-01-01 03:00:00 systemd left a request of this instance unanswered for 15s")
+	add(units.StoppedByHand, "nginx.service", "", "nginx.service was stopped by hand or by a script on m")
 }
 
 func withWeakSettings(f *Facts) {
@@ -146,6 +141,7 @@ func fillIn(f *Facts) {
 	}
 
 	f.View.Why.Set(f.View.Unhealthy, heartbeat.ReasonHealth)
+	f.Unfenced = "m"
 	f.Cache.Maps.Room = 64 << 20
 	f.Heard.From = peer.Addr()
 	f.Cache.Addr = netip.MustParseAddrPort("192.0.2.1:2711")
@@ -156,7 +152,7 @@ func fillIn(f *Facts) {
 	if len(f.SetAside) > 0 {
 		f.SetAside = []string{f.Settings.StateDir + "/cache.aside"}
 	}
-	if len(f.UnitProblems) > 0 {
+	if slices.Contains(f.UnitProblems, "x") {
 		f.Settings.Units = []string{"nginx.service"}
 		f.UnitProblems = []string{"nginx.service is active although this instance is not master"}
 	}

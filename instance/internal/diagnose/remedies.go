@@ -39,7 +39,7 @@ func (f *Facts) testNetwork(d *finding.Draft) {
 // runDoctor adds doctor to the last remedy. Without the instance's file, doctor might examine another cluster.
 func (f *Facts) runDoctor(d *finding.Draft) {
 	if file := f.Settings.File(); file != "" {
-		d.Run(f.here(), "interlok-ha doctor", file)
+		d.Run(f.here(), "interlok-ha doctor", finding.Path(file))
 	} else {
 		d.Run(f.here(), "interlok-ha doctor")
 	}
@@ -72,12 +72,6 @@ func (f *Facts) openCachePort(d *finding.Draft) {
 		Remedy("Only if no slave reaches the master, move the service to another machine.").
 		Risk("Writes that only the master has are lost.").
 		Run(f.here(), "interlok-ha switchover")
-}
-
-// clauses splits a text that another package has worded as "FACT; REMEDY".
-func clauses(text string) (fact, remedy string) {
-	fact, remedy, _ = strings.Cut(text, "; ")
-	return fact, remedy
 }
 
 // capital begins another package's clause with a capital letter. The clause must not begin with a name.

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -8,24 +9,34 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
+// unitName matches the name of a unit at the beginning of a text.
+var unitName = regexp.MustCompile(`^[^\s/]+\.(service|timer|socket|mount|path|target)\b`)
+
 // unitFails reports units that do not work, cannot be stopped, or could work on two machines.
 func unitFails(f *Facts, l *findings) {
 	for _, text := range f.UnitProblems {
 		cause, _, _ := strings.Cut(text, setupHint)
-		l.add(true, admin.ProblemUnit, text, "%s", text).
-			Reword("A systemd unit of the service has a problem.").
-			Explain("Cause: %s", cause).
-			Remedy("Look at the state and the log of the units, and fix that cause.").
-			Run(f.here(), "systemctl status", finding.Operands(f.Settings.Units...)...).
+		d := l.add(true, admin.ProblemUnit, text, "%s", text).Reword("A systemd unit of the service has a problem.")
+
+		// The text can be any error of systemd, so only a unit's name is looked for in it.
+		concerned := f.Settings.Units
+		if name := unitName.FindString(cause); name != "" {
+			concerned = []string{name}
+			d.Reword("The unit %s has a problem.", name)
+		}
+
+		d.Explain("Cause: %s", cause).
+			Remedy("Look at its state and its log, and fix that cause.").
+			Run(f.here(), "systemctl status", finding.Operands(concerned...)...).
 			If(cause != text).
 			With(f.setUpUnits)
 	}
 
-	l.add(f.CutJobs != "", admin.ProblemUnit, "job", "%s; then run on %s: interlok-ha acknowledge",
-		f.CutJobs, f.Settings.Name).
+	l.add(len(f.CutJobs) > 0, admin.ProblemUnit, "job", "%s; then run on %s: interlok-ha acknowledge",
+		units.Jobs{Cut: f.CutJobs}.CutOff(), f.Settings.Name).
 		Reword("The job of a timer was cut off when the service stopped here.").
 		Remedy("Check what the job has left unfinished. To prevent this, drain a machine before you reboot it.").
-		With(startJobs(f.CutJobs)).
+		With(startJobs(f.CutJobs...)).
 		With(f.acknowledge)
 }
 
@@ -45,55 +56,47 @@ func adviseUnits(f *Facts, l *findings) {
 	}
 }
 
-// explainUnit words the advice about a unit for people. It keeps the clause of the text that has the time.
+// explainUnit words the advice about a unit for people.
 func (f *Facts) explainUnit(d *finding.Draft, a units.Advice) {
-	fact, rest := clauses(a.Text)
 	switch a.Kind {
 	case units.JobFailed:
-		fact, _, _ = strings.Cut(fact, ": ")
-		d.Reword("%s", capital(fact)).
+		d.Reword("%s", capital(a.Fact)).
 			Remedy("Find the error in its log, and fix it.").
 			Run(f.here(), "journalctl -n 50 -u", a.Unit).
-			With(startJobs(a.Text))
+			With(startJobs(a.Job))
 	case units.JobSkipped:
 		d.Reword("The job %s may have been skipped.", a.Unit).
-			Explain("%s", capital(fact)).
+			Explain("%s", capital(a.Fact)).
 			Remedy("Check whether it has run.").
 			Run("the former master", "journalctl -n 50 -u", a.Unit).
-			With(startJobs(a.Text))
+			With(startJobs(a.Job))
 	case units.SystemdSlow:
 		d.Reword("A request to systemd took very long.").
-			Explain("%s", capital(fact)).
+			Explain("%s", capital(a.Fact)).
 			Remedy("Check whether polkit reported a runaway script at that time.").
 			Run(f.here(), "journalctl -n 50 -u polkit").
 			With(f.acknowledge)
 	case units.StoppedByHand:
-		_, fact, _ = strings.Cut(fact, ": ")
 		d.Reword("A master gave up its role, because %s was stopped.", a.Unit).
-			Explain("%s", fact).
+			Explain("%s", a.Fact).
 			Remedy("Make deployments and certbot's hooks switch interlok-ha's maintenance mode on before they stop " +
 				"the service, and off after they have started it.").
 			With(f.acknowledge)
 	default:
-		d.Reword("%s behaves differently in the cluster.", a.Unit).Explain("Cause: %s", fact)
-		if strings.Contains(a.Text, setupHint) {
+		d.Reword("%s behaves differently in the cluster.", a.Unit).Explain("Cause: %s", a.Fact)
+		if a.Job == "" {
 			f.setUpUnits(d)
 			return
 		}
 
-		remedy, _, _ := strings.Cut(rest, ", and for now")
-		d.Remedy("%s", capital(remedy)).With(startJobs(a.Text))
+		d.Remedy("Add OnActiveSec= to the timer.").With(startJobs(a.Job))
 	}
 }
 
-// startJobs advises starting the jobs that end a text about units, if there are any. The text has quoted their names,
-// which contain neither spaces nor quotes.
-func startJobs(text string) func(*finding.Draft) {
+// startJobs advises starting the jobs of timers by hand.
+func startJobs(jobs ...string) func(*finding.Draft) {
 	return func(d *finding.Draft) {
-		_, quoted, found := strings.Cut(text, "systemctl start ")
-		jobs := strings.Fields(strings.NewReplacer("'", "", `\\`, `\`).Replace(quoted))
-
-		d.If(found).Remedy("If the job still has to run, start it.").
+		d.Remedy("If the job still has to run, start it.").
 			Risk("It repeats any work that an earlier run has done.").
 			Run(finding.Master, "systemctl start", finding.Operands(jobs...)...)
 	}
@@ -104,6 +107,6 @@ const setupHint = "; as root: interlok-ha unit setup "
 
 // setUpUnits advises preparing the units for the cluster.
 func (f *Facts) setUpUnits(d *finding.Draft) {
-	d.Remedy("As root, prepare the units for the cluster.").
-		Run(f.here(), "interlok-ha unit setup", finding.Operands(f.Settings.Units...)...)
+	args := append(unitSetupFlags(f.Settings.File()), finding.Operands(f.Settings.Units...)...)
+	d.Remedy("As root, prepare the units for the cluster.").Run(f.here(), "interlok-ha unit setup", args...)
 }

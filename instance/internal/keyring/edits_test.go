@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func TestEditedKeyFileIsFound(t *testing.T) {
@@ -28,8 +30,19 @@ func TestEditedKeyFileIsFound(t *testing.T) {
 	for text, want := range map[string]string{oldKey + "\n": "", newKey: "edited", "half a key": "invalid"} {
 		write(text)
 		var e Edits
-		if e.readKeys(s, s.Keys); string(e.Files) != want || (e.Keys == "") != (want == "") {
+		if e.readKeys(s, s.Keys); string(e.Files) != want || (e.Keys == nil) != (want == "") {
 			t.Errorf("with %q in the file: %+v, want %q", text, e, want)
 		}
 	}
+}
+
+func TestFindings(t *testing.T) {
+	const settings = "/etc/interlok-ha/bootstrap.properties"
+	const keys = "/etc/interlok-ha/cluster.key"
+	findings.Record(t, "edits", []admin.Finding{
+		settingsInvalid("a", settings).Finding(),
+		settingsEdited("a", settings, []string{"failover.delay"}).Finding(),
+		keysInvalid(keys).Finding(),
+		keysEdited(keys).Finding(),
+	})
 }

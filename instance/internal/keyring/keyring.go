@@ -101,8 +101,8 @@ func (k *Keyring) Run(ctx context.Context) error {
 			if !ok {
 				return nil
 			}
-			if edits := k.ReadEdits().Settings; edits != "" {
-				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + edits)
+			if edits := k.ReadEdits().Settings; edits != nil {
+				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + edits.Text)
 			}
 			if err := k.Reload(); err != nil {
 				k.cfg.Log.Error().Err(err).Msg("Not reloaded; the old ones stay in use (cluster keys and API token)")

@@ -75,11 +75,12 @@ func retry(d *finding.Draft, t target) {
 	d.If(t.source.hidesInner).
 		Remedy("Save its payload first. With NATS, fetch it from the stream by the sequence number in the " +
 			"service's log.").
-		Remedy("Retry the inner message that has failed. The details of this message name it.")
-	d.Remedy("Once the cause is fixed, retry it.").
+		Remedy("Its handler passed another message to Deliver, which has failed. Retry that one first. " +
+			"The details of this message name it.")
+	d.Remedy("Once the cause is fixed, retry this message.").
 		RunFor("interlok-ha messages retry", t.Key, t.Workflow).
 		If(t.source.hidesInner).
-		Risk("If an effect or a part has ignored the inner error, the retry skips that work. " +
+		Risk("If the handler has ignored the other message's error, the retry may skip that work. " +
 			"A NATS work queue then deletes the only copy.")
 
 	switch {

@@ -58,7 +58,10 @@ func TestConfirm(t *testing.T) {
 	refuses("a", "waits for no fence")
 	f.Open(3, func(epoch uint64) { opened <- epoch })
 	defer f.Close()
-	async.Poll(t.Context(), time.Millisecond, func() bool { return f.Failure() != "" })
+	async.Poll(t.Context(), time.Millisecond, func() bool {
+		why, _ := f.Failure()
+		return why != ""
+	})
 	refuses("c", "does not wait for the fence of c")
 	refuses("a", "a is not off")
 	silent.Store(true)

@@ -71,10 +71,10 @@ func (j *Jobs) endRun() {
 	async.Within(j.disk.Post(func() {}), time.Second)
 }
 
-// CutOff returns a sentence about the jobs that were cut off, or "".
-func (j *Jobs) CutOff() string {
+// CutOff returns the jobs that were cut off.
+func (j *Jobs) CutOff() []string {
 	_, cut := j.read()
-	return units.Jobs{Cut: cut}.CutOff()
+	return cut
 }
 
 // Acknowledge clears the results of CutOff and ManualStop.
@@ -82,7 +82,7 @@ func (j *Jobs) Acknowledge() error {
 	if j.ManualStop().Unit != "" { // This is only advice, so an error of the disk does not fail the request.
 		j.change(func() { j.lists.ManualStop.Acknowledged = true })
 	}
-	if j.CutOff() == "" {
+	if len(j.CutOff()) == 0 {
 		return nil
 	}
 	return j.change(func() { j.lists.Cut = nil })(5 * time.Second)

@@ -55,12 +55,13 @@ func (j *Jobs) adviseManualStop() []units.Advice {
 		return nil
 	}
 
+	fact := fmt.Sprintf("%s was stopped by hand or by a script on %s at %s, which ended that master's term",
+		stop.Unit, stop.Instance, stop.Time.Local().Format(time.DateTime))
 	return []units.Advice{{
 		Kind: units.StoppedByHand,
 		Unit: stop.Unit,
-		Text: fmt.Sprintf("deployments and certbot's hooks need interlok-ha maintenance on before they stop the "+
-			"service, and maintenance off after its start: %s was stopped by hand or by a script on %s at %s, which "+
-			"ended that master's term; to end this advice: interlok-ha acknowledge",
-			stop.Unit, stop.Instance, stop.Time.Local().Format(time.DateTime)),
+		Fact: fact,
+		Text: "deployments and certbot's hooks need interlok-ha maintenance on before they stop the service, " +
+			"and maintenance off after its start: " + fact + "; to end this advice: interlok-ha acknowledge",
 	}}
 }

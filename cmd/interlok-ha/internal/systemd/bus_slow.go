@@ -39,11 +39,13 @@ func (r *requestTimer) end() {
 
 	took := time.Since(r.sent)
 	if took >= slowRequest {
+		fact := fmt.Sprintf("at %s systemd left a request of this instance unanswered for %v, which delays a "+
+			"takeover or a planned stop", r.sent.Format(time.DateTime), took.Truncate(time.Second))
 		r.advice = []units.Advice{{
 			Kind: units.SystemdSlow,
-			Text: fmt.Sprintf("at %s systemd left a request of this instance unanswered for %v, which delays a "+
-				"takeover or a planned stop; see whether journalctl -u polkit names a runaway script then; "+
-				"to clear this: interlok-ha acknowledge", r.sent.Format(time.DateTime), took.Truncate(time.Second)),
+			Fact: fact,
+			Text: fact + "; see whether journalctl -u polkit names a runaway script then; " +
+				"to clear this: interlok-ha acknowledge",
 		}}
 	}
 

@@ -81,11 +81,13 @@ func lostPersistent(p properties) bool {
 func (d *Driver) adviseSetup() (list []units.Advice) {
 	for _, m := range d.plan.Members {
 		if m.Timer.LostPersistent {
+			fact := "an earlier release has turned off the Persistent= of " + m.Name + ", so a restart of that " +
+				"timer can repeat its job"
 			list = append(list, units.Advice{
 				Kind: units.TimerDiffers,
 				Unit: m.Name,
-				Text: "an earlier release has turned off the Persistent= of " + m.Name + ", so a restart of that " +
-					"timer can repeat its job" + d.setupHint(),
+				Fact: fact,
+				Text: fact + d.setupHint(),
 			})
 		}
 	}
