@@ -54,7 +54,7 @@ func newFolderJob(t *testing.T) *folderJob {
 	c := newCluster(t, 3)
 	j := &folderJob{cluster: c, candidates: c.Machines[:2], uploader: c.Machines[2]}
 
-	program := buildGuidesProgram(t)
+	program := buildProgram(t, printed(t, "folder.md", "Build the job", "go")[0])
 	steps := printed(t, "folder.md", onServers, "sh")
 	c.each(func(m *machine.Machine) {
 		m.Write("/usr/local/bin/shop", program)
@@ -69,10 +69,10 @@ func newFolderJob(t *testing.T) *folderJob {
 	return j
 }
 
-// buildGuidesProgram returns the content of the executable.
-func buildGuidesProgram(t *testing.T) string {
+// buildProgram compiles one file of Go, and returns the content of the executable.
+func buildProgram(t *testing.T, source string) string {
 	path := filepath.Join(t.TempDir(), "shop")
-	if err := os.WriteFile(path+".go", []byte(printed(t, "folder.md", "Build the job", "go")[0]), 0o600); err != nil {
+	if err := os.WriteFile(path+".go", []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	lab.Do(t, "../..", "go", "build", "-trimpath", "-o", path, path+".go")
