@@ -105,9 +105,31 @@ func TestCompareAfterRestart(t *testing.T) {
 		{Instance: "c", Fault: "dead"}, {Instance: "b", Fault: "a clone", addr: netip.MustParseAddrPort("10.0.0.9:1")},
 	}}
 
-	result.dropRestartedPeers()
+	result.dropEndedPeers()
 	if len(result.Copies) != 4 || result.text() != "equal true; c: dead; b: a clone" {
 		t.Errorf("copies = %+v, want the live a and b, the dead c, and the clone", result.Copies)
+	}
+}
+
+// A stopping instance can end before its next round of gossip. Rounds have a random phase, so the test stops many.
+func TestCompareLeavesOutAPeerThatHasJustStopped(t *testing.T) {
+	for range 20 {
+		gossipBubble(t, func(t *testing.T, n *gossipNet) {
+			a := gossipStart(t, n.host(1), 1, nil)
+			b := gossipStart(t, n.host(2), 2, gossipPeers("10.0.0.1:7000"))
+			defer a.stop()
+			defer b.stop()
+
+			master := &instance{Cache: a.Cache, t: t}
+			master.promote(1)
+			passTime(2 * time.Second)
+			a.wantSees(2)
+
+			b.stop()
+			if got := master.compare(); len(got.Copies) != 1 {
+				t.Errorf("comparison = %s, want only the master's copy", got.text())
+			}
+		})
 	}
 }
 
