@@ -31,7 +31,7 @@ func amendBesideRelease(t *testing.T, release string) {
 		t.Fatalf("the entries are still %q, want the order amended", before)
 	}
 
-	f.do("a", "cache", "verify")
+	f.verify("a")
 	f.expectEntries(amended)
 	f.restart(old, "a")
 	f.expectEntries(amended)

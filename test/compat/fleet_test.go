@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -54,6 +55,22 @@ func (f *fleet) awaitSync() {
 	f.t.Helper()
 	f.Settled(time.Minute).WaitStatus("all slaves in sync", time.Minute, func(s admin.Status) bool {
 		return s.Cache != nil && len(s.Cache.InSync) == len(f.running)-1 && !s.Instance.Starting
+	})
+}
+
+// verify fails the test unless the copies of all instances are equal. It first waits until the gossip of the named
+// instance has found each process. A restarted slave can be in sync before that, but cannot be compared yet.
+func (f *fleet) verify(name string) {
+	f.t.Helper()
+	isUnreached := func(c cache.ComparedCopy) bool { return c.Fault != "" }
+	isDamaged := func(c cache.ComparedCopy) bool { return c.FileFault != "" }
+
+	lab.Wait(f.t, name+": a comparison of all copies", time.Minute, func() bool {
+		got, err := admin.NewClient(f.Socket(name)).CacheVerify(f.t.Context(), cache.DefaultName)
+		if err != nil || !got.Equal || slices.ContainsFunc(got.Copies, isDamaged) {
+			f.t.Fatalf("the comparison on %s gives %+v and the error %v, want equal and whole copies", name, got, err)
+		}
+		return len(got.Copies) == len(f.running) && !slices.ContainsFunc(got.Copies, isUnreached)
 	})
 }
 

@@ -48,7 +48,7 @@ func commitUnderEitherMaster(t *testing.T, release string) {
 		if err != nil {
 			t.Fatalf("a fence under the master %s: %v", name, err)
 		}
-		f.do(name, "cache", "verify")
+		f.verify(name)
 		stored := f.entries(name)
 		if want := 2 * (round + 1); len(stored) != want {
 			t.Fatalf("the master %s has the entries %q, want %d", name, stored, want)
@@ -84,7 +84,7 @@ func goBackWithDeliveries(t *testing.T, release string) {
 		}
 	}
 	f.do(master, "messages", "cancel", "cancelled")
-	f.do(master, "cache", "verify")
+	f.verify(master)
 	stored := f.entries(master)
 	if len(stored) != len(orders) {
 		t.Fatalf("%d orders have left the entries %q", len(orders), stored)
@@ -104,7 +104,7 @@ func goBackWithDeliveries(t *testing.T, release string) {
 		if got := deliver(t, f.Socket(master), o.workflow, o.id, "fails"); got.effects() != want {
 			t.Errorf("under the release %s gives %+v, want %+v", o.id, got, want)
 		}
-		f.do(master, "cache", "verify")
+		f.verify(master)
 		stored = f.entries(master)
 	}
 	f.rollOut(now, func() { f.expectEntries(stored) })
