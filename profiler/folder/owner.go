@@ -2,6 +2,7 @@ package folder
 
 import (
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +14,8 @@ import (
 // startTime is how long a file that no call selects waits for one, before it goes to a narrowed pattern or is reported.
 const startTime = 10 * time.Second
 
-// recordPrefix begins the name of the empty folder in "work" that records a pattern. It must never change.
+// recordPrefix begins the name of the empty file in "work" that records a pattern. It must never change. A folder would
+// not do, because 0.9.0 stops at one that it may not read.
 const recordPrefix = ".pattern-"
 
 // wildcardEscaper replaces the characters of a pattern that Windows forbids in a name. url.PathUnescape restores them.
@@ -86,7 +88,7 @@ func (t *tree) recordPatterns(present, recorded []string) {
 	for _, pattern := range present {
 		if !slices.Contains(recorded, pattern) {
 			// The first claim creates the folder "work", and each claim reports if it cannot write there.
-			_ = t.disk.mkdir(t.path(workFolder, recordPrefix+wildcardEscaper.Replace(pattern)))
+			_ = os.WriteFile(t.path(workFolder, recordPrefix+wildcardEscaper.Replace(pattern)), nil, 0o666)
 		}
 	}
 }

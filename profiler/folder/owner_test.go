@@ -102,10 +102,35 @@ func (r *rig) runBothPatterns() {
 	stop()
 }
 
+func TestPatternsAreRecordedAsFilesWhich090Skips(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.runBothPatterns()
+		r.wantFiles("done/HASH/refund", "work/.pattern-refund%2A", "work/.pattern-sale%2A")
+	})
+}
+
+func TestFileOfARenamedPatternIsReportedUntilThatIsWidened(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.runBothPatterns()
+		r.leaveClaimed("refund2", true)
+		r.upload("return", "return", 1)
+
+		r.options.Pattern = "return*"
+		stop := r.promote()
+		r.startSales()
+		r.pass(time.Minute)
+		r.wantReport("widen its Pattern")
+		stop()
+
+		r.options.Pattern = "re*"
+		r.promote()
+		r.wantPosts("refund", "return", "refund2")
+	})
+}
+
 func TestFileWaitsHoweverLateItsCallBegins(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.runBothPatterns()
-		r.only("work/.pattern-sale%2A")
 		r.leaveClaimed("sale", true)
 		r.upload("refund2", "refund2", 1)
 
