@@ -40,6 +40,7 @@ type Options struct {
 // Commit a transaction of your own inside an effect.
 //
 // Add Deliver last, so that each try of Retry is a delivery of its own, and PoisonQueue does not see a planned stop.
+// An inner Retry also hides a permanent error if a timeout ends its tries.
 //
 // Deliver itself publishes what the handler returns, to the handler's topic, before the message counts as done and is
 // acked. Outer middleware and the router's publisher decorators do not see those messages; they inherit the correlation
@@ -85,7 +86,11 @@ const (
 	handoverPause = 15 * time.Second
 )
 
-var errNoID = errors.New("the message has no UUID; let its sender set one, or set Options.ID")
+var (
+	errNoID    = errors.New("the message has no UUID; let its sender set one, or set Options.ID")
+	errTooLate = fmt.Errorf("watermill: %w before the handler was called; "+
+		"if Retry is added before Timeout, set its ResetContextOnRetry", context.DeadlineExceeded)
+)
 
 // deliverer is Deliver for one handler.
 type deliverer struct {
@@ -111,6 +116,12 @@ func (d *deliverer) deliver(msg *message.Message) error {
 		return d.poison(msg, received, errNoID)
 	}
 
+	// By default, an outer Retry keeps the deadline of its first try. One timeout must not use up several Attempts.
+	if deadline, ok := msg.Context().Deadline(); ok && time.Until(deadline) <= 0 {
+		time.Sleep(failurePause)
+		return errTooLate
+	}
+
 	t := &try{next: d.next, publisher: d.Publisher, msg: msg}
 	t.exchange = &delivery.Exchange{Retained: true, MayRerun: true}
 	err = w.Try(msg.Context(), id, t.exchange, t.run)
@@ -120,6 +131,10 @@ func (d *deliverer) deliver(msg *message.Message) error {
 		return nil
 	case errors.Is(err, delivery.ErrUnrecorded):
 		return d.nack(msg, err)
+	case t.poisoned != nil && t.hasOutput:
+		// It looks the same if PoisonQueue has failed to publish, and a Retry around it has then succeeded. An ack
+		// alone would lose that output.
+		return d.poison(msg, received, err)
 	case t.poisoned != nil:
 		return nil
 	case profiler.IsPermanent(err):
@@ -204,6 +219,8 @@ type try struct {
 	handlerFailed bool
 	// poisoned is the error that an inner PoisonQueue has hidden. The message is then acked, but is not done.
 	poisoned error
+	// hasOutput says that the handler has returned messages.
+	hasOutput bool
 }
 
 // run calls the handler, and publishes its output.
@@ -239,6 +256,7 @@ func (t *try) callHandler(ctx context.Context) ([]*message.Message, error) {
 
 	poisoned := watchPoison(own)
 	out, err := t.next(own)
+	t.hasOutput = len(out) > 0
 
 	// PoisonQueue also sets its metadata if its publish fails, but then it returns an error.
 	if why := poisoned(); err == nil {

@@ -88,8 +88,10 @@ func (s *shop) handle(m *message.Message) ([]*message.Message, error) {
 	if s.handler != nil {
 		return s.handler(s, m)
 	}
-	invoice := message.NewMessageWithContext(m.Context(), wm.NewUUID(), m.Payload)
-	return message.Messages{invoice}, s.effect(m, "ship")
+	if err := s.effect(m, "ship"); err != nil {
+		return nil, err
+	}
+	return message.Messages{message.NewMessageWithContext(m.Context(), wm.NewUUID(), m.Payload)}, nil
 }
 
 // open starts the router with the named handlers.
@@ -105,6 +107,7 @@ func (s *shop) open(t *testing.T, handlers ...string) {
 		"Deliver":     Deliver(p.Workflow("orders", profiler.Attempts(4)), options),
 		"PoisonQueue": poisonQueue,
 		"Retry":       middleware.Retry{MaxRetries: 2, ResetContextOnRetry: true}.Middleware,
+		"PlainRetry":  middleware.Retry{MaxRetries: 3}.Middleware,
 		"Timeout":     middleware.Timeout(100 * time.Millisecond),
 		"Duplicator":  middleware.Duplicator,
 		"InstantAck":  middleware.InstantAck,
@@ -228,6 +231,10 @@ func TestDeliverAmongOtherMiddleware(t *testing.T) {
 			&shop{chain: "PoisonQueue Retry Timeout Deliver", fails: faults{"ship": {context.DeadlineExceeded}}},
 			"charge:1 got:1 out:1 ship:2",
 		},
+		"one timeout is one attempt": {
+			&shop{chain: "PlainRetry Timeout Deliver", fails: faults{"ship": {context.DeadlineExceeded}}},
+			"charge:1 got:2 out:1 ship:2",
+		},
 		"inner retry": {
 			&shop{chain: "PoisonQueue Deliver Retry", fails: shipFails},
 			"charge:1 got:2 out:1 ship:2",
@@ -251,6 +258,10 @@ func TestDeliverAmongOtherMiddleware(t *testing.T) {
 		"inner queue is down": {
 			&shop{chain: "Deliver PoisonQueue", fails: faults{"ship": {errDown}, "queue": {errDown}}},
 			"charge:1 got:2 out:1 queue:1 ship:2",
+		},
+		"inner queue is down, and a retry succeeds": {
+			&shop{chain: "Deliver Retry PoisonQueue", fails: faults{"ship": {errDown}, "queue": {errDown}}},
+			"charge:1 got:1 poison:1 queue:1 ship:2, charge:1 got:2 out:1 poison:1 queue:1 ship:2",
 		},
 		"poison topic is down": {
 			&shop{chain: "Deliver", handler: rejectItself, fails: faults{"poison": {errDown}}},
