@@ -82,6 +82,37 @@ func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 	}
 }
 
+// The mirror takes a finished message for acknowledged only while its record is older than the operator's note.
+func TestReclaimingLeavesTheRecordOfAFinishedEntry(t *testing.T) {
+	m := openMaster(t)
+	m.named().Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte { return value }})
+	m.write(strings.Repeat("v", 400), asInFlight, "o-1")
+	m.write(strings.Repeat("v", 200), asFinished, "o-1")
+	want := m.defaultTable().peek("o-1").recordNumber
+
+	m.reclaim(m.defaultTable(), m.defaultTable().peek("o-1"))
+	if got := m.defaultTable().peek("o-1").recordNumber; got != want {
+		t.Errorf("the entry has the record %d, want %d as before", got, want)
+	}
+}
+
+// Maps have a lower limit than the whole cache, and the new master would evict down to it.
+func TestPromotionShrinksMapsToTheirOwnLimit(t *testing.T) {
+	c := openCache(t, asMaps(false))
+	entries := c.defaultTable()
+	value := make([]byte, 100_000)
+	for n := uint64(0); c.local.totals().mapEntries <= c.mapMemoryLimit(); n++ {
+		e := entries.set(nil, fmt.Sprint(n), value, 2*n+1, 0, false)
+		entries.set(e, fmt.Sprint(n), value[:len(value)/2], 2*n+2, 0, false)
+	}
+	want := entries.len()
+
+	c.promote(1)
+	if used := c.local.totals().mapEntries; used > c.mapMemoryLimit() || entries.len() != want {
+		t.Errorf("%d entries take %d bytes, want %d in at most %d", entries.len(), used, want, c.mapMemoryLimit())
+	}
+}
+
 // BenchmarkShrink measures the worst case of a promotion, in which each entry has to be shrunk.
 func BenchmarkShrink(b *testing.B) {
 	for _, count := range []uint64{100_000, 1_000_000} {
