@@ -19,6 +19,7 @@ func (l *loader) crossCheck() {
 	} else {
 		l.crossCheckTimers()
 		l.crossCheckQuorum()
+		l.warnOfUnverifiedWitness()
 	}
 	l.crossCheckTakeover()
 	l.crossCheckSecrets()

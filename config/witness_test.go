@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/config"
@@ -17,6 +18,31 @@ func TestWitnessSchemesNeedNoDriver(t *testing.T) {
 	for _, scheme := range []string{"postgres", "postgresql", "mysql", "etcd"} {
 		if err := loadWitness(scheme + "://host/orders"); err != nil {
 			t.Errorf("the scheme %s is refused: %v", scheme, err)
+		}
+	}
+}
+
+func TestVerifyCAWithoutARootCertificateCausesAWarning(t *testing.T) {
+	for url, want := range map[string]bool{
+		"postgres://app:hunter2@db/orders?sslmode=verify-ca":             true,
+		"postgresql://app@a:1,b:2/orders?sslrootcert=&sslmode=verify-ca": true,
+		"postgres://app@db/orders?sslmode=verify-ca&sslrootcert=/ca.pem": false,
+		"postgres://app@db/orders?sslmode=verify-full":                   false,
+		"postgres://app@db/orders":                                       false,
+		"mysql://app@db/orders?sslmode=verify-ca":                        false,
+	} {
+		sets := []string{"failover.quorum=2", "failover.witness=" + url}
+		s, err := config.Load(config.Source{Sets: sets, Hostname: "a", Root: true, Check: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		warnings := strings.Join(s.Warnings, "\n")
+		if got := strings.Contains(warnings, "sslmode=verify-full"); got != want {
+			t.Errorf("%s: warned = %v, want %v", url, got, want)
+		}
+		if strings.Contains(warnings, "hunter2") {
+			t.Errorf("the warnings %q contain the password", warnings)
 		}
 	}
 }
