@@ -17,6 +17,8 @@ const JobsFile = "jobs"
 type Jobs struct {
 	Running []string `json:"running,omitempty"`
 	Cut     []string `json:"cut,omitempty"`
+	// Refused has the jobs of which a stop has refused a delivery, until an operator acknowledges that.
+	Refused []string `json:"refused,omitempty"`
 	// Ran says for each job when its last whole run on this machine began.
 	Ran map[string]time.Time `json:"ran,omitempty"`
 	// ManualStop is the last known stop by hand, on any machine.

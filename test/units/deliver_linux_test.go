@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -31,7 +32,7 @@ func main() {
 `
 
 // The job backup runs during the refusal too, but delivers nothing, and finishes.
-func TestJobWithARefusedDeliveryIsCutOff(t *testing.T) {
+func TestJobWithARefusedDeliveryGetsAdvice(t *testing.T) {
 	if !lab.Full() {
 		t.Skip("needs -full")
 	}
@@ -51,8 +52,16 @@ func TestJobWithARefusedDeliveryIsCutOff(t *testing.T) {
 	m.Do("sh", "-ec", "systemctl restart interlok-ha; test -e /run/refused")
 	c.awaitWork(m, "running")
 
-	got := fmt.Sprint(statusOf(m).Problems)
+	if problems := fmt.Sprint(statusOf(m).Problems); strings.Contains(problems, "invoices.service") {
+		t.Errorf("the problems are %s, want none about the job", problems)
+	}
+	got := adviceOf(m, admin.AdviceJobSkipped)
 	if !strings.Contains(got, "systemctl start invoices.service") || strings.Contains(got, "backup.service") {
-		t.Errorf("the problems are %s, want only invoices.service as cut off", got)
+		t.Errorf("the advice is %q, want it only about invoices.service", got)
+	}
+
+	m.Do("interlok-ha", "acknowledge")
+	if got := adviceOf(m, admin.AdviceJobSkipped); got != "" {
+		t.Errorf("the advice after acknowledge is %q, want none", got)
 	}
 }

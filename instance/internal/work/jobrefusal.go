@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // NoteRefusal records that the end of this master's work has refused a delivery of a process. If the process belongs
-// to the job of a timer, that job counts as cut off. It would otherwise end unnoticed before the units stop, possibly
+// to the job of a timer, the status names that job. It would otherwise end unnoticed before the units stop, possibly
 // with the exit code 0, and no successor repeats it.
 func (j *Jobs) NoteRefusal(pid int) {
 	running, _ := j.read()
@@ -19,21 +20,48 @@ func (j *Jobs) NoteRefusal(pid int) {
 
 	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid)) // An unknown process belongs to no job.
 	for _, job := range running {
-		if isInUnit(string(cgroups), job) && j.markCut(job) {
-			j.record("the job of a timer was cut off, because a stop has refused its delivery: " + job)
+		if isInUnit(string(cgroups), job) && j.markRefused(job) {
+			j.record("a stop has refused a delivery of a timer's job: " + job)
 		}
 	}
 }
 
-// markCut adds a job to those that were cut off. It returns false if the job is among them already.
-func (j *Jobs) markCut(job string) (isNew bool) {
+// markRefused adds a job to those with a refused delivery. It returns false if the job is among them already.
+func (j *Jobs) markRefused(job string) (isNew bool) {
 	j.change(func() {
-		isNew = !slices.Contains(j.lists.Cut, job)
+		isNew = !slices.Contains(j.lists.Refused, job)
 		if isNew {
-			j.lists.Cut = slices.Concat(j.lists.Cut, []string{job})
+			j.lists.Refused = append(j.lists.Refused, job)
 		}
 	})
 	return isNew
+}
+
+// adviseRefusals returns advice for each job with a refused delivery. That is no alarm, because a correct job may
+// deliver until it is refused, and leave the rest to its next run.
+func (j *Jobs) adviseRefusals() (list []units.Advice) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+
+	for _, job := range j.lists.Refused {
+		fact := "the job " + job + " may have skipped some of its work, because a stop here has refused its delivery"
+		list = append(list, units.Advice{
+			Kind: units.JobSkipped,
+			Unit: job,
+			Job:  job,
+			Fact: fact + "; interlok-ha acknowledge ends this advice",
+			Text: fact + "; to repeat it, run on the master: systemctl start " + strings.ReplaceAll(job, `\`, `\\`) +
+				"; to end this advice: interlok-ha acknowledge",
+		})
+	}
+	return list
+}
+
+// acknowledgeRefusals ends the advice of adviseRefusals.
+func (j *Jobs) acknowledgeRefusals() {
+	if len(j.adviseRefusals()) > 0 {
+		j.change(func() { j.lists.Refused = nil })
+	}
 }
 
 // isInUnit reports whether the content of /proc/PID/cgroup names the cgroup of a unit, or one below it. systemd puts an
