@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -40,5 +41,21 @@ func TestPartThatEndsItsGoroutineStopsNoOther(t *testing.T) {
 		})
 		j.wantEnd(err, "ordinary part 3")
 		j.wantParts("5 done, 1 open, 0 rejected, 0 repeated")
+	})
+}
+
+func TestEachFailsIfAStopRefusesItsLastPart(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		beginStop := func(context.Context, string, string) error {
+			j.ledger.Drain(time.Minute)
+			return nil
+		}
+
+		_ = j.handle(func(ctx context.Context) error {
+			err := profiler.Each(ctx, "post", wordsOf("a b"), 1, beginStop)
+			wantText(t, err, "handed over")
+			return err
+		})
+		j.wantParts("1 done, 0 open, 0 rejected, 0 repeated")
 	})
 }
