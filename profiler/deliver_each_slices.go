@@ -1,6 +1,7 @@
 package profiler
 
 import (
+	"encoding"
 	"fmt"
 	"hash/maphash"
 	"math"
@@ -33,7 +34,7 @@ func (it *item) watchSlices(v reflect.Value, depth int) {
 	case reflect.Interface:
 		it.watchSlices(v.Elem(), depth+1)
 	case reflect.Struct:
-		if hasMutex(v) {
+		if hasMutex(v) || hasOwnText(v) {
 			return
 		}
 		for i := range v.NumField() {
@@ -57,6 +58,12 @@ func hasMutex(v reflect.Value) bool {
 		}
 	}
 	return false
+}
+
+// hasOwnText reports whether a struct is compared by its MarshalText. Its slices then need not belong to the item, and
+// may be as large as the whole input.
+func hasOwnText(v reflect.Value) bool {
+	return reflect.PointerTo(v.Type()).Implements(reflect.TypeFor[encoding.TextMarshaler]())
 }
 
 // watchElements records the slices inside the elements of a list.

@@ -2,6 +2,7 @@ package profiler_test
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"sync"
 	"sync/atomic"
@@ -72,7 +73,9 @@ func TestPartMayChangeItsOwnSliceAndASharedCounter(t *testing.T) {
 		shared[2] = shared
 
 		rows := func(yield func(row, error) bool) {
-			_ = yield(row{[]int{0}, shared}, nil) && yield(row{[]int{0}, shared}, nil)
+			if yield(row{[]int{0}, shared}, nil) {
+				yield(row{[]int{0}, shared}, nil)
+			}
 		}
 		failOnce := func(_ context.Context, _ string, r row) error {
 			calls.Add(1)
@@ -109,6 +112,33 @@ func TestItemWithAMutexMayChangeBeforeItsPartBegins(t *testing.T) {
 		}
 		err := j.handle(func(ctx context.Context) error {
 			return profiler.Each(ctx, "post", pools, 1, func(context.Context, string, *pool) error { return nil })
+		})
+		j.wantEnd(err, "done")
+	})
+}
+
+// rowRef is an item that refers to one row of a shared table.
+type rowRef struct {
+	table []int
+	index int
+}
+
+func (r rowRef) MarshalText() ([]byte, error) { return fmt.Append(nil, r.table[r.index]), nil }
+
+func TestEachDoesNotReadTheSlicesOfAnItemWithItsOwnText(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		filled := make(chan struct{})
+		j.cluster.BeforeCommit = func() error { <-filled; return nil }
+
+		rows := func(yield func(rowRef, error) bool) {
+			table := []int{1, 0}
+			yield(rowRef{table, 0}, nil)
+			table[1] = 2
+			close(filled)
+			yield(rowRef{table, 1}, nil)
+		}
+		err := j.handle(func(ctx context.Context) error {
+			return profiler.Each(ctx, "post", rows, 1, func(context.Context, string, rowRef) error { return nil })
 		})
 		j.wantEnd(err, "done")
 	})
