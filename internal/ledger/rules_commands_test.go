@@ -150,6 +150,8 @@ func (s *scene) change(c command) string {
 		return describeError(err)
 	case "find-loose-ends":
 		l.FindLooseEnds(slices.Values(s.store.keys()))
+	case "find-doubts":
+		l.FindDoubts(slices.Values(s.store.keys()))
 	case "acknowledge":
 		l.Acknowledge(slices.Values(s.store.keys()))
 	default:
