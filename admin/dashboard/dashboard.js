@@ -125,7 +125,7 @@ function remedyOf(remedy) {
 function findingOf(finding) {
   const code = finding.code ? [make("span", "badge", finding.code), " "] : [];
   const links = (finding.links || []).map((link) =>
-    link.state ? stateLink(link.state) : messageLink(link.id, link.id, "", link.workflow));
+    link.state ? stateLink(link.state) : messageLink(visible(link.id), link.id, "", link.workflow));
 
   return make("div", "finding",
     make("p", "", ...code, make("b", "", finding.summary || finding.text)),

@@ -71,6 +71,10 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 		t.Errorf("the page has the faults %q, want none", got)
 	}
 
+	// A link shows a line end, or its id would look like one with a space.
+	_ = program.Workflow("lines", profiler.Attempts(1)).Deliver(t.Context(), "a\nb", failAfterTwoRows) // It fails.
+	p.see("problems", `a\u000ab`)
+
 	// The id is markup, and has to stay text in the command too.
 	p.see("problems", "interlok-ha messages retry --workflow files "+strings.TrimSuffix(finding.Quote(id), "'"))
 }

@@ -39,7 +39,9 @@ func stalledFinding(err error) admin.Finding {
 	case errors.Is(err, cache.ErrNoReplica):
 		d.Do("start another instance that keeps a copy, or find in interlok-ha status why it is not in sync")
 	default:
-		d.Do("look at interlok-ha cache stats").Run(finding.Master, "interlok-ha cache stats")
+		d.Text += ": look at interlok-ha cache stats"
+		d.Remedy("Check whether the slaves' copies are in sync. If one lags, check its disk and its network.").
+			Run(finding.Master, "interlok-ha cache stats")
 	}
 	return escaped(d.LinkList(admin.MessageRunning))
 }

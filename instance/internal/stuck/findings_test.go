@@ -23,6 +23,15 @@ func messageAt(key string, stage ledger.Stage) *Message {
 	return m
 }
 
+// withParts returns a delivery in a stage, for which profiler.Each has begun.
+func withParts(key string, stage ledger.Stage) *Message {
+	m := messageAt(key, stage)
+	m.Effects = []ledger.Effect{
+		{Name: ledger.CheckpointName, ID: ledger.CheckpointID("send"), State: ledger.EffectCompleted},
+	}
+	return m
+}
+
 // withFailedInner returns a message of NATS whose handler has ignored a given-up inner delivery.
 func withFailedInner() *Message {
 	m := messageAt("o-17", ledger.StageKept)
@@ -86,8 +95,8 @@ func closedExamples() []admin.Finding {
 
 	all := runFindings(&admin.Message{Key: "flow/orders/o-17", State: admin.MessageGivenUp})
 	for _, m := range []*Message{
-		messageAt(dayFile, ledger.StageKept), messageAt(dayFile, ledger.StageGivenUp), record, repeated,
-		withFailedInner(), cancelled,
+		withParts(dayFile, ledger.StageKept), withParts(dayFile, ledger.StageGivenUp), record, repeated,
+		withFailedInner(), cancelled, messageAt(dayFile, ledger.StageFinal),
 	} {
 		status, show := screensOf(m)
 		all = slices.Concat(all, status, show.Findings)
@@ -119,9 +128,10 @@ func TestEachScreenNamesThePrecautionOfItsSourceBeforeTheRetry(t *testing.T) {
 		m           *Message
 		want, never string
 	}{
-		{messageAt(dayFile, ledger.StageKept), "error/1c0191373b1f60a4c2d97e58/day.csv", "NATS"},
-		{messageAt(ledger.SecondKey("orders", dayFile), ledger.StageGivenUp), "all its rows", "NATS"},
+		{withParts(dayFile, ledger.StageKept), "error/1c0191373b1f60a4c2d97e58/day.csv", "NATS"},
+		{withParts(ledger.SecondKey("orders", dayFile), ledger.StageGivenUp), "all its rows", "NATS"},
 		{messageAt("order@507f1f77bcf86cd799439011", ledger.StageKept), "", "error/"},
+		{messageAt(dayFile, ledger.StageGivenUp), "in place", "rows that are not done"},
 		{withFailedInner(), "its payload first", "Watermill"},
 	} {
 		status, show := screensOf(c.m)
@@ -143,5 +153,16 @@ func TestOnlyWhatTheFilterListsIsCalledGivenUp(t *testing.T) {
 		if got := strings.Contains(c.label+c.text+c.summary+c.detail, "given up"); got != (Case(i) == outOfAttempts) {
 			t.Errorf("a message that %s is called given up: %v, want %v", c.label, got, !got)
 		}
+	}
+}
+
+func TestScriptsKeepTheReleasedSentenceAboutEffectsAfterAnUndo(t *testing.T) {
+	mark := ledger.MarkOf("refund", "")
+	m := messageAt("o-17", ledger.StageFailed)
+	m.Effects = []ledger.Effect{{Name: mark.Name, ID: mark.ID, Result: mark.Value, State: ledger.EffectCompleted}}
+
+	const want = "the others are given up, except for the undos"
+	if _, show := screensOf(m); !strings.Contains(show.Now, want) {
+		t.Errorf("now = %q, want %q in it", show.Now, want)
 	}
 }

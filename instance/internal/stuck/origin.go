@@ -19,14 +19,17 @@ type source struct {
 	// hidesInner says that an inner delivery has failed, perhaps inside an effect or a part that counts as done. A
 	// retry would then skip it and succeed, and a work queue would delete the only copy of its payload.
 	hidesInner bool
+	// hasParts says that a part of profiler.Each has begun, so that a retry skips the parts that are done.
+	hasParts bool
 }
 
 func (m *Message) source() source {
 	s := source{
-		origin:  m.Origin(),
-		isKafka: m.Source == ledger.Ordered,
-		isNATS:  m.Source == ledger.Repeats && m.Redelivery > 0,
-		stamp:   m.Stamp,
+		origin:   m.Origin(),
+		isKafka:  m.Source == ledger.Ordered,
+		isNATS:   m.Source == ledger.Repeats && m.Redelivery > 0,
+		stamp:    m.Stamp,
+		hasParts: m.HasCheckpoint(),
 	}
 	s.hidesInner = s.mayBeNATS() && m.FailedInner.ID != ""
 	return s

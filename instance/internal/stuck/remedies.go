@@ -98,8 +98,18 @@ func retry(d *finding.Draft, t target) {
 
 // retryFile says where to correct a file, and how to retry it.
 func retryFile(d *finding.Draft, t target) {
-	d.Remedy("If the file is wrong, edit it in place: %q, beside the folder \"in\". Change only the failed rows, "+
-		"and neither add nor delete any. %s", t.path(), noUpload).
+	edit := fmt.Sprintf(`If the file is wrong, edit it in place: %q, beside the folder "in".`, t.path())
+
+	// The status knows mayLoseCheckpoint without the record, but only a message with parts can be in that case.
+	if !t.source.hasParts && t.Case != mayLoseCheckpoint {
+		d.Remedy("%s Do not upload it again, because it would count as a new file.", edit).
+			Remedy("Check what its handler has done so far, and then retry it.").
+			Risk("The handler starts again at the beginning of the file. It skips only its completed effects.").
+			RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+		return
+	}
+
+	d.Remedy("%s Change only the failed rows, and neither add nor delete any. %s", edit, noUpload).
 		Remedy("Then retry it. Only the rows that are not done are sent.").
 		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
 
