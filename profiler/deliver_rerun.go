@@ -24,10 +24,11 @@ type rerun struct {
 // mayRerun reports whether the adapter has declared that the handler may run again within this delivery.
 func (a *attempt) mayRerun() bool { return a.exchange != nil && a.exchange.MayRerun }
 
-// note records a second call.
-func (r *rerun) note(name string) {
-	if r.err == nil {
-		r.err = fmt.Errorf("this delivery has called %q twice; %w", name, delivery.ErrRerun)
+// noteRerun records a second call. The caller holds a.mu.
+func (a *attempt) noteRerun(name string) {
+	a.exchange.HasRerun.Store(true)
+	if a.rerun.err == nil {
+		a.rerun.err = fmt.Errorf("this delivery has called %q twice; %w", name, delivery.ErrRerun)
 	}
 }
 
@@ -39,7 +40,7 @@ func (a *attempt) checkRepetition(e *effect) error {
 
 	switch {
 	case isTaken && mayReplay:
-		a.rerun.note(e.name)
+		a.noteRerun(e.name)
 	case isTaken:
 		return fmt.Errorf("this delivery has called it with the id %q before; %w", e.id, delivery.ErrNeedsID)
 	case !wasCalled && !e.nested:
@@ -57,7 +58,7 @@ func (a *attempt) eachOnce(name string, each func() error) error {
 	a.mu.Lock()
 	err, wasCalled := a.rerun.eachErrs[name]
 	if wasCalled {
-		a.rerun.note(name)
+		a.noteRerun(name)
 	}
 	a.mu.Unlock()
 	if wasCalled {

@@ -230,6 +230,10 @@ func (t *try) run(ctx context.Context) error {
 
 	t.handlerFailed = true
 	out, err := t.callHandler(ctx)
+	if errors.Is(err, context.DeadlineExceeded) && t.exchange.HasRerun.Load() {
+		// Retry has not kept the handler's error. That of an effect cannot replace it, as the handler may tolerate it.
+		return fmt.Errorf("%w, so Retry may have discarded a permanent error; add Retry before Deliver", err)
+	}
 	if err != nil {
 		return err
 	}

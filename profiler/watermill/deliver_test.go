@@ -101,6 +101,7 @@ func (s *shop) open(t *testing.T, handlers ...string) {
 	s.counts = map[string]int{}
 	s.source = gochannel.NewGoChannel(gochannel.Config{}, nil)
 
+	const pause = 30 * time.Millisecond
 	poisonQueue, _ := middleware.PoisonQueue(s, "queue") // Only an empty topic is an error.
 	options := Options{Publisher: cmp.Or[message.Publisher](s.publisher, s), PoisonTopic: "poison", ID: s.id}
 	known := map[string]message.HandlerMiddleware{
@@ -108,6 +109,7 @@ func (s *shop) open(t *testing.T, handlers ...string) {
 		"PoisonQueue": poisonQueue,
 		"Retry":       middleware.Retry{MaxRetries: 2, ResetContextOnRetry: true}.Middleware,
 		"PlainRetry":  middleware.Retry{MaxRetries: 3}.Middleware,
+		"SlowRetry":   middleware.Retry{MaxRetries: 9, InitialInterval: pause, MaxInterval: pause}.Middleware,
 		"Timeout":     middleware.Timeout(100 * time.Millisecond),
 		"Duplicator":  middleware.Duplicator,
 		"InstantAck":  middleware.InstantAck,
@@ -211,6 +213,31 @@ func TestPermanentErrorEndsAMessageOnEitherSideOfRetry(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestTimeoutOfAnInnerRetryHasARemedy(t *testing.T) {
+	hang := func(_ *shop, m *message.Message) ([]*message.Message, error) {
+		<-m.Context().Done()
+		return nil, m.Context().Err()
+	}
+
+	for s, wantsRemedy := range map[*shop]bool{
+		{chain: "Timeout Deliver SlowRetry", handler: rejectItself}: true,
+		{chain: "Deliver Timeout SlowRetry", handler: rejectItself}: true,
+		{chain: "Timeout Deliver", handler: hang}:                   false,
+	} {
+		t.Run(s.chain, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s.open(t, "bill")
+				s.send(t, "o-17", "charge:1 got:4 poison:1")
+
+				reason := s.published[0].Metadata.Get(poisonReason)
+				if strings.Contains(reason, "add Retry before Deliver") != wantsRemedy {
+					t.Errorf("reason = %q, want a remedy: %t", reason, wantsRemedy)
+				}
+			})
+		})
 	}
 }
 
