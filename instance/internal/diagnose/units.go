@@ -79,8 +79,8 @@ func (f *Facts) explainUnit(d *finding.Draft, a units.Advice) {
 	case units.StoppedByHand:
 		d.Reword("A master gave up its role, because %s was stopped.", a.Unit).
 			Explain("%s", a.Fact).
-			Remedy("Make deployments and certbot's hooks switch interlok-ha's maintenance mode on before they stop " +
-				"the service, and off after they have started it.").
+			Remedy("If a script stops the service, as a deployment or certbot may, have it turn maintenance mode on " +
+				"first, and off once the service runs again.").
 			With(f.acknowledge)
 	default:
 		d.Reword("%s behaves differently in the cluster.", a.Unit).Explain("Cause: %s", a.Fact)
