@@ -7,6 +7,7 @@ import (
 	"math"
 	"reflect"
 	"sync"
+	"unsafe"
 )
 
 // An input may reuse a slice inside its items, as a json.Decoder does that fills one struct again and again. This file
@@ -68,12 +69,29 @@ func hasOwnText(v reflect.Value) bool {
 
 // watchElements records the slices inside the elements of a list.
 func (it *item) watchElements(list reflect.Value, depth int) {
-	switch list.Type().Elem().Kind() {
-	case reflect.Interface, reflect.Struct, reflect.Array, reflect.Slice:
-		for i := range list.Len() {
-			it.watchSlices(list.Index(i), depth)
+	if !mayHoldSlice(list.Type().Elem()) {
+		return
+	}
+	for i := range list.Len() {
+		it.watchSlices(list.Index(i), depth)
+	}
+}
+
+// mayHoldSlice reports whether a value of this type can contain a slice that is not behind a pointer or in a map.
+func mayHoldSlice(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Interface, reflect.Slice:
+		return true
+	case reflect.Array:
+		return mayHoldSlice(t.Elem())
+	case reflect.Struct:
+		for i := range t.NumField() {
+			if mayHoldSlice(t.Field(i).Type) {
+				return true
+			}
 		}
 	}
+	return false
 }
 
 // checkSlices returns an error if a slice inside the item has changed before the program's function has first seen it.
@@ -100,14 +118,35 @@ func (s watchedSlice) isUnchanged() bool {
 
 // hashElements returns a hash of the elements of a slice or an array.
 func hashElements(list reflect.Value) (hash uint64) {
-	if list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Uint8 {
-		return maphash.Bytes(sliceSeed, list.Bytes())
+	if element := list.Type().Elem(); list.Kind() == reflect.Slice && isPlain(element) {
+		memory := unsafe.Slice((*byte)(list.UnsafePointer()), list.Len()*int(element.Size()))
+		return maphash.Bytes(sliceSeed, memory)
 	}
 
 	for i := range list.Len() {
 		hash = hashPair(hash, hashShallow(list.Index(i)))
 	}
 	return hash
+}
+
+// isPlain reports whether the memory of this type holds exactly what hashShallow reads, so that a whole slice can be
+// hashed at once. That excludes padding, which may differ between equal structs.
+func isPlain(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Interface, reflect.Slice, reflect.Func, reflect.Chan, reflect.UnsafePointer:
+		return false
+	case reflect.Array:
+		return isPlain(t.Elem())
+	case reflect.Struct:
+		var plainBytes uintptr
+		for i := range t.NumField() {
+			if field := t.Field(i).Type; isPlain(field) {
+				plainBytes += field.Size()
+			}
+		}
+		return plainBytes == t.Size()
+	}
+	return true
 }
 
 // hashShallow returns a hash of the value itself. Strings and slices count by their address and length, because those

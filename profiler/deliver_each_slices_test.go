@@ -54,11 +54,17 @@ func TestEachStopsAtAReusedSliceInsideAnItem(t *testing.T) {
 	postOverwritten(t, false, true, inStruct)
 	postOverwritten(t, new(1), new(2), inStruct)
 	postOverwritten(t, line{[1]uint{1}}, line{[1]uint{2}}, inStruct)
-	postOverwritten[any](t, nil, 2, inStruct)
+	postOverwritten(t, [3]int{1, 2, 3}, [3]int{1, 2, 4}, inStruct)
+
+	// Values in interfaces are hashed one by one.
+	for _, second := range []any{2, "teapot", 2.5, 2i, true, new(2), line{[1]uint{2}}} {
+		postOverwritten(t, nil, second, inStruct)
+	}
 
 	postOverwritten(t, 1, 2, func(list []int) any { return &struct{ list []int }{list} })
 	postOverwritten(t, 1, 2, func(list []int) any { return [1]any{list} })
 	postOverwritten(t, 1, 2, func(list []int) any { return inStruct([][]int{list}) })
+	postOverwritten(t, 1, 2, func(list []int) any { return inStruct([][1]struct{ list []int }{{{list}}}) })
 }
 
 func TestPartMayChangeItsOwnSliceAndASharedCounter(t *testing.T) {
