@@ -7,7 +7,6 @@ import (
 	"math"
 	"reflect"
 	"sync"
-	"unsafe"
 )
 
 // An input may reuse a slice inside its items, as a json.Decoder does that fills one struct again and again. This file
@@ -118,35 +117,14 @@ func (s watchedSlice) isUnchanged() bool {
 
 // hashElements returns a hash of the elements of a slice or an array.
 func hashElements(list reflect.Value) (hash uint64) {
-	if element := list.Type().Elem(); list.Kind() == reflect.Slice && isPlain(element) {
-		memory := unsafe.Slice((*byte)(list.UnsafePointer()), list.Len()*int(element.Size()))
-		return maphash.Bytes(sliceSeed, memory)
+	if list.Kind() == reflect.Slice && list.Type().Elem().Kind() == reflect.Uint8 {
+		return maphash.Bytes(sliceSeed, list.Bytes())
 	}
 
 	for i := range list.Len() {
 		hash = hashPair(hash, hashShallow(list.Index(i)))
 	}
 	return hash
-}
-
-// isPlain reports whether the memory of this type holds exactly what hashShallow reads, so that a whole slice can be
-// hashed at once. That excludes padding, which may differ between equal structs.
-func isPlain(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Interface, reflect.Slice, reflect.Func, reflect.Chan, reflect.UnsafePointer:
-		return false
-	case reflect.Array:
-		return isPlain(t.Elem())
-	case reflect.Struct:
-		var plainBytes uintptr
-		for i := range t.NumField() {
-			if field := t.Field(i).Type; isPlain(field) {
-				plainBytes += field.Size()
-			}
-		}
-		return plainBytes == t.Size()
-	}
-	return true
 }
 
 // hashShallow returns a hash of the value itself. Strings and slices count by their address and length, because those
