@@ -11,7 +11,7 @@ import (
 // The effect in which folder.Produce writes a file is indivisible: each try has to write the whole content. Each skips
 // its done parts, so a file that gets its content from them would be incomplete after a takeover.
 
-var errIndivisible = errors.New("it cannot begin while folder.Produce writes a file, which would lack the done items " +
+var errIndivisible = errors.New("it cannot run inside folder.Produce, whose file would lack the done items " +
 	"after a takeover; use a plain loop there, or call Each after Produce has returned")
 
 // awaitIndivisible waits until no indivisible effect runs, so that Each may begin. With the handler's context, a call
