@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -73,9 +72,12 @@ func (l *Ledger) InvalidIDs() []InvalidID {
 	defer l.store.Unlock()
 
 	maps.DeleteFunc(l.invalidIDs, func(_ string, id InvalidID) bool { return time.Since(id.At) >= invalidIDLifetime })
-	return slices.SortedFunc(maps.Values(l.invalidIDs), func(a, b InvalidID) int {
-		return cmp.Compare(a.Workflow, b.Workflow)
-	})
+
+	var ids []InvalidID
+	for _, workflow := range slices.Sorted(maps.Keys(l.invalidIDs)) {
+		ids = append(ids, l.invalidIDs[workflow])
+	}
+	return ids
 }
 
 // ForgetInvalidIDs empties the list of [Ledger.InvalidIDs].
