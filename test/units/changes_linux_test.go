@@ -1,7 +1,6 @@
 package units
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"syscall"
@@ -46,13 +45,21 @@ func (c *cluster) until(m *machine.Machine, script string) {
 }
 
 // obey runs the command that a message advises. The pattern finds it.
-func (c *cluster) obey(m *machine.Machine, message any, pattern string) {
+func (c *cluster) obey(m *machine.Machine, message, pattern string) {
 	c.t.Helper()
-	command := regexp.MustCompile(pattern).FindString(fmt.Sprint(message))
+	command := regexp.MustCompile(pattern).FindString(message)
 	if command == "" {
 		c.t.Fatalf("%s is not advised in: %v", pattern, message)
 	}
 	m.Do("sh", "-ec", command)
+}
+
+// textsOf returns the texts of the findings, each on a line of its own.
+func textsOf(findings []admin.Finding) (texts string) {
+	for _, f := range findings {
+		texts += f.Text + "\n"
+	}
+	return texts
 }
 
 func list(m *machine.Machine, units string) {
@@ -96,11 +103,11 @@ func TestChangeUnits(t *testing.T) {
 	m.Do("sh", "-c", "echo failover.retries=many >>"+settingsFile)
 	status := statusOf(m)
 	m.Do("sed", "-i", "/=many/d", settingsFile)
-	c.obey(m, status.Advice, `interlok-ha config check [\w/.-]+`)
+	c.obey(m, textsOf(status.Advice), `interlok-ha config check [\w/.-]+`)
 	m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/web.saved; systemctl is-active store")
 
 	// What the instance's unit needs does not leave with the first unit.
-	c.obey(m, status.Problems, `interlok-ha unit setup [\w. ]+`)
+	c.obey(m, textsOf(status.Problems), `interlok-ha unit setup [\w. ]+`)
 	m.Do("interlok-ha", "unit", "remove", "web")
 	if got := m.Do("systemctl", "show", "-P", "TimeoutStopUSec", "interlok-ha"); !strings.HasPrefix(got, "2min") {
 		t.Errorf("the instance has %s to stop", got)
@@ -117,14 +124,14 @@ func TestPauses(t *testing.T) {
 	recoverFrom := func(reason string) {
 		c.awaitProblem(m, admin.ProblemNoMaster, "it pauses: "+reason)
 		m.Do("rm", "-f", "/run/store.wrong", "/run/sick")
-		c.obey(m, statusOf(m).Problems, "interlok-ha resume")
+		c.obey(m, textsOf(statusOf(m).Problems), "interlok-ha resume")
 		lab.Wait(t, "the service works", soon, func() bool {
 			s := statusOf(m).Service
 			return s != nil && s.State == admin.ServiceWorks
 		})
 	}
 	c.awaitProblem(m, admin.ProblemNoMaster, "journalctl")
-	c.obey(m, statusOf(m).Problems, `journalctl -u store\S+`)
+	c.obey(m, textsOf(statusOf(m).Problems), `journalctl -u store\S+`)
 	recoverFrom("store.service has failed")
 	m.Do("touch", "/run/sick")
 	c.awaitProblem(m, admin.ProblemStandby, "it pauses: the health check has failed")
@@ -162,8 +169,8 @@ func TestTimerJob(t *testing.T) {
 		}
 		interrupt(cut)
 		m.Do("touch", "/run/quick")
-		c.obey(m, statusOf(m).Problems, `systemctl start [\w.]+`)
-		c.obey(m, statusOf(m).Problems, "interlok-ha acknowledge")
+		c.obey(m, textsOf(statusOf(m).Problems), `systemctl start [\w.]+`)
+		c.obey(m, textsOf(statusOf(m).Problems), "interlok-ha acknowledge")
 	}
 	if hasProblem(m, admin.ProblemUnit, "cut off") {
 		t.Error("the problem outlasts its acknowledgement")
