@@ -1,6 +1,7 @@
 package folder
 
 import (
+	"cmp"
 	"net/url"
 	"os"
 	"slices"
@@ -14,8 +15,8 @@ import (
 // startTime is how long a file that no call selects waits for one, before it goes to a narrowed pattern or is reported.
 const startTime = 10 * time.Second
 
-// recordPrefix begins the name of the empty file in "work" that records a pattern. It must never change. A folder would
-// not do, because 0.9.0 stops at one that it may not read.
+// recordPrefix begins the name of the empty file that records a pattern. It must never change. The file lies in
+// Options.Dir itself, because scripts count the files in its subfolders, or wait until "work" is empty.
 const recordPrefix = ".pattern-"
 
 // wildcardEscaper replaces the characters of a pattern that Windows forbids in a name. url.PathUnescape restores them.
@@ -67,7 +68,7 @@ func (m *member) ownerOf(name string, recorded []string) owner {
 
 // recordedPatterns returns the patterns that have ever shared the folder with another one.
 func (t *tree) recordedPatterns() (patterns []string, _ error) {
-	entries, err := t.list(workFolder)
+	entries, err := t.list()
 	for _, entry := range entries {
 		escaped, isRecord := strings.CutPrefix(entry.Name(), recordPrefix)
 		if pattern, err := url.PathUnescape(escaped); isRecord && err == nil {
@@ -77,18 +78,19 @@ func (t *tree) recordedPatterns() (patterns []string, _ error) {
 	return patterns, unlessMissing(err)
 }
 
-// recordPatterns adds the present patterns to the recorded ones, if there are several. The next move of a file into
-// "work" syncs the records.
-func (t *tree) recordPatterns(present, recorded []string) {
+// recordPatterns adds the present patterns to the recorded ones, if there are several. The next move of a file syncs
+// the records.
+func (t *tree) recordPatterns(present, recorded []string) (firstErr error) {
 	if len(present) < 2 {
-		return
+		return nil
 	}
 
-	defer t.health.watch(t.path(workFolder))()
+	defer t.health.watch(t.dir)()
 	for _, pattern := range present {
 		if !slices.Contains(recorded, pattern) {
-			// The first claim creates the folder "work", and each claim reports if it cannot write there.
-			_ = os.WriteFile(t.path(workFolder, recordPrefix+wildcardEscaper.Replace(pattern)), nil, 0o666)
+			err := os.WriteFile(t.path(recordPrefix+wildcardEscaper.Replace(pattern)), nil, 0o666)
+			firstErr = cmp.Or(firstErr, unlessMissing(err)) // The scanner reports a missing folder.
 		}
 	}
+	return firstErr
 }

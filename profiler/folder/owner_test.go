@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -102,10 +103,24 @@ func (r *rig) runBothPatterns() {
 	stop()
 }
 
-func TestPatternsAreRecordedAsFilesWhich090Skips(t *testing.T) {
+func TestRecordsOfPatternsLeaveWorkEmpty(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.runBothPatterns()
-		r.wantFiles("done/HASH/refund", "work/.pattern-refund%2A", "work/.pattern-sale%2A")
+		r.wantFiles(".pattern-refund%2A", ".pattern-sale%2A", "done/HASH/refund")
+	})
+}
+
+func TestPatternThatCannotBeRecordedGetsOnlyAdvice(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.options.Pattern = "refund" + strings.Repeat("*", 100) // Even root cannot create so long a name.
+		r.upload("refund", "refund", 1)
+		r.promote()
+		r.startSales()
+		r.pass(15 * time.Second)
+
+		r.wantPosts("refund")
+		r.wantReport("")
+		r.wantAdvice("begin all calls of Consume within 10s")
 	})
 }
 

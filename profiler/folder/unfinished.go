@@ -31,7 +31,9 @@ func (w *worker) nextUnfinished(ctx context.Context) (next *place, mustWait bool
 	if err != nil {
 		return nil, false, err
 	}
-	w.tree.recordPatterns(w.member.patterns(), recorded)
+	if err := w.tree.recordPatterns(w.member.patterns(), recorded); err != nil {
+		w.unrecordedOnce.Do(func() { w.losses.reportUnrecorded(err) })
+	}
 
 	byOwner := map[owner][]unfinishedFile{}
 	for _, file := range slices.Concat(claimed, retried) {
