@@ -2,6 +2,8 @@ package profiler_test
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -24,6 +26,14 @@ func BenchmarkEach(b *testing.B) {
 	})
 	b.Run("slices", func(b *testing.B) {
 		splitItems(b, func(i int) order { return order{i, []string{"kettle", "cup", "tray"}, make([]byte, 100)} })
+	})
+	b.Run("numbers", func(b *testing.B) {
+		readings := rand.New(rand.NewPCG(1, 1)).Perm(2000)
+		splitItems(b, func(int) []int { return slices.Clone(readings) })
+	})
+	b.Run("structs", func(b *testing.B) {
+		lines := []order{{1, []string{"kettle"}, nil}}
+		splitItems(b, func(int) []order { return slices.Repeat(lines, 100) })
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
+	"math/bits"
 	"reflect"
 	"sync"
 )
@@ -165,4 +166,9 @@ func bitsOf(v reflect.Value) uint64 {
 	return 0
 }
 
-func hashPair(a, b uint64) uint64 { return maphash.Comparable(sliceSeed, [2]uint64{a, b}) }
+// hashPair adds a value to a hash. Each step is reversible, so a change of either one always changes the result.
+// Package maphash is too slow to be called for each element of a long slice.
+func hashPair(hash, value uint64) uint64 {
+	const oddFactor = 0x9e3779b97f4a7c15
+	return bits.RotateLeft64(hash*oddFactor, 29)*oddFactor + value
+}
