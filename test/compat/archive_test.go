@@ -16,7 +16,7 @@ import (
 
 const twoRecords = "failover.cache.max.entries=2"
 
-func TestArchiveSurvivesGoingBackAndAnImport(t *testing.T) {
+func TestArchiveSurvivesRelease050AndAnImport(t *testing.T) {
 	system.Test(t)
 	old, now := programOf(t, release050), lab.Binary()
 	t.Parallel()
