@@ -386,10 +386,34 @@ func (l *life) install(h *host, place int) *host {
 	return h
 }
 
-// retire stops an instance for good.
+// retire stops an instance for good. If it has the only copy of some entries, the operator first brings it back, as the
+// status advises.
 func (l *life) retire(h *host) int {
 	l.stop(h)
+	if l.hasOnlyCopy(h) {
+		l.start(h)
+		for _, each := range l.hosts {
+			l.person(each)
+		}
+		l.stop(h)
+	}
 	return l.remove(h)
+}
+
+// hasOnlyCopy reports whether the others refuse to succeed a stopped master that has continued alone. That is right
+// only beside a witness database, and after a fault.
+func (l *life) hasOnlyCopy(stopped *host) bool {
+	if l.database == nil || l.hits == 0 {
+		return false
+	}
+
+	namesIt := func(p admin.Finding) bool { return strings.Contains(p.Text, stopped.name+" went on alone") }
+	refuses := func(h *host) bool { return h.status != nil && slices.ContainsFunc(h.status.Problems, namesIt) }
+	l.await("back", func() string {
+		isDecided := l.master() != nil || slices.ContainsFunc(l.hosts, refuses)
+		return unless(isDecided, "nobody replaces %s: %s", stopped.name, l.problems())
+	})
+	return l.master() == nil
 }
 
 func (l *life) remove(h *host) int {
