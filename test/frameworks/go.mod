@@ -5,7 +5,7 @@ go 1.26.0
 require (
 	github.com/gin-gonic/gin v1.13.0
 	github.com/go-chi/chi/v5 v5.5.0
-	github.com/interlok-ha/interlok-ha v0.0.0-20270102181558-eafacfb2bc95
+	github.com/interlok-ha/interlok-ha v0.0.0-20270102204731-06ca7307d3ef
 	github.com/labstack/echo/v4 v4.16.6
 )
 
