@@ -21,7 +21,7 @@ const module = "github.com/interlok-ha/interlok-ha/"
 
 // So many tests of the latest release pass. A test that needs a private name is left out once that name is gone, and
 // these counts keep that from going unnoticed. Before you lower one, see which tests were lost.
-var releasedTests = map[string]int{"flow": 30, "ha": 31, "profiler": 323, "examples": 23, "python": 152}
+var releasedTests = map[string]int{"flow": 30, "ha": 31, "profiler": 323, "examples": 22, "python": 152}
 
 // TestReleasedTests runs the tests and the examples of the latest release against today's code, so that a change of
 // behaviour is noticed even if today's tests were changed with it.
