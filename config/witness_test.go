@@ -1,6 +1,8 @@
 package config_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -43,6 +45,37 @@ func TestVerifyCAWithoutARootCertificateCausesAWarning(t *testing.T) {
 		}
 		if strings.Contains(warnings, "hunter2") {
 			t.Errorf("the warnings %q contain the password", warnings)
+		}
+	}
+}
+
+func TestRootCertificateOutsideTheURLPreventsTheWarning(t *testing.T) {
+	home := t.TempDir()
+	if err := os.Mkdir(filepath.Join(home, ".postgresql"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(home, ".postgresql", "root.crt"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, c := range []struct {
+		variable, options string
+		warned            bool
+	}{
+		{variable: "HOME=" + home, warned: false},
+		{variable: "HOME=" + t.TempDir(), warned: true},
+		{variable: "HOME=" + home, options: "&sslrootcert=", warned: true}, // The empty option hides the file.
+		{variable: "PGSSLROOTCERT=/ca.pem", warned: false},
+	} {
+		sets := []string{"failover.quorum=2", "failover.witness=postgres://db/orders?sslmode=verify-ca" + c.options}
+		source := config.Source{Sets: sets, Environ: []string{c.variable}, Hostname: "a", Root: true, Check: true}
+		s, err := config.Load(source)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if warned := strings.Contains(strings.Join(s.Warnings, "\n"), "verify-ca"); warned != c.warned {
+			t.Errorf("%+v: warned = %v", c, warned)
 		}
 	}
 }
