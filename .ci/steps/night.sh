@@ -82,3 +82,15 @@ step_busy() { go_test -timeout=2h ./test/e2e -run=TestBusy -busy="${BUSY:-10m}";
 
 # The benchmarks' own tests, which measure nothing.
 step_benchtests() { cd test/bench && go_suite . -count=1 ./...; }
+
+# No published module calls code with a known vulnerability. This step needs the internet, unless GOVULNDB names a
+# database on this machine, such as file:///srv/vulndb.
+step_advisories() {
+	local file failed=0
+	GOBIN=$tmp go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	for file in go.mod profiler/*/go.mod; do
+		echo "$file"
+		"$tmp/govulncheck" -C "$(dirname "$file")" ${GOVULNDB:+-db="$GOVULNDB"} ./... || failed=1
+	done
+	return $failed
+}

@@ -49,6 +49,7 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           go-version: ${{ needs.check.outputs.go }} # go.mod names the oldest Go, which lacks security fixes
+      - run: bash .ci/run advisories
       - uses: actions/setup-java@v6
         with:
           distribution: temurin

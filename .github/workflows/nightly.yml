@@ -29,6 +29,7 @@ jobs:
           - witness brokers python redis java
           - units package
           - kubernetes
+          - advisories
           - format vet lint api compat adapters weave cover portable benchtests
     runs-on: ubuntu-24.04
     timeout-minutes: 360
