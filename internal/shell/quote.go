@@ -1,0 +1,42 @@
+package shell
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+)
+
+// plainWord matches the words that need no quotes.
+var plainWord = regexp.MustCompile(`^[\w@:./,+-]+$`)
+
+// Quote returns a word of the shell for a text. The word is on one line, and can be copied from a terminal.
+func Quote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	if escape.Text(text, "") == text {
+		return escape.ShellWord(text)
+	}
+
+	// A quote is written in octal too, so that even a shell without the notation $'...' reads only one word.
+	word := []byte("$'")
+	for _, c := range []byte(text) {
+		if plainWord.Match([]byte{c}) {
+			word = append(word, c)
+		} else {
+			word = fmt.Appendf(word, `\%03o`, c)
+		}
+	}
+	return string(word) + "'"
+}
+
+// Operands returns the last arguments of a command, after -- if one of them would be taken for a flag.
+func Operands(args ...string) []string {
+	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {
+		return append([]string{"--"}, args...)
+	}
+	return args
+}
