@@ -88,6 +88,11 @@ func Journalctl(words Literal, args ...string) Command {
 	return Command{head: "journalctl"}.Then(words, args...)
 }
 
+// Program returns a call of another program, which is the same for all clusters, as in Program("df -h", dir).
+func Program(words Literal, args ...string) Command {
+	return Command{head: string(words)}.Then("", args...)
+}
+
 // Service returns a call of systemctl for the service that runs the instance, as in Service("reload").
 func Service(words Literal) Command {
 	return Command{head: "systemctl " + string(words), aim: byService}
