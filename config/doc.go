@@ -4,9 +4,17 @@
 //
 // In the design of Interlok's failover, this package is the configuration. It reads Interlok's own files unchanged:
 // failover.group, failover.port, failover.delay and failover.retries configure the heartbeats, and ehcache.xml
-// configures FAILOVER_CACHE. The program [examples/mirrored] shows all parts of the design at work.
+// configures FAILOVER_CACHE. The program [examples/parts] wires all parts of the design by hand.
 //
-// Start with [Load]. It returns [Settings], whose values are valid and fit together, or [Faults], a list
+// This reads a file and the environment:
+//
+//	s, err := config.Load(config.Source{File: "bootstrap.properties", Environ: os.Environ(), Hostname: "a"})
+//	if err != nil {
+//		log.Fatal(err)
+//	}
+//	fmt.Println(s.Name, s.Network.Group, s.Network.Port, s.Election.Delay, s.Election.Retries)
+//
+// [Load] returns [Settings], whose values are valid and fit together, or [Faults], a list
 // of all faults with their places and remedies. keys.go has the table of all keys. An attribute of an
 // ehcache.xml that means the same as a key is stored as the value of this key.
 //
@@ -17,5 +25,5 @@
 // The package does not check that a network interface exists, that an address is free, that a
 // directory can be written, or that a plugin is built in. The packages that use the settings do.
 //
-// [examples/mirrored]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/mirrored
+// [examples/parts]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/parts
 package config
