@@ -52,3 +52,6 @@ func (v *Voter) measureTestWrite(now time.Duration, c Call) {
 		v.slowUntil = now + slowFor
 	}
 }
+
+// testWriteInterval is how often an otherwise idle Voter checks that the database still accepts writes.
+const testWriteInterval = 5 * time.Second

@@ -1,0 +1,60 @@
+package witness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+var errNoAnswerYet = errors.New("the first requests to the database have not finished yet")
+
+// writeError adds to the error of a write that the database cannot be written, and the likely causes of a timeout.
+func writeError(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("writes to the database do not finish, perhaps because a backup locks the table, "+
+			"a synchronous replica is gone or the disk is full: %w", err)
+	}
+	return fmt.Errorf("the database cannot be written: %w", err)
+}
+
+// Err returns why the witness has no vote now, or [ErrMasterElsewhere], or nil.
+func (v *Voter) Err() error {
+	switch {
+	case v.err != nil:
+		return v.err
+	case v.writeErr != nil:
+		return v.writeErr
+	case v.voteCounts():
+		return v.checkMasterWrites()
+	case v.stored.Copied():
+		return errCopied(v.stored)
+	case v.reg.ID == "":
+		return errors.New("the database has " + noRegister)
+	}
+	if !v.hasVote && !v.receivesFromHolder() {
+		return v.errForeign()
+	}
+	return errors.New("the instances have not accepted this witness as a voter yet; " +
+		"check that failover.witness is the same on all of them")
+}
+
+// errForeign explains why the witness has no vote while its register names an instance that this one does not know.
+func (v *Voter) errForeign() error {
+	names := strings.Join(v.reg.Names, ", ")
+	taken := fmt.Sprintf("another cluster of this name (instances %s) already uses this witness database; "+
+		"give one of the two clusters a different failover.cluster or a different database", names)
+	switch {
+	case !slices.Contains(v.reg.Names, v.sent.name):
+		return errors.New(taken)
+	case v.holderRenews:
+		return errors.New(taken + ". If those are the instances of this cluster, this one has lost its state " +
+			"directory, and needs the master's heartbeats: check the network")
+	}
+	return fmt.Errorf("the register names this instance (among %s), but is not one of the voters that it has stored: "+
+		"its state directory was lost, or the database is an earlier one. Start the other instances; a master that "+
+		"receives their heartbeats takes the register over within %v. If they are gone, and no other cluster has "+
+		"these names, run interlok-ha witness init", names, (4 * v.takeoverWait()).Round(time.Second))
+}
