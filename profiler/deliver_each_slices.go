@@ -106,7 +106,7 @@ func (it *item) checkSlices() error {
 		return nil
 	}
 	return Permanent(fmt.Errorf("the input has overwritten item %d, and perhaps items in progress; "+
-		"give each %T slices of its own", it.number, it.value))
+		"give each %T slices of its own, and refer to data that items share by a pointer", it.number, it.value))
 }
 
 // isUnchanged reports whether the slice still has the elements with which it was read.
