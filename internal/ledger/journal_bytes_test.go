@@ -95,6 +95,13 @@ var lines = map[string]*Call{
 		Op: OpInner, Delivery: 7, Mode: Permanent, Workflow: "rows", Message: "r-1",
 	},
 	"invalid\t0\t\t\"rows\"\t\"\"\t\"why\"\t\"\"\t0\t": {Op: OpInvalid, Workflow: "rows", Error: "why"},
+	"mistake\t0\tnested-write\t\"rows\"\t\"r-1\"\t\"/out/a\"\t\"copy\"\t0\t": {
+		Op: OpMistake, Mode: NestedWrite, Workflow: "rows", Message: "r-1", Error: "/out/a", Effect: "copy",
+	},
+	"reported\t2\t\t\"rows\"\t\"\"\t\"\"\t\"\"\t0\t": {Op: OpReported, Delivery: 2, Workflow: "rows"},
+	"failed-files\t2\t\t\"rows\"\t\"r-1\"\t\"\"\t\"3\"\t1000\t": {
+		Op: OpFailedFiles, Delivery: 2, Workflow: "rows", Message: "r-1", Count: 3, Lasted: time.Millisecond,
+	},
 	"end\t7\tfailed\t\"(exhausted)\"\t\"refund\"\t\"\"\t\"\"\t0\t": {
 		Op: OpEnd, Delivery: 7, Mode: Failed, Exhausted: true, Owed: "refund",
 	},

@@ -43,6 +43,8 @@ type Source struct {
 	Advice string
 	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
 	Redelivery time.Duration
+	// FailedFiles is the latest report of OpFailedFiles.
+	FailedFiles FailedFiles
 }
 
 // FolderScheme begins Source.Brokers if the source is a folder. The folder's path follows it.
@@ -63,6 +65,7 @@ func (s *Session) noteSource(c *Call) error {
 	l.store.Lock()
 	defer l.store.Unlock()
 
+	failedFiles := l.sources[key].FailedFiles
 	delete(l.sources, key)
 	switch {
 	case c.Mode == Withdrawn:
@@ -81,6 +84,8 @@ func (s *Session) noteSource(c *Call) error {
 		Error:      Cut(c.Error, MaxSourceError),
 		Advice:     Cut(c.Advice, MaxSourceError),
 		Redelivery: c.Redelivery.Truncate(time.Second),
+
+		FailedFiles: failedFiles,
 	}
 	return nil
 }

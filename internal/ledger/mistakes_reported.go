@@ -1,0 +1,84 @@
+package ledger
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// This file keeps the mistakes that a program has noticed in a handler that succeeds. They are neither stored nor
+// replicated, because the program reports them again when they recur.
+
+// OpMistake reports a mistake of the handler of Call.Message in Call.Workflow, which concerns Call.Effect.
+const OpMistake Op = "mistake"
+
+// These are the modes of OpMistake.
+const (
+	// LateEffect says that the effect was called after its handler or part had succeeded, so that it never runs.
+	LateEffect Mode = "late-effect"
+	// NestedWrite says that the effect has written to the file of a folder.Produce around it. Call.Error is its path.
+	NestedWrite Mode = "nested-write"
+)
+
+const (
+	// mistakeLifetime is for how long a mistake is reported.
+	mistakeLifetime = 24 * time.Hour
+	// maxMistakes limits the mistakes of all workflows together.
+	maxMistakes = 100
+)
+
+// Mistake is the latest mistake of one kind in a workflow.
+type Mistake struct {
+	// Kind is LateEffect or NestedWrite.
+	Kind                       Mode
+	Workflow, ID, Effect, Path string
+	At                         time.Time
+}
+
+type mistakeKey struct {
+	kind     Mode
+	workflow string
+}
+
+// noteMistake carries out OpMistake.
+func (l *Ledger) noteMistake(c *Call) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	if l.mistakes == nil {
+		l.mistakes = map[mistakeKey]Mistake{}
+	}
+	key := mistakeKey{c.Mode, c.Workflow}
+	delete(l.mistakes, key)
+	if len(l.mistakes) >= maxMistakes {
+		return
+	}
+
+	l.mistakes[key] = Mistake{
+		Kind:     c.Mode,
+		Workflow: c.Workflow,
+		ID:       c.Message,
+		Effect:   Cut(c.Effect, MaxName),
+		Path:     Cut(c.Error, MaxError),
+		At:       time.Now(),
+	}
+}
+
+// Mistakes returns the mistakes that were reported lately, sorted by workflow.
+func (l *Ledger) Mistakes() []Mistake {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	maps.DeleteFunc(l.mistakes, func(_ mistakeKey, m Mistake) bool { return time.Since(m.At) >= mistakeLifetime })
+	return slices.SortedFunc(maps.Values(l.mistakes), func(a, b Mistake) int {
+		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), cmp.Compare(a.Kind, b.Kind))
+	})
+}
+
+// ForgetMistakes empties the list of [Ledger.Mistakes].
+func (l *Ledger) ForgetMistakes() {
+	l.store.Lock()
+	defer l.store.Unlock()
+	clear(l.mistakes)
+}
