@@ -3,9 +3,6 @@ package profiler
 import (
 	"context"
 	"errors"
-	"log/slog"
-
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // The effect in which folder.Produce writes a file is indivisible: each try has to write the whole content. Each skips
@@ -37,22 +34,4 @@ func (a *attempt) awaitIndivisible(ctx context.Context) error {
 		a.idle.Wait()
 	}
 	return nil
-}
-
-// warnOfSkippedParts logs that an indivisible effect has run without the parts of earlier deliveries, if there are any.
-// That cannot be an error, because a file of collected rows looks like a receipt that needs none of them.
-func (a *attempt) warnOfSkippedParts(ctx context.Context, effect string) {
-	skipped := a.skippedParts.Load()
-	if skipped == 0 {
-		return
-	}
-
-	slog.Warn("profiler: a file was written after Each had skipped done parts; "+
-		"if the parts collect its content, it is incomplete, and folder.Produce needs a plain loop instead",
-		"workflow", a.workflow.name, "id", a.id, "effect", effect, "skipped", skipped)
-
-	// A consumer can also show that in the status.
-	if report, ok := ctx.Value(delivery.SkippedPartsKey{}).(func()); ok {
-		report()
-	}
 }

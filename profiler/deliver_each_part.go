@@ -15,6 +15,10 @@ import (
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.
 type partTry struct {
 	*item
+	// outputs concerns the files that the part writes.
+	outputs delivery.Outputs
+	// late records an effect that is called after the part's function has returned.
+	late lateEffect
 
 	// The mutex of the attempt guards the fields below.
 
@@ -61,6 +65,9 @@ func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Con
 
 	err := e.run(ctx, func(ctx context.Context, key string) error { return e.closePart(fn(ctx, key)) })
 	a.forgetTry(e.part, err == nil)
+	if err == nil {
+		a.noteDone(&e.part.late)
+	}
 	return err
 }
 

@@ -22,20 +22,8 @@ func (s *Step) checkID(id string) error {
 		return nil
 	}
 
-	s.reportInvalidID(cause)
+	// Such a message has no record in which an operator could find it.
+	s.profiler.postReport(ledger.Call{Op: ledger.OpInvalid, Workflow: s.name, Error: cause})
 	return fmt.Errorf("profiler: the id %.64q has %d bytes, and must be UTF-8 of 1 to %d bytes",
 		id, len(id), ledger.MaxID)
-}
-
-// reportInvalidID informs the instance of a rejected id, because such a message has no record in which an operator
-// could find it. Unlike a delivery, the report does not wait for mastership.
-func (s *Step) reportInvalidID(cause string) {
-	c := ledger.Call{Op: ledger.OpInvalid, Workflow: s.name, Error: cause}
-	if session := s.profiler.deliveries.session; session != nil {
-		session.Post(c)
-	} else if s.profiler.failover != nil {
-		if remote, err := ledger.Dial(s.profiler.failover.instance.socket); err == nil {
-			remote.Post(c)
-		}
-	}
 }

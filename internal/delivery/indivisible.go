@@ -11,7 +11,3 @@ func IsIndivisible[T any]() bool {
 	_, ok := any((*T)(nil)).(interface{ indivisible() })
 	return ok
 }
-
-// SkippedPartsKey is a key in the context of a handler. Its value is a func() of the message's consumer, which is
-// called when an indivisible effect has run without the parts of earlier deliveries.
-type SkippedPartsKey struct{}

@@ -1,0 +1,122 @@
+package profiler
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// A goroutine that outlives its handler or its part gets an error from each effect, and nobody sees that error. If the
+// message or the part is done, the effect never runs, which this file reports. After a failure there is nothing to
+// report, because the next delivery calls the effect again, or the message is known to have failed.
+
+var (
+	errHandlerReturned = errors.New("the handler of its message has returned")
+	errPartReturned    = errors.New("the function of its part has returned")
+)
+
+// lateReportInterval is how often the late effects of one workflow are reported at most.
+const lateReportInterval = time.Minute
+
+// lateEffect joins two facts about a message or a part, which become known in either order.
+type lateEffect struct {
+	// name is that of an effect that was called too late, and has not been reported.
+	name atomic.Pointer[string]
+	// isDone says that the message or the part has succeeded.
+	isDone atomic.Bool
+}
+
+// noteIfLate records a call of Effect, Undo or Each if err says that it has come too late.
+func noteIfLate(ctx context.Context, name string, err error) {
+	a, _ := ctx.Value(attemptKey{}).(*attempt)
+
+	var late *lateEffect
+	switch {
+	case errors.Is(err, errHandlerReturned):
+		late = &a.late
+	case errors.Is(err, errPartReturned):
+		late = &a.partAround(ctx).late
+	default:
+		return
+	}
+
+	late.name.Store(new(name))
+	if late.isDone.Load() {
+		a.reportLate(late)
+	}
+}
+
+// noteDone records that the message or the part to which late belongs has succeeded.
+func (a *attempt) noteDone(late *lateEffect) {
+	late.isDone.Store(true)
+	if late.name.Load() != nil {
+		a.reportLate(late)
+	}
+}
+
+// reportLate reports a late effect to the log and the instance, unless the workflow has done so recently.
+func (a *attempt) reportLate(late *lateEffect) {
+	name := late.name.Swap(nil)
+	if name == nil { // Another goroutine reports it.
+		return
+	}
+
+	s := a.workflow
+	omitted, isDue := s.profiler.deliveries.lateReports.admit(s.name)
+	if !isDue {
+		return
+	}
+
+	slog.Warn("profiler: an effect never runs, because it was called after its handler or part had succeeded; "+
+		"wait for its goroutine, or start a durable workflow before you answer",
+		"workflow", s.name, "id", a.id, "effect", *name, "omitted", omitted)
+	a.reportMistake(ledger.LateEffect, *name, "")
+}
+
+// lateReports limits the rate of the reports about late effects.
+type lateReports struct {
+	mu         sync.Mutex // guards byWorkflow
+	byWorkflow map[string]lateReport
+}
+
+// lateReport is the latest report of a workflow, with the number of late effects that were omitted since.
+type lateReport struct {
+	at      time.Time
+	omitted int
+}
+
+// admit reports whether a report is due. If so, it also returns how many were omitted since the one before.
+func (l *lateReports) admit(workflow string) (omitted int, isDue bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.byWorkflow == nil {
+		l.byWorkflow = map[string]lateReport{}
+	}
+
+	latest := l.byWorkflow[workflow]
+	if time.Since(latest.at) < lateReportInterval {
+		latest.omitted++
+		l.byWorkflow[workflow] = latest
+		return 0, false
+	}
+
+	l.byWorkflow[workflow] = lateReport{at: time.Now()}
+	return latest.omitted, true
+}
+
+// reportMistake informs the instance of a mistake of the handler. path is empty unless the mistake concerns a file.
+func (a *attempt) reportMistake(kind ledger.Mode, effect, path string) {
+	a.workflow.profiler.postReport(ledger.Call{
+		Op:       ledger.OpMistake,
+		Mode:     kind,
+		Workflow: a.workflow.name,
+		Message:  a.id,
+		Effect:   effect,
+		Error:    ledger.Cut(path, ledger.MaxError),
+	})
+}
