@@ -1,0 +1,40 @@
+// Command webhook answers a call at once, and does its work in a durable workflow. Its argument is HOST:PORT.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+)
+
+var events = flow.Define("events", func(ctx context.Context, event json.RawMessage) (int, error) {
+	deploy := func(ctx context.Context) (int, error) { return fmt.Printf("%s %s\n", flow.Key(ctx), event) }
+	return flow.Step(ctx, "deploy", deploy)
+})
+
+// receive answers once the event is committed under its id. A real one checks the sender's signature first.
+func receive(w http.ResponseWriter, r *http.Request) {
+	var event json.RawMessage
+	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 256<<10)).Decode(&event); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	} else if err := events.Start(r.Context(), r.Header.Get("X-GitHub-Delivery"), event); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	} else {
+		w.WriteHeader(http.StatusAccepted)
+	}
+}
+
+func main() {
+	go func() { log.Fatal(http.ListenAndServe(os.Args[1], http.HandlerFunc(receive))) }()
+	ctx, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	if err := flow.Run(ctx, events); err != nil {
+		log.Fatal(err)
+	}
+}
