@@ -19,6 +19,9 @@ const (
 	LateEffect Mode = "late-effect"
 	// NestedWrite says that the effect has written to the file of a folder.Produce around it. Call.Error is its path.
 	NestedWrite Mode = "nested-write"
+	// ReusedID says that an adapter has skipped the message as a duplicate, although its payload differs from that of
+	// the message that is done. It concerns no effect.
+	ReusedID Mode = "reused-id"
 )
 
 const (
@@ -30,7 +33,7 @@ const (
 
 // Mistake is the latest mistake of one kind in a workflow.
 type Mistake struct {
-	// Kind is LateEffect or NestedWrite.
+	// Kind is one of the modes of OpMistake.
 	Kind                       Mode
 	Workflow, ID, Effect, Path string
 	At                         time.Time

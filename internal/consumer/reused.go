@@ -1,0 +1,86 @@
+package consumer
+
+import (
+	"context"
+	"hash/maphash"
+	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// This file notices that a sender has used one id for two payloads. The second message stays a duplicate, and is only
+// reported. The cluster stores nothing for this: a fingerprint would turn off profiler.Attempts, and a stamp would
+// change the keys of the effects.
+
+// recentPayloads is how many of the latest ids a [Payloads] has at least. It has at most twice as many.
+const recentPayloads = 10_000
+
+var payloadSeed = maphash.MakeSeed()
+
+// Payloads remembers the payloads of the latest messages that are done. Its zero value is empty, and its methods are
+// safe for concurrent use.
+type Payloads struct {
+	// mu guards both maps, which lead from the hash of an id to that of its payload. When newer is full, it replaces
+	// older.
+	mu           sync.Mutex
+	newer, older map[uint64]uint64
+}
+
+// Done remembers the payload of a message whose handler has succeeded. Call it inside the delivery, so that no
+// duplicate can be skipped before the call.
+func (p *Payloads) Done(id string, payload []byte) {
+	key, sum := maphash.String(payloadSeed, id), maphash.Bytes(payloadSeed, payload)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.put(key, sum)
+}
+
+// differs reports whether the id is known with another payload. An unknown id is remembered with this one.
+func (p *Payloads) differs(id string, payload []byte) bool {
+	key, sum := maphash.String(payloadSeed, id), maphash.Bytes(payloadSeed, payload)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	known, ok := p.newer[key]
+	if !ok {
+		known, ok = p.older[key]
+	}
+	if !ok {
+		p.put(key, sum)
+	}
+	return ok && known != sum
+}
+
+// put adds an entry. The caller holds mu.
+func (p *Payloads) put(key, sum uint64) {
+	if len(p.newer) == recentPayloads {
+		p.newer, p.older = p.older, p.newer
+		clear(p.newer)
+	}
+	if p.newer == nil {
+		p.newer = map[uint64]uint64{}
+	}
+	p.newer[key] = sum
+}
+
+// CheckSkipped examines a message that was skipped because its id is done. If done has that id with another payload,
+// CheckSkipped reports it to the log and to the status. An instance up to release 0.10.0 refuses the call, and then
+// only the log has the report.
+func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, payload []byte) {
+	if !done.differs(id, payload) {
+		return
+	}
+
+	w.Log.Warn(w.adapter+": a message was skipped as a duplicate, although its payload differs from that of the "+
+		"first one with its id; let the sender give each message its own id, or set Options.ID", "id", id)
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Pause(1)) // A slave would wait for mastership.
+	defer cancel()
+
+	if caller, err := w.step.ForAdapter().Dial(ctx); err == nil {
+		report := ledger.Call{Op: ledger.OpMistake, Mode: ledger.ReusedID, Workflow: w.step.Name(), Message: id}
+		_, _ = caller.Call(report)
+	}
+}

@@ -1,0 +1,44 @@
+package consumer
+
+import (
+	"strconv"
+	"testing"
+)
+
+func TestPayloadsHasTheLatestIDsAndIsBounded(t *testing.T) {
+	for _, c := range []struct {
+		earlier, later int
+		wantKnown      bool
+	}{
+		{earlier: 0, later: 19_999, wantKnown: true},
+		{earlier: 0, later: 20_000, wantKnown: false},
+		{earlier: 9_999, later: 10_000, wantKnown: true},
+		{earlier: 9_999, later: 10_001, wantKnown: false},
+	} {
+		var done Payloads
+		for i := range c.earlier {
+			done.Done("earlier-"+strconv.Itoa(i), nil)
+		}
+		done.Done("o-17", []byte("kettle"))
+		for i := range c.later {
+			done.Done("later-"+strconv.Itoa(i), nil)
+		}
+
+		if got := done.differs("o-17", []byte("lamp")); got != c.wantKnown {
+			t.Errorf("differs between %d and %d other ids = %v, want %v", c.earlier, c.later, got, c.wantKnown)
+		}
+	}
+}
+
+// A new master has not seen the first message, but can compare two duplicates.
+func TestPayloadsComparesWithTheFirstDuplicate(t *testing.T) {
+	var done Payloads
+	for i, c := range []struct {
+		payload string
+		want    bool
+	}{{"kettle", false}, {"kettle", false}, {"lamp", true}, {"kettle", false}} {
+		if got := done.differs("o-17", []byte(c.payload)); got != c.want {
+			t.Errorf("differs for duplicate %d, a %s, = %v, want %v", i+1, c.payload, got, c.want)
+		}
+	}
+}

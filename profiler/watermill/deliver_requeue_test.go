@@ -1,0 +1,187 @@
+package watermill
+
+import (
+	"context"
+	"log"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	wm "github.com/ThreeDotsLabs/watermill"
+	"github.com/ThreeDotsLabs/watermill/components/requeuer"
+	"github.com/ThreeDotsLabs/watermill/message"
+	"github.com/ThreeDotsLabs/watermill/message/router/middleware"
+	"github.com/ThreeDotsLabs/watermill/pubsub/gochannel"
+
+	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+// exchange is a router with PoisonQueue and Deliver in virtual time, whose handlers share one broker.
+type exchange struct {
+	*message.Router
+	t      *testing.T
+	broker *gochannel.GoChannel
+	logged strings.Builder
+}
+
+func newExchange(t *testing.T, id func(*message.Message) string) *exchange {
+	e := &exchange{Router: message.NewDefaultRouter(wm.NopLogger{}), t: t}
+	e.broker = gochannel.NewGoChannel(gochannel.Config{}, nil)
+
+	before := log.Writer()
+	log.SetOutput(&e.logged)
+	t.Cleanup(func() { log.SetOutput(before) })
+
+	p, _ := profilertest.New(t)
+	poisonQueue, _ := middleware.PoisonQueue(e.broker, "poison") // Only an empty topic is an error.
+	options := Options{Publisher: e.broker, PoisonTopic: "poison", ID: id}
+	e.AddMiddleware(poisonQueue, Deliver(p.Workflow("orders"), options))
+	return e
+}
+
+// handle adds a handler with one effect, whose first calls fail. It returns the number of the effect's calls.
+func (e *exchange) handle(name, topic string, failures int64) *atomic.Int64 {
+	var calls atomic.Int64
+	e.AddConsumerHandler(name, topic, e.broker, func(m *message.Message) error {
+		_, err := profiler.Effect(m.Context(), name, "", func(context.Context, string) (any, error) {
+			if calls.Add(1) <= failures {
+				return nil, errDown
+			}
+			return nil, nil
+		})
+		return err
+	})
+	return &calls
+}
+
+func (e *exchange) addRequeuer() {
+	origin := func(p requeuer.GeneratePublishTopicParams) (string, error) {
+		return p.Message.Metadata.Get(middleware.PoisonedTopicKey), nil
+	}
+	_, err := requeuer.NewRequeuer(requeuer.Config{
+		Router:               e.Router,
+		Subscriber:           e.broker,
+		SubscribeTopic:       "poison",
+		Publisher:            e.broker,
+		GeneratePublishTopic: origin,
+		Delay:                time.Second,
+	}, nil)
+	if err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+// run publishes one order for each payload, all with the UUID o-17, and returns when the router has closed.
+func (e *exchange) run(payloads ...string) {
+	go func() { _ = e.Run(e.t.Context()) }()
+	<-e.Running()
+
+	for _, payload := range payloads {
+		if err := e.broker.Publish("orders", message.NewMessage("o-17", []byte(payload))); err != nil {
+			e.t.Error(err)
+		}
+		time.Sleep(time.Minute)
+	}
+	_ = e.Close()
+}
+
+func (e *exchange) wantCalls(what string, got *atomic.Int64, want int64) {
+	e.t.Helper()
+	if got.Load() != want {
+		e.t.Errorf("calls of %s = %d, want %d", what, got.Load(), want)
+	}
+}
+
+func (e *exchange) wantLogged(text string, want int) {
+	e.t.Helper()
+	if got := strings.Count(e.logged.String(), text); got != want {
+		e.t.Errorf("the log has %q %d times, want %d:\n%s", text, got, want, &e.logged)
+	}
+}
+
+// Each requeued message also reaches the handler mail, for which it is an ordinary duplicate.
+func TestRequeuerMovesEachPoisoningBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newExchange(t, nil)
+		ships := e.handle("ship", "orders", 3)
+		mails := e.handle("mail", "orders", 0)
+		e.addRequeuer()
+
+		e.run("kettle")
+		e.wantCalls("ship", ships, 4)
+		e.wantCalls("mail", mails, 1)
+		e.wantLogged("skipped", 0)
+	})
+}
+
+func TestOwnHandlerWithTheRequeuersNameKeepsItsDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newExchange(t, nil)
+		calls := e.handle("requeuer", "orders", 0)
+		poisoned := e.handle("refund", "poison", 0)
+
+		e.run("kettle", "kettle")
+		e.wantCalls("the effect", calls, 1)
+		e.wantCalls("the poison topic's reader", poisoned, 0)
+	})
+}
+
+func TestOtherReaderOfPoisonSkipsASecondPoisoningAloud(t *testing.T) {
+	advisedID := func(m *message.Message) string {
+		if message.HandlerNameFromCtx(m.Context()) != "refund" {
+			return ""
+		}
+		return m.UUID + "/" + m.Metadata.Get(middleware.PoisonedHandlerKey) + "/" + m.Metadata.Get(requeuer.RetriesKey)
+	}
+
+	for name, c := range map[string]struct {
+		id           func(*message.Message) string
+		wantRefunds  int64
+		wantWarnings int
+	}{
+		"by default":       {wantRefunds: 1, wantWarnings: 2},
+		"as it is advised": {id: advisedID, wantRefunds: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := newExchange(t, c.id)
+				e.handle("ship", "orders", 3)
+				refunds := e.handle("refund", "poison", 0)
+				e.addRequeuer()
+
+				e.run("kettle")
+				e.wantCalls("refund", refunds, c.wantRefunds)
+				e.wantLogged("a poisoned message was skipped", c.wantWarnings)
+			})
+		})
+	}
+}
+
+func TestSecondPayloadWithOneUUIDIsSkippedAloud(t *testing.T) {
+	for name, c := range map[string]struct {
+		id           func(*message.Message) string
+		payloads     []string
+		wantWarnings int
+	}{
+		"the same payload": {payloads: []string{"kettle", "kettle"}},
+		"another payload":  {payloads: []string{"kettle", "lamp", "kettle"}, wantWarnings: 1},
+		"with Options.ID":  {payloads: []string{"kettle", "lamp"}, id: ID},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := newExchange(t, c.id)
+				ships := e.handle("ship", "orders", 0)
+				refunds := e.handle("refund", "poison", 0)
+
+				e.run(c.payloads...)
+				e.wantCalls("ship", ships, 1)
+				e.wantCalls("refund", refunds, 0)
+				e.wantLogged("its payload differs", c.wantWarnings)
+				e.wantLogged("id=ship/o-17", c.wantWarnings)
+			})
+		})
+	}
+}
