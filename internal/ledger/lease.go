@@ -22,8 +22,8 @@ func (s *Session) describeLease() (Answer, error) {
 			a.Excluded = append(a.Excluded, number)
 		}
 	}
-	if l.stopping {
-		a.StopMs = max(0, time.Until(l.awaitWorkUntil).Milliseconds())
+	if stop, isStopping := s.stop(); isStopping {
+		a.StopMs = max(0, time.Until(stop.effectsUntil).Milliseconds())
 	}
 	return a, nil
 }

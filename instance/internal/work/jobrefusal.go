@@ -18,9 +18,9 @@ func (j *Jobs) NoteRefusal(pid int) {
 		return
 	}
 
-	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid)) // An unknown process belongs to no job.
+	cgroups := cgroupsOf(pid)
 	for _, job := range running {
-		if isInUnit(string(cgroups), job) && j.markRefused(job) {
+		if isInUnit(cgroups, job) && j.markRefused(job) {
 			j.record("a stop has refused a delivery of a timer's job: " + job)
 		}
 	}
@@ -62,6 +62,12 @@ func (j *Jobs) acknowledgeRefusals() {
 	if len(j.adviseRefusals()) > 0 {
 		j.change(func() { j.lists.Refused = nil })
 	}
+}
+
+// cgroupsOf returns the content of /proc/PID/cgroup. It is empty for an unknown process, which thus belongs to no job.
+func cgroupsOf(pid int) string {
+	cgroups, _, _ := smallfile.Read(fmt.Sprintf("/proc/%d/cgroup", pid))
+	return string(cgroups)
 }
 
 // isInUnit reports whether the content of /proc/PID/cgroup names the cgroup of a unit, or one below it. systemd puts an

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
@@ -19,6 +20,9 @@ type Jobs struct {
 	path   string
 	record func(what string)
 	disk   async.Queue // writes the file in the background, because the disk may hang
+
+	// stopRequestedAt is when a planned stop has found jobs running. It is nil again once the units have stopped.
+	stopRequestedAt atomic.Pointer[time.Time]
 
 	mu    sync.Mutex // guards lists and peerRuns, and the order of the writes
 	lists units.Jobs
@@ -68,6 +72,7 @@ func (j *Jobs) endRun() {
 		j.change(func() { j.lists = j.lists.Stopped() })
 		j.record("the job of a timer was cut off: " + strings.Join(running, " "))
 	}
+	j.stopRequestedAt.Store(nil)
 	async.Within(j.disk.Post(func() {}), time.Second)
 }
 

@@ -1,0 +1,102 @@
+package ledger
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A deposed master may have gone on with a message, and an effect that it has begun counts as repeated when it runs
+// here. Each master records the start of an effect before the effect runs, so its last record shows which those are.
+//
+// That suffices only if commits need a quorum. Otherwise two masters can have run an effect at the same time, which no
+// record shows. Every further effect then counts as repeated, so that the message is at least listed.
+
+// SetQuorum records whether a commit needs a quorum.
+func (l *Ledger) SetQuorum(isNeeded bool) { l.hasQuorum.Store(isNeeded) }
+
+// DeposedStore is a [Store] that also has the records of deposed masters.
+type DeposedStore interface {
+	// Deposed returns the last record that each deposed master had under a key. ok is false if one cannot be read.
+	Deposed(key string) (all []Record, ok bool)
+}
+
+// deposedWork is what the deposed masters have begun of one message.
+type deposedWork struct {
+	effects map[effectName]bool
+	// names has the effects that have run without a journal; see Journal.Earlier.
+	names []string
+	// lastPart has the highest number of a part that has begun, by the name of the checkpoint.
+	lastPart map[string]uint64
+}
+
+// loadDeposedWork returns what deposed masters have begun of a message. It returns nil if none had the message, or if
+// their records do not show that for certain. The caller holds the store's lock.
+func (l *Ledger) loadDeposedWork(r *Record) *deposedWork {
+	if !r.Diverged || !l.hasQuorum.Load() {
+		return nil
+	}
+	store, ok := l.store.(DeposedStore)
+	if !ok {
+		return nil
+	}
+	all, ok := store.Deposed(r.Key)
+	if !ok || len(all) == 0 {
+		return nil
+	}
+
+	work := &deposedWork{effects: map[effectName]bool{}, lastPart: map[string]uint64{}}
+	for i := range all {
+		other := &all[i]
+		isSameMessage := other.Delivered && other.Workflow == r.Workflow && other.Stamp == r.Stamp
+		// The record of a message that has ended may have dropped its effects.
+		if !isSameMessage || other.Stage() != StageActive || !work.add(other) {
+			return nil
+		}
+	}
+	return work
+}
+
+// add adds the effects of a deposed master's record. It returns false if a checkpoint is damaged.
+func (w *deposedWork) add(r *Record) bool {
+	w.names = append(w.names, r.Earlier...)
+	for _, e := range r.Effects {
+		w.effects[effectName{e.Name, e.ID}] = true
+		if !e.IsCheckpoint() {
+			continue
+		}
+
+		p, err := ParseCheckpoint(e.Result)
+		if err != nil {
+			return false
+		}
+		w.lastPart[p.Name] = max(w.lastPart[p.Name], p.Last)
+	}
+	return true
+}
+
+// mayHaveBegun reports whether a deposed master can have begun an effect.
+func (w *deposedWork) mayHaveBegun(n effectName) bool {
+	if w.effects[n] || slices.Contains(w.names, n.name) {
+		return true
+	}
+
+	// A done part has no entry, and neither have the effects inside it.
+	for name, last := range w.lastPart {
+		rest, isInside := strings.CutPrefix(n.id, name+"#")
+		digits, _, _ := strings.Cut(rest, "/")
+		number, err := strconv.ParseUint(digits, 10, 63)
+		if (isInside || n.name == name) && err == nil && number <= last {
+			return true
+		}
+	}
+	return false
+}
+
+// mayHaveRunElsewhere reports whether an effect may have run although this journal does not list it.
+func (r *reservation) mayHaveRunElsewhere(n effectName) bool {
+	if slices.Contains(r.Earlier, n.name) {
+		return true
+	}
+	return r.Diverged && (r.deposed == nil || r.deposed.mayHaveBegun(n))
+}
