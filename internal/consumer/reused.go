@@ -26,10 +26,18 @@ type Payloads struct {
 	newer, older map[uint64]uint64
 }
 
-// Done remembers the payload of a message whose handler has succeeded. Call it inside the delivery, so that no
-// duplicate can be skipped before the call.
-func (p *Payloads) Done(id string, payload []byte) {
-	key, sum := maphash.String(payloadSeed, id), maphash.Bytes(payloadSeed, payload)
+// sumOf hashes a payload that has several parts, such as the key and the value of a record.
+func sumOf(payload [][]byte) (sum uint64) {
+	for _, part := range payload {
+		sum = 31*sum + maphash.Bytes(payloadSeed, part) // The factor makes the order of the parts count.
+	}
+	return sum
+}
+
+// Done remembers the payload of a message, and replaces that of an earlier attempt. Call it inside the delivery, so
+// that no duplicate can be skipped before the call. If the handler could change the payload, call Done before it.
+func (p *Payloads) Done(id string, payload ...[]byte) {
+	key, sum := maphash.String(payloadSeed, id), sumOf(payload)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -37,8 +45,8 @@ func (p *Payloads) Done(id string, payload []byte) {
 }
 
 // differs reports whether the id is known with another payload. An unknown id is remembered with this one.
-func (p *Payloads) differs(id string, payload []byte) bool {
-	key, sum := maphash.String(payloadSeed, id), maphash.Bytes(payloadSeed, payload)
+func (p *Payloads) differs(id string, payload ...[]byte) bool {
+	key, sum := maphash.String(payloadSeed, id), sumOf(payload)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,8 +76,8 @@ func (p *Payloads) put(key, sum uint64) {
 // CheckSkipped examines a message that was skipped because its id is done. If done has that id with another payload,
 // CheckSkipped reports it to the log and to the status. An instance up to release 0.10.0 refuses the call, and then
 // only the log has the report.
-func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, payload []byte) {
-	if !done.differs(id, payload) {
+func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, payload ...[]byte) {
+	if !done.differs(id, payload...) {
 		return
 	}
 

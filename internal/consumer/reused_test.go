@@ -42,3 +42,24 @@ func TestPayloadsComparesWithTheFirstDuplicate(t *testing.T) {
 		}
 	}
 }
+
+// Two messages of NATS can differ only in their subjects, and two records of Kafka only in their keys.
+func TestEachPartOfAPayloadCounts(t *testing.T) {
+	var done Payloads
+	done.Done("o-17", []byte("paid"), []byte("kettle"))
+
+	for _, c := range []struct {
+		subject, data string
+		want          bool
+	}{
+		{"paid", "kettle", false},
+		{"sent", "kettle", true},
+		{"paid", "lamp", true},
+		{"kettle", "paid", true},
+		{"paidk", "ettle", true},
+	} {
+		if got := done.differs("o-17", []byte(c.subject), []byte(c.data)); got != c.want {
+			t.Errorf("differs for %q and %q = %v, want %v", c.subject, c.data, got, c.want)
+		}
+	}
+}

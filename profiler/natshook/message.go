@@ -147,12 +147,22 @@ func (r *reader) try(ctx context.Context, m message, id string) outcome {
 	began := time.Now()
 	exchange := &delivery.Exchange{Last: m.isLast(), Retained: r.parking.isRetained.Load()}
 
+	// A publisher may use one Nats-Msg-Id for two messages. With Options.ID, the program says what a duplicate is.
+	mayBeReused := r.ID == nil && m.Headers().Get(jetstream.MsgIDHeader) != ""
+
 	err := r.workflow.Try(ctx, id, exchange, func(ctx context.Context) error {
 		if err := m.slot.acquire(ctx); err != nil {
 			return fmt.Errorf("wait for the other handlers: %w; %w", err, delivery.ErrUnrecorded)
 		}
+		if mayBeReused {
+			r.done.Done(id, []byte(m.Subject()), m.Data())
+		}
 		return r.fn(ctx, m.Msg)
 	})
+
+	if err == nil && exchange.Replayed && mayBeReused {
+		r.workflow.CheckSkipped(ctx, &r.done, id, []byte(m.Subject()), m.Data())
+	}
 	return outcome{err: err, took: time.Since(began), isSetAside: exchange.SetAside}
 }
 
