@@ -9,6 +9,9 @@
 // load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless,
 // maven and rabbitmq-server; Maven fetches Kafka.
 //
+// TestSituations runs one table of situations through all six sources, with a cluster in memory. It needs no
+// SYSTEM_TESTS. `make reference` prints that table, so add a row for each rule that all adapters have to share.
+//
 // TestOperator takes franz.Consume and natshook.Consume through what the operator of a broker does. It uses three
 // servers of NATS and three brokers of kfake, and each consumer has only the least permissions. With -full the brokers
 // are Kafka 4, and the members of groups use both protocols.

@@ -40,12 +40,11 @@ type operation struct {
 // operations lists what happens to a consumer. After each one, every order that was placed must have been shipped
 // exactly once, and the consumer must report that it can read.
 var operations = []operation{
-	{"the handler panics", everyKind, func(s *trial) {
-		s.before("bad", func() error { panic("no customer") })
+	{"an order overtakes a failing one", natsOnly, func(s *trial) {
+		s.before("bad", func() error { return errCarrierDown })
 		s.start()
 		s.place("bad")
 		s.awaitTries("bad", 2)
-		s.partition = 1
 		s.ship("good")
 		s.before("bad", nil)
 	}},

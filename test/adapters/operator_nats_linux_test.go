@@ -2,7 +2,6 @@ package adapters
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -214,16 +213,14 @@ func serviceIsHandedOver(s *trial) {
 
 func publishersSetIDs(s *trial) {
 	n := s.broker.(*stream)
-	n.options.ID = func(m jetstream.Msg) string { return map[string]string{"twice": "own"}[string(m.Data())] }
-	s.before("invalid", func() error { return profiler.Permanent(errors.New("no customer")) })
-	s.place("plain", "twice", "twice")
-	n.publish("invalid")
+	n.options.ID = func(m jetstream.Msg) string { return map[string]string{"chosen": "own"}[string(m.Data())] }
+	s.place("plain", "chosen")
 	for order, id := range map[string]string{"named": "o-17", "long": strings.Repeat("x", 701)} {
 		s.placed[order] = 1
 		n.publishAs(id, order)
 	}
 	s.start()
-	s.await("all messages are answered", func() bool { return n.info().AckFloor.Stream == 6 })
+	s.await("all messages are answered", func() bool { return n.info().AckFloor.Stream == 4 })
 	first, err := n.GetMsg(s.t.Context(), 1)
 	check(s.t, err)
 	for _, id := range []string{fmt.Sprintf("%s/1@%d", s.name, first.Time.UnixNano()), "own", "o-17"} {

@@ -1,0 +1,92 @@
+package adapters
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/test/manual"
+)
+
+// This file prints the table of situations as a page of the reference.
+
+const situationsIntroduction = `# The six sources compared
+
+A [test](../../test/adapters/situations_linux_test.go) runs each cell of this table. Its handler charges and ships in
+two effects. It answers an ordinary error with 502 or ''Internal'', and a permanent one with 404 or
+''NotFound''.
+
+The outcome is what the receiver gets, and the message's [stage](deliver.md#stages). A cell lists the answers that the
+source gets, or the folders to which the file moves. ''poison'' is a copy in Watermill's ''PoisonTopic''. The log names
+each message of a broker or folder that has failed.`
+
+func TestReferenceOfSituations(t *testing.T) {
+	// The manual has one line for each paragraph, and a raw string cannot contain a backquote.
+	toMarkdown := strings.NewReplacer("\n\n", "\n\n", "\n", " ", "''", "`")
+	page := toMarkdown.Replace(situationsIntroduction) + "\n"
+
+	headings := []string{"situation", "outcome"}
+	for _, source := range columns {
+		headings = append(headings, source.name)
+	}
+	page += manual.Header(headings...)
+
+	for _, row := range situations {
+		cells := []string{row.name, row.outcome.String()}
+		for _, source := range columns {
+			cells = append(cells, source.cell(row).String())
+		}
+		page += manual.Row(cells...)
+	}
+
+	manual.Generated(t, "docs/reference/sources.md", page)
+}
+
+func (c cell) String() string {
+	var sentences []string
+	if c.answers != nil {
+		sentences = append(sentences, manual.Code(c.answers...))
+	}
+	if c.outcome != nil {
+		sentences = append(sentences, "**"+c.outcome.String()+"**")
+	}
+	if c.hasAdvice {
+		sentences = append(sentences, "[Advice](problems.md#advice) names the id.")
+	}
+	if c.note != "" {
+		sentences = append(sentences, c.note)
+	}
+
+	if len(sentences) == 1 {
+		return sentences[0]
+	}
+	for i, sentence := range sentences {
+		sentences[i] = strings.TrimSuffix(sentence, ".") + "."
+	}
+	return strings.Join(sentences, " ")
+}
+
+func (o outcome) String() string {
+	switch o {
+	case outcome{stage: ledger.StageNew}:
+		return "nothing"
+	case shippedOnce:
+		return "done once"
+	case shippedTwice:
+		return "both done"
+	}
+
+	text := amount(o.charges, "charge") + ", " + amount(o.shipments, "shipment")
+	if o.repeats > 0 {
+		text += ", " + amount(o.repeats, "repeat") + " with the same key"
+	}
+	return text + "; " + o.stage.String()
+}
+
+func amount(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
