@@ -213,8 +213,12 @@ func (j *Journal) appendOptional(b []byte) []byte {
 }
 
 // ParseJournal decodes a journal. The results and the reply share the memory of b.
-func ParseJournal(b []byte) (j Journal, _ error) {
-	r := reader{rest: b}
+func ParseJournal(b []byte) (Journal, error) { return parseJournal(reader{rest: b}) }
+
+// SkimJournal is like ParseJournal, but leaves all strings and lists empty, so that it allocates nothing.
+func SkimJournal(b []byte) (Journal, error) { return parseJournal(reader{rest: b, skims: true}) }
+
+func parseJournal(r reader) (j Journal, _ error) {
 	flags := r.number()
 	j.Open = flags&flagOpen != 0
 	j.flags.final = flags&flagFinal != 0
@@ -230,20 +234,24 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 
 	j.Crashes = uint32(r.number())
 	j.Since = int64(r.number())
-	j.Fingerprint = string(r.text())
+	j.Fingerprint = r.string()
 	j.Reply.Head = r.text()
 	j.Reply.Body = r.text()
 
 	for range r.count() {
-		j.Earlier = append(j.Earlier, string(r.text()))
+		if name := r.string(); !r.skims {
+			j.Earlier = append(j.Earlier, name)
+		}
 	}
 
 	effects := r.count()
-	j.Effects = slices.Grow(j.Effects, min(effects, MaxEffects))
-	for i := range effects {
-		e := Effect{Name: string(r.text()), ID: string(r.text())}
-		if e.Name == "" && i > 0 {
-			e.Name = j.Effects[i-1].Name
+	if !r.skims {
+		j.Effects = slices.Grow(j.Effects, min(effects, MaxEffects))
+	}
+	for range effects {
+		e := Effect{Name: r.string(), ID: r.string()}
+		if e.Name == "" && len(j.Effects) > 0 {
+			e.Name = j.Effects[len(j.Effects)-1].Name
 		}
 
 		state := r.number()
@@ -260,7 +268,9 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 		if r.damaged {
 			break
 		}
-		j.Effects = append(j.Effects, e)
+		if !r.skims {
+			j.Effects = append(j.Effects, e)
+		}
 	}
 
 	j.parseOptional(&r, flags)
@@ -274,10 +284,10 @@ func ParseJournal(b []byte) (j Journal, _ error) {
 func (j *Journal) parseOptional(r *reader, flags uint64) {
 	if flags&flagLoose != 0 {
 		r.text() // the tag
-		j.Loose = parseLoose(string(r.text()))
+		j.Loose = parseLoose(r.string())
 	}
 	if flags&flagOwed != 0 {
-		j.Owed = string(r.text())
+		j.Owed = r.string()
 	}
 	if flags&flagUnkept != 0 {
 		j.Unkept = uint32(r.number())
@@ -292,7 +302,9 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 	}
 	if flags&flagRefusedInner != 0 {
 		for range r.count() {
-			j.RefusedInner = append(j.RefusedInner, Inner{Workflow: string(r.text()), ID: string(r.text())})
+			if inner := (Inner{Workflow: r.string(), ID: r.string()}); !r.skims {
+				j.RefusedInner = append(j.RefusedInner, inner)
+			}
 		}
 	}
 	if flags&flagFailures != 0 {
@@ -304,7 +316,7 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 		j.Advanced = int64(r.number())
 	}
 	if flags&flagFailedInner != 0 {
-		j.FailedInner = Inner{Workflow: string(r.text()), ID: string(r.text())}
+		j.FailedInner = Inner{Workflow: r.string(), ID: r.string()}
 	}
 	if flags&flagOverflows != 0 {
 		j.Overflows = uint32(r.number())
@@ -316,6 +328,7 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 type reader struct {
 	rest    []byte
 	damaged bool
+	skims   bool // skims is set by SkimJournal.
 }
 
 func (r *reader) number() uint64 {
@@ -345,4 +358,12 @@ func (r *reader) text() (text []byte) {
 		text, r.rest = r.rest[:n:n], r.rest[n:]
 	}
 	return text
+}
+
+// string reads a text as a string, which is empty if the reader only skims.
+func (r *reader) string() string {
+	if text := r.text(); !r.skims {
+		return string(text)
+	}
+	return ""
 }

@@ -1,0 +1,107 @@
+package cache
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/agenda"
+)
+
+// agendaReader keeps the methods of [agenda.Store] out of the public API of Named.
+type agendaReader struct {
+	*Named
+	format agenda.Format
+}
+
+// Agenda is for package mirror. Programs cannot use it, because its types are internal.
+func (n *Named) Agenda(format agenda.Format) agenda.Store { return agendaReader{n, format} }
+
+// Due implements [agenda.Store]. It never holds the lock for more than a small batch of entries. It ends early if a
+// snapshot replaces the table meanwhile, which does not happen to a master.
+func (r agendaReader) Due(workflow string) iter.Seq2[[]byte, time.Duration] {
+	return func(yield func([]byte, time.Duration) bool) {
+		t, a := r.update(workflow)
+
+		page := duePage{next: agendaItem{writtenAt: math.MinInt64}, hasNext: true}
+		for page.hasNext {
+			r.readPage(t, a, &page)
+			for _, m := range page.messages {
+				if !yield(page.values[m.start:m.end:m.end], m.age) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// update returns the present table and its agenda of a workflow, in which no message that is due is still waiting.
+func (r agendaReader) update(workflow string) (*table, *workflowAgenda) {
+	c := r.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.adoptPendingDiverged()
+
+	t := r.table()
+	a := t.agendas.open(workflow, r.format)
+	if !a.isComplete {
+		for i, slot := range slices.Clone(t.inFlight) {
+			c.yieldLock(uint32(i))
+			if e := t.slots.at(slot).entry; t.agendas.of(e) == a {
+				t.agendas.add(e)
+			}
+		}
+		a.isComplete = true
+	}
+
+	now := c.now()
+	for moved := uint32(1); a.advance(now); moved++ {
+		c.yieldLock(moved)
+	}
+	return t, a
+}
+
+// duePage has copies of some messages that are due.
+type duePage struct {
+	messages []dueMessage
+	values   []byte
+	// next is the item at which the following page begins, if hasNext is true.
+	next    agendaItem
+	hasNext bool
+}
+
+// dueMessage is a message whose value lies between start and end in duePage.values.
+type dueMessage struct {
+	start, end int
+	age        time.Duration
+}
+
+// readPage replaces a page by the following one.
+func (r agendaReader) readPage(t *table, a *workflowAgenda, page *duePage) {
+	c := r.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	from := page.next
+	*page = duePage{messages: page.messages[:0], values: page.values[:0]}
+	if r.table() != t {
+		return
+	}
+
+	now := c.now()
+	a.due.AscendGreaterOrEqual(from, func(item agendaItem) bool {
+		if len(page.messages) == entriesPerLock || len(page.values) >= walkBatchBytes {
+			page.next, page.hasNext = item, true
+			return false
+		}
+
+		// Readers must not see a write that is hidden until its commit, so its message is left to a later request.
+		if e := t.slots.at(item.slot).entry; c.hiddenWrites.committedVersion(t, e.key()) == nil {
+			start := len(page.values)
+			page.values = append(page.values, e.value()...)
+			page.messages = append(page.messages, dueMessage{start, len(page.values), age(e.writtenAt, now)})
+		}
+		return true
+	})
+}

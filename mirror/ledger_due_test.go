@@ -1,0 +1,396 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// due returns the ledger's answer to a poll of Resume.
+func (n *tinyNode) due(workflow string) []ledger.Due {
+	a, err := n.session.Call(ledger.Call{Op: ledger.OpDue, Workflow: workflow})
+	succeeds(n.t, err)
+	return a.Due
+}
+
+// interrupt begins a delivery in a program that then dies.
+func (n *tinyNode) interrupt(workflow, id string) {
+	program := n.mirror.ledger.NewSession()
+	program.Post(ledger.Call{Op: ledger.OpBegin, Workflow: workflow, Message: id})
+	program.Close()
+}
+
+var endsFailed = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "the carrier is closed"}
+
+// failMany lets count messages of a workflow fail beside Resume, so that they are due in a second.
+func (n *tinyNode) failMany(workflow string, count int) {
+	n.due(workflow)
+	for i := range count {
+		n.deliver(ledger.Call{Workflow: workflow, Message: fmt.Sprint(workflow, "-", i)}, endsFailed)
+	}
+}
+
+// withMaster runs a test with a master that has no slave, under the clock of package synctest.
+func withMaster(t *testing.T, test func(t *testing.T, n *tinyNode)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTinyCluster(t, func(cfg *cache.Config) { cfg.Dir = "" })
+		test(t, c.elect(c.start("a")))
+	})
+}
+
+func TestDueListsTheFewestCrashesFirstAndThenTheOldest(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		for _, id := range []string{"twice", "twice", "old", "young"} {
+			n.interrupt("orders", id)
+			time.Sleep(time.Minute)
+		}
+
+		want := []ledger.Due{{ID: "old"}, {ID: "young"}, {ID: "twice", Suspect: true}}
+		if got := n.due("orders"); !slices.Equal(got, want) {
+			t.Errorf("due = %v, want %v", got, want)
+		}
+	})
+}
+
+func TestFailedMessagesAreDueAfterExactlyTheirPause(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		n.failMany("orders", 300) // They fill several pages.
+
+		time.Sleep(999 * time.Millisecond)
+		if got := n.due("orders"); len(got) > 0 {
+			t.Errorf("%d messages are due after 999 ms, want none", len(got))
+		}
+
+		time.Sleep(time.Millisecond)
+		var want []ledger.Due
+		for i := range 300 {
+			want = append(want, ledger.Due{ID: fmt.Sprint("orders-", i)})
+		}
+		if got := n.due("orders"); !slices.Equal(got, want) {
+			t.Errorf("due after a second = %v, want %v", got, want)
+		}
+	})
+}
+
+// countReads counts how often the cache looks into a value for an agenda. It has to be called before the first poll.
+func (n *tinyNode) countReads() (reads *int) {
+	reads = new(int)
+	format := agendaFormat
+	format.WorkflowOf = func(value []byte) []byte {
+		*reads++
+		return WorkflowOf(value)
+	}
+	n.mirror.agenda = n.mirror.named.Agenda(format)
+	return reads
+}
+
+func TestPollThatFindsNothingDueReadsNoRecord(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		reads := n.countReads()
+		n.due("files")
+		n.due("orders")
+		alone := testing.AllocsPerRun(10, func() { n.due("orders") })
+		n.failMany("orders", 1000)
+
+		*reads = 0
+		beside := testing.AllocsPerRun(10, func() { n.due("orders") })
+		time.Sleep(time.Minute) // Now all are due, but in another workflow.
+		n.due("files")
+
+		if *reads > 0 || beside > alone {
+			t.Errorf("the polls have read %d records with %v allocations, want none with %v", *reads, beside, alone)
+		}
+	})
+}
+
+func TestDeliveryCostsTheSameBesideMessagesInFlight(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		reads := n.countReads()
+		n.due("orders")
+		readsOfDelivery := func(id string) int {
+			before := *reads
+			n.deliver(ledger.Call{Workflow: "orders", Message: id}, endsFailed)
+			n.deliver(ledger.Call{Workflow: "orders", Message: id}, endsDone)
+			return *reads - before
+		}
+
+		alone := readsOfDelivery("first")
+		n.failMany("orders", 1000)
+		if beside := readsOfDelivery("second"); beside != alone || alone == 0 {
+			t.Errorf("a delivery reads %d records beside 1,000 others, want the %d that it reads alone", beside, alone)
+		}
+	})
+}
+
+func TestAgendaTakesAtMost100BytesForEachMessage(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		heap := func() int {
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.GC() // The second collection empties the pools.
+			runtime.ReadMemStats(&stats)
+			return int(stats.HeapAlloc)
+		}
+
+		const count = 10_000
+		for i := range count {
+			n.interrupt("orders", fmt.Sprint(i))
+		}
+		time.Sleep(time.Minute)
+
+		before := heap()
+		n.due("orders")
+		perMessage := (heap() - before) / count
+		t.Logf("the agenda takes %d bytes for each message", perMessage)
+		if perMessage > 100 {
+			t.Error("want at most 100")
+		}
+	})
+}
+
+func TestOutlineHasWhatDecidesTheTurnAndAllocatesNothing(t *testing.T) {
+	journal := ledger.Journal{
+		Sender:  ledger.Sender{Fingerprint: "fingerprint"},
+		Tries:   ledger.Tries{Open: true, Crashes: 2, Since: 17, Rested: time.Second},
+		Effects: []ledger.Effect{{Name: "charge", ID: "first", Result: []byte("1")}, {Name: "charge", ID: "second"}},
+		Earlier: []string{"ship"},
+		Owed:    "refund",
+	}
+	m := Message{
+		ID: "o-17", Workflow: "orders", State: InFlight, Attempts: 3, Error: "refused", Instance: "alpha",
+		Steps: []Step{{Name: "charge"}}, DoneBy: []string{"audit"}, Stamp: "stamp", journal: journal.Append(nil),
+	}
+	value, err := m.MarshalBinary()
+	succeeds(t, err)
+
+	if allocations := testing.AllocsPerRun(10, func() { turnOf(value) }); allocations > 0 {
+		t.Errorf("turnOf takes %v allocations, want none", allocations)
+	}
+	if turn, ok := turnOf(value); !ok || turn.Wait != 3*time.Second || turn.Rank != 2 {
+		t.Errorf("turn = %+v, %v, want a wait of 3s and the rank 2", turn, ok)
+	}
+
+	// A value that is cut off anywhere gets the same turn as from a full decoding.
+	for size := range value {
+		r, _ := recordOf(&cache.Entry{Value: value[:size]})
+		want, wantOK := r.Turn()
+		if got, ok := turnOf(value[:size]); ok != wantOK || (ok && got != want) {
+			t.Errorf("turn of the first %d bytes = %+v, %v, want %+v, %v", size, got, ok, want, wantOK)
+		}
+	}
+}
+
+// TestAgendaModel changes the messages of three real caches in each way that there is. After each change, the agenda of
+// each copy has to list what a full scan finds. That includes the slaves, because a former master keeps its agendas.
+func TestAgendaModel(t *testing.T) {
+	for seed := *firstHistory; seed < *firstHistory+*histories && !t.Failed(); seed++ {
+		t.Run(fmt.Sprint("history=", seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { newAgendaModel(t, seed).run() })
+		})
+	}
+}
+
+type agendaModel struct {
+	*tinyCluster
+	dice   *rand.Rand
+	master *tinyNode
+	// saved has earlier versions of entries, which an import may bring back.
+	saved []cache.Entry
+	// compared counts the due messages that were compared, and diverged those that a deposed master had too.
+	compared, diverged int
+}
+
+func newAgendaModel(t *testing.T, seed uint64) *agendaModel {
+	c := newTinyCluster(t, func(cfg *cache.Config) {
+		if seed%2 == 0 {
+			cfg.Maps = &cache.Maps{MessageID: ID}
+		}
+	})
+	c.start("a")
+	c.start("b")
+	return &agendaModel{tinyCluster: c, dice: rand.New(rand.NewPCG(seed, 7)), master: c.elect(c.start("c"))}
+}
+
+func (m *agendaModel) run() {
+	for round := range 6 {
+		m.changeOften(m.master)
+		if round%2 == 0 {
+			m.split(round)
+		} else {
+			m.restartMaster()
+		}
+	}
+
+	if m.compared == 0 || m.diverged == 0 {
+		m.t.Errorf("%d messages were compared, %d of them diverged, want some of each", m.compared, m.diverged)
+	}
+}
+
+// split lets two masters change the same messages, and then the former one returns as a slave.
+func (m *agendaModel) split(round int) {
+	deposed := m.master
+	others := m.near(deposed)
+	for _, n := range others {
+		m.fabric.Cut(deposed.cfg.Name, n.cfg.Name)
+	}
+	m.master = m.elect(others[m.dice.IntN(2)])
+	m.changeOften(deposed, m.master)
+	deposed.interrupt("orders", fmt.Sprint("revived-", round))
+
+	m.fabric.HealAll()
+	m.follow(m.master)
+	for range 10 {
+		time.Sleep(time.Second)
+		m.compare("the end of a split")
+	}
+}
+
+// restartMaster kills the master, which then reads its copy from the disk.
+func (m *agendaModel) restartMaster() {
+	killed := m.master
+	successor := m.near(killed)[m.dice.IntN(2)]
+	killed.stop()
+	m.master = m.elect(successor)
+	m.start(killed.cfg.Name)
+	m.follow(m.master)
+	m.compare("a restart")
+}
+
+func (m *agendaModel) changeOften(masters ...*tinyNode) {
+	for range 80 {
+		what := m.change(masters[m.dice.IntN(len(masters))])
+		time.Sleep(time.Duration(m.dice.IntN(3)) * 50 * time.Millisecond)
+		m.compare(what)
+	}
+}
+
+// change changes one message on a master, and says how. Many changes are refused, which is no error.
+func (m *agendaModel) change(n *tinyNode) (what string) {
+	id := fmt.Sprint("o-", m.dice.IntN(12))
+	workflow := []string{"orders", "audit"}[m.dice.IntN(2)]
+	begin := ledger.Call{Workflow: workflow, Message: id}
+	named := n.mirror.named
+	ctx := context.Background()
+
+	changes := []struct {
+		name string
+		do   func()
+	}{
+		{"a failure", func() { n.due(workflow); n.deliver(begin, endsFailed) }},
+		{"a success", func() { n.deliver(begin, endsDone) }},
+		{"a crash", func() { n.interrupt(workflow, id) }},
+		{"a broker's message", func() { begin.Mode = ledger.Ordered; n.deliver(begin, endsFailed) }},
+		{"a retry", func() { _ = n.mirror.ledger.Cancel(id); _ = n.mirror.ledger.Retry(id) }},
+		{"a removal", func() { _ = named.Remove(ctx, id) }},
+		{"a put", func() {
+			_ = named.Put(ctx, id, []byte("no message"))
+			m.compare("a put")
+			_ = named.Remove(ctx, id) // Otherwise no delivery could use the id again.
+		}},
+		{"a hook's message", func() { m.putMessage(n, Message{ID: id, Workflow: workflow, State: InFlight}) }},
+		{"an amendment", func() { m.amend(n, id) }},
+		{"an import", func() { m.importEarlierVersion(n) }},
+	}
+
+	change := changes[m.dice.IntN(len(changes))]
+	change.do()
+	return change.name + " of " + id
+}
+
+func (m *agendaModel) putMessage(n *tinyNode, msg Message) {
+	value, err := msg.MarshalBinary()
+	succeeds(m.t, err)
+	succeeds(m.t, n.mirror.named.PutInFlight(context.Background(), msg.ID, value))
+}
+
+// amend changes the turn of a delivery's message, but not its age.
+func (m *agendaModel) amend(n *tinyNode, id string) {
+	store := &ledgerStore{mirror: n.mirror}
+	r := store.Peek(id)
+	r.Crashes++
+	r.Rested = time.Duration(m.dice.IntN(1500)) * time.Millisecond
+	store.amend(&r)
+}
+
+func (m *agendaModel) importEarlierVersion(n *tinyNode) {
+	m.saved = append(m.saved, n.mirror.named.List("", 0, func(e *cache.Entry) bool { return e.InFlight })...)
+	if len(m.saved) > 0 {
+		e := m.saved[m.dice.IntN(len(m.saved))]
+		succeeds(m.t, n.mirror.named.PutInFlight(context.Background(), e.Key, e.Value))
+	}
+}
+
+// dueFacts is all of a record that the answer to a poll depends on.
+type dueFacts struct {
+	crashes uint32
+	age     time.Duration
+	key     string
+	isOpen  bool
+	since   int64
+	firstMs int64
+}
+
+func factsOf(r *ledger.Record) dueFacts {
+	facts := dueFacts{crashes: r.Crashes, age: r.Age, key: r.Key, isOpen: r.Open, since: r.Since}
+	for _, attempt := range r.Story().Attempts {
+		facts.firstMs = cmp.Or(facts.firstMs, attempt.Began)
+	}
+	return facts
+}
+
+func (m *agendaModel) compare(after string) {
+	synctest.Wait()
+	for _, n := range m.nodes {
+		for _, workflow := range []string{"orders", "audit"} {
+			m.compareWorkflow(n, workflow, after)
+		}
+	}
+}
+
+func (m *agendaModel) compareWorkflow(n *tinyNode, workflow, after string) {
+	store := &ledgerStore{mirror: n.mirror}
+	isDue := func(r *ledger.Record) bool {
+		turn, isResumable := r.Turn()
+		return isResumable && r.Age >= turn.Wait
+	}
+
+	var listed, scanned []dueFacts
+	for r := range store.Due(workflow) {
+		// The clock of a slave may have been set back. A master lists nothing early.
+		if isDue(r) || n == m.master {
+			listed = append(listed, factsOf(r))
+		}
+	}
+	for r := range store.InFlight(workflow) {
+		if isDue(&r) {
+			scanned = append(scanned, factsOf(&r))
+			if r.Diverged {
+				m.diverged++
+			}
+		}
+	}
+	m.compared += len(scanned)
+
+	// The order of messages with equal crashes and ages is free.
+	inTurn := func(a, b dueFacts) int { return cmp.Or(cmp.Compare(a.crashes, b.crashes), cmp.Compare(b.age, a.age)) }
+	byKey := func(a, b dueFacts) int { return cmp.Compare(a.key, b.key) }
+	if !slices.IsSortedFunc(listed, inTurn) {
+		m.t.Fatalf("after %s, the agenda of %s on %s is out of order: %+v", after, workflow, n.cfg.Name, listed)
+	}
+
+	slices.SortFunc(listed, byKey)
+	slices.SortFunc(scanned, byKey)
+	if !reflect.DeepEqual(listed, scanned) {
+		m.t.Fatalf("after %s, the agenda of %s on %s has\n%+v, want\n%+v", after, workflow, n.cfg.Name, listed, scanned)
+	}
+}
