@@ -14,6 +14,8 @@ type Command struct {
 	tail  string   // the other words, quoted, each after a space
 	flags []string // the literal words of the tail, among which are its flags
 	aim   aim
+
+	hasZeroByte bool
 }
 
 // aim says how a command is told which cluster it acts on.
@@ -103,6 +105,15 @@ func ServiceLog(words Literal) Command {
 	return Command{head: "journalctl " + string(words), aim: byService}
 }
 
+// Short returns a subcommand without the name of our program, as some released sentences have it.
+func (c Command) Short() Command {
+	c.head = strings.TrimPrefix(c.head, program+" ")
+	return c
+}
+
+// HasZeroByte reports whether an argument has a zero byte, at which a shell would cut it off.
+func (c Command) HasZeroByte() bool { return c.hasZeroByte }
+
 // Then appends words, which may be empty, and quoted arguments.
 func (c Command) Then(words Literal, args ...string) Command {
 	if words != "" {
@@ -111,6 +122,7 @@ func (c Command) Then(words Literal, args ...string) Command {
 	}
 	for _, arg := range args {
 		c.tail += " " + Quote(arg)
+		c.hasZeroByte = c.hasZeroByte || strings.Contains(arg, "\x00")
 	}
 	return c
 }
