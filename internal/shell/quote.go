@@ -33,6 +33,22 @@ func Quote(text string) string {
 	return string(word) + "'"
 }
 
+// Words returns the texts as words of the shell, separated by spaces.
+func Words(texts ...string) string { return strings.TrimPrefix(Command{}.Then("", texts...).tail, " ") }
+
+// DoubleQuoted returns an operand in double quotes, as released texts have it. If a shell would change the text within
+// those quotes, it is quoted as usual.
+func DoubleQuoted(text string) Literal {
+	word := `"` + text + `"`
+	if strings.ContainsAny(text, "\"$`!\\") || escape.Text(text, "") != text {
+		word = Quote(text)
+	}
+	if strings.HasPrefix(text, "-") {
+		word = "-- " + word
+	}
+	return Literal(word)
+}
+
 // Operands returns the last arguments of a command, after -- if one of them would be taken for a flag.
 func Operands(args ...string) []string {
 	if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "-") }) {

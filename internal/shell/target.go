@@ -2,7 +2,6 @@ package shell
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -10,36 +9,11 @@ import (
 // program is the name of our program, and of the service that runs a machine's first cluster.
 const program = "interlok-ha"
 
-// init and join write the settings of a machine's first cluster to this place, and those of others to its subfolders.
-const (
-	SystemDir    = "/etc/interlok-ha"
-	SettingsFile = "bootstrap.properties"
-)
-
 // Target is the cluster on which printed commands act. The zero value is a machine's first cluster, which needs no
 // flags.
 type Target struct {
 	Cluster string // the value of --cluster, or empty to omit that flag
 	File    string // the absolute path of the settings, or empty for those of the first cluster
-}
-
-// TargetOf returns the target of an instance with this cluster name and file of settings.
-func TargetOf(cluster, file string) Target {
-	file, err := filepath.Abs(file)
-	if err != nil || filepath.Dir(filepath.Dir(file)) != SystemDir {
-		return Target{}
-	}
-	return Target{Cluster: cluster, File: file}
-}
-
-// Installed returns the target of the cluster with this name, for a caller that has no settings. It looks at the disk.
-func Installed(cluster string) Target {
-	// Only the folder is examined, because the caller may not be allowed to enter it.
-	dir := filepath.Join(SystemDir, cluster)
-	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
-		return Target{}
-	}
-	return TargetOf(cluster, filepath.Join(dir, SettingsFile))
 }
 
 // Print returns the text of a command that acts on this target. A command that names its cluster already is left alone.
@@ -60,12 +34,18 @@ func (t Target) Print(c Command) string {
 	return c.head + aimed.tail + c.tail
 }
 
+// Plain returns the text of a command that is the same for all clusters, such as one about a unit of the user.
+func Plain(c Command) string { return Target{}.Print(c) }
+
 // service returns the name of the systemd service that runs the instance, without its suffix.
 func (t Target) service() string {
 	if t.File == "" {
 		return program
 	}
-	return program + "@" + filepath.Base(filepath.Dir(t.File))
+	if isInSubfolder(t.File) {
+		return program + "@" + filepath.Base(filepath.Dir(t.File))
+	}
+	return program + "@" + t.Cluster
 }
 
 func (c Command) hasFlag(flag string) bool { return slices.Contains(c.flags, flag) }
@@ -82,12 +62,12 @@ func Textf(format string, args ...any) Text { return Text{format, args} }
 // Sprint returns a sentence whose commands act on this target.
 func (t Target) Sprint(text Text) string { return t.Sprintf(text.format, text.args...) }
 
-// Sprintf is like [fmt.Sprintf], but prints each [Command] and [Text] among the arguments for this target.
+// Sprintf is like [fmt.Sprintf], but prints each [Command], [Text] and error among the arguments for this target.
 func (t Target) Sprintf(format string, args ...any) string {
 	return fmt.Sprintf(format, t.printAll(args)...)
 }
 
-// Errorf is like [fmt.Errorf], but prints each [Command] and [Text] among the arguments for this target.
+// Errorf is like [fmt.Errorf], but prints each [Command], [Text] and error among the arguments for this target.
 func (t Target) Errorf(format string, args ...any) error {
 	return fmt.Errorf(format, t.printAll(args)...)
 }
@@ -100,6 +80,8 @@ func (t Target) printAll(args []any) []any {
 			printed[i] = t.Print(arg)
 		case Text:
 			printed[i] = t.Sprint(arg)
+		case error:
+			printed[i] = t.Aim(arg)
 		}
 	}
 	return printed

@@ -1,6 +1,13 @@
 package shell
 
-import "testing"
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+)
 
 var billing = TargetOf("billing", "/etc/interlok-ha/billing/bootstrap.properties")
 
@@ -59,5 +66,51 @@ func TestSprintfAimsCommandsAndLeavesOtherTextAlone(t *testing.T) {
 
 	if want := "interlok-ha resume has failed; look at: interlok-ha status --cluster billing"; got != want {
 		t.Errorf("sentence = %q, want %q", got, want)
+	}
+}
+
+func TestAimFindsTheCommandOfAWrappedError(t *testing.T) {
+	err := fmt.Errorf("no vote: %w", Errorf("%w; run %s", fs.ErrNotExist, Service("reload")))
+
+	aimed := billing.Aim(err)
+
+	if want := "no vote: file does not exist; run systemctl reload interlok-ha"; err.Error() != want {
+		t.Errorf("error = %q, want %q", err, want)
+	}
+	if want := "no vote: file does not exist; run systemctl reload interlok-ha@billing"; aimed.Error() != want {
+		t.Errorf("aimed error = %q, want %q", aimed, want)
+	}
+	if !errors.Is(aimed, fs.ErrNotExist) {
+		t.Error("the aimed error has lost its cause")
+	}
+}
+
+func TestDoubleQuotedLetsNoShellExpandAnId(t *testing.T) {
+	for id, want := range map[string]Literal{"o-17": `"o-17"`, "$(reboot)": `'$(reboot)'`, "-1": `-- "-1"`} {
+		if got := DoubleQuoted(id); got != want {
+			t.Errorf("DoubleQuoted(%q) = %s, want %s", id, got, want)
+		}
+	}
+}
+
+func TestAClusterOutsideTheSystemFolderIsALaterOneBesideAFirst(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	write(SettingsFile, "failover.cluster = orders\n")
+	if hasOtherFirstCluster(dir, "billing") {
+		t.Error("the example of the package counts as a first cluster")
+	}
+
+	write("key", "secret")
+	if !hasOtherFirstCluster(dir, "billing") {
+		t.Error("billing counts as the first cluster, although that is orders")
+	}
+	if hasOtherFirstCluster(dir, "orders") {
+		t.Error("orders does not count as the first cluster")
 	}
 }
