@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 var errNoAnswerYet = errors.New("the first requests to the database have not finished yet")
@@ -32,7 +35,7 @@ func (v *Voter) Err() error {
 	case v.stored.Copied():
 		return errCopied(v.stored)
 	case v.reg.ID == "":
-		return errors.New("the database has " + noRegister)
+		return shell.Errorf("the database has %s", schemes.NoRegister)
 	}
 	if !v.hasVote && !v.receivesFromHolder() {
 		return v.errForeign()
@@ -53,8 +56,9 @@ func (v *Voter) errForeign() error {
 		return errors.New(taken + ". If those are the instances of this cluster, this one has lost its state " +
 			"directory, and needs the master's heartbeats: check the network")
 	}
-	return fmt.Errorf("the register names this instance (among %s), but is not one of the voters that it has stored: "+
-		"its state directory was lost, or the database is an earlier one. Start the other instances; a master that "+
-		"receives their heartbeats takes the register over within %v. If they are gone, and no other cluster has "+
-		"these names, run interlok-ha witness init", names, (4 * v.takeoverWait()).Round(time.Second))
+	return shell.Errorf("the register names this instance (among %s), but is not one of the voters that it has "+
+		"stored: its state directory was lost, or the database is an earlier one. Start the other instances; "+
+		"a master that receives their heartbeats takes the register over within %v. If they are gone, and no other "+
+		"cluster has these names, run %s",
+		names, (4 * v.takeoverWait()).Round(time.Second), shell.Interlok("witness init"))
 }

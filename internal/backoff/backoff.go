@@ -9,9 +9,10 @@ package backoff
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 const (
@@ -94,9 +95,9 @@ func (l *Logins) Try(ctx context.Context, addr string, login func() error) error
 	}
 
 	if isInstance && is[TLSError](f.err) {
-		return fmt.Errorf("%w. So that the server does not block this machine, the next try is at %s; to try at once, "+
-			"replace the certificate file, or reload the instance: systemctl reload interlok-ha",
-			f.err, f.nextTry(needed).Format(time.DateTime))
+		return shell.Errorf("%w. So that the server does not block this machine, the next try is at %s; "+
+			"to try at once, replace the certificate file, or reload the instance: %s",
+			f.err, f.nextTry(needed).Format(time.DateTime), shell.Service("reload"))
 	}
 	return f.err
 }

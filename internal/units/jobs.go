@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -53,7 +54,10 @@ func (j Jobs) CutOff() string {
 	if len(j.Cut) == 0 {
 		return ""
 	}
+
+	// Releases have escaped the backslashes in the names of units, and have not quoted them.
+	names := shell.Literal(strings.ReplaceAll(strings.Join(j.Cut, " "), `\`, `\\`))
 	return "the job of a timer was cut off when the service stopped here (drain before a reboot; a handover waits " +
 		"for failover.workload.job.timeout); to repeat it, run on the master: " +
-		"systemctl start " + strings.ReplaceAll(strings.Join(j.Cut, " "), `\`, `\\`)
+		shell.Plain(shell.Systemctl("start").Then(names))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
@@ -39,7 +40,7 @@ func check(list []vip.Address) error {
 	const need = 1<<unix.CAP_NET_ADMIN | 1<<unix.CAP_NET_RAW
 	if err := unix.Capget(&hdr, &caps[0]); err == nil && caps[0].Effective&need != need {
 		return errors.New("floating addresses need the capabilities CAP_NET_ADMIN and CAP_NET_RAW; " +
-			"run as root, or use systemctl edit to add these lines to [Service]: " +
+			"run as root, or use " + shell.Plain(shell.Systemctl("edit")) + " to add these lines to [Service]: " +
 			"'AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW', 'CapabilityBoundingSet=CAP_NET_ADMIN CAP_NET_RAW' " +
 			"and 'RestrictAddressFamilies=AF_PACKET'")
 	}
