@@ -198,7 +198,7 @@ func (a *api) page(name string, l *pageRequest) handler {
 func pageEnd(entries []CacheEntry, limit int) int {
 	bytes := 0
 	for i, e := range entries {
-		bytes += len(e.Key) + len(e.Workflow) + len(e.Step)
+		bytes += len(e.Key) + len(e.Workflow) + len(e.Step) + e.effectIDBytes()
 		for _, s := range e.Open {
 			bytes += 2 * len(s.Step) // twice, because the answer lists an open producer in the field doubt too
 		}

@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// maxEffectIDs limits the ids that an entry lists for one name, because a loop can run thousands of effects.
+const maxEffectIDs = 4
+
+// addEffectIDs lists the ids of the effects that have the same name as another one.
+func (e *CacheEntry) addEffectIDs(effects []ledger.Effect) {
+	isBookkeeping := func(effect ledger.Effect) bool { return effect.IsMark() || effect.IsCheckpoint() }
+	effects = slices.DeleteFunc(slices.Clone(effects), isBookkeeping)
+
+	uses := map[string]int{}
+	for _, effect := range effects {
+		uses[effect.Name]++
+	}
+
+	for _, effect := range effects {
+		if uses[effect.Name] == 1 {
+			continue
+		}
+		if effect.State == ledger.EffectCompleted {
+			e.PublishedIDs = withID(e.PublishedIDs, effect)
+		} else {
+			e.DoubtIDs = withID(e.DoubtIDs, effect)
+		}
+	}
+}
+
+// withID adds the id of an effect to a map, which may be nil.
+func withID(ids map[string][]string, effect ledger.Effect) map[string][]string {
+	if ids == nil {
+		ids = map[string][]string{}
+	}
+	if len(ids[effect.Name]) < maxEffectIDs {
+		ids[effect.Name] = append(ids[effect.Name], effect.ID)
+	}
+	return ids
+}
+
+// effectIDBytes returns the size of the ids of effects, with their names.
+func (e *CacheEntry) effectIDBytes() (bytes int) {
+	for _, list := range []map[string][]string{e.PublishedIDs, e.DoubtIDs} {
+		for name, ids := range list {
+			bytes += len(name)
+			for _, id := range ids {
+				bytes += len(id)
+			}
+		}
+	}
+	return bytes
+}

@@ -1,0 +1,26 @@
+package admin
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestAnEntryListsFourIDsOfEffectsWithOneName(t *testing.T) {
+	effects := []ledger.Effect{{Name: "charge", ID: "card", State: ledger.EffectCompleted}}
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		effects = append(effects, ledger.Effect{Name: "send", ID: id, State: ledger.EffectCompleted})
+	}
+	effects = append(effects, ledger.Effect{Name: "send", ID: "f", State: ledger.EffectBegun})
+
+	var e CacheEntry
+	e.addEffectIDs(effects)
+
+	if want := map[string][]string{"send": {"a", "b", "c", "d"}}; !reflect.DeepEqual(e.PublishedIDs, want) {
+		t.Errorf("published ids = %v, want %v", e.PublishedIDs, want)
+	}
+	if want := map[string][]string{"send": {"f"}}; !reflect.DeepEqual(e.DoubtIDs, want) {
+		t.Errorf("ids in doubt = %v, want %v", e.DoubtIDs, want)
+	}
+}
