@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (a *app) acknowledgeCmd() *cobra.Command {
@@ -52,7 +53,8 @@ func acknowledge(cmd *cobra.Command, c *admin.Client) (s admin.Status, text stri
 
 	s, err = c.AcknowledgeMessages(cmd.Context(), ids...)
 	if s.ClearedCount == 0 {
-		return s, "has nothing to clear for these messages; see interlok-ha messages show ID", err
+		show := orderTarget(cmd, s).Print(shell.Interlok("messages show ID"))
+		return s, "has nothing to clear for these messages; see " + show, err
 	}
 	return s, "has cleared the reports about these messages", err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (a *app) fenceCmd() *cobra.Command {
@@ -15,9 +16,10 @@ func (a *app) fenceCmd() *cobra.Command {
 failover.fence.command cannot find that out. Run it on the master that waits for
 the fence, which then starts its work. If the machine is in fact running, both
 may write to a shared disk and destroy its file system.`,
-		Args: cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error {
+		Args: cobra.MatchAll(cobra.ExactArgs(1), func(cmd *cobra.Command, args []string) error {
 			if args[0] == "" {
-				return cli.UsageError("NAME is empty", "name the previous master, as `interlok-ha status` shows it")
+				return cli.UsageError("NAME is empty",
+					cli.Target(cmd).Sprintf("name the previous master, as `%s` shows it", shell.Interlok("status")))
 			}
 			return nil
 		}),

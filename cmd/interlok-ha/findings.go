@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // printFindings prints the alarms and the advice of a status. A terminal gets their parts. A pipe gets one line for
@@ -64,19 +65,19 @@ func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string
 		on = s.Master.Name
 	}
 	if socket, _ := cmd.Flags().GetString("socket"); socket != "" && on == s.Instance.Name {
-		return " --socket " + finding.Quote(socket)
+		return " --socket " + shell.Quote(socket)
 	}
 
 	// The instance of dev is found by the current folder. It is not in the list, and --cluster would miss it.
 	own := slices.DeleteFunc(slices.Clone(local), func(f admin.Found) bool { return f.Cluster != s.Cluster })
 	sharesMachine := len(own) > 0 && len(own) < len(local)
 	if sharesMachine || cmd.Flags().Changed("cluster") {
-		flags += " --cluster " + finding.Quote(s.Cluster)
+		flags += " --cluster " + shell.Quote(s.Cluster)
 	}
 
 	isLocal := slices.ContainsFunc(own, func(f admin.Found) bool { return f.Name == on })
 	if isLocal && (len(own) > 1 || cmd.Flags().Changed("instance")) {
-		flags += " --instance " + finding.Quote(on)
+		flags += " --instance " + shell.Quote(on)
 	}
 	return flags
 }

@@ -106,14 +106,17 @@ func TestPastedCommandReachesTheSameCluster(t *testing.T) {
 func TestDoctorShowsPartsOnlyOnATerminal(t *testing.T) {
 	r := doctorResult{
 		Checks: doctor.Checks{
-			{Name: "key", Result: doctor.Failed, Text: "it is unreadable", Remedy: "run chown ha /my key"},
+			{
+				Name: "key", Result: doctor.Failed, Text: "it is unreadable", Remedy: "run chown ha '/my key'",
+				Step: admin.Remedy{Text: "Change the file's owner.", On: "this machine", Command: "chown ha '/my key'"},
+			},
 			{Name: "lease", Result: doctor.Warning, Text: "old words"},
 		},
 		Findings: []admin.Finding{{Code: admin.AdviceLeaseShort, Text: "old words", Summary: "New words."}},
 	}
 
 	for columns, want := range map[int]string{
-		0:  "it is unreadable; run chown ha /my key\nwarn  lease  old words\n",
+		0:  "it is unreadable; run chown ha '/my key'\nwarn  lease  old words\n",
 		80: "\n          chown ha '/my key'\nwarn  [lease-short] New words.\n",
 	} {
 		out := &screen.Page{Columns: columns}

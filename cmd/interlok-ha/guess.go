@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file helps a person who types what works with other programs.
@@ -91,7 +92,8 @@ func flagHint(cmd *cobra.Command, err error) string {
 		return "write -o json"
 	case "endpoints", "endpoint":
 		if !cmd.HasParent() {
-			return "only the instances of this machine can be reached; for another, run: ssh HOST interlok-ha status"
+			return "only the instances of this machine can be reached; for another, run: ssh HOST " +
+				shell.Plain(shell.Interlok("status"))
 		}
 		return "only the instances of this machine can be reached; for another, run: ssh HOST " + cmd.CommandPath()
 	case "group":

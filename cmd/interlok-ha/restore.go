@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (a *app) restoreCmd() *cobra.Command {
@@ -101,7 +102,8 @@ const misplacedRestore = "--restore stands behind the two dashes, so it goes to 
 func refuseMisplacedRestore(command []string) error {
 	for _, file := range restoreArguments(command) {
 		if isBackup(file) {
-			return cli.UsageError(misplacedRestore, "write it first: interlok-ha init --restore FILE ... -- COMMAND")
+			return cli.UsageError(misplacedRestore,
+				"write it first: "+shell.Plain(shell.Interlok("init --restore FILE ... -- COMMAND")))
 		}
 	}
 	return nil

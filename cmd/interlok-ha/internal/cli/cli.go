@@ -2,11 +2,13 @@
 package cli
 
 import (
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // The exit codes of the program. Scripts rely on them.
@@ -39,6 +41,19 @@ func BadUsage(cmd *cobra.Command, err error) error {
 		return err
 	}
 	return UsageError(err.Error(), "see `"+cmd.CommandPath()+" --help`")
+}
+
+// Target returns the cluster that the flags of a subcommand have chosen, for the commands that it advises.
+func Target(cmd *cobra.Command) shell.Target {
+	if cluster, _ := cmd.Flags().GetString("cluster"); cluster != "" {
+		return shell.Installed(cluster)
+	}
+	if dir, _ := cmd.Flags().GetString("dir"); dir != "" {
+		return shell.TargetOf("", filepath.Join(dir, shell.SettingsFile))
+	}
+
+	socket, _ := cmd.Flags().GetString("socket")
+	return shell.OfSocket(socket)
 }
 
 // CompleteFlag registers shell completion for a flag. The callback returns the values to suggest.

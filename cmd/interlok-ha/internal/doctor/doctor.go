@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Result is the outcome of a check.
@@ -33,6 +34,9 @@ type Check struct {
 	Result Result `json:"result"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy,omitempty"`
+
+	// Step is the remedy for a terminal, if it consists of one command. It has that command apart from its words.
+	Step admin.Remedy `json:"-"`
 }
 
 // Checks is a list of checks.
@@ -40,6 +44,13 @@ type Checks []Check
 
 func (cs *Checks) add(r Result, name, remedy, text string, args ...any) {
 	*cs = append(*cs, Check{Name: name, Result: r, Text: fmt.Sprintf(text, args...), Remedy: remedy})
+}
+
+// failUntilRun adds a failed check that one command corrects. purpose says what that command does.
+func (cs *Checks) failUntilRun(name string, c shell.Command, purpose, text string, args ...any) {
+	command := shell.Plain(c)
+	cs.add(Failed, name, "run "+command, text, args...)
+	(*cs)[len(*cs)-1].Step = admin.Remedy{Text: purpose, On: "this machine", Command: command}
 }
 
 func (cs *Checks) ok(name, text string, args ...any) { cs.add(OK, name, "", text, args...) }
@@ -53,6 +64,7 @@ func (cs Checks) Failed() int {
 type Machine struct {
 	Settings *config.Settings
 	File     string            // path of the settings, or "" if they come from the environment
+	Target   shell.Target      // the cluster on which advised commands act
 	Version  string            // the version of this program
 	Warnings []string          // the warnings of `config check` about this machine
 	Witness  string            // what the witness database has answered
@@ -65,20 +77,26 @@ type Machine struct {
 }
 
 // Unreadable returns the checks for settings that cannot be loaded.
-func Unreadable(err error) (cs Checks) {
+func Unreadable(err error, target shell.Target) (cs Checks) {
 	faults, _ := errors.AsType[config.Faults](err)
 	for _, f := range faults {
 		if strings.Contains(f.Wrong, fs.ErrPermission.Error()) && os.Geteuid() > 0 {
 			f.Instead = "run doctor as root, or as the user of the instance"
 		}
-		cs.add(Failed, "settings", f.Instead, "%s", strings.TrimSuffix(f.Error(), "; "+f.Instead))
+
+		place := f.Place
+		if f.Key != "" {
+			place += ": " + f.Key
+		}
+		cs.add(Failed, "settings", f.Instead, "%s: %s", place, f.Wrong)
 	}
 	if len(faults) > 0 {
 		return cs
 	}
 
 	if errors.Is(err, fs.ErrNotExist) {
-		cs.add(Failed, "settings", "run interlok-ha init or join first, or name the FILE that run has", "%v", err)
+		remedy := target.Sprintf("run %s or join first, or name the FILE that run has", shell.Interlok("init"))
+		cs.add(Failed, "settings", remedy, "%v", err)
 	} else {
 		cs.add(Failed, "settings", "correct that, or run doctor as the user of the instance", "%v", err)
 	}
@@ -168,12 +186,14 @@ func (p Machine) checkInstance(cs *Checks) {
 		cs.add(Failed, "instance", "run doctor as root; if that is no different, restart the instance",
 			"it does not answer: %v", p.StatusError)
 	case p.Status == nil && shouldRun:
-		cs.add(Failed, "instance", fmt.Sprintf("journalctl -u %s says why; then systemctl start %[1]s", unit),
-			"it does not run, and its service is %s", p.Service["ActiveState"])
+		remedy := p.Target.Sprintf("%s says why; then %s", shell.Journalctl("-u", unit),
+			shell.Systemctl("start", unit))
+		cs.add(Failed, "instance", remedy, "it does not run, and its service is %s", p.Service["ActiveState"])
 	case p.Status == nil:
 		cs.add(Warning, "instance", "start it, and run doctor again", "it does not run here yet")
 	case p.Service["ActiveState"] == "active" && p.Service["UnitFileState"] == "disabled":
-		cs.add(Failed, "instance", "run systemctl enable "+unit, "it runs, but will not after a reboot")
+		cs.failUntilRun("instance", shell.Systemctl("enable", unit), "Enable its service.",
+			"it runs, but will not after a reboot")
 	default:
 		cs.ok("instance", "it runs, as %s", p.Status.Instance.Role)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // maxSkew is the largest difference between the clocks of two machines that doctor accepts. Leases do not depend on the
@@ -379,7 +380,7 @@ func (p Machine) describeEqualSettings(peer string) string {
 
 	switch c := p.Status.Comparison; {
 	case len(slices.Concat(c.Differing, c.Edited, c.Invalid)) > 0:
-		return probed + "; for the other settings, see interlok-ha status"
+		return p.Target.Sprintf("%s; for the other settings, see %s", probed, shell.Interlok("status"))
 	case len(c.Keys) == 0:
 		return "has the same settings, version and time; commands and URLs are not compared without a key"
 	}

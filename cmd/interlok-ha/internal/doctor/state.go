@@ -3,7 +3,6 @@ package doctor
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"os/user"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -38,8 +38,8 @@ func (p Machine) checkState(cs *Checks) {
 	isNext := isChosen && !mayBeInUse
 
 	if isNext && p.isReadOnlyForService() {
-		remedy := fmt.Sprintf("create it for the service's user, and add it to ReadWritePaths= with: systemctl edit %s",
-			p.Service["Id"])
+		remedy := "create it for the service's user, and add it to ReadWritePaths= with: " +
+			shell.Plain(shell.Systemctl("edit", p.Service["Id"]))
 		cs.add(Warning, "state", remedy, "%s is not among the places where the service may write", p.Settings.StateDir)
 		return
 	}

@@ -50,7 +50,8 @@ func (m *Machine) checkCommand(ctx context.Context) error {
 		return refuse("write "+path, "the service would not find %s, because it has another PATH", command[0])
 	}
 
-	return cmp.Or(CheckInstalled(ctx, m.service, append([]string{path}, command[1:]...)), m.checkArguments(command[1:]))
+	return cmp.Or(CheckInstalled(ctx, m.service, "COMMAND", append([]string{path}, command[1:]...)),
+		m.checkArguments(command[1:]))
 }
 
 const (
@@ -60,10 +61,10 @@ const (
 
 // CheckInstalled returns an error if the program of a command, or the script that it is given, is missing or out of
 // reach for a systemd service. service has the properties of that service, and may be nil. Only absolute paths are
-// checked, so the current folder and PATH do not matter.
-func CheckInstalled(ctx context.Context, service map[string]string, command []string) error {
+// checked, so the current folder and PATH do not matter. name is what the error calls the command.
+func CheckInstalled(ctx context.Context, service map[string]string, name string, command []string) error {
 	if err := findScript(command); err != nil {
-		return refuse("copy it to each machine that can be master", "the script of COMMAND is missing: %v", err)
+		return refuse("copy it to each machine that can be master", "the script of %s is missing: %v", name, err)
 	}
 
 	path := command[0]
@@ -71,7 +72,7 @@ func CheckInstalled(ctx context.Context, service map[string]string, command []st
 		return nil
 	}
 	if _, err := exec.LookPath(path); err != nil {
-		return refuse(installHint, "COMMAND cannot be run here: %v", err)
+		return refuse(installHint, "%s cannot be run here: %v", name, err)
 	}
 	if service == nil {
 		return nil

@@ -2,13 +2,15 @@ package setup
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // leftFile is a file in SystemDir. A machine can belong to several clusters, and a subcommand without --cluster means
@@ -19,15 +21,10 @@ const leftText = `# Written by interlok-ha leave. While this file exists, subcom
 # clusters of this machine. Delete it once no script of the first cluster calls is-master here.
 `
 
-var clusterLine = regexp.MustCompile(`(?m)^[ \t]*failover\.cluster[ \t=:]+(\S+)`)
-
 // clusterIn returns failover.cluster as a file of settings has it, or "" if the file lacks it or cannot be read.
 func clusterIn(file string) string {
 	text, _ := readText(file) // an error leaves it empty
-	if line := clusterLine.FindStringSubmatch(text); line != nil {
-		return line[1]
-	}
-	return ""
+	return shell.ClusterIn(text)
 }
 
 // FirstCluster reports whether this machine is or was set up for a first cluster, the one that interlok-ha.service runs
@@ -41,6 +38,34 @@ func FirstCluster(root string) (name string, isSetUp bool) {
 	isEnabled := exists(filepath.Join(root, unitDir, "multi-user.target.wants", Service))
 	wasSetUp := strings.Contains(text, writtenBy) || exists(filepath.Join(dir, leftFile))
 	return clusterIn(file), closed != nil || isEnabled || wasSetUp
+}
+
+// SettingsOf returns the installed file of settings of a cluster, or "" if there is none. An empty name means the first
+// cluster. root is "/", except in tests.
+func SettingsOf(root, cluster string) string {
+	dir := filepath.Join(root, SystemDir)
+	first := filepath.Join(dir, SettingsFile)
+	name, isSetUp := FirstCluster(root)
+	if isSetUp && exists(first) && (cluster == "" || cluster == name) {
+		return first
+	}
+	if cluster == "" {
+		return ""
+	}
+
+	later, _ := filepath.Glob(filepath.Join(dir, "*", SettingsFile)) // fails only for a wrong pattern
+	for _, file := range later {
+		if clusterIn(file) == cluster {
+			return file
+		}
+	}
+
+	// The caller may not be allowed to read the file, or the service may pass the name as a flag.
+	named := filepath.Join(dir, cluster)
+	if _, err := os.Stat(filepath.Join(named, SettingsFile)); err == nil || errors.Is(err, fs.ErrPermission) {
+		return filepath.Join(named, SettingsFile)
+	}
+	return ""
 }
 
 // OfFirstCluster returns those of the running instances that a subcommand may mean if it names no cluster. A machine

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // jobsAreOutdated warns of the jobs of timers that need a new `unit setup`, for example because 0.3.0 or an earlier
@@ -19,13 +20,9 @@ func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	}
 	defer driver.Close()
 
-	command := "interlok-ha unit setup "
-	if unit := s.Service["Id"]; unit != Service {
-		command += "--instance " + unit + " "
-	}
-
+	remedy := s.Target.Sprintf("as root: %s", shell.Interlok("unit setup", s.Settings.Units...))
 	for _, job := range driver.Plan().Outdated() {
-		list = append(list, finding(Risk, "as root: "+command+systemd.Quote(s.Settings.Units),
+		list = append(list, finding(Risk, remedy,
 			"%s was prepared by an earlier release, or has changed since, so on a new master its start can fail, or "+
 				"repeat the units that it pulls in", job.Name)...)
 	}

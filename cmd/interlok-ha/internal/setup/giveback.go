@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // giveBack returns the service's units to the user's control when the machine leaves its cluster. It removes the
@@ -55,7 +56,8 @@ func (l *Leave) giveBack(ctx context.Context) error {
 			"no machine has %s now; if clients use it, add it to this machine's network settings",
 			l.Settings.Shown(keyAddress).Value)
 	}
-	addSentence(&l.result.Next, "%s: systemctl enable --now %s", when, Quote(slices.Compact(listed)...))
+	enable := shell.Systemctl("enable --now", slices.Compact(listed)...)
+	addSentence(&l.result.Next, "%s: %s", when, shell.Plain(enable))
 	return nil
 }
 
@@ -128,9 +130,10 @@ func (l *Leave) checkStarters(ctx context.Context) (harms, remedies []string) {
 			}
 
 			addSentence(&harms, "%s would start %s here while the master runs it too", by, unit)
-			remedy := "remove the dependency of " + by + " on " + unit + " and run systemctl daemon-reload"
+			remedy := "remove the dependency of " + by + " on " + unit + " and run " +
+				shell.Plain(shell.Systemctl("daemon-reload"))
 			if p["UnitFileState"] == "enabled" {
-				remedy += ", or run systemctl disable --now " + Quote(by)
+				remedy += ", or run " + shell.Plain(shell.Systemctl("disable --now", by))
 			}
 			remedies = append(remedies, remedy)
 		}

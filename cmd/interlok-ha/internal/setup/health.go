@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -46,8 +47,8 @@ func (s Site) healthNeedsRoot(ctx context.Context) []Finding {
 		line := slices.Concat([]string{"env", "--chdir=/"}, slices.Concat(words...))
 		return workload.Once(ctx, line, []string{"PATH=" + strings.Join(servicePath, ":")}) == nil
 	}
-	const remedy = "choose a check that needs no privileges, such as curl -fsS http://localhost/ or " +
-		"systemctl is-active UNIT, and write it to " + keyHealth + " on each machine"
+	remedy := "choose a check that needs no privileges, such as curl -fsS http://localhost/ or " +
+		shell.Plain(shell.Systemctl("is-active UNIT")) + ", and write it to " + keyHealth + " on each machine"
 
 	// There is nothing to report if the check passes for the instance's user, or if no command at all can be run as
 	// that user.

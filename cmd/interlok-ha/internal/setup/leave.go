@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/systemd"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
@@ -64,7 +65,7 @@ func (l *Leave) Check(ctx context.Context) (effects []string, _ error) {
 	remedy := strings.Join(remedies, "; ")
 	switch {
 	case harm != "" && !l.Force && l.isGivenBack():
-		return nil, conflict("run interlok-ha members rm "+Quote(l.standing.name)+" on one of them if the cluster "+
+		return nil, conflict("run "+l.standing.removeCommand()+" on one of them if the cluster "+
 			"goes on, and then this with --force", "this machine has left, but the others may still count it")
 	case harm != "" && !l.Force:
 		return nil, conflict(remedy+"; to leave anyway, or to take the cluster apart, add --force", "%s", harm)
@@ -108,7 +109,7 @@ func (l *Leave) findStanding(ctx context.Context) error {
 	l.standing = standingOf(ctx, s, l.Instance)
 	l.standing.howToStart = "restart it with this program"
 	if l.Service != nil {
-		l.standing.howToStart = "systemctl restart " + l.Service["Id"]
+		l.standing.howToStart = shell.Plain(shell.Systemctl("restart", l.Service["Id"]))
 	}
 	return nil
 }
@@ -145,11 +146,10 @@ func (l *Leave) endMembership(ctx context.Context) error {
 
 	if !s.isLastMember() {
 		addSentence(&l.result.Notes, "the others still count this machine as a member: %s", harm)
-		addSentence(&l.result.Next, "if the cluster goes on, on one of its machines: interlok-ha members rm %s",
-			Quote(s.name))
+		addSentence(&l.result.Next, "if the cluster goes on, on one of its machines: %s", s.removeCommand())
 		if s.status == nil || s.status.Master == nil || s.surplusVotes() < 0 {
 			addSentence(&l.result.Notes, "members rm needs a master; if too few votes remain to elect one, "+
-				"interlok-ha status on the other machines says where to force one first")
+				"%s on the other machines says where to force one first", s.statusCommand())
 		}
 	}
 	return nil
@@ -225,7 +225,7 @@ func (l *Leave) handOver(ctx context.Context) (master string, err error) {
 	return "", &admin.Error{
 		Kind:   admin.KindRefused,
 		Detail: "the service does not work on " + master,
-		Mend:   "interlok-ha status on that machine says why",
+		Mend:   l.standing.statusCommand() + " on that machine says why",
 	}
 }
 
@@ -269,9 +269,10 @@ func (l *Leave) noteCutJobs(context.Context) error {
 }
 
 // purgeCommand returns the command that removes the settings in a file, with their key and their state.
-func purgeCommand(file string) string {
+// It names each folder but that of the first cluster, even on a machine that has no other cluster.
+func purgeCommand(file string) shell.Command {
 	if dir := filepath.Dir(file); dir != SystemDir {
-		return "interlok-ha leave --purge --dir " + Quote(dir)
+		return shell.Interlok("leave --purge --dir", dir)
 	}
-	return "interlok-ha leave --purge"
+	return shell.Interlok("leave --purge")
 }

@@ -67,7 +67,7 @@ func TestCommandsThatTheServiceCouldNotRun(t *testing.T) {
 	if strings.HasPrefix(dir, "/tmp/") {
 		expect(t, dir, new(Machine).checkArguments([]string{filepath.Join(dir, "orders.sh")}), "hides home")
 		bound := map[string]string{"BindReadOnlyPaths": dir}
-		expect(t, bound, CheckInstalled(t.Context(), bound, []string{filepath.Join(dir, "orders.sh")}), "")
+		expect(t, bound, CheckInstalled(t.Context(), bound, "COMMAND", []string{filepath.Join(dir, "orders.sh")}), "")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -167,8 +168,8 @@ func (m *Machine) noteIfSpare() {
 
 	if votes >= 2*quorum {
 		m.note("only %d votes count, so this machine is a spare while all voters run; if it replaces a machine, "+
-			"run interlok-ha members rm NAME; once there are %d votes, set %s = %d on all machines, and restart "+
-			"them one at a time", 2*quorum-1, 2*quorum+1, keyQuorum, quorum+1)
+			"run %s; once there are %d votes, set %s = %d on all machines, and restart "+
+			"them one at a time", 2*quorum-1, shell.Interlok("members rm NAME"), 2*quorum+1, keyQuorum, quorum+1)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file finds the entries of ReadWritePaths= that lie below a mount point. systemd mounts each entry onto itself
@@ -41,8 +43,8 @@ func (s Site) pathsBelowMounts(ctx context.Context) (list []Finding) {
 		if !strings.HasPrefix(entry, "-") {
 			harm = "cannot start without that mount, and " + harm
 		}
-		remedy := fmt.Sprintf("name %s instead with: systemctl edit %s, and restart the instance",
-			point, s.Service["Id"])
+		remedy := fmt.Sprintf("name %s instead with: %s, and restart the instance",
+			point, shell.Plain(shell.Systemctl("edit", s.Service["Id"])))
 		list = append(list, finding(Risk, remedy,
 			"ReadWritePaths= names %s, which is below the mount point %s, so the instance %s", named, point, harm)...)
 	}

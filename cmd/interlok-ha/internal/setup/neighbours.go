@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/probe"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // askTimeout limits the wait for peers, which may be off, or behind a firewall that is not open yet.
@@ -94,17 +95,19 @@ func (m *Machine) checkAnswers(answers []peerAnswer, first bool) error {
 	if len(strangers) == 0 {
 		return nil
 	}
+
+	printToken := m.target().Print(shell.Interlok("init"))
 	switch {
 	case first:
-		return conflict("init runs on one machine only: run join here, with the token that interlok-ha init "+
-			"prints there; "+secondClusterHint(m.loaded.Cluster), "an instance with another key already runs on %v",
+		return conflict("init runs on one machine only: run join here, with the token that "+printToken+
+			" prints there; "+secondClusterHint(m.loaded.Cluster), "an instance with another key already runs on %v",
 			strangers[0])
 	case len(strangers) >= m.loaded.Election.Quorum:
-		return conflict("interlok-ha init, without flags, prints today's token on a machine of the cluster",
+		return conflict(printToken+", without flags, prints today's token on a machine of the cluster",
 			"the instances on %v have another key than the token", strangers)
 	default:
 		m.note("the instance on %v has another key than the token: either init ran there too, or the key "+
-			"has changed, and interlok-ha init prints today's token there", strangers[0])
+			"has changed, and %s prints today's token there", strangers[0], printToken)
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -32,9 +33,9 @@ func (l *Leave) purge(context.Context) error {
 			// A later `leave --purge` finds the instance stopped. If the machine is still a member, that run cannot
 			// check that leaving is harmless, so it needs --force.
 			if l.standing.member && !wasRemoved(l.Settings) {
-				command += " --force"
+				command = command.Then("--force")
 			}
-			addSentence(&l.result.Next, "to delete settings, key and state: %s", command)
+			addSentence(&l.result.Next, "to delete settings, key and state: %s", shell.Plain(command))
 		}
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Service is the unit of the package.
@@ -61,7 +62,8 @@ func Start(ctx context.Context) error {
 	if err := systemctl(ctx, "enable", "--now", Service); err != nil {
 		return &admin.Error{
 			Detail: "the files are written, but " + err.Error(),
-			Mend:   "interlok-ha doctor or journalctl -u interlok-ha says why; correct that, and run this again",
+			Mend: shell.Target{}.Sprintf("%s or %s says why; correct that, and run this again",
+				shell.Interlok("doctor"), shell.ServiceLog("-u")),
 		}
 	}
 	return nil
@@ -70,7 +72,7 @@ func Start(ctx context.Context) error {
 func systemctl(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("systemctl %s failed: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
+		return fmt.Errorf("%s failed: %w: %s", shell.Plain(shell.Systemctl("", args...)), err, bytes.TrimSpace(out))
 	}
 	return nil
 }

@@ -5,26 +5,31 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func TestToken(t *testing.T) {
 	p := Plan{Key: "k", Settings: map[string]string{"a": "ü\n"}, Command: []string{"x", ""}}
 	token := p.Token()
 	for _, input := range []string{token, " " + token + "\r\n", "{\n  \"token\": \"" + token + "\",\n"} {
-		if got, err := ReadToken(strings.NewReader(input), nil); err != nil || !reflect.DeepEqual(got, p) {
+		got, err := ReadToken(strings.NewReader(input), nil, shell.Target{})
+		if err != nil || !reflect.DeepEqual(got, p) {
 			t.Errorf("ReadToken(%q) = %+v, %v, want %+v", input, got, err, p)
 		}
 	}
 	typed := func(string) {}
 	for n := range len(token) {
-		if _, err := ReadToken(strings.NewReader(token[:n]+"\n\n"+token[n:]), typed); err == nil && n > 0 {
+		_, err := ReadToken(strings.NewReader(token[:n]+"\n\n"+token[n:]), typed, shell.Target{})
+		if err == nil && n > 0 {
 			t.Errorf("a token that is cut after %d characters is accepted", n)
 		}
 	}
 	wrapped := "The token:\r\n  '" + token[:40] + "\r\n>  " + token[40:61] + " \r\n" + token[61:] + "'\r\nnext\r\n"
 	for _, input := range []string{wrapped, "\xff\xfe" + strings.Join(strings.Split(wrapped, ""), "\x00")} {
 		for _, prompt := range []func(string){nil, typed} {
-			if got, err := ReadToken(strings.NewReader(input), prompt); err != nil || !reflect.DeepEqual(got, p) {
+			got, err := ReadToken(strings.NewReader(input), prompt, shell.Target{})
+			if err != nil || !reflect.DeepEqual(got, p) {
 				t.Errorf("ReadToken(%q) = %+v, %v, want %+v", input, got, err, p)
 			}
 		}
@@ -34,7 +39,7 @@ func TestToken(t *testing.T) {
 // Tokens are kept in vaults and playbooks, so later releases have to read this one.
 func TestTokenOfTheFirstRelease(t *testing.T) {
 	const token = "ilha1-ghEQ2nsia2V5IjoiayIsInNldHRpbmdzIjp7ImEiOiJiIn0sImNvbW1hbmQiOlsiYyJdfQ"
-	p, err := ReadToken(strings.NewReader(token), nil)
+	p, err := ReadToken(strings.NewReader(token), nil, shell.Target{})
 	want := Plan{Key: "k", Settings: map[string]string{"a": "b"}, Command: []string{"c"}}
 	if err != nil || !reflect.DeepEqual(p, want) {
 		t.Errorf("ReadToken() = %+v, %v, want %+v", p, err, want)
@@ -44,7 +49,7 @@ func TestTokenOfTheFirstRelease(t *testing.T) {
 func FuzzReadToken(f *testing.F) {
 	f.Add(Plan{Key: "k", Settings: map[string]string{}}.Token())
 	f.Fuzz(func(t *testing.T, input string) {
-		if p, err := ReadToken(strings.NewReader(input), nil); err == nil && p.Key == "" {
+		if p, err := ReadToken(strings.NewReader(input), nil, shell.Target{}); err == nil && p.Key == "" {
 			t.Errorf("%q gives no key", input)
 		}
 	})

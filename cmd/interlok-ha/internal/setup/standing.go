@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -25,12 +26,14 @@ type standing struct {
 	status         *admin.Status // status is nil if the instance of this machine does not answer.
 	// runsOldRelease is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
 	runsOldRelease bool
-	howToStart     string // howToStart says how the user starts the instance.
+	howToStart     string       // howToStart says how the user starts the instance.
+	target         shell.Target // target is the cluster on which advised commands act.
 }
 
 // standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
 func standingOf(ctx context.Context, settings *config.Settings, instance *admin.Client) standing {
 	s := standing{name: settings.Name, machinesNeeded: max(1, settings.Election.Quorum)}
+	s.target = shell.TargetOf(settings.Cluster, settings.File())
 
 	// A witness database supplies one of the votes.
 	if settings.Election.Witness != "" {
@@ -66,6 +69,13 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 	return s
 }
 
+func (s standing) statusCommand() string { return s.target.Print(shell.Interlok("status")) }
+
+// removeCommand returns the command with which another machine removes this one from the members.
+func (s standing) removeCommand() string {
+	return s.target.Print(shell.Interlok("members rm", shell.Operands(s.name)...))
+}
+
 func (s standing) isMaster() bool {
 	return s.status != nil && s.status.Instance.Role == admin.RoleMaster
 }
@@ -79,10 +89,9 @@ func (s standing) isVoter() bool {
 // harmOfLeaving says what the cluster would lose without this machine, and how to prevent that. Both are empty if it
 // may leave.
 func (s standing) harmOfLeaving() (what, remedy string) {
-	const (
-		needed    = ", so the others may need its vote or its copy of the cache"
-		joinFirst = "first start the other instances, or run interlok-ha join on another machine"
-	)
+	const needed = ", so the others may need its vote or its copy of the cache"
+	joinFirst := s.target.Sprintf("first start the other instances, or run %s on another machine",
+		shell.Interlok("join"))
 	if !s.member {
 		return "", ""
 	}
@@ -94,13 +103,13 @@ func (s standing) harmOfLeaving() (what, remedy string) {
 		return "the instance of this machine still runs an earlier release, which cannot end its membership",
 			s.howToStart + ", and run this again"
 	case status.Master == nil:
-		return "this machine knows no master" + needed, "interlok-ha status says how to get one"
+		return "this machine knows no master" + needed, s.statusCommand() + " says how to get one"
 	case s.surplusVotes() < 0:
 		return fmt.Sprintf("the cluster loses its majority without %s: a master needs %d votes", s.name,
 			status.Votes.Needed), joinFirst
 	case s.isOnlyFallback():
 		return "the service is down on " + status.Master.Name + ", and only this machine could take it over",
-			"interlok-ha status says why"
+			s.statusCommand() + " says why"
 	case !s.isMaster():
 		return "", ""
 	case status.Cache != nil && !slices.ContainsFunc(status.Cache.InSync, func(n string) bool { return n != s.name }):

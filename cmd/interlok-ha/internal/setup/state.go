@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
@@ -42,7 +43,7 @@ func (m *Machine) checkNotRemoved() error {
 	if err != nil || !wasRemoved(s) {
 		return nil //nolint:nilerr // after an error the machine is not set up
 	}
-	return conflict("to make it a member again, run "+purgeCommand(m.File)+", and then join",
+	return conflict("to make it a member again, run "+shell.Plain(purgeCommand(m.File))+", and then join",
 		"this machine was removed from the cluster")
 }
 

@@ -37,11 +37,14 @@ var propertyEscaper = strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t
 // writtenBy is the beginning of a file of settings that init or join has written.
 const writtenBy = "# Written by interlok-ha init or join."
 
+// settingsHeader is the same for all clusters, because a second run of init or join compares the text of the file.
+const settingsHeader = writtenBy + " After a change, restart one instance at a time.\n" +
+	"# `interlok-ha config show FILE` explains all settings, and `interlok-ha doctor` checks them.\n"
+
 // settingsText returns the text of bootstrap.properties.
 func settingsText(settings map[string]string) string {
 	var b strings.Builder
-	b.WriteString(writtenBy + " After a change, restart one instance at a time.\n" +
-		"# `interlok-ha config show FILE` explains all settings, and `interlok-ha doctor` checks them.\n")
+	b.WriteString(settingsHeader)
 
 	left := maps.Clone(settings)
 	write := func(comment string, keys ...string) {

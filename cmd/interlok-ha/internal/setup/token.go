@@ -9,6 +9,8 @@ import (
 	"io"
 	"regexp"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A token is tokenPrefix and, in base64 for URLs, the CRC-32 of a Plan's JSON followed by that JSON.
@@ -34,8 +36,9 @@ func (p Plan) Token() string {
 // ReadToken reads the first join token in r, and returns its plan. Other text may surround the token, and the token may
 // be wrapped over several lines, so the whole output of init will do. prompt is nil unless a person types. It is then
 // called before each line, and an empty line ends the input. The errors do not quote the input, which is secret.
-func ReadToken(r io.Reader, prompt func(text string)) (Plan, error) {
-	const hint = "copy the whole token; interlok-ha init, without flags, prints it again where init ran"
+func ReadToken(r io.Reader, prompt func(text string), target shell.Target) (Plan, error) {
+	hint := target.Sprintf("copy the whole token; %s, without flags, prints it again where init ran",
+		shell.Interlok("init"))
 	lines := bufio.NewScanner(io.LimitReader(r, maxInput))
 	lines.Buffer(nil, maxInput)
 	next := func(question string) (string, bool) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/witness"
 )
 
@@ -76,7 +77,8 @@ func (s Site) witnessAnswers(ctx context.Context) []Finding {
 	}
 
 	if err != nil {
-		return finding(Risk, "interlok-ha doctor tries again", "the witness database has no vote from here: %v", err)
+		remedy := s.Target.Sprintf("%s tries again", shell.Interlok("doctor"))
+		return finding(Risk, remedy, "the witness database has no vote from here: %v", s.Target.Aim(err))
 	}
 	return nil
 }

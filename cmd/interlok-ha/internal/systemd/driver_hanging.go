@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -58,7 +59,7 @@ func (d *Driver) overdueStops(ctx context.Context, members []Member, states map[
 // hangingVerdict returns the state of the service after one of its units has crashed, and has not stopped within the
 // timeout: the service has failed.
 func hangingVerdict(unit string, timeout time.Duration) verdict {
-	err := fmt.Errorf("%s has failed, and has not stopped within %v (failover.workload.stop.timeout): see "+
-		"journalctl -u %s", unit, timeout, Quote([]string{unit}))
+	err := fmt.Errorf("%s has failed, and has not stopped within %v (failover.workload.stop.timeout): see %s",
+		unit, timeout, shell.Plain(shell.Journalctl("-u", unit)))
 	return verdict{state: units.Down, why: err.Error(), over: true, err: err}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file follows the jobs of timers. No other machine repeats a job that is interrupted.
@@ -23,8 +25,8 @@ func (d *Driver) checkIdle(ctx context.Context, members []Member) error {
 
 	for _, m := range members {
 		if isTimerJob(m, members) && states[m.Name].runsJob() {
-			return fmt.Errorf("the job %s would be cut off; run this again when it has ended, or end it first: "+
-				"systemctl stop %s", m.Name, Quote([]string{m.Name}))
+			return fmt.Errorf("the job %s would be cut off; run this again when it has ended, or end it first: %s",
+				m.Name, shell.Plain(shell.Systemctl("stop", m.Name)))
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -169,7 +170,7 @@ func (d *Driver) failedStops(ctx context.Context, states map[string]state) (fail
 		}
 		if failedInStop(m, p) {
 			failures = errors.Join(failures, fmt.Errorf("the ExecStop= of %s has failed: undo by hand what it left, "+
-				"then run systemctl reset-failed %s", m.Name, Quote([]string{m.Name})))
+				"then run %s", m.Name, shell.Plain(shell.Systemctl("reset-failed", m.Name))))
 		}
 	}
 	return failures

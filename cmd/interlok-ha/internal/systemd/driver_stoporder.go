@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -66,7 +67,7 @@ func checkStopped(members []Member, states map[string]state) error {
 			return fmt.Errorf("%s cannot be unmounted: end what uses it, which `fuser -vm %[1]s` lists; "+
 				"`umount -l` would only hide that", m.Mount.Where)
 		}
-		return fmt.Errorf("%s does not stop: see journalctl -u %s", m.Name, Quote([]string{m.Name}))
+		return fmt.Errorf("%s does not stop: see %s", m.Name, shell.Plain(shell.Journalctl("-u", m.Name)))
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
@@ -183,7 +184,7 @@ func (p process) problem(unit string) string {
 		return fmt.Sprintf("%s calls `%s`, whose containers lie outside its cgroup, so they can run on two "+
 			"machines; %s", unit, p.containerCall, useCgroup)
 	case strings.HasSuffix(p.cgroup, "/"+unit): // it was started while the unit was not prepared
-		remedy = "as root: systemctl restart " + Quote([]string{unit})
+		remedy = "as root: " + shell.Plain(shell.Systemctl("restart", unit))
 	case p.byHand:
 		return fmt.Sprintf("the process %d (%q) in the PID file of %s was not started by that unit, so it can run on "+
 			"two machines; end it", p.pid, p.name, unit)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -65,7 +66,7 @@ func judgeService(
 	for _, m := range members {
 		u := now.judgeUnit(m, *histories[m.Name])
 		if u.phase == failed {
-			return failedVerdict(u.why + ": see journalctl -u " + Quote([]string{m.Name}))
+			return failedVerdict(u.why + ": see " + shell.Plain(shell.Journalctl("-u", m.Name)))
 		}
 		seen[u.phase] = true
 		sum.add(u)
@@ -89,7 +90,7 @@ func (u *unitVerdict) add(next unitVerdict) {
 func (s snapshot) judgeUnit(m Member, c unitHistory) unitVerdict {
 	p, why := phaseOf(m, s.states[m.Name], c)
 	if s.roles[m.Name] == roleTrigger && p.hasEnded() {
-		gone := m.Name + " was stopped, so its job does not run: systemctl start " + Quote([]string{m.Name})
+		gone := m.Name + " was stopped, so its job does not run: " + shell.Plain(shell.Systemctl("start", m.Name))
 		return unitVerdict{phase: irrelevant, missingText: gone}
 	}
 
@@ -137,7 +138,8 @@ func (s snapshot) phaseInService(m Member, p phase) phase {
 // missingDaemon returns the messages about a daemon that has no process although it has not failed. gone is set if it
 // should run, and idle if it was merely skipped.
 func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle string) {
-	quoted := Quote([]string{m.Name})
+	showLog := shell.Plain(shell.Journalctl("-u", m.Name))
+	showStatus := shell.Plain(shell.Systemctl("status", m.Name))
 	switch {
 	case p == activeWithoutProcess && c.hasDaemon && m.Type == "oneshot":
 		gone = m.Name + " has lost its processes: restart it, and give it Type=forking so that this is a " +
@@ -146,13 +148,13 @@ func (s snapshot) missingDaemon(m Member, p phase, c unitHistory) (gone, idle st
 		gone = m.Name + " has lost its processes: restart it, and remove RemainAfterExit=, or give it " +
 			"Type=oneshot if it is a job"
 	case p == activeWithoutProcess && m.Type == "forking": // An init script often reports success whatever happens.
-		gone = m.Name + " is active without a process: see journalctl -u " + quoted +
+		gone = m.Name + " is active without a process: see " + showLog +
 			" and restart it, or give it Type=oneshot if it has no daemon"
 	case p == skipped && mustStart(m, s.members, s.states):
-		gone = m.Name + " has not started: enable and start it, or see journalctl -u " + quoted +
+		gone = m.Name + " has not started: enable and start it, or see " + showLog +
 			"; if it is to run only now and then, remove its PartOf="
 	case p == skipped && m.is(".service") && m.Type != "oneshot":
-		idle = m.Name + " has not started, and no other unit has a process: see systemctl status " + quoted +
+		idle = m.Name + " has not started, and no other unit has a process: see " + showStatus +
 			"; if it is not needed, disable it"
 	case p == exited && !isTriggered(m, s.members):
 		gone = m.Name + " has ended: start it again, or give it Type=oneshot if it is a job"

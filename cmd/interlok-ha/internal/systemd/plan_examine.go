@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file has the rules by which `unit setup` refuses a unit, or warns of a limit to what it can guarantee for the
@@ -102,8 +104,9 @@ func (p *planner) examineNeighbour(m, u *Unit) {
 			"%s pulls in %s, which is not prepared and can be active on each machine", m.Name, u.Name)
 		return
 	}
-	p.refuse("name it too, or if each machine needs its own: systemctl add-wants multi-user.target "+
-		Quote([]string{u.Name}), "%s pulls in %s, which would stay active on two machines", m.Name, u.Name)
+	p.refuse("name it too, or if each machine needs its own: "+
+		shell.Plain(shell.Systemctl("add-wants multi-user.target", u.Name)),
+		"%s pulls in %s, which would stay active on two machines", m.Name, u.Name)
 }
 
 // examineMount refuses a mount that the instance cannot keep to the master.

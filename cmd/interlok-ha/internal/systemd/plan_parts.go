@@ -1,11 +1,12 @@
 package systemd
 
 import (
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // A group such as Debian's postgresql.service starts well without its parts, and a part that is masked or no longer
@@ -20,13 +21,14 @@ func (p *Plan) lacksWork() bool {
 // lostParts returns a problem for each unit that `unit setup` has prepared as a part of a listed group, but that the
 // group would no longer start, because the part is masked, missing or disabled. files are those that `unit setup` has
 // written.
-func (p *Plan) lostParts(files Files) (list []string) {
+func (p *Plan) lostParts(files Files, target shell.Target) (list []string) {
 	for _, path := range slices.Sorted(maps.Keys(files)) {
 		part := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d")
 		if path == dropInOf(part) && !p.has(part) {
 			root := rootOf([]byte(files[path]))
-			list = append(list, fmt.Sprintf("%s would not start %s, which is masked, missing or disabled; restore it, "+
-				"or if it is no longer needed, as root: interlok-ha unit setup %s", root, part, Quote([]string{root})))
+			list = append(list, target.Sprintf("%s would not start %s, which is masked, missing or disabled; "+
+				"restore it, or if it is no longer needed, as root: %s",
+				root, part, shell.Interlok("unit setup", root)))
 		}
 	}
 	return list
@@ -50,7 +52,7 @@ func (p *Plan) Unnamed() []Finding {
 	return []Finding{{
 		Text: "only a unit that failover.workload.unit names is fully watched; another can be missing without a " +
 			"failover or an alarm",
-		Remedy: "add those that must always run to the setting and to `unit setup`: " + Quote(names),
+		Remedy: "add those that must always run to the setting and to `unit setup`: " + shell.Words(names...),
 	}}
 }
 

@@ -87,7 +87,7 @@ func (d *Driver) adviseSetup() (list []units.Advice) {
 				Kind: units.TimerDiffers,
 				Unit: m.Name,
 				Fact: fact,
-				Text: fact + d.setupHint(),
+				Text: fact + "; " + d.setupHint(),
 			})
 		}
 	}

@@ -1,0 +1,77 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// installTwoClusters sets up a machine for orders, its first cluster, and for billing. It returns their files.
+func installTwoClusters(t *testing.T) (orders, billing string) {
+	machineRoot = t.TempDir()
+	t.Cleanup(func() { machineRoot = "/" })
+
+	install := func(dir, cluster string) string {
+		file := filepath.Join(machineRoot, dir, "bootstrap.properties")
+		text := "# Written by interlok-ha init or join.\nfailover.cluster = " + cluster + "\n" +
+			"failover.quorum = 2\nfailover.witness = etcd://127.0.0.1:1/" + cluster + "\n"
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	return install("etc/interlok-ha", "orders"), install("etc/interlok-ha/billing", "billing")
+}
+
+func TestInstalledSettingsAreThoseOfTheNamedCluster(t *testing.T) {
+	orders, billing := installTwoClusters(t)
+
+	for set, want := range map[string]string{
+		"failover.name=a":          orders,
+		"failover.cluster=orders":  orders,
+		"failover.cluster=billing": billing,
+		"failover.cluster=biling":  "",
+	} {
+		if got, _ := installedSettings([]string{set}); got != want {
+			t.Errorf("file for %s = %q, want %q", set, got, want)
+		}
+	}
+}
+
+func TestWitnessInitReadsTheInstalledFileOnlyWithoutAWitness(t *testing.T) {
+	orders, billing := installTwoClusters(t)
+
+	for sets, want := range map[string]string{
+		"":                         orders,
+		"failover.cluster=billing": billing,
+		"failover.quorum=2 failover.witness=etcd://127.0.0.1:1/own": "",
+	} {
+		s, err := new(app).loadWithWitness(strings.Fields(sets), nil)
+		if err != nil {
+			t.Fatalf("with %q: %v", sets, err)
+		}
+		if s.File() != want {
+			t.Errorf("file that is read with %q = %q, want %q", sets, s.File(), want)
+		}
+	}
+}
+
+func TestConfigShowNamesTheFileThatItHasNotRead(t *testing.T) {
+	_, billing := installTwoClusters(t)
+	var stdout, stderr bytes.Buffer
+	a := &app{stdout: &stdout, stderr: &stderr}
+
+	a.execute(t.Context(), []string{"config", "show", "--cluster", "billing"})
+
+	if want := "interlok-ha config show " + billing; !strings.Contains(stderr.String(), want) {
+		t.Errorf("standard error = %q, want %q in it", &stderr, want)
+	}
+	if strings.Contains(stdout.String(), billing) {
+		t.Errorf("the output has settings of the file:\n%s", &stdout)
+	}
+}

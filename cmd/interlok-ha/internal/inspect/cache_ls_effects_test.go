@@ -1,0 +1,32 @@
+package inspect
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+)
+
+func TestOnlyATerminalShowsTheIDsOfEffectsWithOneName(t *testing.T) {
+	entry := admin.CacheEntry{
+		Key:          "o-17",
+		Doubt:        []string{"send"},
+		DoubtIDs:     map[string][]string{"send": {"eve"}},
+		Published:    []string{"charge", "send"},
+		PublishedIDs: map[string][]string{"send": {"ann", "bob", "cem", "dan"}},
+	}
+
+	for columns, want := range map[int]string{
+		0:   "send charge, send",
+		200: "send (eve) charge, send (ann, bob, cem, …)",
+	} {
+		out := &screen.Page{Columns: columns}
+
+		printEntries(out, []admin.CacheEntry{entry})
+
+		if got := strings.Join(strings.Fields(out.String()), " "); !strings.HasSuffix(got, want) {
+			t.Errorf("in %d columns the table is %q, want the end %q", columns, got, want)
+		}
+	}
+}
