@@ -1,6 +1,7 @@
 package adapters
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,14 +109,14 @@ var situations = []situation{
 		folder:    answers("done", "done").but(shippedTwice, "The id covers the content."),
 	},
 	{
-		name: "The same, but your `Key` or `ID` has chosen the id.",
+		name: "The same, with your own `Key` or `ID`.",
 		play: func(s *scene) {
 			s.choosesID = true
 			s.deliver(kettle)
 			s.deliver(teapot)
 		},
 		outcome:   shippedOnce,
-		http:      answers("201", "201 replayed").because("Webhooks change their bodies between tries."),
+		http:      answers("201", "201 replayed").because("Webhooks vary their bodies."),
 		grpc:      answers("OK", "InvalidArgument"),
 		kafka:     answers("commit", "commit"),
 		nats:      answers("ack", "ack"),
@@ -129,7 +130,7 @@ var situations = []situation{
 		http:      answers("400"),
 		grpc:      answers("InvalidArgument"),
 		kafka:     answers("commit").but(shippedOnce, "The offset is the id."),
-		nats:      answers("ack").but(shippedOnce, "The sequence number is the id."),
+		nats:      answers("ack").but(shippedOnce, "Its sequence is the id."),
 		watermill: answers("poison", "ack"),
 		folder:    answers("done").but(shippedOnce, "A hash is the id."),
 	},
@@ -311,21 +312,22 @@ func TestSituations(t *testing.T) {
 
 // judge compares a scene that has been played with its cell. usual is the outcome of the cell's row.
 func (s *scene) judge(source column, usual outcome, want cell) {
-	if got := s.hasAdvice(); got != want.hasAdvice {
-		s.t.Errorf("the status has advice: %t, want %t", got, want.hasAdvice)
+	if want.hasAdvice {
+		s.await("the master has the advice", s.hasAdvice)
 	}
 	s.stop()
+
+	if s.hasAdvice() && !want.hasAdvice {
+		s.t.Error("the master has advice about a reused id, want none")
+	}
 
 	if !slices.Equal(s.answers, want.answers) {
 		s.t.Errorf("answers = %q, want %q", s.answers, want.answers)
 	}
 
-	if want.outcome != nil {
-		usual = *want.outcome
-	}
-	got := s.outcome()
-	if got != usual {
-		s.t.Errorf("outcome: %v, want: %v", got, usual)
+	got, wanted := s.outcome(), *cmp.Or(want.outcome, &usual)
+	if got != wanted {
+		s.t.Errorf("outcome = %q, want %q", got, wanted)
 	}
 
 	// No cell may lose work without a trace. With its own ids, the program has declared what a duplicate is.
