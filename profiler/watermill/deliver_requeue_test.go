@@ -167,7 +167,7 @@ func TestSecondPayloadWithOneUUIDIsSkippedAloud(t *testing.T) {
 		wantWarnings int
 	}{
 		"the same payload": {payloads: []string{"kettle", "kettle"}},
-		"another payload":  {payloads: []string{"kettle", "lamp", "kettle"}, wantWarnings: 1},
+		"another payload":  {payloads: []string{"kettle", "lamp", "lamp"}, wantWarnings: 2},
 		"with Options.ID":  {payloads: []string{"kettle", "lamp"}, id: ID},
 	} {
 		t.Run(name, func(t *testing.T) {
