@@ -61,6 +61,9 @@ var subcommands = map[string]struct {
 	"witness":     {aim: byFile, isGroup: true},
 }
 
+// DependsOnCluster reports whether a subcommand, or a group of subcommands, acts on one of a machine's clusters.
+func DependsOnCluster(subcommand string) bool { return subcommands[subcommand].aim != notAimed }
+
 // Literal is a constant text of the program. A string variable does not convert to it by itself, so a caller cannot
 // forget to quote one.
 type Literal string
@@ -77,6 +80,9 @@ func Interlok(words Literal, args ...string) Command {
 	}
 
 	c := Command{head: program + " " + name, aim: subcommand.aim}
+	if name == "unit remove" { // It finds the files by the names of the units alone.
+		c.aim = notAimed
+	}
 	return c.Then(Literal(rest), args...)
 }
 

@@ -45,6 +45,7 @@ func TestPrintAimsEachKindOfCommand(t *testing.T) {
 			"interlok-ha unit setup nginx",
 			"interlok-ha unit setup --instance interlok-ha@billing.service nginx",
 		},
+		{Interlok("unit remove", "a"), "interlok-ha unit remove a", "interlok-ha unit remove a"},
 		{Interlok("keygen"), "interlok-ha keygen", "interlok-ha keygen"},
 		{Service("reload"), "systemctl reload interlok-ha", "systemctl reload interlok-ha@billing"},
 		{ServiceLog("-u"), "journalctl -u interlok-ha", "journalctl -u interlok-ha@billing"},
