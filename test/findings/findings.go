@@ -50,8 +50,9 @@ func Record(t *testing.T, name string, all []admin.Finding) {
 var (
 	placeholder = regexp.MustCompile(`\b(ID|NAME|FILE)\b|%!`)
 	dangerous   = regexp.MustCompile(`--force|switchover| rm | cancel |fence confirm`)
-	rewording   = regexp.MustCompile(`Reword\("([^"]+)"`)
-	verb        = regexp.MustCompile(`%[\\.\d]*[a-z]`)
+	// summaryInSource matches the first literal sentence in a call that begins a finding.
+	summaryInSource = regexp.MustCompile(`\b(?:Describe|report|problem)\((?:[^"{]|"[^"]*[^".?]"|"")*?"([^"]+[.?])"`)
+	verb            = regexp.MustCompile(`%[\\.\d]*[a-z]`)
 )
 
 // checkStyle checks the rules that hold for each finding.
@@ -63,6 +64,10 @@ func checkStyle(t *testing.T, f admin.Finding) {
 	}
 	if len(remedies) == 0 || remedies[0].Risk != "" {
 		t.Errorf("%q has the remedies %s, want a safe one first", f.Summary, f.Remedies)
+	}
+
+	if strings.Contains(f.Text, "%!") {
+		t.Errorf("%q has the text %q, want a formatted one", f.Summary, f.Text)
 	}
 
 	prose := f.Summary + " " + f.Detail
@@ -84,12 +89,15 @@ func checkStyle(t *testing.T, f admin.Finding) {
 	}
 }
 
-// checkAllShown reports each reworded summary in the calling package's source that has no example.
+// checkAllShown reports each summary in the calling package's source that has no example.
 func checkAllShown(t *testing.T, all []admin.Finding) {
 	t.Helper()
 	files, _ := filepath.Glob("*.go") // The pattern is valid.
 	for _, file := range files {
-		for _, match := range rewording.FindAllStringSubmatch(read(t, file), -1) {
+		if strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+		for _, match := range summaryInSource.FindAllStringSubmatch(read(t, file), -1) {
 			summary := regexp.MustCompile(verb.ReplaceAllString(regexp.QuoteMeta(match[1]), ".*"))
 			if !slices.ContainsFunc(all, func(f admin.Finding) bool { return summary.MatchString(f.Summary) }) {
 				t.Errorf("%s has the summary %q, want an example of it", file, match[1])

@@ -10,12 +10,13 @@ import (
 )
 
 func reportsCrashes(f *Facts) bool {
-	return findings(f.Problems()).has(admin.Finding{Code: admin.ProblemFlapping, Of: "service"})
+	return hasKey(f.Problems(), admin.Finding{Code: admin.ProblemFlapping, Of: "service"})
 }
 
 // crash makes the work exit with the given result. The restart is too quick to be observed.
 func crash(f *Facts, result string) {
 	f.Work = &admin.Workload{State: "running", Restarts: f.Work.Restarts + 1, LastExit: &admin.Exit{Result: result}}
+	f.ExitedCleanly = result == "exited, code 0"
 }
 
 func TestSlowCrashLoop(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 func TestAdviceCountsDroppedMessagesAndNamesFive(t *testing.T) {
 	f := well()
-	if findings(f.Status().Advice).has(admin.Finding{Code: admin.AdviceMessagesDropped}) {
+	if hasKey(f.Status().Advice, admin.Finding{Code: admin.AdviceMessagesDropped}) {
 		t.Error("there is advice without a dropped message")
 	}
 	f.Dropped = []string{"a", "b", "c", "d", "e\n", "f"}

@@ -21,12 +21,14 @@ import (
 // furtherExamples cause the findings that problemCases lacks. Each changes the facts of well.
 var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures,
+	func(f *Facts) { f.StandbyFails = true },
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true
 		f.Cache.Followers = nil
 		f.Cache.Stalled = lease
 		f.Reports = map[heartbeat.InstanceID]peerinfo.Report{idB: {OtherMasters: []string{"d at 192.0.2.4"}}}
+		f.FenceRefusal = "its address is unknown"
 		f.FenceError = "its address is unknown: make sure that the old machine is off, " +
 			"and run interlok-ha fence confirm m"
 	},

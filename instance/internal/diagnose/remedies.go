@@ -1,9 +1,11 @@
 package diagnose
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file has the remedies that several findings share.
@@ -12,22 +14,25 @@ import (
 func (f *Facts) here() string { return f.Settings.Name }
 
 // statusOn refers to the status of the instance that knows the cause.
-func statusOn(name string) func(*finding.Draft) {
+func statusOn(name string) finding.Part {
 	return func(d *finding.Draft) {
-		d.Remedy("See the cause and its remedy in the status of %s.", name).Run(name, "interlok-ha status")
+		d.Remedy("See the cause and its remedy in the status of %s.", name).Run(name, shell.Interlok("status"))
 	}
 }
 
 // logOn refers to the log of an instance and its service.
-func (f *Facts) logOn(name string) func(*finding.Draft) {
+func (f *Facts) logOn(name string) finding.Part {
 	return func(d *finding.Draft) {
-		var units []string
+		command := shell.Journalctl("-n 50 -u 'interlok-ha*'")
+		if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
+			command = shell.ServiceLog("-n 50 -u")
+		}
 		for _, unit := range f.Settings.Units {
-			units = append(units, "-u", unit)
+			command = command.Then("-u", unit)
 		}
 
 		d.Remedy("Find the error in the log of %s, and fix it. Under systemd, this command shows the log.", name).
-			Run(name, "journalctl -n 50 -u 'interlok-ha*'", units...)
+			Run(name, command)
 	}
 }
 
@@ -39,9 +44,9 @@ func (f *Facts) testNetwork(d *finding.Draft) {
 // runDoctor adds doctor to the last remedy. Without the instance's file, doctor might examine another cluster.
 func (f *Facts) runDoctor(d *finding.Draft) {
 	if file := f.Settings.File(); file != "" {
-		d.Run(f.here(), "interlok-ha doctor", finding.Path(file))
+		d.Run(f.here(), shell.Interlok("doctor", finding.Path(file)))
 	} else {
-		d.Run(f.here(), "interlok-ha doctor")
+		d.Run(f.here(), shell.Interlok("doctor"))
 	}
 }
 
@@ -49,7 +54,7 @@ func (f *Facts) runDoctor(d *finding.Draft) {
 func (f *Facts) acknowledge(d *finding.Draft) {
 	d.Remedy("Once you have dealt with it, clear this report.").
 		Risk("That also clears all other reports of past events, so read those first.").
-		Run(f.here(), "interlok-ha acknowledge")
+		Run(f.here(), shell.Interlok("acknowledge"))
 }
 
 // forceFurthest advises, as the last resort, a forced promotion of the instance that has the most writes.
@@ -57,21 +62,23 @@ func (f *Facts) forceFurthest(d *finding.Draft) {
 	name := f.furthestCandidate()
 	d.Remedy("Only if the missing machines are switched off, force %s to become master.", name).
 		Risk("If they still run, there will be two masters. Writes that only they have are lost.").
-		Run(name, "interlok-ha promote --force --yes")
+		Run(name, shell.Interlok("promote --force --yes"))
 }
 
 // checkDisk advises a look at the disk of the state directory.
 func (f *Facts) checkDisk(d *finding.Draft) {
-	d.Remedy("Check whether the disk is full, read-only or broken.").Run(f.here(), "df -h", f.Settings.StateDir)
+	d.Remedy("Check whether the disk is full, read-only or broken.").Run(f.here(), shell.Program("df -h", f.Settings.StateDir))
 }
 
-// openCachePort has the remedies for a master's cache that slaves cannot reach.
+// openCachePort has the remedies for a master's cache that slaves cannot reach. If its port is open, the cause may be a
+// network path that loses large packets, on which the small heartbeats still arrive. The instances cannot determine
+// whose link is at fault.
 func (f *Facts) openCachePort(d *finding.Draft) {
 	d.Remedy("Open that port for TCP and UDP. You can choose a fixed port with failover.cache.bind.").
 		Remedy("If it is open, check whether a wrong MTU drops large packets.").
 		Remedy("Only if no slave reaches the master, move the service to another machine.").
 		Risk("Writes that only the master has are lost.").
-		Run(f.here(), "interlok-ha switchover")
+		Run(f.here(), shell.Interlok("switchover"))
 }
 
 // capital begins another package's clause with a capital letter. The clause must not begin with a name.
@@ -80,4 +87,13 @@ func capital(clause string) string {
 		return ""
 	}
 	return strings.ToUpper(clause[:1]) + clause[1:]
+}
+
+// quoteAll lists names for a summary, in which a name without quotes could be read as a word of the sentence.
+func quoteAll(names []string) string {
+	var quoted []string
+	for _, name := range names {
+		quoted = append(quoted, strconv.Quote(name))
+	}
+	return strings.Join(quoted, ", ")
 }

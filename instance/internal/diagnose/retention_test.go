@@ -16,7 +16,7 @@ func TestAdviceOnRetention(t *testing.T) {
 	} {
 		f := well()
 		f.Cache.Caches = []cache.NamedStatus{c}
-		if got := findings(f.Status().Advice).has(admin.Finding{Code: admin.AdviceRetentionShort}); got != want {
+		if got := hasKey(f.Status().Advice, admin.Finding{Code: admin.AdviceRetentionShort}); got != want {
 			t.Errorf("%+v: advice %v, want %v", c, got, want)
 		}
 	}

@@ -101,7 +101,7 @@ func TestCandidateWithoutWork(t *testing.T) {
 			role(f)
 			f.View.Peers[0].Flags, f.View.Peers[0].Service = heartbeat.FlagCommand, serviceOf("serve")
 			tt.change(f)
-			found, down := f.find(f.Protocol.Checks.transient).has(missing), watch(f, 2*lease)
+			found, down := hasKey(f.find(f.Protocol.Checks.transient), missing), watch(f, 2*lease)
 			if found != tt.want || down != (tt.want && f.isMaster()) {
 				t.Errorf("%s, as %v: the problem is %v, and the service is %+v", name, f.View.State, found, f.service())
 			}
@@ -266,7 +266,8 @@ func TestFlapping(t *testing.T) {
 		}
 		f.Terms = append(f.Terms, admin.Term{Cause: admin.CauseCrash})
 		f.Now = f.Now.Add(tt.calm)
-		if got := f.find(f.Protocol.Checks.transient); got.has(admin.Finding{Code: admin.ProblemFlapping}) != tt.want {
+		got := f.find(f.Protocol.Checks.transient)
+		if hasKey(got, admin.Finding{Code: admin.ProblemFlapping}) != tt.want {
 			t.Errorf("case %+v: the problems are %v, want flapping: %v", tt, got, tt.want)
 		}
 	}

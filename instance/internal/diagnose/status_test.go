@@ -92,7 +92,7 @@ func TestFailbackAdvice(t *testing.T) {
 	for wait, want := range map[time.Duration]bool{time.Minute: false, time.Hour: true} {
 		f := well()
 		f.Settings.Failback, f.FailbackWait = time.Minute, wait
-		if got := findings(f.Status().Advice); got.has(admin.Finding{Code: admin.AdviceFailbackWaits}) != want {
+		if got := f.Status().Advice; hasKey(got, admin.Finding{Code: admin.AdviceFailbackWaits}) != want {
 			t.Errorf("with a wait of %v the advice is %v", wait, got)
 		}
 	}

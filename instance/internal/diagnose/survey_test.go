@@ -23,7 +23,7 @@ func TestStatusNeedsNoSurvey(t *testing.T) {
 		if !reflect.DeepEqual(got, surveyed) {
 			t.Errorf("%s: the status is %+v, but with a survey %+v", tt.name, got, surveyed)
 		}
-		if !findings(got.Advice).has(admin.Finding{Code: "runs-wait"}) {
+		if !hasKey(got.Advice, admin.Finding{Code: "runs-wait"}) {
 			t.Errorf("%s: the advice is %v, want runs-wait", tt.name, got.Advice)
 		}
 	}

@@ -12,7 +12,7 @@ func TestForgottenWritesAreAdviceForADay(t *testing.T) {
 	recently, yesterday := f.Now.Add(-time.Hour), f.Now.Add(-25*time.Hour)
 	for at, want := range map[time.Time]bool{{}: false, recently: true, yesterday: false} {
 		f.WitnessForgot = at
-		if got := findings(f.Status().Advice).has(admin.Finding{Code: admin.AdviceWitnessForgot}); got != want {
+		if got := hasKey(f.Status().Advice, admin.Finding{Code: admin.AdviceWitnessForgot}); got != want {
 			t.Errorf("forgotten at %v: advice %v, want %v", at, got, want)
 		}
 	}
@@ -22,7 +22,7 @@ func TestFrequentWritesAreAdvice(t *testing.T) {
 	f := well()
 	for rate, want := range map[float64]bool{0: false, 4.7: true} {
 		f.WitnessWrites = rate
-		if got := findings(f.Status().Advice).has(admin.Finding{Code: adviceWitnessWrites}); got != want {
+		if got := hasKey(f.Status().Advice, admin.Finding{Code: adviceWitnessWrites}); got != want {
 			t.Errorf("at %v writes a second: advice %v, want %v", rate, got, want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
@@ -40,9 +41,9 @@ func TestFindings(t *testing.T) {
 	const settings = "/etc/interlok-ha/bootstrap.properties"
 	const keys = "/etc/interlok-ha/cluster.key"
 	findings.Record(t, "edits", []admin.Finding{
-		settingsInvalid("a", settings).Finding(),
-		settingsEdited("a", settings, []string{"failover.delay"}).Finding(),
-		keysInvalid(keys).Finding(),
-		keysEdited(keys).Finding(),
+		settingsInvalid("a", settings).Finding(shell.Target{}),
+		settingsEdited("a", settings, []string{"failover.delay"}).Finding(shell.Target{}),
+		keysInvalid(keys).Finding(shell.Target{}),
+		keysEdited(keys).Finding(shell.Target{}),
 	})
 }

@@ -18,11 +18,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Config holds what a Keyring needs from its instance.
 type Config struct {
 	Settings *config.Settings
+	Target   shell.Target // the cluster on which advised commands act
 	// UsesKeys is false if the protocol does not sign its packets.
 	UsesKeys bool
 	// Signals receives a value for each request to reload.
@@ -102,7 +104,8 @@ func (k *Keyring) Run(ctx context.Context) error {
 				return nil
 			}
 			if edits := k.ReadEdits().Settings; edits != nil {
-				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + edits.Text)
+				advice := edits.Finding(k.cfg.Target).Text
+				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + advice)
 			}
 			if err := k.Reload(); err != nil {
 				k.cfg.Log.Error().Err(err).Msg("Not reloaded; the old ones stay in use (cluster keys and API token)")

@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -103,7 +104,7 @@ func TestAdviceAboutLongBatchCountsFromItsLastRow(t *testing.T) {
 
 		report := stuck.Report{}
 		report.AddPartlyDone(r.Doubt(now.Add(-time.Hour)), 0, now)
-		if got := report.Findings().Advice; len(got) != want {
+		if got := report.Findings(shell.Target{}).Advice; len(got) != want {
 			t.Errorf("%v after the last row the advice is %v, want %d entries", sinceRow, got, want)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -111,7 +112,7 @@ func TestHalfDoneDeliveryIsGivenUpLastAndNamedUntilItIsDone(t *testing.T) {
 	sweep := func(room int) []admin.Finding {
 		s.Room, s.nextSearch = room, time.Time{}
 		s.Sweep(t.Context(), m.API)
-		return s.Findings().Advice
+		return s.Findings(shell.Target{}).Advice
 	}
 	deliver("charged", nil, errFailed)
 	deliver("declined", errFailed, nil)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -85,7 +86,7 @@ func (m *master) reportedAfter(ahead time.Duration, room int) map[string]string 
 		s.nextSearch = time.Time{}
 		s.Sweep(m.t.Context(), m.API)
 	}
-	swept, loose := s.Findings(), m.LooseEnds()
+	swept, loose := s.Findings(shell.Target{}), m.LooseEnds()
 	for _, f := range slices.Concat(swept.Problems, swept.Advice, loose.Problems, loose.Advice) {
 		workflow, label, _ := strings.Cut(f.Of, " ")
 		texts[workflow] += label + ": " + f.Text

@@ -9,12 +9,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func (m *master) sweep() stuck.Findings {
 	s := Sweeper{Room: 100}
 	s.Sweep(m.t.Context(), m.API)
-	return s.Findings()
+	return s.Findings(shell.Target{})
 }
 
 func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {

@@ -86,7 +86,7 @@ func (a *API) LooseEnds() stuck.Findings {
 			report.Add(t)
 		}
 	}
-	return report.Findings()
+	return report.Findings(a.cfg.Target)
 }
 
 // FindLooseEnds lets a new master find the deliveries of earlier terms that have ended half done, or whose effects are

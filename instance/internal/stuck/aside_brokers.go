@@ -1,6 +1,10 @@
 package stuck
 
-import "regexp"
+import (
+	"regexp"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
 
 // This file says how Kafka and NATS deliver a message again after an operator's retry, under its former id and keys.
 
@@ -12,15 +16,16 @@ const natsRedeliveryText = "natshook.Consume then runs it by itself. If it does 
 var kafkaID = regexp.MustCompile(`^([\w.-]+)/(\d+)/(\d+)$`)
 
 // kafkaRedeliveryText advises a reset of the offset, because a copy of the record would get another default id.
-func (m *Message) kafkaRedeliveryText() string {
+func (m *Message) kafkaRedeliveryText() shell.Text {
 	position := "--topic TOPIC:PARTITION --to-offset OFFSET (the service's log has these)"
 	if id := m.ID(); m.Stamp != "" && kafkaID.MatchString(id) { // An id of the program's own has no stamp.
 		position = kafkaID.ReplaceAllString(id, "--topic $1:$2 --to-offset $3")
 	}
 
-	return "Then rewind its Kafka partition, before the topic's retention removes the record: " +
-		"run interlok-ha drain --force on each slave and then on the master, wait 45 s, run kafka-consumer-groups.sh " +
-		"--bootstrap-server BROKER --group GROUP --reset-offsets --execute " + position +
-		" and then interlok-ha resume on each machine. " +
-		"Later records are skipped if the cluster still remembers them, and otherwise run again with their former keys."
+	return shell.Textf("Then rewind its Kafka partition, before the topic's retention removes the record: "+
+		"run %s on each slave and then on the master, wait 45 s, run kafka-consumer-groups.sh "+
+		"--bootstrap-server BROKER --group GROUP --reset-offsets --execute %s and then %s on each machine. "+
+		"Later records are skipped if the cluster still remembers them, "+
+		"and otherwise run again with their former keys.",
+		shell.Interlok("drain --force"), position, shell.Interlok("resume"))
 }

@@ -15,7 +15,7 @@ func TestKafkaAdviceTakesThePositionOnlyFromADefaultID(t *testing.T) {
 		var m Message
 		m.Key = c.id
 		m.Stamp = c.stamp
-		if got := m.kafkaRedeliveryText(); !strings.Contains(got, c.want) {
+		if got := first.Sprint(m.kafkaRedeliveryText()); !strings.Contains(got, c.want) {
 			t.Errorf("the advice for %q is %q, want %q in it", c.id, got, c.want)
 		}
 	}

@@ -63,10 +63,10 @@ func TestStatusNamesDeliveriesThatDoNotGetOn(t *testing.T) {
 			s.Add(trouble)
 		}
 		got := ""
-		for _, p := range s.Findings().Problems {
+		for _, p := range s.Findings(first).Problems {
 			got += "problem" + strings.TrimPrefix(p.Of, "orders")
 		}
-		for _, a := range s.Findings().Advice {
+		for _, a := range s.Findings(first).Advice {
 			got += "advice" + strings.TrimPrefix(a.Of, "orders")
 		}
 		if got != c.want {

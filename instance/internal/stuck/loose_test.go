@@ -41,11 +41,11 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 		report, verdict, status := Report{}, Classify(m, time.Now()), ""
 		for _, trouble := range verdict.Troubles {
 			report.Add(trouble)
-			if status = report.Findings().Advice[0].Text; !trouble.Case.IsLooseEnd() {
+			if status = report.Findings(first).Advice[0].Text; !trouble.Case.IsLooseEnd() {
 				t.Errorf("%q is no loose end", trouble.Case)
 			}
 		}
-		show := Explain(m, verdict)
+		show, _ := Explain(m, verdict, first)
 		saysAll := strings.Contains(status, tt.status) && strings.Contains(show, tt.show)
 		if !saysAll || strings.Contains(status+show, tt.never) {
 			t.Errorf("%+v: the status says %q, and show %q", tt, status, show)

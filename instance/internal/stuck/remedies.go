@@ -6,6 +6,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // remedy adds to a finding what an operator can do about a message.
@@ -34,7 +35,7 @@ func (t target) name() string {
 
 // show adds the command that shows the message to the last remedy.
 func (t target) show(d *finding.Draft) {
-	d.If(!t.isShown).RunFor("interlok-ha messages show", t.Key, t.Workflow)
+	d.If(!t.isShown).RunFor("messages show", t.Key, t.Workflow)
 }
 
 func fix(d *finding.Draft, t target) { d.Remedy("Read its error, and fix the cause.").With(t.show) }
@@ -78,7 +79,7 @@ func retry(d *finding.Draft, t target) {
 		Remedy("Its handler passed another message to Deliver, which has failed. Retry that one first. " +
 			"The details of this message name it.")
 	d.Remedy("Once the cause is fixed, retry this message.").
-		RunFor("interlok-ha messages retry", t.Key, t.Workflow).
+		RunFor("messages retry", t.Key, t.Workflow).
 		If(t.source.hidesInner).
 		Risk("If the handler has ignored the other message's error, the retry may skip that work. " +
 			"A NATS work queue then deletes the only copy.")
@@ -105,18 +106,18 @@ func retryFile(d *finding.Draft, t target) {
 		d.Remedy("%s Do not upload it again, because it would count as a new file.", edit).
 			Remedy("Check what its handler has done so far, and then retry it.").
 			Risk("The handler starts again at the beginning of the file. It skips only its completed effects.").
-			RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+			RunFor("messages retry", t.Key, t.Workflow)
 		return
 	}
 
 	d.Remedy("%s Change only the failed rows, and neither add nor delete any. %s", edit, noUpload).
 		Remedy("Then retry it. Only the rows that are not done are sent.").
-		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+		RunFor("messages retry", t.Key, t.Workflow)
 
 	d.If(t.Case == outOfAttempts).
 		Remedy("If you have changed a row that was tried, and its receiver does not have it, use this retry instead.").
 		Risk("A receiver that has the old row may ignore the new one.").
-		RunFor("interlok-ha messages retry --corrected", t.Key, t.Workflow)
+		RunFor("messages retry --corrected", t.Key, t.Workflow)
 }
 
 // rewindKafka says how Kafka delivers a record again. Only the description of one message has all the steps.
@@ -129,19 +130,19 @@ func rewindKafka(d *finding.Draft, t target) {
 
 	d.Remedy("If the consumer has moved past it, stop the service to rewind its Kafka partition.").
 		Risk("The service is down until you resume it.").
-		Run("each slave, and then on the master", "interlok-ha drain --force").
+		Run("each slave, and then on the master", shell.Interlok("drain --force")).
 		Remedy("Wait 45 s, and reset the offset. First set the shell variables BROKER and GROUP to the service's " +
 			"values.").
 		Risk("Later records run again if the cluster has forgotten them.")
 
 	if id := kafkaID.FindStringSubmatch(idOf(t.Key, t.Workflow)); id != nil && t.source.stamp != "" {
 		const reset = `kafka-consumer-groups.sh --bootstrap-server "${BROKER?}" --group "${GROUP?}"`
-		d.Run("a machine with Kafka's tools", reset, "--reset-offsets", "--execute", "--topic",
-			id[1]+":"+id[2], "--to-offset", id[3])
+		d.Run("a machine with Kafka's tools",
+			shell.Program(reset, "--reset-offsets", "--execute", "--topic", id[1]+":"+id[2], "--to-offset", id[3]))
 	} else {
 		d.Explain("The service's log has its topic, partition and offset, for kafka-consumer-groups.sh.")
 	}
-	d.Remedy("Start the service again.").Run("each machine", "interlok-ha resume")
+	d.Remedy("Start the service again.").Run("each machine", shell.Interlok("resume"))
 }
 
 func republish(d *finding.Draft, _ target) {
@@ -150,7 +151,7 @@ func republish(d *finding.Draft, _ target) {
 
 func passToResume(d *finding.Draft, t target) {
 	d.Remedy("Retry it, which passes it to the program's Resume. With profiler.Graceful that would be automatic.").
-		RunFor("interlok-ha messages retry", t.Key, t.Workflow)
+		RunFor("messages retry", t.Key, t.Workflow)
 }
 
 func deliverInner(d *finding.Draft, t target) {
@@ -174,19 +175,19 @@ func (t target) cancel(d *finding.Draft) {
 	if t.source.mayBeNATS() {
 		risk += " Its broker may delete it."
 	}
-	d.Risk(risk).RunFor("interlok-ha messages cancel", t.Key, t.Workflow)
+	d.Risk(risk).RunFor("messages cancel", t.Key, t.Workflow)
 }
 
 func settleByHand(d *finding.Draft, _ target) { d.Remedy("Complete or undo by hand what it has left.") }
 
 func acknowledge(d *finding.Draft, t target) {
-	d.Remedy("Then clear this report.").RunFor("interlok-ha acknowledge", t.Key, "")
+	d.Remedy("Then clear this report.").RunFor("acknowledge", t.Key, "")
 }
 
 func abandon(d *finding.Draft, t target) {
 	d.Remedy("If the rest of its work is not needed, clear this report.").
 		Risk("Nothing reminds you of the message afterwards.").
-		RunFor("interlok-ha acknowledge", t.Key, "")
+		RunFor("acknowledge", t.Key, "")
 }
 
 func addTimeout(d *finding.Draft, _ target) {
@@ -205,7 +206,7 @@ func writeStatus(d *finding.Draft, t target) {
 	d.Remedy("Change the handler to call WriteHeader when it has succeeded.").
 		Remedy("If its caller needs no further answer, cancel it to clear this report. Its effects stay.").
 		Risk("A repetition of the request gets an error.").
-		RunFor("interlok-ha messages cancel", t.Key, t.Workflow)
+		RunFor("messages cancel", t.Key, t.Workflow)
 }
 
 func waitForUndo(d *finding.Draft, _ target) {

@@ -26,6 +26,7 @@ type runner struct {
 	state    atomic.Value // holds a string, the value for admin.Workload.State
 	restarts atomic.Int64
 	exit     atomic.Pointer[admin.Exit]
+	isClean  atomic.Bool // whether that exit was without an error
 	leaving  atomic.Bool // whether this instance is leaving the cluster, so that no work may start any more
 
 	// The fields below need no lock, because only the queue's functions use them, one at a time.
@@ -124,11 +125,24 @@ func (r *runner) start() {
 	r.task.begin()
 }
 
+// ExitReporter is work that can exit, which is a command or a function.
+type ExitReporter interface {
+	// ExitedCleanly reports whether the last exit was without an error.
+	ExitedCleanly() bool
+}
+
+var _, _ ExitReporter = (*Command)(nil), (*function)(nil)
+
+// ExitedCleanly implements [ExitReporter].
+func (r *runner) ExitedCleanly() bool { return r.isClean.Load() }
+
 // ended handles the exit of the command or function. The restart policy decides what follows: a restart, a
 // handover, or the shutdown of this instance. In the last case, the instance returns workErr if it is not nil.
 func (r *runner) ended(result workload.Result, detail string, workErr error) {
 	r.running = false
 	r.setState("stopped")
+	hasCodeZero := result.Err == nil && result.Signal == 0 && result.Code == 0
+	r.isClean.Store(hasCodeZero && result.Cause != workload.CauseExpired)
 	r.exit.Store(&admin.Exit{Time: admin.Time{Time: time.Now()}, Result: detail})
 
 	r.cfg.Health.Work(false)
