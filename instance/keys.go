@@ -9,8 +9,8 @@ import (
 // newKeyring returns the keyring, which stores the cluster keys in use, and reloads them and the API's token.
 func (n *Node) newKeyring() *keyring.Keyring {
 	return keyring.New(keyring.Config{
-		Target:     n.target,
 		Settings:   n.settings,
+		Target:     n.target,
 		UsesKeys:   n.protocol.Features().Keys,
 		Signals:    n.cfg.Reload,
 		ReadKeys:   n.protocol.RereadKeys,

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/failover"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // The default state directory depends on the instance's name, so after a rename an instance can start with another
@@ -53,10 +54,11 @@ func (n *Node) checkLeftBehind(ctx context.Context) {
 
 	// The text leaves the import to the operator, because this instance cannot tell which directory is the latest:
 	// another machine may have a later one, and epochs can repeat.
-	text := fmt.Sprintf("entries may have been left behind in %s; `interlok-ha cache import <DIR/cache.copy` on the "+
+	text := n.target.Sprintf("entries may have been left behind in %s; `%s` on the "+
 		"master restores missing ones, but may not repeat updates and removals; import only the latest directory of "+
 		"all machines, and only once, or finished messages return; then move what no instance uses out of %s",
-		strings.Join(findings, " and "), filepath.Dir(n.settings.StateDir))
+		strings.Join(findings, " and "), shell.Interlok("cache import <DIR/cache.copy"),
+		filepath.Dir(n.settings.StateDir))
 	if n.leftBehind.SetOnce(text, findings) {
 		n.cfg.Log.Warn().Msg("Beside this instance's state directory, " + text)
 	}

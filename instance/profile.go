@@ -17,9 +17,9 @@ func (a api) Profile(ctx context.Context) (admin.Profile, error) {
 	switch st := a.Status(); {
 	case st.Master == nil:
 		return admin.Profile{}, apierror.New(admin.KindRefused,
-			"there is no master, and only a master has a profile", "look at: interlok-ha status")
+			"there is no master, and only a master has a profile", apierror.SeeStatus(a.target))
 	case st.Master.ID != st.Instance.ID:
-		return profile.OfMaster(*st.Master, a.askPeers(ctx))
+		return profile.OfMaster(*st.Master, a.askPeers(ctx), a.target)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, profileFlushTimeout)

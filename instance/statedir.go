@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
 	"github.com/interlok-ha/interlok-ha/instance/internal/history"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // nameAndDirOf returns the name and the state directory that the settings give to an instance, and whether each is a
@@ -112,7 +113,8 @@ func (n *Node) openStore() (saved election.State, err error) {
 		log.Warn().Str("dir", s.StateDir).Msg("The saved state cannot be read; going on without it")
 	}
 	if saved.Drained {
-		log.Warn().Msg("Drained: this instance does not become master until `interlok-ha resume`")
+		log.Warn().Msgf("Drained: this instance does not become master until `%s`",
+			n.target.Print(shell.Interlok("resume")))
 	}
 	return saved, nil
 }

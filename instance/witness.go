@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/backoff"
 	"github.com/interlok-ha/interlok-ha/internal/schemes"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/witness"
 	"github.com/interlok-ha/interlok-ha/workload"
@@ -194,9 +195,10 @@ func (n *Node) reportForgetting() {
 			Msg("The witness's database has forgotten writes, as after a restore or an asynchronous failover")
 	}
 	if seen.Takeovers > before.Takeovers {
-		n.loss.Set("the witness's database has forgotten that the previous master continued alone, so this instance " +
-			"took over at " + time.Now().Format(time.DateTime) + " without the entries that were committed " +
-			"meanwhile; start that machine, and interlok-ha cache ls --orphans lists them")
+		n.loss.Set(n.target.Sprintf("the witness's database has forgotten that the previous master continued alone, "+
+			"so this instance took over at %s without the entries that were committed meanwhile; "+
+			"start that machine, and %s lists them",
+			time.Now().Format(time.DateTime), shell.Interlok("cache ls --orphans")))
 	}
 }
 

@@ -63,6 +63,3 @@ func InCluster(all []admin.Finding, cluster string) {
 		Aim(all, func(string) string { return " --cluster " + cluster })
 	}
 }
-
-// Quote is [shell.Quote].
-func Quote(text string) string { return shell.Quote(text) }

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -76,5 +76,5 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 	p.see("problems", `a\u000ab`)
 
 	// The id is markup, and has to stay text in the command too.
-	p.see("problems", "interlok-ha messages retry --workflow files "+strings.TrimSuffix(finding.Quote(id), "'"))
+	p.see("problems", "interlok-ha messages retry --workflow files "+strings.TrimSuffix(shell.Quote(id), "'"))
 }

@@ -3,8 +3,10 @@ package apierror
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // New builds an API error from a description of what is wrong, advice for the user, and optional errors to
@@ -12,6 +14,14 @@ import (
 func New(kind admin.Kind, detail, hint string, cause ...error) error {
 	return &admin.Error{Kind: kind, Detail: detail, Mend: hint, Err: errors.Join(cause...)}
 }
+
+// SeeStatus returns the hint for an error whose cause the status of the cluster shows.
+func SeeStatus(target shell.Target) string {
+	return target.Sprintf("look at: %s", shell.Interlok("status"))
+}
+
+// DetailOfCache returns the text of an error of package cache, without the name of that package.
+func DetailOfCache(err error) string { return strings.TrimPrefix(err.Error(), "cache: ") }
 
 // Unavailable returns the API error for a call that failed because this instance is stopping. It returns nil
 // for nil.

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -25,7 +24,7 @@ func (a API) Compare(ctx context.Context, name string) (*cache.Comparison, error
 	comparison, err := n.Compare(ctx)
 	if err != nil {
 		return nil, apierror.New(admin.KindRefused,
-			fmt.Sprintf("%s cannot be compared: %s", name, strings.TrimPrefix(err.Error(), "cache: ")), "")
+			fmt.Sprintf("%s cannot be compared: %s", name, apierror.DetailOfCache(err)), "")
 	}
 
 	comparison.Copies = matchCopies(comparison.Copies, a.cfg.Status())

@@ -6,6 +6,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Export calls visit for every entry that a cache has at one position, until visit returns false.
@@ -26,7 +27,8 @@ func (a API) ExportAll(visit func(name string, e *cache.Entry) bool) error {
 func (a API) export(name string, visit func(string, *cache.Entry) bool) error {
 	if c := a.cfg.Cache; c.Pos() == (cache.Pos{}) || c.Integrity().None {
 		return apierror.New(admin.KindRefused, "this instance has no copy of the cache, so the export would be empty",
-			"run it on the master, or on a slave that interlok-ha status shows as in sync")
+			a.cfg.Target.Sprintf("run it on the master, or on a slave that %s shows as in sync",
+				shell.Interlok("status")))
 	}
 
 	a.cfg.Cache.Export(name, visit)

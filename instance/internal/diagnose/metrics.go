@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/events"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -74,11 +75,11 @@ func (f *Facts) writeInstance(m *admin.Metrics, st admin.Status) {
 	m.OneFlag("master_known", "1 if a master is known, this instance or another.", st.Master != nil)
 	m.OneGauge("peers", "Other instances whose heartbeats arrived lately.", float64(len(st.Peers)))
 	m.OneGauge("alarms",
-		"Number of present problems, which interlok-ha status lists. A missing key does not count, "+
+		"Number of present problems, which "+statusCommand+" lists. A missing key does not count, "+
 			"see interlok_ha_authenticated.",
 		float64(len(st.Problems)))
 
-	m.Gauge("problem", "1 for each present problem, by its code in interlok-ha status.")
+	m.Gauge("problem", "1 for each present problem, by its code in "+statusCommand+".")
 	for _, code := range admin.Problems() {
 		m.Flag(slices.ContainsFunc(st.Problems, func(p admin.Finding) bool { return p.Code == code }), "code", code)
 	}
@@ -275,3 +276,6 @@ func counters[W ~string](m *admin.Metrics, name, help, label string, values map[
 		m.Value(float64(values[word]), label, string(word))
 	}
 }
+
+// statusCommand is named in the help of metrics. That help has to be the same for all clusters, so it is not aimed.
+var statusCommand = shell.Target{}.Print(shell.Interlok("status"))

@@ -67,7 +67,8 @@ func (f *Facts) forceFurthest(d *finding.Draft) {
 
 // checkDisk advises a look at the disk of the state directory.
 func (f *Facts) checkDisk(d *finding.Draft) {
-	d.Remedy("Check whether the disk is full, read-only or broken.").Run(f.here(), shell.Program("df -h", f.Settings.StateDir))
+	d.Remedy("Check whether the disk is full, read-only or broken.").
+		Run(f.here(), shell.Program("df -h", f.Settings.StateDir))
 }
 
 // openCachePort has the remedies for a master's cache that slaves cannot reach. If its port is open, the cause may be a

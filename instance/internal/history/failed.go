@@ -2,10 +2,8 @@ package history
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -48,9 +46,7 @@ func hadFailed(value []byte, previousEpoch uint64) bool {
 
 	// An attempt that a planned stop has interrupted is stored as failed too. If it belongs to the previous term, this
 	// very takeover has interrupted it. So it counts as an earlier failure only if it is older.
-	isUnrecorded := strings.HasSuffix(r.Error, delivery.ErrUnrecorded.Error())
-	wasInterrupted := isUnrecorded && !strings.Contains(r.Error, ledger.ErrUndoOwed.Error())
-	return !wasInterrupted || m.Epoch < previousEpoch
+	return !wasInterrupted(r.Error) || m.Epoch < previousEpoch
 }
 
 // previousEpoch returns the epoch of the term before the present one, or 0 if there was none.

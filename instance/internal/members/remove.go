@@ -12,6 +12,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // removalSpreadTime is how long the peers may need to store a removal, in addition to three leases.
@@ -32,9 +33,10 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 
 	gone, running := r.toRemove(v, name, confirmed)
 	if len(gone) == 0 {
-		return apierror.New(admin.KindUnknown, "no member is named "+name, "the names are in: interlok-ha members ls")
+		return apierror.New(admin.KindUnknown, "no member is named "+name,
+			r.cfg.Target.Sprintf("the names are in: %s", shell.Interlok("members ls")))
 	}
-	if err := checkRemoval(v, name, running, confirmed); err != nil {
+	if err := r.checkRemoval(v, name, running, confirmed); err != nil {
 		return err
 	}
 
@@ -133,11 +135,11 @@ func includes(list []Member, id heartbeat.Machine) bool {
 
 // checkRemoval refuses a removal that the cluster could not carry out, or would not survive. running has the members
 // to remove that are in contact.
-func checkRemoval(v election.View, name string, running []Member, confirmed bool) error {
-	const joinFirst = "first run interlok-ha join on another machine"
+func (r *Roster) checkRemoval(v election.View, name string, running []Member, confirmed bool) error {
+	joinFirst := r.cfg.Target.Sprintf("first run %s on another machine", shell.Interlok("join"))
 	if v.Follow.Instance.IsZero() && !v.State.Reigns() {
 		return apierror.New(admin.KindRefused, "there is no master, and only a master can take the vote of "+name,
-			"interlok-ha status says how to get one")
+			r.cfg.Target.Sprintf("%s says how to get one", shell.Interlok("status")))
 	}
 	if len(running) == 0 {
 		return nil
@@ -200,7 +202,7 @@ func (r *Roster) awaitRemoval(ctx context.Context, name string, gone []Member) e
 		return nil
 	}
 	return apierror.New(admin.KindTimeout, "the removal of "+name+" is stored here and goes on, but "+pending,
-		"look at: interlok-ha status", ctx.Err())
+		apierror.SeeStatus(r.cfg.Target), ctx.Err())
 }
 
 // removalWaitsFor describes what a removal still waits for, or returns "".

@@ -31,6 +31,7 @@ func viewWith(peers string) election.View {
 }
 
 func TestRemovingARunningMember(t *testing.T) {
+	var roster Roster
 	for _, tt := range []struct {
 		peers     string
 		gone      rune
@@ -44,12 +45,13 @@ func TestRemovingARunningMember(t *testing.T) {
 		{"b", 'b', true, "needs 2 votes"},
 		{"vw", 'a', true, "no instance could be master"},
 	} {
-		err := checkRemoval(viewWith(tt.peers), string(tt.gone), []Member{{ID: idOf(tt.gone)}}, tt.confirmed)
+		err := roster.checkRemoval(viewWith(tt.peers), string(tt.gone), []Member{{ID: idOf(tt.gone)}}, tt.confirmed)
 		if !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("case %+v: checkRemoval = %v, want %q", tt, err, tt.want)
 		}
 	}
-	if err := checkRemoval(election.View{}, "c", nil, true); !strings.Contains(fmt.Sprint(err), "no master") {
+	err := roster.checkRemoval(election.View{}, "c", nil, true)
+	if !strings.Contains(fmt.Sprint(err), "no master") {
 		t.Errorf("without a master: %v", err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -36,6 +37,7 @@ type Config struct {
 	Version  string
 	Port     uint16 // port for heartbeats
 	Interval time.Duration
+	Target   shell.Target // the cluster on which advised commands act
 	Lease    time.Duration
 	// Contacts says whether heartbeats are also sent to the stored addresses of the members.
 	Contacts bool

@@ -6,11 +6,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // OfMaster returns the master's profile from the answers that the peers have sent to a request of package peerinfo.
 // That request is used for the profile because it also works without a cluster key.
-func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer]) (admin.Profile, error) {
+func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer], target shell.Target) (admin.Profile, error) {
 	for a := range answers {
 		// With protocol 3.3 the master's id or name may differ from that in its history, so either one counts.
 		if a.ID != master.ID && a.Instance != master.Name {
@@ -20,7 +21,7 @@ func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer]) (admin.Pro
 		if a.Profile == nil {
 			return admin.Profile{}, apierror.New(admin.KindRefused,
 				"the master "+master.Name+" keeps no profile: it runs 0.4.0 or earlier, or has just stepped down",
-				"look at its version with: interlok-ha status")
+				target.Sprintf("look at its version with: %s", shell.Interlok("status")))
 		}
 		return *a.Profile, nil
 	}

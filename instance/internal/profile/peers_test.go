@@ -7,10 +7,11 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func ofMaster(answers ...peerinfo.Answer) (admin.Profile, error) {
-	return OfMaster(admin.Master{Name: "a", ID: "1"}, slices.Values(answers))
+	return OfMaster(admin.Master{Name: "a", ID: "1"}, slices.Values(answers), shell.Target{})
 }
 
 func TestOnlyTheAnswerOfTheMasterCounts(t *testing.T) {

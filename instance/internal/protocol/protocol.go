@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/listen"
 )
@@ -27,6 +28,7 @@ import (
 // Config holds what a protocol needs from its instance. The functions are first called after New has returned.
 type Config struct {
 	Settings *config.Settings
+	Target   shell.Target         // the cluster on which advised commands act
 	ID       heartbeat.InstanceID // random bytes; see [Protocol.ID]
 	Drop     func(from netip.AddrPort, p *heartbeat.Packet) bool
 	Log      zerolog.Logger

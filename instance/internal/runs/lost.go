@@ -1,10 +1,6 @@
 package runs
 
-import (
-	"strings"
-
-	"github.com/interlok-ha/interlok-ha/internal/flowapi"
-)
+import "github.com/interlok-ha/interlok-ha/internal/flowapi"
 
 // markRepeats marks the completed steps that the program may run again. If the result of a step could not be stored,
 // the journal has a placeholder, and a run that later needs the result is given up. When an operator then retries the
@@ -19,7 +15,7 @@ func markRepeats(events []Event, outcomes map[string]flowapi.Outcome) {
 		case e.Type == EventCompleted:
 			delete(repeats, e.Step)
 		case e.Type == flowapi.GivenUp:
-			needed = strings.Contains(e.Error, flowapi.LostReason)
+			needed = isAboutLostResult(e.Error)
 		case e.Type == EventRetried && needed:
 			needed = false
 			for slot := range repeats {

@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // fenceTarget is an earlier master for whose fence this master waits.
@@ -71,7 +72,7 @@ func (f *Fence) Confirm(name string) error {
 
 	if slices.ContainsFunc(named, isAlive) {
 		return apierror.New(admin.KindRefused, name+" is not off: its heartbeats arrive, and its work has not ended",
-			"switch it off, or see what `interlok-ha status` says there")
+			f.cfg.Target.Sprintf("switch it off, or see what `%s` says there", shell.Interlok("status")))
 	}
 
 	if len(named) > 0 {
@@ -88,7 +89,7 @@ func (f *Fence) Confirm(name string) error {
 			"it waits for that of "+strings.Join(others, ", "))
 	case master == name && !roles.IsMaster(v.State):
 		return apierror.New(admin.KindRefused, name+" is still master, so nobody waits for its fence",
-			"see what `interlok-ha status` says there")
+			f.cfg.Target.Sprintf("see what `%s` says there", shell.Interlok("status")))
 	case master != "" && !roles.IsMaster(v.State):
 		return apierror.New(admin.KindRefused, "only the master waits for a fence", "confirm it on "+master)
 	default:

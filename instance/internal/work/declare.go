@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -25,7 +26,7 @@ func (w *Command) Declare(pid int, d admin.Declaration) error {
 	if r == nil {
 		return apierror.New(admin.KindRefused,
 			"only the command of this instance, and the processes that it starts, can declare its state",
-			"send the request from COMMAND: interlok-ha run -- COMMAND")
+			w.cfg.Target.Sprintf("send the request from COMMAND: %s", shell.Interlok("run -- COMMAND")))
 	}
 
 	if d.State == admin.DeclaredStopping {

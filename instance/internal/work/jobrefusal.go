@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
@@ -37,21 +38,26 @@ func (j *Jobs) markRefused(job string) (isNew bool) {
 	return isNew
 }
 
-// adviseRefusals returns advice for each job with a refused delivery. That is no alarm, because a correct job may
-// deliver until it is refused, and leave the rest to its next run.
-func (j *Jobs) adviseRefusals() (list []units.Advice) {
+// refused returns the jobs with a refused delivery.
+func (j *Jobs) refused() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	return slices.Clone(j.lists.Refused)
+}
 
-	for _, job := range j.lists.Refused {
+// adviseRefusals returns advice for each job with a refused delivery. That is no alarm, because a correct job may
+// deliver until it is refused, and leave the rest to its next run.
+func (j *Jobs) adviseRefusals(target shell.Target) (list []units.Advice) {
+	acknowledge := shell.Interlok("acknowledge")
+	for _, job := range j.refused() {
 		fact := "the job " + job + " may have skipped some of its work, because a stop here has refused its delivery"
 		list = append(list, units.Advice{
 			Kind: units.JobSkipped,
 			Unit: job,
 			Job:  job,
-			Fact: fact + "; interlok-ha acknowledge ends this advice",
-			Text: fact + "; to repeat it, run on the master: systemctl start " + strings.ReplaceAll(job, `\`, `\\`) +
-				"; to end this advice: interlok-ha acknowledge",
+			Fact: target.Sprintf("%s; %s ends this advice", fact, acknowledge),
+			Text: target.Sprintf("%s; to repeat it, run on the master: %s %s; to end this advice: %s",
+				fact, shell.Systemctl("start"), strings.ReplaceAll(job, `\`, `\\`), acknowledge),
 		})
 	}
 	return list
@@ -59,7 +65,7 @@ func (j *Jobs) adviseRefusals() (list []units.Advice) {
 
 // acknowledgeRefusals ends the advice of adviseRefusals.
 func (j *Jobs) acknowledgeRefusals() {
-	if len(j.adviseRefusals()) > 0 {
+	if len(j.refused()) > 0 {
 		j.change(func() { j.lists.Refused = nil })
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -32,7 +33,7 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 		expect := func(when string, want bool) {
 			t.Helper()
 			start(dirB).MergeManualStop(start(dirA).ManualStop())
-			got := start(dirB).adviseManualStop()
+			got := start(dirB).adviseManualStop(shell.Target{})
 			if len(got) > 0 != want || want && !strings.Contains(got[0].Text, "web.service was stopped by hand") {
 				t.Errorf("%s, the peer advises %v", when, got)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/workload"
 )
 
@@ -212,7 +213,8 @@ func (w *Command) Wait(ctx context.Context, pid int) (map[string]string, error) 
 	if r == nil {
 		return nil, apierror.New(admin.KindRefused,
 			"only the command of this instance, and the processes that it starts, can wait for mastership",
-			"call it in COMMAND: interlok-ha run --set failover.workload.standby=warm -- COMMAND")
+			w.cfg.Target.Sprintf("call it in COMMAND: %s",
+				shell.Interlok("run --set failover.workload.standby=warm -- COMMAND")))
 	}
 
 	r.calledWait.Store(true)
