@@ -132,6 +132,23 @@ func TestDeliveryCostsTheSameBesideMessagesInFlight(t *testing.T) {
 	})
 }
 
+func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		givenUp := endsFailed
+		givenUp.Counts = true
+		n.deliver(ledger.Call{Workflow: "orders", Message: "given up", Attempts: 1}, givenUp)
+		n.deliver(ledger.Call{Workflow: "audit", Message: "given up elsewhere", Attempts: 1}, givenUp)
+		n.failMany("orders", 1000)
+
+		var keys []string
+		store := &ledgerStore{mirror: n.mirror}
+		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside("orders") })
+		if !slices.Equal(keys, []string{"given up"}) || allocations > 50 {
+			t.Errorf("the search finds %q with %v allocations, want only \"given up\" with at most 50", keys, allocations)
+		}
+	})
+}
+
 func TestAgendaTakesAtMost100BytesForEachMessage(t *testing.T) {
 	withMaster(t, func(t *testing.T, n *tinyNode) {
 		heap := func() int {
