@@ -85,6 +85,9 @@ type Config struct {
 	// UnreadFiles are files of settings that the user may have meant, and that were not read. The log and the status
 	// name them. Only the program interlok-ha sets it.
 	UnreadFiles []string
+	// Rehearse lets each handler begin again after its effects, as in a takeover. That is not for production, so only
+	// the subcommand dev sets it.
+	Rehearse bool
 	// Stdin, Stdout and Stderr are passed to Command if they are files.
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer

@@ -58,11 +58,13 @@ func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	if c == nil || c.message.delivered == nil || s.stored {
 		return nil
 	}
+
+	a := c.message.delivered.runIn(ctx)
 	ownID := id != "" && id != c.message.id
-	if ownID && (s.kind == Workflow || c.message.delivered.hasEnded()) {
+	if ownID && (s.kind == Workflow || a.hasEnded()) {
 		return nil
 	}
-	return c.message.delivered
+	return a
 }
 
 // enter reports the start of a step inside the delivery, as [Step.enter] does outside of one. After an error the step

@@ -16,12 +16,14 @@ import (
 // TestDeliveriesModelWithParts delivers files through the faults of TestDeliveriesModel. Their rows fail and are
 // rejected, their inputs break off, and their handlers ignore errors or skip Each. No part may be lost or change its
 // key, none may run after its end is committed, and a file that is rejected or given up runs only after a retry.
-func TestDeliveriesModelWithParts(t *testing.T) {
+func TestDeliveriesModelWithParts(t *testing.T) { withAndWithoutRehearsal(t, runModelWithParts) }
+
+func runModelWithParts(t *testing.T, rehearses bool) {
 	discardLog(t)
 	seen := map[string]int{}
 	for seed := *firstHistory; seed < *firstHistory+uint64(*histories) && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, seed)
+			w := newWorld(t, seed, rehearses)
 			var all sync.WaitGroup
 			for i := range 4 {
 				f := &modelFile{w: w, id: fmt.Sprint("f-", i), limit: 1 + i*i, attempts: i % 3, seen: seen}

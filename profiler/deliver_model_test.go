@@ -27,11 +27,13 @@ var (
 // TestDeliveriesModel delivers messages through failures, permanent errors, cancels, failed commits, planned stops,
 // takeovers that lose what is not committed, and a full cache. The receiver judges the outcome. The seed fixes all
 // choices, and the clock is simulated; only goroutines that wake at the same nanosecond can differ in a replay.
-func TestDeliveriesModel(t *testing.T) {
+func TestDeliveriesModel(t *testing.T) { withAndWithoutRehearsal(t, runModel) }
+
+func runModel(t *testing.T, rehearses bool) {
 	var repeats, skips, acks int
 	for seed := *firstHistory; seed < *firstHistory+uint64(*histories) && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, seed)
+			w := newWorld(t, seed, rehearses)
 			w.run()
 			repeats, skips, acks = repeats+w.repeats, skips+w.skips, acks+w.acks
 		})
@@ -48,6 +50,8 @@ func TestDeliveriesModel(t *testing.T) {
 type world struct {
 	t       *testing.T
 	cluster *memory.Cluster
+	// rehearses says that each master asks for a rehearsal.
+	rehearses bool
 
 	mu       sync.Mutex // guards the fields below
 	dice     *rand.Rand
@@ -81,7 +85,7 @@ type modelEffect struct {
 	committed bool
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+func newWorld(t *testing.T, seed uint64, rehearses bool) *world {
 	w := &world{t: t, dice: rand.New(rand.NewPCG(seed, 0)), messages: map[modelName]*modelMessage{}}
 	w.cluster = &memory.Cluster{MaxInFlight: 3 + w.dice.IntN(10), BeforeCommit: func() error {
 		if w.pause(3 * time.Millisecond); w.chance(3) {
@@ -95,6 +99,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		}
 	})
 
+	w.rehearses = rehearses
 	w.takeOver(false)
 	return w
 }
@@ -123,6 +128,9 @@ func (w *world) takeOver(crash bool) {
 	w.mu.Lock()
 	old := w.master
 	p, l := masterOf(w.cluster, crash)
+	if w.rehearses {
+		l.Rehearse()
+	}
 	w.master = &modelMaster{p, l, map[*modelEffect]bool{}}
 	if old != nil && !crash {
 		for e := range old.ended {

@@ -21,10 +21,14 @@ import (
 // an undone trip keeps a booking of which its handler has never learnt, the advice has to name it. A trip that undoes
 // all that it has attempted keeps nothing, and gets no advice.
 func TestDeliveriesModelWithParallelEffects(t *testing.T) {
+	withAndWithoutRehearsal(t, runModelWithParallelEffects)
+}
+
+func runModelWithParallelEffects(t *testing.T, rehearses bool) {
 	named := 0
 	for seed := *firstHistory; seed < *firstHistory+uint64(*histories) && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w, trips := newWorld(t, seed), make([]modelTrip, 8)
+			w, trips := newWorld(t, seed, rehearses), make([]modelTrip, 8)
 			var all sync.WaitGroup
 			for i := range trips {
 				trips[i] = modelTrip{w: w, id: fmt.Sprint("t-", i), undoesAll: i%4 == 0}

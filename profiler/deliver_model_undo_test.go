@@ -15,11 +15,13 @@ import (
 
 // TestDeliveriesModelWithUndos delivers sagas through the faults of TestDeliveriesModel. Half of them are graceful. The
 // stock changes between deliveries, receivers fail before and after they act, and an operator retries what has failed.
-func TestDeliveriesModelWithUndos(t *testing.T) {
+func TestDeliveriesModelWithUndos(t *testing.T) { withAndWithoutRehearsal(t, runModelWithUndos) }
+
+func runModelWithUndos(t *testing.T, rehearses bool) {
 	seen := map[string]int{}
 	for seed := *firstHistory; seed < *firstHistory+uint64(*histories) && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w, sagas := newWorld(t, seed), make([]*modelSaga, 8)
+			w, sagas := newWorld(t, seed, rehearses), make([]*modelSaga, 8)
 			var all sync.WaitGroup
 			for i := range sagas {
 				s := &modelSaga{w: w, id: fmt.Sprint("o-", i), careless: i%4 > 1, seen: map[string]bool{}}
@@ -70,6 +72,8 @@ type modelSaga struct {
 	// undoing says that an undo has reached its receiver, and seen has what the receivers have done.
 	undoing bool
 	seen    map[string]bool
+	// isShipped says that the last call of the effect "ship" has succeeded, so that the order cannot be sold out.
+	isShipped bool
 }
 
 // deliver delivers the order until it is done, or has failed for good three times.
@@ -124,10 +128,12 @@ func (s *modelSaga) handle(ctx context.Context) (err error) {
 		}
 	}()
 
-	if s.w.chance(30) {
+	if !s.isShipped && s.w.chance(30) {
 		return profiler.Permanent(errors.New("sold out"))
 	}
-	return do("ship")
+	err = do("ship")
+	s.isShipped = err == nil
+	return err
 }
 
 func (s *modelSaga) receive(name string) error {

@@ -28,6 +28,7 @@ import (
 func TestMain(m *testing.M) {
 	testscript.Main(leakCheck{m}, map[string]func(){
 		"interlok-ha": main,
+		"test-shop":   runShop,
 		// Not used by the scripts: an instance to look at screens with.
 		// Link the test binary to this name and call it with fakenode's words.
 		"fake-instance": func() {

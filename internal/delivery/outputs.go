@@ -16,6 +16,8 @@ type Outputs struct {
 	SkippedParts atomic.Uint64
 	// SkippedFile says that a call of Produce has not run its function, because an earlier try had written the file.
 	SkippedFile atomic.Bool
+	// IsRehearsed says that a rehearsal has caused that skipping. A report would then concern each correct receipt too.
+	IsRehearsed bool
 
 	// hasDrafts spares the effects of most handlers the mutex.
 	hasDrafts atomic.Bool

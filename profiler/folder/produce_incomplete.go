@@ -21,6 +21,8 @@ const outputRemedy = "if it lacks rows, send its receiver only those, " +
 // skippedWork describes the work that this attempt or part has skipped so far, or returns "".
 func skippedWork(outputs *delivery.Outputs) string {
 	switch {
+	case outputs.IsRehearsed:
+		return ""
 	case outputs.SkippedParts.Load() > 0:
 		return "Each had skipped done parts"
 	case outputs.SkippedFile.Load():

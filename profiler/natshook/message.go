@@ -146,6 +146,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 func (r *reader) try(ctx context.Context, m message, id string) outcome {
 	began := time.Now()
 	exchange := &delivery.Exchange{Last: m.isLast(), Retained: r.parking.isRetained.Load()}
+	exchange.Rehearsal.MayRestart = true
 
 	// A publisher may use one Nats-Msg-Id for two messages. With Options.ID, the program says what a duplicate is.
 	mayBeReused := r.ID == nil && m.Headers().Get(jetstream.MsgIDHeader) != ""
@@ -157,7 +158,7 @@ func (r *reader) try(ctx context.Context, m message, id string) outcome {
 		if mayBeReused {
 			r.done.Done(id, []byte(m.Subject()), m.Data())
 		}
-		return r.fn(ctx, m.Msg)
+		return r.fn(ctx, m.forHandler(exchange.Rehearsal))
 	})
 
 	if err == nil && exchange.Replayed && mayBeReused {

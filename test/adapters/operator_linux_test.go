@@ -48,6 +48,12 @@ var operations = []operation{
 		s.ship("good")
 		s.before("bad", nil)
 	}},
+	{"the handler is rehearsed", everyKind, func(s *trial) {
+		s.ledger.Rehearse()
+		s.start()
+		s.ship("first")
+		s.awaitTries("first", 2)
+	}},
 	{"the topic is created late", everyKind, func(s *trial) {
 		s.broker.remove()
 		s.start()
