@@ -90,7 +90,7 @@ func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	onlyAtNight(t)
 	program := buildProgram(t, goFiles(t, "hooks.md", 4)[0], goFiles(t, "brokers.md", 3)[2])
 	url := startRabbitMQ(t)
-	checkWarningOfConfirmations(t, url)
+	checkWarningsOfOptions(t, url)
 
 	conn, err := rabbit.Dial(url)
 	check(t, err)
@@ -98,7 +98,9 @@ func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	channel, err := conn.Channel()
 	check(t, err)
 	publish := func(uuid, item string) {
-		m := rabbit.Publishing{Headers: rabbit.Table{"_watermill_message_uuid": uuid}, Body: []byte(item)}
+		// A quorum queue adds such a number to each message that it delivers again.
+		headers := rabbit.Table{"_watermill_message_uuid": uuid, "x-delivery-count": int64(1)}
+		m := rabbit.Publishing{Headers: headers, Body: []byte(item)}
 		check(t, channel.PublishWithContext(t.Context(), "", "orders", false, false, m))
 	}
 
@@ -133,21 +135,39 @@ func depth(t *testing.T, conn *rabbit.Connection, name string) int {
 	return queue.Messages
 }
 
-func checkWarningOfConfirmations(t *testing.T, url string) {
+// ownMarshaler stands for a marshaler that accepts the headers of a quorum queue.
+type ownMarshaler struct{ amqp.DefaultMarshaler }
+
+// checkWarningsOfOptions checks that Deliver warns of each option of watermill-amqp that loses messages.
+func checkWarningsOfOptions(t *testing.T, url string) {
 	p, _ := profilertest.New(t)
 	defer log.SetOutput(log.Writer())
 
-	for _, confirms := range []bool{false, true} {
+	quorum := rabbit.Table{"x-queue-type": "quorum"}
+	for _, c := range []struct {
+		change func(*amqp.Config)
+		// want is a part of the only warning, or empty if there is none.
+		want string
+	}{
+		{func(*amqp.Config) {}, ""},
+		{func(c *amqp.Config) { c.Publish.ConfirmDelivery = false }, "ConfirmDelivery"},
+		{func(c *amqp.Config) { c.Consume.NoRequeueOnNack = true }, "NoRequeueOnNack"},
+		{func(c *amqp.Config) { c.Queue.Arguments = quorum }, "Marshaler"},
+		{func(c *amqp.Config) { c.Queue.Arguments, c.Marshaler = quorum, ownMarshaler{} }, ""},
+	} {
 		config := amqp.NewDurableQueueConfig(url)
-		config.Publish.ConfirmDelivery = confirms
+		config.Publish.ConfirmDelivery = true
+		c.change(&config)
 		publisher, err := amqp.NewPublisher(config, wm.NopLogger{})
 		check(t, err)
 
 		var logged bytes.Buffer
 		log.SetOutput(&logged)
 		watermill.Deliver(p.Workflow("orders"), watermill.Options{Publisher: publisher, PoisonTopic: "poison"})
-		if strings.Contains(logged.String(), "ConfirmDelivery") == confirms {
-			t.Errorf("log with ConfirmDelivery %v = %q, want a warning only without it", confirms, &logged)
+
+		wantLines := min(len(c.want), 1)
+		if got := logged.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != wantLines {
+			t.Errorf("log = %q, want %d lines with %q", got, wantLines, c.want)
 		}
 		check(t, publisher.Close())
 	}
