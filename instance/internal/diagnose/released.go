@@ -789,7 +789,12 @@ func (f *Facts) releasedNoVolume() finding.Part {
 const waitsForFence = "this master does not start its work until the previous master is fenced"
 
 func (f *Facts) releasedFenceFails() finding.Part {
-	return finding.Released("%s, and failover.fence.command fails: %s", waitsForFence, f.FenceError)
+	why := shell.Textf("%s", f.FenceError)
+	if f.FenceRefusal != "" {
+		why = shell.Textf("%s: make sure that the old machine is off, and run %s",
+			f.FenceRefusal, shell.Interlok("fence confirm", shell.Operands(f.Unfenced)...))
+	}
+	return finding.Released("%s, and failover.fence.command fails: %s", waitsForFence, why)
 }
 
 var releasedFenceIsSlow = finding.Released("%s, and failover.fence.command still runs", waitsForFence)
