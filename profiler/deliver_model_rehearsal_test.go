@@ -34,10 +34,10 @@ func TestDeliveriesModelIsTheSameUnderARehearsal(t *testing.T) {
 			restarts += rehearsed.runs - plain.runs
 
 			if !maps.Equal(rehearsed.calls, plain.calls) {
-				t.Errorf("history %d: calls = %v, and without a rehearsal %v", seed, rehearsed.calls, plain.calls)
+				t.Errorf("history %d: calls = %v, want %v", seed, rehearsed.calls, plain.calls)
 			}
 			if !slices.Equal(rehearsed.outcomes, plain.outcomes) {
-				t.Errorf("history %d: outcomes = %q, and without a rehearsal %q", seed, rehearsed.outcomes, plain.outcomes)
+				t.Errorf("history %d: outcomes = %q, want %q", seed, rehearsed.outcomes, plain.outcomes)
 			}
 		})
 	}
@@ -127,7 +127,8 @@ func (h *orderHistory) handle(ctx context.Context) (err error) {
 	}
 
 	if err = h.effect(ctx, "ship", ""); profiler.IsPermanent(err) {
-		err = errors.Join(err, profiler.Undo(ctx, "refund", "", h.receive), profiler.Undo(ctx, "restock", "", h.receive))
+		err = errors.Join(err, profiler.Undo(ctx, "refund", "", h.receive))
+		err = errors.Join(err, profiler.Undo(ctx, "restock", "", h.receive))
 	}
 	return err
 }

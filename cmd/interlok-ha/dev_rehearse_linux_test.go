@@ -11,7 +11,7 @@ func TestDevRehearsesOnlyWithItsFlag(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
 	for flag, want := range map[string]map[string]int{
-		"--rehearse":       {"the handler runs": 2, "its hooks only report": 1},
+		"--rehearse":       {"the handler runs": 2, "it is a durable workflow": 1, "its hooks only report": 1},
 		"--rehearse=false": {"the handler runs": 1, "rehears": 0},
 	} {
 		shop := project{t, t.TempDir(), system.SocketDir(t)}

@@ -42,9 +42,9 @@ func (req *request) forRun(ctx context.Context) (*request, context.Context) {
 	return &own, routedContext{ctx, req.routing}
 }
 
-// routing has the state of a router of chi that surrounds the middleware. chi keeps that state in the request's context,
-// and uses it up on the way to a subrouter, so that a second run would get 404. This package does not import chi, and so
-// recognises the state by its type when a router first looks it up.
+// routing has the state of a router of chi that surrounds the middleware. chi keeps that state in the request's
+// context, and uses it up on the way to a subrouter, so that a second run would get 404. This package does not import
+// chi, and so recognises the state by its type when a router first looks it up.
 type routing struct {
 	// mu guards the fields below.
 	mu sync.Mutex

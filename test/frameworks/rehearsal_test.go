@@ -112,7 +112,8 @@ func TestRehearsalFindsTheSubroutersOfChiAgain(t *testing.T) {
 			}
 
 			root := chi.NewRouter()
-			mount(root, hooks(profilertest.Rehearse(t))["Middleware"], func(r chi.Router) { r.Post("/orders/{id}", order) })
+			once := hooks(profilertest.Rehearse(t))["Middleware"]
+			mount(root, once, func(r chi.Router) { r.Post("/orders/{id}", order) })
 
 			const want = "/{shop}/orders/{id} north 17 cheese <nil>\n"
 			if got := serve(t, root)("north/orders/17"); !strings.HasPrefix(got.body, want) || shop.runs != 3 {
