@@ -20,7 +20,7 @@ import (
 
 // furtherExamples cause the findings that problemCases lacks. Each changes the facts of well.
 var furtherExamples = []func(*Facts){
-	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures,
+	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
 	func(f *Facts) { f.StandbyFails = true },
 	func(f *Facts) {
 		asMaster(f)
