@@ -5,6 +5,7 @@ package units
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -34,8 +35,8 @@ type Driver interface {
 	// pending one. It does not block.
 	Waited() time.Duration
 
-	// Problems returns a sentence for each way in which the units could work on two machines. It does not block.
-	Problems() []string
+	// Problems returns each way in which the units could work on two machines. It does not block.
+	Problems() []Problem
 
 	// Advice returns what an operator should know about timers and their jobs. It does not block.
 	Advice() []Advice
@@ -45,6 +46,27 @@ type Driver interface {
 
 	// Cleanup returns a command that stops the units, or nil if a kill leaves nothing of them behind.
 	Cleanup() []string
+}
+
+// Problem is something that is wrong with the units.
+type Problem struct {
+	// Text is the whole problem in one sentence.
+	Text string
+	// SetupCause is set only if the text ends by advising `unit setup`. It is the text without that advice.
+	SetupCause string
+}
+
+// ProblemsOf returns a problem for each sentence.
+func ProblemsOf(texts ...string) (all []Problem) {
+	for _, text := range texts {
+		all = append(all, Problem{Text: text})
+	}
+	return all
+}
+
+// HasProblem reports whether one of the problems has this text.
+func HasProblem(all []Problem, text string) bool {
+	return slices.ContainsFunc(all, func(p Problem) bool { return p.Text == text })
 }
 
 // AcceptLimit is the most time by which a planned stop is extended while systemd has not accepted its requests. It is

@@ -92,7 +92,7 @@ func withUnitAdvice(f *Facts) {
 	}
 
 	f.Settings.Units = []string{"nginx.service", "dump.timer"}
-	f.UnitProblems = []string{"the units wait for their restart (exit status 1)"}
+	f.UnitProblems = units.ProblemsOf("the units wait for their restart (exit status 1)")
 	f.CutJobs = []string{`dump@a\x2db.service`}
 
 	add(units.JobFailed, job, job, "the job dump.service failed at 2030-01-01 03:00:00 UTC")
@@ -154,9 +154,9 @@ func fillIn(f *Facts) {
 	if len(f.SetAside) > 0 {
 		f.SetAside = []string{f.Settings.StateDir + "/cache.aside"}
 	}
-	if slices.Contains(f.UnitProblems, "x") {
+	if units.HasProblem(f.UnitProblems, "x") {
 		f.Settings.Units = []string{"nginx.service"}
-		f.UnitProblems = []string{"nginx.service is active although this instance is not master"}
+		f.UnitProblems = units.ProblemsOf("nginx.service is active although this instance is not master")
 	}
 
 	for field, text := range map[*string]string{

@@ -1,9 +1,10 @@
 package systemd
 
 import (
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
 // TestUnfit changes a unit under a running instance, and changes it back.
@@ -27,7 +28,7 @@ func TestUnfit(t *testing.T) {
 		if (err == nil) != (step.want == "") {
 			t.Fatalf("step %d: %v, want %q", i, err, step.want)
 		}
-		if err != nil && (!strings.Contains(err.Error(), step.want) || !slices.Contains(d.Problems(), err.Error())) {
+		if err != nil && (!strings.Contains(err.Error(), step.want) || !units.HasProblem(d.Problems(), err.Error())) {
 			t.Errorf("step %d: %v, want %q; the problems are %q", i, err, step.want, d.Problems())
 		}
 	}
