@@ -8,7 +8,7 @@ import (
 )
 
 // Each try of folder.Produce has to write its whole file, but skips the completed effects inside it. So what such an
-// effect has written is missing from the second try. This file reports that at the first try, whose file is still whole.
+// effect has written is missing from the second try. This file reports that already at the first try.
 
 // draftSizes returns the sizes of the files inside whose write functions the effect is about to run.
 func (e *effect) draftSizes() (sizes []delivery.DraftSize) {

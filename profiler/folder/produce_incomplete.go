@@ -11,8 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// A file is incomplete if its content is collected by work that a later delivery skips. That cannot be an error, because
-// such a file looks like a receipt that needs nothing from that work. So this file only reports it.
+// A file is incomplete if its content is collected by work that a later delivery skips. That cannot be an error,
+// because such a file looks like a receipt that needs nothing from that work. So it is only reported.
 
 // outputRemedy is the advice about such a file. A new upload of the input would repeat all its effects.
 const outputRemedy = "if it lacks rows, send its receiver only those, " +
@@ -44,7 +44,7 @@ func reportOutput(ctx context.Context, path, skipped string) {
 	slog.Warn("folder: a file "+what, "id", profiler.ID(ctx), "path", path)
 }
 
-// watched returns a function that calls write, and has the profiler report an effect inside it that writes to the draft.
+// watched returns a function that calls write, and has the profiler report a nested effect that uses its writer.
 func (d draft) watched(f *os.File, write writeFunc) writeFunc {
 	return func(ctx context.Context, w io.Writer) error {
 		buffer, _ := w.(*bufio.Writer) // The function fill passes one.

@@ -35,7 +35,9 @@ func (r *rig) wantNestedWrite(effect string) {
 	if effect == "" && len(got) == 0 {
 		return
 	}
-	if len(got) != 1 || got[0].Kind != ledger.NestedWrite || got[0].Effect != effect || got[0].Path != r.path("out/most") {
+
+	isNestedWrite := len(got) == 1 && got[0].Kind == ledger.NestedWrite
+	if !isNestedWrite || got[0].Effect != effect || got[0].Path != r.path("out/most") {
 		r.Errorf("mistakes = %+v, want a write to out/most by the effect %q", got, effect)
 	}
 }

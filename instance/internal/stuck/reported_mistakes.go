@@ -1,0 +1,53 @@
+package stuck
+
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// This file explains the mistakes that a program has noticed in messages that succeed.
+
+// mistakeFindings describes each kind of mistake.
+var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
+	ledger.LateEffect:  lateEffect,
+	ledger.NestedWrite: nestedWrite,
+}
+
+// AddMistakes adds advice for each mistake that a program has reported.
+func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) {
+	for _, m := range mistakes {
+		describe, isKnown := mistakeFindings[m.Kind]
+		if !isKnown {
+			continue
+		}
+
+		d := describe(m).
+			Remedy("Then clear this report, or wait for a day.").
+			Risk("That also clears the other reports that can be acknowledged.").
+			Run(finding.Master, shell.Interlok("acknowledge"))
+		f.Advice = append(f.Advice, d.Finding(cluster))
+	}
+}
+
+func lateEffect(m ledger.Mistake) *finding.Draft {
+	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a late effect",
+		"The effect %.64q never runs, because it is called too late.", m.Effect).
+		Explain("A goroutine called it after its handler or part had succeeded.").
+		Explain("That happened to the message %.200q of the workflow %.64q at %s, and perhaps to others.",
+			m.ID, m.Workflow, timestamp(m.At)).
+		Remedy("Change the handler to wait for its goroutine. To answer before the work is done, start a durable " +
+			"workflow instead.").
+		Remedy("Do the missing work by hand, because a message that is done does not run again.")
+}
+
+func nestedWrite(m ledger.Mistake) *finding.Draft {
+	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" writes from a nested effect",
+		"The workflow %.64q can publish an incomplete file.", m.Workflow).
+		Explain("The effect %.64q of the message %.200q wrote to %q at %s.", m.Effect, m.ID, m.Path, timestamp(m.At)).
+		Explain("If that file has to be written again, the effect is skipped, and the file lacks its content.").
+		Remedy("Write each file directly in the function of its own folder.Produce. " +
+			"For two files in one pass, loop in the outer call.").
+		Remedy("Check the files that were being written during a failure or a takeover. The service's log names them.")
+}
