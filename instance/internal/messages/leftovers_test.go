@@ -47,7 +47,7 @@ func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
 	m.leave("undeclared", false, 0)
 	m.cfg.Mirror.Ended()
 	problems := func() []string {
-		ids, _ := m.idleMessages(new(hookKeys))
+		ids, _ := m.idleMessages()
 		return slices.Sorted(maps.Keys(ids))
 	}
 	if got := problems(); !slices.Equal(got, []string{"doubt", "undeclared"}) {

@@ -338,6 +338,13 @@ func TestListHasTheNewestMatches(t *testing.T) {
 	}
 }
 
+// idleMessages returns what a sweep finds out for [Unclaimed].
+func (m *master) idleMessages() (ids map[string]bool, busy bool) {
+	new(Sweeper).classifyAll(m.API)
+	search := m.idle.Load()
+	return search.ids, search.busy
+}
+
 func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m, of := newMaster(t), admin.MessageRef{ID: "1"}
 	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
@@ -349,14 +356,13 @@ func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
 	m.refuses(err, admin.KindRefused, "is processing")
 	_, err = m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "no run of a workflow")
-	keys := new(hookKeys)
-	if idle, _ := m.idleMessages(keys); len(idle) > 0 {
+	if idle, _ := m.idleMessages(); len(idle) > 0 {
 		t.Errorf("nobody works on %v", idle)
 	}
 
 	m.cfg.Mirror.Ended() // the command has exited
 	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
-	if idle, _ := m.idleMessages(keys); !maps.Equal(idle, map[string]bool{"1": true}) {
+	if idle, _ := m.idleMessages(); !maps.Equal(idle, map[string]bool{"1": true}) {
 		t.Errorf("nobody works on %v", idle)
 	}
 	_, err = m.Cancel(t.Context(), of)
@@ -377,7 +383,7 @@ func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 	m.cfg.Mirror.Ended() // the command has exited
 	for _, id := range []string{"new", "1"} {
 		m.report(id, admin.StepWorkflow, "orders", admin.StepStarted)
-		if idle, busy := m.idleMessages(new(hookKeys)); !idle["2"] || busy != (id == "1") {
+		if idle, busy := m.idleMessages(); !idle["2"] || busy != (id == "1") {
 			t.Errorf("after the start of %s, nobody works on %v, and busy is %v", id, idle, busy)
 		}
 	}

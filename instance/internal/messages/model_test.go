@@ -74,8 +74,10 @@ func agrees(d *admin.MessageDetail, status string) bool {
 func (m *master) reportedAfter(ahead time.Duration, room int) map[string]string {
 	var unclaimed Unclaimed
 	m.clockOffset = 0
+	m.idleMessages()
 	unclaimed.Problems(m.API, true)
 	m.clockOffset = ahead
+	m.idleMessages()
 	texts, s := map[string]string{}, Sweeper{Room: room}
 	if unclaimed.Problems(m.API, true) != nil {
 		for id := range unclaimed.watched {
