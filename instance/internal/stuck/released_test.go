@@ -1,0 +1,42 @@
+package stuck
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/test/findings"
+)
+
+func TestTheStatusOfASecondClusterNamesItInEachCommand(t *testing.T) {
+	second := findings.SecondCluster
+	all := []admin.Finding{Unclaimed(2, "o-17", true, second)}
+	for c := none + 1; int(c) < len(cases); c++ {
+		trouble := Trouble{Case: c, Key: "o-17", Workflow: "orders"}
+		all = append(all, group{oldest: trouble, count: 2}.finding(second))
+	}
+
+	var doubts Doubts
+	doubts.Add(ledger.Doubt{Key: "o-17"})
+	doubts.Add(ledger.Doubt{Key: "o-18"})
+	doubts.Add(ledger.Doubt{Key: "o-19", Overruled: true})
+
+	var sources Findings
+	sources.AddSources([]ledger.Source{{Workflow: "orders", Mode: ledger.Failed}}, exampleTime, second)
+	findings.CheckAimed(t, slices.Concat(all, doubts.Advice(second), sources.Problems))
+}
+
+func TestAMessageOfASecondClusterNamesItInEachCommand(t *testing.T) {
+	record := messageAt("orders/3/4711", ledger.StageGivenUp)
+	record.Source = ledger.Ordered
+
+	refused := messageAt("o-17", ledger.StageFailed)
+	refused.Loose.Refused = true
+
+	for _, m := range []*Message{record, refused, messageAt("o-17", ledger.StageCancelled)} {
+		v := Classify(m, exampleTime)
+		now, _ := Explain(m, v, findings.SecondCluster)
+		findings.CheckAimed(t, append(m.findings(v, findings.SecondCluster), admin.Finding{Text: now}))
+	}
+}
