@@ -13,6 +13,7 @@ import (
 var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
 	ledger.LateEffect:  lateEffect,
 	ledger.NestedWrite: nestedWrite,
+	ledger.ReusedID:    reusedID,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.
@@ -50,4 +51,13 @@ func nestedWrite(m ledger.Mistake) *finding.Draft {
 		Remedy("Write each file directly in the function of its own folder.Produce. " +
 			"For two files in one pass, loop in the outer call.").
 		Remedy("Check the files that were being written during a failure or a takeover. The service's log names them.")
+}
+
+func reusedID(m ledger.Mistake) *finding.Draft {
+	return finding.Describe(admin.AdviceSourceDiffers, m.Workflow+" has a reused id",
+		"The workflow %.64q has skipped a message with a reused id.", m.Workflow).
+		Explain("The id %.200q came again with another payload at %s, and counted as a duplicate.",
+			m.ID, timestamp(m.At)).
+		Remedy("Find each such id in the service's log, and check with its sender whether work is missing.").
+		Remedy("Let the sender give each message its own id, or set Options.ID in the program.")
 }
