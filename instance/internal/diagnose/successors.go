@@ -24,8 +24,8 @@ const (
 func slowSuccessor(f *Facts, l *findings) {
 	for _, p := range f.slowPeers() {
 		l.report(f.dependsOn(p), admin.ProblemCacheUnreachable, p.Name,
-			"%s is too slow to keep its copy of the cache in sync.", p.Name).
-			Explain("It has not got closer for %v or more, and no other candidate is in sync. "+
+			"The slave %.64q is too slow to stay in sync.", p.Name).
+			Explain("Its copy of the cache has not got closer for %v or more, and no other candidate is in sync. "+
 				"If this master failed, the takeover could stall for minutes.", slowAfter).
 			With(f.speedUp(p.Name))
 	}
@@ -35,8 +35,8 @@ func slowSuccessor(f *Facts, l *findings) {
 func adviseSlowSlaves(f *Facts, l *findings) {
 	for _, p := range f.slowPeers() {
 		l.report(!f.dependsOn(p), adviceSlaveSlow, p.Name,
-			"%s is too slow to keep its copy of the cache in sync.", p.Name).
-			Explain("It has not got closer for %v or more.", slowAfter).
+			"The slave %.64q is too slow to stay in sync.", p.Name).
+			Explain("Its copy of the cache has not got closer for %v or more.", slowAfter).
 			With(f.speedUp(p.Name))
 	}
 }
