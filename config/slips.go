@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // variablePattern matches what looks like a variable of a shell or a template, such as ${HOST}.
@@ -136,7 +138,7 @@ const maxGuesses, maxGuessLen = 100, 100
 
 // noSuchKey adds a fault about an unknown key, and suggests the most similar one.
 func (l *loader) noSuchKey(place, written, key string) {
-	instead := "remove it, or choose one that `interlok-ha config show` lists"
+	instead := "remove it, or choose one that `" + shell.Plain(shell.Interlok("config show")) + "` lists"
 	if len(l.faults) < maxGuesses && len(key) <= maxGuessLen {
 		guess := nearestKey(normalizeKey(key))
 		if place == environment {

@@ -50,6 +50,7 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 type witnessSender struct {
 	failover.Sender
 	store        witness.Store
+	target       shell.Target  // the cluster on which the commands in errors act
 	registerFile string        // path of a file with the id of the witness's row in the database
 	sent         chan struct{} // receives a value each time a heartbeat was sent
 
@@ -78,6 +79,7 @@ func (n *Node) openWitness() error {
 	w := &witnessSender{
 		Sender:       n.broadcast,
 		store:        n.cfg.Witness,
+		target:       n.target,
 		registerFile: filepath.Join(n.settings.StateDir, "witness"),
 		sent:         make(chan struct{}, 1),
 		streak:       writeStreak{lease: n.settings.Down()},
@@ -123,7 +125,7 @@ func (w *witnessSender) err() error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.voter.Err()
+	return w.target.Aim(w.voter.Err())
 }
 
 // runWitness sends requests to the witness's database, one at a time. It passes each answer to the election

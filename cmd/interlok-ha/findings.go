@@ -71,7 +71,8 @@ func flagsFor(cmd *cobra.Command, s admin.Status, local []admin.Found, on string
 	// The instance of dev is found by the current folder. It is not in the list, and --cluster would miss it.
 	own := slices.DeleteFunc(slices.Clone(local), func(f admin.Found) bool { return f.Cluster != s.Cluster })
 	sharesMachine := len(own) > 0 && len(own) < len(local)
-	if sharesMachine || cmd.Flags().Changed("cluster") {
+	isLater := len(own) > 0 && shell.Installed(s.Cluster) != shell.Target{} // The first cluster may be stopped.
+	if sharesMachine || isLater || cmd.Flags().Changed("cluster") {
 		flags += " --cluster " + shell.Quote(s.Cluster)
 	}
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -31,7 +32,7 @@ const StampsFlag = "deletes-stamps"
 func (s Setup) downgradeLine(timer string) string {
 	script := `if test -e "$$1"; then "$$0" unit stop --` + StampsFlag + ` --help >/dev/null 2>&1; ` +
 		`test $$? != 2 || { printf "` + strings.ReplaceAll(persistentOff, "\n", `\n`) + `" >>"$$2" && rm "$$1" && ` +
-		`systemctl daemon-reload; }; fi`
+		shell.Plain(shell.Systemctl("daemon-reload")) + `; }; fi`
 	paths := strings.ReplaceAll(filepath.Join(unitFolder, stampUnitOf(timer))+" "+dropInOf(timer), `\`, `\\`)
 	return fmt.Sprintf("ExecStartPre=-+/bin/sh -c '%s' %s %s\n", script, s.Program, paths)
 }
