@@ -46,7 +46,7 @@ func TestReference(t *testing.T) {
 		t.Errorf("add a prefix to subjects for these keys:\n%s", rows[""])
 	}
 	page := "# Settings\n\nA setting comes from [a file, the environment or `--set`](setup.md#settings). " +
-		"`interlok-ha config show` lists the values in effect, and where each came from.\n"
+		"`interlok-ha config show FILE` lists the values in effect, and their origins.\n"
 	for _, s := range subjects {
 		page += "\n## " + s.title + "\n\nSee also [the guide](" + s.guide + ").\n" +
 			manual.Header("key", "default", "value", "meaning") + rows[s.title]

@@ -18,7 +18,7 @@ func printComparison(out *screen.Page, c *admin.Agreement) {
 		if len(c.Keys) > 0 {
 			keys = screen.Count(len(c.Keys), "key", "keys") + ", signed with " + c.Keys[0]
 		}
-		out.ProseField("settings", "the same on "+strings.Join(c.Compared, ", ")+"; "+keys)
+		out.WrappedField("settings", "the same on "+strings.Join(c.Compared, ", ")+"; "+keys)
 		return
 	}
 
@@ -33,5 +33,5 @@ func printComparison(out *screen.Page, c *admin.Agreement) {
 	add("edited but not loaded on", c.Edited)
 	add("different in", c.Differing)
 	add("not known of", c.Unknown)
-	out.ProseField("settings", out.Yellow(strings.Join(parts, "; ")))
+	out.WrappedField("settings", out.Yellow(strings.Join(parts, "; ")))
 }

@@ -34,6 +34,11 @@ func (t Target) Print(c Command) string {
 	return c.head + aimed.tail + c.tail
 }
 
+// NamesCluster reports whether [Target.Print] may have added this word to aim a subcommand.
+func NamesCluster(word string) bool {
+	return word == "--cluster" || word == "--dir" || word == "--instance" || isInSubfolder(word)
+}
+
 // Plain returns the text of a command that is the same for all clusters, such as one about a unit of the user.
 func Plain(c Command) string { return Target{}.Print(c) }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // ForPerson reports whether w is a terminal. Unlike [IsTerminal], it is false for /dev/null, which scripts write to.
@@ -46,32 +47,11 @@ func (out *Page) remedy(indent string, r admin.Remedy) {
 // Paragraph prints a text after a label, unless the text is empty. Unlike [Page.Wrapped], it never breaks a word,
 // which may be a path or a key.
 func (out *Page) Paragraph(label, text string) {
-	if text != "" {
-		out.fill(label, strings.Split(escape.Text(text, marks), " "))
+	if text == "" {
+		return
 	}
-}
 
-// Prose is like [Page.Paragraph], for a text that may have a command in it. No line begins with a flag, because a
-// command that is pasted without its --cluster or --dir acts on another cluster.
-func (out *Page) Prose(label, text string) {
-	var words []string
-	for word := range strings.SplitSeq(escape.Text(text, marks), " ") {
-		if strings.HasPrefix(word, "--") && len(words) > 0 {
-			words[len(words)-1] += " " + word
-		} else {
-			words = append(words, word)
-		}
-	}
-	out.fill(label, words)
-}
-
-// ProseField is like [Page.Field], but wraps the text as [Page.Prose] does.
-func (out *Page) ProseField(label, text string) {
-	out.Prose(out.Faint(fmt.Sprintf("%-10s", label)), text)
-}
-
-// fill prints at least one word after a label, as many on each line as fit.
-func (out *Page) fill(label string, words []string) {
+	words := splitForWrapping(escape.Text(text, marks))
 	line := label + words[0]
 	for _, word := range words[1:] {
 		if out.Columns > 0 && textWidth(line)+1+textWidth(word) > out.Columns {
@@ -82,4 +62,22 @@ func (out *Page) fill(label string, words []string) {
 		}
 	}
 	out.Line(line)
+}
+
+// WrappedField is like [Page.Field], but wraps the text as [Page.Paragraph] does.
+func (out *Page) WrappedField(label, text string) {
+	out.Paragraph(out.Faint(fmt.Sprintf("%-10s", label)), text)
+}
+
+// splitForWrapping returns the words of a text. A word that names a cluster stays with the word before it, because a
+// command that is pasted without it acts on another cluster.
+func splitForWrapping(text string) (words []string) {
+	for word := range strings.SplitSeq(text, " ") {
+		if len(words) > 0 && shell.NamesCluster(word) {
+			words[len(words)-1] += " " + word
+		} else {
+			words = append(words, word)
+		}
+	}
+	return words
 }

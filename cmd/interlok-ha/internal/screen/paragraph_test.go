@@ -2,7 +2,7 @@ package screen
 
 import "testing"
 
-func TestProseWrapsBetweenWordsButNotBeforeAFlag(t *testing.T) {
+func TestAParagraphKeepsASubcommandWithItsCluster(t *testing.T) {
 	const text = "to do that, run leave --dir /etc/x now"
 	for columns, want := range map[int]string{
 		0:  "note: " + text + "\n",
@@ -10,7 +10,7 @@ func TestProseWrapsBetweenWordsButNotBeforeAFlag(t *testing.T) {
 	} {
 		out := &Page{Columns: columns}
 
-		out.Prose("note: ", text)
+		out.Paragraph("note: ", text)
 
 		if out.String() != want {
 			t.Errorf("in %d columns the text is %q, want %q", columns, out, want)
