@@ -76,7 +76,7 @@ func TestLateEffectsAreReportedOnceAMinute(t *testing.T) {
 		r.deploy(r.deliver("e-2", nil))
 		r.wantReports(1, "e-1")
 
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		r.deploy(r.deliver("e-3", nil))
 		r.wantReports(2, "e-3")
 		if want := "workflow=hooks id=e-3 effect=deploy omitted=1"; !strings.Contains(r.logged.String(), want) {
@@ -85,7 +85,7 @@ func TestLateEffectsAreReportedOnceAMinute(t *testing.T) {
 
 		time.Sleep(24*time.Hour - 1)
 		r.wantReports(2, "e-3")
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		r.wantReports(2, "")
 	})
 }

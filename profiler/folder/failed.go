@@ -15,10 +15,10 @@ import (
 const (
 	// failedTime is for how long the status counts a file in the folder "error".
 	failedTime = 7 * 24 * time.Hour
-	// rereadTime is how often the folder "error" is read although it has not changed itself. A removal inside one of
-	// its subfolders does not change it.
+	// rereadTime is how often all subfolders of "error" are read at most. A removal inside one of them does not change
+	// the folder itself.
 	rereadTime = time.Minute
-	// readPauseFactor is how many times as long as a reading of that folder the pause after it lasts at least.
+	// readPauseFactor is how many times as long as such a full reading the pause after it lasts at least.
 	readPauseFactor = 20
 	// listBatch is how many entries of that folder are read with one call, so that a large one does not seem to hang.
 	listBatch = 1000
@@ -31,18 +31,17 @@ type failedFiles struct {
 	pattern string
 	source  *consumer.Source
 
-	// recent has the files that the latest reading has found by their hashes, also those of other patterns.
-	recent map[string]failedFile
-	// readAt is when that reading ended, and readTime is how long it took.
-	readAt   time.Time
-	readTime time.Duration
+	// files has what the latest reading has found, by the hashes.
+	files map[string]failedFile
 	// modified is the time of modification that the folder had before that reading.
 	modified time.Time
+	// nextFull is when all subfolders are read again.
+	nextFull time.Time
 	// isShown says that the instance may have a count above 0.
 	isShown bool
 }
 
-// failedFile is a file that has entered the folder "error" within failedTime.
+// failedFile is a file in the folder "error". Its fields are zero if it has been there for failedTime.
 type failedFile struct {
 	id string
 	// entered is the time of modification of the file's folder, which the move of the file has set.
@@ -59,32 +58,31 @@ func (f *failedFiles) run(ctx context.Context) {
 	}
 }
 
-// refresh reads the folder if it may have changed, and if the latest reading has left time for that.
+// refresh reads the folder if it has changed, or if a full reading is due. Only a full one looks at the subfolders that
+// it knows already, so a new file is soon found among any number of others.
 func (f *failedFiles) refresh(ctx context.Context) {
-	rested := time.Since(f.readAt)
-	if rested < readPauseFactor*f.readTime {
-		return
-	}
-
 	folder, err := f.tree.stat(place{folder: errorFolder})
 	if err != nil { // The folder is missing until a file fails. The scanner reports a broken file system.
-		f.recent = nil
+		f.files = nil
 		f.modified = time.Time{}
-		return
-	}
-	if folder.ModTime().Equal(f.modified) && rested < rereadTime {
 		return
 	}
 
 	began := time.Now()
-	f.recent = f.read(ctx)
+	isFull := !began.Before(f.nextFull)
+	if !isFull && folder.ModTime().Equal(f.modified) {
+		return
+	}
+
+	f.files = f.read(ctx, isFull)
 	f.modified = folder.ModTime()
-	f.readAt = time.Now()
-	f.readTime = f.readAt.Sub(began)
+	if isFull {
+		f.nextFull = time.Now().Add(max(rereadTime, readPauseFactor*time.Since(began)))
+	}
 }
 
-// read returns the recent files in the folder. It skips what it cannot read.
-func (f *failedFiles) read(ctx context.Context) map[string]failedFile {
+// read returns the files in the folder by their hashes. It skips what it cannot read.
+func (f *failedFiles) read(ctx context.Context, isFull bool) map[string]failedFile {
 	end := f.tree.health.watch(f.tree.path(errorFolder))
 	folder, err := os.Open(f.tree.path(errorFolder))
 	end()
@@ -93,7 +91,7 @@ func (f *failedFiles) read(ctx context.Context) map[string]failedFile {
 	}
 	defer folder.Close()
 
-	recent := map[string]failedFile{}
+	files := map[string]failedFile{}
 	for err == nil && ctx.Err() == nil {
 		var hashes []string
 		end := f.tree.health.watch(folder.Name())
@@ -101,21 +99,28 @@ func (f *failedFiles) read(ctx context.Context) map[string]failedFile {
 		end()
 
 		for _, hash := range hashes {
-			if file, isRecent := f.describe(hash); isRecent {
-				recent[hash] = file
+			file, isFound := f.files[hash]
+			if isFull || !isFound {
+				file, isFound = f.describe(hash)
+			}
+			if isFound {
+				files[hash] = file
 			}
 		}
 	}
-	return recent
+	return files
 }
 
-// describe returns the file in the subfolder with this hash, if it has one that is recent.
-func (f *failedFiles) describe(hash string) (_ failedFile, isRecent bool) {
+// describe returns the file in the subfolder with this hash, if it has one.
+func (f *failedFiles) describe(hash string) (_ failedFile, isFound bool) {
 	info, err := f.tree.lstat(place{folder: errorFolder, hash: hash})
-	if err != nil || !info.IsDir() || time.Since(info.ModTime()) >= failedTime {
+	if err != nil || !info.IsDir() {
 		return failedFile{}, false
 	}
-	if known := f.recent[hash]; known.entered.Equal(info.ModTime()) {
+	if time.Since(info.ModTime()) >= failedTime {
+		return failedFile{}, true
+	}
+	if known := f.files[hash]; known.entered.Equal(info.ModTime()) {
 		return known, true
 	}
 
@@ -136,7 +141,7 @@ func (t *tree) lstat(p place) (fs.FileInfo, error) {
 // report sends the count to the instance. An unchanged count is sent again, because the instance forgets it if the
 // program's stream breaks.
 func (f *failedFiles) report(ctx context.Context) {
-	if len(f.recent) == 0 && !f.isShown {
+	if f.count(nil).Count == 0 && !f.isShown {
 		return
 	}
 
@@ -154,7 +159,7 @@ func (f *failedFiles) report(ctx context.Context) {
 // count sums up the files of this call of Consume, except for those with the given ids.
 func (f *failedFiles) count(except []string) (sum ledger.FailedFiles) {
 	slices.Sort(except)
-	for _, file := range f.recent {
+	for _, file := range f.files {
 		if _, isExcepted := slices.BinarySearch(except, file.id); isExcepted || !file.isOwn {
 			continue
 		}

@@ -113,6 +113,20 @@ func TestFailedFilesAreCountedByTheCallOfTheirPattern(t *testing.T) {
 	})
 }
 
+func TestNewFailedFileIsCountedBeforeTheNextFullReading(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.putFailed("a", time.Now())
+		r.promote()
+		r.pass(pollInterval)
+
+		// The real clock may not have advanced since the first file.
+		r.putFailed("b", time.Now())
+		r.must(os.Chtimes(r.path("error"), time.Now(), time.Now()))
+		r.pass(consumer.CheckInterval)
+		r.wantFailed(2, "b")
+	})
+}
+
 func TestFailedFilesHideNoLoss(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.handle = refuseBad
