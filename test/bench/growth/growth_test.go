@@ -21,7 +21,7 @@ var (
 	beside  = flag.String("beside", "0,1000,10000,100000", "how many others are in flight, in rising order")
 	others  = flag.String("others", addMessages, `what is in flight in TestGrowth: failed "messages" or waiting "runs"`)
 	idle    = flag.Duration("idle", 11*time.Second, "for how long TestGrowth watches the idle master")
-	turns   = flag.Int("turns", 5, "how many takeovers TestTakeover measures")
+	turns   = flag.Int("turns", 3, "how many takeovers TestTakeover measures")
 )
 
 func TestMain(m *testing.M) {
@@ -91,10 +91,12 @@ func TestTakeover(t *testing.T) {
 	c := startCluster(t)
 	size := slices.Max(c.sizes())
 	c.do(order{addMessages, size})
-	time.Sleep(time.Second) // The last messages become due.
 
 	var times []time.Duration
 	for range *turns {
+		// The last messages become due. And just after the start of an instance, a takeover would wait for the lease.
+		time.Sleep(4 * time.Second)
+
 		killed := c.master
 		began := time.Now()
 		killed.KillHard()
