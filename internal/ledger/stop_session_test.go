@@ -55,16 +55,16 @@ func TestEachGracePeriodBeginsWithItsOwnStop(t *testing.T) {
 		wantCall(t, service, beginOrder(1, "order-1", time.Hour), nil)
 
 		job.Drain(time.Now(), 9*time.Second)
-		time.Sleep(5*time.Second - 1)
+		time.Sleep(5*time.Second - time.Nanosecond)
 		wantCall(t, job, beginEffect("print"), nil)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		wantCall(t, job, beginEffect("mail"), ledger.ErrStopping)
 
 		l.Drain(9 * time.Second)
-		time.Sleep(5*time.Second - 1)
+		time.Sleep(5*time.Second - time.Nanosecond)
 		wantCall(t, job, beginEffect("mail"), ledger.ErrStopping)
 		wantCall(t, service, beginEffect("charge"), nil)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		wantCall(t, service, beginEffect("ship"), ledger.ErrStopping)
 	})
 }
