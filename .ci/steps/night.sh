@@ -25,7 +25,7 @@ step_hooksmodel() {
 		-programs="$(day_night 10000 1000000)" -program="$FIRST_SEED"
 	go test -count=1 -timeout=3h ./profiler -run 'TestDeliveriesModel$' \
 		-histories="$(day_night 1000 20000)" -history="$FIRST_SEED"
-	go test -count=1 -timeout=3h ./mirror -run 'TestDeliveriesModel$' \
+	go test -count=1 -timeout=3h ./mirror -run 'Test(Deliveries|Agenda)Model$' \
 		-histories="$(day_night 30 2000)" -history="$FIRST_SEED"
 }
 
