@@ -16,14 +16,26 @@ const (
 	SettingsFile = "bootstrap.properties"
 )
 
+// Root is the folder below which SystemDir is looked for. It is a variable for the tests.
+var Root = "/"
+
+// OfInstance returns the target of an instance. One whose settings come from flags or from a program has no file, but
+// subcommands find it by its socket all the same.
+func OfInstance(cluster, file, socket string) Target {
+	if file == "" {
+		return OfSocket(socket)
+	}
+	return TargetOf(cluster, file)
+}
+
 // TargetOf returns the target of an instance with this cluster name and file of settings. It may look at the disk.
 func TargetOf(cluster, file string) Target {
 	path, err := filepath.Abs(file)
-	if file == "" || err != nil || filepath.Dir(path) == SystemDir {
+	if file == "" || err != nil || path == filepath.Join(SystemDir, SettingsFile) {
 		return Target{}
 	}
 
-	if isInSubfolder(path) || hasOtherFirstCluster(SystemDir, cluster) {
+	if isInSubfolder(path) || hasOtherFirstCluster(cluster) {
 		return Target{Cluster: cluster, File: path}
 	}
 	return Target{}
@@ -31,13 +43,17 @@ func TargetOf(cluster, file string) Target {
 
 // Installed returns the target of the cluster with this name, for a caller that has no settings. It looks at the disk.
 func Installed(cluster string) Target {
+	if cluster == firstCluster() { // A subfolder with its name may hold other files, such as certificates.
+		return Target{}
+	}
+
 	// Only the folder is examined, because the caller may not be allowed to enter it.
 	dir := filepath.Join(SystemDir, cluster)
-	if info, err := os.Stat(dir); err == nil && info.IsDir() {
+	if info, err := os.Stat(filepath.Join(Root, dir)); err == nil && info.IsDir() {
 		return TargetOf(cluster, filepath.Join(dir, SettingsFile))
 	}
 
-	if hasOtherFirstCluster(SystemDir, cluster) {
+	if hasOtherFirstCluster(cluster) {
 		return Target{Cluster: cluster}
 	}
 	return Target{}
@@ -51,7 +67,10 @@ func OfSocket(path string) Target {
 	return Target{}
 }
 
-func isInSubfolder(file string) bool { return filepath.Dir(filepath.Dir(file)) == SystemDir }
+// isInSubfolder reports whether a service of the package's template would read this file.
+func isInSubfolder(file string) bool {
+	return filepath.Dir(filepath.Dir(file)) == SystemDir && filepath.Base(file) == SettingsFile
+}
 
 var clusterLine = regexp.MustCompile(`(?m)^[ \t]*failover\.cluster[ \t=:]+(\S+)`)
 
@@ -63,14 +82,19 @@ func ClusterIn(settings string) string {
 	return ""
 }
 
-// hasOtherFirstCluster reports whether dir has the settings of a cluster with another name. Settings without a key are
+func hasOtherFirstCluster(cluster string) bool {
+	first := firstCluster()
+	return first != "" && first != cluster
+}
+
+// firstCluster returns the name of this machine's first cluster, or "" if it is not known. Settings without a key are
 // only the example of the package.
-func hasOtherFirstCluster(dir, cluster string) bool {
+func firstCluster() string {
+	dir := filepath.Join(Root, SystemDir)
 	if _, err := os.Stat(filepath.Join(dir, "key")); err != nil {
-		return false
+		return ""
 	}
 
 	settings, _, _ := smallfile.Read(filepath.Join(dir, SettingsFile)) // After an error, the name is not known.
-	first := ClusterIn(string(settings))
-	return first != "" && first != cluster
+	return ClusterIn(string(settings))
 }

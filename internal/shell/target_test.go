@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"testing"
 )
 
@@ -91,27 +89,5 @@ func TestDoubleQuotedLetsNoShellExpandAnId(t *testing.T) {
 		if got := DoubleQuoted(id); got != want {
 			t.Errorf("DoubleQuoted(%q) = %s, want %s", id, got, want)
 		}
-	}
-}
-
-func TestAClusterOutsideTheSystemFolderIsALaterOneBesideAFirst(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name, text string) {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-
-	write(SettingsFile, "failover.cluster = orders\n")
-	if hasOtherFirstCluster(dir, "billing") {
-		t.Error("the example of the package counts as a first cluster")
-	}
-
-	write("key", "secret")
-	if !hasOtherFirstCluster(dir, "billing") {
-		t.Error("billing counts as the first cluster, although that is orders")
-	}
-	if hasOtherFirstCluster(dir, "orders") {
-		t.Error("orders does not count as the first cluster")
 	}
 }

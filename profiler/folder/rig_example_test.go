@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -38,7 +39,7 @@ func (m master) Ledger() *ledger.Ledger { return m.ledger }
 // inMemory returns the profiler of a master whose cluster exists only in memory.
 func inMemory() *profiler.Profiler {
 	l := ledger.New(new(memory.Cluster).Promote(false))
-	l.SetCluster("example")
+	l.SetCluster("example", shell.Target{})
 
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{master{l}}})
 	check(err)

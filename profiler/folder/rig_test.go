@@ -17,6 +17,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -96,7 +97,7 @@ func (r *rig) promote() (stop func()) {
 		r.ledger.End()
 	}
 	r.ledger = ledger.New(timedStore{r.cluster.Promote(true)})
-	r.ledger.SetCluster("test")
+	r.ledger.SetCluster("test", shell.Target{})
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
 	r.must(err)
 

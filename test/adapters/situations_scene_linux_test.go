@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
@@ -109,7 +110,7 @@ func (masterPlugin) Observe([]profiler.Event) {}
 
 func (s *scene) promote() {
 	s.ledger = ledger.New(s.cluster.Promote(false))
-	s.ledger.SetCluster("test")
+	s.ledger.SetCluster("test", shell.Target{})
 }
 
 // start runs the adapter on the present master, unless it already runs.
