@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Release 0.10.0 has fixed some sentences in which a cause and its remedy are joined. It stores one in the state
@@ -31,9 +30,4 @@ func causeOfMissingVotes(text string) (cause string, forceHelps bool) {
 func votesHeard(text string) string {
 	heard, _, _ := strings.Cut(text, ",")
 	return heard
-}
-
-// aimForce aims the forced promotion that a sentence of the election advises. The election knows no clusters.
-func (f *Facts) aimForce(text string) string {
-	return strings.ReplaceAll(text, shell.Target{}.Print(shortForce), f.Target.Print(shortForce))
 }

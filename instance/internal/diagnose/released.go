@@ -206,7 +206,7 @@ func (f *Facts) releasedCommitsStall(isCutOff bool) finding.Part {
 }
 
 func (f *Facts) releasedLacksCommitted() finding.Part {
-	return finding.Released("this instance does not take over: %s", f.aimForce(f.View.Commit.Lacking))
+	return finding.Released("this instance does not take over: %s", f.Target.AimForce(f.View.Commit.Lacking))
 }
 
 var releasedCommitsAlone = finding.Released("the master goes on alone, so no slave can take over until it has caught " +
@@ -308,7 +308,7 @@ func (f *Facts) VotesMissing() string {
 		return f.Target.Sprintf("%s; if the missing voters surely run nowhere else, run this on %s: %s",
 			text, f.furthestCandidate(), force)
 	}
-	return f.aimForce(f.View.NoMajority)
+	return f.Target.AimForce(f.View.NoMajority)
 }
 
 // witnessAdvice says what to do about missing votes if this instance is a witness, which cannot be forced.
