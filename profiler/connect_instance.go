@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/report"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 var errNoInstance = errors.New("no instance has started this program; try it with: interlok-ha dev -- PROGRAM, " +
@@ -36,6 +37,12 @@ func findInstance() (remoteInstance, error) {
 		return found, nil
 	}
 	return instanceOfUnit()
+}
+
+// advisedCluster returns the cluster on which the commands in errors act: that of the instance that runs this program.
+func advisedCluster() shell.Target {
+	found, _ := findInstance() // After an error there is no socket, and the commands name no cluster.
+	return shell.OfSocket(found.socket)
 }
 
 // instanceOfUnit returns the instance that the unit's credential names. It does not copy the credential's variables
