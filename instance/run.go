@@ -20,6 +20,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 	"github.com/interlok-ha/interlok-ha/internal/mcast"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/witness"
@@ -193,7 +194,7 @@ func CheckHere(s *config.Settings) (warnings []string) {
 	}
 
 	// Check the interfaces for heartbeats, the address of the API, and the command of the health check.
-	p := protocol.New(protocol.Config{Settings: s})
+	p := protocol.New(protocol.Config{Settings: s, Target: shell.TargetOf(s.Cluster, s.File())})
 	group, port := p.Group()
 
 	names := mcast.Names(s.Network.Interface)

@@ -22,9 +22,7 @@ func TestTheStatusOfASecondClusterNamesItInEachCommand(t *testing.T) {
 	doubts.Add(ledger.Doubt{Key: "o-18"})
 	doubts.Add(ledger.Doubt{Key: "o-19", Overruled: true})
 
-	var sources Findings
-	sources.AddSources([]ledger.Source{{Workflow: "orders", Mode: ledger.Failed}}, exampleTime, second)
-	findings.CheckAimed(t, slices.Concat(all, doubts.Advice(second), sources.Problems))
+	findings.CheckAimed(t, slices.Concat(all, doubts.Advice(second), sourceExamples(second)))
 }
 
 func TestAMessageOfASecondClusterNamesItInEachCommand(t *testing.T) {
