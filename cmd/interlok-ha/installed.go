@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 )
 
@@ -22,4 +23,17 @@ func installedSettings(sets []string) (file string, others []string) {
 		return isCluster
 	})
 	return setup.SettingsOf(machineRoot, cluster), others
+}
+
+// namesClusterWithoutFile reports whether sets only name a cluster that has no installed file, while the first cluster
+// runs. If that does not run under the name in its file, its service may be passing it the other name as a flag.
+func (a *app) namesClusterWithoutFile(sets []string) bool {
+	file, others := installedSettings(sets)
+	first, isSetUp := setup.FirstCluster(machineRoot)
+	if len(sets) == 0 || len(others) > 0 || file != "" || !isSetUp || first == "" {
+		return false
+	}
+
+	running, _ := admin.FindAll(a.clientRoot(), first, "") // After an error, it is not known to run.
+	return len(running) > 0
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -73,5 +74,41 @@ func TestConfigShowNamesTheFileThatItHasNotRead(t *testing.T) {
 	}
 	if strings.Contains(stdout.String(), billing) {
 		t.Errorf("the output has settings of the file:\n%s", &stdout)
+	}
+}
+
+func TestDoctorDoesNotTakeTheFirstClustersFileForAnUnknownCluster(t *testing.T) {
+	installTwoClusters(t)
+	sessions, err := os.MkdirTemp("", "run") // The path of a socket has to be short.
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(sessions) })
+	a := &app{environ: []string{"XDG_RUNTIME_DIR=" + sessions}}
+
+	if a.namesClusterWithoutFile([]string{"failover.cluster=biling"}) {
+		t.Error("the file is refused, although no instance runs under the name in it")
+	}
+
+	dir := filepath.Join(sessions, "interlok-ha", "orders")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	orders, err := net.Listen("unix", filepath.Join(dir, "a.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer orders.Close()
+
+	for sets, want := range map[string]bool{
+		"":                         false,
+		"failover.cluster=orders":  false,
+		"failover.cluster=billing": false,
+		"failover.cluster=biling":  true,
+		"failover.cluster=biling failover.port=2720": false,
+	} {
+		if got := a.namesClusterWithoutFile(strings.Fields(sets)); got != want {
+			t.Errorf("with %q, the file is refused = %v, want %v", sets, got, want)
+		}
 	}
 }
