@@ -17,11 +17,12 @@ func (a *advice) Unwrap() error { return a.printFor(Target{}) }
 
 func (a *advice) printFor(t Target) error { return t.Errorf(a.text.format, a.text.args...) }
 
-// Aim returns an error whose commands act on this target, if err is from [Errorf] or wraps such an error. Otherwise it
-// returns err.
+// Aim returns an error whose commands act on this target, if err is from [Errorf] or wraps such an error. It returns
+// any other error as it is, and also one that is aimed already.
 func (t Target) Aim(err error) error {
 	a, ok := errors.AsType[*advice](err)
-	if !ok || t == (Target{}) {
+	_, isAimed := errors.AsType[aimedError](err)
+	if !ok || isAimed || t == (Target{}) {
 		return err
 	}
 

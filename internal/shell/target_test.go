@@ -82,6 +82,9 @@ func TestAimFindsTheCommandOfAWrappedError(t *testing.T) {
 	if !errors.Is(aimed, fs.ErrNotExist) {
 		t.Error("the aimed error has lost its cause")
 	}
+	if again := billing.Sprintf("%v", aimed); again != aimed.Error() {
+		t.Errorf("error that is aimed twice = %q, want %q", again, aimed)
+	}
 }
 
 func TestDoubleQuotedLetsNoShellExpandAnId(t *testing.T) {
