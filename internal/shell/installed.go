@@ -60,8 +60,9 @@ func Installed(cluster string) Target {
 }
 
 // OfSocket returns the target of the instance with this socket, which lies in a folder with the name of its cluster.
+// The socket of dev has no suffix, and --cluster would miss it.
 func OfSocket(path string) Target {
-	if dir := filepath.Dir(path); filepath.Dir(dir) == "/run/interlok-ha" {
+	if dir := filepath.Dir(path); filepath.Dir(dir) == "/run/interlok-ha" && filepath.Ext(path) == ".sock" {
 		return Installed(filepath.Base(dir))
 	}
 	return Target{}

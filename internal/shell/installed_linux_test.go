@@ -23,7 +23,7 @@ func TestOnlyALaterClusterIsNamed(t *testing.T) {
 		{cluster: "orders", file: "/opt/orders.properties"},
 		{cluster: "orders", file: "/etc/interlok-ha/conf/orders.properties"},
 		{cluster: "orders", socket: "/run/interlok-ha/orders/a.sock"},
-		{cluster: "dev", socket: "/home/ann/shop/.interlok-ha/a.sock"}, // --cluster would miss it.
+		{cluster: "dev", socket: "/run/interlok-ha/dev-524ddee821e0/socket"}, // --cluster would miss it.
 		{cluster: "billing", file: "/etc/interlok-ha/billing/bootstrap.properties", isNamed: true},
 		{cluster: "billing", file: "/etc/interlok-ha/billing.properties", isNamed: true},
 		{cluster: "billing", file: "/opt/billing.properties", isNamed: true},
