@@ -46,6 +46,16 @@ func rpcResponseOf(rec *recorder) (_ rpcResponse, ok bool) {
 	return r, true
 }
 
+// announceTrailers copies the trailers of a call in gRPC into the header with which its response begins. HTTP/1.1 has
+// trailers only after a body in chunks. The handler relies on Flush to get chunks, but its response is held back.
+func (r rpcResponse) announceTrailers(first http.Header) {
+	for name, values := range r.header {
+		if r.protocol == grpcProtocol && strings.HasPrefix(name, http.TrailerPrefix) {
+			first[name] = values
+		}
+	}
+}
+
 // conclude translates the call's status into the error for Deliver. If that ends the call, conclude also puts the
 // status and the reply into exchange.Reply. hasBegun says whether this or an earlier try has begun an effect.
 func (r rpcResponse) conclude(reply delivery.Reply, exchange *delivery.Exchange, hasBegun bool) error {

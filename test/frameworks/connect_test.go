@@ -33,6 +33,7 @@ type plan struct {
 // connectShop is a service with a unary and a streaming method, together with a client of one of them.
 type connectShop struct {
 	t        *testing.T
+	handler  http.Handler
 	url      string
 	http     *http.Client
 	protocol connect.ClientOption
@@ -51,7 +52,9 @@ func newConnectShop(t *testing.T, protocol connect.ClientOption, streams bool) *
 	p, _ := profilertest.New(t)
 	caller := func(*http.Request) string { return "ann" }
 	once := httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: caller})
-	server := httptest.NewUnstartedServer(once(mux))
+	s.handler = once(mux)
+
+	server := httptest.NewUnstartedServer(s.handler)
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	t.Cleanup(server.Close)
@@ -183,6 +186,19 @@ func TestConnectCallThatFailedRunsAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client without TLS speaks HTTP/1.1 by default, where only a response in chunks can have trailers.
+func TestConnectCallInGRPCHasItsTrailersOverHTTP1(t *testing.T) {
+	s := newConnectShop(t, connect.WithGRPC(), true)
+	plain := httptest.NewServer(s.handler)
+	t.Cleanup(plain.Close)
+	s.url, s.http = plain.URL, plain.Client()
+
+	_ = s.wantCode(plan{replies: []string{"half"}, err: failure(connect.CodeUnavailable)}, connect.CodeUnavailable)
+	s.wantReply(succeeds, "receipt")
+	s.wantReply(plan{}, "receipt")
+	s.wantCalls(2)
 }
 
 func TestConnectCallWithoutAReplyIsDone(t *testing.T) {
