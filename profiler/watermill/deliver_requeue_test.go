@@ -129,6 +129,26 @@ func TestOwnHandlerWithTheRequeuersNameKeepsItsDeliveries(t *testing.T) {
 	})
 }
 
+// The handler's first effect is refused, and the inner PoisonQueue then overwrites the message's topic of origin.
+func TestOwnHandlerWithTheRequeuersNameSeesTheMetadataAsItCame(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newExchange(t, nil)
+		inner, _ := middleware.PoisonQueue(e.broker, "poison") // Only an empty topic is an error.
+		e.AddMiddleware(inner)
+
+		ships := e.handle("ship", "orders", 1)
+		e.AddConsumerHandler("requeuer", "poison", e.broker, func(m *message.Message) error {
+			_, err := profiler.Effect(m.Context(), "move back", "", func(context.Context, string) (any, error) {
+				return nil, e.broker.Publish(m.Metadata.Get(middleware.PoisonedTopicKey), m.Copy())
+			})
+			return err
+		})
+
+		e.run("kettle")
+		e.wantCalls("ship", ships, 2)
+	})
+}
+
 func TestOtherReaderOfPoisonSkipsASecondPoisoningAloud(t *testing.T) {
 	advisedID := func(m *message.Message) string {
 		if message.HandlerNameFromCtx(m.Context()) != "refund" {
