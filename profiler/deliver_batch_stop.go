@@ -21,8 +21,8 @@ func (a *attempt) countInOuter(n int) {
 func (a *attempt) addInnerEffects(n int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.innerEffects += n
-	if a.innerEffects == 0 || n == 0 {
+	remaining := a.inner.addEffects(n)
+	if remaining == 0 || n == 0 {
 		a.idle.Broadcast()
 	}
 }
@@ -31,8 +31,7 @@ func (a *attempt) addInnerEffects(n int) {
 // delivery p. ctx is the context of that call.
 func (a *attempt) awaitInnerEffects(ctx context.Context, p subtask) {
 	a.mu.Lock()
-	_, isRefused := a.refusedInner[p]
-	endangersEffects := isRefused && a.innerEffects > 0
+	endangersEffects := a.inner.isRefused(p) && a.inner.hasEffects()
 	a.mu.Unlock()
 
 	if !endangersEffects || !a.handlerCanCancel(ctx) {
@@ -45,7 +44,7 @@ func (a *attempt) awaitInnerEffects(ctx context.Context, p subtask) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for a.innerEffects > 0 && wait.Err() == nil {
+	for a.inner.hasEffects() && wait.Err() == nil {
 		a.idle.Wait()
 	}
 }
@@ -68,8 +67,5 @@ func (a *attempt) endOfInnerWait(ctx context.Context) time.Time {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.innerWaitEnd.IsZero() && left > 0 {
-		a.innerWaitEnd = time.Now().Add(left / 2)
-	}
-	return a.innerWaitEnd
+	return a.inner.limitWait(left)
 }

@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.
@@ -47,8 +44,8 @@ func (a *attempt) tryPart(ctx context.Context, it *item, fn func(ctx context.Con
 	e := &effect{effectName: effectName{it.name, it.id()}, attempt: a, part: &partTry{item: it}}
 
 	a.mu.Lock()
-	rejection := a.results[e.effectName].Error
-	awaitsUndo := a.awaitsUndo()
+	rejection := a.effects.outcome(e.effectName).Error
+	awaitsUndo := a.undos.awaitsCall()
 	hasEnded := a.ended
 	a.mu.Unlock()
 
@@ -99,34 +96,19 @@ func (a *attempt) forgetTry(try *partTry, isDone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, n := range try.inner {
-		delete(a.called, n)
-		delete(a.failed, subtask{name: n.name, id: n.id})
+		a.effects.forgetCall(n)
+		a.failed.forget(subtask{name: n.name, id: n.id})
 	}
-	if !isDone {
-		return
+	if isDone {
+		a.effects.forgetUnder(try.innerPrefix())
 	}
-
-	prefix := try.innerPrefix()
-	maps.DeleteFunc(a.results, func(n effectName, r ledger.Result) bool {
-		belongs := strings.HasPrefix(n.id, prefix)
-		if belongs {
-			a.resultBytes -= len(r.Value) + len(r.Error)
-		}
-		return belongs
-	})
 }
 
 // hasCompletedEffect reports whether an effect inside the item's part has completed.
 func (a *attempt) hasCompletedEffect(it *item) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-
-	for n, r := range a.results {
-		if r.Value != nil && strings.HasPrefix(n.id, it.innerPrefix()) {
-			return true
-		}
-	}
-	return false
+	return a.effects.hasResultUnder(it.innerPrefix())
 }
 
 // roomOf implements partOwner.
@@ -134,16 +116,9 @@ func (a *attempt) roomOf(it *item) (entries, bytes int) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	entries = 1
-	bytes = len(a.results[effectName{it.name, it.id()}].Error)
-	prefix := it.innerPrefix()
-	for n, r := range a.results {
-		if strings.HasPrefix(n.id, prefix) {
-			entries++
-			bytes += len(r.Value) + len(r.Error)
-		}
-	}
-	return entries, bytes
+	entries, bytes = a.effects.sizeUnder(it.innerPrefix())
+	rejection := a.effects.outcome(effectName{it.name, it.id()}).Error
+	return entries + 1, bytes + len(rejection)
 }
 
 // keylessPartKey is the key under which the context of a part of a keyless request has the item's innerPrefix.

@@ -29,6 +29,23 @@ type subtask struct {
 	isMessage bool
 }
 
+// failedSubtasks has the errors of an attempt's subtasks that need a retry. The attempt's mutex guards it.
+type failedSubtasks struct{ errs map[subtask]error }
+
+// note records that a subtask needs a retry because of err.
+func (f *failedSubtasks) note(p subtask, err error) {
+	if f.errs == nil {
+		f.errs = map[subtask]error{}
+	}
+	f.errs[p] = err
+}
+
+func (f *failedSubtasks) forget(p subtask) { delete(f.errs, p) }
+
+func (f *failedSubtasks) isEmpty() bool { return len(f.errs) == 0 }
+
+func (f *failedSubtasks) list() []error { return slices.Collect(maps.Values(f.errs)) }
+
 // noteSubtask records whether an effect or an inner call of Deliver needs a retry. The call was made with ctx, and has
 // returned err. It needs a retry if err is an ordinary error, unless the handler itself has cancelled ctx. A handler
 // that cancels its other work after a permanent error does so in each delivery, so a retry would not help.
@@ -37,13 +54,10 @@ func (a *attempt) noteSubtask(ctx context.Context, p subtask, err error) {
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch {
-	case !needsTry:
-		delete(a.failed, p)
-	case a.failed == nil:
-		a.failed = map[subtask]error{p: err}
-	default:
-		a.failed[p] = err
+	if needsTry {
+		a.failed.note(p, err)
+	} else {
+		a.failed.forget(p)
 	}
 }
 
@@ -60,7 +74,7 @@ func (a *attempt) unlessSubtaskFailed(err error) error {
 	}
 
 	a.mu.Lock()
-	failed := slices.Collect(maps.Values(a.failed))
+	failed := a.failed.list()
 	a.mu.Unlock()
 
 	for _, other := range failed {

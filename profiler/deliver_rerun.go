@@ -34,8 +34,9 @@ func (a *attempt) noteRerun(name string) {
 
 // checkRepetition returns an error if the earlier calls of this delivery forbid the effect. The caller holds a.mu.
 func (a *attempt) checkRepetition(e *effect) error {
-	isTaken, wasCalled := a.called[e.effectName]
-	_, hasOutcome := a.results[e.effectName]
+	isTaken := a.effects.isTaken(e.effectName)
+	wasCalled := a.effects.wasCalled(e.effectName)
+	hasOutcome := a.effects.hasOutcome(e.effectName)
 	mayReplay := a.mayRerun() && hasOutcome && !e.nested
 
 	switch {

@@ -1,0 +1,148 @@
+package profiler
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// effectName identifies an effect within its message.
+type effectName struct{ name, id string }
+
+// effectTable has the calls of Effect in one attempt, and the outcomes of the effects that must not run again. Undos
+// and calls of Each count as effects here. The attempt's mutex guards it.
+type effectTable struct {
+	// results has the outcomes that the handler may read, from this delivery or from an earlier one.
+	results map[effectName]ledger.Result
+	// resultBytes is the size of all results of the message, including those that the table does not keep.
+	resultBytes int
+
+	// called has an entry for each effect that the handler has called. It is true while the effect is being called, and
+	// after it has succeeded.
+	called map[effectName]bool
+	// running counts the calls that have not returned.
+	running int
+	// permitted counts those of the running calls that the ledger has permitted.
+	permitted int
+}
+
+// enter registers that a call begins.
+func (t *effectTable) enter(n effectName) {
+	if t.called == nil {
+		t.called = map[effectName]bool{}
+	}
+	t.called[n] = true
+	t.running++
+}
+
+// leave registers that a call returns. Unless it has succeeded, the handler may call the effect again.
+func (t *effectTable) leave(n effectName, succeeded bool) {
+	t.called[n] = succeeded
+	t.running--
+}
+
+// forgetCall lets the handler call an effect as if for the first time.
+func (t *effectTable) forgetCall(n effectName) { delete(t.called, n) }
+
+// isTaken reports whether an effect is being called, or a call of it has succeeded.
+func (t *effectTable) isTaken(n effectName) bool { return t.called[n] }
+
+// wasCalled reports whether the handler has called an effect, with whatever result.
+func (t *effectTable) wasCalled(n effectName) bool {
+	_, ok := t.called[n]
+	return ok
+}
+
+// inProgress returns how many calls have not returned.
+func (t *effectTable) inProgress() int { return t.running }
+
+// addPermitted changes the count of the effects whose functions are running.
+func (t *effectTable) addPermitted(n int) { t.permitted += n }
+
+// hasPermitted reports whether the function of an effect is running.
+func (t *effectTable) hasPermitted() bool { return t.permitted > 0 }
+
+// outcome returns the outcome of an effect that must not run again, or the zero value.
+func (t *effectTable) outcome(n effectName) ledger.Result { return t.results[n] }
+
+// hasOutcome reports whether the table has the outcome of an effect.
+func (t *effectTable) hasOutcome(n effectName) bool {
+	_, ok := t.results[n]
+	return ok
+}
+
+// remember keeps the outcome of an effect that must not run again.
+func (t *effectTable) remember(r ledger.Result) {
+	if t.results == nil {
+		t.results = map[effectName]ledger.Result{}
+	}
+	t.results[effectName{r.Name, r.ID}] = r
+	if entry := (ledger.Effect{Name: r.Name, ID: r.ID}); !entry.IsCheckpoint() {
+		t.resultBytes += len(r.Value) + len(r.Error)
+	}
+}
+
+// add counts a new outcome towards the size of the message's results, and remembers it if it may be read again. It
+// returns an error if the results would exceed ledger.MaxResults.
+func (t *effectTable) add(r ledger.Result, mayBeRead bool) error {
+	if size := t.resultBytes + len(r.Value) + len(r.Error); size > ledger.MaxResults {
+		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d",
+			size, ledger.MaxResults)
+	}
+
+	if mayBeRead {
+		t.remember(r)
+	} else {
+		t.resultBytes += len(r.Value)
+	}
+	return nil
+}
+
+// exempt takes a remembered result out of the size of the message's results.
+func (t *effectTable) exempt(n effectName) { t.resultBytes -= len(t.results[n].Value) }
+
+// unread returns the name of an effect with a stored result that the handler has not read, or "". Nested effects do not
+// count, because they are skipped together with the effect around them.
+func (t *effectTable) unread() (name string) {
+	for n, r := range t.results {
+		if r.Value != nil && !r.Nested && !t.called[n] {
+			name = max(name, n.name)
+		}
+	}
+	return name
+}
+
+// hasResultUnder reports whether an effect whose id begins with prefix has completed. The ids of the effects inside one
+// part of Each have a common prefix.
+func (t *effectTable) hasResultUnder(prefix string) bool {
+	for n, r := range t.results {
+		if r.Value != nil && strings.HasPrefix(n.id, prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// sizeUnder returns the number and the size of the outcomes whose ids begin with prefix.
+func (t *effectTable) sizeUnder(prefix string) (entries, bytes int) {
+	for n, r := range t.results {
+		if strings.HasPrefix(n.id, prefix) {
+			entries++
+			bytes += len(r.Value) + len(r.Error)
+		}
+	}
+	return entries, bytes
+}
+
+// forgetUnder removes the outcomes whose ids begin with prefix.
+func (t *effectTable) forgetUnder(prefix string) {
+	maps.DeleteFunc(t.results, func(n effectName, r ledger.Result) bool {
+		belongs := strings.HasPrefix(n.id, prefix)
+		if belongs {
+			t.resultBytes -= len(r.Value) + len(r.Error)
+		}
+		return belongs
+	})
+}
