@@ -382,7 +382,7 @@ func (f *flight) finish(how profiler.Phase) {
 	f.settleParcels(how == profiler.Completed && !slices.ContainsFunc(f.steps, f.keepsDoubt))
 	f.dropAttemptSteps(f.number, how)
 
-	// An inherited message that fails here counts as dropped unless its source delivers it again; see dropped.go.
+	// An inherited message that fails here counts as dropped unless its source delivers it again; see report_stranded.go.
 	mayBeDropped := f.dropped || f.inherited
 	f.dropped = mayBeDropped && !f.Repeats && how != profiler.Completed
 
