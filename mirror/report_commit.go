@@ -11,9 +11,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// renewalPoll is how often a master whose commit has failed checks its lease.
-const renewalPoll = 5 * time.Millisecond
-
 var errDeposed = fmt.Errorf("commit the end of the message: %w", cache.ErrNotMaster)
 
 // Commit waits until the last write is committed, before the service answers a message's source. A commit can fail for

@@ -77,7 +77,7 @@ var guards = []mutant{
 		"three volatile: switchover; kill-all", "one",
 	},
 	{
-		"a fence does not wait for the slaves", "mirror/mirror.go",
+		"a fence does not wait for the slaves", "mirror/report_fence.go",
 		"err := held(ctx, at)", "_, err := held, error(nil)",
 		"no-quorum async busy: power-cut; kill-instance", "kept",
 	},
