@@ -5,13 +5,6 @@ import "slices"
 // maxDoneBy limits how many workflows are stored in Message.DoneBy. The oldest are dropped first.
 const maxDoneBy = 32
 
-// completedBy reports whether the workflow has completed the message. A message that is done and names no workflow, as
-// Mirror.Settle can leave it, counts for every workflow.
-func (m *Message) completedBy(workflow string) bool {
-	settled := m.State == Done && m.Workflow == ""
-	return settled || slices.Contains(m.doneBy(), truncateName(workflow))
-}
-
 // doneBy returns all workflows that have completed the message.
 func (m *Message) doneBy() []string {
 	if m.State == Done && m.Workflow != "" {

@@ -1,6 +1,10 @@
 package mirror
 
-import "github.com/interlok-ha/interlok-ha/internal/ledger"
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
 
 // Completed reports whether the named workflow has completed the message with this id. A workflow made with
 // profiler.Once calls it. Like [Mirror.Seen], it returns false once the message has been evicted.
@@ -19,4 +23,11 @@ func (m *Mirror) completionRecord(workflow, id string) Message {
 		}
 	}
 	return msg
+}
+
+// completedBy reports whether the workflow has completed the message. A message that is done and names no workflow, as
+// Mirror.Settle can leave it, counts for every workflow.
+func (m *Message) completedBy(workflow string) bool {
+	settled := m.State == Done && m.Workflow == ""
+	return settled || slices.Contains(m.doneBy(), truncateName(workflow))
 }

@@ -533,5 +533,16 @@ func errorText(e *profiler.Event) string {
 	return text[:min(len(text), MaxError)]
 }
 
+// copySourceAndRepeats copies from an earlier version of the message what is known about its source and its
+// repetitions.
+func (m *Message) copySourceAndRepeats(old *Message) {
+	m.Stamp = old.Stamp
+	m.Repeats = old.Repeats
+	m.Redone = old.Redone
+	m.Repeated = old.Repeated
+	m.Parcels = old.Parcels
+	m.dropped = old.dropped
+}
+
 // truncateName cuts a name to MaxName bytes.
 func truncateName(name string) string { return name[:min(len(name), MaxName)] }

@@ -47,9 +47,9 @@
 //
 // The files are:
 //   - deliver*.go: Deliver, Effect, Undo, Each and Resume
-//   - report_*.go: the hooks that only report
+//   - report_*.go: the hooks that only report, which are frozen
 //   - plugin_*.go: events, and the plugins that receive them
-//   - profiler.go, connect*.go, step.go, scope.go, lease.go: what both kinds of hooks use
+//   - profiler.go, connect*.go, step.go, scope.go, lease.go, duplicate.go, error_text.go: what all hooks use
 //   - example_*_test.go, examples_test.go, small_test.go: examples, and tests of several parts
 //
 // [examples/parts]: https://github.com/interlok-ha/interlok-ha/tree/main/examples/parts

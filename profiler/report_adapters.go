@@ -7,14 +7,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// storeOf returns the plugin's store of messages, or nil if it has none.
-func storeOf(pl Plugin) delivery.Store {
-	if h, ok := pl.(interface{ Deliveries() delivery.Store }); ok {
-		return h.Deliveries()
-	}
-	return nil
-}
-
 // claimDelivery returns what an adapter, such as httphook.Handler, has declared in ctx about the message that s is
 // about to begin, or nil. Such an adapter may hold back its response until the end of the message is committed. If a
 // plugin stores messages in this process, claimDelivery also gives the adapter the function with which it waits for

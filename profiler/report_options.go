@@ -16,15 +16,6 @@ func Fence() StepOption { return func(s *Step) { s.fenced = true } }
 // A new program uses [Effect] instead, which needs no such option.
 func Alone() StepOption { return func(s *Step) { s.alone = true } }
 
-// Stored marks a step whose caller stores the state of its message, as the engine of package flow does. The plugin
-// failover ignores its events.
-func Stored() StepOption { return func(s *Step) { s.stored = true } }
-
-// Nest makes a step a parent: steps that begin with the context from its Begin or Do report it as
-// Event.Parent. With several levels, the innermost step is the parent. Workflows and steps made with [Fence]
-// do not need this option. Nest costs one allocation each time the step runs.
-func Nest() StepOption { return func(s *Step) { s.nest = true } }
-
 // warnOfOnce logs that Once is ignored, once for each name. A program may create its steps anew for each message.
 func (p *Profiler) warnOfOnce(s *Step) {
 	if _, warned := p.warnedOfOnce.LoadOrStore(s.name, nil); warned {
@@ -42,6 +33,3 @@ func (s *Step) Alone() bool { return s != nil && s.alone }
 
 // Once reports whether the step was made with [Once].
 func (s *Step) Once() bool { return s != nil && s.once }
-
-// Stored reports whether the step was made with [Stored].
-func (s *Step) Stored() bool { return s != nil && s.stored }
