@@ -21,7 +21,8 @@ func (e *effect) draftSizes() (sizes []delivery.DraftSize) {
 	return sizes
 }
 
-// reportNestedWrites reports the files that have grown while the effect ran.
+// reportNestedWrites reports the files that have grown while the effect ran. A goroutine that writes in the
+// background cannot be told from the effect, because the file's bufio.Writer does not show who calls it.
 func (e *effect) reportNestedWrites(before []delivery.DraftSize) {
 	a := e.attempt
 	for _, size := range before {
@@ -30,8 +31,8 @@ func (e *effect) reportNestedWrites(before []delivery.DraftSize) {
 			continue
 		}
 
-		slog.Warn("profiler: a file was written from inside a nested effect, and lacks that content if it has to be "+
-			"written again; write it directly in the function of its own folder.Produce",
+		slog.Warn("profiler: a file has grown during a nested effect; unless another goroutine wrote that content, a "+
+			"second try would lack it, so write it directly in the function of the file's own folder.Produce",
 			"workflow", a.workflow.name, "id", a.id, "effect", e.name, "path", path)
 		a.reportMistake(ledger.NestedWrite, e.name, path)
 	}

@@ -126,7 +126,7 @@ func TestWriteFromANestedProduceIsReportedAtTheFirstRun(t *testing.T) {
 			r.wantNestedWrite("rejects:write")
 		})
 
-		if got := strings.Count(logged, "written from inside a nested effect"); got != 1 {
+		if got := strings.Count(logged, "has grown during a nested effect"); got != 1 {
 			t.Errorf("%d bytes cause %d warnings, want 1:\n%s", size, got, logged)
 		}
 	}

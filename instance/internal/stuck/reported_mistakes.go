@@ -45,9 +45,11 @@ func lateEffect(m ledger.Mistake) *finding.Draft {
 
 func nestedWrite(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" writes from a nested effect",
-		"The workflow %.64q can publish an incomplete file.", m.Workflow).
-		Explain("The effect %.64q of the message %.200q wrote to %q at %s.", m.Effect, m.ID, m.Path, timestamp(m.At)).
-		Explain("If that file has to be written again, the effect is skipped, and the file lacks its content.").
+		"The workflow %.64q may publish an incomplete file.", m.Workflow).
+		Explain("While the effect %.64q of the message %.200q ran at %s, the program wrote to %q.",
+			m.Effect, m.ID, timestamp(m.At), m.Path).
+		Explain("If that file has to be written again, the effect is skipped, and the file lacks what it wrote.").
+		Explain("Nothing is wrong if only another goroutine wrote, such as one that copies a command's output.").
 		Remedy("Write each file directly in the function of its own folder.Produce. " +
 			"For two files in one pass, loop in the outer call.").
 		Remedy("Check the files that were being written during a failure or a takeover. The service's log names them.")
