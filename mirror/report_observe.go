@@ -97,8 +97,8 @@ func (m *Mirror) write(f *flight) (at cache.Pos, err error) {
 		at, err = m.named.Write(context.Background(), f.ID, m.buf, f.State == InFlight)
 	}
 
-	if msg.isDropped() {
-		m.dropped.add(f.ID)
+	if msg.isStranded() {
+		m.stranded.add(f.ID)
 	}
 	if err != nil || f.hasEnded {
 		delete(m.tracker.flights, f.ID)

@@ -203,7 +203,7 @@ func TestParcelsAndDoubtFollowTheFieldsOf040(t *testing.T) {
 	m := Message{ID: "m", State: Failed, Instance: "a", Repeated: []string{"ship"}}
 	old, err := m.MarshalBinary()
 	must(t, err)
-	m.dropped, m.Parcels, m.PartOf, m.doubtOf = true, []string{"p"}, "o", "w"
+	m.stranded, m.Parcels, m.PartOf, m.doubtOf = true, []string{"p"}, "o", "w"
 	b, err := m.MarshalBinary()
 	if want := string(old) + "\x04\x04\x00\x06\x01\x01p\x08\x01o\x09\x01w"; err != nil || string(b) != want {
 		t.Fatalf("got %q, %v, want %q", b, err, want)

@@ -382,9 +382,9 @@ func (f *flight) finish(how profiler.Phase) {
 	f.settleParcels(how == profiler.Completed && !slices.ContainsFunc(f.steps, f.keepsDoubt))
 	f.dropAttemptSteps(f.number, how)
 
-	// An inherited message that fails here counts as dropped unless its source delivers it again; see report_stranded.go.
-	mayBeDropped := f.dropped || f.inherited
-	f.dropped = mayBeDropped && !f.Repeats && how != profiler.Completed
+	// An inherited message that fails here is stranded unless its source delivers it again; see report_stranded.go.
+	mayBeStranded := f.stranded || f.inherited
+	f.stranded = mayBeStranded && !f.Repeats && how != profiler.Completed
 
 	f.FailedStep = f.findFailedStep()
 	f.State = Failed
@@ -541,7 +541,7 @@ func (m *Message) copySourceAndRepeats(old *Message) {
 	m.Redone = old.Redone
 	m.Repeated = old.Repeated
 	m.Parcels = old.Parcels
-	m.dropped = old.dropped
+	m.stranded = old.stranded
 }
 
 // truncateName cuts a name to MaxName bytes.

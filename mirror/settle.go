@@ -47,7 +47,7 @@ func (m *Mirror) settle(id string, s State) error {
 	}
 
 	m.endParcels(id, msg.Parcels, parcelAbandoned)
-	msg.dropped = false
+	msg.stranded = false
 	_, err := m.put(&msg)
 	if err != nil {
 		return fmt.Errorf("mirror: cannot mark message %.64q as finished: %w", id, err)
