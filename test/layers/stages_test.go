@@ -38,3 +38,32 @@ func TestOnlyCodecsKnowTheStoredFormOfAStage(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestOpenHasOneWriter(t *testing.T) {
+	allowed := []string{
+		"internal/ledger/attempt_open.go",
+		// These two decode a stored record.
+		"internal/ledger/journal_bytes.go", "mirror/record.go",
+		// The field Open of a checkpoint is another one.
+		"internal/ledger/checkpoint.go",
+	}
+	assignment := regexp.MustCompile(`\.Open(, [\w.]+)* = `)
+
+	root := os.DirFS("../..")
+	for _, pattern := range []string{"internal/ledger/*.go", "internal/ledger/*/*.go", "mirror/*.go"} {
+		paths, _ := fs.Glob(root, pattern) // the patterns are valid
+		for _, path := range paths {
+			if strings.HasSuffix(path, "_test.go") || slices.Contains(allowed, path) {
+				continue
+			}
+
+			text, err := fs.ReadFile(root, path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if assignment.Match(text) {
+				t.Errorf("%s assigns Open, want markAttempt", path)
+			}
+		}
+	}
+}
