@@ -46,6 +46,16 @@ func TestDrainOfASessionLeavesTheOthersWorking(t *testing.T) {
 	wantCall(t, service, beginOrder(2, "order-2", 0), nil)
 }
 
+func TestDrainOfASessionEndsWithItsTerm(t *testing.T) {
+	l := ledger.New(new(memory.Cluster).Promote(false))
+	s := l.NewSession()
+	s.Drain(time.Now(), time.Hour)
+	wantCall(t, s, beginOrder(1, "order-1", 0), ledger.ErrStopping)
+
+	l.Open()
+	wantCall(t, s, beginOrder(1, "order-1", 0), nil)
+}
+
 func TestEachGracePeriodBeginsWithItsOwnStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := ledger.New(new(memory.Cluster).Promote(false))

@@ -178,3 +178,19 @@ func TestServiceWorksUntilTheTimeoutOfAJobThatNeverEnds(t *testing.T) {
 	s.awaitWork(s.m, "stopped")
 	s.wantBackupCutOff(true)
 }
+
+// The job delivers from a scope outside its unit, as it would from a container, or after `su -`.
+func TestJobThatDeliversFromOutsideItsUnitIsRefused(t *testing.T) {
+	if !lab.Full() {
+		t.Skip("needs -full")
+	}
+	s := newShopWithBackup(t, "1h")
+	s.m.Write("/usr/local/bin/invoices", buildProgram(t, deliversUntilRefused))
+	s.m.Write(unitFolder+"backup.service", "[Service]\nType=oneshot\n"+
+		"ExecStart=/bin/sh -c 'systemd-run --scope --slice=system invoices; touch /run/refused; sleep 1000'\n")
+	s.m.Do("sh", "-ec", "chmod 755 /usr/local/bin/invoices; systemctl daemon-reload")
+
+	s.stopDuringBackup("(until test -e /run/sent; do sleep 0.1; done; interlok-ha drain --force)")
+	s.until(s.m, "test -e /run/refused")
+	s.awaitWorking(5)
+}
