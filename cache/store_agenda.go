@@ -14,6 +14,8 @@ import (
 type agendas struct {
 	format     agenda.Format
 	byWorkflow map[string]*workflowAgenda
+	// spareNodes is shared by all trees, because an agenda is never dropped, and so must be small while it is empty.
+	spareNodes *btree.FreeListG[agendaItem]
 }
 
 // workflowAgenda has the messages of one workflow that are due, or will be.
@@ -61,13 +63,15 @@ func (i agendaItem) precedes(other agendaItem) bool {
 // open returns the agenda of a workflow. A new one follows all changes from now on, but is not complete.
 func (all *agendas) open(workflow string, format agenda.Format) *workflowAgenda {
 	if all.byWorkflow == nil {
-		*all = agendas{format: format, byWorkflow: map[string]*workflowAgenda{}}
+		all.format = format
+		all.byWorkflow = map[string]*workflowAgenda{}
+		all.spareNodes = btree.NewFreeListG[agendaItem](btree.DefaultFreeListSize)
 	}
 
 	if all.byWorkflow[workflow] == nil {
 		all.byWorkflow[workflow] = &workflowAgenda{
-			waiting: btree.NewG(agendaDegree, agendaItem.isDueBefore),
-			due:     btree.NewG(agendaDegree, agendaItem.precedes),
+			waiting: btree.NewWithFreeListG(agendaDegree, agendaItem.isDueBefore, all.spareNodes),
+			due:     btree.NewWithFreeListG(agendaDegree, agendaItem.precedes, all.spareNodes),
 		}
 	}
 	return all.byWorkflow[workflow]
@@ -119,6 +123,11 @@ func (all *agendas) remove(e *entry) {
 	if item, ok := all.itemOf(e); ok {
 		a.waiting.Delete(item)
 		a.due.Delete(item)
+	}
+
+	if a.waiting.Len()+a.due.Len() == 0 { // An empty tree would keep its root.
+		a.waiting.Clear(true)
+		a.due.Clear(true)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
-	"runtime"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -151,26 +150,47 @@ func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 
 func TestAgendaTakesAtMost100BytesForEachMessage(t *testing.T) {
 	withMaster(t, func(t *testing.T, n *tinyNode) {
-		heap := func() int {
-			var stats runtime.MemStats
-			runtime.GC()
-			runtime.GC() // The second collection empties the pools.
-			runtime.ReadMemStats(&stats)
-			return int(stats.HeapAlloc)
-		}
-
 		const count = 10_000
 		for i := range count {
 			n.interrupt("orders", fmt.Sprint(i))
 		}
 		time.Sleep(time.Minute)
 
-		before := heap()
+		before := liveHeap()
 		n.due("orders")
-		perMessage := (heap() - before) / count
-		t.Logf("the agenda takes %d bytes for each message", perMessage)
+		perMessage := (liveHeap() - before) / count
+		t.Logf("the agenda takes %.0f bytes for each message", perMessage)
 		if perMessage > 100 {
 			t.Error("want at most 100")
+		}
+	})
+}
+
+// A program may have a workflow for each of its customers, who come and go.
+func TestAgendaOfAFormerWorkflowTakesLittleMemory(t *testing.T) {
+	withMaster(t, func(t *testing.T, n *tinyNode) {
+		const workflows, messages = 100, 100
+		comeAndGo := func(workflow string) {
+			n.failMany(workflow, messages)
+			time.Sleep(time.Second)
+			for _, due := range n.due(workflow) {
+				succeeds(t, n.mirror.named.Remove(t.Context(), due.ID))
+			}
+		}
+
+		// The first half fills the cache's log.
+		var before float64
+		for i := range 2 * workflows {
+			if i == workflows {
+				before = liveHeap()
+			}
+			comeAndGo(fmt.Sprint("customer-", i))
+		}
+
+		perWorkflow := (liveHeap() - before) / workflows
+		t.Logf("a workflow leaves %.0f bytes behind", perWorkflow)
+		if perWorkflow > 1500 {
+			t.Error("want at most 1,500")
 		}
 	})
 }
