@@ -154,7 +154,7 @@ func TestCompletedInnerDeliveryIsProgressButNoChange(t *testing.T) {
 		known, _ := m.classify(&f.entry, &f.Message)
 		known.Age = 2 * time.Hour
 		for quiet, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
-			if got := stuck.Classify(known, time.Now().Add(quiet)).Troubles; len(got) != want {
+			if got := stuck.Classify(&known, time.Now().Add(quiet)).Troubles; len(got) != want {
 				t.Errorf("%v after the last row the troubles are %v, want %d", quiet, got, want)
 			}
 		}

@@ -14,12 +14,12 @@ import (
 
 // classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
 // of a workflow both results are empty, because its state says whether it needs an operator.
-func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck.Verdict) {
+func (a *API) classify(e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.Verdict) {
 	if m.Flow() {
-		return nil, stuck.Verdict{}
+		return stuck.Message{}, stuck.Verdict{}
 	}
 
-	known := &stuck.Message{Record: m.Record(), InFlight: e.InFlight}
+	known := stuck.Message{Record: m.Record(), InFlight: e.InFlight}
 	known.Age = e.Age + a.clockOffset
 	known.Diverged = e.Orphan != nil
 
@@ -46,7 +46,8 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (*stuck.Message, stuck
 	if e.InFlight && !known.Runs && !known.Delivered {
 		known.InDoubt = a.isInDoubt(e)
 	}
-	return known, stuck.Classify(known, a.now())
+	verdict := stuck.Classify(&known, a.now())
+	return known, verdict
 }
 
 func (a *API) now() time.Time { return time.Now().Add(a.clockOffset) }
