@@ -128,8 +128,7 @@ func (c *cluster) do(o order) {
 	c.receive()
 }
 
-// cost returns the processor time of all processes for one unit of a work, and the median time of a unit. The
-// former is that of the median stretch, so that it does not depend on whether a periodic check happens to run.
+// cost returns the processor time of all processes for one unit of a work, and the median time of a unit.
 func (c *cluster) cost(w work) (cpu, took time.Duration) {
 	pids := c.Descendants()
 	for _, instance := range c.Others(nil) {
@@ -145,15 +144,9 @@ func (c *cluster) cost(w work) (cpu, took time.Duration) {
 	c.must(c.orders.Encode(order{Name: w.name}))
 	c.receive()
 	before := used()
-
-	var perUnit []time.Duration
-	for range stretches {
-		took = c.receive().Median
-		after := used()
-		perUnit = append(perUnit, (after-before)/time.Duration(w.units/stretches))
-		before = after
-	}
+	took = c.receive().Median
+	cpu = (used() - before) / time.Duration(w.units)
 
 	c.receive()
-	return median(perUnit), took
+	return cpu, took
 }

@@ -54,6 +54,28 @@ func (c *cluster) wantInFlight(count int) {
 
 func ms(d time.Duration) float64 { return d.Seconds() * 1e3 }
 
+// rounds is how often each work is measured beside one number of others.
+const rounds = 5
+
+// column returns the median costs of each work. A periodic check can last longer than a whole work, and has a row of
+// its own. So the works take turns, and one check meets only one round of each.
+func (c *cluster) column() (cells []string) {
+	cpu := make([][]time.Duration, len(works))
+	took := make([][]time.Duration, len(works))
+	for range rounds {
+		for i, w := range works {
+			used, passed := c.cost(w)
+			cpu[i] = append(cpu[i], used)
+			took[i] = append(took[i], passed)
+		}
+	}
+
+	for i := range works {
+		cells = append(cells, fmt.Sprintf("%.2f, %.2f", ms(median(cpu[i])), ms(median(took[i]))))
+	}
+	return cells
+}
+
 // TestGrowth has no goals of speed. The plain tests guard against growth by counting records and allocations.
 func TestGrowth(t *testing.T) {
 	c := startCluster(t)
@@ -72,9 +94,8 @@ func TestGrowth(t *testing.T) {
 		time.Sleep(*idle)
 		idleRow += fmt.Sprintf(" | %.1f %%", 100*ms(lab.CPU(c.master.PID)-before)/ms(*idle))
 
-		for i, w := range works {
-			cpu, took := c.cost(w)
-			rows[i] += fmt.Sprintf(" | %.2f, %.2f", ms(cpu), ms(took))
+		for i, cell := range c.column() {
+			rows[i] += " | " + cell
 		}
 		c.wantInFlight(size)
 	}

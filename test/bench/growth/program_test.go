@@ -36,10 +36,7 @@ type order struct {
 	Count int
 }
 
-// stretches is into how many equal parts the units of a work are divided.
-const stretches = 5
-
-// reply ends an order. A work also sends one before its first stretch, and one after each.
+// reply ends an order. A work also sends one before its first measured unit, and one after its last.
 type reply struct {
 	// Median is the median time of the units so far.
 	Median time.Duration
@@ -135,7 +132,7 @@ func (p *program) measure(ctx context.Context, w work) error {
 		}
 		last = time.Now()
 
-		if len(times)%(w.units/stretches) == 0 {
+		if len(times) == 0 || len(times) == w.units {
 			_ = p.replies.Encode(reply{Median: median(times)}) // The last reply gets the error too.
 		}
 		if len(times) == w.units {

@@ -25,19 +25,19 @@ import (
 // work is a row of the table.
 type work struct {
 	name string
-	// units is how many of them are measured.
+	// units is how many of them are measured in one round.
 	units int
 	// run does count units, one at a time, and calls done in each. ctx ends in the last call.
 	run func(ctx context.Context, p *program, count int, done func()) error
 }
 
 var works = []work{
-	{"a delivery", 500, deliver},
-	{"a file", 300, consumeFiles},
-	{"a step of a run", 500, runSteps},
-	{"a record of Kafka", 500, consumeKafka},
-	{"a message of NATS", 500, consumeNATS},
-	{"a request of the status", 300, requestStatus},
+	{"a delivery", 200, deliver},
+	{"a file", 100, consumeFiles},
+	{"a step of a run", 200, runSteps},
+	{"a record of Kafka", 200, consumeKafka},
+	{"a message of NATS", 200, consumeNATS},
+	{"a request of the status", 100, requestStatus},
 }
 
 func deliver(ctx context.Context, p *program, count int, done func()) error {
