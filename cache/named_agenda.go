@@ -92,7 +92,8 @@ func (r agendaReader) readPage(t *table, a *workflowAgenda, page *duePage) {
 	now := c.now()
 	a.due.AscendGreaterOrEqual(from, func(item agendaItem) bool {
 		if len(page.messages) == entriesPerLock || len(page.values) >= walkBatchBytes {
-			page.next, page.hasNext = item, true
+			page.next = item
+			page.hasNext = true
 			return false
 		}
 

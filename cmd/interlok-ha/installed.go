@@ -30,7 +30,9 @@ func installedSettings(sets []string) (file string, others []string) {
 func (a *app) namesClusterWithoutFile(sets []string) bool {
 	file, others := installedSettings(sets)
 	first, isSetUp := setup.FirstCluster(machineRoot)
-	if len(sets) == 0 || len(others) > 0 || file != "" || !isSetUp || first == "" {
+	namesOnlyCluster := len(sets) > 0 && len(others) == 0
+	hasFirstCluster := isSetUp && first != ""
+	if !namesOnlyCluster || file != "" || !hasFirstCluster {
 		return false
 	}
 

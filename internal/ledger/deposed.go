@@ -86,7 +86,8 @@ func (w *deposedWork) mayHaveBegun(n effectName) bool {
 		rest, isInside := strings.CutPrefix(n.id, name+"#")
 		digits, _, _ := strings.Cut(rest, "/")
 		number, err := strconv.ParseUint(digits, 10, 63)
-		if (isInside || n.name == name) && err == nil && number <= last {
+		belongsToEach := isInside || n.name == name
+		if belongsToEach && err == nil && number <= last {
 			return true
 		}
 	}

@@ -36,7 +36,8 @@ func (t Target) Print(c Command) string {
 
 // NamesCluster reports whether [Target.Print] may have added this word to aim a subcommand.
 func NamesCluster(word string) bool {
-	return word == "--cluster" || word == "--dir" || word == "--instance" || isInSubfolder(word)
+	isFlag := word == "--cluster" || word == "--dir" || word == "--instance"
+	return isFlag || isInSubfolder(word)
 }
 
 // Plain returns the text of a command that is the same for all clusters, such as one about a unit of the user.

@@ -91,7 +91,8 @@ func (d *deliverySpans) begin(name spanName, step *profiler.Step) {
 	d.take(name)
 	_, span := step.Begin(d.ctx, "")
 	if d.first == (profiler.Span{}) {
-		d.first, d.firstName = span, name
+		d.first = span
+		d.firstName = name
 		return
 	}
 
@@ -104,7 +105,8 @@ func (d *deliverySpans) begin(name spanName, step *profiler.Step) {
 // take removes the open span with this name, and returns it. If there is none, it returns a span that does nothing.
 func (d *deliverySpans) take(name spanName) (span profiler.Span) {
 	if d.first != (profiler.Span{}) && d.firstName == name {
-		span, d.first = d.first, profiler.Span{}
+		span = d.first
+		d.first = profiler.Span{}
 	} else if len(d.further) > 0 {
 		span = d.further[name]
 		delete(d.further, name)

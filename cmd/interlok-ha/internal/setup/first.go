@@ -46,7 +46,8 @@ func SettingsOf(root, cluster string) string {
 	dir := filepath.Join(root, SystemDir)
 	first := filepath.Join(dir, SettingsFile)
 	name, isSetUp := FirstCluster(root)
-	if isSetUp && exists(first) && (cluster == "" || cluster == name) {
+	meansFirst := cluster == "" || cluster == name
+	if isSetUp && exists(first) && meansFirst {
 		return first
 	}
 	if cluster == "" {
