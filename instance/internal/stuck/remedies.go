@@ -158,7 +158,7 @@ func deliverInner(d *finding.Draft, t target) {
 	if inner := t.Loose.RefusedInner; len(inner) > 0 {
 		d.Explain("The first refused one is %s.", messageName(inner[0].ID, inner[0].Workflow))
 	}
-	d.Remedy("Send the refused messages again, unless the program's Resume does that.")
+	d.Remedy("Have the refused messages sent again, unless the program does that itself, with Resume.")
 }
 
 func cancel(d *finding.Draft, t target) {
