@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/probe"
 )
@@ -161,5 +162,32 @@ func TestNextStepsOfASecondCluster(t *testing.T) {
 		"systemctl enable --now interlok-ha@web.service"}
 	if got := m.nextWithPackage(); !slices.Equal(got, want) && runtime.GOOS == "linux" {
 		t.Errorf("the next commands = %q, want %q", got, want)
+	}
+}
+
+func TestAdviceToBeginAfreshNamesTheClusterThatItDeletes(t *testing.T) {
+	dir := t.TempDir()
+	installed := map[string]string{
+		SettingsFile: settingsText(map[string]string{keyCluster: "orders"}),
+		KeyFile:      strings.Repeat("a", 43) + "=\n",
+	}
+	for name, text := range installed {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for cluster, wantEnd := range map[string]string{
+		"orders":  ", and then this again",
+		"billing": `; but that deletes the cluster "orders" from this machine, so do not do it to add "billing"`,
+	} {
+		m := &Machine{loaded: &config.Settings{Cluster: cluster}}
+		m.File = filepath.Join(dir, SettingsFile)
+
+		refusal, ok := errors.AsType[*admin.Error](m.findFiles(dir, false))
+
+		if !ok || !strings.HasSuffix(refusal.Mend, wantEnd) {
+			t.Errorf("refusal to join %s = %#v, want a hint that ends with %q", cluster, refusal, wantEnd)
+		}
 	}
 }
