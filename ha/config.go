@@ -175,12 +175,8 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 		return nil, err
 	}
 
-	// The warnings name the flag --set, which a program does not have. Name the field of Config instead.
-	for i := range s.Warnings {
-		for _, f := range cfg.fields() {
-			s.Warnings[i] = strings.Replace(s.Warnings[i], "--set: "+f.key+":", f.name+":", 1)
-		}
-		s.Warnings[i] = strings.Replace(s.Warnings[i], "--set:", "Config.Set:", 1)
+	for i, warning := range s.Warnings {
+		s.Warnings[i] = nameFieldIn(warning, cfg)
 	}
 
 	if own, err := parseAddr(cfg.Addr); err == nil && own.Port() == "0" { // harmless for an instance that is alone

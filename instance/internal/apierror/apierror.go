@@ -3,7 +3,6 @@ package apierror
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -19,9 +18,6 @@ func New(kind admin.Kind, detail, hint string, cause ...error) error {
 func SeeStatus(target shell.Target) string {
 	return target.Sprintf("look at: %s", shell.Interlok("status"))
 }
-
-// DetailOfCache returns the text of an error of package cache, without the name of that package.
-func DetailOfCache(err error) string { return strings.TrimPrefix(err.Error(), "cache: ") }
 
 // Unavailable returns the API error for a call that failed because this instance is stopping. It returns nil
 // for nil.

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/election"
@@ -31,3 +32,6 @@ func votesHeard(text string) string {
 	heard, _, _ := strings.Cut(text, ",")
 	return heard
 }
+
+// unitName matches the name of a unit at the beginning of the released text of a units.Problem.
+var unitName = regexp.MustCompile(`^[^\s/]+\.(service|timer|socket|mount|path|target)\b`)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -140,9 +139,6 @@ func (p Machine) checkSettings(cs *Checks) {
 	}
 }
 
-// keyOfWarning finds the setting that a warning of `config check` is about.
-var keyOfWarning = regexp.MustCompile(`failover\.([a-z.]+): `)
-
 // addConfigWarnings turns the warnings of `config check` about this machine into checks, each named after its setting.
 // Units and floating addresses that have caused no warning get a check too.
 func (p Machine) addConfigWarnings(cs *Checks) {
@@ -150,11 +146,8 @@ func (p Machine) addConfigWarnings(cs *Checks) {
 	warned := map[string]bool{}
 
 	for _, warning := range p.Warnings {
-		name := "settings"
+		name := checkOfWarning(warning)
 		result := Failed
-		if m := keyOfWarning.FindStringSubmatch(warning); m != nil {
-			name = strings.TrimPrefix(m[1], "workload.")
-		}
 		if name == "votes" || name == "quorum" { // this is about the settings of other machines
 			result = Warning
 		}
