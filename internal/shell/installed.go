@@ -1,6 +1,8 @@
 package shell
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -43,14 +45,14 @@ func TargetOf(cluster, file string) Target {
 
 // Installed returns the target of the cluster with this name, for a caller that has no settings. It looks at the disk.
 func Installed(cluster string) Target {
-	if cluster == firstCluster() { // A subfolder with its name may hold other files, such as certificates.
+	if cluster == firstCluster() {
 		return Target{}
 	}
 
-	// Only the folder is examined, because the caller may not be allowed to enter it.
-	dir := filepath.Join(SystemDir, cluster)
-	if info, err := os.Stat(filepath.Join(Root, dir)); err == nil && info.IsDir() {
-		return TargetOf(cluster, filepath.Join(dir, SettingsFile))
+	// A folder that the caller may not enter is taken to have the file.
+	file := filepath.Join(SystemDir, cluster, SettingsFile)
+	if _, err := os.Stat(filepath.Join(Root, file)); err == nil || errors.Is(err, fs.ErrPermission) {
+		return TargetOf(cluster, file)
 	}
 
 	if hasOtherFirstCluster(cluster) {

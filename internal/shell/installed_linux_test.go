@@ -49,3 +49,40 @@ func TestTheExampleOfThePackageIsNoFirstCluster(t *testing.T) {
 		t.Errorf("target = %+v, want that of a first cluster", got)
 	}
 }
+
+func TestNoCommandOfAClusterWithoutAnInstalledFileMeansTheFirst(t *testing.T) {
+	shelltest.InstallFirst(t, "orders")
+	program := shell.OfInstance("billing", "", "/run/interlok-ha/billing/a.sock")
+	besideFirst := shell.TargetOf("billing", "/etc/interlok-ha/billing.properties")
+
+	for _, c := range []struct {
+		target  shell.Target
+		command shell.Command
+		want    string
+	}{
+		{program, shell.Interlok("leave --purge"), "interlok-ha leave --dir /etc/interlok-ha/billing --purge"},
+		{besideFirst, shell.Interlok("leave --purge"), "interlok-ha leave --dir /etc/interlok-ha/billing --purge"},
+		{program, shell.Interlok("doctor"), "interlok-ha doctor --cluster billing"},
+		{program, shell.Interlok("witness init"), "interlok-ha witness init --cluster billing"},
+		{program, shell.Interlok("unit setup", "a"), "interlok-ha unit setup --instance interlok-ha@billing.service a"},
+		{program, shell.Service("reload"), "systemctl reload interlok-ha@billing"},
+	} {
+		if got := c.target.Print(c.command); got != c.want {
+			t.Errorf("command for %+v = %q, want %q", c.target, got, c.want)
+		}
+	}
+}
+
+func TestAFolderForItsKeyDoesNotMakeTheOnlyClusterALaterOne(t *testing.T) {
+	dir := shelltest.InstallFirst(t, "orders")
+	if err := os.Remove(filepath.Join(dir, "key")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(filepath.Join(dir, "shop"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := shell.Installed("shop"); got != (shell.Target{}) {
+		t.Errorf("target = %+v, want that of a first cluster", got)
+	}
+}

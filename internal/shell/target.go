@@ -13,23 +13,25 @@ const program = "interlok-ha"
 // flags.
 type Target struct {
 	Cluster string // the value of --cluster, or empty to omit that flag
-	File    string // the absolute path of the settings, or empty for those of the first cluster
+	File    string // the absolute path of the settings, or empty if they have no file that is known
 }
 
 // Print returns the text of a command that acts on this target. A command that names its cluster already is left alone.
 func (t Target) Print(c Command) string {
 	var aimed Command
-	switch isLater := t.File != ""; {
+	switch isLater := t != (Target{}); {
 	case c.aim == byService:
 		aimed = aimed.Then("", t.service())
 	case c.aim == byCluster && t.Cluster != "" && !c.hasFlag("--cluster"):
 		aimed = aimed.Then("--cluster", t.Cluster)
 	case c.aim == byDir && isLater && !c.hasFlag("--dir"):
-		aimed = aimed.Then("--dir", filepath.Dir(t.File))
+		aimed = aimed.Then("--dir", t.dir())
 	case c.aim == byInstance && isLater && !c.hasFlag("--instance"):
 		aimed = aimed.Then("--instance", t.service()+".service")
-	case c.aim == byFile && isLater && c.tail == "":
+	case c.aim == byFile && t.File != "" && c.tail == "":
 		aimed = aimed.Then("", t.File)
+	case c.aim == byFile && isLater && c.tail == "":
+		aimed = aimed.Then("--cluster", t.Cluster)
 	}
 	return c.head + aimed.tail + c.tail
 }
@@ -43,9 +45,18 @@ func NamesCluster(word string) bool {
 // Plain returns the text of a command that is the same for all clusters, such as one about a unit of the user.
 func Plain(c Command) string { return Target{}.Print(c) }
 
+// dir returns the folder for init, join and leave. They only know files with the name SettingsFile, so the folder of
+// any other file would mean another cluster, or none. Such a target gets the folder that the package has for its name.
+func (t Target) dir() string {
+	if filepath.Base(t.File) == SettingsFile {
+		return filepath.Dir(t.File)
+	}
+	return filepath.Join(SystemDir, t.Cluster)
+}
+
 // service returns the name of the systemd service that runs the instance, without its suffix.
 func (t Target) service() string {
-	if t.File == "" {
+	if t == (Target{}) {
 		return program
 	}
 	if isInSubfolder(t.File) {
