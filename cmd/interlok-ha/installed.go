@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"slices"
 	"strings"
 
@@ -25,9 +26,10 @@ func installedSettings(sets []string) (file string, others []string) {
 	return setup.SettingsOf(machineRoot, cluster), others
 }
 
-// namesClusterWithoutFile reports whether sets only name a cluster that has no installed file, while the first cluster
-// runs. If that does not run under the name in its file, its service may be passing it the other name as a flag.
-func (a *app) namesClusterWithoutFile(sets []string) bool {
+// namesClusterWithoutFile reports whether sets only name a cluster that has no installed file. The first cluster's
+// service may be passing it that name as a flag. So the first has to be known to use the name in its file, from
+// ofService, the result of clusterOfService, or from an instance that runs.
+func (a *app) namesClusterWithoutFile(sets []string, ofService string) bool {
 	file, others := installedSettings(sets)
 	first, isSetUp := setup.FirstCluster(machineRoot)
 	namesOnlyCluster := len(sets) > 0 && len(others) == 0
@@ -37,5 +39,13 @@ func (a *app) namesClusterWithoutFile(sets []string) bool {
 	}
 
 	running, _ := admin.FindAll(a.clientRoot(), first, "") // After an error, it is not known to run.
-	return len(running) > 0
+	return ofService == first || len(running) > 0
+}
+
+// clusterOfService returns the name with which the first cluster's service starts, or "" if that is not known.
+func clusterOfService(ctx context.Context) string {
+	if s, _ := serviceSettings(ctx, setup.Service); s != nil {
+		return s.Cluster
+	}
+	return ""
 }

@@ -86,8 +86,11 @@ func TestDoctorDoesNotTakeTheFirstClustersFileForAnUnknownCluster(t *testing.T) 
 	t.Cleanup(func() { _ = os.RemoveAll(sessions) })
 	a := &app{environ: []string{"XDG_RUNTIME_DIR=" + sessions}}
 
-	if a.namesClusterWithoutFile([]string{"failover.cluster=biling"}) {
-		t.Error("the file is refused, although no instance runs under the name in it")
+	if a.namesClusterWithoutFile([]string{"failover.cluster=biling"}, "biling") {
+		t.Error("the file is refused, although its service passes that name as a flag")
+	}
+	if !a.namesClusterWithoutFile([]string{"failover.cluster=biling"}, "orders") {
+		t.Error("the file of the stopped first cluster is taken for that of another")
 	}
 
 	dir := filepath.Join(sessions, "interlok-ha", "orders")
@@ -107,7 +110,7 @@ func TestDoctorDoesNotTakeTheFirstClustersFileForAnUnknownCluster(t *testing.T) 
 		"failover.cluster=biling":  true,
 		"failover.cluster=biling failover.port=2720": false,
 	} {
-		if got := a.namesClusterWithoutFile(strings.Fields(sets)); got != want {
+		if got := a.namesClusterWithoutFile(strings.Fields(sets), ""); got != want {
 			t.Errorf("with %q, the file is refused = %v, want %v", sets, got, want)
 		}
 	}
