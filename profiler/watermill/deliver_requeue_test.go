@@ -3,6 +3,7 @@ package watermill
 import (
 	"context"
 	"log"
+	"maps"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,8 @@ type exchange struct {
 	t      *testing.T
 	broker *gochannel.GoChannel
 	logged strings.Builder
+	// metadata is that of each order.
+	metadata message.Metadata
 }
 
 func newExchange(t *testing.T, id func(*message.Message) string) *exchange {
@@ -80,7 +83,9 @@ func (e *exchange) run(payloads ...string) {
 	<-e.Running()
 
 	for _, payload := range payloads {
-		if err := e.broker.Publish("orders", message.NewMessage("o-17", []byte(payload))); err != nil {
+		order := message.NewMessage("o-17", []byte(payload))
+		maps.Copy(order.Metadata, e.metadata)
+		if err := e.broker.Publish("orders", order); err != nil {
 			e.t.Error(err)
 		}
 		time.Sleep(time.Minute)
@@ -117,9 +122,52 @@ func TestRequeuerMovesEachPoisoningBack(t *testing.T) {
 	})
 }
 
+// An order keeps its UUID on its way to a second topic. Both handlers poison it before the Requeuer has counted it.
+func TestRequeuerMovesOneUUIDBackToTwoTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newExchange(t, nil)
+		e.AddHandler("forward", "orders", e.broker, "mails", e.broker, message.PassthroughHandler)
+		ships := e.handle("ship", "orders", 1)
+		mails := e.handle("mail", "mails", 1)
+		e.addRequeuer()
+
+		e.run("kettle")
+		e.wantCalls("ship", ships, 2)
+		e.wantCalls("mail", mails, 2)
+	})
+}
+
+func TestOnlyAMessageThatHasFailedBypassesTheLedger(t *testing.T) {
+	for name, c := range map[string]struct {
+		metadata  message.Metadata
+		wantCalls int64
+	}{
+		"ordinary": {wantCalls: 1},
+		"poisoned": {metadata: message.Metadata{middleware.PoisonedTopicKey: "mails"}, wantCalls: 2},
+		"requeued": {metadata: message.Metadata{requeuer.RetriesKey: "1"}, wantCalls: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := newExchange(t, nil)
+				e.metadata = c.metadata
+
+				var calls atomic.Int64
+				e.AddConsumerHandler("requeuer", "orders", e.broker, func(*message.Message) error {
+					calls.Add(1)
+					return nil
+				})
+
+				e.run("kettle", "kettle")
+				e.wantCalls("the handler", &calls, c.wantCalls)
+			})
+		})
+	}
+}
+
 func TestOwnHandlerWithTheRequeuersNameKeepsItsDeliveries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newExchange(t, nil)
+		e.metadata = message.Metadata{middleware.PoisonedTopicKey: "mails"}
 		calls := e.handle("requeuer", "orders", 0)
 		poisoned := e.handle("refund", "poison", 0)
 
