@@ -32,8 +32,9 @@ type lag struct {
 	seenAt time.Time
 	acked  uint64
 
-	// mark is the backlog, in records, that the slave has to get below. It was compared last at markedAt.
-	mark     uint64
+	// mark is the backlog that the slave has to get below. It was compared last at markedAt. Backlogs are in bytes,
+	// because many small records may be written while a slave works off a few large ones.
+	mark     int64
 	markedAt time.Time
 
 	// copyEnd is the last record of the copy that a new or returning slave needs. That copy may take any time.
@@ -86,7 +87,7 @@ func (l *lag) restart(f *Facts, s cache.Follower) {
 func (l *lag) beginAt(now time.Time, s cache.Follower) {
 	l.began = now
 	l.closerAt = now
-	l.mark = s.Behind
+	l.mark = s.BehindBytes
 	l.markedAt = now
 }
 
@@ -110,12 +111,12 @@ func (l *lag) update(f *Facts, s cache.Follower) {
 		l.beginAt(f.Now, s)
 	case hasAcked && f.Now.Sub(l.markedAt) >= lagStep:
 		// The backlog is lowest just after an ack, so only those moments can be compared with each other.
-		l.compare(f.Now, s.Behind)
+		l.compare(f.Now, s.BehindBytes)
 	}
 }
 
 // compare notes whether the slave has got closer, and sets the next mark.
-func (l *lag) compare(now time.Time, backlog uint64) {
+func (l *lag) compare(now time.Time, backlog int64) {
 	isCloser := backlog < l.mark
 	if isCloser {
 		l.closerAt = now

@@ -71,6 +71,7 @@ func (s *lagStory) pass(seconds int, writes, acks rate) {
 		s.facts.Cache.Pos.N += writes.at(s.second)
 		s.slave.Acked = min(s.slave.Acked+acks.at(s.second), s.facts.Cache.Pos.N)
 		s.slave.Behind = s.facts.Cache.Pos.N - s.slave.Acked
+		s.slave.BehindBytes = 100 * int64(s.slave.Behind)
 
 		if len(s.lags.Slow(s.facts)) > 0 {
 			if s.slowFor == 0 {
@@ -229,6 +230,59 @@ func TestAnHourOfLoadWithRestartsMakesNoSlaveSlow(t *testing.T) {
 		l.Fabric.SetLink(cachetest.Link{Delay: 30 * time.Millisecond, Buffer: 256})
 		if countAlarms(120) == 0 {
 			t.Errorf("no slave is slow on a slow link; the slaves are %+v", master.Cache.Status().Followers)
+		}
+	})
+}
+
+// The link carries the burst in about a minute. Meanwhile the slave lacks ever more records, but ever fewer bytes.
+func TestSlaveThatWorksOffLargeEntriesBesideSmallWritesIsNotSlow(t *testing.T) {
+	settings := lagSettings(t)
+	synctest.Test(t, func(t *testing.T) {
+		l := cachetest.NewLab(cachetest.LabConfig{
+			Caches: []cache.Spec{{Name: "orders", Eternal: true, Synchronous: true}},
+			Change: func(cfg *cache.Config) {
+				cfg.SocketTimeout = time.Second
+				cfg.RingBytes = 8 << 20 // The burst has to fit into the log, or the slave would get a snapshot.
+			},
+		})
+		defer l.Close()
+		l.Fabric.SetLink(cachetest.Link{Delay: 30 * time.Millisecond, Buffer: 2048})
+		master := l.Start("a")
+		l.Start("b")
+		l.Elect(master)
+
+		orders, err := master.Cache.Named("orders")
+		if err != nil {
+			t.Fatal(err)
+		}
+		random := rand.NewChaCha8([32]byte{})
+		put := func(count, size int) {
+			for range count {
+				value := make([]byte, size)
+				_, _ = random.Read(value) // cannot fail
+				if err := orders.Put(t.Context(), fmt.Sprint(random.Uint64()), value); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+
+		lags := Lags{}
+		var mostBehind uint64
+		for second := range 120 {
+			if second == 10 {
+				put(40, 100_000)
+			}
+			put(10, 10)
+			time.Sleep(time.Second)
+
+			status := master.Cache.Status()
+			mostBehind = max(mostBehind, status.Followers[0].Behind)
+			if len(lags.Slow(&Facts{Now: time.Now(), Settings: settings, Cache: status})) > 0 {
+				t.Fatalf("in second %d the slave %+v is slow, want never", second, status.Followers[0])
+			}
+		}
+		if mostBehind < 400 {
+			t.Errorf("the slave lacked at most %d records, want the writes of 40 s or more", mostBehind)
 		}
 	})
 }
