@@ -11,8 +11,13 @@ func TestDevRehearsesOnlyWithItsFlag(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
 	for flag, want := range map[string]map[string]int{
-		"--rehearse":       {"the handler runs": 2, "it is a durable workflow": 1, "its hooks only report": 1},
-		"--rehearse=false": {"the handler runs": 1, "rehears": 0},
+		"--rehearse": {
+			"the handler runs":         2,
+			"it is a durable workflow": 1,
+			"its hooks only report":    1,
+			"embeds an instance":       1,
+		},
+		"--rehearse=false": {"the handler runs": 1, "rehears": 0, "Rehearsal": 0},
 	} {
 		shop := project{t, t.TempDir(), system.SocketDir(t)}
 		out, err := shop.command("dev", flag, "--", "test-shop").CombinedOutput()
