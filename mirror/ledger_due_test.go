@@ -249,6 +249,8 @@ type agendaModel struct {
 
 func newAgendaModel(t *testing.T, seed uint64) *agendaModel {
 	c := newTinyCluster(t, func(cfg *cache.Config) {
+		cfg.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 10, TimeToLive: 3 * time.Second}}
+		cfg.MaxBytes = 16 << 20
 		if seed%2 == 0 {
 			cfg.Maps = &cache.Maps{MessageID: ID}
 		}
@@ -283,12 +285,33 @@ func (m *agendaModel) split(round int) {
 	m.master = m.elect(others[m.dice.IntN(2)])
 	m.changeOften(deposed, m.master)
 	deposed.interrupt("orders", fmt.Sprint("revived-", round))
+	if round == 2 && m.master.cfg.Maps == nil { // A map would refuse the entries, and evict none.
+		m.overfill()
+	}
 
+	before := m.master.Status().Counters
 	m.fabric.HealAll()
 	m.follow(m.master)
 	for range 10 {
 		time.Sleep(time.Second)
 		m.compare("the end of a split")
+	}
+
+	after := m.master.Status().Counters
+	if after.Snapshots == before.Snapshots || after.Expirations == before.Expirations {
+		m.t.Errorf("the counters went from %+v to %+v, want a snapshot and an expiry after a split", before, after)
+	}
+}
+
+// overfill writes more than the cache has memory for, but fewer entries than the cache may keep.
+func (m *agendaModel) overfill() {
+	for i := range 9 {
+		succeeds(m.t, m.master.mirror.named.Put(context.Background(), fmt.Sprint("large-", i), make([]byte, 900<<10)))
+		m.compare("a large put")
+	}
+
+	if _, isKept := m.master.mirror.named.Get("large-0"); isKept {
+		m.t.Error("the first large entry was not evicted")
 	}
 }
 
@@ -325,6 +348,7 @@ func (m *agendaModel) change(n *tinyNode) (what string) {
 	}{
 		{"a failure", func() { n.due(workflow); n.deliver(begin, endsFailed) }},
 		{"a success", func() { n.deliver(begin, endsDone) }},
+		{"an eviction", func() { n.flood(ledger.Call{Workflow: workflow, Message: id + "-"}, 11) }},
 		{"a crash", func() { n.interrupt(workflow, id) }},
 		{"a broker's message", func() { begin.Mode = ledger.Ordered; n.deliver(begin, endsFailed) }},
 		{"a retry", func() { _ = n.mirror.ledger.Cancel(id); _ = n.mirror.ledger.Retry(id) }},
