@@ -25,7 +25,7 @@ func (t target) path() string { return errorPath(t.Key, t.Workflow) }
 // name returns the subject of a summary.
 func (t target) name() string {
 	if t.isShown {
-		return "It"
+		return "This message"
 	}
 	if path := t.path(); path != "" {
 		return fmt.Sprintf("The file %.200q", path[strings.LastIndex(path, "/")+1:])
@@ -91,7 +91,7 @@ func retry(d *finding.Draft, t target) {
 		d.Remedy("With Watermill, then move it from the poison topic back to its own topic. " +
 			"NATS normally redelivers it by itself.")
 	case t.source.origin == ledger.FromProgram:
-		d.Remedy("Then have its source send it again with the same id, unless the program calls Resume.")
+		d.Remedy("If the service does not pick it up by itself then, have its source send it again with the same id.")
 	default:
 		resend(d, t)
 	}
