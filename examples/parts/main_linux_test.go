@@ -114,7 +114,7 @@ func (c *cluster) end(name string, signal os.Signal) error {
 	return c.processes[name].Wait()
 }
 
-func TestOrdersSurviveAKillAndAHandover(t *testing.T) {
+func TestOrdersSurviveAKillAHandoverAndARestart(t *testing.T) {
 	system.Test(t)
 	runtime.LockOSThread() // The instances die with the thread that has started them.
 	defer runtime.UnlockOSThread()
@@ -151,5 +151,18 @@ func TestOrdersSurviveAKillAndAHandover(t *testing.T) {
 		if len(runs) != 1 && !isRepetition {
 			t.Errorf("the effects of order %d are %v, want one", order, runs)
 		}
+	}
+
+	// The cluster does not begin anew after all instances have ended.
+	for name := range c.processes {
+		if name != second {
+			_ = c.end(name, syscall.SIGKILL)
+		}
+	}
+	c.start("a")
+	c.start("b")
+	c.start("c")
+	if p := c.await(func(p publish) bool { return p.order == 1 || p.order > last+5 }); p.order == 1 {
+		t.Error("the first order is published again after the restart")
 	}
 }
