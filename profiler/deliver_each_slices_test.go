@@ -67,6 +67,18 @@ func TestEachStopsAtAReusedSliceInsideAnItem(t *testing.T) {
 	postOverwritten(t, 1, 2, func(list []int) any { return inStruct([][1]struct{ list []int }{{{list}}}) })
 }
 
+// level is a step deeper into an item.
+type level[T any] struct{ inner T }
+
+func TestEachWatchesASliceThatIsEightLevelsDeep(t *testing.T) {
+	type eight = level[level[level[level[level[level[level[level[[]int]]]]]]]]
+	postOverwritten(t, 1, 2, func(list []int) any {
+		var item eight
+		item.inner.inner.inner.inner.inner.inner.inner.inner = list
+		return item
+	})
+}
+
 func TestPartMayChangeItsOwnSliceAndASharedCounter(t *testing.T) {
 	type row struct {
 		tries  []int

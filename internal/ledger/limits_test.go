@@ -1,8 +1,11 @@
 package ledger_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -58,5 +61,38 @@ func TestExactly500BytesOfASourcesErrorAreKept(t *testing.T) {
 		if got := l.Sources()[0].Error; (got == text) != wantWhole {
 			t.Errorf("%d of %d bytes are kept, want all = %v", len(got), size, wantWhole)
 		}
+	}
+}
+
+// withFailedMessages returns a session in which messages with ids of the given size have failed beside Resume.
+func withFailedMessages(count, idSize int) *ledger.Session {
+	s := ledger.New(new(memory.Cluster).Promote(false)).NewSession()
+	must(s.Call(ledger.Call{Op: ledger.OpDue, Workflow: "orders"}))
+
+	for i := range count {
+		must(s.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: fmt.Sprintf("%0*d", idSize, i)}))
+		must(s.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "the carrier is closed"}))
+	}
+	return s
+}
+
+func TestDueMessagesFillExactly256KiB(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		// Each entry takes 128 bytes, so 2,048 of them fit.
+		s := withFailedMessages(2049, 128-len(`{"id":""},`))
+		time.Sleep(time.Hour)
+
+		if due := must(s.Call(ledger.Call{Op: ledger.OpDue, Workflow: "orders"})).Due; len(due) != 2048 {
+			t.Errorf("%d of 2,049 messages are listed, want 2,048", len(due))
+		}
+	})
+}
+
+func TestReportedMessagesEndWithTheFirstBeyond256KiB(t *testing.T) {
+	// Each entry takes 128 bytes, so 2,048 of them fit.
+	s := withFailedMessages(2050, 128-len(`"",`))
+
+	if ids := must(s.Call(ledger.Call{Op: ledger.OpReported, Workflow: "orders"})).Reported; len(ids) != 2049 {
+		t.Errorf("%d of 2,050 messages are listed, want 2,049", len(ids))
 	}
 }
