@@ -41,6 +41,9 @@ type Driver interface {
 	// Advice returns what an operator should know about timers and their jobs. It does not block.
 	Advice() []Advice
 
+	// JobUnits returns the units that only timers start: their jobs, and what those pull in. It does not block.
+	JobUnits() []string
+
 	// Removed returns the listed units that Run leaves out since `unit remove`. It does not block.
 	Removed() []string
 

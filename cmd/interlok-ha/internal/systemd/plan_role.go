@@ -27,20 +27,29 @@ func rolesOf(members []Member) map[string]role {
 		return roles
 	}
 
-	// A unit is a job if a trigger starts it, directly or not, and nothing else in the service needs it.
-	isTrigger := func(m Member) bool { return m.is(".timer", ".path") }
-	triggered := startedFrom(members, isTrigger, Member.starts)
+	for _, m := range members {
+		if m.is(".timer", ".path") {
+			roles[m.Name] = roleTrigger
+		}
+	}
+	for _, name := range jobsOf(members, ".timer", ".path") {
+		roles[name] = roleJob
+	}
+	return roles
+}
+
+// jobsOf returns the names of the members that a trigger of one of these types starts, directly or not, and that
+// nothing else in the service needs.
+func jobsOf(members []Member, types ...string) (jobs []string) {
+	triggered := startedFrom(members, func(m Member) bool { return m.is(types...) }, Member.starts)
 	needed := startedFrom(members, func(m Member) bool { return m.Listed || !triggered[m.Name] }, Member.needs)
 
 	for _, m := range members {
-		switch {
-		case isTrigger(m):
-			roles[m.Name] = roleTrigger
-		case m.is(".service", ".target") && !needed[m.Name]:
-			roles[m.Name] = roleJob
+		if m.is(".service", ".target") && !needed[m.Name] {
+			jobs = append(jobs, m.Name)
 		}
 	}
-	return roles
+	return jobs
 }
 
 // startedFrom returns the names of the members for which isRoot is true, and of all that they start, directly or not.
