@@ -1,66 +1,36 @@
 package admin_test
 
+// This file does not import package instance. Go would compile that package, and all its parts that import admin, a
+// second time for the tests of admin. Package instance has an example that runs a tool against a real instance.
+
 import (
 	"context"
 	"fmt"
 	"log"
-	"os"
-	"path/filepath"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/instance"
-	"github.com/interlok-ha/interlok-ha/internal/socketdir"
 )
 
-// A tool reads the status and the cache of an instance through its socket. On a server, [admin.Find] finds that socket
-// under /run/interlok-ha.
+// A tool reads the status and the cache of an instance through its socket.
 func Example() {
-	withInstance(func(ctx context.Context, socket string) error {
-		client := admin.NewClient(socket)
-		status, err := client.Status(ctx)
-		if err != nil {
-			return err
-		}
-		fmt.Println("the master of", status.Cluster, "is", status.Master.Name)
-
-		page, err := client.CacheList(ctx, "FAILOVER_CACHE", admin.CacheQuery{})
-		if err != nil {
-			return err
-		}
-		for _, entry := range page.Entries {
-			fmt.Println(entry.Key, "is", entry.State)
-		}
-		return nil
-	})
-	// Output:
-	// the master of shop is a
-	// o-17 is done
-}
-
-// withInstance runs a cluster of one instance, delivers an order, and then calls the tool.
-func withInstance(tool func(ctx context.Context, socket string) error) {
-	home, err := socketdir.Make("example", len("/a.sock"))
+	found, err := admin.Find("/run/interlok-ha", "shop", "")
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer func() { _ = os.RemoveAll(home) }()
+	client := admin.NewClient(found.Path)
 
-	cfg := instance.Config{
-		Environ:    []string{"HOME=" + home},
-		SocketPath: filepath.Join(home, "a.sock"),
-		Set: []string{
-			"failover.cluster=shop", "failover.name=a", "failover.interface=lo", "failover.port=27160",
-			"failover.delay=200", "failover.retries=10", "failover.state.dir=" + filepath.Join(home, "state"),
-		},
-	}
-	err = instance.Run(context.Background(), cfg, func(ctx context.Context, m *instance.Master) error {
-		handle := func(context.Context) error { return nil }
-		if err := m.Profiler().Workflow("orders").Deliver(ctx, "o-17", handle); err != nil {
-			return err
-		}
-		return tool(ctx, cfg.SocketPath)
-	})
+	ctx := context.Background()
+	status, err := client.Status(ctx)
 	if err != nil {
-		fmt.Println(err)
+		log.Fatal(err)
+	}
+	fmt.Println(status.Instance.Name, "is", status.Instance.Role)
+
+	page, err := client.CacheList(ctx, "FAILOVER_CACHE", admin.CacheQuery{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, entry := range page.Entries {
+		fmt.Println(entry.Key, "is", entry.State)
 	}
 }
