@@ -92,7 +92,7 @@ func fill(t *testing.T, i *Instance, name string, n, size int) {
 // another.
 func TestWriterDies(t *testing.T) {
 	delays := []time.Duration{0, 10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond}
-	for _, after := range effort.Every(2, delays) {
+	for _, after := range effort.Every(4, delays) {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			lab(t, 2, LabConfig{Seed: 1}, func(l *Lab, at []*Instance) {
 				fill(t, at[0], "async", 8000, 200) // more than the ring

@@ -3,6 +3,8 @@ package electiontest
 import (
 	"testing"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // TestRestoredBackup lets the restored machine die at every stage of the first election. While no second copy is
@@ -21,7 +23,8 @@ func TestRestoredBackup(t *testing.T) {
 			}
 		}
 		check("9s expect master a\n9s expect at-most cache.maybe-lost 0")
-		for at := 5100 * time.Millisecond; at < 8*time.Second; at += 200 * time.Millisecond {
+		step := time.Duration(effort.Count(1000, 200)) * time.Millisecond
+		for at := 5100 * time.Millisecond; at < 8*time.Second; at += step {
 			check("%v crash a\n10s crash b c\n10s start b c\n15s start a\n30s expect one\n"+
 				"30s expect first-record b a", at)
 		}

@@ -33,7 +33,7 @@ func TestOldMachineWithDatabase(t *testing.T) {
 		// c has an empty disk, and receives the master's heartbeats. It sends none to the master.
 		relay = "10s cut c>a; 10s store cut c; "
 	)
-	for name, story := range map[string]string{
+	for name, story := range effort.EveryNamed(3, map[string]string{
 		"the register is the same":           sameRegister + boots + goesOn,
 		"the register was created anew":      newRegister + boots + goesOn,
 		"the old machine restarts":           sameRegister + boots + "24s crash b; 24s start b; " + goesOn,
@@ -61,9 +61,9 @@ func TestOldMachineWithDatabase(t *testing.T) {
 			"23s store init a; 30s expect state a slave",
 		"the restored machines can do without the database": "node c witness; " + sameRegister + boots +
 			"23s store gone; 25s cut b=c; 25s start c; 28s expect none",
-	} {
+	}) {
 		t.Run(name, func(t *testing.T) {
-			playStory(t, 3, restoredPair+story)
+			playStory(t, effort.Count(1, 3), restoredPair+story)
 		})
 	}
 }
@@ -98,7 +98,7 @@ func TestRestoreChaos(t *testing.T) {
 		"another database":  {otherDatabase, restarts},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inParallel(t, effort.Count(4, 40), func(seed uint64) *Scenario {
+			inParallel(t, effort.Count(1, 40), func(seed uint64) *Scenario {
 				return restoreChaos(seed, c.database, c.faults)
 			}, func(*Report) {})
 		})

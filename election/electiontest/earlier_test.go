@@ -1,6 +1,10 @@
 package electiontest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
+)
 
 // TestOldMachines restores a backup on a, while other machines keep the state of the earlier cluster.
 func TestOldMachines(t *testing.T) {
@@ -16,7 +20,7 @@ func TestOldMachines(t *testing.T) {
 		works    = "11s start a b; 19s expect master a; "
 		goesOn   = "30s expect master a; 30s expect commits yes; 30s expect promotions 2; "
 	)
-	for name, story := range map[string]string{
+	for name, story := range effort.EveryNamed(3, map[string]string{
 		"one boots":         reused + works + "20s start x; " + goesOn + "30s expect strangers b 1",
 		"one restarts":      reused + works + "20s start x; 22s crash x; 22s start x; " + goesOn,
 		"all boot together": reused + "11s start all; " + goesOn,
@@ -55,7 +59,7 @@ func TestOldMachines(t *testing.T) {
 		"the restored cluster has agreed on its voters": "node c; " + replaced + "11s start a b c; " +
 			"19s expect voters a,b,c; 20s start x; " + goesOn + "30s expect at-most voters 6",
 		"one is forced": replaced + works + "20s start x; 25s promote x; 30s expect master x",
-	} {
-		t.Run(name, func(t *testing.T) { playStory(t, 3, settings+story) })
+	}) {
+		t.Run(name, func(t *testing.T) { playStory(t, effort.Count(1, 3), settings+story) })
 	}
 }

@@ -20,7 +20,7 @@ func TestFirstMasterIsMachineOfInit(t *testing.T) {
 		"a database": "store true",
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, pause := range effort.Every(3, pauses) {
+			for _, pause := range effort.Every(5, pauses) {
 				for _, order := range []string{"abc", "acb", "bca"} {
 					for _, last := range []time.Duration{pause + time.Second, 2 * pause} {
 						starts := fmt.Sprintf("0s start %c; %v start %c; %v start %c; ",

@@ -20,7 +20,7 @@ func TestSlowDisks(t *testing.T) {
 		{"power cut", "node c", "6s crash all\n7s start all\n38s expect one"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			for i := 0; i < 64; i += effort.Count(19, 1) {
+			for i := effort.Count(19, 0); i < 64; i += effort.Count(45, 1) {
 				disks := fmt.Sprintf("5s slowdisk a %s\n5s slowdisk b %s\n5s slowdisk c %s",
 					syncs[i%4], syncs[i/4%4], syncs[i/16])
 				sc := parse("seed %d\n%s%s\n0s start all\n5s expect master a\n%s\n%s\n39s expect promotions 2",

@@ -58,7 +58,7 @@ func TestStopOfOneSlaveTakesALeaseAtMost(t *testing.T) {
 			stories = append(stories, "7s stop b\n7020ms expect gone b")
 		}
 		for _, story := range stories {
-			for seed := range uint64(3) {
+			for seed := range effort.Count[uint64](1, 3) {
 				sc := running(cluster, seed, story)
 				if r := mustRun(t, sc); len(r.Violations) > 0 {
 					t.Errorf("%s: %v\n%v", name, r.Violations, sc)

@@ -3,12 +3,14 @@ package electiontest
 import (
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/effort"
 )
 
 // play runs a story, whose lines are separated by semicolons, with several seeds. The master is a, and b is next.
 func play(t *testing.T, settings, story string) {
 	t.Helper()
-	for seed := range 4 {
+	for seed := range effort.Count(1, 4) {
 		sc := parse("seed %d\nkey true\n%s\nnode a position=1\nnode b position=2\nnode c\n0s start all\n"+
 			"19s expect master a\n%s", seed, settings, strings.ReplaceAll(story, ";", "\n"))
 		if r := mustRun(t, sc); len(r.Violations) > 0 {

@@ -79,7 +79,7 @@ func TestStoreChaos(t *testing.T) {
 // TestStoreRules shows that each rule of the witness matters: with it all is
 // well, and without it an invariant is violated.
 func TestStoreRules(t *testing.T) {
-	for _, c := range effort.Every(2, []struct {
+	for _, c := range effort.Every(4, []struct {
 		name, missed string // the invariants
 		rule         witness.Rules
 		text         string
@@ -120,7 +120,7 @@ func TestStoreRules(t *testing.T) {
 // TestStoreTakeover: the witness elects the one that is left, and leaves a master
 // alone that was cut off from the other.
 func TestStoreTakeover(t *testing.T) {
-	for _, c := range []struct {
+	for _, c := range effort.Every(3, []struct {
 		what  string
 		after string
 		none  time.Duration // longest time without a master
@@ -138,7 +138,7 @@ func TestStoreTakeover(t *testing.T) {
 		{"20s store keeps\n30s cut a=b", "a", 0},
 		{"20s store keeps\n30s crash b\n40s store gone\n42s store ok", "a", 0},
 		{"30s store far\n30s store gone\n32s store ok\n32s store far", "a", 0},
-	} {
+	}) {
 		t.Run(c.what, func(t *testing.T) {
 			var start, none time.Duration
 			scenario := func(seed uint64) string {

@@ -3,6 +3,7 @@
 package effort
 
 import (
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -38,6 +39,15 @@ func Every[T any](n int, cases []T) []T {
 	var some []T
 	for i := 0; i < len(cases); i += Count(n, 1) {
 		some = append(some, cases[i])
+	}
+	return some
+}
+
+// EveryNamed is like [Every] for cases that a map holds. It counts them in the order of their names.
+func EveryNamed[T any](n int, cases map[string]T) map[string]T {
+	some := map[string]T{}
+	for _, name := range Every(n, slices.Sorted(maps.Keys(cases))) {
+		some[name] = cases[name]
 	}
 	return some
 }
