@@ -63,7 +63,8 @@ func (r rpcResponse) conclude(reply delivery.Reply, exchange *delivery.Exchange,
 	if !isReadable {
 		warnOfCompression.Do(func() {
 			slog.Warn("httphook: the status of a call is compressed with another algorithm than gzip, so a failed "+
-				"call may count as done; let the handler compress only with gzip", "protocol", string(r.protocol))
+				"call may count as done, and an empty stream as failed; let the handler compress only with gzip",
+				"protocol", string(r.protocol))
 		})
 	}
 

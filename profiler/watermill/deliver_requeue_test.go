@@ -25,6 +25,7 @@ type exchange struct {
 	*message.Router
 	t      *testing.T
 	broker *gochannel.GoChannel
+	orders *profiler.Step
 	logged strings.Builder
 	// metadata is that of each order.
 	metadata message.Metadata
@@ -41,7 +42,8 @@ func newExchange(t *testing.T, id func(*message.Message) string) *exchange {
 	p, _ := profilertest.New(t)
 	poisonQueue, _ := middleware.PoisonQueue(e.broker, "poison") // Only an empty topic is an error.
 	options := Options{Publisher: e.broker, PoisonTopic: "poison", ID: id}
-	e.AddMiddleware(poisonQueue, Deliver(p.Workflow("orders"), options))
+	e.orders = p.Workflow("orders")
+	e.AddMiddleware(poisonQueue, Deliver(e.orders, options))
 	return e
 }
 
@@ -61,15 +63,18 @@ func (e *exchange) handle(name, topic string, failures int64) *atomic.Int64 {
 }
 
 func (e *exchange) addRequeuer() {
-	origin := func(p requeuer.GeneratePublishTopicParams) (string, error) {
+	e.addRequeuerOf("poison", func(p requeuer.GeneratePublishTopicParams) (string, error) {
 		return p.Message.Metadata.Get(middleware.PoisonedTopicKey), nil
-	}
+	})
+}
+
+func (e *exchange) addRequeuerOf(topic string, target func(requeuer.GeneratePublishTopicParams) (string, error)) {
 	_, err := requeuer.NewRequeuer(requeuer.Config{
 		Router:               e.Router,
 		Subscriber:           e.broker,
-		SubscribeTopic:       "poison",
+		SubscribeTopic:       topic,
 		Publisher:            e.broker,
-		GeneratePublishTopic: origin,
+		GeneratePublishTopic: target,
 		Delay:                time.Second,
 	}, nil)
 	if err != nil {
@@ -137,6 +142,44 @@ func TestRequeuerMovesOneUUIDBackToTwoTopics(t *testing.T) {
 	})
 }
 
+// The Requeuer finds no topic for an order. That must not block the orders behind it for ever.
+func TestRequeuerGivesUpWhatItCannotMove(t *testing.T) {
+	for name, c := range map[string]struct {
+		moves     int64
+		err       error
+		wantTries int64
+	}{
+		"by Attempts":          {err: errDown, wantTries: 3},
+		"for good":             {err: profiler.Permanent(errDown), wantTries: 1},
+		"for good, after once": {moves: 1, err: profiler.Permanent(errDown), wantTries: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				e := &exchange{Router: message.NewDefaultRouter(wm.NopLogger{}), t: t}
+				e.broker = gochannel.NewGoChannel(gochannel.Config{}, nil)
+				e.metadata = message.Metadata{middleware.PoisonedTopicKey: "orders"}
+
+				p, _ := profilertest.New(t)
+				options := Options{Publisher: e.broker, PoisonTopic: "dead"}
+				e.AddMiddleware(Deliver(p.Workflow("orders", profiler.Attempts(3)), options))
+				dead := e.handle("bury", "dead", 0)
+
+				var tries atomic.Int64
+				e.addRequeuerOf("orders", func(requeuer.GeneratePublishTopicParams) (string, error) {
+					if tries.Add(1) > c.moves {
+						return "", c.err
+					}
+					return "orders", nil
+				})
+
+				e.run("kettle")
+				e.wantCalls("the Requeuer", &tries, c.wantTries)
+				e.wantCalls("the reader of dead messages", dead, 1)
+			})
+		})
+	}
+}
+
 func TestOnlyAMessageThatHasFailedBypassesTheLedger(t *testing.T) {
 	for name, c := range map[string]struct {
 		metadata  message.Metadata
@@ -167,6 +210,8 @@ func TestOnlyAMessageThatHasFailedBypassesTheLedger(t *testing.T) {
 func TestOwnHandlerWithTheRequeuersNameKeepsItsDeliveries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newExchange(t, nil)
+		inner, _ := middleware.PoisonQueue(e.broker, "poison") // It would take a duplicate whose effect is refused.
+		e.AddMiddleware(inner)
 		e.metadata = message.Metadata{middleware.PoisonedTopicKey: "mails"}
 		calls := e.handle("requeuer", "orders", 0)
 		poisoned := e.handle("refund", "poison", 0)
@@ -177,7 +222,24 @@ func TestOwnHandlerWithTheRequeuersNameKeepsItsDeliveries(t *testing.T) {
 	})
 }
 
-// The handler's first effect is refused, and the inner PoisonQueue then overwrites the message's topic of origin.
+// The order was done before the router's start, so the handler has not yet shown that it has effects.
+func TestOwnHandlerWithTheRequeuersNameRepeatsNoEffectAfterAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newExchange(t, nil)
+		e.metadata = message.Metadata{middleware.PoisonedTopicKey: "mails"}
+		calls := e.handle("requeuer", "orders", 0)
+		poisoned := e.handle("refund", "poison", 0)
+		if err := e.orders.Deliver(t.Context(), "requeuer/o-17", func(context.Context) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+
+		e.run("kettle")
+		e.wantCalls("the effect", calls, 0)
+		e.wantCalls("the poison topic's reader", poisoned, 0)
+	})
+}
+
+// If the handler's effect were refused, the inner PoisonQueue would overwrite the message's topic of origin.
 func TestOwnHandlerWithTheRequeuersNameSeesTheMetadataAsItCame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newExchange(t, nil)
