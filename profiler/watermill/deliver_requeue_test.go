@@ -229,7 +229,9 @@ func TestOwnHandlerWithTheRequeuersNameRepeatsNoEffectAfterAStart(t *testing.T) 
 		e.metadata = message.Metadata{middleware.PoisonedTopicKey: "mails"}
 		calls := e.handle("requeuer", "orders", 0)
 		poisoned := e.handle("refund", "poison", 0)
-		if err := e.orders.Deliver(t.Context(), "requeuer/o-17", func(context.Context) error { return nil }); err != nil {
+
+		nothing := func(context.Context) error { return nil }
+		if err := e.orders.Deliver(t.Context(), "requeuer/o-17", nothing); err != nil {
 			t.Fatal(err)
 		}
 
