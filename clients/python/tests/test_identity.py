@@ -1,11 +1,27 @@
 """A stored result goes to no other call."""
 
 import dataclasses
+import pathlib
+import subprocess
+import sys
+import tempfile
 import types
 import unittest
 
 from interlok_ha._calls import Calls
 from interlok_ha._identity import digest, digest_call, register
+
+ENDING_SCRIPT = """
+import atexit
+from interlok_ha._calls import Calls
+from interlok_ha._identity import register
+
+def ship(): pass
+def mail(): pass
+
+calls = Calls({"steps": {"ship#1": {"function": register(ship)}}})
+atexit.register(lambda: print([bool(calls.check("ship#1", {"function": register(fn)})) for fn in (ship, mail)]))
+"""
 
 
 @dataclasses.dataclass
@@ -34,6 +50,12 @@ class Identity(unittest.TestCase):
         call = {"function": "sms:send", "digest": "a"}
         self.assertIn("sms:send", Calls({"steps": {"send#1": {"function": register(replay)}}}).check("send#1", call))
         self.assertEqual("", Calls({"steps": {"send#1": {"function": "moved:send"}}}).check("send#1", call))
+
+    def test_a_function_stays_the_same_after_its_script_has_ended(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            script = pathlib.Path(folder, "shop.py")
+            script.write_text(ENDING_SCRIPT)
+            self.assertEqual("[False, True]\n", subprocess.check_output([sys.executable, script], text=True))
 
     def test_the_fields_of_an_object_count_unless_it_is_self(self) -> None:
         self.assertEqual(*(digest_call((types.SimpleNamespace(requests=n),), {}, method=True) for n in (1, 2)))
