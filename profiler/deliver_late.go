@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -23,6 +25,9 @@ var (
 // lateReportInterval is how often the late effects of one workflow are reported at most.
 const lateReportInterval = time.Minute
 
+// maxStrayNames is how many names of effects without a message have their own rate. A name may vary with each call.
+const maxStrayNames = 10
+
 // lateEffect joins two facts about a message or a part, which become known in either order.
 type lateEffect struct {
 	// name is that of an effect that was called too late, and has not been reported.
@@ -31,7 +36,7 @@ type lateEffect struct {
 	isDone atomic.Bool
 }
 
-// noteIfLate records a call of Effect, Undo or Each if err says that it has come too late.
+// noteIfLate records a call of Effect, Undo or Each if err says that it has come too late, or without its message.
 func noteIfLate(ctx context.Context, name string, err error) {
 	a, _ := ctx.Value(attemptKey{}).(*attempt)
 
@@ -41,6 +46,9 @@ func noteIfLate(ctx context.Context, name string, err error) {
 		late = &a.late
 	case errors.Is(err, errPartReturned):
 		late = &a.partAround(ctx).late
+	case delivery.IsUnwatched(ctx, err):
+		reportStray(name)
+		return
 	default:
 		return
 	}
@@ -67,7 +75,7 @@ func (a *attempt) reportLate(late *lateEffect) {
 	}
 
 	s := a.workflow
-	omitted, isDue := s.profiler.deliveries.lateReports.admit(s.name)
+	omitted, isDue := s.profiler.deliveries.lateReports.admit(s.name, math.MaxInt)
 	if !isDue {
 		return
 	}
@@ -78,34 +86,52 @@ func (a *attempt) reportLate(late *lateEffect) {
 	a.reportMistake(ledger.LateEffect, *name, "")
 }
 
-// lateReports limits the rate of the reports about late effects.
-type lateReports struct {
-	mu         sync.Mutex // guards byWorkflow
-	byWorkflow map[string]lateReport
+// strayReports limits the rate of reportStray. It belongs to the process, because a stray effect has no profiler.
+var strayReports lateReports
+
+// reportStray logs an effect whose context belongs to no message, such as context.Background().
+func reportStray(name string) {
+	name = ledger.Cut(name, ledger.MaxName)
+	if omitted, isDue := strayReports.admit(name, maxStrayNames); isDue {
+		slog.Warn("profiler: an effect never runs, because its context belongs to no message; pass it the context "+
+			"of the handler, and wait for its goroutine, or start a durable workflow before you answer",
+			"effect", name, "omitted", omitted)
+	}
 }
 
-// lateReport is the latest report of a workflow, with the number of late effects that were omitted since.
+// lateReports limits the rate of the reports about late effects.
+type lateReports struct {
+	mu     sync.Mutex // guards byName
+	byName map[string]lateReport
+}
+
+// lateReport is the latest report for a name, with the number of late effects that were omitted since.
 type lateReport struct {
 	at      time.Time
 	omitted int
 }
 
 // admit reports whether a report is due. If so, it also returns how many were omitted since the one before.
-func (l *lateReports) admit(workflow string) (omitted int, isDue bool) {
+// The name is that of a workflow or a stray effect. The names after the first maxNames share one rate.
+func (l *lateReports) admit(name string, maxNames int) (omitted int, isDue bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.byWorkflow == nil {
-		l.byWorkflow = map[string]lateReport{}
+	if l.byName == nil {
+		l.byName = map[string]lateReport{}
 	}
 
-	latest := l.byWorkflow[workflow]
+	if _, isKnown := l.byName[name]; !isKnown && len(l.byName) >= maxNames {
+		name = ""
+	}
+
+	latest := l.byName[name]
 	if time.Since(latest.at) < lateReportInterval {
 		latest.omitted++
-		l.byWorkflow[workflow] = latest
+		l.byName[name] = latest
 		return 0, false
 	}
 
-	l.byWorkflow[workflow] = lateReport{at: time.Now()}
+	l.byName[name] = lateReport{at: time.Now()}
 	return latest.omitted, true
 }
 

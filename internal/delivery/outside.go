@@ -26,3 +26,8 @@ func RefuseOutside(ctx context.Context) error {
 	}
 	return errOutside
 }
+
+// IsUnwatched reports whether err comes from [RefuseOutside], and no adapter deals with it through [WatchOutside].
+func IsUnwatched(ctx context.Context, err error) bool {
+	return errors.Is(err, errOutside) && ctx.Value(outsideKey{}) == nil
+}
