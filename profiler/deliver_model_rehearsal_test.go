@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log"
 	"maps"
 	"slices"
 	"sync"
@@ -25,7 +26,10 @@ func withAndWithoutRehearsal(t *testing.T, run func(t *testing.T, rehearses bool
 // TestDeliveriesModelIsTheSameUnderARehearsal compares histories call by call. The other models cannot, because their
 // faults depend on the clock, which a restart moves. Here each fault depends only on the call that it hits.
 func TestDeliveriesModelIsTheSameUnderARehearsal(t *testing.T) {
-	discardLog(t)
+	logged := &stage{T: t}
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(logged)
+
 	restarts := 0
 	for seed := *firstHistory; seed < *firstHistory+uint64(*histories*5) && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {
@@ -45,6 +49,8 @@ func TestDeliveriesModelIsTheSameUnderARehearsal(t *testing.T) {
 	if restarts == 0 {
 		t.Error("no handler has begun again")
 	}
+	logged.wantLog("differs in a replay", 0)
+	logged.wantLog("never called it again", 0)
 }
 
 // orderHistory is one order, which is delivered until it has ended.
