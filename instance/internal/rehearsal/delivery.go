@@ -1,0 +1,104 @@
+package rehearsal
+
+import (
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// Program follows the deliveries of one program. Its zero value is ready for use, and the Summary's mutex guards it.
+type Program struct {
+	// open has the deliveries in progress, by their numbers.
+	open map[uint64]*delivery
+}
+
+// delivery is one delivery in progress.
+type delivery struct {
+	workflow *workflow
+	id       string
+	message  *message
+
+	// hasAskedForResults is set by the first ledger.OpResults. Each further one precedes a restart.
+	hasAskedForResults bool
+	// comparesRuns says that the program reports its warnings, which a library of release 0.11.0 does not.
+	comparesRuns bool
+}
+
+// Observe records a program's call that the ledger has accepted.
+func (s *Summary) Observe(p *Program, c *ledger.Call) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	d := p.open[c.Delivery]
+	switch {
+	case c.Op == ledger.OpBegin:
+		p.begin(c, s.workflow(c.Workflow))
+	case c.Op == ledger.OpMistake:
+		s.workflow(c.Workflow).warnOfMistake(c)
+	case c.Op == ledger.OpRehearsal && c.Mode == ledger.Warning:
+		s.workflow(c.Workflow).warn(c.Error)
+	case d == nil: // The calls below need a delivery in progress.
+	case c.Op == ledger.OpRehearsal && c.Mode == ledger.Omitted:
+		d.message.hasOmission = true
+		d.workflow.note(c.Error)
+	case c.Op == ledger.OpRehearsal:
+		d.comparesRuns = true
+	case c.Op == ledger.OpResults:
+		d.noteResults()
+	case c.Op == ledger.OpEnd:
+		d.end(c.Mode)
+		delete(p.open, c.Delivery)
+	}
+}
+
+func (p *Program) begin(c *ledger.Call, w *workflow) {
+	if w.unfinished[c.Message] == nil {
+		w.unfinished[c.Message] = new(message)
+		w.messages++
+	}
+
+	if p.open == nil {
+		p.open = map[uint64]*delivery{}
+	}
+	p.open[c.Delivery] = &delivery{workflow: w, id: c.Message, message: w.unfinished[c.Message]}
+}
+
+// noteResults counts a message at the first restart of its handler.
+func (d *delivery) noteResults() {
+	if !d.hasAskedForResults {
+		d.hasAskedForResults = true
+		return
+	}
+
+	if !d.message.isRestarted {
+		d.message.isRestarted = true
+		d.workflow.restarted++
+	}
+	if !d.comparesRuns {
+		d.workflow.warn("its program was built with an earlier library, which does not compare the runs, and " +
+			"warns only in its own log; upgrade that library, and build the program again")
+	}
+}
+
+func (d *delivery) end(outcome ledger.Mode) {
+	if outcome == ledger.Failed {
+		return
+	}
+
+	delete(d.workflow.unfinished, d.id)
+	if d.message.isRestarted && !d.message.hasOmission {
+		d.workflow.whole++
+	}
+}
+
+// warnOfMistake repeats a handler's mistake, of which the program also warns without a rehearsal.
+func (w *workflow) warnOfMistake(c *ledger.Call) {
+	switch c.Mode {
+	case ledger.LateEffect:
+		w.warn(fmt.Sprintf("the effect %q never runs, because it was called after its handler or part had "+
+			"succeeded; wait for its goroutine, or start a durable workflow before you answer", c.Effect))
+	case ledger.NestedWrite:
+		w.warn(fmt.Sprintf("the effect %q writes to the file of the Produce around it; return that content as its "+
+			"result, and write it outside the effect", c.Effect))
+	}
+}
