@@ -4,9 +4,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// noteRehearsal warns of a program that ignores the request to rehearse. A library that knows that request calls
-// ledger.OpResults first in each delivery. The caller holds s.mu.
+// noteRehearsal passes a call to the summary, and warns of a program that ignores the request to rehearse. A library
+// that knows that request calls ledger.OpResults first in each delivery. The caller holds s.mu.
 func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
+	if summary := s.tracker.cfg.Rehearsal; summary != nil {
+		summary.Observe(&s.rehearsed, c)
+	}
+
 	warn := s.tracker.cfg.NotRehearsed
 	if warn == nil || d == nil {
 		return
