@@ -12,10 +12,12 @@ func TestDevRehearsesOnlyWithItsFlag(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]map[string]int{
 		"--rehearse": {
-			"the handler runs":         2,
-			"it is a durable workflow": 1,
-			"its hooks only report":    1,
-			"embeds an instance":       1,
+			"the handler runs":              2,
+			"it is a durable workflow":      2, // The summary repeats each warning.
+			"its hooks only report":         2,
+			"orders: 1 message rehearsed\n": 1,
+			"earlier library":               0,
+			"embeds an instance":            1,
 		},
 		"--rehearse=false": {"the handler runs": 1, "rehears": 0, "Rehearsal": 0},
 	} {
