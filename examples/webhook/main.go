@@ -21,10 +21,16 @@ var events = flow.Define("events", func(ctx context.Context, event json.RawMessa
 
 // receive answers once the event is committed under its id. A real one checks the sender's signature first.
 func receive(w http.ResponseWriter, r *http.Request) {
+	id := r.Header.Get("X-GitHub-Delivery")
+	if id == "" {
+		http.Error(w, "the header X-GitHub-Delivery is missing", http.StatusBadRequest)
+		return
+	}
+
 	var event json.RawMessage // A body above 256 KiB is refused. To keep it, store it elsewhere, and pass its location.
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 256<<10)).Decode(&event); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
-	} else if err := events.Start(r.Context(), r.Header.Get("X-GitHub-Delivery"), event); err != nil {
+	} else if err := events.Start(r.Context(), id, event); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 	} else {
 		w.WriteHeader(http.StatusAccepted)

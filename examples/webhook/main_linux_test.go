@@ -75,6 +75,7 @@ func TestSuccessorFinishesAnAcceptedEventOnce(t *testing.T) {
 
 	largest := eventOf(flowapi.MaxValue)
 	master := c.Settled(time.Minute)
+	call(t, addr, "", "{}", http.StatusBadRequest)
 	call(t, addr, "e-0", eventOf(flowapi.MaxValue+1), http.StatusBadRequest)
 	call(t, addr, "e-1", largest, http.StatusAccepted)
 
