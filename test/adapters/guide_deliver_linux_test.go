@@ -63,7 +63,7 @@ func throughTakeovers(t *testing.T, service source, round func(n int)) {
 
 func TestDeliverGuideToGRPC(t *testing.T) {
 	onlyAtNight(t)
-	files := goFiles(t, "hooks.md", 4)
+	files := goFiles(t, "hooks.md", 5)
 	server := buildProgram(t, files[0], files[2])
 	client := buildProgram(t, files[3])
 
@@ -88,7 +88,7 @@ func TestDeliverGuideToGRPC(t *testing.T) {
 
 func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	onlyAtNight(t)
-	program := buildProgram(t, goFiles(t, "hooks.md", 4)[0], goFiles(t, "brokers.md", 3)[2])
+	program := buildProgram(t, goFiles(t, "hooks.md", 5)[0], goFiles(t, "brokers.md", 3)[2])
 	url := startRabbitMQ(t)
 	checkWarningsOfOptions(t, url)
 
