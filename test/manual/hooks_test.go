@@ -39,7 +39,7 @@ func runTestOfTheGuide(t *testing.T, handler string) (string, error) {
 	return string(out), err
 }
 
-func TestTestOfTheGuideFailsOnlyForTheWrongHandler(t *testing.T) {
+func TestCommandsOfHooksFailOnlyForTheWrongHandler(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
 
