@@ -98,7 +98,7 @@ func (w *workflow) warnOfMistake(c *ledger.Call) {
 		w.warn(fmt.Sprintf("the effect %q never runs, because it was called after its handler or part had "+
 			"succeeded; wait for its goroutine, or start a durable workflow before you answer", c.Effect))
 	case ledger.NestedWrite:
-		w.warn(fmt.Sprintf("the effect %q writes to the file of the Produce around it; return that content as its "+
-			"result, and write it outside the effect", c.Effect))
+		w.warn(fmt.Sprintf("a file has grown during the nested effect %q; unless another goroutine wrote that "+
+			"content, write it directly in the function of the file's own folder.Produce", c.Effect))
 	}
 }
