@@ -153,7 +153,7 @@ func TestRehearsalWarnsOfATemporaryFile(t *testing.T) {
 	}
 }
 
-func TestRehearsalRestartsAfterASecondTry(t *testing.T) {
+func TestMessageWithASecondTryIsNotRehearsed(t *testing.T) {
 	onStage(t, func(s *stage) {
 		reserve := failingOnce()
 		err := s.deliver(func(ctx context.Context) error {
@@ -162,22 +162,20 @@ func TestRehearsalRestartsAfterASecondTry(t *testing.T) {
 			}
 			return s.chargeAndShip(ctx)
 		})
-		s.wantDone(err, 4, 2)
-		s.wantLog("WARN", 0)
+		s.wantDone(err, 1, 2)
+		s.wantLog("WARN profiler: rehearsal: the message is not rehearsed", 1)
+		s.wantLog(`"reserve" succeeds at its first try`, 1)
 	})
 }
 
 func TestRehearsalSaysWhatItHasLeftOut(t *testing.T) {
-	reserve := failingOnce()
 	for want, handle := range map[string]func(context.Context) error{
 		"the message is not rehearsed, because the handler has completed no new effect": succeed,
 		"the message is not rehearsed, because the handler has failed":                  failingOnce(),
 
 		"the message is not rehearsed, because an effect or an undo has failed": func(ctx context.Context) error {
-			if effect(ctx, "reserve", "", reserve) == nil {
-				return nil
-			}
-			return errors.Join(effect(ctx, "log-in", "", succeed), effect(ctx, "reserve", "", reserve))
+			_ = effect(ctx, "mail", "", failingOnce())
+			return nil
 		},
 		"the work after the handler's last restart is not rehearsed": func(ctx context.Context) error {
 			_ = effect(ctx, "charge", "", succeed)
