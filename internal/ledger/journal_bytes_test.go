@@ -91,6 +91,9 @@ func TestKeysNeverChange(t *testing.T) {
 
 var lines = map[string]*Call{
 	"lease\t0\t\t\"\"\t\"\"\t\"\"\t\"\"\t0\t": {Op: OpLease},
+	"circling\t0\t\t\"rows\"\t\"r-1\"\t\"poison\"\t\"\"\t1000\t": {
+		Op: OpCircling, Workflow: "rows", Message: "r-1", Error: "poison", Took: time.Millisecond,
+	},
 	"inner\t7\tpermanent\t\"rows\"\t\"r-1\"\t\"\"\t\"\"\t0\t": {
 		Op: OpInner, Delivery: 7, Mode: Permanent, Workflow: "rows", Message: "r-1",
 	},
