@@ -84,11 +84,5 @@ func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, 
 	w.Log.Warn(w.adapter+": a message was skipped as a duplicate, although its payload differs from that of the "+
 		"first one with its id; let the sender give each message its own id, or set Options.ID", "id", id)
 
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Pause(1)) // A slave would wait for mastership.
-	defer cancel()
-
-	if caller, err := w.step.ForAdapter().Dial(ctx); err == nil {
-		report := ledger.Call{Op: ledger.OpMistake, Mode: ledger.ReusedID, Workflow: w.step.Name(), Message: id}
-		_, _ = caller.Call(report)
-	}
+	w.report(ctx, ledger.Call{Op: ledger.OpMistake, Mode: ledger.ReusedID, Message: id})
 }
