@@ -21,4 +21,5 @@
 //
 // The tests named TestDeliver… need -full. They run the guides' programs for gRPC and RabbitMQ as printed,
 // both adapters inside programs with package ha, and watermill-sql. They start Debian's rabbitmq-server and postgresql.
+// One of them takes each broker of the guide's table for Watermill through a dead machine.
 package adapters

@@ -133,10 +133,7 @@ func (s *shop) interrupt(name string, fail func(master *lab.Instance, others []i
 	s.awaitOrders()
 	order, release := s.carrier.catch(s.t)
 	master := s.cluster.Settled(patience)
-	others := slices.DeleteFunc(s.cluster.Descendants(), func(pid int) bool {
-		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-		return !bytes.Contains(env, []byte("INTERLOK_HA_INSTANCE="+master.Name+"\x00"))
-	})
+	others := s.processesOf(master)
 	master.FreezeWith(others...)
 	began := time.Now()
 	release()
@@ -144,6 +141,14 @@ func (s *shop) interrupt(name string, fail func(master *lab.Instance, others []i
 	lab.Wait(s.t, order+" is sent again", patience, func() bool { return len(s.carrier.received()[order]) > 1 })
 	s.t.Logf("%s: the successor sent %s after %.1f s, with a lease of 2 s", name, order, time.Since(began).Seconds())
 	s.awaitOrders()
+}
+
+// processesOf returns the keeper and the command of a master.
+func (s *shop) processesOf(master *lab.Instance) []int {
+	return slices.DeleteFunc(s.cluster.Descendants(), func(pid int) bool {
+		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
+		return !bytes.Contains(env, []byte("INTERLOK_HA_INSTANCE="+master.Name+"\x00"))
+	})
 }
 
 func (s *shop) switchover() {
