@@ -41,10 +41,12 @@ func (r *rig) conform() {
 	r.children()
 	r.compensations()
 	r.states()
+	r.order()
 	if r.standsIn() { // the rest needs an operator, or a program that can die alone
 		return
 	}
 	r.cancelAndRetry()
+	r.orderForOperators()
 	r.plannedStop()
 	if r.command != nil {
 		r.poison()

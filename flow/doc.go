@@ -22,5 +22,6 @@
 // is in progress when a master dies runs again; pass its [Key] to the receiver. Inputs and results are stored as JSON.
 //
 // [Map] and [All] run branches in parallel, a [Signal] brings an event from outside, and [Workflow.Call] runs a child.
+// [OrderBy] keeps the runs with one key in order, and [RetryAfter] waits for a busy receiver.
 // docs/workflows.md has the rules, and says what happens to a run that keeps failing.
 package flow

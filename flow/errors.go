@@ -14,7 +14,7 @@ import (
 var (
 	// ErrNotMaster is returned by Start on an instance that is not master. It is the same as in package ha.
 	ErrNotMaster = cache.ErrNotMaster
-	// ErrFull is returned by Start if the cache has no room for another run.
+	// ErrFull is returned by Start if the cache has no room for another run, or for one with that order key.
 	ErrFull = cache.ErrFull
 
 	// ErrFailed is returned by Wait for a run that has ended with a permanent error, or was cancelled.

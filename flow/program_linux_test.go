@@ -34,8 +34,10 @@ type op struct {
 	Each     []op   // a branch for each
 	Receive  string // a signal, with SleepMs as its timeout
 	Child    bool
-	LimitMs  int  // the timeout of a step whose last error reaches the workflow
-	Undoes   bool // the step is a compensation
+	Call     string // The run calls a child of the workflow "board" with this input.
+	Spawn    string // It spawns such a child.
+	LimitMs  int    // the timeout of a step whose last error reaches the workflow
+	Undoes   bool   // the step is a compensation
 }
 
 // call is one execution of a step, and reply is what the step does.
@@ -45,6 +47,7 @@ type (
 		Result, Error   string
 		Permanent, Exit bool
 		Quit            bool // ends the goroutine, or raises SystemExit
+		PauseMs         int  // The error asks for this pause before the next try.
 	}
 )
 
@@ -60,6 +63,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+var orderByInput = flow.OrderBy(func(text string) string { return text })
+
 // program returns the workflows for the test at this URL.
 func program(url string) []flow.Definition {
 	p := player(url)
@@ -72,18 +77,24 @@ func program(url string) []flow.Definition {
 	}
 	scripts := flow.Define("script", script, flow.Backoff(time.Millisecond))
 	sagas := flow.Define("saga", script, flow.ReturnCancelled())
+	boards := flow.Define("board", script, flow.Backoff(time.Millisecond), orderByInput)
 	ticks := flow.Define("tick", func(ctx context.Context, _ time.Time) (string, error) {
 		return p.play(ctx, op{Step: "tick"})
 	}, flow.Schedule("* * * * * *", "UTC"))
 	relay := flow.Define("relay", func(ctx context.Context, text string) (string, error) {
 		return flow.Step(ctx, "start", func(ctx context.Context) (string, error) {
-			if err := scripts.Start(ctx, flow.ID(ctx), text); err != nil {
+			target := scripts
+			if strings.HasPrefix(flow.ID(ctx), "board-") {
+				target = boards
+			}
+
+			if err := target.Start(ctx, flow.ID(ctx), text); err != nil {
 				return "", err
 			}
-			return scripts.Wait(ctx, flow.ID(ctx))
+			return target.Wait(ctx, flow.ID(ctx))
 		})
 	})
-	return []flow.Definition{scripts, ticks, relay, sagas}
+	return []flow.Definition{scripts, ticks, relay, sagas, boards}
 }
 
 // player is the URL of the test.
@@ -128,6 +139,11 @@ func (p player) try(ctx context.Context, o op) (string, error) {
 		return flow.Signal[string](o.Receive).Receive(ctx, time.Duration(o.SleepMs)*time.Millisecond)
 	case o.Child:
 		return flow.Define[string, string]("script", nil).Call(ctx, "+")
+	case o.Call != "":
+		return flow.Define[string, string]("board", nil, orderByInput).Call(ctx, o.Call)
+	case o.Spawn != "":
+		_, err := flow.Define[string, string]("board", nil, orderByInput).Spawn(ctx, o.Spawn)
+		return "", err
 	}
 	if len(o.Series) > 0 {
 		return p.playAll(ctx, "", o.Series)
@@ -167,6 +183,8 @@ func (p player) try(ctx context.Context, o op) (string, error) {
 			runtime.Goexit()
 		case r.Permanent:
 			err = flow.Permanent(errors.New(r.Error))
+		case r.PauseMs > 0:
+			err = flow.RetryAfter(errors.New(r.Error), time.Duration(r.PauseMs)*time.Millisecond)
 		case r.Error != "":
 			err = errors.New(r.Error)
 		}

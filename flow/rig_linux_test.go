@@ -38,15 +38,24 @@ type rig struct {
 	scripts map[string][]op
 	replies map[string]func(n int) reply // by RUN/STEP; n counts its calls from 1
 	calls   map[string][]call            // by run
+	history []call                       // These are the calls of all runs in their order.
 }
 
-func newRig(t *testing.T, command []string) *rig {
+// newReceiver returns a rig that has no instance and no program yet.
+func newReceiver(t *testing.T, command []string) *rig {
 	t.Helper()
 	dir := system.SocketDir(t)
 	r := &rig{t: t, dir: dir, command: command}
 	r.scripts, r.replies, r.calls = map[string][]op{}, map[string]func(int) reply{}, map[string][]call{}
 	server := httptest.NewServer(r)
 	r.url = server.URL
+	t.Cleanup(server.Close)
+	return r
+}
+
+func newRig(t *testing.T, command []string) *rig {
+	t.Helper()
+	r := newReceiver(t, command)
 	if r.standsIn() {
 		r.startStandIn()
 	} else {
@@ -56,7 +65,6 @@ func newRig(t *testing.T, command []string) *rig {
 	t.Cleanup(func() {
 		r.stopProgram(syscall.SIGKILL)
 		r.stopInstance()
-		server.Close()
 	})
 	return r
 }
@@ -69,6 +77,7 @@ func (r *rig) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	n := 0
 	if req.URL.Path == "/step" {
 		r.calls[c.Run] = append(r.calls[c.Run], c)
+		r.history = append(r.history, c)
 		for _, earlier := range r.calls[c.Run] {
 			if earlier.Step == c.Step {
 				n++

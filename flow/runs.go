@@ -25,7 +25,7 @@ const (
 // The phases of a run that is running.
 const (
 	PhaseWorking  = flowapi.Working
-	PhaseQueued   = flowapi.Queued // it waits for a slot, or for a program that defines its workflow
+	PhaseQueued   = flowapi.Queued // it waits for a slot, for its order key, or for a program that defines its workflow
 	PhaseSleeping = flowapi.Sleeping
 	PhaseRetrying = flowapi.Retrying // it waits for the next try of a step that has failed
 	PhaseWaiting  = flowapi.Waiting  // it waits for a signal or a child

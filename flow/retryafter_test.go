@@ -1,0 +1,27 @@
+package flow
+
+import (
+	"errors"
+	"io"
+	"testing"
+	"time"
+)
+
+func TestRetryAfterKeepsItsErrorAndRoundsUp(t *testing.T) {
+	for d, want := range map[time.Duration]int64{
+		-time.Hour:      0,
+		0:               0,
+		time.Nanosecond: 1,
+		time.Second:     1000,
+		Forever:         Forever.Milliseconds() + 1,
+	} {
+		err := RetryAfter(io.EOF, d)
+		if got := reportOf(nil, err); got.Ms != want || got.Error != "EOF" || !errors.Is(err, io.EOF) {
+			t.Errorf("a pause of %v is reported as %d ms with %q, want %d ms with EOF", d, got.Ms, got.Error, want)
+		}
+	}
+
+	if err := RetryAfter(nil, time.Second); err != nil {
+		t.Errorf("RetryAfter(nil) = %v, want nil", err)
+	}
+}

@@ -1,0 +1,87 @@
+package runs
+
+import (
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// adviceRunsUnordered is the code of the advice that the order of a workflow's runs is not assured.
+const adviceRunsUnordered = "runs-unordered"
+
+// command returns a subcommand of "messages" that acts on the first holder.
+func (h holdup) command(words shell.Literal) shell.Command {
+	command := shell.Interlok(words+" --workflow", h.workflow)
+	if strings.HasPrefix(h.id, "-") {
+		return command.Then("--", h.id)
+	}
+	return command.Then("", h.id)
+}
+
+// describe says how many runs wait for the first holder, and how many wait in all.
+func (h holdup) describe(d *finding.Draft) {
+	d.Explain("The run %.200q keeps its turn, so %s.", h.id, pluralize(h.behind,
+		"1 later run with the same order key waits", "%d later runs with the same order key wait"))
+	d.If(h.keys > 1).Explain("In all, %d runs wait for %d keys.", h.waiting, h.keys)
+	d.LinkMessage(keyOf(flowapi.Run{Workflow: h.workflow, ID: h.id}), h.workflow)
+}
+
+// offerCancel adds the remedy that ends the turn of the first holder.
+func (h holdup) offerCancel(d *finding.Draft) {
+	d.Remedy("To let the later runs go on without that run, cancel it.").
+		Risk("Its remaining steps do not run.").
+		Run(finding.Master, h.command("messages cancel"))
+}
+
+// stuckKeyFinding replaces givenUpFinding if runs wait behind the given-up ones.
+func stuckKeyFinding(givenUp int, h holdup) *finding.Draft {
+	d := problem(h.workflow, "%s of the workflow %.64q %s given up.",
+		pluralize(givenUp, "1 run", "%d runs"), h.workflow, pluralize(givenUp, "was", "were")).
+		With(h.describe).
+		Remedy("Read its error.").
+		Run(finding.Master, h.command("messages show")).
+		Remedy("Once you have fixed the cause, retry it. That keeps the order.").
+		Run(finding.Master, h.command("messages retry")).
+		With(h.offerCancel)
+
+	d.If(givenUp > 1).Remedy("List all given-up runs with their errors.").
+		Run(finding.Master, shell.Interlok("messages ls --state given-up --workflow", h.workflow)).
+		Remedy("Once you have fixed the causes, retry them all.").
+		Run(finding.Master, shell.Interlok("messages retry --state given-up --workflow", h.workflow))
+	return d.LinkList(admin.MessageGivenUp)
+}
+
+// heldKeyFinding reports runs that have kept others waiting for long.
+func heldKeyFinding(h holdup) *finding.Draft {
+	d := finding.Describe(adviceRunsWait, h.workflow+" has a held key",
+		"A run of the workflow %.64q has kept others waiting for over %.0f minutes.", h.workflow, heldAfter.Minutes()).
+		With(h.describe).
+		LinkList(flowapi.Queued)
+
+	if h.hasEnded {
+		return d.Explain("That run has ended, but one of its steps has not returned.").
+			Remedy("List the runs that wait.").
+			Run(finding.Master, shell.Interlok("messages ls --phase queued --workflow", h.workflow)).
+			Remedy("To end the step, restart the service on another machine.").
+			Risk("The service is interrupted.").
+			Run(finding.Master, shell.Interlok("switchover"))
+	}
+	return d.Remedy("See what that run waits for.").
+		Run(finding.Master, h.command("messages show")).
+		With(h.offerCancel)
+}
+
+// keylessFinding counts the runs that lack the order key which their workflow expects.
+func keylessFinding(workflow string, count, unfinished int) *finding.Draft {
+	d := finding.Describe(adviceRunsUnordered, workflow, "%s of the workflow %.64q %s started without an order key.",
+		pluralize(count, "1 run", "%d runs"), workflow, pluralize(count, "was", "were")).
+		Explain("Such a run works at once, so it can overtake others or be overtaken.")
+	d.If(unfinished > 0).Explain("%s not ended yet.", pluralize(unfinished, "1 has", "%d have"))
+
+	return d.Explain("This advice ends an hour after the last such run.").
+		Remedy("Add flow.OrderBy or order_by= to each program that starts this workflow. Over HTTP, send orderKey.").
+		Remedy("On the command line, pass the key with %s.", shell.Interlok("messages start --order-key KEY"))
+}

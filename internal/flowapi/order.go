@@ -1,0 +1,46 @@
+package flowapi
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// OrderedHeader is the header by which a program says which of its workflows expect an order key. It lists their
+// positions in Work.Workflows from 0, as in "0,2". Release 0.11.0 ignores the header, but would refuse a field.
+const OrderedHeader = "Interlok-Ordered"
+
+var errOrderedSchedule = errors.New("a schedule gives its runs no order key; " +
+	"let a scheduled workflow spawn this one as a child")
+
+// CheckOrderKey returns an error if a run cannot have this order key.
+func CheckOrderKey(key string) error { return checkText("the order key", key, MaxID) }
+
+// OrderedPositions returns the value of [OrderedHeader], or "" if no workflow expects an order key.
+func (w Work) OrderedPositions() string {
+	var positions []string
+	for i, f := range w.Workflows {
+		if f.Ordered {
+			positions = append(positions, strconv.Itoa(i))
+		}
+	}
+	return strings.Join(positions, ",")
+}
+
+// MarkOrdered sets Ordered in the workflows that a value of [OrderedHeader] lists.
+func (w Work) MarkOrdered(positions string) error {
+	if positions == "" {
+		return nil
+	}
+
+	for position := range strings.SplitSeq(positions, ",") {
+		i, err := strconv.Atoi(strings.TrimSpace(position))
+		if err != nil || i < 0 || i >= len(w.Workflows) {
+			return fmt.Errorf("the header %s has %.64q, but must list positions of workflows from 0 to %d",
+				OrderedHeader, position, len(w.Workflows)-1)
+		}
+		w.Workflows[i].Ordered = true
+	}
+	return nil
+}

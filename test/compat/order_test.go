@@ -1,0 +1,114 @@
+//go:build linux
+
+package compat
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// lastWithoutOrderKeys is release 0.11.0.
+const lastWithoutOrderKeys = "fa42318d"
+
+// Runs with an order key wait unchanged under release 0.11.0, and then go on in their order.
+func TestOrderedRunsBesideRelease0110(t *testing.T) {
+	old, now := programOf(t, lastWithoutOrderKeys), lab.Binary()
+	t.Parallel()
+	key := filepath.Join(t.TempDir(), "key")
+	lab.Do(t, ".", now, "keygen", "--out", key)
+
+	f := newFleet(t, 2, "failover.key.file="+key)
+	f.start(now, "a")
+	f.start(old, "b")
+	f.moveMasterTo("a")
+	for _, id := range []string{"9", "8", "7"} {
+		f.do("a", "messages", "start", "board", id, "--order-key", "page")
+	}
+	f.awaitProblemText("a", "Upgrade b")
+
+	if got := f.CLI("messages", "start", "board", "0", "--order-key=", "--instance", "a"); got.Code != 2 {
+		t.Errorf("a start with an empty key returns %+v, want the exit code 2", got)
+	}
+
+	f.moveMasterTo("b")
+	f.awaitProblemText("a", "Runs with order keys wait")
+	stored := f.entries("b")
+	for _, line := range []string{
+		"start board 6 --order-key page --instance a",
+		"start board 6 --order-key page --instance b",
+		"send 8 go --instance b",
+		"cancel 8 --instance b",
+	} {
+		got := f.CLI(strings.Fields("messages " + line)...)
+		if got.Code == 0 || !strings.Contains(strings.ToLower(got.Stderr), "upgrade") {
+			t.Errorf("under 0.11.0, %q returns %+v, want the advice to upgrade", line, got)
+		}
+	}
+	f.expectEntries(stored)
+
+	f.do("b", "messages", "start", "board", "keyless")
+	f.completeBoards("b", "keyless")
+
+	// The runs also survive in state directories that only the earlier release has open.
+	f.restart(old, "a")
+	f.restart(now, "a")
+	f.moveMasterTo("a")
+	f.do("a", "messages", "start", "board", "6", "--order-key", "page")
+	f.completeBoards("a", "9", "8", "7", "6")
+
+	got, err := admin.NewFlowClient(f.Socket("b")).Wait(t.Context(), flowapi.Run{Workflow: "board", ID: "9"})
+	if err != nil || got.State != flowapi.Done {
+		t.Errorf("0.11.0 reads a run that is done as %+v, %v", got, err)
+	}
+}
+
+func (f *fleet) moveMasterTo(name string) {
+	f.t.Helper()
+	f.awaitSync()
+	if master := f.master(); master != name {
+		f.do(master, "switchover", "--to", name)
+		f.awaitSync()
+	}
+}
+
+func (f *fleet) awaitProblemText(name, text string) {
+	f.t.Helper()
+	f.running[name].WaitStatus(text, time.Minute, func(s admin.Status) bool {
+		return slices.ContainsFunc(s.Problems, func(p admin.Finding) bool { return strings.Contains(p.Text, text) })
+	})
+}
+
+// completeBoards plays a program that keeps the workflow "board" in order. It has to receive these runs first.
+func (f *fleet) completeBoards(name string, want ...string) {
+	f.t.Helper()
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	client := admin.NewFlowClient(f.Socket(name))
+	defer client.CloseIdleConnections()
+
+	var got []string
+	work := flowapi.Work{Workflows: []flowapi.Workflow{{Name: "board", Ordered: true}}}
+	err := client.Work(ctx, work, func(task flowapi.Task) error {
+		if task.Type != flowapi.TaskRun {
+			return nil
+		}
+
+		got = append(got, task.ID)
+		_, err := client.Report(ctx, flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpComplete})
+		if len(got) == len(want) {
+			cancel()
+		}
+		return err
+	})
+	if !slices.Equal(got, want) {
+		f.t.Fatalf("%s has passed on the runs %q (%v), want %q", name, got, err, want)
+	}
+}
