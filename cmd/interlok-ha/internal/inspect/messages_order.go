@@ -18,13 +18,17 @@ type selected struct {
 	// isListed is true if a filter has found the message. Only then is the key of its parent known.
 	isListed bool
 	parent   string
+
+	turn turn
+	rank int // This many selected runs with the same order key have to be changed before this one.
 }
 
 // batches divides the messages into groups that can be changed in parallel. A run belongs in an earlier group than its
-// descendants, because a parent would mistake the cancel of its child for a failure.
+// descendants, because a parent would mistake the cancel of its child for a failure. At one depth, the groups follow
+// the ranks.
 func batches(ctx context.Context, c *admin.Client, all []selected) (groups [][]admin.MessageRef, _ error) {
 	tree := ancestry{client: c, depths: map[string]int{}}
-	byDepth := map[int][]admin.MessageRef{}
+	byStage := map[[2]int][]admin.MessageRef{}
 	for _, m := range all {
 		if !m.isListed && strings.Contains(m.ref.ID, "/") { // The id of each child has a slash.
 			m.parent = tree.lookUp(ctx, m.ref).Parent
@@ -34,11 +38,13 @@ func batches(ctx context.Context, c *admin.Client, all []selected) (groups [][]a
 		if tree.err != nil {
 			return nil, tree.err
 		}
-		byDepth[depth] = append(byDepth[depth], m.ref)
+		stage := [2]int{depth, m.rank}
+		byStage[stage] = append(byStage[stage], m.ref)
 	}
 
-	for _, depth := range slices.Sorted(maps.Keys(byDepth)) {
-		groups = slices.AppendSeq(groups, slices.Chunk(byDepth[depth], changesAtOnce))
+	compare := func(a, b [2]int) int { return slices.Compare(a[:], b[:]) }
+	for _, stage := range slices.SortedFunc(maps.Keys(byStage), compare) {
+		groups = slices.AppendSeq(groups, slices.Chunk(byStage[stage], changesAtOnce))
 	}
 	return groups, nil
 }

@@ -1,0 +1,29 @@
+package messages
+
+import (
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+)
+
+// hasLostTurn reports whether a retry would put a run behind all others with its order key.
+func hasLostTurn(h *runs.Header) bool {
+	return h.OrderKey != "" && (h.State == admin.MessageFailed || h.State == admin.MessageCancelled)
+}
+
+// orderAdvice returns d.Now, adapted to the order key of the run.
+func orderAdvice(h *runs.Header, d *admin.MessageDetail) string {
+	switch {
+	case h.OrderKey == "":
+		return d.Now
+	case h.State == admin.MessageGivenUp:
+		return d.Now + " It keeps its turn, so later runs with its order key wait for it."
+	case hasLostTurn(h):
+		return d.Now + " It has lost its turn, so a retry comes after the newer runs with its order key, " +
+			"and may overwrite their work."
+	case d.Behind != "":
+		return "It waits for the earlier runs with its order key. It is the turn of " + d.Behind + "."
+	case h.Behind && d.Copy != nil:
+		return "It waits for the earlier runs with its order key, or for a slot. The master shows whose turn it is."
+	}
+	return d.Now
+}

@@ -1,0 +1,44 @@
+//go:build linux
+
+package browser
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
+)
+
+// TestOrderKey follows a waiting run to the run that holds its order key.
+func TestOrderKey(t *testing.T) {
+	if !*browser {
+		t.Skip("needs -browser, and chromium")
+	}
+	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	chrome := startChromium(t)
+	a := c.Run(lab.Run{Name: "a"})
+	a.WaitState(admin.StateMaster, soon)
+
+	const holder = "first &#+%"
+	for _, id := range []string{holder, "second"} {
+		c.Do("messages", "start", "orders", id, "--order-key", hostile, "--instance", "a")
+	}
+	giveUp(t, c.Socket("a"), holder)
+
+	p := chrome.open(url(t, a))
+	p.see("found", "behind "+holder+", order key "+hostile)
+	p.fits()
+	p.picture("order-list")
+
+	p.eval("[...document.querySelectorAll('#found a')].find((a) => a.textContent === 'second').click()")
+	p.see("message-facts", "Order key"+hostile)
+	p.fits()
+	p.picture("order-run")
+
+	p.eval("document.querySelector('#message-facts a').click()")
+	p.see("message-title", holder)
+	p.see("message-facts", "It keeps its turn")
+	if got := p.faults(url(t, a)); len(got) > 0 {
+		t.Errorf("the page has the faults %q, want none", got)
+	}
+}
