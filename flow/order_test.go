@@ -2,12 +2,18 @@ package flow_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"sync"
 	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/ha/hatest"
 )
 
 func TestOrderOutlivesItsMaster(t *testing.T) {
@@ -48,4 +54,41 @@ func TestOrderOutlivesItsMaster(t *testing.T) {
 	if want := []int{5, 5, 4, 3, 2, 1}; err != nil || !slices.Equal(calls, want) {
 		t.Errorf("the calls are %v, and the error is %v, want %v", calls, err, want)
 	}
+}
+
+// BenchmarkOrderInACluster measures the rate of 64 senders on three instances, with a key for each sender and without.
+func BenchmarkOrderInACluster(b *testing.B) {
+	b.Run("keys=0", func(b *testing.B) { measureSenders(b) })
+	b.Run("keys=64", func(b *testing.B) { measureSenders(b, flow.OrderBy(strconv.Itoa)) })
+}
+
+func measureSenders(b *testing.B, options ...flow.Option) {
+	const senders, runsEach = 64, 50
+	board := flow.Define("board", func(ctx context.Context, _ int) (bool, error) {
+		return flow.Step(ctx, "post", func(context.Context) (bool, error) { return true, nil })
+	}, options...)
+	hatest.New(b, 3, ha.Config{Lease: 3 * time.Second, Workflows: []flow.Definition{board}}, nil)
+
+	send := func(round, sender int) (err error) {
+		var id string
+		for n := range runsEach {
+			id = fmt.Sprint(round, "-", sender, "-", n)
+			if err := board.Start(b.Context(), id, sender); err != nil {
+				return err
+			}
+		}
+		_, err = board.Wait(b.Context(), id)
+		return err
+	}
+
+	for round := 0; b.Loop(); round++ {
+		var all errgroup.Group
+		for sender := range senders {
+			all.Go(func() error { return send(round, sender) })
+		}
+		if err := all.Wait(); err != nil {
+			b.Fatal(err)
+		}
+	}
+	b.ReportMetric(float64(b.N*senders*runsEach)/b.Elapsed().Seconds(), "runs/s")
 }
