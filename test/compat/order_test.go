@@ -29,6 +29,9 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	f.start(now, "a")
 	f.start(old, "b")
 	f.moveMasterTo("a")
+	f.do("a", "messages", "start", "board", "done", "--order-key", "page")
+	f.completeBoards("a", "done")
+
 	for _, id := range []string{"9", "8", "7"} {
 		f.do("a", "messages", "start", "board", id, "--order-key", "page")
 	}
@@ -54,20 +57,19 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	}
 	f.expectEntries(stored)
 
+	got, err := admin.NewFlowClient(f.Socket("b")).Wait(t.Context(), flowapi.Run{Workflow: "board", ID: "done"})
+	if err != nil || got.State != flowapi.Done {
+		t.Errorf("0.11.0 reads a run that is done as %+v, %v", got, err)
+	}
+
 	f.do("b", "messages", "start", "board", "keyless")
 	f.completeBoards("b", "keyless")
 
 	// The runs also survive in state directories that only the earlier release has open.
 	f.restart(old, "a")
-	f.restart(now, "a")
-	f.moveMasterTo("a")
+	f.restart(now, "a", "b")
 	f.do("a", "messages", "start", "board", "6", "--order-key", "page")
-	f.completeBoards("a", "9", "8", "7", "6")
-
-	got, err := admin.NewFlowClient(f.Socket("b")).Wait(t.Context(), flowapi.Run{Workflow: "board", ID: "9"})
-	if err != nil || got.State != flowapi.Done {
-		t.Errorf("0.11.0 reads a run that is done as %+v, %v", got, err)
-	}
+	f.completeBoards(f.master(), "9", "8", "7", "6")
 }
 
 func (f *fleet) moveMasterTo(name string) {

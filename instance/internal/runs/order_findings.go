@@ -78,8 +78,8 @@ func heldKeyFinding(h holdup) *finding.Draft {
 func keylessFinding(workflow string, count, unfinished int) *finding.Draft {
 	d := finding.Describe(adviceRunsUnordered, workflow, "%s of the workflow %.64q %s started without an order key.",
 		pluralize(count, "1 run", "%d runs"), workflow, pluralize(count, "was", "were")).
-		Explain("Such a run works at once, so it can overtake others or be overtaken.")
-	d.If(unfinished > 0).Explain("%s not ended yet.", pluralize(unfinished, "1 has", "%d have"))
+		Explain("Such a run waits for no other, so it can overtake others or be overtaken.")
+	d.If(unfinished > 0).Explain("Of these, %s not ended yet.", pluralize(unfinished, "1 has", "%d have"))
 
 	return d.Explain("This advice ends an hour after the last such run.").
 		Remedy("Add flow.OrderBy or order_by= to each program that starts this workflow. Over HTTP, send orderKey.").

@@ -80,17 +80,21 @@ func olderCandidatesFinding(names []string) *finding.Draft {
 	return problem("candidates without order keys", "Runs with order keys would wait after a takeover.").
 		Explain("Cause: %s %s release 0.11.0 or earlier, which neither starts nor resumes such runs.",
 			list, pluralize(len(names), "has", "have")).
-		Remedy("Upgrade %s. Then check the installed release.", list).
-		Run(names[0], shell.Interlok("version"))
+		Remedy("Upgrade %s: install the master's release, and restart one instance at a time.", list).
+		Run(names[0], shell.Service("restart"))
 }
 
 // olderMasterFinding reports that the master cannot resume the runs with order keys. self is this instance.
 func olderMasterFinding(master, self string, isCandidate bool) *finding.Draft {
 	d := problem("master without order keys", "Runs with order keys wait.").
-		Explain("Cause: the master %s has release 0.11.0 or earlier, which neither starts nor resumes them.", master)
+		Explain("Cause: the master %s has release 0.11.0 or earlier, which neither starts nor resumes them.", master).
+		Remedy("List the runs that wait.").
+		Run(self, shell.Interlok("messages ls --state running"))
 	d.If(isCandidate).Remedy("Hand over to %s, where they go on in their order.", self).
+		Risk("The service is interrupted.").
 		Run(master, shell.Interlok("switchover --to", self))
 
-	return d.Remedy("Upgrade %s. Then check the installed release.", master).
-		Run(master, shell.Interlok("version"))
+	return d.Remedy("Upgrade %s: install the release that %s has, and restart the instance.", master, self).
+		Risk("The service is interrupted.").
+		Run(master, shell.Service("restart"))
 }
