@@ -24,6 +24,8 @@ func orderAdvice(h *runs.Header, d *admin.MessageDetail) string {
 		return "It waits for the earlier runs with its order key. It is the turn of " + d.Behind + "."
 	case h.Behind && d.Copy != nil:
 		return "It waits for the earlier runs with its order key, or for a slot. The master shows whose turn it is."
+	case h.Behind:
+		return d.Now + " After an import, the runs with its order key wait for a minute."
 	}
 	return d.Now
 }
