@@ -33,6 +33,8 @@ def effect(name):
         os._exit(1)
     if reply["Quit"]:
         sys.exit(2)
+    if reply["PauseMs"]:
+        raise ha.RetryAfter(reply["Error"], reply["PauseMs"] / 1000)
     if reply["Error"]:
         raise (ha.Permanent if reply["Permanent"] else RuntimeError)(reply["Error"])
     return reply["Result"]
@@ -63,6 +65,11 @@ def attempt(op):
         return ha.receive(op["Receive"], op["SleepMs"] / 1000)
     if op["Child"]:
         return scripts.call("+")
+    if op["Call"]:
+        return boards.call(op["Call"])
+    if op["Spawn"]:
+        boards.spawn(op["Spawn"])
+        return ""
     if op["Series"]:
         return "".join([play(o) for o in op["Series"]])
     if op["SleepMs"]:
@@ -91,6 +98,11 @@ async def attempt_async(op):
         return await ha.receive_async(op["Receive"], op["SleepMs"] / 1000)
     if op["Child"]:
         return await scripts.call_async("+")
+    if op["Call"]:
+        return await boards.call_async(op["Call"])
+    if op["Spawn"]:
+        await boards.spawn_async(op["Spawn"])
+        return ""
     if op["Series"]:
         return "".join([await play_async(o) for o in op["Series"]])
     if op["SleepMs"]:
@@ -114,6 +126,7 @@ def tick(due):
 
 
 scripts = ha.workflow(name="script", backoff=0.001)(script_async if "async" in sys.argv else script)
+boards = ha.workflow(name="board", backoff=0.001, order_by=str)(script_async if "async" in sys.argv else script)
 ha.workflow(name="saga", cancelled="raise")(script_async if "async" in sys.argv else script)
 ha.workflow(name="tick", cron="* * * * * *", zone="UTC")(tick)
 
@@ -124,8 +137,9 @@ def relay(text):
 
     @ha.step
     def start():
-        scripts.start(ha.run_id(), text)
-        return asyncio.run(scripts.wait_async(ha.run_id()))
+        target = boards if ha.run_id().startswith("board-") else scripts
+        target.start(ha.run_id(), text)
+        return asyncio.run(target.wait_async(ha.run_id()))
 
     return start()
 

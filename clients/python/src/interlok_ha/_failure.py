@@ -7,6 +7,7 @@ import traceback
 from ._attempt import current
 from ._errors import Cancelled, Permanent, Suspended, log
 from ._identity import is_users
+from ._retry_after import pause_ms
 from ._socket import Json
 
 MAX_ERROR = 4 << 10
@@ -30,7 +31,11 @@ def failure(e: BaseException, task: Json, slot: str = "") -> Json:
     if not _is_planned(e):
         level, what = (logging.WARNING, f"The step {slot} of the run") if slot else (logging.ERROR, "The run")
         log.log(level, "%s %s of %s has raised an error", what, task.get("id"), task.get("workflow"), exc_info=e)
-    return {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
+
+    report = {"op": "fail", "error": text, "permanent": isinstance(e, Permanent)}
+    if ms := pause_ms(e):
+        report["ms"] = ms
+    return report
 
 
 def _cut(text: str, size: int) -> str:

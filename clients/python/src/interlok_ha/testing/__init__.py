@@ -95,7 +95,7 @@ class Instance:
         engine = self._engine
         with engine.changed:
             left = (seconds.total_seconds() if isinstance(seconds, datetime.timedelta) else seconds) * 1000
-            while engine.changed.wait_for(lambda: not engine.attempts) and left > 0:
+            while engine.changed.wait_for(lambda: not engine.is_busy()) and left > 0:
                 jump = max(0, min(left, engine.next_due() - engine.now()))
                 engine.skip_to(engine.now() + jump)
                 engine.dispatch()

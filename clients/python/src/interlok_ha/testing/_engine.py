@@ -13,8 +13,10 @@ from collections.abc import Callable
 
 from .._attempt import LEVEL, TRANSACTION, VALIDATED
 from .._errors import CANCELLED, log, log_given_up
+from .._order import check_key
 from .._socket import Json
 from .._timeouts import replaces
+from ._turns import Turns
 
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
 MAX_ID = 700  # bytes
@@ -24,6 +26,10 @@ MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches
 MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
+OWN_TURN = (
+    "it waits for a child with its own order key, which cannot begin until this run has ended; "
+    "spawn the child without waiting for it, or give it another key"
+)
 
 # All engines share these numbers. If a test ends before its last report is answered, that report is sent again, and
 # can reach the engine of the next test.
@@ -60,6 +66,7 @@ class Run:
     def __init__(self, workflow: str, id: str, request: Json, parent: "Run | None", now: float) -> None:
         self.workflow, self.id, self.input, self.parent = workflow, id, request.get("input"), parent
         self.form = request.get("form")
+        self.order_key: str = request.get("orderKey", "")
         self.root: tuple[str, str] = parent.root if parent else (workflow, id)  # its first ancestor
         self.children: list[Run] = []
         self.started = self.updated = now
@@ -114,7 +121,10 @@ class Engine:
     def __init__(self, place: Callable[[Run], tuple[Json, Post] | None], replay: bool) -> None:
         self.changed = threading.Condition()
         self.runs: dict[tuple[str, str], Run] = {}
-        self._running: dict[Run, None] = {}  # in their order
+        self._running: dict[Run, None] = {}  # in their order, without those that wait for their turn
+        self._turns = Turns()
+        # These attempts of runs with order keys may have steps in progress, even if their runs were cancelled.
+        self._unreturned: dict[str, Run] = {}
         self.attempts: dict[str, Run] = {}
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
         self.closed = False
@@ -132,12 +142,16 @@ class Engine:
         resting = (run for run in self._running if not run.attempt)
         return min((run.wake() for run in resting if self._place(run)), default=math.inf)
 
+    def is_busy(self) -> bool:
+        """Return whether an attempt is in progress whose end can let a run go on."""
+        return bool(self.attempts or self._unreturned)
+
     def _hurried(self) -> bool:
         return any(run.running for run in self.awaited)
 
     def dispatch(self) -> None:
         """Begin the attempts and wake the branches that are due."""
-        if not self.attempts and self._hurried() and (due := self.next_due()) < math.inf:
+        if not self.is_busy() and self._hurried() and (due := self.next_due()) < math.inf:
             self.skip_to(due)
         for run in self._running:
             if run.attempt:
@@ -161,6 +175,8 @@ class Engine:
             return
         run.attempt, run.attempts = str(next(_attempt_numbers)), run.attempts + 1
         self.attempts[run.attempt] = run
+        if run.order_key:
+            self._unreturned[run.attempt] = run
         for step in run.open.values():
             step.waits = False
         task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
@@ -172,6 +188,20 @@ class Engine:
         self.attempts.pop(run.attempt, None)
         run.attempt = ""
 
+    def disconnect(self, post: Post) -> None:
+        """End the attempts of a program that has hung up."""
+        for run in [run for run in self.attempts.values() if run.post == post]:
+            self.release(run)
+        for attempt in [attempt for attempt, run in self._unreturned.items() if run.post == post]:
+            self._pass_turn(self._unreturned.pop(attempt))
+
+    def _pass_turn(self, run: Run) -> None:
+        """Admit the next run with the same order key, if this run has ended and its steps have returned."""
+        if run.outcome["state"] in ("running", "given-up") or run in self._unreturned.values():
+            return
+        if successor := self._turns.leave(run):
+            self._running[successor] = None
+
     def find(self, request: Json) -> Run:
         if run := self.runs.get((request["workflow"], request["id"])):
             return run
@@ -181,10 +211,18 @@ class Engine:
         workflow, id = request["workflow"], request["id"]
         if not 0 < len(id.encode()) <= MAX_ID or any(c < " " or "\x7f" <= c <= "\x9f" for c in id):
             raise Refusal("usage", f"the id {id!r:.64} must be 1 to 700 bytes of UTF-8 without control characters")
+        if "orderKey" in request:
+            try:
+                check_key(request["orderKey"])
+            except ValueError as e:
+                raise Refusal("usage", str(e)) from None
+
         parent = self._starters[id] if request.get("child") else None
         if (workflow, id) not in self.runs:
             run = self.runs[workflow, id] = Run(workflow, id, request, parent, self.now())
-            self._running[run] = None
+            self._turns.join(run)
+            if not self._turns.holder_before(run):
+                self._running[run] = None
             if parent:
                 parent.children.append(run)
 
@@ -224,6 +262,7 @@ class Engine:
         self.release(run)
         run.outcome = {"state": state, **content}
         self._running.pop(run, None)
+        self._pass_turn(run)
         if run.parent and state != "given-up":
             self._deliver(run.parent, run.id.rpartition("/")[2], "", content)
         return STOP
@@ -234,6 +273,8 @@ class Engine:
 
     def report(self, report: Json) -> Json:
         run, op, slot = self.attempts.get(report["attempt"]), report["op"], report.get("step", "")
+        if not slot and (returned := self._unreturned.pop(report["attempt"], None)):
+            self._pass_turn(returned)
         if run is None:
             return STOP
         run.updated = self.now()
@@ -305,7 +346,7 @@ class Engine:
             why = f"{what} has failed {step.failures} times, the last time with: {report['error']}"
             return self._give_up(run, why)
         first = report.get("backoffMs") or run.settings.get("backoffMs") or 1000
-        step.due = self.now() + max(first, min(first << min(step.failures - 1, 20), 300_000))
+        step.due = self.now() + max(first, min(first << min(step.failures - 1, 20), 300_000), report.get("ms", 0))
         if not slot:
             step.waits = True
             self.release(run)
@@ -324,6 +365,8 @@ class Engine:
             return self._raise_cancel(run, slot)
         if sleeps:
             self._begin_sleep(run, slot, report)
+            if self._waits_for_own_turn(run, step):
+                return self._give_up(run, OWN_TURN)
         if self._passes_in_place(run, slot):
             self.skip_to(step.due)
         step.waits = run.ready_at(step) > self.now()
@@ -351,6 +394,13 @@ class Engine:
         step.timeout = _timeout(report)
         step.due = self.now() + step.timeout
 
+    def _waits_for_own_turn(self, run: Run, step: Step) -> bool:
+        """Return whether only children that are queued behind a run could end its wait."""
+        if not run.order_key or not step.signals or step.due < math.inf:
+            return False
+        behind = {c.id.rpartition("/")[2] + "#1" for c in run.children if self._turns.holder_before(c) is run}
+        return behind.issuperset(step.signals)
+
     def _passes_in_place(self, run: Run, slot: str) -> bool:
         if run.attempts <= MAX_REPLAYS or not self._hurried() or _path(slot):
             return False
@@ -369,7 +419,7 @@ class Engine:
 
     def deadlock(self) -> str:
         """Return why no run can go on without the test, or "" if one can."""
-        if self.attempts or self.next_due() < math.inf:
+        if self.is_busy() or self.next_due() < math.inf:
             return ""
         reasons = []
         for run in self.runs.values():
@@ -377,6 +427,8 @@ class Engine:
             signals = [s.rpartition("#")[0] for step in run.open.values() for s in step.signals if s[0] != "("]
             if run.outcome["state"] == "given-up":
                 reasons.append(f"{name} was given up: {run.outcome['error']}")
+            elif holder := self._turns.holder_before(run):
+                reasons.append(f"{name} waits behind the run {holder.id}, which has the same order key")
             elif run.running and not self._place(run):
                 reasons.append(f"{name} has no function; import the module that defines it")
             elif run.running and signals:

@@ -143,8 +143,7 @@ class Server:
         writer.join()
         with self.engine.changed:
             self._workers.pop(name, None)
-            for run in [run for run in self.engine.attempts.values() if run.post == tasks.put]:
-                self.engine.release(run)
+            self.engine.disconnect(tasks.put)
             self.engine.dispatch()
 
 
