@@ -12,7 +12,8 @@
 //	        A unit has a timer, and no due time of it has two jobs.
 //	kept    Nothing acknowledged is lost, and the history of a register is linearizable. Where the manual allows a
 //	        loss with a warning, there is a warning. Each run of a workflow that was started ends, no completed
-//	        step runs again, and each due time of a schedule has one run.
+//	        step runs again, and each due time of a schedule has one run. Runs with one order key work one at a
+//	        time, in the order of their starts, while some are cancelled and retried.
 //	gone    With a quorum and synchronous puts, a removed entry or an evicted run never returns, even if a deposed
 //	        master does. Steps that may lose entries are exempt, and so are lives with an earlier release.
 //	back    While a majority and a candidate live, the service works again within ten leases.

@@ -145,9 +145,11 @@ func (j *journal) audit(has map[string]bool, at time.Duration) (loss string) {
 	if j.async {
 		clear(j.register)
 	}
-	if loss = cmp.Or(loss, j.forgotten, j.register.violation(), j.progress.wrong); loss != "" {
+	loss = cmp.Or(loss, j.forgotten, j.register.violation(), j.progress.wrong, orderViolation(j.progress.ordered))
+	if loss != "" {
 		clear(j.register)
 		clear(j.progress.results)
+		j.progress.ordered = nil
 	}
 	j.forgotten, j.progress.wrong = "", ""
 	return loss

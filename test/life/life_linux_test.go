@@ -163,6 +163,9 @@ func play(t *testing.T, p plan, program string, count *tally) (played plan, v *v
 		played = p[:i+2]
 		l.playStep(actions)
 	}
+	if p.checksOrder() {
+		t.Log("the lines about runs with order keys:", l.journal.countOrderEvents())
+	}
 	return played, nil
 }
 

@@ -166,6 +166,9 @@ func (w *worker) work(stop context.Context, token string) {
 	if w.order != nil {
 		repeat(200*time.Millisecond, w.order)
 	}
+	if hasOrderKeys() {
+		repeat(time.Second, w.disturbBoard)
+	}
 	senders, pause := 1, 300*time.Millisecond
 	if os.Getenv("LIFE_BUSY") != "" {
 		senders, pause = 4, 10*time.Millisecond

@@ -25,12 +25,13 @@ const workflowsVariable = "LIFE_WORKFLOWS"
 const branchesMode = "+branches"
 
 func workflowsMode() (where string, branches bool) {
-	return strings.CutSuffix(os.Getenv(workflowsVariable), branchesMode)
+	where, branches = strings.CutSuffix(os.Getenv(workflowsVariable), branchesMode)
+	return strings.TrimSuffix(where, orderedMode), branches
 }
 
 // workflowsSetting returns the assignment of workflowsVariable for this life.
 func (l *life) workflowsSetting() string {
-	mode := unless(l.runsLatestRelease(), branchesMode)
+	mode := unless(!l.checksOrder(), orderedMode) + unless(l.runsLatestRelease(), branchesMode)
 	if l.has("python") {
 		return workflowsVariable + "=" + l.dir + "/python" + mode
 	}
@@ -53,6 +54,7 @@ func (l *life) installPython() {
 type workflows struct {
 	worker
 	orders *flow.Workflow[string, bool]
+	board  *flow.Workflow[string, bool] // board is nil in a life without order keys.
 	all    []flow.Definition
 }
 
@@ -102,6 +104,9 @@ func defineWorkflows() *workflows {
 		return w.end(ctx, "ticks", w.steps(ctx, "ticks", "tick"))
 	}, backoff, flow.Schedule("* * * * * *", "UTC"))
 	w.all = []flow.Definition{w.orders, ticks, parcels}
+	if hasOrderKeys() {
+		w.defineBoard()
+	}
 	return w
 }
 
@@ -135,13 +140,14 @@ func (w *workflows) end(ctx context.Context, workflow string, err error) (bool, 
 	return true, err
 }
 
-// start starts one order.
+// start starts one order, and sometimes a few runs with an order key.
 func (w *workflows) start(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if id := unique(); w.orders != nil && w.orders.Start(ctx, id, id) == nil {
 		w.say("started", "orders/"+id)
 	}
+	w.startBurst(ctx)
 }
 
 // serve runs the workflows of a command until it is stopped. Like a real program, the service ends if they fail.
@@ -172,6 +178,7 @@ type progress struct {
 	due      time.Time         // the latest due time that has a run
 	wrong    string            // describes a completed step that has run again
 	repeated string            // the key of a step that has run twice, completed or not
+	ordered  []orderEvent      // These are the lines about runs with order keys.
 }
 
 type result struct {
@@ -219,6 +226,8 @@ func (j *journal) recordWorkflow(at time.Duration, words []string) {
 		} else if first.value != words[3] {
 			p.wrong = fmt.Sprintf("the step %s had completed at %s, and got another result", words[2], stamp(first.at))
 		}
+	case "queued", "posted", "requeue":
+		p.ordered = append(p.ordered, orderEvent{kind: words[1], id: words[2], called: parseTime(words[3]), at: at})
 	case "ended":
 		p.ended[words[2]] = true
 		delete(p.open, words[2])

@@ -71,6 +71,35 @@ def ticks(due):
     say("ended", "ticks/" + due)
 
 
+@interlok_ha.step
+def post(called: int) -> None:
+    say("posted", interlok_ha.run_id(), called)
+    if random.randrange(5) == 0:
+        raise interlok_ha.RetryAfter("it is busy", 0.1)
+
+
+@interlok_ha.workflow(backoff=0.02, order_by=lambda id: id[0])
+def board(id: str) -> None:
+    """order_linux_test.go has the same in Go."""
+    post(now())
+    interlok_ha.sleep(0.15)
+    post(now())
+    say("ended", "board/" + id)
+
+
+def start_burst() -> None:
+    key = random.choice("abc")
+    for _ in range(3):
+        id = key + secrets.token_hex(8)
+        called = now()
+        try:
+            board.start(id, id)
+        except interlok_ha.Error:
+            return
+        say("started", "board/" + id)
+        say("queued", id, called)
+
+
 worker = interlok_ha.launch()
 while not worker.wait(random.uniform(0.1, 0.3)):
     order = secrets.token_hex(8)
@@ -79,3 +108,5 @@ while not worker.wait(random.uniform(0.1, 0.3)):
     except interlok_ha.Error:
         continue
     say("started", "orders/" + order)
+    if "+ordered" in os.environ["LIFE_WORKFLOWS"] and random.randrange(5) == 0:
+        start_burst()
