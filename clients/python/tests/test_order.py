@@ -15,7 +15,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import _deadline, _workflow, testing
+from interlok_ha import _deadline, _socket, _workflow, testing
 from interlok_ha._retry_after import pause_ms
 
 
@@ -67,6 +67,26 @@ class Keys(Case):
         for option in wrong:
             self.assertRaisesRegex(TypeError, "lambda part, state: KEY", ha.workflow(order_by=option), board)
         self.assertRaisesRegex(ValueError, "spawn", ha.workflow(order_by=str, cron="@daily", zone="UTC"), board)
+
+    def test_only_children_that_race_for_a_key_are_logged(self) -> None:
+        board = ha.workflow(name="board", order_by=str)(lambda key: None)
+        loop = ha.workflow(name="loop")(lambda keys: len([board.spawn(key) for key in keys]))
+        fanout = ha.workflow(name="fanout")(lambda keys: len(ha.each(board.spawn, keys)))
+        together = threading.Barrier(2)
+        post = _socket.post
+
+        def post_together(route: str, body: Any, *more: Any) -> Any:
+            if body.get("id", "").startswith("fanout/"):
+                together.wait()
+            return post(route, body, *more)
+
+        with mock.patch.object(_socket, "post", post_together), mock.patch("interlok_ha._order.log") as log:
+            testing.run(loop, "aa")
+            testing.run(fanout, "ab")
+            log.warning.assert_not_called()
+
+            testing.run(fanout, "aa")
+            log.warning.assert_called_once()
 
     def test_a_blocked_try_is_not_overtaken_after_its_timeout(self) -> None:
         unblock = threading.Event()
