@@ -109,7 +109,7 @@ func (m *Machine) Step(now time.Duration, in election.Input) election.Output {
 		m.handleHealth(in.OK)
 	case election.Handover:
 		m.handOver(in)
-	case election.Drain:
+	case election.Drain, election.OptionalDrain:
 		m.drain()
 	case election.Resume:
 		m.resume()

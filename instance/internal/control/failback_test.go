@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -128,6 +129,7 @@ func TestFailbackAfterFailure(t *testing.T) {
 		c := New(Config{
 			Settings: s,
 			Election: readyPreferred{handOver: handOver},
+			Slaves:   func() []cache.Follower { return []cache.Follower{{InStep: true}} },
 			Terms:    func() []admin.Term { return termsOf("b:failback a:health- b") },
 		})
 		began := time.Now()

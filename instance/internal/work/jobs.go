@@ -21,7 +21,8 @@ type Jobs struct {
 	record func(what string)
 	disk   async.Queue // writes the file in the background, because the disk may hang
 
-	// stopRequestedAt is when a planned stop has found jobs running. It is nil again once the units have stopped.
+	// stopRequestedAt is when a planned stop has found jobs running. It is nil again once the units have stopped,
+	// or the stop is called off.
 	stopRequestedAt atomic.Pointer[time.Time]
 
 	mu    sync.Mutex // guards lists and peerRuns, and the order of the writes

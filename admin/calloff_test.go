@@ -1,0 +1,5 @@
+package admin
+
+import "context"
+
+func (n *fakeNode) CancelSwitchover(context.Context) error { return n.order("cancel") }

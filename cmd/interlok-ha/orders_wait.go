@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// This file has what the subcommands print while a handover waits.
+
+// waitingHandover returns the master's advice about a handover that can still be called off.
+func waitingHandover(s admin.Status) (_ admin.Finding, waits bool) {
+	for _, f := range s.Advice {
+		if f.Code == "handover-waits" {
+			return f, true
+		}
+	}
+	return admin.Finding{}, false
+}
+
+// describeWait says what a handover waits for. It returns "" if the status shows no wait.
+func describeWait(s admin.Status) string {
+	for _, p := range append(s.Peers, admin.Peer{Name: s.Instance.Name, Unready: s.Instance.Unready}) {
+		for _, why := range p.Unready.Items() {
+			if why.Code == admin.UnreadyJob {
+				return "waiting for " + p.Name + ": " + why.Text
+			}
+		}
+	}
+
+	advice, _ := waitingHandover(s)
+	return advice.Text
+}
+
+// explainWait watches the status until stop is called, and prints one line if the master waits for the job of a timer
+// or for a successor. c may be nil.
+func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for c != nil {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(time.Second):
+			}
+
+			s, _ := c.Status(ctx) // the subcommand's own request reports an instance that does not answer
+			if text := describeWait(s); text != "" {
+				screen.PrintLine(a.stderr, "interlok-ha: "+text)
+				return
+			}
+		}
+	})
+
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}
+
+// goesOnText says that the handover of the master in s goes on, and how to call it off.
+func goesOnText(cmd *cobra.Command, s admin.Status) string {
+	master := "the master"
+	if s.Master != nil {
+		master = s.Master.Name
+	}
+	return orderTarget(cmd, s).Sprintf("the handover goes on; to call it off while it waits, run on %s: %s",
+		master, shell.Interlok("switchover --cancel"))
+}
+
+// explainInterrupt prints the text if Ctrl-C is pressed before stop is called. The signal then ends the process as
+// usual, because a shell aborts its script only in that case.
+func (a *app) explainInterrupt(text string) (stop func()) {
+	if signal.Ignored(os.Interrupt) { // A script has started this process in the background.
+		return func() {}
+	}
+
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if _, isInterrupted := <-interrupts; !isInterrupted {
+			return
+		}
+
+		screen.PrintLine(a.stderr, "interlok-ha: "+text)
+		signal.Stop(interrupts)
+		if self, err := os.FindProcess(os.Getpid()); err == nil {
+			_ = self.Signal(os.Interrupt) // If this fails, the next Ctrl-C ends the process.
+		}
+	})
+
+	return func() {
+		signal.Stop(interrupts)
+		close(interrupts)
+		watching.Wait()
+	}
+}
+
+// explainResume says that resume does not end the handover that the status shows, if there is one.
+func (a *app) explainResume(cmd *cobra.Command, s admin.Status) {
+	_, waits := waitingHandover(s)
+	switch {
+	case waits && screen.ForPerson(a.stderr):
+		screen.PrintLine(a.stderr, "interlok-ha: "+goesOnText(cmd, s))
+	case s.Instance.State == admin.StateDraining:
+		screen.PrintLine(a.stderr, "interlok-ha: the handover has begun and cannot be cancelled; "+
+			s.Instance.Name+" takes part again after it")
+	}
+}

@@ -1,0 +1,49 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+const (
+	// adviceHandoverWaits is the code of the advice about a handover that can still be called off.
+	adviceHandoverWaits = "handover-waits"
+	// usualHandoverWait is how long a handover may look for its successor without advice.
+	usualHandoverWait = 500 * time.Millisecond
+)
+
+// adviseWaitingHandover says what this master's handover waits for, and how to call it off.
+func adviseWaitingHandover(f *Facts, l *findings) {
+	v := f.View
+	awaited := "a successor can take over"
+	switch {
+	case !v.HandoverWaits:
+		return
+	case len(f.AwaitedJobs) > 0:
+		awaited = "the job of a timer has ended (" + strings.Join(f.AwaitedJobs, ", ") + ")"
+	case v.HandoverAge < usualHandoverWait:
+		return
+	case v.Laggard != "":
+		awaited = fmt.Sprintf("%.64q has received %s", v.Laggard, Backlog(f.Cache.Followers, v.Laggard))
+	}
+
+	l.report(true, adviceHandoverWaits, "", "A handover waits until %s.", awaited).
+		Explain("The service stays on %.64q meanwhile.", f.Settings.Name).
+		Remedy("To keep the service there, call the handover off.").
+		Run(f.here(), shell.Interlok("switchover --cancel"))
+}
+
+// Backlog returns a phrase for the part of the cache that the named slave has yet to receive.
+func Backlog(slaves []cache.Follower, name string) string {
+	const mebibyte = 1 << 20
+	for _, s := range slaves {
+		if s.Name == name && !s.Snapshot && s.BehindBytes >= mebibyte/10 {
+			return fmt.Sprintf("the remaining %.1f MiB of the cache", float64(s.BehindBytes)/mebibyte)
+		}
+	}
+	return "the rest of the cache"
+}
