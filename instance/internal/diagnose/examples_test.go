@@ -22,6 +22,7 @@ import (
 var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
 	func(f *Facts) { f.StandbyFails = true },
+	withWaitingHandover,
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true
