@@ -35,6 +35,7 @@ type claimSeen struct {
 //	S17, L1            once more at the end of a calm time
 //	L4                 each claim, and each instance that leaves
 //	L5, L6             each stretch of time without a master, and each list of voters (seats.go)
+//	S21, L7            each hand-over that has not stopped the work yet (calloff.go)
 //
 // "Calm" is from when all faults have ended to the next one.
 type checker struct {
@@ -152,6 +153,7 @@ func (c *checker) pass(d time.Duration) {
 			n++
 		}
 		c.passWork(x, d)
+		c.checkHandover(x)
 	}
 	switch n {
 	case 0:

@@ -3,8 +3,12 @@
    other slave. Links lose at most LOSS packets in a row and deliver within a tick
    (without such bounds nothing excludes two masters when there is no quorum).
    One tick = W0 = W/3. D = W = 3 ticks; others wait W+2D; T_down = R*D.
+   Before the stop, 0 waits for its jobs, asks 1 again, and may call the hand-over
+   off. PREPARE and READY promise nothing, so they are one step that needs a live 1.
 
-   Mutants: SECOND_HEIR  the old master names 2 when it has not heard 1 yet
+   Mutants: LATE_CANCEL  a hand-over can be called off after the stop and the RESIGN
+            NO_RECHECK   the work is stopped after the jobs without asking 1 again
+            SECOND_HEIR  the old master names 2 when it has not heard 1 yet
             RESIGN_OPEN  RESIGN goes out before the guard is closed
             SLOW_NEWS    a new master's second heartbeat comes after D, not W/3
    Rules that this model does not need (it passes without them):
@@ -54,6 +58,16 @@ byte tell;          /* ticks for which 0 repeats its RESIGN */
 byte again[N];      /* this claim's window was started again */
 bool heard;         /* 0 heard another's claim or heartbeat */
 byte died;
+
+/* how far the hand-over of 0 has come; its guard is open in all of these stages */
+#define IDLE     0
+#define HELD     1  /* 1 has agreed, and 0 waits for its jobs */
+#define ASKING   2  /* the jobs have ended, and 0 asks again */
+#define STOPPING 3  /* the work has been told to stop */
+byte stage;
+bool called_off;    /* set only with WITNESS */
+#define WORKS (role[0]==MASTER && heir==0)
+
 #define L(a,b) ((a)*N+(b))
 #define GUARDS ((role[0]==MASTER)+(role[1]==MASTER)+(role[2]==MASTER))
 #define QUIET (len(q[1])+len(q[2])+len(q[3])+len(q[5])+len(q[6])+len(q[7])==0)
@@ -119,6 +133,7 @@ inline hear(i, j, m, h) {
 #define LESS(x) if :: x>0 -> x-- :: else fi
 
 inline check() { assert(GUARDS<=1) }      /* S1 */
+inline stop_work() { assert(died==0); assert(called_off==0); stage=STOPPING }
 
 init {
   byte m, h;
@@ -129,7 +144,23 @@ init {
   do
   DELIVER(0,1) DELIVER(0,2) DELIVER(1,0) DELIVER(1,2) DELIVER(2,0) DELIVER(2,1)
   DUE(0) DUE(1) DUE(2)
-  :: atomic { role[0]==MASTER && heir==0 && QUIET -> /* hand-over: guard closed, sealed, RESIGN three times */
+  :: atomic { WORKS && (stage==IDLE || stage==ASKING) && role[1]==SLAVE -> /* READY: T86, T87 */
+     if :: stage=HELD :: stop_work() fi }
+#ifdef NO_RECHECK
+  :: atomic { WORKS && stage==HELD -> stop_work() }
+#else
+  :: atomic { WORKS && stage==HELD -> stage=ASKING }
+#endif
+  :: atomic { WORKS && (stage==HELD || stage==ASKING) -> /* no successor, or cancelled: T88 */
+#ifdef WITNESS
+     called_off=1;
+#endif
+     stage=IDLE }
+  :: atomic { WORKS && stage!=STOPPING -> stage=STOPPING } /* a failure, a stop or force: T89 */
+#ifdef LATE_CANCEL
+  :: atomic { role[0]==SLAVE && heir==1 && !heard -> role[0]=MASTER; t[0]=0; hb[0]=0; check() }
+#endif
+  :: atomic { WORKS && stage==STOPPING && QUIET -> /* hand-over: guard closed, sealed, RESIGN three times */
      heir=1; tell=TDOWN;
 #ifndef RESIGN_OPEN
      role[0]=SLAVE; t[0]=LATER; hb[0]=D;
@@ -142,7 +173,7 @@ init {
 #ifdef SECOND_HEIR
   :: atomic { role[0]==SLAVE && heir==1 && !heard && QUIET -> heir=2; say(0,RES,2); say(0,RES,2); say(0,RES,2) }
 #endif
-  :: atomic { role[1]!=GONE && heir>0 && died==0 -> printf("1 dies\n"); role[1]=GONE; t[1]=0; hb[1]=0; died=1 }
+  :: atomic { role[1]!=GONE && stage!=IDLE && died==0 -> printf("1 dies\n"); role[1]=GONE; t[1]=0; hb[1]=0; died=1 }
   :: atomic { QUIET && !URGENT(0) && !URGENT(1) && !URGENT(2) && !TELL ->
      printf("tick\n"); LESS(t[0]); LESS(t[1]); LESS(t[2]); LESS(hb[0]); LESS(hb[1]); LESS(hb[2]); LESS(tell) }
   od

@@ -33,7 +33,8 @@ pattern() {
 	S13) echo 'assertion violated .*acked<=' ;;
 	S15) echo 'assertion violated .*dead\[' ;;
 	S16) echo 'assertion violated .*shut\[' ;;
-	reached) echo 'assertion violated .*(top|acked|&8\))==0' ;;
+	stranded) echo 'assertion violated .*died==0' ;;
+	reached) echo 'assertion violated .*(called_off|top|acked|&8\))==0' ;;
 	esac
 }
 
@@ -47,7 +48,7 @@ build() {
 	gcc -DSAFETY -DNOREDUCE -DMEMLIM="$mem" $3 -o pan pan.c 2>gcc.out || { cat gcc.out >&2; exit 1; }
 }
 
-# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | reached
+# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | stranded | reached
 check() {
 	local name=$1 model=$2 flags=$4
 	if [ "$mode" = trail ]; then
@@ -119,6 +120,7 @@ check by-obituary     lease reached "-DWITNESS -DNO_TICK -DNO_RELEASE"
 check by-re-epoch     lease reached "-DWITNESS -DNO_TICK -DNO_RELEASE -DCR=0 -DREEP"
 
 check in-step         log      reached "-DWITNESS"
+check after-call-off  handover reached "-DWITNESS"
 check newcomer        voters   reached "-DWITNESS"
 
 if [ "$mode" != quick ]; then
@@ -154,7 +156,11 @@ if [ "$mode" != quick ]; then
 	check second-heir     handover S1 "-DLOSS=2 -DSECOND_HEIR"
 	check heir-guard-open handover S1 "-DLOSS=2 -DRESIGN_OPEN"
 	check slow-news       handover S1 "-DLOSS=2 -DSLOW_NEWS"
+	check late-cancel     handover S1 "-DLOSS=2 -DLATE_CANCEL"
 	check early-vote      voters   S1 "-DEARLY_VOTE"
+
+	# --- mutant: the work is stopped for a successor that has died during the wait ---
+	check no-recheck      handover stranded "-DNO_RECHECK"
 
 	# --- mutants: S2 (master epochs unique and growing) must break ---
 	check no-persist      lease S2 "-DNO_PERSIST"
