@@ -42,6 +42,7 @@ var (
 		admin.Node
 		AcknowledgeAll(context.Context) ([]string, error)
 		AcknowledgeMessages(context.Context, []string) ([]string, error)
+		CancelSwitchover(context.Context) error
 		admin.Forgetter
 		admin.Historian
 		admin.Waiter

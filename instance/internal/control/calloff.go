@@ -41,7 +41,8 @@ func (c *Control) CancelSwitchover(ctx context.Context) error {
 	case v.State == heartbeat.StateMaster:
 		return apierror.New(admin.KindRefused, "no handover is waiting that could be called off", seeStatus)
 	case v.Follow.Instance.IsZero():
-		return apierror.New(admin.KindNotMaster, "only the master can call a handover off, and none is known", seeStatus)
+		return apierror.New(admin.KindNotMaster, "only the master can call a handover off, and none is known",
+			seeStatus)
 	}
 	return apierror.New(admin.KindNotMaster, "only the master can call a handover off",
 		c.cfg.Target.Sprintf("run on %s: %s", masterName(v), shell.Interlok("switchover --cancel")))

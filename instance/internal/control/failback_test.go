@@ -159,3 +159,11 @@ func TestFailbackCountsTheIdleTimeOfEarlierTerms(t *testing.T) {
 		t.Errorf("the service worked for two minutes, and the next failback waits %v", got)
 	}
 }
+
+// followersInSync returns a copy in sync for each peer.
+func followersInSync(v election.View) (list []cache.Follower) {
+	for _, p := range v.Peers {
+		list = append(list, cache.Follower{Instance: cache.InstanceID(p.ID), InStep: true})
+	}
+	return list
+}

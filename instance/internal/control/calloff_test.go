@@ -1,0 +1,152 @@
+package control
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
+)
+
+func failure(why string) []election.Event {
+	return []election.Event{{Type: election.EventHandoverFails, Detail: why}}
+}
+
+func TestOrderThatIsCalledOffSaysWhy(t *testing.T) {
+	peers := []election.PeerView{{ID: heartbeat.InstanceID{2}, Name: "b", Eligible: true, Confirmed: true}}
+	works := election.View{State: heartbeat.StateMaster, Peers: peers}
+	waits := election.View{State: heartbeat.StateMaster, Peers: peers, HandoverWaits: true, Laggard: "b"}
+	slaves := []cache.Follower{{Name: "b", BehindBytes: 3 << 20}}
+
+	orders := map[string]func(context.Context, *Control) error{
+		"drain": func(ctx context.Context, c *Control) error { return c.Drain(ctx, false) },
+		"switchover": func(ctx context.Context, c *Control) error {
+			_, err := c.Switchover(ctx, "")
+			return err
+		},
+	}
+	hints := map[string]string{
+		"b is still 9 records behind": "3.0 MiB of the cache, or accept an outage until then with: " +
+			"interlok-ha drain --force",
+		election.ReasonCancelled: "interlok-ha status",
+	}
+
+	for name, order := range orders {
+		for why, hint := range hints {
+			synctest.Test(t, func(t *testing.T) {
+				// The wait outlasts the usual time limit of an order.
+				p := &play{scenes: []scene{{view: works}, {view: waits}, {time.Minute, works, failure(why)}}}
+				ask(t, p, nil, func(c *Control) {
+					c.cfg.Slaves = func() []cache.Follower { return slaves }
+					e, ok := errors.AsType[*admin.Error](order(t.Context(), c))
+					isRefused := ok && e.Kind == admin.KindRefused
+					if !isRefused || !strings.HasSuffix(e.Detail, why) || !strings.HasSuffix(e.Mend, hint) {
+						t.Errorf("%s: %#v, want a refusal with %q and %q", name, e, why, hint)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestCancelSucceedsOnlyIfItEndsAHandover(t *testing.T) {
+	for _, tt := range []struct {
+		state  heartbeat.State
+		events []election.Event
+		want   admin.Kind
+	}{
+		{heartbeat.StateMaster, failure(election.ReasonCancelled), admin.KindOf(nil)},
+		{heartbeat.StateMaster, nil, admin.KindRefused},
+		{heartbeat.StateDraining, nil, admin.KindRefused},
+		{heartbeat.StateSlave, nil, admin.KindNotMaster},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &play{scenes: []scene{{}, {0, election.View{State: tt.state}, tt.events}}}
+			ask(t, p, nil, func(c *Control) {
+				if err := c.CancelSwitchover(t.Context()); admin.KindOf(err) != tt.want {
+					t.Errorf("as %v: %v, want the kind %q", tt.state, err, tt.want)
+				}
+			})
+		})
+	}
+}
+
+// inputCounter is an election that only counts its inputs.
+type inputCounter struct {
+	Election
+	count int
+}
+
+func (e *inputCounter) Tell(election.Input) error {
+	e.count++
+	return nil
+}
+
+// countingControl returns a Control whose only slave is in sync or not.
+func countingControl(inSync bool) (*Control, *inputCounter) {
+	s := &config.Settings{Failback: time.Second, Election: config.Election{Delay: time.Second, Retries: 5}}
+	inputs := &inputCounter{}
+	return New(Config{
+		Settings: s,
+		Election: inputs,
+		Protocol: protocol.New(protocol.Config{Settings: s}),
+		Facts:    func(v election.View) *diagnose.Facts { return &diagnose.Facts{Settings: s, View: v} },
+		Slaves:   func() []cache.Follower { return []cache.Follower{{InStep: inSync}} },
+		Record:   func(string) {},
+	}), inputs
+}
+
+func TestFailbackWaitsUntilThePreferredMachineIsInSync(t *testing.T) {
+	for name, tt := range map[string]struct {
+		inSync bool
+		own    heartbeat.Reasons
+		want   int
+	}{
+		"in sync":                   {true, 0, 1},
+		"out of sync":               {false, 0, 0},
+		"the service does not work": {false, heartbeat.ReasonCommand, 1},
+	} {
+		c, inputs := countingControl(tt.inSync)
+		v, _ := readyPreferred{}.View()
+		v.Why = tt.own
+
+		c.failBack(v, time.Now().Add(-time.Hour))
+		if inputs.count != tt.want {
+			t.Errorf("%s: %d failbacks were ordered, want %d", name, inputs.count, tt.want)
+		}
+	}
+}
+
+func TestDrainIsUndoneIfTheSuccessorIsLostDuringTheStop(t *testing.T) {
+	follows := election.View{Follow: heartbeat.Sighting{Instance: heartbeat.InstanceID{2}}}
+	able := []election.PeerView{{Eligible: true, Confirmed: true}}
+	for name, tt := range map[string]struct {
+		change func(*Control, *election.View)
+		want   int
+	}{
+		"nobody is left":           {func(*Control, *election.View) {}, 1},
+		"the drain was forced":     {func(c *Control, _ *election.View) { c.drainIsForced.Store(true) }, 0},
+		"a successor has worked":   {func(c *Control, _ *election.View) { c.noteNextMaster(follows) }, 0},
+		"a candidate is left":      {func(_ *Control, v *election.View) { v.Peers = able }, 0},
+		"this instance is cut off": {func(_ *Control, v *election.View) { v.Votes = 1 }, 0},
+	} {
+		c, inputs := countingControl(false)
+		c.drainNeedsSuccessor.Store(true)
+		v := election.View{State: heartbeat.StateSlave, Drained: true, Votes: 2, Needed: 2}
+		tt.change(c, &v)
+
+		c.undoStrandedDrain(v, time.Now().Add(-time.Hour))
+		if inputs.count != tt.want {
+			t.Errorf("%s: the instance was resumed %d times, want %d", name, inputs.count, tt.want)
+		}
+	}
+}
