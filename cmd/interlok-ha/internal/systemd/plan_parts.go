@@ -36,8 +36,9 @@ func (p *Plan) lostParts(files Files, target shell.Target) (list []string) {
 
 // Unnamed returns a warning about the units of the plan that failover.workload.unit does not name, such as the parts of
 // a target. Nothing says whether they have to run, so they can be missing without a failover. It leaves out jobs and
-// the units that a trigger starts: listing these would start them once more in each term.
-func (p *Plan) Unnamed() []Finding {
+// the units that a trigger starts: listing these would start them once more in each term. setup is the
+// subcommand that prepares units for this plan's instance.
+func (p *Plan) Unnamed(setup shell.Command) []Finding {
 	var names []string
 	for _, m := range p.Members {
 		stays := !m.isJob() && !m.isGroup() && !m.is(".mount") // a mount is started and watched in any case
@@ -52,7 +53,8 @@ func (p *Plan) Unnamed() []Finding {
 	return []Finding{{
 		Text: "only a unit that failover.workload.unit names is fully watched; another can be missing without a " +
 			"failover or an alarm",
-		Remedy: "add those that must always run to the setting and to `unit setup`: " + shell.Words(names...),
+		Remedy: "add those that must always run to the setting and to `" + shell.Plain(setup.Short()) + "`: " +
+			shell.Words(names...),
 	}}
 }
 

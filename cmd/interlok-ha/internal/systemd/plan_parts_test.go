@@ -3,6 +3,8 @@ package systemd
 import (
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 func TestUnnamed(t *testing.T) {
@@ -26,7 +28,7 @@ func TestUnnamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := ""
-		for _, f := range plan.Unnamed() {
+		for _, f := range plan.Unnamed(shell.Interlok("unit setup")) {
 			_, got, _ = strings.Cut(f.Remedy, ": ")
 		}
 		if got != want {
