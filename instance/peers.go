@@ -43,11 +43,12 @@ func (n *Node) newPeerReports() *compare.Peers {
 	})
 }
 
-// ownReport returns what this instance reports to its peers about its settings, its keys, and the jobs of its timers.
+// ownReport returns what this instance reports to its peers about its settings, its keys and its service.
 func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r := n.keyring.Snapshot().Report
 	r.Files = edits.Files
 	r.Jobs = n.jobs.OwnRuns()
 	r.ManualStop = n.jobs.ManualStop()
+	r.FailedStart = n.ownFailedStart()
 	return r
 }

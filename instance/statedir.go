@@ -98,6 +98,7 @@ func (n *Node) openStore() (saved election.State, err error) {
 		Interval:   s.Every(),
 		Lease:      s.Down(),
 		EpochsGrow: s.Election.Quorum > 0,
+		Work:       func() *admin.Workload { return n.work.Status() },
 		View:       n.electionView,
 		Status:     n.Status,
 		Ask:        n.askPeers,

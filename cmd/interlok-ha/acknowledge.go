@@ -27,7 +27,7 @@ Without ids, the master clears those reports for all messages, also those that
 you have not seen yet, and the advice about invalid ids. Any instance clears the
 problems entries-lost, notify and stop-timeout, the alarm for a job that was cut
 off, and the advice entries-unconfirmed, job-failed, job-skipped, lease-short,
-systemd-slow and unit-stopped. The output names what was cleared.`,
+start-failed, systemd-slow and unit-stopped. The output names what was cleared.`,
 		Example: `  interlok-ha acknowledge o-17 o-18`,
 		Args:    cobra.ArbitraryArgs,
 	}, func(cmd *cobra.Command, c *admin.Client) error {

@@ -21,6 +21,7 @@ import (
 // furtherExamples cause the findings that problemCases lacks. Each changes the facts of well.
 var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
+	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
 	withWaitingHandover,
 	func(f *Facts) {

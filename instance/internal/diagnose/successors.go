@@ -31,10 +31,11 @@ func slowSuccessor(f *Facts, l *findings) {
 	}
 }
 
-// adviseSlowSlaves names the slaves that do not catch up, and that slowSuccessor does not report.
+// adviseSlowSlaves names the slaves that do not catch up, and that are not reported as a problem.
 func adviseSlowSlaves(f *Facts, l *findings) {
 	for _, p := range f.slowPeers() {
-		l.report(!f.dependsOn(p), adviceSlaveSlow, p.Name,
+		isProblem := f.dependsOn(p) || slices.Contains(f.unsyncedNames(), p.Name)
+		l.report(!isProblem, adviceSlaveSlow, p.Name,
 			"The slave %.64q is too slow to stay in sync.", p.Name).
 			Explain("Its copy of the cache has not got closer for %v or more.", slowAfter).
 			With(f.speedUp(p.Name))

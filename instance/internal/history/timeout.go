@@ -3,6 +3,8 @@ package history
 import (
 	"fmt"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 )
 
 const stopTimeoutKey = "failover.workload.stop.timeout"
@@ -24,11 +26,12 @@ func (h *History) StopTimeout() string {
 	return h.TimedOut
 }
 
-// Acknowledge clears the results of StopTimeout and WorstGap.
+// Acknowledge clears the results of StopTimeout, WorstGap and FailedStart.
 func (h *History) Acknowledge() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.TimedOut = ""
 	h.Gaps = nil
+	h.Failure = peerinfo.FailedStart{}
 	h.queueSave()
 }

@@ -24,6 +24,14 @@ type Report struct {
 	ManualStop units.ManualStop `json:"manualStop,omitzero"`
 	// OtherMasters has the names and addresses of the masters of another cluster whose heartbeats reach the instance.
 	OtherMasters []string `json:"otherMasters,omitempty"`
+	// FailedStart is set until the service has worked on that machine again, or an operator has acknowledged it.
+	FailedStart FailedStart `json:"failedStart,omitzero"`
+}
+
+// FailedStart says when and why a master gave up starting its service. The zero value means that none has failed.
+type FailedStart struct {
+	Time  time.Time `json:"time"`
+	Cause string    `json:"cause"`
 }
 
 // Files is the state of an instance's files of settings and keys.

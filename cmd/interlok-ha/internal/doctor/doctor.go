@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -212,6 +213,8 @@ func (p Machine) checkInstance(cs *Checks) {
 		switch advice.Code {
 		case admin.AdviceSettingsDiffer:
 			cs.add(Warning, "settings", "", "%s", advice.Text)
+		case finding.StartFailed:
+			cs.add(Warning, "service", "", "%s", advice.Text)
 		case admin.AdviceLeaseShort:
 			cs.add(Warning, "lease", "", "%s", advice.Text)
 		case admin.AdviceReloadDue:

@@ -1,0 +1,107 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+)
+
+// This file records that the service has failed to start on this machine, until it has worked here.
+
+// steadyTime is how long the service has to work without a restart before its start counts as successful. A program
+// that fails at its start also runs for a moment.
+const steadyTime = 10 * time.Second
+
+// ownService is what this master has observed of its service in the present term.
+type ownService struct {
+	// restartsBefore is the work's number of restarts at the beginning of the term.
+	restartsBefore int
+
+	worksSince time.Time // The service has worked since this time. It is zero while the service does not work.
+	restarts   int       // The work had this number of restarts at the last observation.
+	hasWorked  bool      // The service has worked for a moment, so it has also passed its health check.
+	wasSteady  bool      // The service has worked for steadyTime.
+}
+
+// RecordOwnService notes whether the service works on this master. Call it once per Config.Interval.
+func (h *History) RecordOwnService(works bool) {
+	restarts := h.work().Restarts
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	s := &h.service
+	if !works || restarts != s.restarts {
+		s.worksSince = time.Time{}
+		s.restarts = restarts
+		return
+	}
+
+	s.hasWorked = true
+	s.worksSince = cmp.Or(s.worksSince, time.Now())
+	if time.Since(s.worksSince) >= steadyTime {
+		s.wasSteady = true
+		h.setFailedStart(peerinfo.FailedStart{})
+	}
+}
+
+// judgeStart records whether the service had started, when the event e makes this master stop it.
+func (h *History) judgeStart(e election.Event) {
+	s := h.service
+	h.service.worksSince = time.Time{}
+
+	hasFailed := false
+	switch e.Cause {
+	case election.CauseHealth:
+		hasFailed = !s.hasWorked
+	case election.CauseWorkload:
+		// A master that restarts its service gives up only after those starts have failed too.
+		hasFailed = h.work().Restarts > s.restartsBefore || !s.wasSteady
+	default:
+		// An operator who tests a repair may move the service back before steadyTime has passed.
+		if !s.worksSince.IsZero() {
+			h.setFailedStart(peerinfo.FailedStart{})
+		}
+	}
+
+	if hasFailed {
+		cause := fmt.Sprintf("%.300s", cmp.Or(h.recentExit(), e.Detail))
+		h.setFailedStart(peerinfo.FailedStart{Time: time.Now(), Cause: cause})
+	}
+}
+
+// recentExit returns how the service has ended just now, or "" if it has not.
+func (h *History) recentExit() string {
+	exit := h.work().LastExit
+	if exit == nil || time.Since(exit.Time.Time) > h.cfg.Lease {
+		return ""
+	}
+	return exit.Result
+}
+
+// work returns the state of the command or function, or the zero value if there is none.
+func (h *History) work() admin.Workload {
+	if h.cfg.Work == nil {
+		return admin.Workload{}
+	}
+	return *cmp.Or(h.cfg.Work(), &admin.Workload{})
+}
+
+func (h *History) setFailedStart(failure peerinfo.FailedStart) {
+	if h.Failure != failure {
+		h.Failure = failure
+		h.queueSave()
+	}
+}
+
+// FailedStart returns the last failed start of the service on this machine. The result is zero if the service has
+// worked here since, or if an operator has acknowledged the failure.
+func (h *History) FailedStart() peerinfo.FailedStart {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.Failure
+}
