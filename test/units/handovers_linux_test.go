@@ -89,7 +89,7 @@ var successorStates = []successorState{
 	},
 }
 
-// keepBehind writes entries that each need about 0.15 s to reach the successor.
+// keepBehind writes entries that each need about 0.2 s to reach the successor.
 func keepBehind(s *scene) {
 	s.successor.Throttle("4mbit")
 	s.check(s.put("load", 100_000))
@@ -113,11 +113,11 @@ func leaveFarBehind(s *scene) {
 	awaitOutOfSync(s)
 }
 
-// blockStream drops the master's large packets to the successor, as a wrong MTU does.
+// blockStream drops what the master's cache sends to the successor, which can still copy from the witness.
 func blockStream(s *scene) {
-	s.configure(s.successor, "nft 'add table ip mtu; add chain ip mtu in { type filter hook input priority 0; }; "+
-		"add rule ip mtu in ip saddr "+s.master.Addr()+" ip protocol tcp ip length > 1000 drop'")
-	s.repair = func() { s.configure(s.successor, "nft delete table ip mtu") }
+	s.configure(s.successor, "nft 'add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "+
+		"add rule ip cut in ip saddr "+s.master.Addr()+" tcp sport 2711 drop'")
+	s.repair = func() { s.configure(s.successor, "nft delete table ip cut") }
 	s.check(s.put("large", 10_000))
 	awaitOutOfSync(s)
 }
@@ -208,8 +208,10 @@ func playHandover(t *testing.T, h handover, state successorState) (fate, time.Du
 	s.await("an answer or a stop", func() bool { return len(answer) > 0 || len(s.events()) > 0 })
 	got, downtime := observeFate(s, sceneLease)
 	s.await("the answer", func() bool { return len(answer) > 0 })
-	if err := <-answer; (err == nil) != (got == moves || got == pauses) {
-		t.Errorf("the service %s, and the command returns %v; want success only after a move", got, err)
+
+	// The answer says nothing about a service that returns, because a drain may end before the loss shows.
+	if err := <-answer; got != returns && (err != nil) != (got == stays) {
+		t.Errorf("the service %s, and the command returns %v; want an error exactly if it stays", got, err)
 	}
 	return got, downtime
 }
@@ -295,12 +297,12 @@ const handoversIntroduction = "# Handovers compared\n\n" +
 
 const handoversLegend = "\nBold cells can be down for longer than the lease, " +
 	"which is the pause after the master's machine is killed.\n\n" +
-	"- A service that *stays* is never stopped. One that **returns** restarts on the former master. " +
-	"In both cases the command fails.\n" +
+	"- A service that *stays* is never stopped: the command fails, and a drain is undone. " +
+	"One that **returns** restarts on the former master.\n" +
 	"- A service is **down** until the successor has recovered. So `drain` before you stop an instance.\n" +
-	"- A *silent* successor sends heartbeats, but its copy stands still.\n" +
+	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- The master that is [not ready](problems.md#why-an-instance-is-not-ready) has lost its floating address, " +
-	"so it waits for no job.\n"
+	"so it moves the service without waiting for jobs.\n"
 
 func TestReferenceOfHandovers(t *testing.T) {
 	headings := []string{"the successor is"}
