@@ -2,6 +2,8 @@ package com.adaptris.failover.plugin;
 
 import java.lang.ref.ReferenceQueue;
 import java.lang.ref.WeakReference;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -36,6 +38,10 @@ final class Attachments<V> {
 
   V get(Object message) {
     return message == null ? null : values.get(new Key(message, null));
+  }
+
+  List<V> values() {
+    return new ArrayList<>(values.values());
   }
 
   void put(Object message, V value) {

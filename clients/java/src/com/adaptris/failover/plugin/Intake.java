@@ -1,26 +1,45 @@
 package com.adaptris.failover.plugin;
 
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
-/** Counts the files that one consumer has in progress, and admits no new one during a stop. */
+/** Lists the files that one consumer has in progress, and admits no new one during or after a stop. */
 final class Intake {
-  /** How long a stop waits for a file. By default Interlok itself waits as long for a consumer's thread. */
-  private static final long WAIT_SECONDS = 60;
+  /** So many lost connections may interrupt one file. At the next one, the file is presumed to be their cause. */
+  private static final int INNOCENT_LOSSES = 2;
+  /** The lost connections are counted for so many of the latest files. */
+  private static final int COUNTED_FILES = 1000;
+
+  private static final Attachments<Intake> BY_CONSUMER = new Attachments<>(); // Adding one needs the class's lock.
 
   // The fields below are guarded by this.
-  private int files;
-  private int stops; // how many are under way
-  private boolean overdue; // whether a stop has given up waiting for the present files
+  private final List<InputFile> files = new ArrayList<>();
+  private final Map<String, Integer> losses = new LinkedHashMap<>(); // The key is the version of a file.
+  private int stops; // So many stops are under way.
+  private boolean stopped; // The consumer has stopped, but its thread may still go through a listing of the folder.
+
+  static synchronized Intake of(Object consumer) {
+    if (BY_CONSUMER.get(consumer) == null) BY_CONSUMER.put(consumer, new Intake());
+    return BY_CONSUMER.get(consumer);
+  }
+
+  static List<Intake> all() {
+    return BY_CONSUMER.values();
+  }
 
   /** Reports whether the consumer may begin a file. If so, the caller must call {@link #end}. */
-  synchronized boolean begin() {
-    if (stops > 0 || Lifecycle.ending) return false;
-    files++;
+  synchronized boolean begin(InputFile file) {
+    if (stops > 0 || stopped || Lifecycle.ending) return false;
+    files.add(file);
     return true;
   }
 
-  synchronized void end() {
-    if (--files == 0) overdue = false;
+  synchronized void end(InputFile file) {
+    files.remove(file);
+    if (!file.interrupted) losses.remove(file.version);
     notifyAll();
   }
 
@@ -32,18 +51,41 @@ final class Intake {
     stops--;
   }
 
-  /** Waits until no file is in progress, the time is over, or this thread is interrupted. */
-  synchronized void awaitEnd() {
-    long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(WAIT_SECONDS);
+  synchronized void setStopped(boolean stopped) {
+    this.stopped = stopped;
+  }
+
+  /** Waits until no file is left to wait for, System.nanoTime reaches the deadline, or this thread is interrupted. */
+  synchronized void awaitFiles(long deadline) {
     try {
-      while (files > 0 && end - System.nanoTime() > 0) TimeUnit.NANOSECONDS.timedWait(this, end - System.nanoTime());
+      while (!awaitable().isEmpty() && deadline - System.nanoTime() > 0) {
+        TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
+      }
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
     }
-    overdue = files > 0;
   }
 
-  synchronized boolean isOverdue() {
-    return overdue;
+  /** Marks the files in progress as interrupted. No stop waits for them any more. */
+  synchronized void giveUp() {
+    for (InputFile file : awaitable()) file.interrupted = true;
+    notifyAll();
+  }
+
+  /** Counts a lost connection for the files in progress, and reports whether one of them seems to be its cause. */
+  synchronized boolean countLostConnection() {
+    boolean hasCause = false;
+    for (InputFile file : awaitable()) {
+      if (losses.merge(file.version, 1, Integer::sum) > INNOCENT_LOSSES) hasCause = true;
+      if (losses.size() > COUNTED_FILES) losses.remove(losses.keySet().iterator().next());
+    }
+    return hasCause;
+  }
+
+  /** Omits this thread's own file, because a message can restart its own channel, and would wait for itself. */
+  private List<InputFile> awaitable() {
+    List<InputFile> others = new ArrayList<>(files);
+    others.removeIf(file -> file.interrupted || file == InputFile.CURRENT.get());
+    return others;
   }
 }

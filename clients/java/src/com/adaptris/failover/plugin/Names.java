@@ -21,6 +21,10 @@ final class Names {
     if (id != null) JMS_IDS.put(m, id);
   }
 
+  static boolean hasJmsId(AdaptrisMessage m) {
+    return JMS_IDS.get(m) != null;
+  }
+
   /**
    * Returns a name that is the same when the message is delivered again. Interlok's own id is the last resort, because
    * it is usually new at each delivery.

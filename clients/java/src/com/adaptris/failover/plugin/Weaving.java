@@ -20,7 +20,12 @@ public final class Weaving {
             + "-javaagent:lib/aspectjweaver.jar -Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml");
       }
       Probe.run();
-    } catch (ClassNotFoundException | LinkageError e) {
+    } catch (ClassNotFoundException e) {
+      // Interlok's launcher has a class loader of its own, whose classes an agent's jar cannot see.
+      Log.refuseStart("Interlok is not on Java's class path, as with java -jar interlok-boot.jar. "
+          + "Start it with -cp 'config:lib/*' com.adaptris.core.management.SimpleBootstrap, "
+          + "as the script start.sh in docs/migrating-from-interlok.md#run-an-adapter does");
+    } catch (LinkageError e) {
       Log.refuseStart("AspectJ cannot weave on this Java: use aspectjweaver 1.9.22 or later, "
           + "or add --add-opens java.base/java.lang=ALL-UNNAMED (" + e + ")");
     }

@@ -1,0 +1,68 @@
+package com.adaptris.failover.plugin;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+
+/** A file that a consumer has in progress. Except where a field says otherwise, only the consumer's thread uses it. */
+final class InputFile {
+  static final ThreadLocal<InputFile> CURRENT = new ThreadLocal<>();
+
+  /** This is the file's name before the consumer renamed it. Any thread may read it. */
+  final File original;
+  /** The version is the same when this file is read again, and differs for a later file of the same name. */
+  final String version;
+  /** A stop sets this field on its own thread, when it goes on although the file is still in progress. */
+  volatile boolean interrupted;
+
+  private File renamed; // It is null until the consumer has renamed the file.
+  private boolean failed;
+  private boolean failedInStop;
+
+  InputFile(File original) {
+    this.original = original;
+    this.version = original.lastModified() + " " + original;
+  }
+
+  /** Reports whether this thread has a file that a stop has interrupted, and that is put back if it fails now. */
+  static boolean isInterruptedHere() {
+    InputFile file = CURRENT.get();
+    return file != null && file.renamed != null && file.stopIsToBlame();
+  }
+
+  void renamedTo(File name) {
+    renamed = name;
+  }
+
+  /** Records a failure. Call it after the error handler, because a stop can also interrupt that. */
+  void fail() {
+    if (Lifecycle.ending || stopIsToBlame()) failedInStop = true;
+    failed = true;
+  }
+
+  /** A file that has failed before the stop may be the cause of a restart, and would cause another one. */
+  private boolean stopIsToBlame() {
+    return interrupted && !failed;
+  }
+
+  /** Reports whether the consumer must not delete the given file, because that is this input and will be put back. */
+  boolean spare(File file) {
+    // A consumer of another vendor may have its own way to rename the file.
+    if (renamed == null && failedInStop && file.getAbsolutePath().startsWith(original.getAbsolutePath())) {
+      renamed = file;
+    }
+    return failedInStop && file.equals(renamed);
+  }
+
+  /** Restores the file's name if its message has failed during a stop. */
+  void putBackIfDue() {
+    if (!failedInStop || renamed == null) return;
+
+    try {
+      Files.move(renamed.toPath(), original.toPath()); // This fails if a new file has that name.
+      Log.line(original + " is put back, because its message has failed during a stop");
+    } catch (IOException e) {
+      Log.line(renamed + " is kept, because its message has failed during a stop; rename it to have it read: " + e);
+    }
+  }
+}

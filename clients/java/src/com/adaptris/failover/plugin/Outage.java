@@ -1,0 +1,58 @@
+package com.adaptris.failover.plugin;
+
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/** Measures for how long all channels of an adapter have been down, against the limit in interlok.ha.outage. */
+final class Outage {
+  private static final String PROPERTY = "interlok.ha.outage";
+  /** Matches a time such as 90s or 1h30m. A bare number means milliseconds, as in the settings of interlok-ha. */
+  private static final Pattern TIME =
+      Pattern.compile("(?:(\\d{1,9})h)?(?:(\\d{1,9})m)?(?:(\\d{1,9})s)?(?:(\\d{1,9})(?:ms)?)?");
+  /** These are the units of the groups in TIME. */
+  private static final TimeUnit[] UNITS = {TimeUnit.HOURS, TimeUnit.MINUTES, TimeUnit.SECONDS, TimeUnit.MILLISECONDS};
+
+  private final String setting = System.getProperty(PROPERTY, "").trim();
+  private final long limitMs = millis(setting); // The value 0 means no limit.
+  private long workedAt = System.nanoTime(); // Only the thread that calls isOverdue uses it.
+
+  /** Reads the property, and ends Java if it is invalid. Call it once Interlok has applied bootstrap.properties. */
+  Outage() {
+    if (limitMs != 0 && limitMs < 1000) {
+      Log.refuseStart(PROPERTY + " is " + Json.quote(setting) + ", which is not a time of at least 1s. "
+          + "Write -D" + PROPERTY + "=5m in the start script, or remove the property");
+    }
+  }
+
+  /** Returns the length of a time, or -1 if the text is none. */
+  static long millis(String text) {
+    if (text.equals("off")) return 0;
+    Matcher parts = TIME.matcher(text);
+    if (!parts.matches()) return -1;
+
+    long sum = 0;
+    for (int i = 0; i < UNITS.length; i++) {
+      String number = parts.group(i + 1);
+      if (number != null) sum += UNITS[i].toMillis(Long.parseLong(number));
+    }
+    return sum;
+  }
+
+  /** Records the present state of the channels, and reports whether they have been down for too long. */
+  boolean isOverdue(boolean allDown) {
+    if (!allDown) workedAt = System.nanoTime();
+    return allDown && limitMs > 0 && TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - workedAt) > limitMs;
+  }
+
+  /** Returns the end of the reason that status shows. The instance finds the property in it, and adds a command. */
+  String advice() {
+    String now = ", and no other one works; a switchover moves the service now, and ";
+    if (limitMs > 0) return now + PROPERTY + " does so after " + setting;
+    return now + "-D" + PROPERTY + "=5m in the adapter's start script would do so after 5 minutes";
+  }
+
+  String failure() {
+    return "all its channels have been down for longer than " + PROPERTY + "=" + setting;
+  }
+}
