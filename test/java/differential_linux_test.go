@@ -1,6 +1,7 @@
 package java
 
 import (
+	"cmp"
 	"flag"
 	"maps"
 	"os"
@@ -163,7 +164,12 @@ func TestProof(t *testing.T) {
 	c.Start("b")
 	lab.Wait(t, "the adapter has reported that it is idle", soon, func() bool {
 		all := entries(t, c, "a", "ls")
-		return len(all) == 2 && !all[0].InFlight && !all[1].InFlight
+		all = slices.DeleteFunc(all, func(e admin.CacheEntry) bool { return e.Workflow == "" })
+		slices.SortFunc(all, func(a, b admin.CacheEntry) int { return cmp.Compare(b.Seq, a.Seq) })
+		hasLast := slices.ContainsFunc(all, func(e admin.CacheEntry) bool {
+			return e.Workflow == "file-in-stop" && !e.InFlight
+		})
+		return hasLast && all[0].Key == "interlok-ha-profiler/idle"
 	})
 	if err := os.WriteFile(filepath.Join(dir, "idle"), nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -201,6 +207,10 @@ func TestProof(t *testing.T) {
 		"streamed":       2,
 		"response":       2,
 		"jms-reply":      4,
+
+		"jms-in-stop":     1,
+		"jms-before-stop": 2,
+		"file-in-stop":    2, // An identical file may be sent again on purpose.
 	} {
 		if got[producer] != want {
 			t.Errorf("%s: %d outputs in both runs, want %d", producer, got[producer], want)

@@ -9,45 +9,79 @@ import (
 	"testing"
 )
 
+// filesIn returns the names in a folder, with spaces between them.
+func filesIn(t *testing.T, dir string) string {
+	t.Helper()
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var names []string
+	for _, file := range files {
+		names = append(names, file.Name())
+	}
+	return strings.Join(names, " ")
+}
+
+// TestStopLosesNoFile stops consumers while they have the first of two files. FileStop.java has the cases.
 func TestStopLosesNoFile(t *testing.T) {
-	for _, tt := range []struct {
-		which     string
+	type outcome struct {
 		published int
 		left      string
-	}{
-		{"graceful", 1, "2 3"},
-		{"forced", 0, "1 2 3"},
-		{"bad", 0, "2 3"}, // a message that fails by itself stays with the error handler
-	} {
-		t.Run(tt.which, func(t *testing.T) {
-			dir := t.TempDir()
-			in := filepath.Join(dir, "in")
-			touch := func(path string) {
-				if err := os.WriteFile(path, nil, 0o600); err != nil {
-					t.Error(err)
-				}
-			}
-			if err := os.Mkdir(in, 0o700); err != nil {
-				t.Fatal(err)
-			}
-			for _, name := range []string{"1", "2", "3"} {
-				touch(filepath.Join(in, name))
-			}
-			cmd := mockInstance(t, dir, tt.which, func(_ *http.Request, body string) (int, string) {
-				if strings.Contains(body, `"stopping"`) {
-					touch(filepath.Join(dir, "stopping"))
-				}
-				return http.StatusOK, `{"fence":{"forMs":60000}}`
-			})
-			cmd.Args[slices.Index(cmd.Args, "Limits")] = "FileStop"
-			t.Parallel()
-			out, err := cmd.CombinedOutput()
-			files, _ := filepath.Glob(filepath.Join(in, "*"))
-			left := strings.ReplaceAll(strings.Join(files, " "), in+"/", "")
-			published := count(journal(t, dir), "published")
-			if err != nil || published != tt.published || left != tt.left {
-				t.Errorf("%d files are published, and %q are left: %v\n%s", published, left, err, out)
-			}
-		})
+	}
+	finished := outcome{1, "2"}
+	putBack := outcome{0, "1 2"}
+	failed := outcome{0, "2"} // A message that fails by itself stays with the error handler.
+
+	cases := map[string]outcome{
+		"workflow":      finished,
+		"channel":       finished,
+		"consumer":      finished,
+		"earlier":       finished,
+		"later":         finished,
+		"lost":          putBack,
+		"nested/folder": putBack,
+		"large":         putBack,
+		"reading":       putBack,
+		"retried":       putBack,
+		"storing":       putBack,
+		"unavailable":   putBack,
+		"forced":        putBack,
+		"shutdown":      putBack,
+		"bad":           failed,
+		"own-error":     failed,
+		"own-thread":    failed,
+		"poison":        failed,
+	}
+
+	dir := t.TempDir()
+	for folder := range cases {
+		in := filepath.Join(dir, "in", folder)
+		if err := os.MkdirAll(in, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		touch(t, filepath.Join(in, "1"))
+		touch(t, filepath.Join(in, "2"))
+	}
+
+	cmd := mockInstance(t, dir, "", func(*http.Request, string) (int, string) {
+		return http.StatusOK, `{"fence":{"forMs":60000}}`
+	})
+	cmd.Args[slices.Index(cmd.Args, "Limits")] = "FileStop"
+	cmd.Stderr = t.Output()
+	if err := cmd.Run(); err != nil {
+		t.Error(err)
+	}
+
+	published := map[string]int{}
+	for o, n := range outputs(t, dir) {
+		published[o.producer] += n
+	}
+	for folder, want := range cases {
+		name, _, _ := strings.Cut(folder, "/")
+		if got := (outcome{published[name], filesIn(t, filepath.Join(dir, "in", folder))}); got != want {
+			t.Errorf("%s: got %+v, want %+v", name, got, want)
+		}
 	}
 }

@@ -30,6 +30,10 @@ var (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if *weaver == "" && interlok != "" {
+		*weaver = filepath.Join(interlok, "aspectjweaver.jar")
+	}
+
 	code := lab.Main(m, *weaver != "")
 	_ = os.RemoveAll(built)
 	os.Exit(code)
@@ -49,7 +53,8 @@ func adapter(t *testing.T, class string, args ...string) []string {
 		lab.Do(t, "../..", "clients/java/build.sh", built)
 		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
 			"-d", built, "Main.java", "Cases.java", "Inherited.java", "Limits.java", "RandomAdapter.java",
-			"FileStop.java", "com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
+			"FileStop.java", "Outages.java", "Launcher.java", "Times.java",
+			"com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
 	}
 	jar := built + "/interlok-ha-profiler.jar"
 	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-javaagent:" + *weaver,
@@ -321,6 +326,20 @@ func TestNoWeaving(t *testing.T) {
 				t.Errorf("%v\n%s", err, out)
 			}
 		})
+	}
+}
+
+// TestLauncherIsRefused starts an adapter whose classes only a launcher's class loader finds.
+func TestLauncherIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	cmd := mockInstance(t, dir, "", func(*http.Request, string) (int, string) { return http.StatusOK, "{}" })
+	lab.Do(t, built, "cp", "Launcher.class", dir)
+	cmd.Args = append(cmd.Args[:slices.Index(cmd.Args, "-cp")], "-cp", dir, "Launcher", built, dir)
+
+	out, err := cmd.CombinedOutput()
+	advice := regexp.MustCompile(`does not start: .* -cp .* start\.sh `)
+	if cmd.ProcessState.ExitCode() != 1 || !advice.Match(out) {
+		t.Errorf("%v, want the status 1 and a line like %q\n%s", err, advice, out)
 	}
 }
 

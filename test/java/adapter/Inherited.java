@@ -1,7 +1,9 @@
 import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.Channel;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.management.UnifiedBootstrap;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Paths;
@@ -17,6 +19,11 @@ public class Inherited {
     Main.folder = Paths.get(args[0]);
     second = !Main.boot().isEmpty();
     deliver("long-ago", Cases.message("m"));
+    deliver("jms-before-stop", Cases.fromJms("ID:1"));
+    duringStop(() -> {
+      deliver("jms-in-stop", Cases.fromJms("ID:\"\u00e9"));
+      deliver("file-in-stop", Cases.message("m"));
+    });
     if (!second) Main.awaitFile("idle");
 
     deliver("just-done", Cases.message("m"));
@@ -79,6 +86,21 @@ public class Inherited {
     Cases.untilReached(stuck, Cases.message("m"));
     Main.write("confirmed", "first-run", "-");
     System.exit(1); // the jar sends its last reports
+  }
+
+  /** Runs the deliveries while the adapter stops, and then starts it again. */
+  static void duringStop(Runnable deliveries) {
+    Channel channel = new Channel() {
+      @Override
+      public void stop() {
+        deliveries.run();
+      }
+    };
+    UnifiedBootstrap.adapter.getChannels().add(channel);
+    channel.requestStart();
+
+    UnifiedBootstrap.adapter.requestStop();
+    UnifiedBootstrap.adapter.requestStart();
   }
 
   static void deliver(String name, AdaptrisMessage m, Service... before) {

@@ -1,5 +1,6 @@
 import com.adaptris.core.Adapter;
 import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.Channel;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
@@ -38,10 +39,14 @@ public class Limits {
         holdAfter(new JdbcService(null), Cases.message("pure"));
         break;
       case "channel":
-        new Thread(adapter.channel::start).start();
+        Channel failing = adapter.addChannel();
+        failing.portIsTaken = true;
+        new Thread(failing::requestStart).start();
         break;
       case "no-broker":
-        new Thread(adapter.channel::init).start();
+        Channel waiting = adapter.addChannel();
+        waiting.brokerIsDown = true;
+        new Thread(waiting::requestStart).start();
         break;
       case "services":
         Cases.workflow("small", new Foreign(), new JdbcService(null), Cases.to("small"))
@@ -57,12 +62,11 @@ public class Limits {
         Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
         break;
       case "stop":
-        adapter.stop();
+        adapter.requestStop();
         break;
       case "restart":
-        adapter.close();
-        adapter.init();
-        adapter.start();
+        adapter.requestClose();
+        adapter.requestStart();
         Main.sleep(6500); // longer than the jar lets an adapter be stopped
         System.exit(7);
         break;
@@ -78,7 +82,7 @@ public class Limits {
     failing.handler.limit = 0;
     failing.handler.service = Cases.to("errors");
     failing.onAdaptrisMessage(Cases.message("stored"));
-    UnifiedBootstrap.adapter.close();
+    UnifiedBootstrap.adapter.requestClose();
   }
 
   static void holdAfter(Service service, AdaptrisMessage m) {

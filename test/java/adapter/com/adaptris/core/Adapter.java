@@ -1,24 +1,45 @@
 package com.adaptris.core;
 
-public class Adapter {
-  public final Channel channel = new Channel();
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+
+/** Starts and stops its channels one after the other, on the caller's thread. */
+public class Adapter extends Component {
+  private final List<Channel> channels = new CopyOnWriteArrayList<>();
+
+  public Channel addChannel() {
+    Channel channel = new Channel();
+    channels.add(channel);
+    return channel;
+  }
 
   /** The adapter stands in for its list of channels. */
   public Adapter getChannelList() {
     return this;
   }
 
-  public java.util.List<Channel> getChannels() {
-    return java.util.Collections.singletonList(channel);
+  public List<Channel> getChannels() {
+    return channels;
   }
 
-  public void init() {}
+  @Override
+  public void init() {
+    while (System.getProperty("hangs.until") != null) java.util.concurrent.locks.LockSupport.park();
+  }
 
+  @Override
   public void start() {
     if (Boolean.getBoolean("port.taken")) throw new IllegalStateException("the port is taken");
+    channels.forEach(Channel::requestStart);
   }
 
-  public void stop() {}
+  @Override
+  public void stop() {
+    channels.forEach(Channel::requestStop);
+  }
 
-  public void close() {}
+  @Override
+  public void close() {
+    channels.forEach(Channel::requestClose);
+  }
 }

@@ -1,12 +1,61 @@
 package com.adaptris.core;
 
-public class Channel {
-  /** Waits for a broker that never answers. */
-  public void init() {
-    for (; ; ) java.util.concurrent.locks.LockSupport.park();
+import java.util.ArrayList;
+import java.util.List;
+
+public class Channel extends Component {
+  public volatile boolean brokerIsDown;
+  public volatile boolean portIsTaken;
+  public volatile boolean available = true;
+  private final List<WorkflowImp> workflows = new ArrayList<>();
+
+  public void add(WorkflowImp workflow) {
+    workflows.add(workflow);
+    workflow.channel = this;
   }
 
+  public List<WorkflowImp> getWorkflowList() {
+    return workflows;
+  }
+
+  public boolean isAvailable() {
+    return available;
+  }
+
+  /** Tries to connect for as long as the broker is down. */
+  @Override
+  public void init() {
+    while (brokerIsDown) java.util.concurrent.locks.LockSupport.parkNanos(10_000_000);
+  }
+
+  @Override
   public void start() {
-    throw new IllegalStateException("the port is taken");
+    if (portIsTaken) throw new IllegalStateException("the port is taken");
+    workflows.forEach(WorkflowImp::requestStart);
+    available = true;
+  }
+
+  /** Stops all consumers before the first workflow, as Interlok 3.0.6 to 5 do. */
+  @Override
+  public void stop() {
+    for (WorkflowImp workflow : workflows) workflow.getConsumer().requestStop();
+    workflows.forEach(WorkflowImp::requestStop);
+  }
+
+  @Override
+  public void close() {
+    workflows.forEach(WorkflowImp::requestClose);
+  }
+
+  // Interlok declares these two methods in this class, and the aspects look for them here.
+
+  @Override
+  public void requestStop() {
+    super.requestStop();
+  }
+
+  @Override
+  public void requestClose() {
+    super.requestClose();
   }
 }

@@ -1,12 +1,14 @@
 package com.adaptris.core;
 
 /** Calls what a message goes through in the order in which Interlok's workflows do. */
-public class WorkflowImp implements Workflow {
+public class WorkflowImp extends Component implements Workflow {
   private final String id;
   private final Service services;
   private final AdaptrisMessageProducer producer;
   private int arrivals;
-  public Thread consumer; // null unless it polls
+  Channel channel;
+  public AdaptrisPollingConsumer consumer; // null unless it polls
+  public volatile Runnable afterFailure = () -> {}; // It stands for the produce-exception-handler.
   public int unavailableAt; // the arrival at which the channel is not available, counted from 1
   public final RetryMessageErrorHandlerImp handler = new RetryMessageErrorHandlerImp(this);
 
@@ -20,7 +22,7 @@ public class WorkflowImp implements Workflow {
     return id;
   }
 
-  public void onAdaptrisMessage(AdaptrisMessage msg) {
+  public synchronized void onAdaptrisMessage(AdaptrisMessage msg) {
     if (++arrivals == unavailableAt) {
       handleBadMessage(msg);
       return;
@@ -34,30 +36,47 @@ public class WorkflowImp implements Workflow {
     } catch (Exception e) {
       msg.getObjectHeaders().put("java.lang.Exception", e);
       handleBadMessage(msg);
+      afterFailure.run();
     }
     workflowEnd(msg, wip);
   }
 
-  public Thread getConsumer() {
+  public AdaptrisPollingConsumer getConsumer() {
     return consumer;
   }
 
-  public void requestStop() {
-    interruptConsumer();
+  public Channel obtainChannel() {
+    return channel;
   }
 
-  /** Interrupts the consumer, and waits for its end. Interlok has no method of this name. */
-  public void interruptConsumer() {
-    consumer.interrupt();
-    try {
-      consumer.join();
-    } catch (InterruptedException e) {
-      throw new IllegalStateException(e);
-    }
+  @Override
+  public void start() {
+    consumer.requestStart();
+  }
+
+  @Override
+  public void stop() {
+    consumer.requestStop();
+  }
+
+  // Interlok declares these two methods in this class, and the aspects look for them here.
+
+  @Override
+  public void requestStop() {
+    super.requestStop();
+  }
+
+  @Override
+  public void requestClose() {
+    super.requestClose();
   }
 
   public void handleBadMessage(AdaptrisMessage msg) {
-    handler.handleProcessingException(msg);
+    try {
+      handler.handleProcessingException(msg);
+    } catch (IllegalStateException e) {
+      System.err.println("the workflow only logs a failure of its error handler: " + e);
+    }
   }
 
   protected void workflowStart(AdaptrisMessage msg) {}

@@ -1,39 +1,60 @@
 package com.adaptris.core.fs;
 
+import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.AdaptrisPollingConsumer;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.fs.NioWorker;
 import java.io.File;
-import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.util.Arrays;
+import java.util.TreeSet;
 
-/** Polls a folder once. Like Interlok's consumer it deletes each file, whatever has become of its message. */
-public class FsConsumerImpl extends Thread {
+/** Deletes each file, whatever has become of its message. It enters folders as Interlok's traversing consumer does. */
+public class FsConsumerImpl extends AdaptrisPollingConsumer {
   private final File folder;
-  private final WorkflowImp workflow;
 
   public FsConsumerImpl(File folder, WorkflowImp workflow) {
+    super(workflow);
     this.folder = folder;
-    this.workflow = workflow;
-    workflow.consumer = this;
   }
 
   @Override
-  public void run() {
-    Arrays.stream(folder.listFiles()).sorted().forEach(this::processFile);
+  protected void processMessages() {
+    processFolder(folder);
   }
 
-  protected int processFile(File file) {
-    File renamed = new File(file + ".wip");
-    try {
-      Files.move(file.toPath(), renamed.toPath());
-      workflow.onAdaptrisMessage(new DefaultAdaptrisMessageImp(file.getName()));
-      new NioWorker().delete(renamed);
-      return 1;
-    } catch (IOException e) {
-      throw new UncheckedIOException(e);
+  private void processFolder(File folder) {
+    for (File file : new TreeSet<>(Arrays.asList(folder.listFiles()))) {
+      try {
+        processFile(file);
+      } catch (Exception e) {
+        System.err.println("the consumer goes on after " + e);
+      }
     }
+  }
+
+  protected int processFile(File file) throws Exception {
+    if (file.isDirectory()) {
+      processFolder(file);
+      return 0;
+    }
+
+    File renamed = renameFile(file);
+    retrieveAdaptrisMessageListener().onAdaptrisMessage(createAdaptrisMessage(renamed));
+    dispose(renamed);
+    return 1;
+  }
+
+  protected File renameFile(File file) throws Exception {
+    return Files.move(file.toPath(), new File(file + ".wip").toPath()).toFile();
+  }
+
+  protected AdaptrisMessage createAdaptrisMessage(File renamed) throws Exception {
+    return new DefaultAdaptrisMessageImp(renamed.getName());
+  }
+
+  protected void dispose(File renamed) throws Exception {
+    new NioWorker().delete(renamed);
   }
 }
