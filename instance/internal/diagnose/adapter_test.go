@@ -1,0 +1,34 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func TestDisconnectedAdapterIsAdvisedToMove(t *testing.T) {
+	for reason, want := range map[string]bool{
+		"the channel orders has not started":                                      false,
+		"the channel orders has not started; interlok.ha.outage does so after 5m": true,
+	} {
+		f := well()
+		asMaster(f)
+		f.Work = &admin.Workload{
+			State:    "starting",
+			Declared: &admin.Declaration{State: admin.DeclaredStarting, Reason: reason},
+		}
+		if !watch(f, time.Hour) {
+			t.Fatalf("%s: the problems are %v, want service-down", reason, f.Problems())
+		}
+
+		problems := f.Problems()
+		remedies := fmt.Sprint(problems[slices.IndexFunc(problems, isServiceDown)].Remedies)
+		if got := strings.Contains(remedies, "interlok-ha switchover"); got != want {
+			t.Errorf("%s: a switchover is advised: %v, want %v: %s", reason, got, want, remedies)
+		}
+	}
+}
