@@ -13,8 +13,14 @@ import (
 // OpMistake reports a mistake of the handler of Call.Message in Call.Workflow, which concerns Call.Effect.
 const OpMistake Op = "mistake"
 
+// RetriesMarker says in a FailedEffect that the program has set httphook.Options.RetryFailedEffects.
+const RetriesMarker = "retries"
+
 // These are the modes of OpMistake.
 const (
+	// FailedEffect says that an HTTP request is done, although the last try of the effect has failed. Call.Error is
+	// RetriesMarker or empty.
+	FailedEffect Mode = "failed-effect"
 	// LateEffect says that the effect was called after its handler or part had succeeded, so that it never runs.
 	LateEffect Mode = "late-effect"
 	// NestedWrite says that the effect has written to the file of a folder.Produce around it. Call.Error is its path.
@@ -38,6 +44,9 @@ type Mistake struct {
 	Workflow, ID, Effect, Path string
 	At                         time.Time
 }
+
+// RetriesFailedEffects reports whether a FailedEffect came with RetriesMarker.
+func (m Mistake) RetriesFailedEffects() bool { return m.Path == RetriesMarker }
 
 type mistakeKey struct {
 	kind     Mode

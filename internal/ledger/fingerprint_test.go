@@ -1,0 +1,111 @@
+package ledger_test
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+)
+
+// fingerprintedTry is one delivery of a request, with the answer that its begin should get.
+type fingerprintedTry struct {
+	fingerprint string
+	orderless   uint64
+	hasEffect   bool
+	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
+	bodySize int
+	want     ledger.AnswerState
+}
+
+func (try fingerprintedTry) run(t *testing.T, s *ledger.Session) {
+	t.Helper()
+	call := func(c ledger.Call) ledger.AnswerState {
+		c, err := ledger.ParseLine(c.AppendLine(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		answer, err := s.Call(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return answer.State
+	}
+
+	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"}
+	begin.Fingerprint, begin.Orderless = try.fingerprint, try.orderless
+	if got := call(begin); got != try.want {
+		t.Fatalf("the try %+v gets the state %q", try, got)
+	}
+	if try.want != "" {
+		return
+	}
+
+	if try.hasEffect {
+		call(ledger.Call{Op: ledger.OpEffect, Effect: "ship"})
+		call(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: "ship"})
+	}
+
+	end := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
+	if try.bodySize > 0 {
+		end.Mode = ledger.Completed
+		end.Reply.Body = make([]byte, try.bodySize)
+	}
+	call(end)
+}
+
+func TestSecondFingerprint(t *testing.T) {
+	const roomForBodies = 1000
+	for name, tries := range map[string][]fingerprintedTry{
+		"a repetition has another order": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true},
+			{fingerprint: "ac", orderless: 8, want: ledger.Differs},
+			{fingerprint: "ba", orderless: 7, bodySize: 200},
+			{fingerprint: "ba", orderless: 7, want: ledger.AnswerCompleted},
+		},
+		"the library is put back": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true},
+			{fingerprint: "ba", orderless: 7},
+			{fingerprint: "ab"},
+			{fingerprint: "ba", want: ledger.Differs},
+			{fingerprint: "ba", orderless: 7},
+		},
+		"an earlier release has written the record": {
+			{fingerprint: "ab", hasEffect: true},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ab", orderless: 7},
+			{fingerprint: "ba", orderless: 7},
+		},
+		"a corrected request replaces both": {
+			{fingerprint: "ab", orderless: 7},
+			{fingerprint: "c", hasEffect: true},
+			{fingerprint: "ab", orderless: 7, want: ledger.Differs},
+		},
+		"it counts as a part of the body, and is dropped with it": {
+			{fingerprint: "ab", orderless: 7, bodySize: roomForBodies},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ab", orderless: 7, want: ledger.AnswerCompleted},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := memory.Cluster{Limits: ledger.Limits{Bodies: roomForBodies}}
+			s := ledger.New(cluster.Promote(false)).NewSession()
+			defer s.Close()
+			for _, try := range tries {
+				try.run(t, s)
+			}
+		})
+	}
+}
+
+func TestSecondFingerprintFollowsTheReleasedFields(t *testing.T) {
+	j := ledger.Journal{Sender: ledger.Sender{Fingerprint: "ab", Orderless: 7}}
+	const released = "\x00\x00\x02ab\x00\x00\x00\x00"
+	if got, want := string(j.Append(nil)), "\x80\x80\x40"+released+"\x07"; got != want {
+		t.Errorf("the journal = %q, want %q", got, want)
+	}
+
+	archived := j.Summary()
+	if got, want := string(archived.Append(nil)), "\x00"+released; got != want {
+		t.Errorf("the archived journal = %q, want %q", got, want)
+	}
+}
