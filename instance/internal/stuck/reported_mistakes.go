@@ -11,9 +11,10 @@ import (
 
 // mistakeFindings describes each kind of mistake.
 var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
-	ledger.LateEffect:  lateEffect,
-	ledger.NestedWrite: nestedWrite,
-	ledger.ReusedID:    reusedID,
+	ledger.FailedEffect: doneDespiteFailure,
+	ledger.LateEffect:   lateEffect,
+	ledger.NestedWrite:  nestedWrite,
+	ledger.ReusedID:     reusedID,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.

@@ -1,0 +1,29 @@
+package messages
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+func TestFailedEffectsOfAWorkflowGetOneAdvice(t *testing.T) {
+	m := newMaster(t)
+	program := m.cfg.Ledger.NewSession()
+	report := ledger.Call{Op: ledger.OpMistake, Mode: ledger.FailedEffect, Workflow: "orders", Effect: "ship"}
+
+	report.Message = "o-17"
+	program.Post(report)
+	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", "o-17", "RetryFailedEffects to true")
+
+	report.Message = "o-18"
+	report.Error = ledger.RetriesMarker
+	program.Post(report)
+	wantOrder(t, m.advice(), "o-18", "a status from 500")
+	if advice := m.advice(); strings.Contains(advice, "o-17") {
+		t.Errorf("advice = %s, want only the latest request", advice)
+	}
+
+	m.Acknowledge()
+	m.expectNoAdvice("after acknowledge")
+}
