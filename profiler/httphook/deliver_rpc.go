@@ -39,11 +39,15 @@ func rpcResponseOf(rec *recorder) (_ rpcResponse, ok bool) {
 		return rpcResponse{}, false
 	}
 
-	r := rpcResponse{protocol: p, header: rec.Header(), body: rec.body}
-	if len(rec.encoding) == 0 { // Outer middleware that has set an encoding applies it only later.
-		r.encoding = rec.header.Get("Content-Encoding")
+	return rpcResponse{protocol: p, header: rec.Header(), body: rec.body, encoding: rec.bodyEncoding()}, true
+}
+
+// bodyEncoding returns the Content-Encoding of the body that is held.
+func (rec *recorder) bodyEncoding() string {
+	if len(rec.encoding) > 0 { // Outer middleware that has set an encoding applies it only later.
+		return ""
 	}
-	return r, true
+	return rec.header.Get("Content-Encoding")
 }
 
 // announceTrailers copies the trailers of a call in gRPC into the header with which its response begins. HTTP/1.1 has
@@ -73,13 +77,15 @@ func (r rpcResponse) conclude(reply delivery.Reply, exchange *delivery.Exchange,
 		return nil
 	}
 
-	err := fmt.Errorf("gRPC status %d %s", code, code.name())
+	err := code.asError()
 	if hasBegun && code.isRejection() {
 		exchange.Reply = r.withStatus(reply, code)
 		return profiler.Permanent(err)
 	}
 	return err
 }
+
+func (c rpcCode) asError() error { return fmt.Errorf("gRPC status %d %s", c, c.name()) }
 
 // withStatus adds the call's status to the head of its reply. The other protocols have the text of an error in the
 // body or the header, but that of gRPC is in trailers, which the reply lacks.

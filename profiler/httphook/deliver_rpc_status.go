@@ -1,14 +1,12 @@
 package httphook
 
 import (
+	"bufio"
 	"bytes"
-	"compress/gzip"
-	"encoding/base64"
 	"encoding/binary"
-	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -65,6 +63,7 @@ type rpcCode uint32
 
 const (
 	codeOK                 rpcCode = 0
+	codeCanceled           rpcCode = 1
 	codeUnknown            rpcCode = 2
 	codeInvalidArgument    rpcCode = 3
 	codeNotFound           rpcCode = 5
@@ -127,37 +126,21 @@ func (r rpcResponse) code() (_ rpcCode, isReadable bool) {
 		return parseCode(r.trailer("Grpc-Status")), true
 	}
 
-	frames, ok := decompress(r.body, r.encoding)
-	if !ok {
-		return codeOK, false
-	}
+	frames := decompress(bytes.NewReader(r.body), r.encoding)
 	if r.protocol == grpcWebText {
-		frames = decodeChunks(frames)
+		frames = &chunkReader{text: frames}
 	}
 
-	endFlag := byte(flagWebTrailer)
-	if r.protocol == connectProtocol {
-		endFlag = flagConnectEnd
-	}
-	flags, content, messages := lastFrame(frames)
-	if flags&endFlag == 0 {
-		return parseCode(r.trailer("Grpc-Status")), true
-	}
-
-	if flags&flagCompressed != 0 {
-		used, _ := r.protocol.encodingHeaders()
-		content, ok = decompress(content, r.header.Get(used))
-	}
-
+	last, messages, err := r.lastFrame(frames)
 	switch {
-	case !ok && messages > 0:
+	case errors.Is(err, errUnreadable):
 		return codeOK, false
-	case !ok:
-		return codeUnknown, false
-	case r.protocol == connectProtocol:
-		return codeOfConnectEnd(content), true
+	case err != nil, !last.isEnd:
+		return parseCode(r.trailer("Grpc-Status")), true
+	case !last.isReadable && messages > 0:
+		return codeOK, false
 	}
-	return codeOfWebTrailer(content), true
+	return last.code, last.isReadable
 }
 
 // trailer returns the value of a trailer, or else that of the header with this name. A handler sets a trailer with
@@ -177,85 +160,75 @@ func (r rpcResponse) trailer(name string) (value string) {
 	return value
 }
 
-// lastFrame returns the last frame of a body, and the number of frames before it. All results are zero if the body is
-// empty, or ends within a frame.
-func lastFrame(body []byte) (flags byte, content []byte, before int) {
-	for len(body) >= framePrefix {
-		length := uint64(binary.BigEndian.Uint32(body[1:]))
-		rest := body[framePrefix:]
-		if length == uint64(len(rest)) {
-			return body[0], rest, before
+// frameStatus is what a frame says about the status of its call.
+type frameStatus struct {
+	// isEnd says that the frame has a status, and no message. The other fields are set only then.
+	isEnd      bool
+	isReadable bool
+	code       rpcCode
+}
+
+// lastFrame describes the last frame of a body, and returns the number of frames before it. It keeps no message in
+// memory. It returns an error if the body ends within a frame.
+func (r rpcResponse) lastFrame(body io.Reader) (last frameStatus, before int, _ error) {
+	var prefix [framePrefix]byte
+	content := &io.LimitedReader{R: body}
+	for count := 0; ; count++ {
+		if _, err := io.ReadFull(body, prefix[:]); errors.Is(err, io.EOF) {
+			return last, before, nil
+		} else if err != nil {
+			return frameStatus{}, 0, err
 		}
-		if length > uint64(len(rest)) {
-			break
+
+		content.N = int64(binary.BigEndian.Uint32(prefix[1:]))
+		last = r.statusOfFrame(prefix[0], content)
+		before = count
+
+		if _, err := io.Copy(io.Discard, content); err != nil {
+			return frameStatus{}, 0, err
 		}
-
-		body = rest[length:]
-		before++
-	}
-	return 0, nil, 0
-}
-
-// codeOfWebTrailer returns the code in the last frame of gRPC-Web, which has lines like the header of HTTP/1.
-func codeOfWebTrailer(content []byte) rpcCode {
-	for line := range strings.Lines(string(content)) {
-		if name, value, _ := strings.Cut(line, ":"); strings.EqualFold(name, "Grpc-Status") {
-			return parseCode(value)
-		}
-	}
-	return codeUnknown
-}
-
-// connectEnd is the last frame of a stream of Connect. It has no error if the call has succeeded.
-type connectEnd struct {
-	Error *connectError `json:"error"`
-}
-
-type connectError struct {
-	Code    string `json:"code"`
-	Message string `json:"message"`
-}
-
-func codeOfConnectEnd(content []byte) rpcCode {
-	var end connectEnd
-	if err := json.Unmarshal(content, &end); err != nil {
-		return codeUnknown
-	}
-	if end.Error == nil {
-		return codeOK
-	}
-
-	if number := slices.Index(codeNames, end.Error.Code); number > 0 {
-		return rpcCode(number)
-	}
-	return codeUnknown
-}
-
-// decompress undoes an encoding. ok is false if that is neither gzip nor identity, or if the bytes are malformed.
-func decompress(b []byte, encoding string) (_ []byte, ok bool) {
-	if len(b) == 0 || encoding == "" || strings.EqualFold(encoding, "identity") {
-		return b, true
-	}
-
-	reader, err := gzip.NewReader(bytes.NewReader(b))
-	if err != nil {
-		return nil, false
-	}
-	b, err = io.ReadAll(reader)
-	return b, err == nil
-}
-
-// decodeChunks decodes base64 that may have padding in its middle, because a server of gRPC-Web encodes each chunk by
-// itself. It returns nil for malformed text.
-func decodeChunks(text []byte) (decoded []byte) {
-	for len(text) > 0 {
-		chunk, rest, _ := bytes.Cut(text, []byte("="))
-		text = bytes.TrimLeft(rest, "=")
-
-		var err error
-		if decoded, err = base64.RawStdEncoding.AppendDecode(decoded, chunk); err != nil {
-			return nil
+		if content.N > 0 {
+			return frameStatus{}, 0, io.ErrUnexpectedEOF
 		}
 	}
-	return decoded
+}
+
+// statusOfFrame reads as much of a frame's content as its status needs.
+func (r rpcResponse) statusOfFrame(flags byte, content io.Reader) frameStatus {
+	endFlag := byte(flagWebTrailer)
+	readCode := codeOfWebTrailer
+	if r.protocol == connectProtocol {
+		endFlag = flagConnectEnd
+		readCode = codeOfConnectEnd
+	}
+	if flags&endFlag == 0 {
+		return frameStatus{}
+	}
+
+	if flags&flagCompressed != 0 {
+		used, _ := r.protocol.encodingHeaders()
+		content = decompress(content, r.header.Get(used))
+	}
+
+	code, err := readCode(content)
+	return frameStatus{isEnd: true, isReadable: !errors.Is(err, errUnreadable), code: code}
+}
+
+// codeOfWebTrailer returns the code in the last frame of gRPC-Web, which has lines like the header of HTTP/1. With an
+// error it returns codeUnknown.
+func codeOfWebTrailer(content io.Reader) (rpcCode, error) {
+	lines := bufio.NewReaderSize(content, 256) // A longer line comes in pieces.
+	beginsLine := true
+	for {
+		piece, continues, err := lines.ReadLine()
+		if err != nil {
+			return codeUnknown, err
+		}
+
+		name, value, _ := bytes.Cut(piece, []byte(":"))
+		if beginsLine && bytes.EqualFold(name, []byte("Grpc-Status")) {
+			return parseCode(string(value)), nil
+		}
+		beginsLine = !continues
+	}
 }

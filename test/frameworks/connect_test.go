@@ -6,11 +6,13 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/structpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -38,6 +40,7 @@ type connectShop struct {
 	http     *http.Client
 	protocol connect.ClientOption
 	streams  bool
+	order    *structpb.Struct
 
 	plan           atomic.Pointer[plan]
 	calls, charges atomic.Int64
@@ -45,6 +48,8 @@ type connectShop struct {
 
 func newConnectShop(t *testing.T, protocol connect.ClientOption, streams bool) *connectShop {
 	s := &connectShop{t: t, protocol: protocol, streams: streams}
+	s.order = &structpb.Struct{Fields: map[string]*structpb.Value{"item": structpb.NewStringValue("kettle")}}
+
 	mux := http.NewServeMux()
 	mux.Handle("/shop.Shop/Order", connect.NewUnaryHandlerSimple("/shop.Shop/Order", s.unary))
 	mux.Handle("/shop.Shop/Track", connect.NewServerStreamHandlerSimple("/shop.Shop/Track", s.stream))
@@ -79,7 +84,7 @@ func (s *connectShop) work(ctx context.Context) *plan {
 	return p
 }
 
-func (s *connectShop) unary(ctx context.Context, _ *text) (*text, error) {
+func (s *connectShop) unary(ctx context.Context, _ *structpb.Struct) (*text, error) {
 	p := s.work(ctx)
 	if p.err != nil {
 		return nil, p.err
@@ -87,7 +92,7 @@ func (s *connectShop) unary(ctx context.Context, _ *text) (*text, error) {
 	return wrapperspb.String(strings.Join(p.replies, "")), nil
 }
 
-func (s *connectShop) stream(ctx context.Context, _ *text, out *connect.ServerStream[text]) error {
+func (s *connectShop) stream(ctx context.Context, _ *structpb.Struct, out *connect.ServerStream[text]) error {
 	p := s.work(ctx)
 	for _, reply := range p.replies {
 		if err := out.Send(wrapperspb.String(reply)); err != nil {
@@ -100,12 +105,12 @@ func (s *connectShop) stream(ctx context.Context, _ *text, out *connect.ServerSt
 // call sends the same order as always, and returns its joined replies.
 func (s *connectShop) call(p plan, options ...connect.ClientOption) (string, error) {
 	s.plan.Store(&p)
-	request := connect.NewRequest(wrapperspb.String("kettle"))
+	request := connect.NewRequest(s.order)
 	request.Header().Set("Idempotency-Key", "o-17")
 	options = append(options, s.protocol)
 
 	if !s.streams {
-		client := connect.NewClient[text, text](s.http, s.url+"/shop.Shop/Order", options...)
+		client := connect.NewClient[structpb.Struct, text](s.http, s.url+"/shop.Shop/Order", options...)
 		response, err := client.CallUnary(s.t.Context(), request)
 		if err != nil {
 			return "", err
@@ -113,7 +118,7 @@ func (s *connectShop) call(p plan, options ...connect.ClientOption) (string, err
 		return response.Msg.GetValue(), nil
 	}
 
-	client := connect.NewClient[text, text](s.http, s.url+"/shop.Shop/Track", options...)
+	client := connect.NewClient[structpb.Struct, text](s.http, s.url+"/shop.Shop/Track", options...)
 	stream, err := client.CallServerStream(s.t.Context(), request)
 	if err != nil {
 		return "", err
@@ -275,4 +280,37 @@ func TestConnectReplyThatTheClientCannotReadGivesAlreadyExists(t *testing.T) {
 		_ = s.wantCode(succeeds, connect.CodeAlreadyExists)
 	}
 	s.wantCalls(1)
+}
+
+func TestConnectCallThatWasCanceledRunsAgain(t *testing.T) {
+	inEachProtocol(t, func(s *connectShop, _ bool) {
+		_ = s.wantCode(plan{err: failure(connect.CodeCanceled)}, connect.CodeCanceled)
+		s.wantReply(succeeds, "receipt")
+		s.wantCalls(2)
+	})
+}
+
+func TestConnectCallWithAMapCanBeRepeated(t *testing.T) {
+	for _, compression := range []connect.ClientOption{connect.WithClientOptions(), connect.WithSendGzip()} {
+		inEachProtocol(t, func(s *connectShop, _ bool) {
+			s.order, _ = structpb.NewStruct(map[string]any{ // These values are all valid.
+				"items":   []any{"kettle", "cup"},
+				"address": map[string]any{"town": "Bath", "street": "Quay", "floor": 0},
+				"gift":    false,
+			})
+
+			for range 5 {
+				_ = s.wantCode(plan{err: failure(connect.CodeUnavailable)}, connect.CodeUnavailable, compression)
+			}
+			for range 5 {
+				s.wantReply(succeeds, "receipt", compression)
+			}
+			s.wantCalls(6)
+
+			slices.Reverse(s.order.Fields["items"].GetListValue().Values)
+			if _, err := s.call(succeeds, compression); err == nil || !strings.Contains(err.Error(), "422") {
+				s.t.Errorf("a list in another order gets %v, want 422", err)
+			}
+		})
+	}
 }

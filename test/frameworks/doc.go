@@ -1,5 +1,5 @@
 // Package frameworks tests that the HTTP hooks do not change what the callers of a web framework get. It is a module of
-// its own, so that no other depends on the frameworks. Gin takes long to compile, so its cases need a build tag:
+// its own, so that no other depends on the frameworks. Gin and Fiber take long to compile, so they need build tags:
 //
-//	go test -C test/frameworks -tags gin
+//	go test -C test/frameworks -tags gin,fiber
 package frameworks
