@@ -49,9 +49,6 @@ func (f *failedEffects) note(n effectName, err error) {
 	f.last = &failedEffect{name: n.name, err: err, order: f.count}
 	f.count++
 
-	if f.byName == nil {
-		f.byName = map[effectName]*failedEffect{}
-	}
 	if len(f.byName) < ledger.MaxEffects {
 		f.byName[n] = f.last
 	}
@@ -59,7 +56,7 @@ func (f *failedEffects) note(n effectName, err error) {
 
 // list returns the effects in the order of their failures.
 func (f *failedEffects) list() []*failedEffect {
-	if len(f.byName) == 0 {
+	if f == nil {
 		return nil
 	}
 	return slices.SortedFunc(maps.Values(f.byName), func(a, b *failedEffect) int { return a.order - b.order })
@@ -73,7 +70,7 @@ func (a *attempt) onFailedEffect() delivery.OnFailedEffect {
 	return a.exchange.OnFailedEffect
 }
 
-// noteFailure records that the call has not succeeded. It returns err, or is panicking if err is nil.
+// noteFailure records that the call has not succeeded. err is its error, or nil during a panic.
 func (e *effect) noteFailure(err error) {
 	if !IsPermanent(err) {
 		e.failure = cmp.Or(err, errNoReturn)
@@ -97,7 +94,10 @@ func noteInvalidCall(ctx context.Context, n effectName, err error) {
 
 // noteCallEnd records the end of Effect, Undo or Each, if the adapter needs that. The caller holds a.mu.
 func (a *attempt) noteCallEnd(n effectName, err error) {
-	if a.onFailedEffect() != delivery.TrustHandler {
+	if err != nil && a.failedEffects == nil && a.onFailedEffect() != delivery.TrustHandler {
+		a.failedEffects = &failedEffects{byName: map[effectName]*failedEffect{}}
+	}
+	if a.failedEffects != nil {
 		a.failedEffects.note(n, err)
 	}
 }
@@ -108,9 +108,13 @@ func (a *attempt) lastEffectError() error {
 		return nil
 	}
 
+	var last *failedEffect
 	a.mu.Lock()
-	last := a.failedEffects.last
+	if a.failedEffects != nil {
+		last = a.failedEffects.last
+	}
 	a.mu.Unlock()
+
 	if last == nil {
 		return nil
 	}
