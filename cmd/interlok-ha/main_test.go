@@ -352,6 +352,8 @@ func (n *fake) Switchover(ctx context.Context, to string) (string, error) {
 	return to, nil
 }
 
+func (n *fake) CancelSwitchover(context.Context) error { return n.order("cancel") }
+
 func (n *fake) Drain(_ context.Context, force bool) error {
 	n.drained.Store(true)
 	return n.order("drain force=%v", force)
