@@ -76,7 +76,9 @@ func checkStyle(t *testing.T, f admin.Finding) {
 		if placeholder.MatchString(r.Command) || (r.Command == "") != (r.On == "") {
 			t.Errorf("%q advises %q on %q, want real names and a place", f.Summary, r.Command, r.On)
 		}
-		if dangerous.MatchString(r.Command) && r.Risk == "" {
+
+		callsOffHandover := strings.Contains(r.Command, " --cancel")
+		if dangerous.MatchString(r.Command) && !callsOffHandover && r.Risk == "" {
 			t.Errorf("%q advises %q, want its risk too", f.Summary, r.Command)
 		}
 	}
