@@ -127,14 +127,18 @@ func TestRehearsalWarnsOfATemporaryFile(t *testing.T) {
 	for name, warnings := range map[string]int{
 		"report.csv":                1,
 		"render-1/report.csv":       1,
-		"shared/new/report.csv":     0,
+		"scratch/report.csv":        1,
+		"project/out/report.csv":    0,
 		"TestShop17/001/report.csv": 0,
 	} {
 		root := t.TempDir()
 		t.Setenv("TMPDIR", root)
-		if err := os.Mkdir(filepath.Join(root, "shared"), 0o700); err != nil {
-			t.Fatal(err)
+		for _, older := range []string{"scratch", "project/cmd"} {
+			if err := os.MkdirAll(filepath.Join(root, older), 0o700); err != nil {
+				t.Fatal(err)
+			}
 		}
+		t.Chdir(filepath.Join(root, "project", "cmd"))
 
 		path := filepath.Join(root, name)
 		render := func(context.Context, string) (map[string][]string, error) {
