@@ -193,3 +193,19 @@ func TestRehearsalSaysWhatItHasLeftOut(t *testing.T) {
 		})
 	}
 }
+
+func TestRehearsalSaysThatAPanicHasEndedIt(t *testing.T) {
+	onStage(t, func(s *stage) {
+		defer func() {
+			_ = recover()
+			s.wantLog("last restart is not rehearsed, because the handler has panicked", 1)
+		}()
+
+		_ = s.deliver(func(ctx context.Context) error {
+			if !leakyUpsert(ctx) {
+				panic("no customer")
+			}
+			return s.chargeAndShip(ctx)
+		})
+	})
+}
