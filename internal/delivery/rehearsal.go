@@ -9,6 +9,8 @@ type Rehearsal struct {
 	WhyNot string
 	// Run is set by Deliver before each call of its function. It counts from 1 in a rehearsal, and is otherwise 0.
 	Run int
+	// WholeReply adds to the stored reply of the latest run what only its first caller gets. It may be nil.
+	WholeReply func(stored Reply) Reply
 }
 
 // InputGoneKey is a key in the context of a delivery without an exchange. Its value is a func() bool, which reports

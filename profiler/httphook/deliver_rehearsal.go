@@ -1,10 +1,12 @@
 package httphook
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 
@@ -20,7 +22,21 @@ func rehearsalOf(rec *recorder) delivery.Rehearsal {
 		return delivery.Rehearsal{WhyNot: "Gin runs its handlers only once for a request; " +
 			"put the middleware around the engine"}
 	}
-	return delivery.Rehearsal{MayRestart: true}
+	return delivery.Rehearsal{MayRestart: true, WholeReply: rec.wholeReply}
+}
+
+// wholeReply adds the cookies and a large body to a stored reply, so that a rehearsal compares those too.
+func (rec *recorder) wholeReply(stored delivery.Reply) delivery.Reply {
+	status, lines, _ := delivery.SplitHead(stored.Head)
+	header := bytes.NewBuffer(bytes.Clone(lines))
+	cookies := http.Header{"Set-Cookie": slices.Sorted(slices.Values(rec.header["Set-Cookie"]))}
+	_ = cookies.Write(header) // A Buffer does not fail.
+
+	whole := delivery.Reply{Head: delivery.Head(status, header.Bytes()), Body: stored.Body}
+	if stored.Cut {
+		whole.Body = rec.body
+	}
+	return whole
 }
 
 // reset forgets the response of an earlier run. outer has the headers that were set before the first one.
