@@ -1,4 +1,5 @@
-# Each change passes .ci/run. A tag like v0.6.0 also makes a release: packages, wheel, image, checksums, adapters' tags.
+# Each change passes .ci/run. A tag like v0.6.0 also makes a release: packages, wheel, image, checksums, adapters' tags,
+# and the manual's site.
 name: CI
 on:
   push:
@@ -55,6 +56,12 @@ jobs:
           distribution: temurin
           java-version: 17
       - uses: docker/setup-qemu-action@v4 # the Dockerfile runs the program once
+      - uses: mamba-org/setup-micromamba@v3
+      - name: Site # a broken link ends the release before anything is published
+        run: make site REF="$GITHUB_REF_NAME"
+      - uses: actions/upload-pages-artifact@v5
+        with:
+          path: dist/site
       - name: Packages
         run: bash packaging/release.sh
       - name: Wheel
@@ -78,3 +85,18 @@ jobs:
           xargs git push --atomic origin <<<"$tags"
       - name: Release
         run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes release/*
+
+  # In the repository's settings, the source of Pages has to be GitHub Actions, and the environment github-pages has to
+  # allow the tags v*.
+  site:
+    needs: release
+    runs-on: ubuntu-24.04
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.pages.outputs.page_url }}
+    steps:
+      - id: pages
+        uses: actions/deploy-pages@v5

@@ -30,6 +30,7 @@ jobs:
           - units package
           - kubernetes
           - advisories
+          - site
           - format vet lint api compat adapters weave cover portable benchtests
     runs-on: ubuntu-24.04
     timeout-minutes: 360
@@ -44,8 +45,8 @@ jobs:
         with:
           fetch-depth: 0 # .ci/run compares with released commits
       - run: git config --global --add safe.directory '*' # the checkout belongs to another user
-      # Debian has neither Kubernetes nor MySQL, so these steps take them from conda-forge.
-      - if: contains(matrix.steps, 'kubernetes') || contains(matrix.steps, 'witness')
+      # Debian lacks Kubernetes, MySQL and mdBook, so these steps take them from conda-forge.
+      - if: contains(matrix.steps, 'kubernetes') || contains(matrix.steps, 'witness') || matrix.steps == 'site'
         uses: mamba-org/setup-micromamba@v3
       - name: SEED=${{ env.SEED }} .ci/run nightly ${{ matrix.steps }}
         run: bash .ci/run nightly ${{ matrix.steps }}

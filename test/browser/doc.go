@@ -1,5 +1,5 @@
 // Package browser looks at the dashboard of running instances with a real
-// browser, and presses its buttons.
+// browser, and presses its buttons. With -site it builds and searches the manual's site.
 //
 // It needs chromium, and runs with `go test ./test/browser -browser` only. The
 // browser is driven over a pipe, has a profile of its own that is thrown away,
