@@ -39,3 +39,45 @@ func TestTheLogOfASecondClusterNamesItInAForcedPromotion(t *testing.T) {
 		})
 	}
 }
+
+// The first cluster is installed after New has returned, so the advice names the second one only if New has not looked.
+func TestNewDoesNotReadTheInstalledSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log journal
+		alone := runBillingWithoutMajority(t, &log, nil)
+		shelltest.InstallFirst(t, "orders")
+		time.Sleep(time.Minute)
+		alone.stop()
+
+		if got, want := log.lines.String(), "promote --cluster billing --force"; !strings.Contains(got, want) {
+			t.Errorf("log lacks %q:\n%s", want, got)
+		}
+	})
+}
+
+func TestAimReplacesTheInstalledSettings(t *testing.T) {
+	shelltest.InstallFirst(t, "orders")
+
+	synctest.Test(t, func(t *testing.T) {
+		var log journal
+		alone := runBillingWithoutMajority(t, &log, strings.NewReplacer("promote --force", "billing takeover").Replace)
+		time.Sleep(time.Minute)
+		alone.stop()
+
+		if got, want := log.lines.String(), "billing takeover"; !strings.Contains(got, want) {
+			t.Errorf("log lacks %q:\n%s", want, got)
+		}
+	})
+}
+
+// runBillingWithoutMajority starts the only instance of the cluster billing, which needs two votes.
+func runBillingWithoutMajority(t *testing.T, log *journal, aim func(string) string) *instance {
+	c := newCluster(t, 1)
+	c.edit = func(cfg *failover.Config) {
+		cfg.Election.Cluster = "billing"
+		cfg.Election.Quorum = 2
+		cfg.Log = zerolog.New(log)
+		cfg.Aim = aim
+	}
+	return c.run(0, &disk{})
+}
