@@ -333,21 +333,26 @@ func TestVotersWaitForACopy(t *testing.T) {
 	}
 }
 
-// The master commits alone with the witness's vote, and its machine is then reinstalled. Those records are lost for
-// good, so the slave takes over, and warns.
+// A master that has borrowed the witness's vote commits without its slave. If its machine is then reinstalled, no copy
+// has those writes any more. Waiting would not help, so the slave takes over, and warns of a loss.
 func TestLostBorrowerIsReported(t *testing.T) {
-	const sameNameAsBorrower = 27
-
-	w, borrower, successor, _ := threeVoters(t, thirdKeepsNoCopy)
+	// The slave's cache is asynchronous, and its copy has every write that it has acknowledged.
+	w, oldMaster, successor, _ := threeVoters(t, thirdKeepsNoCopy)
 	successor.step(election.LogAt{Log: successor.log.Log, Async: true, Copy: heartbeat.CopyIntact})
-	borrower.reports(commitsLag, borrower)
+
+	// The slave is no longer in sync, so the master borrows the witness's vote.
+	completeCopies := []*node{oldMaster}
+	oldMaster.reports(commitsLag, completeCopies...)
 	w.run(delay)
 
-	borrower.frozen = true
-	w.node(sameNameAsBorrower, committing(1), witness)
+	// The master's machine dies. It returns as a witness with the same name, and with an empty state directory.
+	const idWithNameOfOldMaster = 1 + 26 // The names are letters, which repeat after 26 ids.
+	oldMaster.frozen = true
+	w.node(idWithNameOfOldMaster, committing(oldMaster.cfg.Position), witness)
+
 	successor.runUntil(heartbeat.StateMaster, 5*down)
-	if !successor.warned() {
-		t.Errorf("the events are %q, want a warning of a loss", successor.eventTypes())
+	if events := successor.eventTypes(); !strings.Contains(events, "cache.maybe-lost") {
+		t.Errorf("events of the successor = %q, want cache.maybe-lost among them", events)
 	}
 }
 

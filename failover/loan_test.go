@@ -20,20 +20,41 @@ func saveLoan(t *testing.T, s *Store, l election.Loan) {
 	}
 }
 
-func TestLoanIsKept(t *testing.T) {
+// A witness can lend its vote to a master, which then commits with its own copy alone. The witness has to name that
+// master to each successor, so its state directory keeps the loan. Each step overwrites the loan of the step before.
+func TestLoanIsKeptOverARestart(t *testing.T) {
 	dir := t.TempDir()
-	s, _ := open(t, dir)
-	saveLoan(t, s, election.Loan{})
-	if _, err := os.Stat(s.loanFile()); err == nil {
-		t.Error("a voter that never had a loan has the file")
-	}
-	for _, l := range []election.Loan{someLoan, {Known: true}, someLoan, {To: someLoan.To}, {}} {
-		saveLoan(t, s, l)
-		_ = s.Close()
-		var st election.State
-		if s, st = open(t, dir); st.Loan != l {
-			t.Errorf("got %+v, want %+v", st.Loan, l)
+	store, _ := open(t, dir)
+	master := someLoan.To
+
+	for _, step := range []struct {
+		name string
+		loan election.Loan
+	}{
+		{"the master borrows the vote", election.Loan{Known: true, To: master}},
+		{"the master returns the vote", election.Loan{Known: true}},
+		{"the master borrows the vote again", election.Loan{Known: true, To: master}},
+		{"the loan may be outdated", election.Loan{Known: false, To: master}},
+		{"the witness forgets the loan", election.Loan{}},
+	} {
+		saveLoan(t, store, step.loan)
+		_ = store.Close()
+
+		var restored election.State
+		store, restored = open(t, dir)
+		if restored.Loan != step.loan {
+			t.Errorf("%s: loan after the restart = %+v, want %+v", step.name, restored.Loan, step.loan)
 		}
+	}
+}
+
+func TestVoterThatNeverLentItsVoteHasNoLoanFile(t *testing.T) {
+	store, _ := open(t, t.TempDir())
+
+	saveLoan(t, store, election.Loan{})
+
+	if _, err := os.Stat(store.loanFile()); !os.IsNotExist(err) {
+		t.Errorf("error of Stat = %v, want that the file does not exist", err)
 	}
 }
 

@@ -392,22 +392,36 @@ func TestBookBounds(t *testing.T) {
 	}
 }
 
-// Texts that are too long are cut, not refused.
-func TestBookCuts(t *testing.T) {
-	p := newTape()
-	pr, err := profiler.New(profiler.Config{})
+// A workflow fails, and both its name and its error are too long for a cache entry. The message is still stored.
+func TestTrackerTruncatesLongNamesAndErrors(t *testing.T) {
+	prof, err := profiler.New(profiler.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	long := strings.Repeat("x", 2*MaxError)
-	e := at(5, pr.Workflow(long), 1, profiler.Failed, 4)
-	e.Detail.Err = long
-	p.observe(e)
-	m := p.cache["m"]
-	if len(m.Workflow) != MaxName || len(m.Step) != MaxName || len(m.Error) != MaxError {
-		t.Errorf("workflow %d, step %d, error %d bytes", len(m.Workflow), len(m.Step), len(m.Error))
+	tooLong := strings.Repeat("x", 2*MaxError)
+
+	master := newTape()
+	master.observe(profiler.Event{
+		ID:      "o-17",
+		Step:    prof.Workflow(tooLong),
+		Phase:   profiler.Failed,
+		Detail:  &profiler.Detail{Err: tooLong},
+		Order:   1,
+		Flight:  1,
+		Attempt: 1,
+	})
+
+	stored := master.cache["o-17"]
+	if got := len(stored.Workflow); got != MaxName {
+		t.Errorf("length of the workflow's name = %d, want %d", got, MaxName)
 	}
-	if _, err := m.MarshalBinary(); err != nil {
-		t.Error(err)
+	if got := len(stored.Step); got != MaxName {
+		t.Errorf("length of the step's name = %d, want %d", got, MaxName)
+	}
+	if got := len(stored.Error); got != MaxError {
+		t.Errorf("length of the error = %d, want %d", got, MaxError)
+	}
+	if _, err := stored.MarshalBinary(); err != nil {
+		t.Errorf("encoding the message for the cache: %v", err)
 	}
 }

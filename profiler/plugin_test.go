@@ -105,47 +105,61 @@ func TestPluginSleeps(t *testing.T) {
 	}
 }
 
-// loser is a sleeper that hears what it lost.
-type loser struct {
+// lossCounter is a plugin that blocks until it is woken, and counts the events that were dropped for it.
+type lossCounter struct {
 	*sleeper
 	lost uint64
 }
 
-func (l *loser) Lost(n uint64) { l.lost += n }
+func (l *lossCounter) Lost(n uint64) { l.lost += n }
 
-// A plugin that wakes up hears how much it lost. Of what did not fit, the ends
-// of workflows are kept.
-func TestPluginWakes(t *testing.T) {
-	const n = 4 * anywhere // with a step in each: more than fits, and no more ends than are kept
+// A plugin blocks until its queue overflows. When it continues, it still receives the end of each workflow, and the
+// number of the other events that were dropped.
+func TestPluginWakesAfterItsQueueHasOverflowed(t *testing.T) {
+	const (
+		buffer      = anywhere
+		queueLength = 4 * buffer  // The queue has as much room again for the ends of workflows.
+		messages    = queueLength // Each message has several events, so only the ends are sure to fit.
+	)
+
 	synctest.Test(t, func(t *testing.T) {
-		l := &loser{sleeper: newSleeper()}
-		p := start(t, profiler.Config{Plugins: []profiler.Plugin{l}, Buffer: anywhere})
+		plugin := &lossCounter{sleeper: newSleeper()}
+		prof := start(t, profiler.Config{Plugins: []profiler.Plugin{plugin}, Buffer: buffer})
 		synctest.Wait()
-		flow, check := p.Workflow("orders"), p.Service("check")
+		workflow := prof.Workflow("orders")
+		service := prof.Service("check")
 
-		for i := range n {
-			_ = flow.Do(t.Context(), fmt.Sprint("m", i), func(ctx context.Context) error {
-				return check.Do(ctx, "", work(nil))
+		// In each pause, the profiler moves the events from its buffer to the queue of the blocked plugin.
+		for i := range messages {
+			_ = workflow.Do(t.Context(), fmt.Sprint("m", i), func(ctx context.Context) error {
+				return service.Do(ctx, "", work(nil))
 			})
 			time.Sleep(3 * time.Millisecond)
 		}
 
-		l.wake()
-		synctest.Wait() // no longer stuck
-		flush(t, p)
-		ends := 0
+		plugin.wake()
+		synctest.Wait() // After this, the plugin no longer counts as stuck.
+		flush(t, prof)
 
-		for _, e := range l.events {
-			if e.Step == flow && e.Phase == profiler.Completed {
+		ends := 0
+		for _, event := range plugin.events {
+			if event.Step == workflow && event.Phase == profiler.Completed {
 				ends++
 			}
 		}
-		if ends != n {
-			t.Errorf("heard %d ends of %d messages", ends, n)
+		if ends != messages {
+			t.Errorf("received ends of workflows = %d, want %d", ends, messages)
 		}
 
-		if got, s := uint64(len(l.events))+l.lost, p.Stats(); got != s.Events || l.lost < anywhere || l.lost != s.Dropped {
-			t.Errorf("heard %d events, lost %d; %+v", len(l.events), l.lost, s)
+		stats := prof.Stats()
+		if stats.Dropped < buffer {
+			t.Errorf("dropped events = %d, want at least %d", stats.Dropped, buffer)
+		}
+		if plugin.lost != stats.Dropped {
+			t.Errorf("events reported as lost = %d, want the %d that were dropped", plugin.lost, stats.Dropped)
+		}
+		if got, want := uint64(len(plugin.events)), stats.Events-stats.Dropped; got != want {
+			t.Errorf("received events = %d, want the %d that were not dropped", got, want)
 		}
 	})
 }

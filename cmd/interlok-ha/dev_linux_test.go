@@ -55,46 +55,80 @@ func (p project) develop() (link string, interrupt func()) {
 	}
 }
 
-func TestDev(t *testing.T) {
-	system.Test(t)
-	t.Parallel()
-	runtime := system.SocketDir(t)
-	shop := project{t, filepath.Join(t.TempDir(), strings.Repeat("long é", 20)), runtime}
-	below, blog := project{t, shop.dir + "/src", runtime}, project{t, t.TempDir(), runtime}
-	if err := os.MkdirAll(below.dir, 0o700); err != nil {
+// wantAccepted sends a request to the API, with the address and the token of the dashboard's link.
+func wantAccepted(t *testing.T, link, method, path, body string) {
+	t.Helper()
+	address, token, _ := strings.Cut(link, "#token=")
+	req, err := http.NewRequestWithContext(t.Context(), method, address+path, strings.NewReader(body))
+	if err != nil {
 		t.Fatal(err)
 	}
-	link, stopShop := shop.develop()
-	_, stopBlog := blog.develop()
-	defer stopBlog()
-	below.expect(0, "", "messages", "start", "orders", "o-17")
-	blog.expect(1, "o-17", "messages", "show", "o-17")
-	shop.expect(1, "runs in this folder already", "dev")
-
-	address, token, _ := strings.Cut(link, "#token=")
-	req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"v1/messages", nil)
-	req.Header.Set("Authorization", "Bearer "+token)
-	req.Close = true
-	if resp, err := http.DefaultClient.Do(req); err != nil || resp.Body.Close() != nil || resp.StatusCode != 200 {
-		t.Errorf("the dashboard's link: %v, %v", resp, err)
-	}
-
-	fenced := `[{"id":"m","kind":"workflow","step":"w","phase":"started"},
-		{"id":"m","kind":"producer","step":"p","phase":"started","fence":true}]`
-	req, _ = http.NewRequestWithContext(t.Context(), http.MethodPost, address+"v1/steps", strings.NewReader(fenced))
 	req.Header.Set("Authorization", "Bearer "+token)
 	req.Header.Set("Content-Type", "application/json")
 	req.Close = true
-	if resp, err := http.DefaultClient.Do(req); err != nil || resp.Body.Close() != nil || resp.StatusCode != 200 {
-		t.Errorf("a fenced step: %v, %v", resp, err)
+
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer resp.Body.Close()
+
+	if resp.StatusCode != http.StatusOK {
+		t.Errorf("status of %s %s = %s, want 200", method, path, resp.Status)
+	}
+}
+
+func TestDevRunsOneInstanceForEachProject(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+
+	// The path of the shop is too long to be a part of a socket's path.
+	runtime := system.SocketDir(t)
+	blog := project{t, t.TempDir(), runtime}
+	shop := project{t, filepath.Join(t.TempDir(), strings.Repeat("long é", 20)), runtime}
+	shopSubfolder := project{t, filepath.Join(shop.dir, "src"), runtime}
+	if err := os.MkdirAll(shopSubfolder.dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	_, stopShop := shop.develop()
+	_, stopBlog := blog.develop()
+	defer stopBlog()
+
+	// A subcommand in a subfolder reaches the shop's instance, and the blog's instance does not have that run.
+	shopSubfolder.expect(0, "", "messages", "start", "orders", "o-17")
+	shop.expect(0, "o-17", "messages", "show", "o-17")
+	blog.expect(1, "o-17", "messages", "show", "o-17")
+
+	// A second instance for the same project is refused.
+	shop.expect(1, "runs in this folder already", "dev")
+
+	// The project's next instance still has the run, and exits with the code of its service.
+	stopShop()
+	shop.expect(7, "o-17", "dev", "sh", "-c", "interlok-ha messages ls; exit 7")
+}
+
+func TestDevListsRunsAndMessagesInFlight(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+
+	shop := project{t, t.TempDir(), system.SocketDir(t)}
+	dashboard, stop := shop.develop()
+	defer stop()
+
+	// The run o-17 is in flight. So is the message m, whose producer has passed the publish fence, and is in doubt.
+	shop.expect(0, "", "messages", "start", "orders", "o-17")
+	wantAccepted(t, dashboard, http.MethodPost, "v1/steps", `[
+		{"id":"m","kind":"workflow","step":"w","phase":"started"},
+		{"id":"m","kind":"producer","step":"p","phase":"started","fence":true}]`)
+
+	wantAccepted(t, dashboard, http.MethodGet, "v1/messages", "")
 	shop.expect(0, "DOUBT", "messages", "ls")
 	shop.expect(0, `"doubt": [`, "messages", "ls", "-o", "json")
 	shop.expect(0, "IN-FLIGHT", "messages", "workflows")
 	shop.expect(0, "o-17  running", "cache", "in-flight")
+
+	// The state "repeated" can select messages to list, but not to cancel.
 	shop.expect(0, "", "messages", "ls", "--state", "repeated")
 	shop.expect(2, "is not known", "messages", "cancel", "--state", "repeated")
-
-	stopShop()
-	shop.expect(7, "o-17", "dev", "sh", "-c", "interlok-ha messages ls; exit 7")
 }
