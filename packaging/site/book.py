@@ -13,6 +13,7 @@ import links
 
 INDEX = "docs/README.md"
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
+CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)
 
 
 def repository_files() -> set[str]:
@@ -50,6 +51,11 @@ def sidebar(pages: list[str]) -> str:
     return "\n".join(lines) + "\n"
 
 
+def keep_braces(markdown: str) -> str:
+    """Escapes the end of a heading such as GET /{key}, which mdBook would read as attributes, and would not show."""
+    return CODE_OR_BRACED_HEADING.sub(lambda match: f"{match[1]}&#125;" if match[1] else match[0], markdown)
+
+
 def render(work: Path, pages: list[str], repository: str) -> Path:
     """Builds the pages in the empty folder work, and returns the folder of the result."""
     for name in ("book.toml", "site.css", "diagrams.js", "names.js"):
@@ -58,7 +64,9 @@ def render(work: Path, pages: list[str], repository: str) -> Path:
         settings.write(f'git-repository-url = "{repository}"\n')
 
     for page in pages:
-        links.copy_into(work / "src", page)
+        copy = work / "src" / page
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        copy.write_text(keep_braces(Path(page).read_text("utf-8")), "utf-8")
     (work / "src/SUMMARY.md").write_text(sidebar(pages), "utf-8")
 
     if subprocess.run(["mdbook", "build", work]).returncode != 0:

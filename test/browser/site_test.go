@@ -138,6 +138,7 @@ func TestSiteShowsAllDiagramsAndImages(t *testing.T) {
 func TestSiteHasTheLinksAndAnchorsOfGitHub(t *testing.T) {
 	repository := newCheckout(t)
 	repository.addPage("examples/new.md", "# New\n## 6.1 `run` --force, a_b & Go's\n## Twice\n## Twice\n"+
+		"## GET /{key}\n```\n# ${HOME}\n```\n"+
 		"[file](../go.mod#L3) [folder](../cache) [page](../docs/setup.md#install)\n")
 
 	built, err := os.ReadFile(filepath.Join(repository.mustMakeSite(), "examples", "new.html"))
@@ -147,6 +148,8 @@ func TestSiteHasTheLinksAndAnchorsOfGitHub(t *testing.T) {
 	for _, want := range []string{
 		`id="61-run---force-a_b--gos"`,
 		`id="twice-1"`,
+		`id="get-key"`,
+		`# ${HOME}`,
 		`href="https://github.com/acme/ha/blob/v1.2.3/go.mod#L3"`,
 		`href="https://github.com/acme/ha/tree/v1.2.3/cache"`,
 		`href="../docs/setup.html#install"`,
