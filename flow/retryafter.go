@@ -2,8 +2,6 @@ package flow
 
 import (
 	"errors"
-	"log/slog"
-	"sync"
 	"time"
 )
 
@@ -14,23 +12,19 @@ import (
 //	}
 //
 // The pause survives a takeover, and is never shorter than that of [Backoff]. The try counts towards [Attempts], and
-// the next one has the same [Key]. Like [Permanent], RetryAfter returns nil for nil, so the step then succeeds.
+// the next one has the same [Key].
+//
+// The result is an error even if err is nil, because an HTTP client returns no error for a refused request. So call
+// RetryAfter only when the step has to be tried again.
 func RetryAfter(err error, d time.Duration) error {
-	if err != nil {
-		return retryAfterError{error: err, pause: d}
+	if err == nil {
+		err = errAnotherTry
 	}
-
-	if d > 0 {
-		warnOfNilError()
-	}
-	return nil
+	return retryAfterError{error: err, pause: d}
 }
 
-// warnOfNilError points out an easy mistake: an HTTP client returns no error for a response that refuses the request.
-var warnOfNilError = sync.OnceFunc(func() {
-	slog.Warn("flow: RetryAfter was called with a nil error, so the step succeeds and is not tried again; " +
-		"for a refused request, pass an error such as errors.New(resp.Status)")
-})
+// errAnotherTry stands in for a nil error that was passed to [RetryAfter].
+var errAnotherTry = errors.New("the step has called flow.RetryAfter, which always asks for another try")
 
 // retryAfterError is an error with the least pause before the next try.
 type retryAfterError struct {

@@ -20,8 +20,13 @@ func TestRetryAfterKeepsItsErrorAndRoundsUp(t *testing.T) {
 			t.Errorf("a pause of %v is reported as %d ms with %q, want %d ms with EOF", d, got.Ms, got.Error, want)
 		}
 	}
+}
 
-	if err := RetryAfter(nil, time.Second); err != nil {
-		t.Errorf("RetryAfter(nil) = %v, want nil", err)
+// The pause is 0 if a refusal has no header Retry-After, as with the defaults of nginx.
+func TestRetryAfterFailsTheTryEvenWithoutAnError(t *testing.T) {
+	for _, d := range []time.Duration{0, time.Second} {
+		if got := reportOf(nil, RetryAfter(nil, d)); got.Error == "" || got.Ms != d.Milliseconds() {
+			t.Errorf("RetryAfter(nil, %v) is reported as %q with %d ms, want a failure", d, got.Op, got.Ms)
+		}
 	}
 }
