@@ -63,7 +63,7 @@ class Keys(Case):
 
         async def awaiting(part: str, state: str) -> None: ...
 
-        wrong: list[Any] = ["part", "", awaiting, lambda part: part]
+        wrong: list[Any] = ["part", "", awaiting, lambda part: part, lambda state, part: part, lambda state, *_: state]
         for option in wrong:
             self.assertRaisesRegex(TypeError, "lambda part, state: KEY", ha.workflow(order_by=option), board)
         self.assertRaisesRegex(ValueError, "spawn", ha.workflow(order_by=str, cron="@daily", zone="UTC"), board)
@@ -137,6 +137,12 @@ class Pauses(Case):
 
             instance.advance(60)
             self.assertEqual(["a1", "b1", "a1", "a2"], self.calls)
+
+    def test_a_step_that_returns_the_exception_is_tried_again(self) -> None:
+        answers: list[Any] = [None, ha.RetryAfter("busy", 60)]
+        post = ha.step(name="post")(lambda: answers.pop())
+        testing.run(ha.workflow(name="board")(lambda: post()))
+        self.assertEqual([], answers)
 
     def test_the_forms_of_a_pause(self) -> None:
         past = "Sun, 06 Nov 1994 08:49:37 GMT"

@@ -35,7 +35,7 @@ class Order:
             empty = inspect.Parameter.empty
             bare = [p.replace(annotation=empty, default=empty) for p in signature.parameters.values()]
             raise TypeError(
-                f"order_by must be a plain function that takes all arguments of the workflow {workflow}; "
+                f"order_by must be a plain function that takes all arguments of the workflow {workflow} in order; "
                 f"write order_by=lambda {str(inspect.Signature(bare))[1:-1]}: KEY"
             )
 
@@ -44,15 +44,17 @@ class Order:
         if any(p.kind in (p.VAR_POSITIONAL, p.VAR_KEYWORD) for p in parameters):
             return True  # Only a start shows which arguments there are.
 
-        args = [None for p in parameters if p.kind != p.KEYWORD_ONLY]
-        kwargs = {p.name: None for p in parameters if p.kind == p.KEYWORD_ONLY}
+        args = [p.name for p in parameters if p.kind != p.KEYWORD_ONLY]
+        kwargs = {p.name: p.name for p in parameters if p.kind == p.KEYWORD_ONLY}
         try:
-            inspect.signature(self._function).bind(*args, **kwargs)
+            bound = inspect.signature(self._function).bind(*args, **kwargs)
         except ValueError:  # Some built-in functions have no signature.
             return True
         except TypeError:
             return False
-        return True
+
+        # A parameter that is named after one argument and receives another would silently give a wrong key.
+        return all(given == name for name, given in bound.arguments.items() if name in args and given in args)
 
     def key(self, args: tuple[Any, ...], kwargs: Json) -> str:
         """Return the key of a start, which does not depend on whether an argument is named or left to its default."""
