@@ -20,7 +20,7 @@ type selected struct {
 	parent   string
 
 	turn turn
-	rank int // This many selected runs with the same order key have to be changed before this one.
+	rank int // Among the runs with one order key, those with a lower rank are changed first.
 }
 
 // batches divides the messages into groups that can be changed in parallel. A run belongs in an earlier group than its

@@ -6,18 +6,17 @@ import (
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// rankByOrderKey numbers the selected runs of each order key by their starts. A retried run goes to the back of its
-// key, so parallel retries would shuffle these runs.
-func rankByOrderKey(ctx context.Context, c *admin.Client, all []selected) error {
-	var keyed []*selected
+// withOrderKeys returns the selected runs that have an order key. It looks up those that were given by their ids.
+func withOrderKeys(ctx context.Context, c *admin.Client, all []selected) (keyed []*selected, _ error) {
 	for i := range all {
 		s := &all[i]
 		if !s.isListed {
 			detail, err := c.Message(ctx, s.ref, true)
 			if err != nil && !concernsOneMessage(err) {
-				return err
+				return nil, err
 			}
 			s.turn = turnOf(detail.Message)
 		}
@@ -26,7 +25,22 @@ func rankByOrderKey(ctx context.Context, c *admin.Client, all []selected) error 
 			keyed = append(keyed, s)
 		}
 	}
+	return keyed, nil
+}
 
+// rankQueuedFirst puts the holder of a key after the runs that wait for it. These would otherwise get the turn, and do
+// their work before their own cancel arrives.
+func rankQueuedFirst(keyed []*selected) {
+	for _, s := range keyed {
+		if !s.turn.isQueued {
+			s.rank = 1
+		}
+	}
+}
+
+// rankByStart numbers the runs of each order key by their starts. A retried run goes to the back of its key, so
+// parallel retries would shuffle these runs.
+func rankByStart(keyed []*selected) {
 	slices.SortStableFunc(keyed, func(a, b *selected) int {
 		return cmp.Or(cmp.Compare(a.turn.started, b.turn.started), cmp.Compare(a.turn.ended, b.turn.ended))
 	})
@@ -36,18 +50,23 @@ func rankByOrderKey(ctx context.Context, c *admin.Client, all []selected) error 
 		s.rank = counts[s.turn.key]
 		counts[s.turn.key]++
 	}
-	return nil
 }
 
 // turn says where a run stood among those with its order key. It is the zero value for a message without one.
 type turn struct {
 	key            string // This is the workflow together with the order key.
 	started, ended int64  // These times are milliseconds since 1970.
+	isQueued       bool
 }
 
 func turnOf(m admin.Message) turn {
 	if m.OrderKey == "" || m.Started == nil {
 		return turn{}
 	}
-	return turn{key: m.Workflow + "/" + m.OrderKey, started: m.Started.UnixMilli(), ended: m.Updated.UnixMilli()}
+	return turn{
+		key:      m.Workflow + "/" + m.OrderKey,
+		started:  m.Started.UnixMilli(),
+		ended:    m.Updated.UnixMilli(),
+		isQueued: m.Phase == flowapi.Queued,
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,27 +22,57 @@ func TestRunsOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
 	}
 
 	for _, selection := range [][]string{ids, {"--state", "failed"}} {
-		retries := make(chan string, len(ids))
-		instance := func(w http.ResponseWriter, r *http.Request) {
-			var answer any = page
-			if r.Method == http.MethodPost {
-				var body struct{ ID string }
-				_ = json.NewDecoder(r.Body).Decode(&body)
-				retries <- body.ID
-			} else if strings.HasSuffix(r.URL.Path, "/show") {
-				answer = page.Messages[slices.Index(ids, r.FormValue("id"))]
-			}
-			_ = json.NewEncoder(w).Encode(answer)
-		}
-		runAgainst(t, instance, "json", append([]string{"retry"}, selection...)...)
-		close(retries)
-
-		var got []string
-		for id := range retries {
-			got = append(got, id)
-		}
+		got := changedIDs(t, page, "retry", selection)
 		if !slices.Equal(got, ids) {
 			t.Errorf("retry %q reaches %q, want %q", selection, got, ids)
 		}
 	}
+}
+
+func TestHolderOfAKeyIsCancelledAfterTheRunsThatWait(t *testing.T) {
+	var ids []string
+	var page admin.MessagePage
+	for i := 2 * changesAtOnce; i >= 0; i-- {
+		id := strconv.Itoa(i)
+		run := admin.Message{ID: id, Key: id, Run: true, InFlight: true, OrderKey: "x", Phase: "queued"}
+		run.Started = &admin.Time{Time: time.Unix(int64(1000+i), 0)}
+		if i == 0 {
+			run.Phase = "retrying"
+		}
+
+		ids = append(ids, id)
+		page.Messages = append(page.Messages, run)
+	}
+
+	for _, selection := range [][]string{ids, {"--state", "running"}} {
+		if got := changedIDs(t, page, "cancel", selection); slices.Index(got, "0") != len(ids)-1 {
+			t.Errorf("cancel %q reaches %q, want all runs with the holder 0 last", selection, got)
+		}
+	}
+}
+
+// changedIDs runs a command against an instance with these messages, and returns the ids in the order of their changes.
+func changedIDs(t *testing.T, page admin.MessagePage, command string, selection []string) []string {
+	t.Helper()
+	changes := make(chan string, len(page.Messages))
+	instance := func(w http.ResponseWriter, r *http.Request) {
+		var answer any = page
+		if r.Method == http.MethodPost {
+			var body struct{ ID string }
+			_ = json.NewDecoder(r.Body).Decode(&body)
+			changes <- body.ID
+		} else if strings.HasSuffix(r.URL.Path, "/show") {
+			isWanted := func(m admin.Message) bool { return m.ID == r.FormValue("id") }
+			answer = page.Messages[slices.IndexFunc(page.Messages, isWanted)]
+		}
+		_ = json.NewEncoder(w).Encode(answer)
+	}
+	runAgainst(t, instance, "json", append([]string{command}, selection...)...)
+	close(changes)
+
+	var got []string
+	for id := range changes {
+		got = append(got, id)
+	}
+	return got
 }
