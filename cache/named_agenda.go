@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/btree"
+
 	"github.com/interlok-ha/interlok-ha/internal/agenda"
 )
 
@@ -15,7 +17,7 @@ type agendaReader struct {
 	format agenda.Format
 }
 
-// Agenda is for package mirror. Programs cannot use it, because its types are internal.
+// Agenda is for package mirror and the instance. Programs cannot use it, because its types are internal.
 func (n *Named) Agenda(format agenda.Format) agenda.Store { return agendaReader{n, format} }
 
 // Due implements [agenda.Store]. It never holds the lock for more than a small batch of entries. It ends early if a
@@ -23,10 +25,24 @@ func (n *Named) Agenda(format agenda.Format) agenda.Store { return agendaReader{
 func (r agendaReader) Due(workflow string) iter.Seq2[[]byte, time.Duration] {
 	return func(yield func([]byte, time.Duration) bool) {
 		t, a := r.update(workflow)
+		r.visit(t, yield, a.due)
+	}
+}
 
+// All implements [agenda.Store], and locks the cache as Due does.
+func (r agendaReader) All(workflow string) iter.Seq2[[]byte, time.Duration] {
+	return func(yield func([]byte, time.Duration) bool) {
+		t, a := r.update(workflow)
+		r.visit(t, yield, a.neverDue, a.waiting, a.due)
+	}
+}
+
+// visit yields the messages in some trees of an agenda.
+func (r agendaReader) visit(t *table, yield func([]byte, time.Duration) bool, trees ...*btree.BTreeG[agendaItem]) {
+	for _, tree := range trees {
 		page := duePage{next: agendaItem{writtenAt: math.MinInt64}, hasNext: true}
 		for page.hasNext {
-			r.readPage(t, a, &page)
+			r.readPage(t, tree, &page)
 			for _, m := range page.messages {
 				if !yield(page.values[m.start:m.end:m.end], m.age) {
 					return
@@ -62,7 +78,7 @@ func (r agendaReader) update(workflow string) (*table, *workflowAgenda) {
 	return t, a
 }
 
-// duePage has copies of some messages that are due.
+// duePage has copies of some messages of an agenda.
 type duePage struct {
 	messages []dueMessage
 	values   []byte
@@ -78,7 +94,7 @@ type dueMessage struct {
 }
 
 // readPage replaces a page by the following one.
-func (r agendaReader) readPage(t *table, a *workflowAgenda, page *duePage) {
+func (r agendaReader) readPage(t *table, tree *btree.BTreeG[agendaItem], page *duePage) {
 	c := r.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -90,7 +106,7 @@ func (r agendaReader) readPage(t *table, a *workflowAgenda, page *duePage) {
 	}
 
 	now := c.now()
-	a.due.AscendGreaterOrEqual(from, func(item agendaItem) bool {
+	tree.AscendGreaterOrEqual(from, func(item agendaItem) bool {
 		if len(page.messages) == entriesPerLock || len(page.values) >= walkBatchBytes {
 			page.next = item
 			page.hasNext = true

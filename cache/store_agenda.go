@@ -18,12 +18,14 @@ type agendas struct {
 	spareNodes *btree.FreeListG[agendaItem]
 }
 
-// workflowAgenda has the messages of one workflow that are due, or will be.
+// workflowAgenda has the messages of one workflow that are in flight.
 type workflowAgenda struct {
 	// waiting has the messages that were not due at the last request, in the order in which they become due.
 	waiting *btree.BTreeG[agendaItem]
 	// due has the other messages, in the order of their turns.
 	due *btree.BTreeG[agendaItem]
+	// neverDue has the messages that do not become due by waiting, and are therefore in neither of those.
+	neverDue *btree.BTreeG[agendaItem]
 	// isComplete says that the messages which are older than the agenda have been added too.
 	isComplete bool
 }
@@ -70,8 +72,9 @@ func (all *agendas) open(workflow string, format agenda.Format) *workflowAgenda 
 
 	if all.byWorkflow[workflow] == nil {
 		all.byWorkflow[workflow] = &workflowAgenda{
-			waiting: btree.NewWithFreeListG(agendaDegree, agendaItem.isDueBefore, all.spareNodes),
-			due:     btree.NewWithFreeListG(agendaDegree, agendaItem.precedes, all.spareNodes),
+			waiting:  btree.NewWithFreeListG(agendaDegree, agendaItem.isDueBefore, all.spareNodes),
+			due:      btree.NewWithFreeListG(agendaDegree, agendaItem.precedes, all.spareNodes),
+			neverDue: btree.NewWithFreeListG(agendaDegree, agendaItem.precedes, all.spareNodes),
 		}
 	}
 	return all.byWorkflow[workflow]
@@ -85,16 +88,15 @@ func (all *agendas) of(e *entry) *workflowAgenda {
 	return all.byWorkflow[string(all.format.WorkflowOf(e.value()))]
 }
 
-// itemOf returns the item that stands for an entry in flight, or false if its message is never due.
-func (all *agendas) itemOf(e *entry) (agendaItem, bool) {
-	turn, ok := all.format.TurnOf(e.value())
+// itemOf returns the item that stands for an entry in flight.
+func itemOf(e *entry, turn agenda.Turn) agendaItem {
 	return agendaItem{
 		writtenAt: e.writtenAt,
 		waitMs:    uint32((max(0, turn.Wait) + time.Millisecond - 1) / time.Millisecond),
 		rank:      turn.Rank,
 		sequence:  uint32(e.recordNumber),
 		slot:      e.slot,
-	}, ok
+	}
 }
 
 // add adds an entry to the agenda of its workflow, if it belongs there. It does no harm to add an entry twice.
@@ -104,8 +106,11 @@ func (all *agendas) add(e *entry) {
 		return
 	}
 
-	switch item, ok := all.itemOf(e); {
+	turn, ok := all.format.TurnOf(e.value())
+	switch item := itemOf(e, turn); {
 	case !ok:
+	case turn.Never:
+		a.neverDue.ReplaceOrInsert(item)
 	case item.waitMs == 0: // The message is due even if the log's clock is behind its write.
 		a.due.ReplaceOrInsert(item)
 	default:
@@ -120,14 +125,17 @@ func (all *agendas) remove(e *entry) {
 		return
 	}
 
-	if item, ok := all.itemOf(e); ok {
+	if turn, ok := all.format.TurnOf(e.value()); ok {
+		item := itemOf(e, turn)
+		a.neverDue.Delete(item)
 		a.waiting.Delete(item)
 		a.due.Delete(item)
 	}
 
-	if a.waiting.Len()+a.due.Len() == 0 { // An empty tree would keep its root.
+	if a.waiting.Len()+a.due.Len()+a.neverDue.Len() == 0 { // An empty tree would keep its root.
 		a.waiting.Clear(true)
 		a.due.Clear(true)
+		a.neverDue.Clear(true)
 	}
 }
 

@@ -143,6 +143,7 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	if !o.dropped {
 		t.accountDiverged(o, 1)
 		t.diverged[o.key] = append(t.diverged[o.key], o)
+		t.flightVersions.touch(t.peek(o.key))
 	}
 
 	// Finished diverged entries queue up for eviction. Dropped ones stay in that queue, so it is cleaned when it has

@@ -1,6 +1,6 @@
-// Package agenda is the interface through which package mirror finds the messages that are due, without a walk through
-// the cache. The agenda of a workflow has its messages in flight that wait for a further attempt. The cache updates it
-// with each change of an entry, whatever has caused that change.
+// Package agenda is the interface through which an instance finds the messages in flight that need work, without a walk
+// through the cache. The agenda of a workflow has its messages in flight, in the order of their next attempts. The
+// cache updates it with each change of an entry, whatever has caused that change.
 package agenda
 
 import (
@@ -14,6 +14,8 @@ type Turn struct {
 	Wait time.Duration
 	// Rank orders the messages that are due, the lowest first. Within a rank, the oldest write comes first.
 	Rank uint32
+	// Never says that the message does not become due by waiting. Rank orders such messages too.
+	Never bool
 }
 
 // Format describes the format of messages to the cache, which does not know it. The cache holds its lock while it calls
@@ -21,7 +23,7 @@ type Turn struct {
 type Format struct {
 	// WorkflowOf returns the name of a message's workflow.
 	WorkflowOf func(value []byte) []byte
-	// TurnOf returns the turn of a message, or false if it is never due.
+	// TurnOf returns the turn of a message, or false if the value belongs in no agenda.
 	TurnOf func(value []byte) (Turn, bool)
 }
 
@@ -32,4 +34,20 @@ type Store interface {
 	//
 	// The first call for a workflow looks at all entries in flight. Later ones look only at the messages that are due.
 	Due(workflow string) iter.Seq2[[]byte, time.Duration]
+	// All is like Due for all messages of the agenda, and begins with those that are never due. It may miss or repeat a
+	// message that changes meanwhile.
+	All(workflow string) iter.Seq2[[]byte, time.Duration]
+
+	Blocks
+}
+
+// Blocks divides the entries in flight into blocks of up to 256, so that a reader can skip those that have not changed.
+// It omits the entries of durable workflows, and needs no [Format].
+type Blocks interface {
+	// Versions returns a number for each block, which changes if one of its entries is written or removed, or gets a
+	// diverged version. An entry that has come and gone need not change it. A block with the version 0 is empty.
+	Versions() []uint64
+	// Keys returns the keys of a block, and its version at that moment. isVisible is false if one of the entries has a
+	// write that readers do not see yet, because its commit will not change the version.
+	Keys(block int) (keys []string, version uint64, isVisible bool)
 }
