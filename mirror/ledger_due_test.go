@@ -141,7 +141,7 @@ func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 
 		var keys []string
 		store := &ledgerStore{mirror: n.mirror}
-		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside("orders") })
+		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside()["orders"] })
 		if !slices.Equal(keys, []string{"given up"}) || allocations > 50 {
 			t.Errorf("the search finds %q with %v allocations, want [\"given up\"] with 50 at most", keys, allocations)
 		}
@@ -245,6 +245,8 @@ type agendaModel struct {
 	saved []cache.Entry
 	// compared counts the due messages that were compared, and diverged those that a deposed master had too.
 	compared, diverged int
+	// blocks has the entries that each version of a block has had.
+	blocks map[blockVersion]map[string]cache.Entry
 }
 
 func newAgendaModel(t *testing.T, seed uint64) *agendaModel {
@@ -411,6 +413,7 @@ func factsOf(r *ledger.Record) dueFacts {
 
 func (m *agendaModel) compare(after string) {
 	synctest.Wait()
+	m.compareBlocks(m.master, after)
 	for _, n := range m.nodes {
 		for _, workflow := range []string{"orders", "audit"} {
 			m.compareWorkflow(n, workflow, after)
@@ -424,6 +427,8 @@ func (m *agendaModel) compareWorkflow(n *tinyNode, workflow, after string) {
 		turn, isResumable := r.Turn()
 		return isResumable && r.Age >= turn.Wait
 	}
+
+	m.compareOutlines(store, workflow, after)
 
 	var listed, scanned []dueFacts
 	for r := range store.Due(workflow) {
@@ -453,5 +458,56 @@ func (m *agendaModel) compareWorkflow(n *tinyNode, workflow, after string) {
 	slices.SortFunc(scanned, byKey)
 	if !reflect.DeepEqual(listed, scanned) {
 		m.t.Fatalf("after %s, the agenda of %s on %s has\n%+v, want\n%+v", after, workflow, n.cfg.Name, listed, scanned)
+	}
+}
+
+func (m *agendaModel) compareOutlines(store *ledgerStore, workflow, after string) {
+	var listed, scanned []string
+	for r := range store.Outlines(workflow) {
+		listed = append(listed, r.Key)
+	}
+	for r := range store.InFlight(workflow) {
+		scanned = append(scanned, r.Key)
+	}
+
+	slices.Sort(listed)
+	slices.Sort(scanned)
+	if !slices.Equal(listed, scanned) {
+		m.t.Fatalf("after %s, the outlines of %s are %q, want %q", after, workflow, listed, scanned)
+	}
+}
+
+type blockVersion struct {
+	epoch, version uint64
+	block          int
+}
+
+// compareBlocks checks that the blocks have all keys in flight, and that none has changed without a new version.
+func (m *agendaModel) compareBlocks(n *tinyNode, after string) {
+	if m.blocks == nil {
+		m.blocks = map[blockVersion]map[string]cache.Entry{}
+	}
+
+	count := 0
+	for block, version := range n.mirror.agenda.Versions() {
+		keys, _, _ := n.mirror.agenda.Keys(block)
+		count += len(keys)
+
+		at := blockVersion{n.Pos().Epoch, version, block}
+		before, isKnown := m.blocks[at]
+		m.blocks[at] = map[string]cache.Entry{}
+		for _, key := range keys {
+			e, _ := n.mirror.named.Message(key)
+			m.blocks[at][key] = e
+
+			hasDiverged := e.Orphan != nil && before[key].Orphan == nil
+			if isKnown && (len(keys) != len(before) || e.N != before[key].N || hasDiverged) {
+				m.t.Fatalf("after %s, the block of %s has changed, but its version has not", after, key)
+			}
+		}
+	}
+
+	if want := len(n.mirror.named.InFlightKeys()); count != want {
+		m.t.Fatalf("after %s, the blocks have %d keys, want %d", after, count, want)
 	}
 }

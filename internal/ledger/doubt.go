@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"iter"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,9 @@ import (
 
 // maxDoubts limits the list of ended messages that an operator should check. A full list takes about 25 MB.
 const maxDoubts = 100_000
+
+// doubtsPerLock is how many messages of that list are read before deliveries may go on.
+const doubtsPerLock = 2048
 
 // EffectsInDoubt returns the effects that may or may not have happened, because they were interrupted or have failed
 // with an ordinary error. It omits those that an undo with the same id has reversed. If the message is done, it returns
@@ -156,13 +160,22 @@ func (list *doubtList) beginSearch() (needed bool) {
 }
 
 // VisitDoubts calls visit for each ended message that an operator should check, and reports whether there are more than
-// the list has room for. Messages of earlier terms are listed only after [Ledger.FindDoubts]. Deliveries wait during
-// the call, so visit must be quick.
+// the list has room for. Messages of earlier terms are listed only after [Ledger.FindDoubts]. Deliveries wait while
+// visit runs, so it must be quick. A message that ends again during the call may be visited twice.
 func (l *Ledger) VisitDoubts(visit func(Doubt)) (overflowed bool) {
 	l.doubts.mu.Lock()
 	defer l.doubts.mu.Unlock()
+
+	visited := 0
 	for _, d := range l.doubts.doubts {
 		visit(d)
+
+		visited++
+		if visited%doubtsPerLock == 0 {
+			l.doubts.mu.Unlock()
+			runtime.Gosched()
+			l.doubts.mu.Lock()
+		}
 	}
 	return l.doubts.overflowed
 }
