@@ -1,7 +1,6 @@
 package stuck
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -19,14 +18,16 @@ func (f *Findings) AddFailedFiles(sources []ledger.Source, cluster shell.Target)
 
 // sumFailedFiles returns the sources that have failed files. It joins those that differ only in their patterns.
 func sumFailedFiles(sources []ledger.Source) (sums []ledger.Source) {
+	indexOf := map[[2]string]int{}
 	for _, s := range sources {
 		if s.FailedFiles.Count <= 0 {
 			continue
 		}
 
-		isSame := func(sum ledger.Source) bool { return sum.Workflow == s.Workflow && sum.Brokers == s.Brokers }
-		i := slices.IndexFunc(sums, isSame)
-		if i < 0 {
+		key := [2]string{s.Workflow, s.Brokers}
+		i, isListed := indexOf[key]
+		if !isListed {
+			indexOf[key] = len(sums)
 			sums = append(sums, s)
 			continue
 		}
