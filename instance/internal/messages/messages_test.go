@@ -408,7 +408,8 @@ func TestUnclaimed(t *testing.T) {
 			for _, id := range strings.Trim(word, "-*") {
 				idle[string(id)] = true
 			}
-			u.observe(time.Unix(0, 0).Add(time.Duration(i)*stuck.ClaimTime/2), idle, strings.HasSuffix(word, "*"))
+			now := time.Unix(0, 0).Add(time.Duration(i) * stuck.ClaimTime / 2)
+			u.observe(now, &idleSet{idle}, strings.HasSuffix(word, "*"))
 			got = append(got, fmt.Sprint(u.count))
 		}
 		if strings.Join(got, " ") != want {

@@ -15,6 +15,18 @@ import (
 // classify returns what this instance knows about the message m of the entry e, and what is wrong with it. For the run
 // of a workflow both results are empty, because its state says whether it needs an operator.
 func (a *API) classify(e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.Verdict) {
+	return a.classifyWith(a.cfg.Ledger, e, m)
+}
+
+// consumers has what the consumers of each workflow have reported; see [ledger.Source].
+type consumers interface {
+	Redelivery(workflow string) time.Duration
+	ConsumesFolder(workflow string) bool
+}
+
+// classifyWith is like classify with the given reports. The Sweeper keeps verdicts, so each fact that this function
+// reads outside the entry has to be covered by premises or by mayRest.
+func (a *API) classifyWith(reports consumers, e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.Verdict) {
 	if m.Flow() {
 		return stuck.Message{}, stuck.Verdict{}
 	}
@@ -33,11 +45,11 @@ func (a *API) classify(e *cache.Entry, m *mirror.Message) (stuck.Message, stuck.
 	if e.InFlight && a.cfg.Runs.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
 		if known.Delivered && known.Origin() == ledger.FromBroker && !known.Runs {
-			known.Redelivery = a.cfg.Ledger.Redelivery(m.Workflow)
+			known.Redelivery = reports.Redelivery(m.Workflow)
 		}
 
 		isReopened := known.Delivered && known.Since == 0 && !known.Runs
-		known.Queued = isReopened && a.cfg.Ledger.ConsumesFolder(m.Workflow)
+		known.Queued = isReopened && reports.ConsumesFolder(m.Workflow)
 	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
 		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
@@ -96,6 +108,7 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
+		a.cfg.Ledger.FindSetAside()
 		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
 		a.cfg.Ledger.FindDoubts(a.doubtKeys)
 		a.cfg.Ledger.SettleInner()
