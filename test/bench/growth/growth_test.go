@@ -21,6 +21,7 @@ var (
 	beside  = flag.String("beside", "0,1000,10000,100000", "how many others are in flight, in rising order")
 	others  = flag.String("others", addMessages, `what is in flight in TestGrowth: failed "messages" or waiting "runs"`)
 	idle    = flag.Duration("idle", 11*time.Second, "for how long TestGrowth watches the idle master")
+	rest    = flag.Duration("rest", 75*time.Second, "for how long new messages rest before that")
 	turns   = flag.Int("turns", 3, "how many takeovers TestTakeover measures")
 )
 
@@ -88,6 +89,11 @@ func TestGrowth(t *testing.T) {
 		c.do(order{*others, size - inFlight})
 		inFlight = size
 		head += fmt.Sprintf(" | %d", size)
+
+		// The master reads a failed message when it is new, and again when the status has to report it after a minute.
+		if size > 0 && *others == addMessages {
+			time.Sleep(*rest)
+		}
 
 		// The periodic checks pause for at most ten seconds, and begin on a full second.
 		before := lab.CPU(c.master.PID)

@@ -95,15 +95,18 @@ type contest struct {
 
 const inRun, inHA = " under `interlok-ha run`", " with package ha"
 
+// withTwoStandbys names the rows in which PostgreSQL keeps three copies and waits for two, as our cluster does.
+const withTwoStandbys = "the same with any one of two standbys"
+
 func row(s system, name, use string, effects int) *contestant {
 	return &contestant{system: s, name: name, use: use, effects: effects, results: map[int][]result{}}
 }
 
 // oneEffect returns the rows that are measured with and without a network.
-func oneEffect(t *testing.T, postgres, run system, net network) []*contestant {
+func oneEffect(t *testing.T, postgres, twoStandbys, run system, net network) []*contestant {
 	rows := []*contestant{
 		row(postgres, "PostgreSQL: INSERT and UPDATE", useDeliver, 1),
-		row(startPostgres(t, 2, net), "the same with any one of two standbys", useDeliver, 1),
+		row(twoStandbys, withTwoStandbys, useDeliver, 1),
 		row(run, "`Deliver`"+inRun, useDeliver, 1),
 	}
 	if *baseline != "" {
@@ -114,25 +117,36 @@ func oneEffect(t *testing.T, postgres, run system, net network) []*contestant {
 }
 
 func contests(t *testing.T, postgres, run, embedded system) []contest {
+	twoStandbys := startPostgres(t, 2, network{})
 	return []contest{
-		{"one-effect", []int{1, 64}, append(oneEffect(t, postgres, run, network{}),
+		{"one-effect", []int{1, 64}, append(oneEffect(t, postgres, twoStandbys, run, network{}),
 			row(embedded, "`Deliver`"+inHA, useDeliver, 1),
 			row(run, "`Middleware`"+inRun, useMiddleware, 1),
 			row(run, "`Wrap`, end committed,"+inRun, useCommitted, 0),
 		)},
 		{"three-effects", []int{1, 64}, []*contestant{
 			row(postgres, "PostgreSQL: INSERT and three UPDATEs", useDeliver, 3),
+			row(twoStandbys, withTwoStandbys, useDeliver, 3),
 			row(run, "`Deliver`"+inRun, useDeliver, 3),
 			row(embedded, "`Deliver`"+inHA, useDeliver, 3),
 		}},
+		// A handler without an effect waits only for the commit of its end.
+		{"no-effect", []int{1, 64}, []*contestant{
+			row(postgres, "PostgreSQL: INSERT", useDeliver, 0),
+			row(twoStandbys, withTwoStandbys, useDeliver, 0),
+			row(run, "`Deliver`"+inRun, useDeliver, 0),
+			row(embedded, "`Deliver`"+inHA, useDeliver, 0),
+		}},
 		{"start-only", []int{1, 64}, []*contestant{
 			row(postgres, "PostgreSQL: INSERT", useWrap, 0),
+			row(twoStandbys, withTwoStandbys, useWrap, 0),
 			row(run, "`Wrap`"+inRun, useWrap, 0),
 			row(embedded, "`Wrap`"+inHA, useWrap, 0),
 		}},
 		// A part costs one commit, because its end is committed together with the start of the next one.
 		{"parts", []int{1, 64}, []*contestant{
 			row(postgres, "PostgreSQL: an INSERT for each part", useWrap, 0),
+			row(twoStandbys, withTwoStandbys, useWrap, 0),
 			row(run, "parts of `Each`"+inRun, useEach, 0),
 			row(embedded, "parts of `Each`"+inHA, useEach, 0),
 		}},
@@ -164,8 +178,9 @@ func TestNetwork(t *testing.T) {
 	net := newNetwork(t, *roundTrip)
 	run := cluster{role: "bench-command", network: net}.start(t)
 	runContests(t, []contest{
-		{"network", []int{1, 64}, oneEffect(t, startPostgres(t, 1, net), run, net)},
+		{"network", []int{1, 64}, oneEffect(t, startPostgres(t, 1, net), startPostgres(t, 2, net), run, net)},
 		{"round-trips", []int{1}, []*contestant{
+			row(run, "no effect", useDeliver, 0),
 			row(run, "one effect", useDeliver, 1),
 			row(run, "one effect with `Middleware`", useMiddleware, 1),
 			row(run, "three effects", useDeliver, 3),

@@ -65,8 +65,12 @@ func wrapped(p *profiler.Profiler) handler {
 	}
 }
 
-// effects is the handler of a delivery.
+// effects is the handler of a delivery. If n is 0, it ships the parcel outside any effect.
 func effects(ctx context.Context, o *parcel, n int) (err error) {
+	if n == 0 {
+		o.shipped++
+	}
+
 	for i := 1; i <= n && err == nil; i++ {
 		_, err = profiler.Effect(ctx, "ship", strconv.Itoa(i), func(context.Context, string) (string, error) {
 			if i == n {
