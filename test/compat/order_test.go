@@ -15,12 +15,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// lastWithoutOrderKeys is release 0.11.0.
-const lastWithoutOrderKeys = "fa42318d"
-
 // Runs with an order key wait unchanged under release 0.11.0, and then go on in their order.
 func TestOrderedRunsBesideRelease0110(t *testing.T) {
-	old, now := programOf(t, lastWithoutOrderKeys), lab.Binary()
+	old, now := programOf(t, release0110), lab.Binary()
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
 	lab.Do(t, ".", now, "keygen", "--out", key)
