@@ -19,4 +19,12 @@ type Service struct {
 	OrEarlier bool `json:"orEarlier,omitempty"`
 	// Why explains why the service is down, or why its state is unknown.
 	Why string `json:"why,omitempty"`
+	// Successor names the instance that is elected, but has to copy the cache before it starts the service.
+	Successor string `json:"successor,omitempty"`
+	// FailingSince is set on a master whose health check fails, but not yet often enough to change State.
+	FailingSince *Time `json:"failingSince,omitempty"`
+
+	// Units and Addresses are the systemd units and the floating addresses. A witness lists those of the master.
+	Units     List[string] `json:"units,omitempty"`
+	Addresses List[string] `json:"addresses,omitempty"`
 }

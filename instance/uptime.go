@@ -11,7 +11,9 @@ import (
 // watchUptime observes once per heartbeat interval whether the service works, until ctx ends.
 func (n *Node) watchUptime(ctx context.Context) error {
 	return n.watchElection(ctx, n.settings.Every(), func(v election.View) {
-		n.uptime.Store(new(n.localFacts(v).NextUptime()))
+		uptime := n.localFacts(v).NextUptime()
+		n.uptime.Store(&uptime)
+		n.history.RecordOutage(uptime.IsDown())
 	})
 }
 

@@ -20,7 +20,7 @@ func TestEachResultOfAHealthCheckIsTraced(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
 		defer cancel()
-		_ = h.Run(healthtrace.With(ctx, func(result error) { got = append(got, result.Error()) }))
+		_ = h.Run(healthtrace.With(ctx, func(_ time.Time, result error) { got = append(got, result.Error()) }))
 
 		if want := []string{"failure 1", "failure 2", "failure 3"}; !slices.Equal(got, want) {
 			t.Errorf("the results are %q, want %q", got, want)

@@ -23,6 +23,7 @@ const (
 
 func TestMain(m *testing.M) {
 	lab.Command()
+	runProbedCommand(os.Args[1:])
 	flag.Parse()
 	os.Exit(lab.Main(m, *wanted, lab.SweepNamespaces))
 }

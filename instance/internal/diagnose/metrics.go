@@ -38,6 +38,7 @@ func (f *Facts) WriteMetrics(m *admin.Metrics, c Counters) {
 	f.writeInstance(m, st)
 	counters(m, "reloads_total", "How often the files with keys and token were read again, by result.",
 		"result", map[string]uint64{"done": c.Reloads, "failed": c.FailedReloads})
+	f.writeOutages(m)
 	f.writeElection(m, st, c)
 	writeHeartbeats(m, f.Packets)
 	writeCache(m, f.Cache)

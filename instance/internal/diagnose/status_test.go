@@ -12,6 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/vip"
 )
 
 func TestParseAbout(t *testing.T) {
@@ -94,6 +96,28 @@ func TestFailbackAdvice(t *testing.T) {
 		f.Settings.Failback, f.FailbackWait = time.Minute, wait
 		if got := f.Status().Advice; hasKey(got, admin.Finding{Code: admin.AdviceFailbackWaits}) != want {
 			t.Errorf("with a wait of %v the advice is %v", wait, got)
+		}
+	}
+}
+
+func TestCandidateAndWitnessNameTheService(t *testing.T) {
+	candidate := well()
+	candidate.Settings.Election.Candidate = true
+	candidate.Settings.Units = []string{"a.service", "b.timer"}
+	candidate.Settings.Network.Addresses = []vip.Address{
+		{Prefix: netip.MustParsePrefix("192.0.2.9/24"), Interface: "eth0"},
+		{Prefix: netip.MustParsePrefix("2001:db8::9/64"), Interface: "eth0"},
+	}
+
+	reported, _ := candidate.Settings.Compared()
+	witness := well()
+	witness.View.Why = heartbeat.ReasonWitness
+	witness.Reports = map[heartbeat.InstanceID]peerinfo.Report{idM: {Settings: reported}}
+
+	for name, f := range map[string]*Facts{"candidate": candidate, "witness": witness} {
+		s := f.serviceSection()
+		if s.Units != `["a.service","b.timer"]` || s.Addresses != `["192.0.2.9","2001:db8::9"]` {
+			t.Errorf("the %s names %s at %s, want both units and both addresses", name, s.Units, s.Addresses)
 		}
 	}
 }

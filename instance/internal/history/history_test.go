@@ -86,7 +86,7 @@ func TestEndWithoutResignation(t *testing.T) {
 		want  string
 	}{{heartbeat.StateMaster, admin.CauseSilence}, {heartbeat.StateOpening, ""}} {
 		h.Observe(election.Event{Type: election.EventMaster, Peer: b, Name: "b", Epoch: uint64(i + 1)})
-		h.recordService(election.PeerView{ID: b, State: tt.state}, time.Second, time.Hour)
+		h.recordService(election.PeerView{ID: b, State: tt.state}, time.Hour)
 		h.Observe(election.Event{Type: election.EventMaster})
 		if got := h.View().Terms[i]; got.To == nil || got.Cause != tt.want {
 			t.Errorf("in the state %v the term ended at %v by %q, want %q", tt.state, got.To, got.Cause, tt.want)

@@ -62,6 +62,9 @@ func (h *History) Combined(ctx context.Context) admin.History {
 		ID:       h.cfg.ID.String(),
 		Now:      admin.Time{Time: time.Now()},
 	}
+	for i := range all.Terms {
+		mergeOutages(&all.Terms[i], views, h.cfg.Lease)
+	}
 	if !h.cfg.EpochsGrow {
 		slices.SortStableFunc(all.Terms, func(a, b admin.Term) int { return a.From.Compare(b.From.Time) })
 	}

@@ -54,7 +54,7 @@ func (h *History) Unfenced(ctx context.Context) []admin.Term {
 // RecordFenced records that this master has fenced all earlier ones, so that the next master does not repeat it. It
 // does so by marking the present term as one that has worked.
 func (h *History) RecordFenced() {
-	h.recordService(election.PeerView{ID: h.cfg.ID, State: heartbeat.StateMaster}, 0, 0)
+	h.recordService(election.PeerView{ID: h.cfg.ID, State: heartbeat.StateMaster}, 0)
 }
 
 // NoteMaster records a term that the witness's database names, so that its master is fenced even if no instance has

@@ -161,7 +161,7 @@ func TestWhenTheServiceHasWorked(t *testing.T) {
 		h.Terms = []admin.Term{
 			{ID: tt.master.ID.String(), From: admin.Time{Time: time.Now().Add(-lease - time.Second)}},
 		}
-		h.recordService(tt.master, time.Second, lease)
+		h.recordService(tt.master, lease)
 		<-h.disk.Post(func() {})
 		if got := h.newestTerm().Worked; got != tt.want {
 			t.Errorf("%s: %v, want %v", name, got, tt.want)
