@@ -23,7 +23,7 @@ var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
 	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
-	withWaitingHandover,
+	withWaitingHandover, withCopyingSuccessor,
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true

@@ -1,0 +1,40 @@
+package diagnose
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+)
+
+func withCopyingSuccessor(f *Facts) {
+	f.View.Peers[0].State = heartbeat.StateOpening
+	f.View.Peers[0].Log.N = 10
+	f.View.Peers[1].Log.N = 45
+	f.Cache.Following.Connected = false
+}
+
+func TestOnlyAlarmAboutACopyingSuccessorHasItsProgress(t *testing.T) {
+	for want, change := range map[string]func(*Facts){
+		"lacks 35 of the writes that b has": func(*Facts) {},
+		"waits for the latest writes":       func(f *Facts) { f.View.Peers[1].Age = lease },
+		"needs all entries":                 func(f *Facts) { f.View.Peers[0].Why = heartbeat.ReasonCopying },
+		"received 20 of about 80 entries": func(f *Facts) {
+			alone(f)
+			f.View.State = heartbeat.StateOpening
+			f.Copy = cache.CopyProgress{Copying: true, Taken: 20, Entries: 80}
+		},
+	} {
+		f := well()
+		withCopyingSuccessor(f)
+		change(f)
+
+		if got := after(f, lease); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+			t.Errorf("the problems are %+v, want only one that says %q", got, want)
+		}
+		if f.Status().Service.Successor == "" {
+			t.Errorf("the status that says %q names no successor", want)
+		}
+	}
+}
