@@ -85,18 +85,27 @@ function rows(id, list) {
 
 const facts = (pairs) => pairs.filter(([, value]) => value || value === 0).flatMap(([name, value]) => [make("dt", "", name), make("dd", "", value)]);
 
+const isDown = ({ service }) => service?.state === "down" || !!service?.failingSince;
+
+// serviceOf names the service by its units or its program, and its floating addresses.
+function serviceOf({ service, workload }) {
+  const name = service?.units?.join(", ") || workload?.command?.[0]?.split("/").pop();
+  return [name, service?.addresses?.join(", ")].filter((part) => part).join(" at ");
+}
+
 let known; // the last status
 function show(status) {
   const me = status.instance, master = status.master;
-  const changed = !known || known.master?.id !== master?.id || known.instance.epoch !== me.epoch;
+  const changed = !known || known.master?.id !== master?.id || known.instance.epoch !== me.epoch || isDown(known) !== isDown(status);
   known = status;
-  const down = status.service?.state === "down";
-  const says = master ? (master.name || master.id.slice(0, 8)) + " is master" : "no master";
+  const down = isDown(status), successor = status.service?.successor;
+  const says = successor ? successor + " is taking over" : master ? (master.name || master.id.slice(0, 8)) + " is master" : "no master";
   document.title = status.cluster + ": " + says;
   text("cluster", status.cluster);
+  text("service", serviceOf(status));
   text("name", me.name);
   text("role", roleOf(me));
-  text("master", says + (master && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
+  text("master", says + ((master || successor) && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
   drawFindings("problems", status.problems || []);
   drawFindings("advice", status.advice || []);
@@ -104,7 +113,7 @@ function show(status) {
   votes(status);
   details(status);
   choices(status);
-  if (changed || !master && Date.now() - drawn > 1.5 * every) lookAtHistory();
+  if (changed || (!master || down) && !awaitsHistory && Date.now() - drawn > 1.5 * every) lookAtHistory();
 }
 
 function stateLink(state) {
@@ -144,7 +153,36 @@ function drawFindings(id, findings) {
 }
 
 const isWitness = (i) => i.candidate === false;
-const roleOf = (i) => i.role === "master" ? "master" : !isWitness(i) ? i.state === "silent" ? "silent" : i.role : (i.barred || "").startsWith("it is a mirror") ? "mirror" : "witness";
+const isAway = (i) => i.role === "gone" || i.state === "silent";
+const isSuccessor = (i) => !isAway(i) && i.name === known.service?.successor;
+const roleOf = (i) => isSuccessor(i) ? "taking over" : i.role === "master" ? "master" : !isWitness(i) ? i.state === "silent" ? "silent" : i.role : (i.barred || "").startsWith("it is a mirror") ? "mirror" : "witness";
+
+// readinessOf returns the sentence on the card of an instance, and its colour.
+function readinessOf(i, status) {
+  const role = roleOf(i), why = i.unready?.[0].text;
+  if (isAway(i)) return [role === "gone" ? "left without a goodbye" : "not heard any more", "bad"];
+  if (isSuccessor(i)) return ["copies the cache, and then starts the service", "busy"];
+
+  if (role === "master") {
+    const idle = i.unready?.find((r) => ["starting", "command", "health"].includes(r.code));
+    if (idle) return ["does not work: " + idle.text, "bad"];
+    if (i.id === status.master?.id && isDown(status)) return ["does not work: " + (status.service.why || "its health check fails"), "bad"];
+    return why ? ["runs the service, but " + why, "busy"] : ["runs the service", "good"];
+  }
+
+  if (isWitness(i)) {
+    const fault = i.unready?.find((r) => ["disk", "fault"].includes(r.code));
+    if (fault) return [fault.text, "busy"];
+    return [role === "witness" ? "votes, stores a copy" : "only keeps a copy", ""];
+  }
+
+  // No slave is in sync with a successor, even if the successor copies from it.
+  const onlyWaits = (i.unready || []).every((r) => r.code === "copying");
+  if (status.service?.successor && onlyWaits) return ["waits for " + status.service.successor, ""];
+  if (why) return ["cannot take over: " + why, "busy"];
+  if (status.votes?.heard < status.votes?.needed) return ["cannot take over: too few votes are heard", "busy"];
+  return i.state && i.state !== "slave" ? [i.state, "busy"] : ["ready to take over", "good"];
+}
 
 function instances(status) {
   const me = status.instance, cache = status.cache || {};
@@ -152,14 +190,9 @@ function instances(status) {
   const all = [{ ...me, here: true }, ...status.peers, ...(status.missing || []).map((name) => ({ name, role: "gone" }))];
   all.sort((a, b) => a.name.localeCompare(b.name) || (a.id || "").localeCompare(b.id || ""));
   at("instances").replaceChildren(...all.map((i) => {
-    const role = roleOf(i), away = role === "gone" || i.state === "silent", why = i.unready?.[0].text;
-    const idle = i.unready?.find((r) => ["starting", "command", "health"].includes(r.code));
-    const [ready, kind] = away ? [role === "gone" ? "left without a goodbye" : "not heard any more", "bad"] :
-      i.role === "master" ? idle ? ["does not work: " + idle.text, "bad"] : why ? ["runs the service, but " + why, "busy"] : ["runs the service", "good"] :
-      role === "witness" ? ["votes, stores a copy", ""] : role === "mirror" ? ["only keeps a copy", ""] :
-      why ? ["cannot take over: " + why, "busy"] :
-      status.votes?.heard < status.votes?.needed ? ["cannot take over: too few votes are heard", "busy"] :
-      i.state && i.state !== "slave" ? [i.state, "busy"] : ["ready to take over", "good"];
+    const role = roleOf(i), away = isAway(i);
+    const [ready, kind] = readinessOf(i, status);
+    const colour = away ? "silent" : isSuccessor(i) ? "busy" : kind === "bad" ? "bad" : role;
     const name = make("h3", "");
     if (i.url) {
       const link = make("a", "", i.name);
@@ -167,8 +200,8 @@ function instances(status) {
       link.title = "its own dashboard";
       name.append(link);
     } else name.append(i.name);
-    const place = i.role === "slave" && !away && !isWitness(i) ? places.get(i.id) || i.position : 0;
-    return make("li", away ? "silent" : role, make("div", "", name, make("span", "badge " + (away ? "silent" : role), role)), make("p", kind, ready), make("dl", "", ...facts([
+    const place = i.role === "slave" && kind === "good" ? places.get(i.id) || i.position : 0;
+    return make("li", colour, make("div", "", name, make("span", "badge " + colour, role)), make("p", kind, ready), make("dl", "", ...facts([
       ["last heard", i.here ? "this instance" : i.lastContactMs === undefined ? "" : span(i.lastContactMs) + " ago"],
       ["version", i.version],
       ["next in line", place ? "place " + place : ""],
@@ -217,13 +250,27 @@ function choices(status) {
   to.value = names.includes(chosen) ? chosen : "";
 }
 
+// outagesOf returns a mark for each outage in a term.
+function outagesOf(term, key) {
+  return (term.outagesMs || []).map(([begin, end], i) => {
+    // The record of an outage that goes on is up to one heartbeat old.
+    const goesOn = !term.over && known && isDown(known) && term.to - term.from - end < 2 * known.settings.delayMs;
+    const from = term.from + begin, to = goesOn ? term.to : term.from + end;
+    const words = "The service was down on " + term.instance + " for " + span(to - from) + ", from " + clock(from) +
+      (goesOn ? " until now." : " to " + clock(to) + ".");
+    return { kind: "outage", key: key + " " + i, who: term.instance, from, to, words };
+  });
+}
+
+const lengthAfter = (start, marks) => marks.reduce((sum, m) => sum + Math.max(0, m.to - Math.max(m.from, start)), 0);
+
 // timeline draws the chosen time, at first all that is recorded, by the clock of the instance: a bar for each term, in the lane of its
-// master, and one across all lanes for each second or more without a master.
+// master, with its outages on top, and one across all lanes for each second or more without a master.
 function timeline(history) {
   const now = Date.parse(history.now), recorded = history.terms.length ? now - Date.parse(history.terms[0].from) : 0;
   const range = at("range").value * 60000 || Math.max(recorded, 1000), start = now - range, marks = [], table = [];
   const terms = history.terms.map((t) => ({ ...t, from: Date.parse(t.from), to: t.to ? Date.parse(t.to) : now, over: !!t.to }));
-  let changes = 0, nobody = 0;
+  let changes = 0, downtime = 0;
   terms.forEach((t, i) => {
     const gap = t.gapMs || 0, next = t.to + gap;
     const left = terms[i + 1]?.inFlight, idle = Math.min(t.idleMs || 0, t.to - t.from);
@@ -233,14 +280,22 @@ function timeline(history) {
     const words = t.instance + (t.epoch ? ", epoch " + t.epoch : "") + ": " + clock(t.from) + (t.over ? " to " + clock(t.to) : " until now") + ", " + span(t.to - t.from) +
       (idle ? ". The service did not work for " + span(idle) : "") + (t.forced ? ". It began by promote --force" : "") + (t.over ? ". Why it ended: " + why + ". Then " + after : "") + ".";
     const key = t.id + " " + (t.epoch || t.from); // the times may still change a little
-    marks.push({ kind: "term", key, who: t.instance, from: t.from, to: t.to, words });
+
+    // Old terms, and those of releases up to 0.11.0, have only the sum of their outages.
+    const outages = outagesOf(t, key), undated = Math.max(0, idle - lengthAfter(t.from, outages));
+    marks.push({ kind: undated >= 1000 ? "term partly" : "term", key, who: t.instance, from: t.from, to: t.to, words });
+    marks.push(...outages.filter((m) => m.to - m.from >= Math.min(1000, range / 200)));
+    downtime += lengthAfter(start, outages) + (t.from >= start ? undated : 0);
+
     if (gap >= 1000) marks.push({ kind: "gap", key, from: t.to, to: next, words: "Nobody was master for " + span(gap) + ", from " + clock(t.to) + (terms[i + 1] ? " to " + clock(next) : " until now") + ". Why the term of " + t.instance + " ended: " + why + "." });
-    if (next > start) nobody += Math.max(0, next - Math.max(t.to, start));
+    if (next > start) downtime += Math.max(0, next - Math.max(t.to, start));
     if (i && t.from > start) changes++;
     table.unshift([t.instance, clock(t.from), span(t.to - t.from), idle ? span(idle) : "", !t.over ? "" : t.cause ? span(Math.max(0, gap)) : "?", why]);
   });
   rows("terms", table.slice(0, mostTerms));
   const shown = marks.filter((m) => m.to > start);
+  const hasUndated = shown.some((m) => m.kind === "term partly");
+  at("legend-partly").hidden = !hasUndated;
   // Those without a term have a lane too. In the 3.3 design an instance has another name in the history.
   const candidates = known ? [known.instance, ...known.peers].filter((i) => !isWitness(i) && !terms.some((t) => t.id === i.id && t.to > start)).map((i) => i.name) : [];
   const lanes = [...new Set([...shown.filter((m) => m.who).map((m) => m.who), ...candidates])].sort();
@@ -262,7 +317,8 @@ function timeline(history) {
     if (m.who) b.style.top = lanes.indexOf(m.who) * 1.75 + "rem";
     return b;
   }));
-  const quiet = (changes ? count(changes, "change") + " of master" : "No change of master") + ", " + (nobody ? span(nobody) + " without one." : "never without one.") +
+  const quiet = (changes ? count(changes, "change") + " of master" : "No change of master") + "." +
+    (downtime ? " The service was down for " + (hasUndated ? "at least " : "") + span(downtime) + "." : "") +
     (terms.length && terms[0].from >= start ? " The record begins at " + clock(terms[0].from) + "." : "");
   chart.dataset.quiet = terms.length ? quiet : "No master is on record yet.";
   const again = bars().find((b) => b.dataset.key === chart.dataset.picked);
@@ -311,13 +367,16 @@ at("chart").addEventListener("keydown", (event) => {
 });
 
 let drawn = 0; // when
+let awaitsHistory = false; // Further requests would burden the slow link over which a successor copies.
 async function lookAtHistory() {
+  awaitsHistory = true;
   drawn = Date.now();
   try {
     timeline(await ask("v1/history", { headers: headers() }));
   } catch (failed) {
     text("moment", failed.message, "quiet");
   }
+  awaitsHistory = false;
 }
 
 at("range").addEventListener("change", lookAtHistory);
@@ -426,6 +485,7 @@ function memoryOf({ memoryBytes = 0, maxMemoryBytes }) {
 function lagOf(copy) {
   if (copy.noCopy) return "keeps no copy";
   if (copy.snapshot) return make("span", "busy", "fetches all entries");
+  if (known.service?.successor) return make("span", "busy", known.service.successor + " is still copying");
   if (copy.connected === false && !copy.through) return make("span", "bad", "not connected to the master");
   if (copy.connected === false) {
     const pause = copy.unchangedMs ? ", but no record has arrived for " + span(copy.unchangedMs) : "";

@@ -185,7 +185,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	}
 	gaps("120", "1") // the one at noon is outside
 	gaps("1440", "2")
-	p.eval("document.querySelector('#chart [tabindex=\"0\"]').focus()")
+	p.eval("[...document.querySelectorAll('#chart .term')].pop().focus()")
 	for _, want := range []string{master.Name + ", epoch ", "Nobody was master for", "b: ", "Nobody was master for 60 s"} {
 		p.see("moment", want)
 		p.key("ArrowLeft")
@@ -218,6 +218,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	lab.Wait(t, "the gap is drawn", soon, func() bool { return p.eval("!!document.querySelector('#chart > .gap:last-child')") == "true" })
 	p.see("problems", "votes")
 	p.picture("no master")
+	lookAtOutages(t, p)
 	if got := p.faults(url(t, w)); len(got) != 0 {
 		t.Errorf("the page: %q", got)
 	}
