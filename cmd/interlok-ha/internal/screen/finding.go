@@ -14,6 +14,9 @@ import (
 // ForPerson reports whether w is a terminal. Unlike [IsTerminal], it is false for /dev/null, which scripts write to.
 func ForPerson(w io.Writer) bool { return columnsOf(w) > 0 }
 
+// ForPerson reports whether the page goes to a terminal.
+func (out *Page) ForPerson() bool { return out.Columns > 0 }
+
 // Finding prints the code and the parts of a problem or advice after a label, and paints the summary. A finding of
 // release 0.9.0 or earlier has no parts, so its text is printed.
 func (out *Page) Finding(label string, f admin.Finding, paint func(string) string) {

@@ -83,7 +83,7 @@ type listForm struct {
 // would corrupt that output.
 func (p *Printer) NoteAlways(text string) {
 	if p.Format == "table" || IsTerminal(p.Err) || !isSameFile(p.Out, p.Err) {
-		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
+		PrintWrapped(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
 	}
 }
 

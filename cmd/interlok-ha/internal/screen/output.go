@@ -183,7 +183,7 @@ func renderLine(text string) string { return colours.Replace(escape.Text(text, m
 // Note prints a remark to standard error, unless --output chooses a format for programs.
 func (p *Printer) Note(text string) {
 	if text != "" && p.Format == "table" {
-		PrintLine(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
+		PrintWrapped(p.Err, StyleOf(p.Err, p.Getenv).Faint(text))
 	}
 }
 

@@ -61,11 +61,16 @@ func (out *Page) Table(rows [][]string) { out.LongTable(rows[0], slices.Values(r
 
 // LongTable writes a table that may have many rows. It iterates over the rows several times, and keeps none in memory.
 // Empty columns are left out. A file or a pipe receives one line for each row. On a terminal, a table that is too wide
-// is folded onto further lines.
+// is folded onto further lines, and one without rows is the word "none".
 //
 // A heading that begins with ">" aligns its column to the right. If the last heading begins with "~", the cells of that
 // column may be cut to fit the terminal. No other cell is ever cut.
 func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
+	if out.ForPerson() && isEmpty(rows) {
+		out.Line("none")
+		return
+	}
+
 	columns := measureColumns(head, rows)
 	if len(columns) == 0 {
 		return
@@ -108,6 +113,13 @@ func (out *Page) LongTable(head []string, rows iter.Seq[[]string]) {
 	for row := range all {
 		out.Line(lineOf(row))
 	}
+}
+
+func isEmpty(rows iter.Seq[[]string]) bool {
+	for range rows {
+		return false
+	}
+	return true
 }
 
 // measureColumns returns the columns with the widths of their cells. It leaves out the empty ones, unless there are no

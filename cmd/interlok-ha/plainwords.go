@@ -1,0 +1,54 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/config"
+)
+
+// This file has the phrases that differ between a terminal and a pipe, whose words scripts search for.
+
+// designText names the protocol between the instances.
+func designText(out *screen.Page, design string) string {
+	switch {
+	case !out.ForPerson():
+		return "design " + design
+	case design == string(config.Design33):
+		return "master by position (as in Interlok 3.3)"
+	}
+	return "master by election"
+}
+
+// maintenanceText says what a maintenance means.
+func maintenanceText(forPerson bool) string {
+	if forPerson {
+		return "no machine takes over"
+	}
+	return "nobody claims"
+}
+
+// dropReasons explains the causes for which packets are dropped.
+var dropReasons = map[string]string{
+	"short":    "too short",
+	"magic":    "from another program",
+	"version":  "from an unknown release",
+	"length":   "wrong length",
+	"cluster":  "from another cluster",
+	"unsigned": "sent without a cluster key",
+	"key":      "sent with another cluster key",
+	"forged":   "damaged or forged",
+	"field":    "invalid content",
+	"flood":    "too many new instances at one address",
+	"rule":     "filtered out",
+	"overflow": "arrived too fast",
+}
+
+// droppedText says how many packets were dropped for a cause.
+func droppedText(out *screen.Page, n uint64, cause string) string {
+	if out.ForPerson() {
+		return fmt.Sprintf("%d ignored (%s)", n, cmp.Or(dropReasons[cause], cause))
+	}
+	return fmt.Sprintf("%d dropped (%s)", n, cause)
+}
