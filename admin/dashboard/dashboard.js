@@ -317,8 +317,10 @@ function timeline(history) {
     if (m.who) b.style.top = lanes.indexOf(m.who) * 1.75 + "rem";
     return b;
   }));
+  // The service is observed once per heartbeat, so a short stop and start may be missing from the sum.
+  const howLong = downtime < 1000 && !hasUndated ? "briefly" : (hasUndated ? "for at least " : "for about ") + span(downtime);
   const quiet = (changes ? count(changes, "change") + " of master" : "No change of master") + "." +
-    (downtime ? " The service was down for " + (hasUndated ? "at least " : "") + span(downtime) + "." : "") +
+    (downtime ? " The service was down " + howLong + "." : "") +
     (terms.length && terms[0].from >= start ? " The record begins at " + clock(terms[0].from) + "." : "");
   chart.dataset.quiet = terms.length ? quiet : "No master is on record yet.";
   const again = bars().find((b) => b.dataset.key === chart.dataset.picked);

@@ -30,7 +30,7 @@ func lookAtOutages(t *testing.T, p *page) {
 	})()`)
 
 	for _, want := range []string{
-		"(10%", "width 30%", "down for 30 s",
+		"(10%", "width 30%", "down for about 30 s",
 		"web.service at 192.0.2.9", "m2 is taking over, service down", "m2taking over", "cannot take over: full",
 	} {
 		if !strings.Contains(got, want) {
