@@ -42,8 +42,8 @@ groups:
             Masters have lost their role through a failure four times within ten minutes. Or the service has crashed three times, at intervals of at most two minutes. The problem clears by itself after a quiet period.
             Remove the cause that `interlok-ha history` or the service's log names.
             {{- else if eq $labels.code "no-master" -}}
-            No master is known, or no instance may become master.
-            Start or resume an instance that may become master.
+            No master is known, no instance may become master, or a successor still copies the cache.
+            Start or resume an instance that may become master, or wait for the copy.
             {{- else if eq $labels.code "two-masters" -}}
             Another instance is master too.
             Repair the network between the two, and set `failover.quorum`.
