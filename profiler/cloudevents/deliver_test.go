@@ -2,8 +2,10 @@ package cloudevents_test
 
 import (
 	"context"
+	"log"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"testing"
 
@@ -62,6 +64,20 @@ func TestRecipeRepeatsTheResponseEventAfterATakeover(t *testing.T) {
 		if other := invoiceFor(ctx, t, "o-18", bill, next); other == first {
 			t.Errorf("invoice of another order = %q, want a new one", other)
 		}
+	}
+}
+
+func TestRecipeIsRehearsedWithoutAWarning(t *testing.T) {
+	var logged strings.Builder
+	former := log.Writer()
+	defer log.SetOutput(former)
+	log.SetOutput(&logged)
+
+	invoiceFor(t.Context(), t, "o-17", bill, once(profilertest.Rehearse(t).Workflow("orders")))
+
+	log.SetOutput(former) // The logger's mutex orders the receiver's writes before the read below.
+	if got := logged.String(); !strings.Contains(got, "begins again") || strings.Contains(got, "WARN") {
+		t.Errorf("log = %q, want restarts and no warning", got)
 	}
 }
 

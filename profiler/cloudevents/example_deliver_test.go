@@ -44,8 +44,17 @@ func bill(ctx context.Context, _ event.Event) (*event.Event, protocol.Result) {
 		return nil, cehttp.NewResult(http.StatusServiceUnavailable, "%w", err) // The SDK does not retry a 500.
 	}
 
+	// The SDK would give the invoice another time in each run of the handler.
+	date, err := profiler.Effect(ctx, "date", "", func(context.Context, string) (time.Time, error) {
+		return time.Now(), nil
+	})
+	if err != nil {
+		return nil, cehttp.NewResult(http.StatusServiceUnavailable, "%w", err)
+	}
+
 	invoice := event.New()
 	invoice.SetID(receipt)
+	invoice.SetTime(date)
 	invoice.SetSource("shop")
 	invoice.SetType("invoice")
 	return &invoice, nil
