@@ -47,7 +47,7 @@ func TestBackup(t *testing.T) {
 	sh.must(fiveMachines)
 	step := func(title string, n int) {
 		here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin/orders", "/bin/sleep 600",
-			" --set failover.delay=200ms --set failover.retries=15", "") // the shorter lease saves time
+			" --lease 3s", "") // the shorter lease saves time
 		sh.console(here.Replace(blocks(t, "backup.md", title)[n].text))
 	}
 	refused := func(command, why string) {

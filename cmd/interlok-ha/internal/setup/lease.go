@@ -16,6 +16,27 @@ var (
 	advisedLease = pauses.Lease{Delay: 200 * time.Millisecond, Retries: 15, HasQuorum: true}
 )
 
+// maxRetries is the greatest value of failover.retries.
+const maxRetries = 1000
+
+// SetLease adds the two settings for which --lease stands. Heartbeats keep their usual interval.
+func (w *InitFlags) SetLease(lease time.Duration) error {
+	if i := slices.IndexFunc(w.Sets, isAboutLease); i >= 0 {
+		return refuse("keep one of the two", "--lease and --set %q both set the lease", w.Sets[i])
+	}
+
+	delay := plainLease.Delay
+	shortest := delay * time.Duration(plainLease.Retries)
+	longest := delay * maxRetries
+	if lease < shortest || lease > longest || lease%delay != 0 {
+		return refuse("write --lease 3s, or choose any lease with --set "+keyDelay+" and --set "+keyRetries,
+			"--lease %v is not a multiple of %v from %v to %.0fs", lease, delay, shortest, longest.Seconds())
+	}
+
+	w.Sets = append(w.Sets, fmt.Sprintf("%s=%v", keyDelay, delay), fmt.Sprintf("%s=%d", keyRetries, lease/delay))
+	return nil
+}
+
 // LeaseNote says how long a pause of the machine must be to restart the service, and how to change that. It returns ""
 // if the user has chosen a lease.
 func (w *InitFlags) LeaseNote() string {
@@ -29,9 +50,9 @@ func (w *InitFlags) LeaseNote() string {
 
 	return fmt.Sprintf("with this lease, a pause of %.1f s can restart the service, for example during a snapshot of "+
 		"the machine; to outlast %.0f s, with a takeover of %.0f s, write %s and %s in %s on each machine and restart "+
-		"its instance; for a new cluster, pass --set %[4]s --set %[5]s to init",
+		"its instance; for a new cluster, pass --lease %v to init",
 		plainLease.Outlasts().Seconds(), advisedLease.Outlasts().Seconds(), takeover.Seconds(),
-		delay, retries, SettingsFile)
+		delay, retries, SettingsFile, takeover)
 }
 
 func isAboutLease(setting string) bool {
