@@ -44,6 +44,9 @@ type Driver interface {
 	// JobUnits returns the units that only timers start: their jobs, and what those pull in. It does not block.
 	JobUnits() []string
 
+	// Members returns the real names of the listed units, which may be aliases, and of their parts. It does not block.
+	Members() []string
+
 	// Removed returns the listed units that Run leaves out since `unit remove`. It does not block.
 	Removed() []string
 

@@ -27,7 +27,7 @@ func (f *Facts) logOn(name string) finding.Part {
 		if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
 			command = shell.ServiceLog("-n 50 -u")
 		}
-		for _, unit := range f.Settings.Units {
+		for _, unit := range f.realUnits() {
 			command = command.Then("-u", unit)
 		}
 

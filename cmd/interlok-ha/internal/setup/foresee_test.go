@@ -103,3 +103,10 @@ func TestSubcommandsMeanTheFirstCluster(t *testing.T) {
 		}
 	}
 }
+
+func TestAMailQueueIsAmongTheUsualDirectories(t *testing.T) {
+	got := fmt.Sprint(usualDirs(map[string]string{"Id": "postfix@-.service", "WorkingDirectory": "-/srv"}))
+	if want := "[/var/lib/postfix /var/spool/postfix /srv]"; got != want {
+		t.Errorf("the directories are %s, want %s", got, want)
+	}
+}
