@@ -11,6 +11,7 @@ func (n *Node) newKeyring() *keyring.Keyring {
 	return keyring.New(keyring.Config{
 		Settings:   n.settings,
 		Target:     n.target,
+		Install:    n.install,
 		UsesKeys:   n.protocol.Features().Keys,
 		Signals:    n.cfg.Reload,
 		ReadKeys:   n.protocol.RereadKeys,

@@ -82,12 +82,15 @@ type Doubt struct {
 	Replaced, Overruled bool
 	// PartlyDone says that no effect needs a check, and that the message is listed for [Record.IsPartlyDone].
 	PartlyDone bool
+	// Stage decides whether the message can still run.
+	Stage Stage
 }
 
 // Doubt returns what the advice to the operator says about this record. at is when the message last changed. If several
 // effects may have happened, it prefers one that was interrupted to one that has failed.
 func (r *Record) Doubt(at time.Time) Doubt {
 	d := Doubt{Key: r.Key, Workflow: r.Workflow, At: at, Replaced: r.IsReplaced(), Overruled: r.HasOverruledCancel()}
+	d.Stage = r.Stage()
 	d.PartlyDone = r.IsPartlyDone() && !r.NeedsCheck()
 	if advanced := time.UnixMilli(r.Advanced); d.PartlyDone && advanced.After(at) {
 		d.At = advanced // a completed inner delivery does not count as a change

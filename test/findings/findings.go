@@ -38,6 +38,10 @@ func Record(t *testing.T, name string, all []admin.Finding) {
 		seen[f] = true
 
 		checkStyle(t, f)
+		for _, rule := range brokenRules(f, name == "cluster" || name == "edits") {
+			t.Errorf("%q %s", f.Summary, rule)
+		}
+
 		if err := encoder.Encode(f); err != nil {
 			t.Fatal(err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
@@ -146,6 +147,11 @@ func fillIn(f *Facts) {
 
 	f.View.Why.Set(f.View.Unhealthy, heartbeat.ReasonHealth)
 	f.Unfenced = "m"
+	f.Install = examples.Packaged
+	f.Settings.Cluster = "shop"
+	f.Members.Members = append(f.Members.Members, statedir.Member{Name: "b"})
+	f.Settings.Network.Port = 2710
+	f.Settings.Workload.StopTimeout = 10 * time.Second
 	f.Cache.Maps.Room = 64 << 20
 	f.Heard.From = peer.Addr()
 	f.Cache.Addr = netip.MustParseAddrPort("192.0.2.1:2711")

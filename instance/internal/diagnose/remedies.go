@@ -1,6 +1,8 @@
 package diagnose
 
 import (
+	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,18 +29,33 @@ func (f *Facts) logOn(name string) finding.Part {
 		if f.Target.File != "" { // The pattern would mix in the logs of the machine's other clusters.
 			command = shell.ServiceLog("-n 50 -u")
 		}
-		for _, unit := range f.realUnits() {
-			command = command.Then("-u", unit)
-		}
 
 		d.Remedy("Find the error in the log of %s, and fix it. Under systemd, this command shows the log.", name).
-			Run(name, command)
+			Run(name, withUnits(command, f.realUnits()))
 	}
+}
+
+// withUnits adds units to a call of journalctl.
+func withUnits(command shell.Command, units []string) shell.Command {
+	for _, unit := range units {
+		command = command.Then("-u", unit)
+	}
+	return command
+}
+
+// checkAgain follows a repair for which no command can be given.
+func (f *Facts) checkAgain(d *finding.Draft) {
+	d.Remedy("Then check that this report is gone.").Run(f.here(), shell.Interlok("status"))
+}
+
+// copyToMaster advises a slave to copy a file to the master.
+func (f *Facts) copyToMaster(d *finding.Draft) {
+	d.If(!f.isMaster()).Remedy("Copy it to the same path on %s.", f.masterName())
 }
 
 // testNetwork advises the checks of doctor.
 func (f *Facts) testNetwork(d *finding.Draft) {
-	d.Remedy("Test which machines and ports can be reached.").With(f.runDoctor)
+	d.Remedy("Test which machines and ports can be reached, and repair what this reports.").With(f.runDoctor)
 }
 
 // runDoctor adds doctor to the last remedy. Without the instance's file, doctor might examine another cluster.
@@ -75,9 +92,22 @@ func (f *Facts) checkDisk(d *finding.Draft) {
 // network path that loses large packets, on which the small heartbeats still arrive. The instances cannot determine
 // whose link is at fault.
 func (f *Facts) openCachePort(d *finding.Draft) {
-	d.Remedy("Open that port for TCP and UDP. You can choose a fixed port with failover.cache.bind.").
-		Remedy("If it is open, check whether a wrong MTU drops large packets.").
-		Remedy("Only if no slave reaches the master, move the service to another machine.").
+	port := f.Cache.Following.Addr.Port()
+	if f.isMaster() {
+		port = f.Cache.Addr.Port()
+	}
+
+	d.Remedy("Let the firewall of %s admit port %d for TCP and UDP.", f.masterName(), port).
+		If(f.Settings.Cache.Bind.Port() == 0).
+		Remedy("The port changes at each start. To keep it, set %v there.",
+			f.Install.Value("failover.cache.bind", fmt.Sprint(":", port)))
+
+	d.Remedy("Test the connection. If the port is open, check whether a wrong MTU drops large packets.").
+		With(f.runDoctor)
+
+	// Only the master knows whether any slave reaches it.
+	d.If(f.isMaster() && !slices.ContainsFunc(f.Cache.Followers, f.isConnected)).
+		Remedy("No slave reaches %s. If you cannot repair that, move the service to another machine.", f.here()).
 		Risk("Writes that only the master has are lost.").
 		Run(f.here(), shell.Interlok("switchover"))
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
 	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
@@ -49,4 +51,28 @@ func findingsOfSecondCluster(changes ...func(*Facts)) []admin.Finding {
 	f.Lasting = f.find(f.Protocol.Checks.transient)
 	status := f.Status()
 	return append(status.Problems, status.Advice...)
+}
+
+func TestTheLogCommandHasTheRealNamesOfTheUnits(t *testing.T) {
+	f := well()
+	f.Settings.Units = []string{"bind9.service", "postfix.service"}
+	f.MemberUnits = []string{"named.service", "postfix.service", "postfix@-.service"}
+
+	got := finding.Describe("", "", "").With(f.logOn("a")).Finding(f.Target).Remedies.Items()[0].Command
+	if want := "*' -u named.service -u postfix.service -u postfix@-.service"; !strings.HasSuffix(got, want) {
+		t.Errorf("the command is %q, want it to end with %q", got, want)
+	}
+}
+
+func TestTheLimitThatWasReachedIsDoubled(t *testing.T) {
+	for entries, want := range map[int]string{10: "max.bytes = 128M", 100: "max.entries = 200"} {
+		f := well()
+		f.Install = examples.Packaged
+		f.Cache.Caches = []cache.NamedStatus{{Spec: cache.Spec{MaxEntries: 100}, Entries: entries}}
+
+		got := finding.Describe("", "", "").With(f.enlargeCache).Finding(f.Target).Text
+		if !strings.Contains(got, want) {
+			t.Errorf("with %d entries the advice is %q, want %q", entries, got, want)
+		}
+	}
 }

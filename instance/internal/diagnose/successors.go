@@ -25,8 +25,8 @@ func slowSuccessor(f *Facts, l *findings) {
 	for _, p := range f.slowPeers() {
 		l.report(f.dependsOn(p), admin.ProblemCacheUnreachable, p.Name,
 			"The slave %.64q is too slow to stay in sync.", p.Name).
-			Explain("Its copy of the cache has not got closer for %v or more, and no other candidate is in sync. "+
-				"If this master failed, the takeover could stall for minutes.", slowAfter).
+			Explain("Its copy of the cache has not got closer for %v or more, and no other successor is in sync. "+
+				"If %s failed, the takeover could stall for minutes.", slowAfter, f.here()).
 			With(f.speedUp(p.Name))
 	}
 }
@@ -75,9 +75,11 @@ func (f *Facts) speedUp(name string) func(*finding.Draft) {
 // adviseHealth shows the last result of a slave's failing health check. The master decides whether that is a problem.
 func adviseHealth(f *Facts, l *findings) {
 	fails := !f.isMaster() && f.View.Why.Has(heartbeat.ReasonHealth) && f.HealthResult != ""
-	l.report(fails, adviceHealthFails, "", "This instance cannot take over, because its health check fails.").
+	l.report(fails, adviceHealthFails, "", "%q cannot take over, because its health check fails.", f.here()).
 		Explain("The last result was: %s", f.HealthResult).
-		Remedy("Fix that cause on %s, or correct failover.health.command.", f.here()).
+		Remedy("Fix that cause on %s, or correct %v.", f.here(), f.Install.Setting("failover.health.command")).
+		With(f.checkAgain).
 		If(f.Settings.Health.On != config.HealthOnMaster).
-		Remedy("If the check can pass only while the service runs, set failover.health.on=master.")
+		Remedy("If the check can pass only while the service runs, set %v.",
+			f.Install.Value("failover.health.on", config.HealthOnMaster))
 }

@@ -31,7 +31,7 @@ func TestEditedKeyFileIsFound(t *testing.T) {
 	for text, want := range map[string]string{oldKey + "\n": "", newKey: "edited", "half a key": "invalid"} {
 		write(text)
 		var e Edits
-		if e.readKeys(s, s.Keys); string(e.Files) != want || (e.Keys == nil) != (want == "") {
+		if e.readKeys(s, &findings.Packaged, s.Keys); string(e.Files) != want || (e.Keys == nil) != (want == "") {
 			t.Errorf("with %q in the file: %+v, want %q", text, e, want)
 		}
 	}
@@ -42,8 +42,8 @@ func TestFindings(t *testing.T) {
 	const keys = "/etc/interlok-ha/cluster.key"
 	findings.Record(t, "edits", []admin.Finding{
 		settingsInvalid("a", settings).Finding(shell.Target{}),
-		settingsEdited("a", settings, []string{"failover.delay"}).Finding(shell.Target{}),
-		keysInvalid(keys).Finding(shell.Target{}),
-		keysEdited(keys).Finding(shell.Target{}),
+		settingsEdited(&findings.Packaged, "a", settings, []string{"failover.delay"}).Finding(shell.Target{}),
+		keysInvalid(&findings.Packaged, "a", keys).Finding(shell.Target{}),
+		keysEdited(&findings.Packaged, "a", keys).Finding(shell.Target{}),
 	})
 }

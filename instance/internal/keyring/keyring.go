@@ -18,13 +18,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Config holds what a Keyring needs from its instance.
 type Config struct {
 	Settings *config.Settings
-	Target   shell.Target // the cluster on which advised commands act
+	Target   shell.Target         // the cluster on which advised commands act
+	Install  finding.Installation // Install says where advised settings are changed.
 	// UsesKeys is false if the protocol does not sign its packets.
 	UsesKeys bool
 	// Signals receives a value for each request to reload.

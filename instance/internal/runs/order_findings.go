@@ -83,5 +83,7 @@ func keylessFinding(workflow string, count, unfinished int) *finding.Draft {
 
 	return d.Explain("This advice ends an hour after the last such run.").
 		Remedy("Add flow.OrderBy or order_by= to each program that starts this workflow. Over HTTP, send orderKey.").
-		Remedy("On the command line, pass the key with %s.", shell.Interlok("messages start --order-key KEY"))
+		Remedy("On the command line, pass the key with %s.", shell.Interlok("messages start --order-key KEY")).
+		Remedy("List the unfinished runs, to check their order.").
+		Run(finding.Master, shell.Interlok("messages ls --state in-flight --workflow", workflow))
 }

@@ -38,16 +38,22 @@ func (t target) show(d *finding.Draft) {
 	d.If(!t.isShown).RunFor("messages show", t.Key, t.Workflow)
 }
 
-func fix(d *finding.Draft, t target) { d.Remedy("Read its error, and fix the cause.").With(t.show) }
+func fix(d *finding.Draft, t target) {
+	d.If(t.isShown).Remedy("Fix the cause of the error that is shown with it.")
+	d.If(!t.isShown).Remedy("Read its error, and fix the cause.").With(t.show)
+}
 
-func inspect(d *finding.Draft, t target) { d.Remedy("Check what it has done so far.").With(t.show) }
+func inspect(d *finding.Draft, t target) {
+	d.If(t.isShown).Remedy("Check what it has done so far, in the steps that are shown with it.")
+	d.If(!t.isShown).Remedy("Check what it has done so far.").With(t.show)
+}
 
 // askReceiver comes before all other remedies if an effect may have happened.
 func askReceiver(d *finding.Draft, doubt ledger.Doubt) {
 	d.If(doubt.Effect != "").
 		Explain("The effect %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
-		Remedy("Before you undo anything, ask the receiver of %.64q whether it has seen the idempotency key %s.",
-			doubt.Effect, doubt.EffectKey)
+		Remedy("Before you undo anything, ask the system that %.64q calls whether it has a request with the "+
+			"idempotency key %s.", doubt.Effect, doubt.EffectKey)
 }
 
 const noUpload = "Do not upload the file again, because all its rows would be sent twice."
@@ -62,7 +68,7 @@ func resend(d *finding.Draft, t target) {
 	case t.path() != "":
 		d.Remedy("To finish it, let the service poll its folder. " + noUpload)
 	default:
-		d.Remedy("To finish it, have its source send it again with the same id.")
+		d.Remedy("To finish it, ask its sender to send it again with the same id.")
 	}
 }
 
@@ -91,7 +97,7 @@ func retry(d *finding.Draft, t target) {
 		d.Remedy("With Watermill, then move it from the poison topic back to its own topic. " +
 			"NATS normally redelivers it by itself.")
 	case t.source.origin == ledger.FromProgram:
-		d.Remedy("If the service does not pick it up by itself then, have its source send it again with the same id.")
+		d.Remedy("If it has not run a minute later, ask its sender to send it again with the same id.")
 	default:
 		resend(d, t)
 	}
@@ -150,7 +156,7 @@ func republish(d *finding.Draft, _ target) {
 }
 
 func passToResume(d *finding.Draft, t target) {
-	d.Remedy("Retry it, which passes it to the program's Resume. With profiler.Graceful that would be automatic.").
+	d.Remedy("Retry it, so that the service resumes it. The developer can automate that with profiler.Graceful.").
 		RunFor("messages retry", t.Key, t.Workflow)
 }
 
@@ -158,7 +164,7 @@ func deliverInner(d *finding.Draft, t target) {
 	if inner := t.Loose.RefusedInner; len(inner) > 0 {
 		d.Explain("The first refused one is %s.", messageName(inner[0].ID, inner[0].Workflow))
 	}
-	d.Remedy("Have the refused messages sent again, unless the program does that itself, with Resume.")
+	d.Remedy("Ask the sender to repeat each refused message that has not run since.")
 }
 
 func cancel(d *finding.Draft, t target) {
@@ -166,7 +172,7 @@ func cancel(d *finding.Draft, t target) {
 }
 
 func undoAndCancel(d *finding.Draft, t target) {
-	d.Remedy("If it should never be finished, undo by hand what remains of its effects, and cancel it.").With(t.cancel)
+	d.Remedy("If it should never be finished, undo by hand what remains of its steps, and cancel it.").With(t.cancel)
 }
 
 // cancel adds the command that cancels the message, and its risk, to the last remedy.
@@ -195,20 +201,30 @@ func addTimeout(d *finding.Draft, _ target) {
 }
 
 func makeRoom(d *finding.Draft, _ target) {
-	d.Remedy("If messages are dropped within less than a day, raise failover.cache.max.in.flight.")
+	d.Remedy("Such a message is dropped after a day, or sooner if too many wait. To keep more of them, " +
+		"double failover.cache.max.in.flight in the settings of each machine.")
 }
 
 func split(d *finding.Draft, _ target) {
-	d.Remedy("Change the program to split such messages with profiler.Each.")
+	d.Remedy("Ask the developer to split such messages with profiler.Each.")
 }
 
 func writeStatus(d *finding.Draft, t target) {
-	d.Remedy("Change the handler to call WriteHeader when it has succeeded.").
-		Remedy("If its caller needs no further answer, cancel it to clear this report. Its effects stay.").
+	d.Remedy("Ask the developer to make the handler call WriteHeader when it has succeeded.").
+		Remedy("If its caller needs no further answer, cancel it to clear this report. Its steps stay done.").
 		Risk("A repetition of the request gets an error.").
 		RunFor("messages cancel", t.Key, t.Workflow)
 }
 
-func waitForUndo(d *finding.Draft, _ target) {
-	d.Remedy("Wait for the undo. The status reports the message if that takes over a minute.")
+func waitForUndo(d *finding.Draft, t target) {
+	d.Remedy("Wait for the undo, and look again. The status reports the message if that takes over a minute.").
+		RunFor("messages show", t.Key, t.Workflow)
+}
+
+// showLog adds the command that shows the service's log to the last remedy.
+func showLog(d *finding.Draft) { d.Run(finding.Master, shell.ServiceLog("-n 200 -u")) }
+
+// checkAgain follows a repair in another system, for which no command can be given.
+func checkAgain(d *finding.Draft) {
+	d.Remedy("Then check that this report is gone.").Run(finding.Master, shell.Interlok("status"))
 }

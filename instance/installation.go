@@ -1,0 +1,28 @@
+package instance
+
+import (
+	"cmp"
+	"os"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// installation describes how this instance is configured and started, for the remedies in its findings.
+func (c *Config) installation() finding.Installation {
+	in := finding.Installation{
+		Settings:    c.Settings,
+		IsLibrary:   c.CacheOnly != nil, // Package ha always sets this function.
+		CacheBytes:  cmp.Or(c.Settings.Cache.MaxBytes, cache.DefaultMaxBytes()),
+		MaxInFlight: c.Settings.Cache.MaxInFlight,
+	}
+	if file := c.Settings.File(); file != "" {
+		in.File = finding.Path(file)
+	}
+
+	underSystemd := os.Getenv("INVOCATION_ID") != ""
+	in.IsUnpackaged = !underSystemd || !strings.HasPrefix(in.File, shell.SystemDir+"/")
+	return in
+}

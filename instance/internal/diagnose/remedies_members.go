@@ -1,0 +1,97 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// This file has the remedies that first have to find out which machines they are about.
+
+// absentNames returns the known members from which no heartbeat arrives.
+func (f *Facts) absentNames() []string {
+	return slices.DeleteFunc(f.memberNames(), func(name string) bool {
+		return name == "" || name == f.here() || f.livePeerNamed(name).Name != ""
+	})
+}
+
+// startAbsent advises starting the instances that are missing.
+func (f *Facts) startAbsent(d *finding.Draft) {
+	on := cmp.Or(strings.Join(f.absentNames(), ", "), "each machine where it is stopped")
+	d.With(f.startOn(on))
+}
+
+// startOn advises starting an instance.
+func (f *Facts) startOn(on string) finding.Part {
+	return func(d *finding.Draft) {
+		d.Remedy("Start the instance on %s.", on).With(f.Install.Control(on, "start"))
+	}
+}
+
+// restoreCopies says how a master gets a slave that is in sync.
+func (f *Facts) restoreCopies(d *finding.Draft) {
+	d.If(len(f.absentNames()) > 0).With(f.startAbsent)
+	d.Remedy("See how far each slave is behind. If one does not catch up, check its disk and its network.").
+		Run(finding.Master, shell.Interlok("cache stats"))
+}
+
+// makeReady says for each slave that cannot take over how to change that.
+func (f *Facts) makeReady(d *finding.Draft) {
+	advised := 0
+	for _, p := range f.liveCandidates() {
+		isOwn := p.Name == f.here()
+		isMaster := roles.IsMaster(p.State) || (isOwn && f.isMaster())
+		if isMaster || advised == maxNamedInstances {
+			continue
+		}
+
+		advised++
+		switch {
+		case p.Why.Has(heartbeat.ReasonDrained):
+			d.Remedy("Once the work on %s is finished, end its drain, so that it may take over.", p.Name).
+				Run(p.Name, shell.Interlok("resume"))
+		case isOwn:
+			d.With(f.logOn(p.Name))
+		default:
+			d.With(statusOn(p.Name))
+		}
+	}
+
+	d.If(advised == 0).Explain("A witness only votes, and never runs the service.").With(f.startAbsent)
+}
+
+// upgradeOthers advises bringing all instances to one release, and names those whose release differs or is unknown.
+func (f *Facts) upgradeOthers(d *finding.Draft) {
+	var names []string
+	for _, p := range f.View.Peers {
+		if VersionIn(f.About[p.ID]) != f.Version {
+			names = append(names, p.Name)
+		}
+	}
+
+	on := cmp.Or(strings.Join(names, ", "), "the other machines")
+	d.Remedy("An earlier release cannot store that list, so install the current one on %s.", on).
+		With(f.restartAll)
+}
+
+// setQuorum advises a quorum for a cluster that has none.
+func (f *Facts) setQuorum(d *finding.Draft) {
+	others := slices.DeleteFunc(f.memberNames(), func(name string) bool { return name == f.here() })
+	machines := len(others) + 1
+
+	d.If(machines < 3).Remedy("First add machines until there are three. A witness database can replace one.")
+	d.Remedy("On each machine, set %v.", f.Install.Value("failover.quorum", max(2, machines/2+1))).With(f.restartAll)
+}
+
+// masterName returns the name of the master, for a sentence.
+func (f *Facts) masterName() string {
+	if f.isMaster() {
+		return f.here()
+	}
+	return cmp.Or(roles.Followed(f.View).Name, finding.Master)
+}

@@ -1,0 +1,102 @@
+package diagnose
+
+import (
+	"cmp"
+
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// This file has the remedies that change settings.
+
+// restartAll puts a setting into effect that was changed on all machines.
+func (f *Facts) restartAll(d *finding.Draft) { d.With(f.Install.Restart(finding.EachMachine)) }
+
+// showSettings adds the command that prints the settings to the last remedy.
+func (f *Facts) showSettings(on string) finding.Part {
+	return func(d *finding.Draft) {
+		command := shell.Interlok("config show")
+		if f.Install.File != "" {
+			command = command.Then("", f.Install.File)
+		}
+		d.If(!f.Install.IsLibrary).Run(on, command)
+	}
+}
+
+// listPeers advises failover.peers if the cluster relies on multicast.
+func (f *Facts) listPeers(d *finding.Draft) {
+	d.If(len(f.Settings.Network.Peers) == 0).
+		Remedy("To do without multicast, which most clouds lack, list the addresses of all machines as %v on each.",
+			f.Install.Setting("failover.peers"))
+}
+
+// alignGeneration has the remedies for instances that differ in failover.cluster.generation.
+func (f *Facts) alignGeneration(d *finding.Draft) {
+	d.Explain("The generation is a number that is increased after a restore. On %s it is %d.",
+		f.here(), f.Settings.Generation).
+		Remedy("Look up failover.cluster.generation on %v.", f.OtherGeneration).
+		With(f.showSettings(f.OtherGeneration.String())).
+		Remedy("Stop the instances with the smaller number. Write the greater one as %v there, and start them.",
+			f.Install.Setting("failover.cluster.generation"))
+}
+
+// copyService says how one machine gets the same service as another.
+func (f *Facts) copyService(from, to string) finding.Part {
+	return func(d *finding.Draft) {
+		d.Remedy("Compare failover.address and failover.workload.unit, and the command that each instance starts.").
+			With(f.showSettings("both machines")).
+			Remedy("Copy what differs from %s to %s.", from, to).
+			With(f.Install.Restart(to))
+	}
+}
+
+// makeRoomForCopy has the remedies for a slave whose memory limit is too low for the master's cache.
+func (f *Facts) makeRoomForCopy(d *finding.Draft) {
+	d.Remedy("To double its memory, set %v on %s.", f.Install.CacheSize(2*f.Install.CacheBytes), f.here()).
+		If(f.View.Why.Has(heartbeat.ReasonWitness)).
+		Remedy("Or let this witness keep no copy: set %v.", f.Install.Value("failover.cache.copy", false))
+	d.With(f.Install.Restart(f.here()))
+}
+
+// enlargeCache advises doubling the limit of entries if a cache is near it, and otherwise the limit of memory.
+func (f *Facts) enlargeCache(d *finding.Draft) {
+	for _, c := range f.Cache.Caches {
+		if limit := c.Spec.MaxEntries; limit > 0 && c.Entries >= limit-limit/20 {
+			d.Remedy("To keep twice as many, set %v on each machine.",
+				f.Install.Value("failover.cache.max.entries", 2*limit)).
+				With(f.restartAll)
+			return
+		}
+	}
+	f.Install.DoubleCache(d)
+}
+
+// rememberLonger has the remedies for a workflow that forgets its ids too early. other applies unless memory is short.
+func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
+	return func(d *finding.Draft) {
+		switch {
+		case s.Loss.Cause != "" && s.Loss.Cause != archive.NoMemory:
+			d.Remedy("%s", capital(other))
+		case s.Shortage != nil:
+			d.Remedy("On %s, set %v.", f.plain(s.Shortage.Machines), f.Install.CacheSize(s.Shortage.MaxBytes)).
+				With(f.restartAll)
+		default:
+			f.Install.DoubleCache(d)
+		}
+	}
+}
+
+// lengthenLease describes the worst gap in the heartbeats, and advises a lease that would have outlasted it.
+func (f *Facts) lengthenLease(d *finding.Draft) {
+	event, delay, needsRetries := splitGap(f.WorstGap)
+	delay = cmp.Or(delay, 2*f.Settings.Every())
+
+	d.Explain("%s", f.plain(capital(event))).
+		Remedy("To outlast such a pause, set %v on each machine. A takeover then takes longer.",
+			f.Install.Delay(delay)).
+		If(needsRetries).
+		Remedy("Also set %v.", f.Install.Value("failover.retries", 5))
+	f.restartAll(d)
+}
