@@ -55,6 +55,9 @@ func (a *app) aimRemedies(cmd *cobra.Command, s admin.Status, lists ...[]admin.F
 	local, _ := admin.FindAll(a.clientRoot(), "", "") // After an error, only the given flags count.
 	for _, list := range lists {
 		finding.Aim(list, func(on string) string { return flagsFor(cmd, s, local, on) })
+		if s.Master != nil {
+			finding.NameMaster(list, s.Master.Name)
+		}
 	}
 }
 

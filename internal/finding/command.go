@@ -3,11 +3,25 @@ package finding
 import (
 	"path/filepath"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // Master is the place of a command that has to run on whichever instance is master.
 const Master = "the master"
+
+// NameMaster adds the master's name to the place of each command that has to run there. The result is for people.
+func NameMaster(all []admin.Finding, name string) {
+	for i := range all {
+		remedies := all[i].Remedies.Items()
+		for j := range remedies {
+			if remedies[j].On == Master {
+				remedies[j].On += " " + name
+			}
+		}
+		all[i].Remedies = admin.ListOf(remedies)
+	}
+}
 
 // Run adds a command to the last remedy, and says on which machine to run it. The command is omitted if an argument has
 // a zero byte, at which a shell would cut it off.

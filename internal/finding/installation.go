@@ -118,8 +118,9 @@ func (in *Installation) Control(on string, verb shell.Literal) Part {
 // Restart adds the remedy that puts a changed setting or a new release into effect.
 func (in *Installation) Restart(on string) Part {
 	return func(d *Draft) {
-		d.Remedy("Then restart the instance on %s.", on).
-			Risk("On the master, that interrupts the service briefly.").
+		d.If(in.IsUnpackaged).Remedy("Then restart the instance on %s.", on)
+		d.If(!in.IsUnpackaged).Remedy("Then restart the instance.")
+		d.Risk("On the master, that interrupts the service briefly.").
 			With(in.Control(on, "restart"))
 	}
 }

@@ -148,8 +148,11 @@ func fillIn(f *Facts) {
 	f.View.Why.Set(f.View.Unhealthy, heartbeat.ReasonHealth)
 	f.Unfenced = "m"
 	f.Install = examples.Packaged
-	f.Settings.Cluster = "shop"
 	f.Members.Members = append(f.Members.Members, statedir.Member{Name: "b"})
+	if !f.isMaster() {
+		f.Members.Members = append(f.Members.Members, statedir.Member{Name: "m"})
+	}
+
 	f.Settings.Network.Port = 2710
 	f.Settings.Workload.StopTimeout = 10 * time.Second
 	f.Cache.Maps.Room = 64 << 20
@@ -159,12 +162,15 @@ func fillIn(f *Facts) {
 	f.Settings.StateDir = "/var/lib/interlok-ha/shop"
 	f.Workflows = nil // Other packages word these.
 
+	if f.Foreign.IsValid() || f.Packets.Received == 0 {
+		f.Settings.Cluster = "shop"
+	}
 	if len(f.SetAside) > 0 {
 		f.SetAside = []string{f.Settings.StateDir + "/cache.aside"}
 	}
 	if units.HasProblem(f.UnitProblems, "x") {
 		f.Settings.Units = []string{"nginx.service"}
-		f.UnitProblems = units.ProblemsOf("nginx.service is active although this instance is not master")
+		f.UnitProblems = units.ProblemsOf("nginx.service does not stop: see journalctl -u nginx.service")
 	}
 
 	for field, text := range map[*string]string{

@@ -51,7 +51,7 @@ func inspect(d *finding.Draft, t target) {
 // askReceiver comes before all other remedies if an effect may have happened.
 func askReceiver(d *finding.Draft, doubt ledger.Doubt) {
 	d.If(doubt.Effect != "").
-		Explain("The effect %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
+		Explain("The step %.64q of %.200q may have happened.", doubt.Effect, doubt.Key).
 		Remedy("Before you undo anything, ask the system that %.64q calls whether it has a request with the "+
 			"idempotency key %s.", doubt.Effect, doubt.EffectKey)
 }
@@ -220,9 +220,6 @@ func waitForUndo(d *finding.Draft, t target) {
 	d.Remedy("Wait for the undo, and look again. The status reports the message if that takes over a minute.").
 		RunFor("messages show", t.Key, t.Workflow)
 }
-
-// showLog adds the command that shows the service's log to the last remedy.
-func showLog(d *finding.Draft) { d.Run(finding.Master, shell.ServiceLog("-n 200 -u")) }
 
 // checkAgain follows a repair in another system, for which no command can be given.
 func checkAgain(d *finding.Draft) {
