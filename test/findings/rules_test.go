@@ -1,9 +1,11 @@
 package findings
 
 import (
+	"regexp"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/config"
 )
 
 func TestEachRuleRejectsItsFault(t *testing.T) {
@@ -19,6 +21,23 @@ func TestEachRuleRejectsItsFault(t *testing.T) {
 		f := admin.Finding{Remedies: admin.ListOf([]admin.Remedy{remedy})}
 		if got := brokenRules(f, true); len(got) != want {
 			t.Errorf("%q breaks the rules %q, want %d of them", remedy.Text, got, want)
+		}
+	}
+}
+
+func TestEachAdvisedValueIsAccepted(t *testing.T) {
+	advised := regexp.MustCompile(`(failover\.[a-z.]+) = (\S+) in /`)
+	for _, f := range All(t) {
+		for _, match := range advised.FindAllStringSubmatch(string(f.Remedies), -1) {
+			source := config.Source{
+				Environ:  []string{"INTERLOK_HA_FAILOVER_QUORUM=2", "INTERLOK_HA_FAILOVER_HEALTH_COMMAND=true"},
+				Sets:     []string{match[1] + "=" + match[2]},
+				Hostname: "a",
+				Root:     true,
+			}
+			if _, err := config.Load(source); err != nil {
+				t.Errorf("%q advises a value that is refused: %v", f.Summary, err)
+			}
 		}
 	}
 }
