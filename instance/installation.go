@@ -2,7 +2,7 @@ package instance
 
 import (
 	"cmp"
-	"os"
+	"slices"
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/cache"
@@ -22,7 +22,10 @@ func (c *Config) installation() finding.Installation {
 		in.File = finding.Path(file)
 	}
 
-	underSystemd := os.Getenv("INVOCATION_ID") != ""
+	underSystemd := slices.ContainsFunc(c.Environ, func(v string) bool {
+		return strings.HasPrefix(v,
+			"INVOCATION_ID=")
+	})
 	in.IsUnpackaged = !underSystemd || !strings.HasPrefix(in.File, shell.SystemDir+"/")
 	return in
 }
