@@ -141,7 +141,7 @@ func TestSearchForWhatIsSetAsideDecodesNoOtherMessage(t *testing.T) {
 
 		var keys []string
 		store := &ledgerStore{mirror: n.mirror}
-		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside()["orders"] })
+		allocations := testing.AllocsPerRun(3, func() { keys = store.SetAside("orders") })
 		if !slices.Equal(keys, []string{"given up"}) || allocations > 50 {
 			t.Errorf("the search finds %q with %v allocations, want [\"given up\"] with 50 at most", keys, allocations)
 		}

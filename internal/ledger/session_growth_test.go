@@ -44,9 +44,9 @@ func (s *countingStore) Outlines(string) iter.Seq[*ledger.Record] {
 	return func(func(*ledger.Record) bool) {}
 }
 
-func (s *countingStore) SetAside() map[string][]string {
+func (s *countingStore) SetAside(string) []string {
 	s.searches++
-	return map[string][]string{}
+	return nil
 }
 
 // applyBeside applies a call beside so many failed messages in flight, and as many that have ended in doubt. It returns
@@ -54,9 +54,15 @@ func (s *countingStore) SetAside() map[string][]string {
 func applyBeside(t *testing.T, others int, c ledger.Call) (reads, searches int) {
 	store := &countingStore{Store: new(memory.Cluster).Promote(false)}
 	l := ledger.New(store)
-	l.FindSetAside() // A master does that at the beginning of its term.
 	program := l.NewSession()
 	defer program.Close()
+
+	// The first such delivery of a workflow in each term does search, for the messages that are set aside.
+	must(program.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: "first", Attempts: 1}))
+	must(program.Call(ledger.Call{Op: ledger.OpEnd, Mode: ledger.Completed}))
+	if store.searches > 1 {
+		t.Errorf("the first delivery makes %d searches, want at most one", store.searches)
+	}
 
 	begin := func(id string) {
 		must(program.Call(ledger.Call{Op: ledger.OpBegin, Workflow: "orders", Message: id}))

@@ -1,0 +1,35 @@
+package messages
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// failOnlyAttempt delivers an order that may be tried once, and returns what is stored after its failure.
+func (m *master) failOnlyAttempt(id string) storedMessage {
+	charge := func(ctx context.Context) error { return m.effect(ctx, "charge", io.EOF) }
+	_ = m.profiler.Workflow("orders", profiler.Attempts(1)).Deliver(m.t.Context(), id, charge)
+	m.must(m.commitChange(m.t.Context()))
+
+	stored, _ := m.get(id)
+	return stored
+}
+
+func TestImportedMessagesCountTowardsTheLimitOfGivenUpOnes(t *testing.T) {
+	old, m := newMaster(t), newMaster(t)
+	m.FindLooseEnds(t.Context())
+	for i := range ledger.MaxGivenUp {
+		exported := old.failOnlyAttempt(fmt.Sprint(i)).entry
+		m.must(m.entries.PutInFlight(t.Context(), exported.Key, exported.Value))
+	}
+
+	stored := m.failOnlyAttempt("one more")
+	if r := stored.Record(); r.Stage() != ledger.StageActive {
+		t.Errorf("the message beyond the limit has the stage %v, want %v", r.Stage(), ledger.StageActive)
+	}
+}
