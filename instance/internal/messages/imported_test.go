@@ -33,3 +33,18 @@ func TestImportedMessagesCountTowardsTheLimitOfGivenUpOnes(t *testing.T) {
 		t.Errorf("the message beyond the limit has the stage %v, want %v", r.Stage(), ledger.StageActive)
 	}
 }
+
+func TestImportedMessageIsNotReportedTwiceWhileItRests(t *testing.T) {
+	m := newMaster(t)
+	exported := m.failOnlyAttempt("o-17").entry
+	m.must(m.cfg.Ledger.Cancel("o-17"))
+	m.must(m.entries.PutInFlight(t.Context(), exported.Key, exported.Value))
+
+	s := &Sweeper{Room: 100}
+	for search := range 2 {
+		s.classifyAll(m.API)
+		if got := m.DoubtAdvice(); len(got) > 0 {
+			t.Errorf("after search %d the advice is %v, want none beside that about the given-up message", search, got)
+		}
+	}
+}

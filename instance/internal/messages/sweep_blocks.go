@@ -89,15 +89,16 @@ func (b *block) hasExpired(now time.Time) bool {
 	return elapsed >= b.holdsFor || clockStep.Abs() > maxClockStep
 }
 
-// updateBlocks reads the blocks whose results may be out of date, and returns their new results.
-func (s *Sweeper) updateBlocks(a *API) (fresh []*block) {
+// updateBlocks reads the blocks whose results may be out of date.
+func (s *Sweeper) updateBlocks(a *API) {
 	var inFlight agenda.Blocks = a.entries.Agenda(agenda.Format{})
 	versions := inFlight.Versions()
 
 	if present := a.readPremises(); !reflect.DeepEqual(present, s.premises) || len(versions) < len(s.blocks) {
 		s.premises = present
 		s.blocks = nil
-		s.inBlocks = map[string]int{}
+		s.inBlocks = keyCounts{}
+		s.namedInBlocks = keyCounts{}
 		s.idle = nil
 	}
 	for len(s.blocks) < len(versions) {
@@ -117,9 +118,7 @@ func (s *Sweeper) updateBlocks(a *API) (fresh []*block) {
 		}
 
 		s.replaceBlock(i, b)
-		fresh = append(fresh, b)
 	}
-	return fresh
 }
 
 // replaceBlock stores the new result of the block with the index i.
@@ -130,13 +129,21 @@ func (s *Sweeper) replaceBlock(i int, b *block) {
 		s.idle = nil
 	}
 
-	for _, key := range b.keys {
-		s.inBlocks[key]++
+	s.inBlocks.replace(old.keys, b.keys)
+	s.namedInBlocks.replace(old.named, b.named)
+}
+
+// keyCounts counts the blocks that have each key. A message can move to another block during a search.
+type keyCounts map[string]int
+
+func (counts keyCounts) replace(old, present []string) {
+	for _, key := range present {
+		counts[key]++
 	}
-	for _, key := range old.keys {
-		s.inBlocks[key]--
-		if s.inBlocks[key] == 0 {
-			delete(s.inBlocks, key)
+	for _, key := range old {
+		counts[key]--
+		if counts[key] == 0 {
+			delete(counts, key)
 		}
 	}
 }
