@@ -44,6 +44,22 @@ func (m *eligibility) noteLogProgress(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
+// noteStreamEnd notes that a stream from this master to the given slave has ended.
+func (m *eligibility) noteStreamEnd(slave heartbeat.InstanceID) {
+	if p := m.peer(slave); p != nil {
+		p.previousStreamEnd = p.lastStreamEnd
+		p.lastStreamEnd = m.now
+	}
+}
+
+// hasSteadyStream reports whether data flows to the peer p, although its log stands still during a snapshot or a large
+// record. The cache replaces a stream that carries nothing for a few seconds, as happens again and again if large
+// packets are lost.
+func (m *eligibility) hasSteadyStream(p *peer) bool {
+	keepsBreaking := p.previousStreamEnd > 0 && m.now-p.previousStreamEnd < receivingTime
+	return p.Flags.Has(heartbeat.FlagConnected) && !keepsBreaking
+}
+
 // serviceWorks reports whether this master's service is of use to its clients. If not, a wait protects nothing.
 func (m *eligibility) serviceWorks() bool {
 	const down = heartbeat.ReasonHealth | heartbeat.ReasonAddress | heartbeat.ReasonCommand | heartbeat.ReasonStarting
@@ -56,18 +72,19 @@ func (m *eligibility) isBelowMark(p *peer) bool {
 	return len(marks) > 0 && p.Log.Less(marks[0].end)
 }
 
-// isBehind reports whether the handover has to wait for p's copy of the cache. It does not wait for a slave whose log
-// stands still, because a handover is the remedy if no slave reaches this master's cache.
+// isBehind reports whether the handover has to wait for p's copy of the cache. It does not wait for a slave that
+// receives nothing, because a handover is the remedy if no slave reaches this master's cache.
 func (m *eligibility) isBehind(p *peer) bool {
 	if !m.handover.optional || !m.serviceWorks() {
 		return false
 	}
 
+	if m.hasSteadyStream(p) {
+		return p.Flags.Has(heartbeat.FlagCopying) || m.isBelowMark(p)
+	}
+
 	patience := receivingTimeWithoutStream
 	if p.Flags.Has(heartbeat.FlagConnected) {
-		if p.Flags.Has(heartbeat.FlagCopying) { // The log of a slave that receives a snapshot does not grow.
-			return true
-		}
 		patience = receivingTime
 	}
 
@@ -108,7 +125,7 @@ func (m *eligibility) awaitedLaggard() string {
 // describeLag says how far the peer p is behind.
 func (m *eligibility) describeLag(p *peer) string {
 	if p.Flags.Has(heartbeat.FlagCopying) || p.Log.N >= m.log.N {
-		return p.Name + " is behind by a whole copy of the cache, which it is still receiving"
+		return p.Name + " is still behind, and its copy of the cache is not whole"
 	}
 	if missing := m.log.N - p.Log.N; missing > 1 {
 		return fmt.Sprintf("%s is still %d records behind with its copy of the cache", p.Name, missing)
