@@ -209,9 +209,8 @@ func playHandover(t *testing.T, h handover, state successorState) (fate, time.Du
 	got, downtime := observeFate(s, sceneLease)
 	s.await("the answer", func() bool { return len(answer) > 0 })
 
-	// The answer says nothing about a service that returns, because a drain may end before the loss shows.
-	if err := <-answer; got != returns && (err != nil) != (got == stays) {
-		t.Errorf("the service %s, and the command returns %v; want an error exactly if it stays", got, err)
+	if err := <-answer; (err != nil) != (got == stays || got == returns) {
+		t.Errorf("the service %s, and the command returns %v; want an error exactly if it stays or returns", got, err)
 	}
 	return got, downtime
 }
