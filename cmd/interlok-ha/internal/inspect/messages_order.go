@@ -1,10 +1,11 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
-	"strings"
+	"sync"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 )
@@ -15,7 +16,7 @@ const changesAtOnce = 16
 // selected is a message that is to be retried or cancelled.
 type selected struct {
 	ref admin.MessageRef
-	// isListed is true if a filter has found the message. Only then is the key of its parent known.
+	// isListed is true if a filter has found the message. Otherwise its parent and turn have to be looked up.
 	isListed bool
 	parent   string
 
@@ -26,14 +27,17 @@ type selected struct {
 // batches divides the messages into groups that can be changed in parallel. A run belongs in an earlier group than its
 // descendants, because a parent would mistake the cancel of its child for a failure. At one depth, the groups follow
 // the ranks.
-func batches(ctx context.Context, c *admin.Client, all []selected) (groups [][]admin.MessageRef, _ error) {
+func (change messageChange) batches(
+	ctx context.Context, c *admin.Client, all []selected,
+) (groups [][]admin.MessageRef, _ error) {
+	if err := lookUpGiven(ctx, c, all); err != nil {
+		return nil, err
+	}
+	change.rank(withOrderKeys(all))
+
 	tree := ancestry{client: c, depths: map[string]int{}}
 	byStage := map[[2]int][]admin.MessageRef{}
 	for _, m := range all {
-		if !m.isListed && strings.Contains(m.ref.ID, "/") { // The id of each child has a slash.
-			m.parent = tree.lookUp(ctx, m.ref).Parent
-		}
-
 		depth := tree.depthBelow(ctx, m.parent)
 		if tree.err != nil {
 			return nil, tree.err
@@ -47,6 +51,31 @@ func batches(ctx context.Context, c *admin.Client, all []selected) (groups [][]a
 		groups = slices.AppendSeq(groups, slices.Chunk(byStage[stage], changesAtOnce))
 	}
 	return groups, nil
+}
+
+// lookUpGiven reads the parents and turns of the messages that were given by their ids.
+func lookUpGiven(ctx context.Context, c *admin.Client, all []selected) error {
+	for batch := range slices.Chunk(all, changesAtOnce) {
+		errs := make([]error, len(batch))
+		var requests sync.WaitGroup
+		for i, s := range batch {
+			if s.isListed {
+				continue
+			}
+			requests.Go(func() {
+				detail, err := c.Message(ctx, s.ref, true)
+				batch[i].parent = detail.Parent
+				batch[i].turn = turnOf(detail.Message)
+				errs[i] = err
+			})
+		}
+		requests.Wait()
+
+		if err := cmp.Or(slices.DeleteFunc(errs, concernsOneMessage)...); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ancestry reads the stored parents of runs from an instance.

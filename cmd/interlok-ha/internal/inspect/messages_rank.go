@@ -2,30 +2,20 @@ package inspect
 
 import (
 	"cmp"
-	"context"
 	"slices"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// withOrderKeys returns the selected runs that have an order key. It looks up those that were given by their ids.
-func withOrderKeys(ctx context.Context, c *admin.Client, all []selected) (keyed []*selected, _ error) {
+// withOrderKeys returns the selected runs that have an order key.
+func withOrderKeys(all []selected) (keyed []*selected) {
 	for i := range all {
-		s := &all[i]
-		if !s.isListed {
-			detail, err := c.Message(ctx, s.ref, true)
-			if err != nil && !concernsOneMessage(err) {
-				return nil, err
-			}
-			s.turn = turnOf(detail.Message)
-		}
-
-		if s.turn.key != "" {
-			keyed = append(keyed, s)
+		if all[i].turn.key != "" {
+			keyed = append(keyed, &all[i])
 		}
 	}
-	return keyed, nil
+	return keyed
 }
 
 // rankQueuedFirst puts the holder of a key after the runs that wait for it. These would otherwise get the turn, and do

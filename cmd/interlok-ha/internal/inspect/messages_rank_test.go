@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 func TestRunsOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
@@ -47,6 +48,16 @@ func TestHolderOfAKeyIsCancelledAfterTheRunsThatWait(t *testing.T) {
 	for _, selection := range [][]string{ids, {"--state", "running"}} {
 		if got := changedIDs(t, page, "cancel", selection); slices.Index(got, "0") != len(ids)-1 {
 			t.Errorf("cancel %q reaches %q, want all runs with the holder 0 last", selection, got)
+		}
+	}
+}
+
+func TestFailedLookUpStillReportsThatNothingWasChanged(t *testing.T) {
+	absent := admin.NewClient(system.SocketDir(t) + "/s")
+	for _, command := range []string{"cancel", "retry"} {
+		out, _, err := runWith(absent, "json", command, "a", "b")
+		if out != "[]\n" || err == nil || !strings.Contains(err.Error(), "0 of 2 messages were changed") {
+			t.Errorf("%s prints %q with the error %v, want an empty list and the count", command, out, err)
 		}
 	}
 }

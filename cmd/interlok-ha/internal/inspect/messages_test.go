@@ -33,6 +33,13 @@ func TestShortenedListRulesOutNoSignal(t *testing.T) {
 	}
 }
 
+func TestEmptyListKeepsItsHeadings(t *testing.T) {
+	const want = "ID  STATE  WORKFLOW  STEP  AGE  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  PARTS  ERROR\n"
+	if got, _ := runMessages(t, admin.MessagePage{}, "table", "ls"); got != want {
+		t.Errorf("an empty list is %q, want %q", got, want)
+	}
+}
+
 // runMessages runs a subcommand of messages against an instance that answers each request with this page.
 func runMessages(t *testing.T, p admin.MessagePage, format string, args ...string) (stdout, stderr string) {
 	answer := func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(p) }
@@ -48,18 +55,26 @@ func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...
 	s.Listener = listener
 	s.Start()
 	defer s.Close()
+	stdout, stderr, err = runWith(admin.NewClient(dir+"/s"), format, args...)
+	must(t, err)
+	return stdout, stderr
+}
+
+// runWith runs a subcommand of messages with this client.
+func runWith(c *admin.Client, format string, args ...string) (stdout, stderr string, _ error) {
 	var out, notes strings.Builder
 	in := Inspector{
 		Printer:          &screen.Printer{Out: &out, Err: &notes, Format: format, Getenv: os.Getenv},
 		AddInstanceFlags: func(*cobra.Command) {},
-		Connect:          func(*cobra.Command) (*admin.Client, error) { return admin.NewClient(dir + "/s"), nil },
+		Connect:          func(*cobra.Command) (*admin.Client, error) { return c, nil },
 	}
 	cmd := in.MessagesCmd()
 	cmd.SetArgs(args)
 	cmd.SetOut(&out)
 	cmd.SetErr(&notes)
-	must(t, cmd.Execute())
-	return out.String(), notes.String()
+	cmd.SilenceUsage = true
+	err := cmd.Execute()
+	return out.String(), notes.String(), err
 }
 
 func TestShellGetsOnlyIDsThatItCannotMisread(t *testing.T) {
