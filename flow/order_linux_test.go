@@ -245,6 +245,9 @@ func (r *rig) orderForOperators() {
 	if err != nil || m.OrderKey != "i" || m.Behind != "board-i2" {
 		r.t.Errorf("board-i3 has the key %q, and is behind %q (%v), want i and board-i2", m.OrderKey, m.Behind, err)
 	}
+	if m.Place == 0 {
+		r.t.Error("board-i3 has the place 0, want a greater one")
+	}
 
 	retry("board-i1", true)
 	retry("board-i2", false)

@@ -32,7 +32,7 @@ func rankQueuedFirst(keyed []*selected) {
 // parallel retries would shuffle these runs.
 func rankByStart(keyed []*selected) {
 	slices.SortStableFunc(keyed, func(a, b *selected) int {
-		return cmp.Or(cmp.Compare(a.turn.started, b.turn.started), cmp.Compare(a.turn.ended, b.turn.ended))
+		return cmp.Or(cmp.Compare(a.turn.started, b.turn.started), cmp.Compare(a.turn.place, b.turn.place))
 	})
 
 	counts := map[string]int{}
@@ -44,9 +44,10 @@ func rankByStart(keyed []*selected) {
 
 // turn says where a run stood among those with its order key. It is the zero value for a message without one.
 type turn struct {
-	key            string // This is the workflow together with the order key.
-	started, ended int64  // These times are milliseconds since 1970.
-	isQueued       bool
+	key      string // This is the workflow together with the order key.
+	started  int64  // This time is in milliseconds since 1970.
+	place    uint64 // A retry changes the place, so it decides only between starts in one millisecond.
+	isQueued bool
 }
 
 func turnOf(m admin.Message) turn {
@@ -56,7 +57,7 @@ func turnOf(m admin.Message) turn {
 	return turn{
 		key:      m.Workflow + "/" + m.OrderKey,
 		started:  m.Started.UnixMilli(),
-		ended:    m.Updated.UnixMilli(),
+		place:    m.Place,
 		isQueued: m.Phase == flowapi.Queued,
 	}
 }

@@ -18,7 +18,8 @@ func TestRunsOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
 	page := admin.MessagePage{Matches: len(ids)}
 	for i, id := range ids {
 		run := admin.Message{ID: id, Key: id, Run: true, State: admin.MessageFailed, OrderKey: "x"}
-		run.Started = &admin.Time{Time: time.Unix(int64(1000+i), 0)}
+		run.Started = &admin.Time{Time: time.Unix(int64(1000+i/3), 0)} // Several runs start in one millisecond.
+		run.Place = uint64(1 + i%3)
 		page.Messages = append(page.Messages, run)
 	}
 
