@@ -45,6 +45,8 @@ func TestStopLosesNoFile(t *testing.T) {
 		"large":         putBack,
 		"reading":       putBack,
 		"retried":       putBack,
+		"handled":       putBack,
+		"replaced":      {1, "1 1.wip 2"},
 		"storing":       putBack,
 		"unavailable":   putBack,
 		"forced":        putBack,

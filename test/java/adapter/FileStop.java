@@ -26,6 +26,7 @@ public class FileStop {
 
     plannedStops();
     lostConnections();
+    errorHandlers();
     ownErrors();
     adapterStops();
   }
@@ -80,6 +81,15 @@ public class FileStop {
     Feed unavailable = new Feed("unavailable").start();
     unavailable.channel.available = false;
     unavailable.channel.requestStop();
+  }
+
+  /** An error handler gets an interrupted message only if its file is not read again. */
+  static void errorHandlers() throws Exception {
+    new Feed("handled").publishErrors().start().loseConnection();
+
+    Feed replaced = new Feed("replaced").publishErrors().start();
+    new File(replaced.folder, "1").createNewFile();
+    replaced.loseConnection();
   }
 
   static void ownErrors() throws Exception {
@@ -166,6 +176,11 @@ public class FileStop {
 
       beforeFailure.run();
       throw new Exception("the file is malformed");
+    }
+
+    Feed publishErrors() {
+      workflow.handler.service = Cases.to(folder.getName());
+      return this;
     }
 
     Feed start() {

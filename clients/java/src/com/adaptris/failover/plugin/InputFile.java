@@ -24,10 +24,10 @@ final class InputFile {
     this.version = original.lastModified() + " " + original;
   }
 
-  /** Reports whether this thread has a file that a stop has interrupted, and that is put back if it fails now. */
-  static boolean isInterruptedHere() {
-    InputFile file = CURRENT.get();
-    return file != null && file.renamed != null && file.stopIsToBlame();
+  /** Reports whether a stop has interrupted this file, and it will be read again if it fails now. */
+  boolean returnsAfterInterrupt() {
+    boolean canBePutBack = renamed != null && !original.exists();
+    return stopIsToBlame() && canBePutBack;
   }
 
   void renamedTo(File name) {
