@@ -43,6 +43,7 @@ func TestStopLosesNoFile(t *testing.T) {
 		"lost":          putBack,
 		"nested/folder": putBack,
 		"large":         putBack,
+		"non-deleting":  {2, "1 2"},
 		"reading":       putBack,
 		"retried":       putBack,
 		"handled":       putBack,

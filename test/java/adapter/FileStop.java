@@ -4,6 +4,7 @@ import com.adaptris.core.Channel;
 import com.adaptris.core.ConnectionErrorHandler;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.core.fs.FsConsumerImpl;
+import com.adaptris.core.fs.NonDeletingFsConsumer;
 import com.adaptris.core.lms.LargeFsConsumer;
 import com.adaptris.core.management.UnifiedBootstrap;
 import com.adaptris.core.runtime.AdapterManager;
@@ -53,6 +54,11 @@ public class FileStop {
     Feed large = new Feed("large");
     new LargeFsConsumer(large.folder, large.workflow);
     large.start().loseConnection();
+
+    Feed kept = new Feed("non-deleting");
+    new NonDeletingFsConsumer(kept.folder, kept.workflow);
+    kept.start().loseConnection();
+    kept.start().finish();
 
     Feed reading = new Feed("reading");
     new FsConsumerImpl(reading.folder, reading.workflow) {

@@ -16,7 +16,9 @@ final class InputFile {
   volatile boolean interrupted;
 
   private File renamed; // It is null until the consumer has renamed the file.
+  private boolean staysInPlace; // A non-deleting consumer has the file.
   private boolean failed;
+  private boolean failedByInterrupt;
   private boolean failedInStop;
 
   InputFile(File original) {
@@ -27,16 +29,25 @@ final class InputFile {
   /** Reports whether a stop has interrupted this file, and it will be read again if it fails now. */
   boolean returnsAfterInterrupt() {
     boolean canBePutBack = renamed != null && !original.exists();
-    return stopIsToBlame() && canBePutBack;
+    return stopIsToBlame() && (staysInPlace || canBePutBack);
   }
 
   void renamedTo(File name) {
     renamed = name;
   }
 
+  void leaveInPlace() {
+    staysInPlace = true;
+  }
+
+  boolean hasFailedByInterrupt() {
+    return failedByInterrupt;
+  }
+
   /** Records a failure. Call it after the error handler, because a stop can also interrupt that. */
   void fail() {
-    if (Lifecycle.ending || stopIsToBlame()) failedInStop = true;
+    if (stopIsToBlame()) failedByInterrupt = true;
+    if (Lifecycle.ending || failedByInterrupt) failedInStop = true;
     failed = true;
   }
 
