@@ -8,4 +8,6 @@
     <aspect name="com.adaptris.failover.plugin.FileConsumerAspect"
             requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
   </aspects>
+  <!-- AspectJ would copy advice into classes that load after the aspect, where it cannot access our package. -->
+  <weaver options="-XnoInline"/>
 </aspectj>
