@@ -57,7 +57,7 @@ func (l *Ledger) Circles() []Circle {
 	defer l.store.Unlock()
 
 	// Nobody reports a message that was removed from the broker, so it counts until it is a minute late for its second
-	// lap. A lap gets longer when messages join the circle, because each of them pauses for a second.
+	// lap. A lap gets longer when messages join the circle, because each of them pauses for up to a second.
 	pauses := time.Duration(len(l.laps)) * time.Second
 	maps.DeleteFunc(l.laps, func(_ lapKey, last lap) bool {
 		return time.Since(last.ended) >= time.Minute+2*max(last.took, pauses)

@@ -205,7 +205,7 @@ func (r *roundabout) wantCircling(want int) {
 }
 
 // settled is long enough for a lap of 30 messages, and ends in the middle of a pause.
-const settled = time.Minute + 500*time.Millisecond
+const settled = time.Minute + 550*time.Millisecond
 
 func TestEachLapHasOnePause(t *testing.T) {
 	idOfEachMove := func(m *message.Message) string {
@@ -220,10 +220,10 @@ func TestEachLapHasOnePause(t *testing.T) {
 		wantMoves int64
 		wantTook  time.Duration
 	}{
-		"on the router":       {roundabout: &roundabout{}, wantMoves: 10},
+		"on the router":       {roundabout: &roundabout{}, wantMoves: 100},
 		"with a delay":        {roundabout: &roundabout{delay: time.Second}, wantMoves: 10},
-		"with a timeout":      {roundabout: &roundabout{timeout: time.Second / 10}, wantMoves: 10},
-		"with ids for moves":  {roundabout: &roundabout{options: Options{ID: idOfEachMove}}, wantMoves: 10},
+		"with a timeout":      {roundabout: &roundabout{timeout: time.Second / 20}, wantMoves: 100},
+		"with ids for moves":  {roundabout: &roundabout{options: Options{ID: idOfEachMove}}, wantMoves: 100},
 		"on a concurrent bus": {roundabout: &roundabout{isConcurrent: true}, wantMoves: 300},
 		"on another router":   {roundabout: &roundabout{isApart: true}, wantMoves: 10, wantTook: 29 * time.Second},
 	} {
@@ -245,6 +245,39 @@ func TestEachLapHasOnePause(t *testing.T) {
 			if got := strings.Count(c.logged.String(), "for good circle"); got != 1 {
 				t.Errorf("warnings of the circle = %d, want 1", got)
 			}
+		})
+	}
+}
+
+func TestCirclingOrdersShareTheirPause(t *testing.T) {
+	for _, c := range []struct {
+		declined int
+		wantLap  time.Duration
+	}{
+		{declined: 1, wantLap: time.Second},
+		{declined: 5, wantLap: time.Second},
+		{declined: 20, wantLap: 2 * time.Second},
+	} {
+		t.Run(fmt.Sprint(c.declined), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var r roundabout
+				r.start(t)
+				r.send("declined", c.declined)
+				time.Sleep(settled)
+
+				before := r.moves.Load()
+				time.Sleep(10 * c.wantLap)
+				if got, want := r.moves.Load()-before, int64(10*c.declined); got != want {
+					t.Errorf("moves in %v = %d, want %d", 10*c.wantLap, got, want)
+				}
+
+				began := time.Now()
+				r.send("flaky", 1)
+				<-r.shipped
+				if got, limit := time.Since(began), 2*(failurePause+c.wantLap); got > limit {
+					t.Errorf("two retries took %v, want at most %v", got, limit)
+				}
+			})
 		})
 	}
 }
@@ -282,22 +315,22 @@ func TestAnotherPoisonTopicEndsTheCircle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r roundabout
 		r.start(t)
-		r.send("declined", 300)
-		time.Sleep(10*time.Minute + settled)
-		r.wantCircling(300)
+		r.send("declined", 900) // A lap takes longer than a minute.
+		time.Sleep(time.Minute + settled)
+		r.wantCircling(900)
 
 		r.stop()
 		r.options.PoisonTopic = "final"
 		r.startProgram()
-		time.Sleep(11 * time.Minute)
+		time.Sleep(32 * time.Minute)
 		r.wantCircling(0)
 
 		// This order has been requeued when it fails for good, but does not come back after that.
 		r.send("flaky and declined", 1)
 		time.Sleep(10 * time.Second)
 		r.wantCircling(0)
-		if got := len(r.queues["final"]); got != 301 {
-			t.Errorf("messages in the new poison topic = %d, want 301", got)
+		if got := len(r.queues["final"]); got != 901 {
+			t.Errorf("messages in the new poison topic = %d, want 901", got)
 		}
 	})
 }
