@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -18,10 +19,20 @@ type selected struct {
 	ref admin.MessageRef
 	// isListed is true if a filter has found the message. Otherwise its parent and turn have to be looked up.
 	isListed bool
+	runKey   string // This is the key in the cache, or "" unless the message is a run.
 	parent   string
 
-	turn turn
-	rank int // Among the runs with one order key, those with a lower rank are changed first.
+	turns []turn // These belong to the run and to the descendants that are changed with it.
+	rank  int    // Among the runs with one order key, those with a lower rank are changed first.
+}
+
+// describe copies what decides when the message is changed.
+func (s *selected) describe(m admin.Message) {
+	if m.Run {
+		s.runKey = m.Key
+	}
+	s.parent = m.Parent
+	s.addTurn(m)
 }
 
 // batches divides the messages into groups that can be changed in parallel. A run belongs in an earlier group than its
@@ -33,14 +44,23 @@ func (change messageChange) batches(
 	if err := lookUpGiven(ctx, c, all); err != nil {
 		return nil, err
 	}
+
+	tree := newAncestry(c, all)
+	if err := tree.addTurnsOfChildren(ctx, change.childStates); err != nil {
+		return nil, err
+	}
 	change.rank(withOrderKeys(all))
 
-	tree := ancestry{client: c, depths: map[string]int{}}
 	byStage := map[[2]int][]admin.MessageRef{}
 	for _, m := range all {
 		depth := tree.depthBelow(ctx, m.parent)
 		if tree.err != nil {
 			return nil, tree.err
+		}
+
+		// The runs of one order key can have different depths, which must not override their ranks without need.
+		if len(m.turns) > 0 && tree.topSelected(m.parent) == nil {
+			depth = 0
 		}
 		stage := [2]int{depth, m.rank}
 		byStage[stage] = append(byStage[stage], m.ref)
@@ -64,8 +84,7 @@ func lookUpGiven(ctx context.Context, c *admin.Client, all []selected) error {
 			}
 			requests.Go(func() {
 				detail, err := c.Message(ctx, s.ref, true)
-				batch[i].parent = detail.Parent
-				batch[i].turn = turnOf(detail.Message)
+				batch[i].describe(detail.Message)
 				errs[i] = err
 			})
 		}
@@ -83,6 +102,60 @@ type ancestry struct {
 	client *admin.Client
 	depths map[string]int // These are the results of depthBelow, so that each parent is requested once.
 	err    error          // This error has made a result unreliable.
+
+	parents  map[string]string    // These are the parents of the runs that have been read, by the keys of those runs.
+	selected map[string]*selected // These are the selected runs, by their keys.
+}
+
+func newAncestry(c *admin.Client, all []selected) *ancestry {
+	a := &ancestry{client: c, depths: map[string]int{}, parents: map[string]string{}, selected: map[string]*selected{}}
+	for i, s := range all {
+		if s.runKey != "" {
+			a.selected[s.runKey] = &all[i]
+		}
+	}
+	return a
+}
+
+// addTurnsOfChildren gives the selected runs the turns of their descendants in these states. The retry of a parent
+// retries its children, so the order of the parents decides that of the children.
+func (a *ancestry) addTurnsOfChildren(ctx context.Context, states []string) error {
+	if len(a.selected) < 2 {
+		return nil
+	}
+
+	var keyed []admin.Message
+	visit := func(m admin.Message) {
+		if m.Parent == "" {
+			return
+		}
+		a.parents[m.Key] = m.Parent
+		if m.OrderKey != "" {
+			keyed = append(keyed, m)
+		}
+	}
+	for _, state := range states {
+		q := admin.MessageQuery{State: state, Limit: math.MaxInt}
+		if _, err := a.client.WalkMessages(ctx, q, visit); err != nil {
+			return err
+		}
+	}
+
+	for _, m := range keyed {
+		if s := a.topSelected(m.Parent); s != nil {
+			s.addTurn(m)
+		}
+	}
+	return nil
+}
+
+// topSelected returns the highest selected run among the one with this key and its known ancestors, or nil.
+func (a *ancestry) topSelected(key string) (top *selected) {
+	for left := len(a.parents); key != "" && left >= 0; left-- { // The count ends a cycle in damaged records.
+		top = cmp.Or(a.selected[key], top)
+		key = a.parents[key]
+	}
+	return top
 }
 
 // depthBelow returns how many ancestors a child of the run with this key has. The count ends at a run that is done or
@@ -94,6 +167,7 @@ func (a *ancestry) depthBelow(ctx context.Context, key string) int {
 
 	a.depths[key] = 0
 	if m := a.lookUp(ctx, admin.MessageRef{ID: key}); m.Run && m.State != admin.MessageDone {
+		a.parents[key] = m.Parent
 		a.depths[key] = 1 + a.depthBelow(ctx, m.Parent)
 	}
 	return a.depths[key]

@@ -31,6 +31,34 @@ func TestRunsOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
 	}
 }
 
+func TestChildrenOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
+	var page admin.MessagePage
+	add := func(id, parent, orderKey string) {
+		run := admin.Message{ID: id, Key: id, Run: true, State: admin.MessageFailed, Parent: parent, OrderKey: orderKey}
+		run.Started = &admin.Time{Time: time.Unix(int64(1000+len(page.Messages)), 0)}
+		page.Messages = append(page.Messages, run)
+	}
+	add("grandparent", "", "")
+	add("parent", "", "")
+	add("x1", "parent", "x")
+	add("x2", "", "x")
+	add("x3", "", "x")
+	add("between", "grandparent", "")
+	add("x4", "between", "x")
+
+	roots := []string{"parent", "x2", "x3", "grandparent"}
+	keyed := []string{"x1", "x2", "x3", "x4"}
+	for _, c := range []struct{ selection, want []string }{
+		{[]string{"--state", "failed"}, roots},
+		{roots, roots},
+		{keyed, keyed},
+	} {
+		if got := changedIDs(t, page, "retry", c.selection); !slices.Equal(got, c.want) {
+			t.Errorf("retry %q reaches %q, want %q", c.selection, got, c.want)
+		}
+	}
+}
+
 func TestHolderOfAKeyIsCancelledAfterTheRunsThatWait(t *testing.T) {
 	var ids []string
 	var page admin.MessagePage
