@@ -54,10 +54,20 @@ var areas = map[string]area{
 		files:  []string{"cache/*.go"},
 		suites: []string{"cache", "cache/cachetest", "mirror"},
 	},
+	"diagnosis": {
+		files: []string{
+			"instance/internal/diagnose/*.go", "instance/internal/history/*.go", "internal/shell/*.go",
+			"cmd/interlok-ha/internal/doctor/*.go", "cmd/interlok-ha/doctor.go",
+		},
+		suites: []string{
+			"internal/shell", "instance/internal/diagnose", "instance/internal/history",
+			"cmd/interlok-ha/internal/doctor", "cmd/interlok-ha",
+		},
+	},
 }
 
 var (
-	areaName = flag.String("area", "deliveries", "what to mutate: deliveries, election or cache")
+	areaName = flag.String("area", "deliveries", "what to mutate: deliveries, election, cache or diagnosis")
 	kindName = flag.String("kind", "conditions", "what to switch off: conditions or statements")
 	count    = flag.Int("mutants", 100, "how many mutants to draw; 0 takes all")
 	seed     = flag.Uint64("seed", rand.Uint64N(1e6), "the seed of the draw")
