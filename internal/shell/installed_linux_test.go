@@ -1,9 +1,13 @@
 package shell_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/shell/shelltest"
@@ -84,5 +88,53 @@ func TestAFolderForItsKeyDoesNotMakeTheOnlyClusterALaterOne(t *testing.T) {
 
 	if got := shell.Installed("shop"); got != (shell.Target{}) {
 		t.Errorf("target = %+v, want that of a first cluster", got)
+	}
+}
+
+// installLater writes a file of settings into a subfolder with the given mode.
+func installLater(t *testing.T, dir, cluster string, mode os.FileMode) {
+	t.Helper()
+	folder := filepath.Join(dir, cluster)
+	t.Cleanup(func() { _ = os.Chmod(folder, 0o700) })
+
+	err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, shell.SettingsFile), nil, 0o600),
+		os.Chmod(folder, mode))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTargetsBesideAFirstCluster(t *testing.T) {
+	dir := shelltest.InstallFirst(t, "orders")
+	installLater(t, dir, "orders", 0o700)
+	installLater(t, dir, "billing", 0o700)
+
+	later := shell.Target{Cluster: "billing", File: "/etc/interlok-ha/billing/bootstrap.properties"}
+	for name, c := range map[string]struct{ got, want shell.Target }{
+		"an installed cluster":       {shell.Installed("billing"), later},
+		"the first one with a copy":  {got: shell.Installed("orders")},
+		"settings without a file":    {got: shell.TargetOf("billing", "")},
+		"a new name for the first":   {got: shell.TargetOf("shop", "/etc/interlok-ha/bootstrap.properties")},
+		"a socket in another folder": {got: shell.OfSocket("/srv/billing/a.sock")},
+	} {
+		if c.got != c.want {
+			t.Errorf("target of %s = %+v, want %+v", name, c.got, c.want)
+		}
+	}
+}
+
+func TestClosedFolderIsTakenToHaveTheSettings(t *testing.T) {
+	installLater(t, shelltest.InstallFirst(t, "orders"), "billing", 0)
+
+	// Root may enter any folder, so this thread drops its capabilities. It stays locked, and ends with the test.
+	runtime.LockOSThread()
+	var none [2]unix.CapUserData
+	if err := unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0]); err != nil {
+		t.Fatal(err)
+	}
+
+	got := shell.Installed("billing")
+	if want := "/etc/interlok-ha/billing/bootstrap.properties"; got.File != want {
+		t.Errorf("target = %+v, want one with the file %s", got, want)
 	}
 }
