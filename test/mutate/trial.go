@@ -21,6 +21,12 @@ func findSurvivors(ctx context.Context, out io.Writer, mutants []mutant, package
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
+
+	// Some tests open their temporary files as another user, who has to pass through this folder.
+	if err := os.Chmod(dir, 0o711); err != nil {
+		return nil, err
+	}
+
 	t := trial{out: out, mutants: mutants, caught: make([]bool, len(mutants))}
 	t.overlay, err = writeOverlay(dir, mutants)
 	for _, pkg := range packages {
