@@ -21,24 +21,41 @@ const maxGroups = 10
 // spelling has the two forms of a character in the text that describe.Value returns.
 type spelling struct{ plain, escaped string }
 
-// spellings returns the spelling to which each form belongs, and a pattern that finds the forms.
-var spellings = sync.OnceValues(func() (map[string]spelling, *regexp.Regexp) {
+// allSpellings returns the spellings of those characters in bytes and in strings. It also has an escaped backslash
+// with two equal forms, which a search has to consume, because its second half begins no escape.
+func allSpellings() (all []spelling) {
 	inBytes := func(s string) string { return strings.Trim(describe.Value([]byte(s)), "{}") }
 	inString := func(s string) string { return strings.Trim(describe.Value(s), `"`) }
 
+	for _, formOf := range []func(string) string{inBytes, inString} {
+		all = append(all, spelling{plain: formOf(`\\`), escaped: formOf(`\\`)})
+		for _, c := range escapedCharacters {
+			all = append(all, spelling{plain: formOf(string(c)), escaped: formOf(fmt.Sprintf(`\u%04x`, c))})
+		}
+	}
+	return all
+}
+
+// spellings returns the spelling to which each form belongs, and a pattern that finds the forms.
+var spellings = sync.OnceValues(func() (map[string]spelling, *regexp.Regexp) {
 	byForm := map[string]spelling{}
 	var forms []string
-	for _, formOf := range []func(string) string{inBytes, inString} {
-		// The pattern also consumes an escaped backslash, because its second half begins no escape.
-		forms = append(forms, regexp.QuoteMeta(formOf(`\\`)))
-
-		for _, c := range escapedCharacters {
-			s := spelling{plain: formOf(string(c)), escaped: formOf(fmt.Sprintf(`\u%04x`, c))}
+	for _, s := range allSpellings() {
+		forms = append(forms, regexp.QuoteMeta(s.plain), regexp.QuoteMeta(s.escaped))
+		if s.plain != s.escaped {
 			byForm[s.plain], byForm[s.escaped] = s, s
-			forms = append(forms, regexp.QuoteMeta(s.plain), regexp.QuoteMeta(s.escaped))
 		}
 	}
 	return byForm, regexp.MustCompile(strings.Join(forms, "|"))
+})
+
+// unescaper removes the escapes from a description. Each attempt needs that, so the pattern would be too slow.
+var unescaper = sync.OnceValue(func() *strings.Replacer {
+	var pairs []string
+	for _, s := range allSpellings() {
+		pairs = append(pairs, s.escaped, s.plain)
+	}
+	return strings.NewReplacer(pairs...)
 })
 
 // itemText is the description of an item, split at the characters that have two spellings.
@@ -93,7 +110,7 @@ func plainDigest(text, digest string) string {
 	if !mayHaveEscapes {
 		return digest
 	}
-	return splitItem(text).digest(func(int) bool { return false })
+	return digestOfText(unescaper().Replace(text))
 }
 
 // findSpelling returns a wanted digest that the item has in some spelling, or "". It tries the combinations of groups
