@@ -3,7 +3,6 @@ package diagnose
 import (
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
@@ -30,26 +29,23 @@ func (f *Facts) isTakingOver() bool {
 	return exists
 }
 
-// exceptInTakeover suspends a check that would mistake a takeover for a fault of the network. A successor is no master
-// yet, and its cache accepts no slaves.
-func exceptInTakeover(c check) check {
+// orCopyingSuccessor wraps a check that would mistake a takeover for a fault of the network: a successor is no master
+// yet, and its cache accepts no slaves. During a takeover, the check's problem reports the progress of the copy. It
+// keeps its code, on which alerts and scripts act.
+func orCopyingSuccessor(code string, c check) check {
 	return func(f *Facts, l *findings) {
-		if !f.isTakingOver() {
+		s, exists := f.successor()
+		if !exists {
 			c(f, l)
+			return
 		}
-	}
-}
 
-// successorCopies reports a takeover that lasts, with its progress.
-func successorCopies(f *Facts, l *findings) {
-	s, exists := f.successor()
-	if !exists {
-		return
+		var found findings
+		c(f, &found)
+		l.report(len(found) > 0, code, "", "The successor %.64q is still copying the cache.", s.Name).
+			Explain("%s", f.copyProgress(s)).
+			With(f.awaitSuccessor)
 	}
-
-	l.report(true, admin.ProblemNoMaster, s.Name, "The successor %.64q is still copying the cache.", s.Name).
-		Explain("%s", f.copyProgress(s)).
-		With(f.awaitSuccessor)
 }
 
 // copyProgress returns a sentence that says how far the successor's copy has got.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
@@ -35,6 +36,22 @@ func TestOnlyAlarmAboutACopyingSuccessorHasItsProgress(t *testing.T) {
 		}
 		if f.Status().Service.Successor == "" {
 			t.Errorf("the status that says %q names no successor", want)
+		}
+	}
+}
+
+// A script may force a promotion when it sees no-master, so a slave that follows a successor must not report that.
+func TestAlarmsKeepTheirCodesWhileASuccessorCopies(t *testing.T) {
+	slave := well()
+	withCopyingSuccessor(slave)
+
+	successor := well()
+	alone(successor)
+	successor.View.State = heartbeat.StateOpening
+
+	for want, f := range map[string]*Facts{admin.ProblemCacheUnreachable: slave, admin.ProblemNoMaster: successor} {
+		if got := after(f, lease); len(got) != 1 || got[0].Code != want {
+			t.Errorf("the problems are %+v, want only %s", got, want)
 		}
 	}
 }
