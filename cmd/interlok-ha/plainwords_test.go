@@ -29,6 +29,10 @@ func TestOnlyATerminalGetsPlainWords(t *testing.T) {
 	}
 
 	pipe, terminal := printed(0), printed(screen.UsualColumns)
+	if strings.Contains(pipe, "192.0.2.9") || !strings.Contains(terminal, "address 192.0.2.9") {
+		t.Errorf("got %q and %q, want the floating address only on the terminal", pipe, terminal)
+	}
+
 	for inPipe, onTerminal := range map[string]string{
 		"design 3.0.6":        "master by election",
 		"nobody claims":       "no machine takes over",
@@ -37,7 +41,6 @@ func TestOnlyATerminalGetsPlainWords(t *testing.T) {
 		"b slave (claiming)":  "b taking over",
 		"slave (full) 1":      "slave (full) -",
 		"terms: MASTER":       "terms: none",
-		"address 192.0.2.9":   "address 192.0.2.9",
 	} {
 		if !strings.Contains(pipe, inPipe) || !strings.Contains(terminal, onTerminal) {
 			t.Errorf("got %q and %q, want %q and %q", pipe, terminal, inPipe, onTerminal)
