@@ -167,3 +167,17 @@ func followersInSync(v election.View) (list []cache.Follower) {
 	}
 	return list
 }
+
+func TestOnlyReportedOutagesCountAgainstAFailback(t *testing.T) {
+	const configured = 10 * time.Second
+	terms := termsOf("b:failback a:health+ b")
+	terms[1].To.Time = terms[1].From.Add(12 * time.Minute)
+	terms[1].IdleMs = (4 * time.Minute).Milliseconds()
+
+	for unready, want := range map[time.Duration]time.Duration{0: configured, 3 * time.Minute: minFailbackRetry} {
+		terms[1].UnreadyMs = new(unready.Milliseconds())
+		if got := failbackWait(configured, terms); got != want {
+			t.Errorf("after %v of reported outages the next failback waits %v, want %v", unready, got, want)
+		}
+	}
+}

@@ -124,3 +124,20 @@ func TestIdleTimeOfRelease0110IsKept(t *testing.T) {
 	mergeOutages(&term, views, testLease)
 	wantOutages(t, term, 7000)
 }
+
+func TestUnreadyTimeGoesOnFromTheIdleTimeOfAnEarlierRelease(t *testing.T) {
+	withObserver(t, func(t *testing.T, h *History) {
+		master := election.PeerView{ID: heartbeat.InstanceID{2}, State: heartbeat.StateMaster}
+		h.Terms = []admin.Term{{ID: master.ID.String(), From: admin.Time{Time: time.Now()}, IdleMs: 7000}}
+		observeFor(h, 30, true)
+		h.recordService(master, testLease)
+
+		master.Why = heartbeat.ReasonHealth
+		h.recordService(master, testLease)
+
+		h.Close()
+		if got := *Open(h.cfg).Terms[0].UnreadyMs; got != 8000 {
+			t.Errorf("the master was unready for %d ms, want the earlier 7000 and one interval", got)
+		}
+	})
+}
