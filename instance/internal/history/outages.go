@@ -34,7 +34,7 @@ func (h *History) RecordOutage(isDown bool) {
 			addOutage(term, h.unobservedSince(now), now)
 		}
 		if isDown != h.observed.isDown {
-			h.queueSave()
+			h.saveOutages(term)
 		}
 	}
 	h.observed = observation{now, isDown}
@@ -58,6 +58,15 @@ func (h *History) RecordFailedCheck(began time.Time) {
 	if term := h.newestTerm(); term != nil && term.To == nil && term.ID == h.cfg.ID.String() {
 		h.observed = observation{time.Now(), true}
 		addOutage(term, began, h.observed.at)
+		h.saveOutages(term)
+	}
+}
+
+// saveOutages saves the history when an outage begins or ends. A health check can flap for weeks, so a term with many
+// outages is saved at most once a minute.
+func (h *History) saveOutages(term *admin.Term) {
+	if len(term.OutagesMs) < maxOutagesPerTerm || time.Since(h.outagesSavedAt) >= time.Minute {
+		h.outagesSavedAt = time.Now()
 		h.queueSave()
 	}
 }

@@ -141,3 +141,29 @@ func TestUnreadyTimeGoesOnFromTheIdleTimeOfAnEarlierRelease(t *testing.T) {
 		}
 	})
 }
+
+func TestFlappingCheckIsSavedOnceAMinute(t *testing.T) {
+	withObserver(t, func(t *testing.T, h *History) {
+		flap := func() (wasSaved bool) {
+			observeFor(h, 1, true)
+			observeFor(h, 1, false)
+			synctest.Wait()
+			return os.Remove(h.path) == nil
+		}
+
+		h.Observe(election.Event{Type: election.EventOpened, Epoch: 1})
+		for range maxOutagesPerTerm {
+			flap()
+		}
+
+		saves := 0
+		for range 150 {
+			if flap() {
+				saves++
+			}
+		}
+		if saves != 5 {
+			t.Errorf("%d flaps in five minutes wrote the file, want 5", saves)
+		}
+	})
+}
