@@ -85,7 +85,8 @@ function rows(id, list) {
 
 const facts = (pairs) => pairs.filter(([, value]) => value || value === 0).flatMap(([name, value]) => [make("dt", "", name), make("dd", "", value)]);
 
-const isDown = ({ service }) => service?.state === "down" || !!service?.failingSince;
+let downOn = ""; // The history says that the service is down on this master, which a slave's status may not know yet.
+const isDown = ({ service, master }) => service?.state === "down" || !!service?.failingSince || master?.id === downOn;
 
 // serviceOf names the service by its units or its program, and its floating addresses.
 function serviceOf({ service, workload }) {
@@ -267,6 +268,10 @@ const lengthAfter = (start, marks) => marks.reduce((sum, m) => sum + Math.max(0,
 // timeline draws the chosen time, at first all that is recorded, by the clock of the instance: a bar for each term, in the lane of its
 // master, with its outages on top, and one across all lanes for each second or more without a master.
 function timeline(history) {
+  const before = downOn;
+  downOn = known?.service?.state !== "down" && history.downOn || "";
+  if (known && downOn !== before) show(known);
+
   const now = Date.parse(history.now), recorded = history.terms.length ? now - Date.parse(history.terms[0].from) : 0;
   const range = at("range").value * 60000 || Math.max(recorded, 1000), start = now - range, marks = [], table = [];
   const terms = history.terms.map((t) => ({ ...t, from: Date.parse(t.from), to: t.to ? Date.parse(t.to) : now, over: !!t.to }));

@@ -41,3 +41,18 @@ func lookAtOutages(t *testing.T, p *page) {
 		t.Errorf("the page says %q, want no machine next in line", got)
 	}
 }
+
+// lookAtFirstFailedChecks lets a slave's page draw an outage of which only the master's history knows.
+func lookAtFirstFailedChecks(t *testing.T, p *page) {
+	got := p.eval(`(() => {
+		show({ ...known, master: { name: "m2", id: "2" }, service: { state: "works" } });
+		return ["2", undefined].map((downOn) => {
+			timeline({ now: "2030-01-01T00:01:40Z", terms: [], downOn });
+			return at("master").className;
+		}).join(", ");
+	})()`)
+
+	if want := "pill bad, pill good"; !strings.Contains(got, want) {
+		t.Errorf("during and after the outage, the banner is %q, want %q", got, want)
+	}
+}

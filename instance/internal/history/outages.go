@@ -62,6 +62,14 @@ func (h *History) RecordFailedCheck(began time.Time) {
 	}
 }
 
+// downOn returns the id of this instance if it is master and its service is down, and otherwise "".
+func (h *History) downOn() string {
+	if term := h.newestTerm(); h.observed.isDown && term != nil && term.To == nil && term.ID == h.cfg.ID.String() {
+		return term.ID
+	}
+	return ""
+}
+
 // saveOutages saves the history when an outage begins or ends. A health check can flap for weeks, so a term with many
 // outages is saved at most once a minute.
 func (h *History) saveOutages(term *admin.Term) {

@@ -167,3 +167,22 @@ func TestFlappingCheckIsSavedOnceAMinute(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheMasterSaysThatItsServiceIsDown(t *testing.T) {
+	withObserver(t, func(t *testing.T, h *History) {
+		check := func(isDown bool, want string) {
+			t.Helper()
+			observeFor(h, 1, isDown)
+			if got := h.View().DownOn; got != want {
+				t.Errorf("the service is down on %q, want %q", got, want)
+			}
+		}
+
+		h.Observe(election.Event{Type: election.EventOpened, Epoch: 1})
+		check(true, h.cfg.ID.String())
+		check(false, "")
+
+		h.Observe(election.Event{Type: election.EventMaster, Peer: heartbeat.InstanceID{2}, Epoch: 2})
+		check(true, "")
+	})
+}

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -71,6 +72,7 @@ func (h *History) Combined(ctx context.Context) admin.History {
 
 	st := h.cfg.Status()
 	for _, v := range views {
+		all.DownOn = cmp.Or(all.DownOn, v.DownOn)
 		all.Changes = append(all.Changes, v.Changes...)
 		// With protocol 3.3 the name of a peer is its address.
 		st.Peers = slices.DeleteFunc(st.Peers, func(p admin.Peer) bool { return p.ID == v.ID || p.Name == v.Instance })
