@@ -30,6 +30,12 @@ var (
 	visibleCondition = anyOf("if it can still run", "if it is set", "if necessary", "if possible", "on a witness",
 		"if memory is the limit", "one that is drained", "if the previous master was")
 
+	// unnamedSubject matches a summary that cannot be understood without the screen around it.
+	unnamedSubject = regexp.MustCompile(`^This (message|run)\b`)
+
+	// wordOfTheCode matches what only the service's developer understands. It may be in a remedy for that person.
+	wordOfTheCode = regexp.MustCompile(`\b(handler|goroutine|Deliver)\b`)
+
 	// programmersWord matches the words that an administrator need not know.
 	programmersWord = anyOf("commits?", "committed", "defines?", "effects", "epoch", "evicted", "function",
 		"goroutine", "handler", "idempotency", "pings?", "position", "puts?", "source", "term", "mastership",
@@ -54,12 +60,17 @@ func brokenRules(f admin.Finding, isAboutMachines bool) (broken []string) {
 	}
 	prose := identifier.ReplaceAllString(strings.Join(texts, " "), "")
 
+	if found := wordOfTheCode.FindString(f.Summary + " " + f.Detail); found != "" {
+		broken = append(broken, `explains the fault with "`+found+`", want what the service has done`)
+	}
+
 	forbid := func(phrases *regexp.Regexp, want string) {
 		if found := phrases.FindString(prose); found != "" {
 			broken = append(broken, `says "`+found+`", want `+want)
 		}
 	}
 	forbid(unnamedMachine, "the machine's name")
+	forbid(unnamedSubject, "its id")
 	forbid(unnamedValue, "the value")
 	forbid(visibleCondition, "only the remedy that applies")
 	if isAboutMachines {

@@ -50,7 +50,7 @@ func (f *Facts) checkAgain(d *finding.Draft) {
 
 // copyToMaster advises a slave to copy a file to the master.
 func (f *Facts) copyToMaster(d *finding.Draft) {
-	d.If(!f.isMaster()).Remedy("Copy it to the same path on %s.", f.masterName())
+	d.If(!f.isMaster()).Remedy("Copy it to the same path on %s, where it can be imported.", f.masterName())
 }
 
 // testNetwork advises the checks of doctor.

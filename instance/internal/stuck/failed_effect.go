@@ -17,7 +17,7 @@ func doneDespiteFailure(m ledger.Mistake) *finding.Draft {
 
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
 		"The effect %.64q has failed, and will not be repeated.", m.Effect).
-		Explain("The request %q of the workflow %.64q is done, because its handler answered with a status below "+
+		Explain("The request %q of the workflow %.64q is done, because the service answered with a status below "+
 			"400 at %s.", m.ID, m.Workflow, timestamp(m.At)).
 		Explain("That may have happened to earlier requests too; the service's log names some of them.").
 		Remedy("Check the effect with its receiver, and do the missing work by hand.").

@@ -24,9 +24,6 @@ func (t target) path() string { return errorPath(t.Key, t.Workflow) }
 
 // name returns the subject of a summary.
 func (t target) name() string {
-	if t.isShown {
-		return "This message"
-	}
 	if path := t.path(); path != "" {
 		return fmt.Sprintf("The file %.200q", path[strings.LastIndex(path, "/")+1:])
 	}
@@ -82,12 +79,12 @@ func retry(d *finding.Draft, t target) {
 	d.If(t.source.hidesInner).
 		Remedy("Save its payload first. With NATS, fetch it from the stream by the sequence number in the " +
 			"service's log.").
-		Remedy("Its handler passed another message to Deliver, which has failed. Retry that one first. " +
+		Remedy("It has started another message, which has failed. Retry that one first. " +
 			"The details of this message name it.")
 	d.Remedy("Once the cause is fixed, retry this message.").
 		RunFor("messages retry", t.Key, t.Workflow).
 		If(t.source.hidesInner).
-		Risk("If the handler has ignored the other message's error, the retry may skip that work. " +
+		Risk("If the service has ignored the other message's error, the retry may skip that work. " +
 			"A NATS work queue then deletes the only copy.")
 
 	switch {
@@ -110,8 +107,8 @@ func retryFile(d *finding.Draft, t target) {
 	// The status knows mayLoseCheckpoint without the record, but only a message with parts can be in that case.
 	if !t.source.hasParts && t.Case != mayLoseCheckpoint {
 		d.Remedy("%s Do not upload it again, because it would count as a new file.", edit).
-			Remedy("Check what its handler has done so far, and then retry it.").
-			Risk("The handler starts again at the beginning of the file. It skips only its completed effects.").
+			Remedy("Check what the service has done so far, and then retry it.").
+			Risk("The service starts again at the beginning of the file. It skips only the completed steps.").
 			RunFor("messages retry", t.Key, t.Workflow)
 		return
 	}
@@ -164,7 +161,8 @@ func deliverInner(d *finding.Draft, t target) {
 	if inner := t.Loose.RefusedInner; len(inner) > 0 {
 		d.Explain("The first refused one is %s.", messageName(inner[0].ID, inner[0].Workflow))
 	}
-	d.Remedy("Ask the sender to repeat each refused message that has not run since.")
+	d.Remedy("Look for those further messages in this list. Ask the developer to start each one that is missing.").
+		Run(finding.Master, shell.Interlok("messages ls"))
 }
 
 func cancel(d *finding.Draft, t target) {
@@ -197,7 +195,7 @@ func abandon(d *finding.Draft, t target) {
 }
 
 func addTimeout(d *finding.Draft, _ target) {
-	d.Remedy("Check the system that it waits for. To limit such waits, give the workflow a Timeout.")
+	d.Remedy("Check the system that it waits for. The developer can limit such waits with a Timeout.")
 }
 
 func makeRoom(d *finding.Draft, _ target) {

@@ -36,11 +36,10 @@ func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) 
 func lateEffect(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a late effect",
 		"The effect %.64q never runs, because it is called too late.", m.Effect).
-		Explain("A goroutine called it after its handler or part had succeeded.").
+		Explain("The service began this step in the background, after it had reported the work as done.").
 		Explain("That happened to the message %.200q of the workflow %.64q at %s, and perhaps to others.",
 			m.ID, m.Workflow, timestamp(m.At)).
-		Remedy("Change the handler to wait for its goroutine. To answer before the work is done, start a durable " +
-			"workflow instead.").
+		Remedy("Ask the developer to make the handler wait for its goroutine, or to start a durable workflow.").
 		Remedy("Do the missing work by hand, because a message that is done does not run again.")
 }
 
@@ -50,8 +49,8 @@ func nestedWrite(m ledger.Mistake) *finding.Draft {
 		Explain("While the effect %.64q of the message %.200q ran at %s, the program wrote to %q.",
 			m.Effect, m.ID, timestamp(m.At), m.Path).
 		Explain("If that file has to be written again, the effect is skipped, and the file lacks what it wrote.").
-		Explain("Nothing is wrong if only another goroutine wrote, such as one that copies a command's output.").
-		Remedy("Write each file directly in the function of its own folder.Produce. " +
+		Explain("Nothing is wrong if only a background task wrote, such as one that copies a command's output.").
+		Remedy("Ask the developer to write each file directly in the function of its own folder.Produce. " +
 			"For two files in one pass, loop in the outer call.").
 		Remedy("Check the files that were being written during a failure or a takeover. The service's log names them.")
 }
