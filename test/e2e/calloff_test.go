@@ -33,7 +33,7 @@ func pairThatStopsSlowly(t *testing.T) (c *lab.Cluster, a, b *lab.Instance, phas
 	return c, a, b, phase
 }
 
-func TestDrainThatIsUndoneAfterTheStopFails(t *testing.T) {
+func TestDrainHoldsIfTheSuccessorIsLostAsTheStopEnds(t *testing.T) {
 	t.Parallel()
 	c, a, b, phase := pairThatStopsSlowly(t)
 
@@ -45,10 +45,10 @@ func TestDrainThatIsUndoneAfterTheStopFails(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := <-answer; got.Code != 1 || !strings.Contains(got.Stderr, "the drain is undone") {
-		t.Errorf("drain answers %+v, want the exit code 1, and that it is undone", got)
+	if got := <-answer; got.Code != 0 {
+		t.Errorf("drain answers %+v, want the exit code 0", got)
 	}
-	a.WaitState(admin.StateMaster, soon)
+	a.WaitState(admin.StateSlave, soon)
 }
 
 // onTerminal starts a subcommand on a new terminal. The function shown waits for its end, and returns its output.

@@ -83,7 +83,7 @@ var successorStates = []successorState{
 	},
 	{
 		name:   "lost after that wait",
-		fates:  fates{returns, returns, returns, isDown, returns},
+		fates:  fates{returns, isDown, returns, isDown, returns},
 		before: func(s *scene) { s.write("slow-stop", "") },
 		during: loseDuringStop,
 	},
@@ -298,7 +298,8 @@ const handoversLegend = "\nBold cells can be down for longer than the lease, " +
 	"which is the pause after the master's machine is killed.\n\n" +
 	"- A service that *stays* is never stopped: the command fails, and a drain is undone. " +
 	"One that **returns** restarts on the former master.\n" +
-	"- A service is **down** until the successor has recovered. So `drain` before you stop an instance.\n" +
+	"- A service is **down** until the successor has recovered. So `drain` before you stop an instance. " +
+	"After a drain, `resume` ends the outage too.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- The master that is [not ready](problems.md#why-an-instance-is-not-ready) has lost its floating address, " +
 	"so it moves the service without waiting for jobs.\n"

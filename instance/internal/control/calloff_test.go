@@ -101,7 +101,6 @@ func countingControl(inSync bool) (*Control, *inputCounter) {
 		Protocol: protocol.New(protocol.Config{Settings: s}),
 		Facts:    func(v election.View) *diagnose.Facts { return &diagnose.Facts{Settings: s, View: v} },
 		Slaves:   func() []cache.Follower { return []cache.Follower{{InStep: inSync}} },
-		Record:   func(string) {},
 	}), inputs
 }
 
@@ -122,31 +121,6 @@ func TestFailbackWaitsUntilThePreferredMachineIsInSync(t *testing.T) {
 		c.failBack(v, time.Now().Add(-time.Hour))
 		if inputs.count != tt.want {
 			t.Errorf("%s: %d failbacks were ordered, want %d", name, inputs.count, tt.want)
-		}
-	}
-}
-
-func TestDrainIsUndoneIfTheSuccessorIsLostDuringTheStop(t *testing.T) {
-	follows := election.View{Follow: heartbeat.Sighting{Instance: heartbeat.InstanceID{2}}}
-	able := []election.PeerView{{Eligible: true, Confirmed: true}}
-	for name, tt := range map[string]struct {
-		change func(*Control, *election.View)
-		want   int
-	}{
-		"nobody is left":           {func(*Control, *election.View) {}, 1},
-		"the drain was forced":     {func(c *Control, _ *election.View) { c.drainIsForced.Store(true) }, 0},
-		"a successor has worked":   {func(c *Control, _ *election.View) { c.noteNextMaster(follows) }, 0},
-		"a candidate is left":      {func(_ *Control, v *election.View) { v.Peers = able }, 0},
-		"this instance is cut off": {func(_ *Control, v *election.View) { v.Votes = 1 }, 0},
-	} {
-		c, inputs := countingControl(false)
-		c.drainNeedsSuccessor.Store(true)
-		v := election.View{State: heartbeat.StateSlave, Drained: true, Votes: 2, Needed: 2}
-		tt.change(c, &v)
-
-		c.undoStrandedDrain(v, time.Now().Add(-time.Hour))
-		if inputs.count != tt.want {
-			t.Errorf("%s: the instance was resumed %d times, want %d", name, inputs.count, tt.want)
 		}
 	}
 }
