@@ -44,20 +44,11 @@ func (m *eligibility) noteLogProgress(sender *peer, p *heartbeat.Packet) {
 	}
 }
 
-// noteStreamEnd notes that a stream from this master to the given slave has ended.
-func (m *eligibility) noteStreamEnd(slave heartbeat.InstanceID) {
-	if p := m.peer(slave); p != nil {
-		p.previousStreamEnd = p.lastStreamEnd
-		p.lastStreamEnd = m.now
+// noteConfirmedData notes that data flows to a slave, whose log stands still during a snapshot or a large record.
+func (m *eligibility) noteConfirmedData(in SlaveReceived) {
+	if p := m.peer(in.Peer); p != nil {
+		p.confirmedDataAt = max(p.confirmedDataAt, m.now-in.Ago)
 	}
-}
-
-// hasSteadyStream reports whether data flows to the peer p, although its log stands still during a snapshot or a large
-// record. The cache replaces a stream that carries nothing for a few seconds, as happens again and again if large
-// packets are lost.
-func (m *eligibility) hasSteadyStream(p *peer) bool {
-	keepsBreaking := p.previousStreamEnd > 0 && m.now-p.previousStreamEnd < receivingTime
-	return p.Flags.Has(heartbeat.FlagConnected) && !keepsBreaking
 }
 
 // serviceWorks reports whether this master's service is of use to its clients. If not, a wait protects nothing.
@@ -79,7 +70,7 @@ func (m *eligibility) isBehind(p *peer) bool {
 		return false
 	}
 
-	if m.hasSteadyStream(p) {
+	if p.confirmedDataAt > 0 && m.now-p.confirmedDataAt < receivingTime {
 		return p.Flags.Has(heartbeat.FlagCopying) || m.isBelowMark(p)
 	}
 

@@ -124,3 +124,24 @@ func TestFailbackWaitsUntilThePreferredMachineIsInSync(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAnAnswerAfterTheOpeningOfAStreamShowsThatDataArrives(t *testing.T) {
+	for name, tt := range map[string]struct {
+		slave cache.Follower
+		want  int
+	}{
+		"a slow link":            {cache.Follower{Age: time.Minute, Silent: time.Second}, 1},
+		"a large record":         {cache.Follower{Age: time.Minute, InStep: true, Behind: 1}, 1},
+		"nothing is missing":     {cache.Follower{Age: time.Minute, InStep: true}, 0},
+		"a new stream":           {cache.Follower{Age: time.Millisecond}, 0},
+		"large packets are lost": {cache.Follower{Age: 5 * time.Second, Silent: 4900 * time.Millisecond}, 0},
+	} {
+		c, inputs := countingControl(false)
+		c.cfg.Slaves = func() []cache.Follower { return []cache.Follower{tt.slave} }
+
+		c.reportReceivingSlaves()
+		if inputs.count != tt.want {
+			t.Errorf("%s: the election got %d reports, want %d", name, inputs.count, tt.want)
+		}
+	}
+}
