@@ -48,7 +48,7 @@ func TestDrainHoldsIfTheSuccessorIsLostAsTheStopEnds(t *testing.T) {
 	if got := <-answer; got.Code != 0 {
 		t.Errorf("drain answers %+v, want the exit code 0", got)
 	}
-	a.WaitState(admin.StateSlave, soon)
+	a.WaitState(admin.StateDrained, soon)
 }
 
 // onTerminal starts a subcommand on a new terminal. The function shown waits for its end, and returns its output.
