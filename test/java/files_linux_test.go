@@ -48,6 +48,8 @@ func TestStopLosesNoFile(t *testing.T) {
 		"retried":       putBack,
 		"handled":       putBack,
 		"replaced":      {1, "1 1.wip 2"},
+		"removed":       {1, "2"},
+		"overwritten":   {1, "1 2"},
 		"storing":       putBack,
 		"unavailable":   putBack,
 		"forced":        putBack,

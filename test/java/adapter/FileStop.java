@@ -9,6 +9,7 @@ import com.adaptris.core.lms.LargeFsConsumer;
 import com.adaptris.core.management.UnifiedBootstrap;
 import com.adaptris.core.runtime.AdapterManager;
 import java.io.File;
+import java.nio.file.Files;
 import java.nio.file.Paths;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
@@ -96,6 +97,16 @@ public class FileStop {
     Feed replaced = new Feed("replaced").publishErrors().start();
     new File(replaced.folder, "1").createNewFile();
     replaced.loseConnection();
+
+    Feed removed = new Feed("removed").publishErrors().start();
+    new File(removed.folder, "1.wip").delete();
+    removed.loseConnection();
+
+    Feed overwritten = new Feed("overwritten").publishErrors();
+    new NonDeletingFsConsumer(overwritten.folder, overwritten.workflow);
+    overwritten.start();
+    Files.write(overwritten.folder.toPath().resolve("1"), "newer".getBytes());
+    overwritten.loseConnection();
   }
 
   static void ownErrors() throws Exception {

@@ -17,19 +17,26 @@ final class InputFile {
 
   private File renamed; // It is null until the consumer has renamed the file.
   private boolean staysInPlace; // A non-deleting consumer has the file.
+  private boolean triedToPutBack;
   private boolean failed;
   private boolean failedByInterrupt;
   private boolean failedInStop;
 
   InputFile(File original) {
     this.original = original;
-    this.version = original.lastModified() + " " + original;
+    this.version = currentVersion();
   }
 
-  /** Reports whether a stop has interrupted this file, and it will be read again if it fails now. */
-  boolean returnsAfterInterrupt() {
-    boolean canBePutBack = renamed != null && !original.exists();
-    return stopIsToBlame() && (staysInPlace || canBePutBack);
+  private String currentVersion() {
+    return original.lastModified() + " " + original.length() + " " + original;
+  }
+
+  /** Hands this file back to its consumer if a stop has interrupted it, and reports whether it will be read again. */
+  boolean handBackIfInterrupted() {
+    if (!stopIsToBlame()) return false;
+
+    // The owner of a file that stays in place may have replaced or removed it meanwhile.
+    return staysInPlace ? version.equals(currentVersion()) : putBack();
   }
 
   void renamedTo(File name) {
@@ -67,13 +74,22 @@ final class InputFile {
 
   /** Restores the file's name if its message has failed during a stop. */
   void putBackIfDue() {
-    if (!failedInStop || renamed == null) return;
+    if (failedInStop) putBack();
+  }
+
+  /** Reports whether it has restored the name. It tries only once, because the error handler takes over otherwise. */
+  private boolean putBack() {
+    if (renamed == null || triedToPutBack) return false;
+    triedToPutBack = true;
 
     try {
       Files.move(renamed.toPath(), original.toPath()); // This fails if a new file has that name.
       Log.line(original + " is put back, because its message has failed during a stop");
+      return true;
     } catch (IOException e) {
-      Log.line(renamed + " is kept, because its message has failed during a stop; rename it to have it read: " + e);
+      Log.line(renamed + " cannot be put back, although its message has failed during a stop; "
+          + "rename it to have it read, unless the error handler has stored the whole message: " + e);
+      return false;
     }
   }
 }
