@@ -18,8 +18,8 @@ func TestOutage(t *testing.T) {
 		status       int
 		text         string
 	}{
-		{"reconnects", "1s", 1, "down for longer than interlok.ha.outage=1s"},
-		{"closed", "1s", 1, "down for longer than interlok.ha.outage=1s"},
+		{"reconnects", "1s", 1, "started again within interlok.ha.outage=1s"},
+		{"closed", "1s", 1, "started again within interlok.ha.outage=1s"},
 		{"reconnects", "", lives, ""},
 		{"harmless", "1s", lives, ""},
 		{"invalid", "30", 1, `interlok.ha.outage is "30"`},

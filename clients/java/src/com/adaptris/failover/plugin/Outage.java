@@ -53,6 +53,6 @@ final class Outage {
   }
 
   String failure() {
-    return "all its channels have been down for longer than " + PROPERTY + "=" + setting;
+    return "all its channels went down, and none has started again within " + PROPERTY + "=" + setting;
   }
 }
