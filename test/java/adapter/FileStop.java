@@ -43,6 +43,12 @@ public class FileStop {
     feed = new Feed("consumer").start();
     feed.finishDuring(feed.workflow.consumer::requestStop);
 
+    feed = new Feed("daily");
+    new NonDeletingFsConsumer(feed.folder, feed.workflow).processed.add(new File(feed.folder, "2"));
+    feed.start().finishDuring(feed.channel::requestStop);
+    feed.channel.requestStart();
+    feed.finish();
+
     feed = new Feed("bad").start();
     feed.malformed = true;
     feed.finishDuring(feed.channel::requestStop);

@@ -30,9 +30,13 @@ final class Intake {
     return BY_CONSUMER.values();
   }
 
+  synchronized boolean isOpen() {
+    return stops == 0 && !stopped && !Lifecycle.ending;
+  }
+
   /** Reports whether the consumer may begin a file. If so, the caller must call {@link #end}. */
   synchronized boolean begin(InputFile file) {
-    if (stops > 0 || stopped || Lifecycle.ending) return false;
+    if (!isOpen()) return false;
     files.add(file);
     return true;
   }
