@@ -71,6 +71,12 @@ func (s *suite) runBaseline(ctx context.Context, test string) (baseline, error) 
 	if err != nil {
 		return b, err
 	}
+
+	// A test may reach a mutant while it runs as another user.
+	if err := os.Chmod(folder, 0o733|os.ModeSticky); err != nil {
+		return b, err
+	}
+
 	began := time.Now()
 	b.passed = s.passes(ctx, test, 10*time.Minute, "MUTANTS_REACHED="+folder)
 	b.took = time.Since(began)
