@@ -193,11 +193,12 @@ func TestStatementsOnAHandover(t *testing.T) {
 		{
 			"It has received",
 			when{
+				alone,
 				func(f *Facts) { f.View.State = heartbeat.StateOpening },
 				func(f *Facts) { f.Copy = cache.CopyProgress{Copying: true, Entries: 9} },
 			},
 			unless{
-				together(asSlave, withCopyingSuccessor),
+				together(withWorkingMaster, withCopyingSuccessor),
 				func(f *Facts) { f.Copy.Copying = false },
 				func(f *Facts) { f.Copy.Entries = 0 },
 			},
@@ -225,4 +226,40 @@ func TestOtherProblemsLeaveNoSlaveUnsynced(t *testing.T) {
 	f := factsWith(asMaster)
 	f.Unsynced = f.NextUnsynced([]admin.Finding{{Code: admin.ProblemVersion, Of: "b"}})
 	wantUnreachable(t, f, "after a report of another version")
+}
+
+func TestSlaveThatWasInSyncMayTakeAnyTimeForASnapshot(t *testing.T) {
+	for _, writes := range []rate{{}, {10, 1}} {
+		s := slaveInSync(t)
+		s.slave.Snapshot = true
+		s.pass(60, writes, rate{})
+
+		s.slave.Snapshot = false // The end of the snapshot is still on its way.
+		s.pass(60, writes, rate{})
+		s.wantNeverSlow(t)
+	}
+}
+
+func TestSnapshotWithoutABacklogIsNoRecovery(t *testing.T) {
+	s := slaveInSync(t)
+	s.pass(60, rate{10, 1}, rate{5, 1})
+	s.slave.Snapshot = true
+	s.pass(1, rate{}, rate{300, 1})
+	s.wantSlow(t, 30, 61)
+}
+
+func TestSlaveThatStopsGainingAfterTenMinutesIsSlow(t *testing.T) {
+	steady := rate{10, 1}
+	s := slaveInSync(t)
+	s.pass(1, rate{10_000, 1}, rate{})
+	s.pass(599, rate{}, steady)
+	s.pass(100, steady, steady)
+	s.wantSlow(t, 630, 700)
+}
+
+func TestCopyWithoutAStreamNamesNoMaster(t *testing.T) {
+	status := cache.Status{Following: cache.Following{Connected: true}}
+	if got := CopyOf(status, admin.Status{}).Of; got != "" {
+		t.Errorf("master of the copy = %q, want none", got)
+	}
 }

@@ -166,6 +166,7 @@ func TestStatementsOnMembers(t *testing.T) {
 		{"but still runs.", when{selfRemoved}, unless{asMaster, withVoter("a")}},
 		{"was removed, but still runs", when{peerRemoved("b")}, unless{peerSilent("b"), withVoter("b")}},
 		{"is master too", when{peerRemoved("b"), peerMaster("b")}, nil},
+		{"is master too", when{func(f *Facts) { f.View.State = heartbeat.StateMaster }}, unless{asSlave}},
 		{
 			"has disappeared",
 			when{peerSilent("b"), func(f *Facts) { f.View.Missing = []string{"b"} }},
@@ -219,7 +220,7 @@ func TestStatementsOnTheNetwork(t *testing.T) {
 		{"which the list lacks", when{withSilentPeer, func(f *Facts) { f.Unlisted = []string{"i"} }}, nil},
 		{"without a signature", when{withWeakSettings}, unless{func(f *Facts) { f.Authenticated = true }}},
 		{"Anyone on the machine", when{func(f *Facts) { f.Settings.Network.Interface = "lo" }}, nil},
-		{"no longer answers the slave", when{peerService("b", heartbeat.ServiceRivaled)}, unless{peerSilent("b")}},
+		{"can no longer reach a", when{peerService("b", heartbeat.ServiceRivaled)}, unless{peerSilent("b")}},
 		{"State:silent", when{peerAge("b", lease+1)}, unless{peerAge("b", lease)}},
 	})
 }
@@ -287,4 +288,13 @@ func TestRemovedMemberIsNoLongerCalledSilent(t *testing.T) {
 	if got := f.Problems(); len(got) > 0 {
 		t.Errorf("problems = %v, want none", got)
 	}
+}
+
+func TestKeysAreShownOnlyIfAllShareOne(t *testing.T) {
+	report := peerinfo.Report{Keys: []string{"k1"}, Sums: map[string]map[string]string{"k1": nil}}
+	checkStatements(t, []statement{{
+		"Keys:[k1]",
+		when{func(f *Facts) { f.Reports = map[heartbeat.InstanceID]peerinfo.Report{f.ID: report, idB: report} }},
+		unless{func(f *Facts) { f.Reports[idB] = peerinfo.Report{Keys: []string{"k2"}} }},
+	}})
 }

@@ -323,3 +323,57 @@ func TestRemediesNameWhereTheSettingsComeFrom(t *testing.T) {
 		{"Give ha.Config.Lease the same value", when{withEdits, asLibrary}, unless{otherDifference}},
 	})
 }
+
+func TestOnlyANewCleanExitExcusesARestart(t *testing.T) {
+	restarted := func(f *Facts) {
+		f.Settings.Workload.Restart = config.RestartAlways
+		f.Work = &admin.Workload{Restarts: loopCrashes}
+		f.ExitedCleanly = true
+	}
+	checkStatements(t, []statement{
+		{"keeps crashing", when{asMaster, restarted}, unless{func(f *Facts) { f.Work.LastExit = &admin.Exit{} }}},
+	})
+}
+
+func TestSlaveOfAnEarlierReleaseCountsWhileItHasACommand(t *testing.T) {
+	hasCommand := ofPeer("b", func(p *election.PeerView) { p.Flags = heartbeat.FlagCommand })
+	restartsWithout := ofPeer("b", func(p *election.PeerView) {
+		p.Flags = 0
+		p.Known = 0
+	})
+	checkStatements(t, []statement{{"would run less", when{hasCommand, lasting(0)}, unless{restartsWithout}}})
+}
+
+func TestUnitsAreNotTakenForAGoFunction(t *testing.T) {
+	f := factsWith(withUnit)
+	f.Work = &admin.Workload{}
+	if got := f.Service(); got.Has(heartbeat.ServiceFunction) {
+		t.Errorf("service = %v, want one without a function", got)
+	}
+}
+
+func TestOutageCountsFromTheFirstFailedCheck(t *testing.T) {
+	f := factsWith(asMaster, lasting(time.Minute), ownWhy(heartbeat.ReasonHealth))
+	f.HealthFailsSince = f.Now.Add(-time.Second)
+	if got := f.NextUptime().downtime.total; got != time.Second {
+		t.Errorf("downtime = %v, want 1s", got)
+	}
+}
+
+func TestOutageSoonAfterTheStartBeginsWhenTheServiceLastWorked(t *testing.T) {
+	f := factsWith(lasting(time.Second), lasting(time.Second), peerWhy("m", heartbeat.ReasonHealth))
+	if got := f.NextUptime().outageSince.Sub(f.Started); got != time.Second {
+		t.Errorf("the outage begins %v after the start, want 1s", got)
+	}
+}
+
+func TestMasterThatOnlyOthersHearCountsAsWorking(t *testing.T) {
+	for name, f := range map[string]*Facts{
+		"never heard":           factsWith(alone, followingM),
+		"last heard as a slave": factsWith(peerState("m", heartbeat.StateSlave), peerSilent("m")),
+	} {
+		if got := f.NextUptime().master; got != idM {
+			t.Errorf("master that was %s = %v, want %v", name, got, idM)
+		}
+	}
+}
