@@ -138,3 +138,16 @@ func TestClosedFolderIsTakenToHaveTheSettings(t *testing.T) {
 		t.Errorf("target = %+v, want one with the file %s", got, want)
 	}
 }
+
+func TestFileInADeletedFolderNamesNoCluster(t *testing.T) {
+	shelltest.InstallFirst(t, "orders")
+	dir := t.TempDir()
+	t.Chdir(dir)
+	if err := os.Remove(dir); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := shell.TargetOf("billing", shell.SettingsFile); got != (shell.Target{}) {
+		t.Errorf("target = %+v, want none", got)
+	}
+}

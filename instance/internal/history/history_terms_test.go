@@ -211,3 +211,14 @@ func TestOutageIsSavedWhenItBegins(t *testing.T) {
 		wantOutages(t, open(h.cfg.Dir, "a", thirdID).Terms[0], 1000, span{0, 1000})
 	})
 }
+
+func TestServiceIsDownOnNobodyOutsideATerm(t *testing.T) {
+	for name, events := range map[string]eventList{"before": nil, "after": {workBegins, masterDrained}} {
+		afterEvents(t, name, events, func(t *testing.T, h *History) {
+			h.RecordOutage(true)
+			if got := h.View().DownOn; got != "" {
+				t.Errorf("the service is down on %q, want nobody", got)
+			}
+		})
+	}
+}
