@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -112,4 +113,43 @@ func TestDoctorChoosesItsFile(t *testing.T) {
 	wantFile("", "--set", "failover.quorum=two")
 	environ = append(environ, "INTERLOK_HA_FAILOVER_QUORUM=two")
 	wantFile("")
+}
+
+func TestDoctorRecognisesTheExampleOfThePackage(t *testing.T) {
+	environ := doctorsMachine(t)
+	example, err := os.ReadFile("../../packaging/bootstrap.properties")
+	if err := errors.Join(err, os.WriteFile(systemFile, example, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	wantDoctor(t, environ, 1, "has no key")
+
+	// Flags can make the example usable.
+	wantDoctor(t, environ, 0, "of cluster orders", "--set", "failover.key.file=", "--set", "failover.interface=lo",
+		"--set", "failover.state.dir="+filepath.Join(t.TempDir(), "state"))
+}
+
+func TestDoctorExaminesTheServiceThatReadsItsFile(t *testing.T) {
+	environ := doctorsMachine(t)
+	const script = `#!/bin/sh
+[ "$4" = interlok-ha.service ] && printf '%s\n' Id=$4 LoadState=loaded ActiveState=active UnitFileState=disabled`
+	if err := os.WriteFile(filepath.Join(os.Getenv("PATH"), "systemctl"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	const want = "systemctl enable interlok-ha"
+	if got, _ := callDoctor(t, environ); !strings.Contains(got, want) {
+		t.Errorf("doctor prints:\n%s\nwant %q", got, want)
+	}
+}
+
+func TestDoctorReportsThatItsOutputWasLost(t *testing.T) {
+	reader, writer := io.Pipe()
+	_ = reader.Close()
+
+	var stderr bytes.Buffer
+	a := &app{stdout: writer, stderr: &stderr, environ: doctorsMachine(t, "problem")}
+	a.execute(t.Context(), []string{"doctor"})
+	if got := stderr.String(); !strings.Contains(got, io.ErrClosedPipe.Error()) {
+		t.Errorf("error = %q, want that of the output", got)
+	}
 }

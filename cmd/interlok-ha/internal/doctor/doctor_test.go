@@ -199,3 +199,19 @@ func TestMissingInterfaceOfAnAddressIsReportedOnce(t *testing.T) {
 		wantChecks(t, slices.DeleteFunc(cs, func(c Check) bool { return c.Result != Failed }), "failed address")
 	}
 }
+
+func TestAddressesDoNotFailForTheLackOfAnInstance(t *testing.T) {
+	p := runningMachine(t)
+	p.Status = nil
+	wantChecks(t, checksOf(p.checkAddresses), "ok address")
+}
+
+func TestWitnessThatHasAnsweredIsNotAskedAgain(t *testing.T) {
+	p := runningMachine(t)
+	p.Settings.Election.Witness = "unknown:" // Another attempt would fail.
+	t.Setenv("PATH", t.TempDir())
+
+	cs := Checks{{Name: "witness", Result: OK}}
+	p.addSetupChecks(t.Context(), &cs)
+	wantChecks(t, slices.DeleteFunc(cs, func(c Check) bool { return c.Name != "witness" }), "ok witness")
+}

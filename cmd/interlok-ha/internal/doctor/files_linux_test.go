@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/setup"
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // These tests show how the place, the owner and the mode of a file change the result.
@@ -18,7 +20,7 @@ import (
 func TestDiskMustBeWritableLastingAndQuick(t *testing.T) {
 	p := runningMachine(t)
 	p.Settings = &config.Settings{Election: config.Election{Delay: time.Nanosecond, Retries: 1}}
-	places := map[string]string{"/dev/null/state": "cannot be written: open", "/dev/shm": "is in memory"}
+	places := map[string]string{"/dev/null/state": "cannot be written: open", folderInMemory(t): "is in memory"}
 	if dir := t.TempDir(); !inMemory(dir) {
 		places[dir] = "which delays takeovers"
 	}
@@ -131,4 +133,54 @@ func TestRootsDefaultStateDirectorySaysNothingAboutTheService(t *testing.T) {
 	p.Settings.StateDir = filepath.Join(ownedFolder(t, 0, 0, 0o755), "state")
 	p.Service = map[string]string{"User": "nobody", "ActiveState": "active", "ProtectSystem": "strict"}
 	wantChecks(t, checksOf(p.checkState))
+}
+
+// folderInMemory returns a new folder on a tmpfs.
+func folderInMemory(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "doctor")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return dir
+}
+
+func TestChecksOfAUserOtherThanRoot(t *testing.T) {
+	nobody, _ := idsOfNobody(t)
+	faults := config.Faults{{Wrong: os.ErrPermission.Error()}, {Wrong: "is odd", Instead: "use 2"}}
+	exposed := Machine{Settings: &config.Settings{StateDir: ownedFolder(t, nobody, 0, 0o777)}}
+	elsewhere := runningMachine(t, "failover.state.dir="+filepath.Join(ownedFolder(t, 0, 0, 0o755), "state"))
+
+	var cs Checks
+	setup.AsUserOf(map[string]string{"User": "nobody"}, func() {
+		cs = Unreadable(faults, shell.Target{})
+		exposed.checkState(&cs)
+		elsewhere.checkState(&cs) // Another user may run this instance, so nothing is reported.
+	})
+	wantChecks(t, cs, "run doctor as root", "use 2", "failed state: a start would be refused:")
+}
+
+func TestLockOfAStoppedInstanceDoesNotHideAReadOnlyDirectory(t *testing.T) {
+	p := runningMachine(t, "failover.state.dir="+t.TempDir())
+	p.Status = nil
+	p.Service = map[string]string{"ProtectSystem": "strict"}
+
+	dir := p.Settings.StateDir
+	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "lock"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	wantChecks(t, checksOf(p.checkState), "ReadWritePaths=")
+}
+
+func TestStartDoesNotCorrectAFileInPlaceOfTheStateDirectory(t *testing.T) {
+	idsOfNobody(t)
+	defer func(was string) { serviceStateHome = was }(serviceStateHome)
+	serviceStateHome = t.TempDir()
+	file := filepath.Join(serviceStateHome, "interlok-ha")
+	if err := os.WriteFile(file, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	p := Machine{Settings: &config.Settings{StateDir: file}, Service: map[string]string{"Id": "interlok-ha.service"}}
+	wantChecks(t, checksOf(p.checkState), "failed state")
 }

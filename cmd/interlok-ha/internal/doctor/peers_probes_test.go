@@ -220,3 +220,37 @@ func TestChosenAddressOfACacheIsProbed(t *testing.T) {
 		t.Errorf("probe = %+v, want an answer from %v", v, report.Cache)
 	}
 }
+
+// closedPort returns the address of a UDP socket that was bound at the given address, and is closed again.
+func closedPort(t *testing.T, at netip.AddrPort) netip.AddrPort {
+	socket, err := net.ListenPacket("udp", at.String())
+	if err != nil {
+		t.Skip("this needs a second loopback address:", err)
+	}
+	defer socket.Close()
+	return netip.MustParseAddrPort(socket.LocalAddr().String())
+}
+
+func TestFirstAnswerCountsIfThePeersOtherAddressIsClosed(t *testing.T) {
+	report := probe.Report{Name: "b", Own: netip.MustParseAddr("127.0.0.2")}
+	at := answerAt(t, anyLocalPort, report)
+	closedPort(t, netip.AddrPortFrom(report.Own, at.Port()))
+
+	v := &peerProbe{at: at}
+	listing(t).examinePeer(t.Context(), v)
+	if v.at != at || v.report == nil {
+		t.Errorf("probe = %+v, want a report from %v", v, at)
+	}
+}
+
+func TestCacheOfAMutePeerIsProbedAtThisMachinesPort(t *testing.T) {
+	p := listing(t)
+	p.Settings.Cache.Bind = cacheOnLoopback(t)
+	v := &peerProbe{at: closedPort(t, anyLocalPort)}
+	p.Settings.Network.Port = v.at.Port()
+
+	p.probeAt(t.Context(), v)
+	if v.ports.CacheUDP != probe.Answered || v.err != nil {
+		t.Errorf("probe = %+v, want an answer of the cache, and no request for a report", v)
+	}
+}
