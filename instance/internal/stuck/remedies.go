@@ -17,6 +17,8 @@ type target struct {
 	Trouble
 	// isShown says that the operator is looking at the message already, and needs no command to show it.
 	isShown bool
+	// lastError is the error of a message that is shown, if one is stored.
+	lastError string
 }
 
 // path returns where the message's file is kept after a failure, or "" if the message is not a file.
@@ -36,12 +38,20 @@ func (t target) show(d *finding.Draft) {
 }
 
 func fix(d *finding.Draft, t target) {
-	d.If(t.isShown).Remedy("Fix the cause of the error that is shown with it.")
+	d.If(t.isShown).With(fixError(t.lastError))
 	d.If(!t.isShown).Remedy("Read its error, and fix the cause.").With(t.show)
 }
 
+// fixError quotes the beginning of an error. The description of the message has all of it.
+func fixError(text string) finding.Part {
+	return func(d *finding.Draft) {
+		d.If(text != "").Remedy("Fix the cause of its error: %.200q.", text)
+		d.If(text == "").Remedy("Find its error in the service's log, and fix the cause.")
+	}
+}
+
 func inspect(d *finding.Draft, t target) {
-	d.If(t.isShown).Remedy("Check what it has done so far, in the steps that are shown with it.")
+	d.If(t.isShown).Remedy("Check which of its steps have completed. This screen lists them with their results.")
 	d.If(!t.isShown).Remedy("Check what it has done so far.").With(t.show)
 }
 
@@ -81,6 +91,8 @@ func retry(d *finding.Draft, t target) {
 			"service's log.").
 		Remedy("It has started another message, which has failed. Retry that one first. " +
 			"The details of this message name it.")
+	d.If(t.source.isKafka && !t.isShown).
+		Remedy("Keep that output, because it has the steps for a rewind of Kafka only until the retry.")
 	d.Remedy("Once the cause is fixed, retry this message.").
 		RunFor("messages retry", t.Key, t.Workflow).
 		If(t.source.hidesInner).
@@ -126,8 +138,7 @@ func retryFile(d *finding.Draft, t target) {
 // rewindKafka says how Kafka delivers a record again. Only the description of one message has all the steps.
 func rewindKafka(d *finding.Draft, t target) {
 	if !t.isShown {
-		d.Remedy("If the consumer has moved past it, rewind its Kafka partition. For the steps, " +
-			"show the message before you retry it.")
+		d.Remedy("If the consumer has moved past it, rewind its Kafka partition, as the message's details describe.")
 		return
 	}
 
