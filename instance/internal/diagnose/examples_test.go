@@ -112,6 +112,7 @@ func withWeakSettings(f *Facts) {
 	f.Settings.Election.Quorum = 0
 	f.Settings.Keys = slices.Grow(f.Settings.Keys, 1)[:1]
 	f.CacheLoss = "entries may be missing"
+	f.LostWith = "b"
 	f.NotReloaded = []string{"cluster.key"}
 }
 
@@ -141,6 +142,13 @@ func fillIn(f *Facts) {
 		f.Cache.Caches[i].Spec.Name = cache.DefaultName
 	}
 
+	for i, s := range f.Cache.Followers {
+		for _, p := range f.View.Peers {
+			if cache.InstanceID(p.ID) == s.Instance {
+				f.Cache.Followers[i].Name = p.Name
+			}
+		}
+	}
 	for i := range f.Unheard {
 		f.Unheard[i].Addr = peer
 	}
@@ -151,6 +159,10 @@ func fillIn(f *Facts) {
 	f.Members.Members = append(f.Members.Members, statedir.Member{Name: "b"})
 	if !f.isMaster() {
 		f.Members.Members = append(f.Members.Members, statedir.Member{Name: "m"})
+	}
+
+	if f.View.Votes == 2 && len(f.absentNames()) == 0 {
+		f.Members.Members = append(f.Members.Members, statedir.Member{Name: "d"})
 	}
 
 	f.Settings.Network.Port = 2710

@@ -99,7 +99,7 @@ func (f *Facts) openCachePort(d *finding.Draft) {
 
 	d.Remedy("Let the firewall of %s admit port %d for TCP and UDP.", f.masterName(), port).
 		If(f.Settings.Cache.Bind.Port() == 0).
-		Remedy("The port changes at each start. To keep it, set %v there.",
+		Remedy("The port changes at each start. To keep it, set %v there. That needs no restart now.",
 			f.Install.Value("failover.cache.bind", fmt.Sprint(":", port)))
 
 	d.Remedy("Test the connection. If the port is open, check whether a wrong MTU drops large packets.").

@@ -36,8 +36,23 @@ func (f *Facts) startOn(on string) finding.Part {
 // restoreCopies says how a master gets a slave that is in sync.
 func (f *Facts) restoreCopies(d *finding.Draft) {
 	d.If(len(f.absentNames()) > 0).With(f.startAbsent)
-	d.Remedy("See how far each slave is behind. If one does not catch up, check its disk and its network.").
-		Run(finding.Master, shell.Interlok("cache stats"))
+	f.checkLagging(d)
+}
+
+// checkLagging advises a look at the slaves that lack writes. Only the master knows their names.
+func (f *Facts) checkLagging(d *finding.Draft) {
+	var names []string
+	for _, s := range f.Cache.Followers {
+		if !s.NoCopy && (s.Behind > 0 || !s.InStep) {
+			names = append(names, s.Name)
+		}
+	}
+	slices.Sort(names)
+
+	lagging := cmp.Or(strings.Join(names, ", "), "each slave that stays behind")
+	d.Remedy("Check the disk and the network of %s, and whether a wrong MTU drops large packets. "+
+		"This command shows how far each slave is behind.", lagging).
+		Run(f.masterName(), shell.Interlok("cache stats"))
 }
 
 // makeReady says for each slave that cannot take over how to change that.

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
@@ -93,10 +94,17 @@ func (f *Facts) lengthenLease(d *finding.Draft) {
 	event, delay, needsRetries := splitGap(f.WorstGap)
 	delay = cmp.Or(delay, 2*f.Settings.Every())
 
+	retries := f.Settings.Election.Retries
+	if needsRetries {
+		retries = 5
+	}
+
 	d.Explain("%s", f.plain(capital(event))).
+		Explain("A master is replaced after %v of silence. The change below makes that %v: %d heartbeats, %v apart.",
+			f.Settings.Down(), time.Duration(retries)*delay, retries, delay).
 		Remedy("To outlast such a pause, set %v on each machine. A takeover then takes longer.",
 			f.Install.Delay(delay)).
 		If(needsRetries).
-		Remedy("Also set %v.", f.Install.Value("failover.retries", 5))
+		Remedy("Also set %v.", f.Install.Value("failover.retries", retries))
 	f.restartAll(d)
 }

@@ -76,3 +76,27 @@ func TestTheLimitThatWasReachedIsDoubled(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheSlavesThatLagAreNamed(t *testing.T) {
+	f := well()
+	f.Cache.Followers = []cache.Follower{
+		{Name: "b", InStep: true}, {Name: "c", InStep: true, Behind: 3}, {Name: "d"}, {Name: "e", NoCopy: true},
+	}
+
+	got := finding.Describe("", "", "").With(f.checkLagging).Finding(f.Target).Text
+	if want := "network of c, d, and"; !strings.Contains(got, want) {
+		t.Errorf("the advice is %q, want %q", got, want)
+	}
+}
+
+func TestTheFormerMasterIsStartedOnlyIfItIsAbsent(t *testing.T) {
+	for former, want := range map[string]int{"a": 0, "b": 1, "gone": 2} {
+		f := well()
+		f.LostWith = former
+
+		got := finding.Describe("", "", "").With(f.askFormerMaster).Finding(f.Target).Remedies.Items()
+		if len(got) != want {
+			t.Errorf("the remedies about %s are %v, want %d", former, got, want)
+		}
+	}
+}

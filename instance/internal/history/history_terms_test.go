@@ -222,3 +222,18 @@ func TestServiceIsDownOnNobodyOutsideATerm(t *testing.T) {
 		})
 	}
 }
+
+func TestMasterBeforeSkipsOwnAndLaterTerms(t *testing.T) {
+	var h History
+	at := func(second int64) admin.Time { return admin.Time{Time: time.Unix(second, 0)} }
+	h.Terms = []admin.Term{
+		{Instance: "older", ID: "1", From: at(1)},
+		{Instance: "former", ID: "2", From: at(2)},
+		{Instance: "own", ID: h.cfg.ID.String(), From: at(3)},
+		{Instance: "later", ID: "3", From: at(5)},
+	}
+
+	if got := h.MasterBefore(at(4).Time); got != "former" {
+		t.Errorf("the master before is %q, want former", got)
+	}
+}
