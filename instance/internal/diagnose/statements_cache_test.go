@@ -99,7 +99,7 @@ func TestStatementsOnRoom(t *testing.T) {
 			nil,
 		},
 		{
-			"needs attention",
+			"has trouble maintaining",
 			when{func(f *Facts) { f.Cache.DiskWarning = "x" }},
 			unless{func(f *Facts) { f.Cache.DiskFault = "x" }},
 		},
