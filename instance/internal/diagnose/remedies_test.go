@@ -89,8 +89,8 @@ func TestOnlyTheSlavesThatLagAreNamed(t *testing.T) {
 	}
 }
 
-func TestTheFormerMasterIsStartedOnlyIfItIsAbsent(t *testing.T) {
-	for former, want := range map[string]int{"a": 0, "b": 1, "gone": 2} {
+func TestTheFormerMasterIsNotStartedIfItIsKnownToRun(t *testing.T) {
+	for former, want := range map[string]int{"a": 2, "b": 1, "gone": 2} {
 		f := well()
 		f.LostWith = former
 
