@@ -13,7 +13,8 @@ import (
 // installation describes how this instance is configured and started, for the remedies in its findings.
 func (c *Config) installation() finding.Installation {
 	in := finding.Installation{
-		Settings:    c.Settings,
+		Origin:      func(key string) string { return c.Settings.Shown(key).Origin },
+		Retries:     c.Settings.Election.Retries,
 		IsLibrary:   c.CacheOnly != nil, // Package ha always sets this function.
 		CacheBytes:  cmp.Or(c.Settings.Cache.MaxBytes, cache.DefaultMaxBytes()),
 		MaxInFlight: c.Settings.Cache.MaxInFlight,
@@ -23,8 +24,7 @@ func (c *Config) installation() finding.Installation {
 	}
 
 	underSystemd := slices.ContainsFunc(c.Environ, func(v string) bool {
-		return strings.HasPrefix(v,
-			"INVOCATION_ID=")
+		return strings.HasPrefix(v, "INVOCATION_ID=")
 	})
 	in.IsUnpackaged = !underSystemd || !strings.HasPrefix(in.File, shell.SystemDir+"/")
 	return in

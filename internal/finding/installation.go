@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -15,8 +14,10 @@ const EachMachine = "each machine, one at a time"
 // Installation describes how an instance is configured and started, so that a remedy fits it. The other instances of
 // its cluster are assumed to be installed alike.
 type Installation struct {
-	// Settings says where each setting has come from. It may be nil.
-	Settings *config.Settings
+	// Origin returns where a setting has come from, as `config show` prints it. It may be nil.
+	Origin func(key string) string
+	// Retries is the value of failover.retries.
+	Retries int
 	// File is the absolute path of the settings, or empty if they have no file.
 	File string
 	// IsLibrary says that the instance is a program that uses package ha.
@@ -79,14 +80,14 @@ const leaseBeats = 5
 // HasLeaseField reports whether the program has set the lease as ha.Config.Lease does.
 func (in *Installation) HasLeaseField() bool {
 	setsBoth := in.origin("failover.delay") == fromFlag && in.origin("failover.retries") == fromFlag
-	return in.IsLibrary && setsBoth && in.Settings.Election.Retries == leaseBeats
+	return in.IsLibrary && setsBoth && in.Retries == leaseBeats
 }
 
 func (in *Installation) origin(key string) string {
-	if in.Settings == nil {
+	if in.Origin == nil {
 		return ""
 	}
-	return in.Settings.Shown(key).Origin
+	return in.Origin(key)
 }
 
 // locate returns the name and the place under which a change of a setting takes effect. A flag or a variable would

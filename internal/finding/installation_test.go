@@ -27,7 +27,8 @@ func TestASettingIsChangedWhereThatTakesEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		in := Installation{Settings: s, File: "/etc/shop", IsLibrary: c.isLibrary}
+		origin := func(key string) string { return s.Shown(key).Origin }
+		in := Installation{Origin: origin, Retries: s.Election.Retries, File: "/etc/shop", IsLibrary: c.isLibrary}
 		if got := in.Delay(2 * time.Second).String(); got != want {
 			t.Errorf("the advice is %q, want %q", got, want)
 		}

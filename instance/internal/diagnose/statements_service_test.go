@@ -313,7 +313,10 @@ func TestRemediesNameWhereTheSettingsComeFrom(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	asLibrary := func(f *Facts) { f.Install = finding.Installation{Settings: s, IsLibrary: true} }
+	origin := func(key string) string { return s.Shown(key).Origin }
+	asLibrary := func(f *Facts) {
+		f.Install = finding.Installation{Origin: origin, Retries: s.Election.Retries, IsLibrary: true}
+	}
 	otherDifference := func(f *Facts) {
 		f.Reports[f.ID] = peerinfo.Report{Settings: map[string]string{"failover.cache.max.entries": "1"}}
 		f.Reports[idB] = peerinfo.Report{Settings: map[string]string{"failover.cache.max.entries": "2"}}
