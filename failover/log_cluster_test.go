@@ -1,6 +1,8 @@
 package failover_test
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/shell/shelltest"
 )
 
@@ -40,12 +43,17 @@ func TestTheLogOfASecondClusterNamesItInAForcedPromotion(t *testing.T) {
 	}
 }
 
-// The first cluster is installed after New has returned, so the advice names the second one only if New has not looked.
+// Another cluster becomes the first after New has returned, so the advice names billing only if New has not looked.
 func TestNewDoesNotReadTheInstalledSettings(t *testing.T) {
+	settings := filepath.Join(shelltest.InstallFirst(t, "billing"), shell.SettingsFile)
+
 	synctest.Test(t, func(t *testing.T) {
 		var log journal
 		alone := runBillingWithoutMajority(t, &log, nil)
-		shelltest.InstallFirst(t, "orders")
+		if err := os.WriteFile(settings, []byte("failover.cluster = orders"), 0o600); err != nil {
+			t.Error(err)
+		}
+
 		time.Sleep(time.Minute)
 		alone.stop()
 
