@@ -14,14 +14,14 @@ func TestFailedEffectsOfAWorkflowGetOneAdvice(t *testing.T) {
 
 	report.Message = "o-17"
 	program.Post(report)
-	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", "o-17", "RetryFailedEffects to true")
+	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", `"orders"`, "RetryFailedEffects to true")
 
 	report.Message = "o-18"
 	report.Error = ledger.RetriesMarker
 	program.Post(report)
-	wantOrder(t, m.advice(), "o-18", "a status from 500")
-	if advice := m.advice(); strings.Contains(advice, "o-17") {
-		t.Errorf("advice = %s, want only the latest request", advice)
+	wantOrder(t, m.advice(), "a status from 500")
+	if advice := m.advice(); strings.Count(advice, "unfinished: ") != 1 || strings.Contains(advice, "o-18") {
+		t.Errorf("advice = %s, want one that names no request", advice)
 	}
 
 	m.Acknowledge()
