@@ -9,7 +9,10 @@ type flightVersions []uint64
 
 // hasFlightVersion reports whether an entry, which may be nil, counts for the version of its page.
 func hasFlightVersion(e *entry) bool {
-	return e != nil && e.inFlight && !isPart(e.key()) && !strings.HasPrefix(e.key(), runPrefix)
+	if e == nil || !e.inFlight {
+		return false
+	}
+	return !isPart(e.key()) && !strings.HasPrefix(e.key(), runPrefix)
 }
 
 func (v *flightVersions) add(e *entry) {

@@ -43,7 +43,8 @@ var spellings = sync.OnceValues(func() (map[string]spelling, *regexp.Regexp) {
 	for _, s := range allSpellings() {
 		forms = append(forms, regexp.QuoteMeta(s.plain), regexp.QuoteMeta(s.escaped))
 		if s.plain != s.escaped {
-			byForm[s.plain], byForm[s.escaped] = s, s
+			byForm[s.plain] = s
+			byForm[s.escaped] = s
 		}
 	}
 	return byForm, regexp.MustCompile(strings.Join(forms, "|"))

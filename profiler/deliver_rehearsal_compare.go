@@ -145,11 +145,12 @@ func differenceOfEnds(before, after *runEnd) (_ difference, differs bool) {
 	}
 
 	// Parallel effects may join their errors in any order.
-	was, is := []byte(failureText(before.err)), []byte(failureText(after.err))
-	if isPermutation(was, is) {
+	oldText := []byte(failureText(before.err))
+	text := []byte(failureText(after.err))
+	if isPermutation(oldText, text) {
 		return difference{}, false
 	}
-	return differenceOfBytes("the permanent error", was, is)
+	return differenceOfBytes("the permanent error", oldText, text)
 }
 
 func describeOutcome(err error) string {

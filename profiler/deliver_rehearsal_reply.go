@@ -37,7 +37,8 @@ func differenceOfReplies(before, after delivery.Reply) (_ difference, differs bo
 	}
 
 	// Protocol Buffers encode a map in any order, and only the schema says which fields are maps.
-	oldBody, body := unpackBody(before.Body), unpackBody(after.Body)
+	oldBody := unpackBody(before.Body)
+	body := unpackBody(after.Body)
 	isReordered := isProtobuf(status, header) && isPermutation(oldBody, body)
 	if d, differs := differenceOfBytes("the response", oldBody, body); differs && !isReordered {
 		return d, true
@@ -122,10 +123,12 @@ func differenceOfBytes(subject string, before, after []byte) (_ difference, diff
 
 // excerpt quotes the whole characters around an offset, which may be the end of the text.
 func excerpt(text []byte, at int) string {
-	from, to := max(0, at-excerptMargin), min(len(text), at+excerptMargin)
+	from := max(0, at-excerptMargin)
 	for from > 0 && from < at && !utf8.RuneStart(text[from]) {
 		from++
 	}
+
+	to := min(len(text), at+excerptMargin)
 	for to < len(text) && to > at+1 && !utf8.RuneStart(text[to]) {
 		to--
 	}

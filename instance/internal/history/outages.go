@@ -55,7 +55,7 @@ func (h *History) RecordFailedCheck(began time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	if term := h.newestTerm(); term != nil && term.To == nil && term.ID == h.cfg.ID.String() {
+	if term := h.ownOpenTerm(); term != nil {
 		h.observed = observation{time.Now(), true}
 		addOutage(term, began, h.observed.at)
 		h.saveOutages(term)
@@ -64,10 +64,19 @@ func (h *History) RecordFailedCheck(began time.Time) {
 
 // downOn returns the id of this instance if it is master and its service is down, and otherwise "".
 func (h *History) downOn() string {
-	if term := h.newestTerm(); h.observed.isDown && term != nil && term.To == nil && term.ID == h.cfg.ID.String() {
+	if term := h.ownOpenTerm(); h.observed.isDown && term != nil {
 		return term.ID
 	}
 	return ""
+}
+
+// ownOpenTerm returns the newest term if it belongs to this instance and has not ended, and otherwise nil.
+func (h *History) ownOpenTerm() *admin.Term {
+	term := h.newestTerm()
+	if term == nil || term.To != nil || term.ID != h.cfg.ID.String() {
+		return nil
+	}
+	return term
 }
 
 // saveOutages saves the history when an outage begins or ends. A health check can flap for weeks, so a term with many

@@ -23,7 +23,8 @@ func (l *lane) Len() int { return len(l.behind) }
 
 // Less also compares the runs' keys in the cache, because runs from two sides of a split can have the same place.
 func (l *lane) Less(i, j int) bool {
-	a, b := l.behind[i], l.behind[j]
+	a := l.behind[i]
+	b := l.behind[j]
 	return cmp.Or(cmp.Compare(a.place, b.place), strings.Compare(a.key, b.key)) < 0
 }
 

@@ -58,7 +58,8 @@ func (change messageChange) batches(
 			return nil, tree.err
 		}
 
-		// The runs of one order key can have different depths, which must not override their ranks without need.
+		// The depth only keeps a run behind its selected ancestors. A run with an order key and without such an
+		// ancestor therefore goes by its rank alone. Otherwise a child would follow all later runs that have no parent.
 		if len(m.turns) > 0 && tree.topSelected(m.parent) == nil {
 			depth = 0
 		}
