@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -12,6 +13,8 @@ type fingerprintedTry struct {
 	fingerprint string
 	orderless   uint64
 	hasEffect   bool
+	// name and id are those of the effect. The default name is ship.
+	name, id string
 	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
 	bodySize int
 	want     ledger.AnswerState
@@ -41,8 +44,9 @@ func (try fingerprintedTry) run(t *testing.T, s *ledger.Session) {
 	}
 
 	if try.hasEffect {
-		call(ledger.Call{Op: ledger.OpEffect, Effect: "ship"})
-		call(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: "ship"})
+		name := cmp.Or(try.name, "ship")
+		call(ledger.Call{Op: ledger.OpEffect, Effect: name, EffectID: try.id})
+		call(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: name, EffectID: try.id})
 	}
 
 	end := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
@@ -61,6 +65,20 @@ func TestSecondFingerprint(t *testing.T) {
 			{fingerprint: "ac", orderless: 8, want: ledger.Differs},
 			{fingerprint: "ba", orderless: 7, bodySize: 200},
 			{fingerprint: "ba", orderless: 7, want: ledger.AnswerCompleted},
+		},
+		"the id of an effect is a position in a list, which counts until the request is done": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, id: "0"},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ab", orderless: 7, bodySize: 200},
+			{fingerprint: "ba", orderless: 7, want: ledger.AnswerCompleted},
+		},
+		"the name of an effect has a position": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, name: "ship-line-1"},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+		},
+		"the id of an effect is the key of a map": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, id: "apple"},
+			{fingerprint: "ba", orderless: 7},
 		},
 		"the library is put back": {
 			{fingerprint: "ab", orderless: 7, hasEffect: true},
