@@ -163,8 +163,11 @@ func (r *roundabout) countMove(requeuer.GeneratePublishTopicParams) (string, err
 	return "orders", nil
 }
 
-// ship fails a flaky order twice, and then a declined one for good.
+// ship fails a broken order each time, a flaky order twice, and then a declined one for good.
 func (r *roundabout) ship(m *message.Message) error {
+	if strings.Contains(m.UUID, "broken") {
+		return errDown
+	}
 	if strings.Contains(m.UUID, "flaky") && m.Metadata.Get(requeuer.RetriesKey) < "2" {
 		return errDown
 	}
@@ -220,10 +223,10 @@ func TestEachLapHasOnePause(t *testing.T) {
 		wantMoves int64
 		wantTook  time.Duration
 	}{
-		"on the router":       {roundabout: &roundabout{}, wantMoves: 100},
+		"on the router":       {roundabout: &roundabout{}, wantMoves: 10},
 		"with a delay":        {roundabout: &roundabout{delay: time.Second}, wantMoves: 10},
-		"with a timeout":      {roundabout: &roundabout{timeout: time.Second / 20}, wantMoves: 100},
-		"with ids for moves":  {roundabout: &roundabout{options: Options{ID: idOfEachMove}}, wantMoves: 100},
+		"with a timeout":      {roundabout: &roundabout{timeout: time.Second / 20}, wantMoves: 10},
+		"with ids for moves":  {roundabout: &roundabout{options: Options{ID: idOfEachMove}}, wantMoves: 10},
 		"on a concurrent bus": {roundabout: &roundabout{isConcurrent: true}, wantMoves: 300},
 		"on another router":   {roundabout: &roundabout{isApart: true}, wantMoves: 10, wantTook: 29 * time.Second},
 	} {
@@ -249,7 +252,17 @@ func TestEachLapHasOnePause(t *testing.T) {
 	}
 }
 
-func TestCirclingOrdersShareTheirPause(t *testing.T) {
+// wantMoves waits for some time, and checks how often the Requeuer has moved a message meanwhile.
+func (r *roundabout) wantMoves(within time.Duration, atLeast, atMost int64) {
+	r.t.Helper()
+	before := r.moves.Load()
+	time.Sleep(within)
+	if got := r.moves.Load() - before; got < atLeast || got > atMost {
+		r.t.Errorf("moves in %v = %d, want %d to %d", within, got, atLeast, atMost)
+	}
+}
+
+func TestCirclingOrdersShareTheirPauseOnlyAheadOfARetry(t *testing.T) {
 	for _, c := range []struct {
 		declined int
 		wantLap  time.Duration
@@ -257,6 +270,7 @@ func TestCirclingOrdersShareTheirPause(t *testing.T) {
 		{declined: 1, wantLap: time.Second},
 		{declined: 5, wantLap: time.Second},
 		{declined: 20, wantLap: 2 * time.Second},
+		{declined: 300, wantLap: 30 * time.Second},
 	} {
 		t.Run(fmt.Sprint(c.declined), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -264,22 +278,31 @@ func TestCirclingOrdersShareTheirPause(t *testing.T) {
 				r.start(t)
 				r.send("declined", c.declined)
 				time.Sleep(settled)
+				r.wantMoves(time.Minute, 60, 60)
 
-				before := r.moves.Load()
-				time.Sleep(10 * c.wantLap)
-				if got, want := r.moves.Load()-before, int64(10*c.declined); got != want {
-					t.Errorf("moves in %v = %d, want %d", 10*c.wantLap, got, want)
-				}
-
+				// The Requeuer first ends the pause that it has begun.
 				began := time.Now()
 				r.send("flaky", 1)
 				<-r.shipped
-				if got, limit := time.Since(began), 2*(failurePause+c.wantLap); got > limit {
+				if got, limit := time.Since(began), 2*(2*failurePause+c.wantLap); got > limit {
 					t.Errorf("two retries took %v, want at most %v", got, limit)
 				}
+
+				r.wantMoves(time.Minute, 59, 61)
 			})
 		})
 	}
+}
+
+func TestEndlessRetriesCauseAtMostTenMovesASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r roundabout
+		r.start(t)
+		r.send("declined", 100)
+		r.send("broken", 1)
+		time.Sleep(settled)
+		r.wantMoves(time.Minute, 400, 610)
+	})
 }
 
 func TestRequeuerDoesNotPauseAfterAnOrdinaryError(t *testing.T) {
