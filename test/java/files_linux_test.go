@@ -40,6 +40,7 @@ func TestStopLosesNoFile(t *testing.T) {
 		"consumer":      finished,
 		"earlier":       finished,
 		"later":         finished,
+		"neighbour":     finished,
 		"daily":         {1, "1 2"},
 		"lost":          putBack,
 		"nested/folder": putBack,

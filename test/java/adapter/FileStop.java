@@ -28,6 +28,7 @@ public class FileStop {
 
     plannedStops();
     lostConnections();
+    repeatedRestarts();
     errorHandlers();
     ownErrors();
     adapterStops();
@@ -91,9 +92,15 @@ public class FileStop {
     handler.reached.acquireUninterruptibly();
     storing.loseConnection();
 
-    Feed unavailable = new Feed("unavailable").start();
-    unavailable.channel.available = false;
-    unavailable.channel.requestStop();
+    new Feed("unavailable").start().stopUnavailable();
+  }
+
+  /** Another workflow of the channel keeps failing, and each of its errors restarts the channel. */
+  static void repeatedRestarts() throws Exception {
+    Feed neighbour = new Feed("neighbour");
+    neighbour.start().stopUnavailable();
+    neighbour.start().stopUnavailable();
+    neighbour.start().finishDuring(neighbour::stopUnavailable);
   }
 
   /** An error handler gets an interrupted message only if its file is not read again. */
@@ -221,6 +228,12 @@ public class FileStop {
       Thread thread = untilItWaits(stop);
       finish();
       thread.join();
+    }
+
+    /** Stops the channel as its restart after a producer's error does. */
+    void stopUnavailable() {
+      channel.available = false;
+      channel.requestStop();
     }
 
     void loseConnection() {

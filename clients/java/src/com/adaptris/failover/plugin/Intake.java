@@ -8,16 +8,16 @@ import java.util.concurrent.TimeUnit;
 
 /** Lists the files that one consumer has in progress, and admits no new one during or after a stop. */
 final class Intake {
-  /** So many lost connections may interrupt one file. At the next one, the file is presumed to be their cause. */
-  private static final int INNOCENT_LOSSES = 2;
-  /** The lost connections are counted for so many of the latest files. */
+  /** So many restarts of its channel may interrupt one file. The next restart waits for it. */
+  private static final int MAX_INTERRUPTIONS = 2;
+  /** The restarts are counted for so many of the latest files. */
   private static final int COUNTED_FILES = 1000;
 
   private static final Attachments<Intake> BY_CONSUMER = new Attachments<>(); // Adding one needs the class's lock.
 
   // The fields below are guarded by this.
   private final List<InputFile> files = new ArrayList<>();
-  private final Map<String, Integer> losses = new LinkedHashMap<>(); // The key is the version of a file.
+  private final Map<String, Integer> restarts = new LinkedHashMap<>(); // The key is the version of a file.
   private int stops; // So many stops are under way.
   private boolean stopped; // The consumer has stopped, but its thread may still go through a listing of the folder.
 
@@ -43,7 +43,7 @@ final class Intake {
 
   synchronized void end(InputFile file) {
     files.remove(file);
-    if (!file.interrupted) losses.remove(file.version);
+    if (!file.interrupted) restarts.remove(file.version);
     notifyAll();
   }
 
@@ -76,14 +76,14 @@ final class Intake {
     notifyAll();
   }
 
-  /** Counts a lost connection for the files in progress, and reports whether one of them seems to be its cause. */
-  synchronized boolean countLostConnection() {
-    boolean hasCause = false;
+  /** Counts a restart for the files in progress, and reports whether one of them must not be interrupted again. */
+  synchronized boolean countRestart() {
+    boolean mustWait = false;
     for (InputFile file : awaitable()) {
-      if (losses.merge(file.version, 1, Integer::sum) > INNOCENT_LOSSES) hasCause = true;
-      if (losses.size() > COUNTED_FILES) losses.remove(losses.keySet().iterator().next());
+      if (restarts.merge(file.version, 1, Integer::sum) > MAX_INTERRUPTIONS) mustWait = true;
+      if (restarts.size() > COUNTED_FILES) restarts.remove(restarts.keySet().iterator().next());
     }
-    return hasCause;
+    return mustWait;
   }
 
   /** Omits this thread's own file, because a message can restart its own channel, and would wait for itself. */
