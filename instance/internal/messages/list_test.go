@@ -137,3 +137,30 @@ func TestListNamesTheStepThatFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestListSaysWhetherAnyRunNeedsItsOrderKey(t *testing.T) {
+	m := newMaster(t)
+	for n := range 1000 {
+		m.store(n, "failed", time.Now())
+	}
+
+	for _, c := range []struct {
+		header string
+		want   bool
+	}{
+		{`{"flow":2,"state":"failed","created":1}`, false},
+		{`{"flow":3,"state":"failed","created":1,"orderKey":"x"}`, true},
+		{`{"flow":1,"state":"done","created":1,"orderKey":"x"}`, false},
+	} {
+		run := mirror.Message{ID: mirror.RunPrefix + "w0/old", State: mirror.Failed, Updated: 1}
+		run.Payload = []byte(c.header)
+		value, err := run.MarshalBinary()
+		m.must(err)
+		_, err = m.entries.Write(t.Context(), run.ID, value, false)
+		m.must(err)
+
+		if got := m.List(t.Context(), admin.MessageQuery{Limit: 1}).HasOrderKeys; got != c.want {
+			t.Errorf("HasOrderKeys beside %s = %v, want %v", c.header, got, c.want)
+		}
+	}
+}

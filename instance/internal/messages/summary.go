@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -26,6 +27,8 @@ type summaries struct {
 type summary struct {
 	version uint64 // the version of the block
 	groups  []group
+	// hasOrderKeys says that the block has a run with an order key that is not done.
+	hasOrderKeys bool
 }
 
 // group counts the messages of a block that have the same traits.
@@ -80,6 +83,8 @@ func (a *API) summarise(ctx context.Context) (cache.Blocks, []summary) {
 
 // add counts the message m of the entry e.
 func (s *summary) add(e *cache.Entry, m *mirror.Message) {
+	s.hasOrderKeys = s.hasOrderKeys || runs.NeedsOrder(m)
+
 	t := traitsOf(e, m)
 	i := slices.IndexFunc(s.groups, func(g group) bool { return g.traits == t })
 	if i < 0 {

@@ -3,6 +3,7 @@ package runs
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -21,6 +22,14 @@ func HeaderOf(m *mirror.Message) (name flowapi.Run, h Header, ok bool) {
 	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
 	err := json.Unmarshal(line, &h)
 	return name, h, err == nil
+}
+
+// orderedMark begins the payload of a run that has an order key, and is not done.
+var orderedMark = fmt.Appendf(nil, "%s%d,", mirror.FlowMark, formatOrdered)
+
+// NeedsOrder reports whether a message stores a run that has an order key, and is not done. It decodes nothing.
+func NeedsOrder(m *mirror.Message) bool {
+	return strings.HasPrefix(m.ID, mirror.RunPrefix) && bytes.HasPrefix(m.Payload, orderedMark)
 }
 
 // PeekHeader returns only the state and the creation time of a stored run, many times faster than HeaderOf. It relies

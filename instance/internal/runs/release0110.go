@@ -2,7 +2,6 @@ package runs
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -65,8 +64,7 @@ func (e *Engine) olderMasterFindings() []admin.Finding {
 
 // hasOrderedRun reports whether an unfinished run has an order key.
 func (s store) hasOrderedRun() (found bool) {
-	mark := fmt.Appendf(nil, "%s%d,", mirror.FlowMark, formatOrdered)
-	isOther := func(value []byte) bool { return !bytes.HasPrefix(mirror.FlowPayload(value), mark) }
+	isOther := func(value []byte) bool { return !bytes.HasPrefix(mirror.FlowPayload(value), orderedMark) }
 	s.named.WalkInFlightExcept("", isOther, func(e *cache.Entry) bool {
 		found = strings.HasPrefix(e.Key, mirror.RunPrefix)
 		return !found

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -41,13 +42,20 @@ func (s *selected) describe(m admin.Message) {
 func (change messageChange) batches(
 	ctx context.Context, c *admin.Client, all []selected,
 ) (groups [][]admin.MessageRef, _ error) {
-	if err := lookUpGiven(ctx, c, all); err != nil {
+	// Finding the turns costs a request for each id, and a list of all stopped runs. Most clusters need neither.
+	needsTurns, err := mayHaveTurns(ctx, c, all)
+	if err != nil {
+		return nil, err
+	}
+	if err := lookUpGiven(ctx, c, all, needsTurns); err != nil {
 		return nil, err
 	}
 
 	tree := newAncestry(c, all)
-	if err := tree.addTurnsOfChildren(ctx, change.childStates); err != nil {
-		return nil, err
+	if needsTurns {
+		if err := tree.addTurnsOfChildren(ctx, change.childStates); err != nil {
+			return nil, err
+		}
 	}
 	change.rank(withOrderKeys(all))
 
@@ -74,15 +82,29 @@ func (change messageChange) batches(
 	return groups, nil
 }
 
-// lookUpGiven reads the parents and turns of the messages that were given by their ids.
-func lookUpGiven(ctx context.Context, c *admin.Client, all []selected) error {
+// mayHaveTurns reports whether order keys can decide in which order the messages are changed.
+func mayHaveTurns(ctx context.Context, c *admin.Client, all []selected) (bool, error) {
+	if len(all) < 2 {
+		return false, nil
+	}
+
+	page, err := c.Messages(ctx, admin.MessageQuery{Limit: 1})
+	return page.HasOrderKeys, err
+}
+
+// lookUpGiven reads the parents and turns of the messages that were given by their ids. Unless needsTurns is set, it
+// reads only those that can have a parent.
+func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, needsTurns bool) error {
 	for batch := range slices.Chunk(all, changesAtOnce) {
 		errs := make([]error, len(batch))
 		var requests sync.WaitGroup
 		for i, s := range batch {
-			if s.isListed {
+			mayBeChild := strings.Contains(s.ref.ID, "/") // The id of each child has a slash.
+			needsLookUp := needsTurns || mayBeChild
+			if s.isListed || !needsLookUp {
 				continue
 			}
+
 			requests.Go(func() {
 				detail, err := c.Message(ctx, s.ref, true)
 				batch[i].describe(detail.Message)

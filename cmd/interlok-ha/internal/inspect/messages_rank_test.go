@@ -81,6 +81,28 @@ func TestHolderOfAKeyIsCancelledAfterTheRunsThatWait(t *testing.T) {
 	}
 }
 
+func TestChangeWithoutOrderKeysReadsOnlyOneMessage(t *testing.T) {
+	for _, command := range []string{"cancel", "retry"} {
+		reads := make(chan string, 10)
+		instance := func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodGet {
+				reads <- r.URL.RawQuery
+			}
+			_ = json.NewEncoder(w).Encode(admin.Message{ID: "a", Key: "flow/w/" + r.FormValue("id"), Run: true})
+		}
+		runAgainst(t, instance, "json", command, "a", "b", "c")
+		close(reads)
+
+		var got []string
+		for query := range reads {
+			got = append(got, query)
+		}
+		if want := []string{"limit=1"}; !slices.Equal(got, want) {
+			t.Errorf("the queries of %s = %q, want %q", command, got, want)
+		}
+	}
+}
+
 func TestFailedLookUpStillReportsThatNothingWasChanged(t *testing.T) {
 	absent := admin.NewClient(system.SocketDir(t) + "/s")
 	for _, command := range []string{"cancel", "retry"} {
@@ -94,6 +116,7 @@ func TestFailedLookUpStillReportsThatNothingWasChanged(t *testing.T) {
 // changedIDs runs a command against an instance with these messages, and returns the ids in the order of their changes.
 func changedIDs(t *testing.T, page admin.MessagePage, command string, selection []string) []string {
 	t.Helper()
+	page.HasOrderKeys = true
 	changes := make(chan string, len(page.Messages))
 	instance := func(w http.ResponseWriter, r *http.Request) {
 		var answer any = page
