@@ -15,6 +15,8 @@ type fingerprintedTry struct {
 	hasEffect   bool
 	// name and id are those of the effect. The default name is ship.
 	name, id string
+	// result is that of the effect. Without one the effect fails.
+	result string
 	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
 	bodySize int
 	want     ledger.AnswerState
@@ -46,7 +48,13 @@ func (try fingerprintedTry) run(t *testing.T, s *ledger.Session) {
 	if try.hasEffect {
 		name := cmp.Or(try.name, "ship")
 		call(ledger.Call{Op: ledger.OpEffect, Effect: name, EffectID: try.id})
-		call(ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: name, EffectID: try.id})
+
+		end := ledger.Call{Op: ledger.OpEffectEnd, Mode: ledger.Failed, Effect: name, EffectID: try.id}
+		if try.result != "" {
+			end.Mode = ledger.Completed
+			end.Result = []byte(try.result)
+		}
+		call(end)
 	}
 
 	end := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
@@ -76,8 +84,25 @@ func TestSecondFingerprint(t *testing.T) {
 			{fingerprint: "ab", orderless: 7, hasEffect: true, name: "ship-line-1"},
 			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
 		},
+		"the result of an effect has a list": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, result: `{"prices":[3,5]}`},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ab", orderless: 7},
+		},
+		"the positions belong to the order in which they were recorded": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, name: "charge"},
+			{fingerprint: "ba", orderless: 7, hasEffect: true, id: "0"},
+			{fingerprint: "ab", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ba", orderless: 7},
+		},
+		"so does a list in a result": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true},
+			{fingerprint: "ba", orderless: 7, hasEffect: true, result: "[3,5]"},
+			{fingerprint: "ab", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ba", orderless: 7},
+		},
 		"the id of an effect is the key of a map": {
-			{fingerprint: "ab", orderless: 7, hasEffect: true, id: "apple"},
+			{fingerprint: "ab", orderless: 7, hasEffect: true, id: "apple", result: `"receipt-1"`},
 			{fingerprint: "ba", orderless: 7},
 		},
 		"the library is put back": {
