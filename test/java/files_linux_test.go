@@ -40,7 +40,7 @@ func TestStopLosesNoFile(t *testing.T) {
 		"consumer":      finished,
 		"earlier":       finished,
 		"later":         finished,
-		"neighbour":     finished,
+		"neighbour":     {1, "2"}, // The third restart leaves the message to the error handler, which publishes it.
 		"daily":         {1, "1 2"},
 		"lost":          putBack,
 		"nested/folder": putBack,

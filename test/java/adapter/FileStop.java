@@ -97,10 +97,10 @@ public class FileStop {
 
   /** Another workflow of the channel keeps failing, and each of its errors restarts the channel. */
   static void repeatedRestarts() throws Exception {
-    Feed neighbour = new Feed("neighbour");
+    Feed neighbour = new Feed("neighbour").publishErrors();
     neighbour.start().stopUnavailable();
     neighbour.start().stopUnavailable();
-    neighbour.start().finishDuring(neighbour::stopUnavailable);
+    neighbour.start().stopUnavailable();
   }
 
   /** An error handler gets an interrupted message only if its file is not read again. */

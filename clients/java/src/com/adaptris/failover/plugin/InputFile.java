@@ -14,6 +14,8 @@ final class InputFile {
   final String version;
   /** A stop sets this field on its own thread, when it goes on although the file is still in progress. */
   volatile boolean interrupted;
+  /** A restart sets this field on its own thread, if an interruption has to count as the message's own failure. */
+  volatile boolean staysFailed;
 
   private File renamed; // It is null until the consumer has renamed the file.
   private boolean staysInPlace; // A non-deleting consumer has the file.
@@ -60,7 +62,7 @@ final class InputFile {
 
   /** A file that has failed before the stop may be the cause of a restart, and would cause another one. */
   private boolean stopIsToBlame() {
-    return interrupted && !failed;
+    return interrupted && !failed && !staysFailed;
   }
 
   /** Reports whether the consumer must not delete the given file, because that is this input and will be put back. */

@@ -8,7 +8,7 @@ import java.util.concurrent.TimeUnit;
 
 /** Lists the files that one consumer has in progress, and admits no new one during or after a stop. */
 final class Intake {
-  /** So many restarts of its channel may interrupt one file. The next restart waits for it. */
+  /** So many restarts of its channel may have one file read again. */
   private static final int MAX_INTERRUPTIONS = 2;
   /** The restarts are counted for so many of the latest files. */
   private static final int COUNTED_FILES = 1000;
@@ -43,7 +43,7 @@ final class Intake {
 
   synchronized void end(InputFile file) {
     files.remove(file);
-    if (!file.interrupted) restarts.remove(file.version);
+    if (!file.interrupted || file.staysFailed) restarts.remove(file.version);
     notifyAll();
   }
 
@@ -76,14 +76,14 @@ final class Intake {
     notifyAll();
   }
 
-  /** Counts a restart for the files in progress, and reports whether one of them must not be interrupted again. */
-  synchronized boolean countRestart() {
-    boolean mustWait = false;
+  /** Counts a restart for the files in progress, and returns those that must not be read again. */
+  synchronized List<InputFile> countRestart() {
+    List<InputFile> exhausted = new ArrayList<>();
     for (InputFile file : awaitable()) {
-      if (restarts.merge(file.version, 1, Integer::sum) > MAX_INTERRUPTIONS) mustWait = true;
+      if (restarts.merge(file.version, 1, Integer::sum) > MAX_INTERRUPTIONS) exhausted.add(file);
       if (restarts.size() > COUNTED_FILES) restarts.remove(restarts.keySet().iterator().next());
     }
-    return mustWait;
+    return exhausted;
   }
 
   /** Omits this thread's own file, because a message can restart its own channel, and would wait for itself. */
