@@ -85,9 +85,17 @@ func TestSecondFingerprint(t *testing.T) {
 			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
 		},
 		"the result of an effect has a list": {
-			{fingerprint: "ab", orderless: 7, hasEffect: true, result: `{"prices":[3,5]}`},
+			{fingerprint: "ab", orderless: 7, hasEffect: true, result: `{"prices":["low","high"]}`},
 			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
 			{fingerprint: "ab", orderless: 7},
+		},
+		"the result of an effect is a position": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, result: "0"},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+		},
+		"the result of an effect has positions as its keys": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, result: `{"0":"low"}`},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
 		},
 		"the positions belong to the order in which they were recorded": {
 			{fingerprint: "ab", orderless: 7, hasEffect: true, name: "charge"},
