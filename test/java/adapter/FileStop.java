@@ -97,7 +97,16 @@ public class FileStop {
 
   /** Another workflow of the channel keeps failing, and each of its errors restarts the channel. */
   static void repeatedRestarts() throws Exception {
-    Feed neighbour = new Feed("neighbour").publishErrors();
+    Feed neighbour = new Feed("neighbour");
+    neighbour.keepsInterrupt = true;
+    neighbour.workflow.handler.service = new Main.Step("stores") {
+      @Override
+      public void doService(AdaptrisMessage m) throws Exception {
+        if (Thread.currentThread().isInterrupted()) throw new Exception("an interrupted thread cannot lock a file");
+        Cases.to("neighbour").doService(m);
+      }
+    };
+
     neighbour.start().stopUnavailable();
     neighbour.start().stopUnavailable();
     neighbour.start().stopUnavailable();
@@ -187,6 +196,7 @@ public class FileStop {
     final WorkflowImp workflow;
     final File folder;
     volatile boolean malformed;
+    volatile boolean keepsInterrupt; // The thread stays interrupted, as it does in a blocking HTTP call.
     volatile Runnable beforeFailure = () -> {};
 
     Feed(String name) {
@@ -201,7 +211,12 @@ public class FileStop {
     @Override
     public void doService(AdaptrisMessage m) throws Exception {
       reached.release();
-      if (!released.await(20, TimeUnit.SECONDS)) System.err.println("a stop has waited in vain for " + folder);
+      try {
+        if (!released.await(20, TimeUnit.SECONDS)) System.err.println("a stop has waited in vain for " + folder);
+      } catch (InterruptedException e) {
+        if (keepsInterrupt) Thread.currentThread().interrupt();
+        throw e;
+      }
       if (!malformed) return;
 
       beforeFailure.run();
