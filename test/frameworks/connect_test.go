@@ -3,6 +3,7 @@ package frameworks
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -77,7 +78,8 @@ func (s *connectShop) work(ctx context.Context) *plan {
 		return p
 	}
 
-	charge := func(context.Context, string) (int64, error) { return s.charges.Add(1), nil }
+	// A number as the result could be a position, and an unfinished request would then have to keep its order.
+	charge := func(context.Context, string) (string, error) { return fmt.Sprint("receipt-", s.charges.Add(1)), nil }
 	if _, err := profiler.Effect(ctx, "charge", "", charge); err != nil {
 		s.t.Errorf("the effect has failed: %v", err)
 	}
