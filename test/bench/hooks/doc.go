@@ -16,5 +16,7 @@
 // With -rows=1000000, TestRows checks that the cost of a part of profiler.Each does not grow with their number. With
 // -release=DIR, TestRelease compares the rate of Deliver with that of the source in DIR.
 //
+// With -profile=DIR, TestMessages writes CPU profiles of the handler's process.
+//
 // TestNetwork puts a round trip of 1 ms between the copies. It needs root, ping, and netem or wirefilter.
 package hooks
