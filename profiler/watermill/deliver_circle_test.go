@@ -130,12 +130,12 @@ func (r *roundabout) startProgram() {
 	router.AddMiddleware(Deliver(p.Workflow("orders"), r.options))
 	router.AddConsumerHandler("ship", "orders", broker, r.ship)
 
-	routers := []*message.Router{router}
+	requeuersRouter := router
 	if r.isApart {
-		routers = append(routers, message.NewDefaultRouter(wm.NopLogger{}))
+		requeuersRouter = message.NewDefaultRouter(wm.NopLogger{})
 	}
 	_, err = requeuer.NewRequeuer(requeuer.Config{
-		Router:               routers[len(routers)-1],
+		Router:               requeuersRouter,
 		Subscriber:           broker,
 		SubscribeTopic:       "poison",
 		Publisher:            broker,
@@ -144,16 +144,11 @@ func (r *roundabout) startProgram() {
 	}, nil)
 	r.check(err)
 
-	ctx, cancel := context.WithCancel(r.t.Context())
-	for _, router := range routers {
-		go func() { _ = router.Run(ctx) }()
-		<-router.Running()
-	}
-	r.stop = func() {
-		cancel()
-		time.Sleep(5 * time.Second)
-	}
+	r.stop = runInVirtualTime(router)
 	r.t.Cleanup(r.stop)
+	if r.isApart {
+		r.t.Cleanup(runInVirtualTime(requeuersRouter))
+	}
 }
 
 func (r *roundabout) countMove(requeuer.GeneratePublishTopicParams) (string, error) {

@@ -84,8 +84,8 @@ func (e *exchange) addRequeuerOf(topic string, target func(requeuer.GeneratePubl
 
 // run publishes one order for each payload, all with the UUID o-17, and returns when the router has closed.
 func (e *exchange) run(payloads ...string) {
-	go func() { _ = e.Run(e.t.Context()) }()
-	<-e.Running()
+	stop := runInVirtualTime(e.Router)
+	defer stop()
 
 	for _, payload := range payloads {
 		order := message.NewMessage("o-17", []byte(payload))
@@ -95,7 +95,6 @@ func (e *exchange) run(payloads ...string) {
 		}
 		time.Sleep(time.Minute)
 	}
-	_ = e.Close()
 }
 
 func (e *exchange) wantCalls(what string, got *atomic.Int64, want int64) {

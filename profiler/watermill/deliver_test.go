@@ -129,13 +129,7 @@ func (s *shop) open(t *testing.T, handlers ...string) {
 		router.AddHandler(name, "orders", s.source, "out", s, s.handle)
 	}
 
-	go func() { _ = router.Run(t.Context()) }()
-	<-router.Running()
-	t.Cleanup(func() {
-		_ = s.source.Close()
-		time.Sleep(time.Minute) // The pause before a nack has to end within the test.
-		_ = router.Close()
-	})
+	t.Cleanup(runInVirtualTime(router))
 }
 
 // send publishes an order, and checks the counts half a minute later.
