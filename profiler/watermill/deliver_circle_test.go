@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -81,6 +82,8 @@ type roundabout struct {
 	shipped chan struct{}
 	// isFixed lets the declined orders succeed.
 	isFixed atomic.Bool
+	// sending holds the Requeuer back during a send, so that no order begins its second lap ahead of another's first.
+	sending sync.RWMutex
 }
 
 func (r *roundabout) Ledger() *ledger.Ledger { return r.ledger }
@@ -155,6 +158,9 @@ func (r *roundabout) countMove(requeuer.GeneratePublishTopicParams) (string, err
 	if r.moves.Add(1) > 5000 {
 		time.Sleep(time.Second) // A message that spins would stop the virtual time.
 	}
+
+	r.sending.RLock()
+	defer r.sending.RUnlock()
 	return "orders", nil
 }
 
@@ -175,6 +181,9 @@ func (r *roundabout) ship(m *message.Message) error {
 }
 
 func (r *roundabout) send(kind string, n int) {
+	r.sending.Lock()
+	defer r.sending.Unlock()
+
 	for i := range n {
 		r.check(r.options.Publisher.Publish("orders", message.NewMessage(fmt.Sprint(kind, "-", i), nil)))
 	}
