@@ -125,3 +125,21 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 	m.must(m.clearReports([]string{"400"}))
 	expect("after an acknowledgement", 256, 598)
 }
+
+// A new master learns only after its first search that it may lack the fences of earlier terms.
+func TestSweeperNoticesThatFencesMayBeLost(t *testing.T) {
+	m := newMaster(t)
+	m.leave("unpublished", true, 0)
+	m.cfg.Mirror.Ended()
+
+	const idle = "idle unpublished"
+	s := &Sweeper{Room: 100}
+	if got := m.search(s); slices.Contains(got, idle) {
+		t.Fatalf("with all fences the search finds %q, want no %q", got, idle)
+	}
+
+	m.cfg.TrustedSince = func() uint64 { return 2 }
+	if got := m.search(s); !slices.Contains(got, idle) {
+		t.Errorf("after the loss the search finds %q, want %q", got, idle)
+	}
+}
