@@ -1,0 +1,55 @@
+package workload
+
+import (
+	"fmt"
+	"os"
+	"testing"
+	"time"
+)
+
+// readCalls returns how many times a process has called read(2).
+func readCalls(t *testing.T, pid int) (calls int) {
+	t.Helper()
+	counters, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/io", pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var bytes int
+	if _, err := fmt.Sscanf(string(counters), "rchar: %d\nwchar: %d\nsyscr: %d", &bytes, &bytes, &calls); err != nil {
+		t.Fatalf("cannot parse %q: %v", counters, err)
+	}
+	return calls
+}
+
+// A scan reads one file for each process, so a crowd of processes makes it stand out from the keeper's other reads.
+func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
+	const crowd = 100
+	r, w := pipe(t)
+	script := fmt.Sprintf("for i in $(seq %d); do sleep 60 & done; echo started; wait", crowd)
+	begin(t, Config{Command: shell(script), Stdout: w}, hour())
+	line(t, r)
+
+	p := prepared(t, Config{Command: shell("echo started; exec sleep 60"), Stdout: w}, Reign{})
+	keeper := p.keeper.Pid
+	for deadline := time.Now().Add(patient); readCalls(t, keeper) < crowd; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("the waiting keeper has read %d times, want a scan of %d processes", readCalls(t, keeper), crowd)
+		}
+	}
+
+	// The second echo comes after any scan that follows the start of the command.
+	if !p.Begin(5, hour()) {
+		t.Fatal("the keeper has not accepted the order to begin")
+	}
+	line(t, r)
+	answers(t, p)
+	answers(t, p)
+
+	before := readCalls(t, keeper)
+	answers(t, p)
+	answers(t, p)
+	if reads := readCalls(t, keeper) - before; reads >= crowd {
+		t.Errorf("two renewals of the lease have taken %d reads, want no further scan", reads)
+	}
+}
