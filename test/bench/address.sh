@@ -4,8 +4,9 @@
 # in network namespaces. The script fails only after an error, if an address does not move, or if interlok-ha has it on
 # two machines although its instance or its keeper could act.
 #
-# FAULTS="stop cut" selects faults, RUNS=9 is the number of runs of each, and TOOLS=interlok_ha leaves keepalived out.
-# A run takes about 7 s, so all of them take a quarter of an hour.
+# FAULTS="stop cut" selects faults, and TOOLS="interlok_ha keepalived_usual keepalived_tuned" selects tools. SHORT_RUNS=15
+# is the number of runs for a stop and a kill, which vary most, and RUNS=9 that for each other fault. RELEASE=PROGRAM
+# adds another build of interlok-ha. A run takes up to 7 s, so all of them take about twenty minutes.
 # Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
@@ -16,7 +17,14 @@ declare -A titles=(
 	[kill-all]="has all its processes killed" [freeze-all]="has all its processes frozen" [cut]="is cut off" [die]=dies
 )
 faults=${FAULTS:-stop kill freeze kill-all freeze-all cut die}
-runs=${RUNS:-9}
+tools=${TOOLS:-interlok_ha ${RELEASE:+interlok_ha_release} keepalived_usual keepalived_tuned}
+declare -A names=(
+	[interlok_ha]=interlok-ha [interlok_ha_release]="the release"
+	[keepalived_usual]="keepalived, usual priorities" [keepalived_tuned]="keepalived, tuned priorities"
+)
+for tool in $tools; do
+	[ -n "${names[$tool]:-}" ] || { echo "TOOLS has $tool; choose from ${!names[*]}" >&2; exit 1; }
+done
 for fault in $faults; do
 	[ -n "${titles[$fault]:-}" ] || { echo "FAULTS has $fault; choose from ${!titles[*]}" >&2; exit 1; }
 done
@@ -56,21 +64,27 @@ network() {
 	done
 }
 
-interlok_ha() { # the third is a witness
+interlok_ha() { instance "$1" "$dir/interlok-ha"; }
+interlok_ha_release() { instance "$1" "$RELEASE"; }
+
+instance() { # runs the program $2 on the machine $1; the third is a witness
 	local candidate=true
 	[ "$1" != 3 ] || candidate=false
 	mkdir -p "$dir/run$1"
-	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$dir/interlok-ha" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
+	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$2" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
 		--set failover.delay=200 --set failover.retries=5 --set failover.cache.commit=disk \
 		--set failover.quorum=2 --set failover.candidate=$candidate \
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
 
-# A backup waits the longer, the lower its priority is, so these are the highest.
-keepalived_() {
+# A backup waits the longer, the lower its priority is. The default is 100, and the highest for a backup is 254.
+keepalived_usual() { vrrp "$1" $((99 + $1)); }
+keepalived_tuned() { vrrp "$1" $((252 + $1)); }
+
+vrrp() { # runs keepalived on the machine $1 with the priority $2
 	[ "$1" != 3 ] || return 0
 	printf '%s\n' "global_defs { router_id n$1" 'vrrp_version 3 }' 'vrrp_instance A { state BACKUP' 'interface eth0' 'virtual_router_id 51' \
-		"priority $((252 + $1))" 'advert_int 0.2' 'down_timer_adverts 5' 'nopreempt' \
+		"priority $2" 'advert_int 0.2' 'down_timer_adverts 5' 'nopreempt' \
 		"virtual_ipaddress { $address/24 } }" >"$dir/$1.conf"
 	rm -f "$dir/$1.pid" "$dir/$1.vrrp" # with those of the last trial it may refuse to start
 	space $1 keepalived --dont-fork --log-console --vrrp -f "$dir/$1.conf" -p "$dir/$1.pid" -r "$dir/$1.vrrp"
@@ -92,6 +106,9 @@ lose() { # the master $1 by the fault $2; the first process in its namespace is 
 	die) space hub bridge link set dev v$1 state 0 && kill -STOP $all && kill -9 $all ;;
 	esac
 }
+
+# is_announced reports whether a process announces the fault $1, so that the address moves at once.
+is_announced() { [[ $1 = stop || $1 = kill ]]; }
 
 fail() { { echo "$1"; tail -n 20 "$dir"/log?; } >&2; exit 1; }
 
@@ -134,31 +151,37 @@ trial() {
 	done
 	has 1 || master=2
 	lose $master $2
-	sleep 2.5
+	sleep 0.7
+	if ! is_announced $2 || ! has $((3 - master)); then sleep 1.8; fi
 	gap=$(silence) || fail "the address never answered"
 	! grep -F "[nsid $((3 - master))]Deleted" "$dir/changes" | grep -F " $address/" >&2 ||
 		fail "$1: the new master has lost the address"
 	if has $((3 - master)); then
 		[ $2 = die ] || both=$(overlap $master) # the kernel of a dead machine would have no address
-	elif [ $1 = interlok_ha ] || [ $2 != freeze ]; then # the main process of keepalived only watches its child
+	elif [[ $1 = interlok_ha* || $2 != freeze ]]; then # the main process of keepalived only watches its child
 		fail "$1: the address has not moved after the fault $2"
 	fi
-	if [[ $1 = interlok_ha && ($both = stays || $both != 0 && $2 != *-all) ]]; then
+	if [[ $1 = interlok_ha* && ($both = stays || $both != 0 && $2 != *-all) ]]; then
 		fail "the address was on two machines after the fault $2: $both"
 	fi
 	echo "$gap $both"
 	{ end && wait; } 2>/dev/null
 }
 
-column() { cut -d' ' -f$1 "$dir/runs" | sort -n; }
+column() { cut -d' ' -f$1 "$dir/$tool.runs" | sort -n; }
 
 echo "| the master | | no answer, median in ms | all runs | on two machines, longest in ms |"
 echo "|---|---|---|---|---|"
 for fault in $faults; do
-	for tool in ${TOOLS:-interlok_ha keepalived_}; do
-		for run in $(seq "$runs"); do trial $tool $fault $run; done >"$dir/runs"
-		name=${tool%_}
-		both=$(grep -om 1 stays "$dir/runs" || column 2 | tail -n 1)
-		echo "| ${titles[$fault]} | ${name/_/-} | $(column 1 | sed -n $(((runs + 1) / 2))p) | $(column 1 | xargs) | $both |"
+	runs=${RUNS:-9}
+	if is_announced $fault; then runs=${SHORT_RUNS:-15}; fi
+	rm -f "$dir"/*.runs
+	for run in $(seq "$runs"); do # the tools take turns, so that noise hits all alike
+		for tool in $tools; do trial $tool $fault $run >>"$dir/$tool.runs"; done
+	done
+
+	for tool in $tools; do
+		both=$(grep -om 1 stays "$dir/$tool.runs" || column 2 | tail -n 1)
+		echo "| ${titles[$fault]} | ${names[$tool]} | $(column 1 | sed -n $(((runs + 1) / 2))p) | $(column 1 | xargs) | $both |"
 	done
 done

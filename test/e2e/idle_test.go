@@ -13,11 +13,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-var idleFor = flag.Duration("idle", 3*time.Second, "how long BenchmarkIdle measures")
+var (
+	idleFor     = flag.Duration("idle", 3*time.Second, "how long BenchmarkIdle measures")
+	idleProgram = flag.String("idle-program", "", "the program that BenchmarkIdle measures in place of this tree's")
+)
 
 // BenchmarkIdle measures a master with a command and two slaves.
 // Run it with -benchtime=1x; -idle=30s gives figures to quote.
 func BenchmarkIdle(b *testing.B) {
+	if *idleProgram != "" {
+		defer lab.Use(lab.Binary())
+		lab.Use(*idleProgram)
+	}
+
 	b.Run("defaults", func(b *testing.B) { measureIdle(b) })
 	b.Run("init", func(b *testing.B) { // it sends five times as many heartbeats
 		measureIdle(b, "failover.delay=200", "failover.quorum=2", "failover.cache.commit=disk",
@@ -35,9 +43,10 @@ func measureIdle(b *testing.B, settings ...string) {
 	lab.Wait(b, "the command runs", soon, func() bool { return m.MustStatus().Workload.PID > 0 })
 	keeper := parent(b, m.MustStatus().Workload.PID)
 	slave := c.Others(m)[0]
+	slaveKeeper := slave.Keeper()
 	for b.Loop() {
 		// What is measured is the passing of time itself.
-		pids := map[string]int{"master": m.PID, "slave": slave.PID, "keeper": keeper}
+		pids := map[string]int{"master": m.PID, "slave": slave.PID, "keeper": keeper, "slave-keeper": slaveKeeper}
 		before := map[string]time.Duration{}
 		for who, pid := range pids {
 			before[who] = lab.CPU(pid)

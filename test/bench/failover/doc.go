@@ -13,6 +13,9 @@
 // bridge for each trial, one trial at a time.
 // What is not installed is named in the table, and left out.
 //
+// -only measures some contenders, and the files then keep the runs of the others.
+// -release times another build of interlok-ha in turns with this one.
+//
 // All are measured alike. Whoever believes to be master writes the time
 // (CLOCK_BOOTTIME) every 5 ms; a take-over lasts from just before the fault to
 // the first line of another node. So what a master starts in order to act

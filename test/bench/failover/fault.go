@@ -13,7 +13,10 @@ type fault struct {
 	what string
 	// hold is for how long the fault lasts after the take-over.
 	hold time.Duration
-	do   func(c *cluster, p peer, node int) error
+	// announced is true if a process can announce the fault. The takeover then takes milliseconds, which vary so much
+	// that their median needs more runs.
+	announced bool
+	do        func(c *cluster, p peer, node int) error
 	// undo brings the old master back after that; nil for one that is gone.
 	undo func(c *cluster, p peer, node int) error
 }
@@ -25,9 +28,12 @@ func tell(pids []int, sig syscall.Signal) {
 	}
 }
 
+// announcedHold is how long a cluster is watched for a second master after an announced fault.
+const announcedHold = 3 * lately
+
 var faults = []fault{
 	{
-		name: "crash", hold: time.Second,
+		name: "crash", hold: announcedHold, announced: true,
 		what: "`kill -9` of the main process; our keeper and keepalived's child survive it",
 		do: func(c *cluster, p peer, node int) error {
 			tell(p.holders(c, node)[:1], syscall.SIGKILL)
@@ -35,7 +41,7 @@ var faults = []fault{
 		},
 	},
 	{
-		name: "clean stop", what: "SIGTERM to it", hold: time.Second,
+		name: "clean stop", what: "SIGTERM to it", hold: announcedHold, announced: true,
 		do: func(c *cluster, p peer, node int) error {
 			tell(p.holders(c, node)[:1], syscall.SIGTERM)
 			return nil

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -35,6 +36,8 @@ type interlok struct {
 	database bool
 	// deliveries is how many deliveries the command keeps in progress. With 0 it only stamps.
 	deliveries int
+	// program is the path of another build of interlok-ha. If it is empty, the build of this tree runs.
+	program string
 }
 
 // instances returns how many nodes run an instance.
@@ -98,7 +101,7 @@ func (p interlok) start(c *cluster) error {
 		if p.library {
 			err = c.role(i, roleLibrary, set...)
 		} else {
-			args := []string{c.ours, "run", "--log-format", "json"}
+			args := []string{cmp.Or(p.program, c.ours), "run", "--log-format", "json"}
 			for _, kv := range set {
 				args = append(args, "--set", kv)
 			}

@@ -21,6 +21,23 @@ import (
 type keepalived struct {
 	advert time.Duration
 	misses int
+	tuned  bool // tuned selects tunedPriorities in place of usualPriorities.
+}
+
+// contender names keepalived with these settings.
+func (p keepalived) contender() contender {
+	priorities := "usual"
+	if p.tuned {
+		priorities = "tuned"
+	}
+
+	return contender{
+		name:     "keepalived",
+		slug:     fmt.Sprintf("keepalived-%s-%v-%d", priorities, p.advert, p.misses),
+		settings: fmt.Sprintf("%v s × %d, %s priorities", p.advert.Seconds(), p.misses, priorities),
+		interval: p.advert,
+		peer:     p,
+	}
 }
 
 func (keepalived) missing() string {
@@ -37,11 +54,20 @@ func (keepalived) version() string {
 	return v
 }
 
-// priorities are high, because a backup with a lower one waits longer. The two backups differ enough that they do
-// not take over at the same moment.
-var priorities = [nodes + 1]int{0, 254, 253, 240}
+// A backup waits (256 - priority) / 256 of an interval longer than it has to, also after the master has resigned. The
+// usual priorities are near keepalived's default of 100, and the tuned ones nearly remove that wait. The two backups
+// differ enough that they do not take over at the same moment.
+var (
+	usualPriorities = [nodes + 1]int{0, 101, 100, 90}
+	tunedPriorities = [nodes + 1]int{0, 254, 253, 240}
+)
 
 func (p keepalived) start(c *cluster) error {
+	priorities := usualPriorities
+	if p.tuned {
+		priorities = tunedPriorities
+	}
+
 	for i := 1; i <= nodes; i++ {
 		fifo := filepath.Join(c.dir, fmt.Sprintf("fifo-%d", i))
 		if err := syscall.Mkfifo(fifo, 0o600); err != nil {

@@ -103,13 +103,20 @@ type bench struct {
 	root  string // of the repository
 	keep  bool
 	out   string
+	only  *regexp.Regexp // only selects what is measured, by SLUG/FAULT.
 }
+
+// isPartial reports whether the flag -only may have left something out.
+func (b *bench) isPartial() bool { return b.only.String() != "" }
 
 func benchmark(args []string) error {
 	f := flag.NewFlagSet("failover", flag.ContinueOnError)
-	runs := f.Int("runs", 5, "trials of each contender and fault")
+	runs := f.Int("runs", 5, "trials of each contender and fault, except a crash and a clean stop")
+	shortRuns := f.Int("short-runs", 15, "trials of each contender for a crash and for a clean stop")
+	release := f.String("release", "", "another `PROGRAM` of interlok-ha whose takeovers are timed, and only printed")
 	all := f.Bool("all", false, "measure all settings of each contender")
-	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches")
+	only := f.String("only", "", "contenders and faults whose `SLUG/FAULT` this expression matches; "+
+		"for the pauses, FAULT is \"pauses\"")
 	part := f.String("part", "", "measure only the takeovers, the pauses, or the repeats of effects after pauses")
 	out := f.String("out", "", "folder for pauses.md and failover.md, .csv and .svg; none: print only")
 	keep := f.Bool("keep", false, "keep the folders of all trials, with logs")
@@ -135,7 +142,7 @@ func benchmark(args []string) error {
 		}
 	}
 
-	b := &bench{root: *root, keep: *keep, out: *out}
+	b := &bench{root: *root, keep: *keep, out: *out, only: match}
 	if b.self, err = os.Executable(); err != nil {
 		return err
 	}
@@ -156,8 +163,17 @@ func benchmark(args []string) error {
 			here = append(here, c)
 		}
 	}
+	if *release != "" {
+		program, err := exec.LookPath(*release)
+		if err != nil || !filepath.IsAbs(program) {
+			return fmt.Errorf("-release needs the absolute path of a program, and %q is none", *release)
+		}
+		here = append(here, releaseContender(program))
+	}
+
+	counts := runCounts{announced: *shortRuns, silent: *runs}
 	var todo []*trial
-	for _, t := range plan(here, *runs, *seed) {
+	for _, t := range plan(here, counts, *seed) {
 		if match.MatchString(t.c.slug + "/" + t.f.name) {
 			todo = append(todo, t)
 		}
@@ -176,7 +192,7 @@ func benchmark(args []string) error {
 		section, err = b.countRepeats(ctx, *runs)
 		fmt.Print(section)
 	case "", "takeovers":
-		err = b.timeTakeovers(ctx, *runs, todo, missing)
+		err = b.timeTakeovers(ctx, todo, missing)
 	}
 	wantsPauses := *part == "pauses" || *part == "" && *only == ""
 	if wantsPauses && ctx.Err() == nil {
@@ -190,14 +206,19 @@ func benchmark(args []string) error {
 }
 
 // timeTakeovers runs the trials, and reports them.
-func (b *bench) timeTakeovers(ctx context.Context, runs int, todo []*trial, missing []string) error {
-	h := newHeader(runs)
+func (b *bench) timeTakeovers(ctx context.Context, todo []*trial, missing []string) error {
+	if len(todo) == 0 {
+		return fmt.Errorf("-only %q matches no SLUG/FAULT, such as keepalived-usual-200ms-5/crash", b.only)
+	}
+
+	h := newHeader()
 	for i, t := range todo { // clusters that ran at once would delay each other
 		if ctx.Err() != nil {
 			break
 		}
+		t.date = h.began.UTC().Format(time.DateOnly)
 		t.do(ctx, b)
-		fmt.Fprintf(os.Stderr, "%4d/%d  %-20s %-10s %s\n", i+1, len(todo), t.c.slug, t.f.name, t)
+		fmt.Fprintf(os.Stderr, "%4d/%d  %-24s %-10s %s\n", i+1, len(todo), t.c.slug, t.f.name, t)
 	}
 	h.loadAfter = load()
 	if err := ctx.Err(); err != nil {

@@ -43,7 +43,7 @@ const (
 	aftermath = 1200 * time.Millisecond
 )
 
-// pauseContenders returns the leases of the manual's table, and keepalived with its defaults.
+// pauseContenders returns the leases of the manual's table, and keepalived with its default timers.
 func pauseContenders() (list []contender) {
 	const ms = time.Millisecond
 	for _, lease := range []interlok{
@@ -70,8 +70,9 @@ func pauseContenders() (list []contender) {
 		list = append(list, c)
 	}
 
-	isOther := func(c contender) bool { return c.slug != "keepalived-1s-3" }
-	return append(list, slices.DeleteFunc(contenders(), isOther)...)
+	usual := keepalived{advert: time.Second, misses: 3}
+	tuned := keepalived{advert: time.Second, misses: 3, tuned: true}
+	return append(list, usual.contender(), tuned.contender())
 }
 
 // isAdvised reports whether a contender has the lease that the manual advises.
@@ -100,12 +101,15 @@ type series struct {
 
 // countRestarts runs all series, and reports them.
 func (b *bench) countRestarts(ctx context.Context, runs int) error {
-	h := newHeader(runs)
+	h := newHeader()
 	death := faults[slices.IndexFunc(faults, func(f fault) bool { return f.name == "host death" })]
 	var all []*series
 	var missing []string
 	var running sync.WaitGroup
 	for _, c := range pauseContenders() {
+		if !b.only.MatchString(c.slug + "/pauses") {
+			continue
+		}
 		if why := c.peer.missing(); why != "" {
 			missing = append(missing, why)
 			continue
@@ -119,10 +123,18 @@ func (b *bench) countRestarts(ctx context.Context, runs int) error {
 			time.Sleep(time.Second) // clusters that start at once would hold each other up
 		}
 	}
+	if len(all)+len(missing) == 0 {
+		return fmt.Errorf("-only %q matches no SLUG/pauses, such as keepalived-usual-1s-3/pauses", b.only)
+	}
 	running.Wait()
 	h.loadAfter = load()
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+
+	page := pausesPage(h, runs, all, missing)
+	if b.isPartial() {
+		return b.reportPauses(page, all)
 	}
 
 	// These clusters are not idle, so they run after the others.
@@ -130,7 +142,7 @@ func (b *bench) countRestarts(ctx context.Context, runs int) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return errors.Join(err, b.reportPauses(pausesPage(h, all, missing)+repeats, all))
+	return errors.Join(err, b.reportPauses(page+repeats, all))
 }
 
 // count starts a cluster, and makes each pause so many times.

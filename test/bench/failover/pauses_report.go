@@ -13,12 +13,12 @@ import (
 	"time"
 )
 
-// reportPauses prints the page, and writes it to pauses.md. It fails if a series is incomplete, or if the
-// advised lease has not outlasted the promised pause.
+// reportPauses prints the page, and writes it to pauses.md unless it is partial. It fails if a series is incomplete, or
+// if the advised lease has not outlasted the promised pause.
 func (b *bench) reportPauses(page string, all []*series) error {
 	fmt.Println(page)
 	var faulty []error
-	if b.out != "" {
+	if b.out != "" && !b.isPartial() {
 		file := filepath.Join(b.out, "pauses.md")
 		faulty = append(faulty, os.MkdirAll(b.out, 0o755), os.WriteFile(file, []byte(page), 0o644))
 	}
@@ -43,7 +43,7 @@ func (s *series) verdict() error {
 	return s.err
 }
 
-func pausesPage(h header, all []*series, missing []string) string {
+func pausesPage(h header, runs int, all []*series, missing []string) string {
 	var page strings.Builder
 	p := func(format string, args ...any) { fmt.Fprintf(&page, format, args...) }
 	var overrun time.Duration
@@ -60,7 +60,7 @@ func pausesPage(h header, all []*series, missing []string) string {
 	p("Each number counts the restarts in %d pauses. A single number is for pauses of the master. "+
 		"Three numbers are for pauses of the master, of the other machines, and of the switch. "+
 		"In each cluster the master's machine then dies, and the last column has the median time of the takeover."+
-		"\n\n| |", h.runs)
+		"\n\n| |", runs)
 	for _, length := range pauseLengths {
 		p(" %v s |", length.Seconds())
 	}

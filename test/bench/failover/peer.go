@@ -63,15 +63,12 @@ func contenders() []contender {
 		{name: "interlok-ha as a library", slug: "library-100ms-5", interval: 100 * time.Millisecond,
 			ours: true, settings: "0.1 s × 5",
 			peer: interlok{delay: 100 * time.Millisecond, retries: 5, library: true}},
-		{name: "keepalived", slug: "keepalived-1s-5", interval: time.Second, settings: "1 s × 5",
-			peer: keepalived{advert: time.Second, misses: 5}},
-		{name: "keepalived", slug: "keepalived-1s-3", interval: time.Second, settings: "1 s × 3, the defaults",
-			peer: keepalived{advert: time.Second, misses: 3}},
-		{name: "keepalived", slug: "keepalived-100ms-5", interval: 100 * time.Millisecond,
-			settings: "0.1 s × 5",
-			peer:     keepalived{advert: 100 * time.Millisecond, misses: 5}},
-		{name: "keepalived", slug: "keepalived-200ms-5", interval: 200 * time.Millisecond, settings: "0.2 s × 5",
-			peer: keepalived{advert: 200 * time.Millisecond, misses: 5}},
+		keepalived{advert: time.Second, misses: 5, tuned: true}.contender(),
+		keepalived{advert: time.Second, misses: 3}.contender(),
+		keepalived{advert: time.Second, misses: 3, tuned: true}.contender(),
+		keepalived{advert: 100 * time.Millisecond, misses: 5, tuned: true}.contender(),
+		keepalived{advert: 200 * time.Millisecond, misses: 5}.contender(),
+		keepalived{advert: 200 * time.Millisecond, misses: 5, tuned: true}.contender(),
 		{name: "hashicorp/raft", slug: "raft-1s", interval: 100 * time.Millisecond,
 			settings: "heartbeat timeout 1 s, the default",
 			peer:     raftPeer{timeout: time.Second}},
@@ -89,13 +86,30 @@ func contenders() []contender {
 			peer: etcd{ttl: time.Second}},
 	}
 	published := []string{
-		"interlok-ha-init", "keepalived-200ms-5", "raft-500ms", "redis-1s", "redis-guarded", "etcd-1s",
+		"interlok-ha-init", "keepalived-usual-200ms-5", "keepalived-tuned-200ms-5",
+		"raft-500ms", "redis-1s", "redis-guarded", "etcd-1s",
 	}
 	for i := range list {
 		list[i].how = hows[list[i].name]
 		list[i].published = slices.Contains(published, list[i].slug)
 	}
 	return list
+}
+
+// releaseSlug is the slug of the contender that the flag -release adds.
+const releaseSlug = "release-init"
+
+// releaseContender returns another build of interlok-ha with the settings of init. Its figures are only printed.
+func releaseContender(program string) contender {
+	lease := interlok{delay: 200 * time.Millisecond, retries: 5, asInit: true, program: program}
+	return contender{
+		name:     "the release",
+		slug:     releaseSlug,
+		settings: "0.2 s × 5, as init writes",
+		interval: lease.delay,
+		ours:     true,
+		peer:     lease,
+	}
 }
 
 // hows say what acts for whom.
@@ -105,7 +119,7 @@ var hows = map[string]string{
 		"One that was frozen acts until it is scheduled and told; only the token stops that.",
 	"keepalived": "a running process that reads the notify FIFO; nothing has " +
 		"to be started, and nothing ends it when keepalived is frozen. " +
-		"VRRPv3, priorities 254, 253 and 240, which keep the skew short. " +
+		"It speaks VRRPv3. The usual priorities are 101, 100 and 90, and the tuned ones 254, 253 and 240. " +
 		"The first node preempts another that has won the start, and the fault waits until that has settled.",
 	"Redis Sentinel": "a client on each node, while its server takes writes. " +
 		"It does not ask Sentinel, so the time with two masters is how long the old server accepts writes. " +

@@ -23,7 +23,7 @@ const (
 
 // plot draws every trial as a dot on a scale of take-over times, the median as
 // a bar.
-func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
+func plot(all []*trial, m map[[2]string]*cell) []byte {
 	list := used(all)
 	high := plotTop + len(faults)*(plotHead+len(list)*plotRow) + 46
 	var out bytes.Buffer
@@ -41,8 +41,7 @@ func plot(h header, all []*trial, m map[[2]string]*cell) []byte {
 	p(`<style>.h{font-weight:bold;font-size:13px}.t{font-weight:bold;font-size:16px}.s{fill:#666;font-size:11px}.o{font-weight:bold}.n{fill:#333}</style>`)
 	p(`<rect width="%d" height="%d" fill="#fff"/>`, plotWide, high)
 	text(12, 24, "t", "start", "From the fault to the next master's first act")
-	text(12, 42, "s", "start",
-		fmt.Sprintf("each dot a run, the bar their median; %d runs each, load %s", h.runs, h.loadBefore))
+	text(12, 42, "s", "start", "each dot a run, the bar their median")
 	text(plotRight+34, 42, "s", "end", "ms")
 	bottom := high - 40
 	for _, mark := range []struct {

@@ -3,13 +3,12 @@
 package main
 
 import (
-	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 )
@@ -18,11 +17,10 @@ import (
 type header struct {
 	began                 time.Time
 	loadBefore, loadAfter string
-	runs                  int
 }
 
-func newHeader(runs int) header {
-	return header{began: time.Now(), loadBefore: load(), runs: runs}
+func newHeader() header {
+	return header{began: time.Now(), loadBefore: load()}
 }
 
 // load is the load average of 1 and 5 minutes.
@@ -36,22 +34,20 @@ func load() string {
 // over, or if two of ours worked at once where they must not.
 func (b *bench) report(h header, all []*trial, missing []string) error {
 	m := cells(all)
-	md := markdown(h, all, m, missing)
-	fmt.Print(md)
+	fmt.Print("\n## Longest time with two masters in ms\n\n", grid(used(all), m, (*cell).twoMasters))
+	for _, line := range append(troubles(used(all), m), missing...) {
+		fmt.Println("-", line)
+	}
 
 	// The medians belong in docs/benchmarks.md, so the page does not repeat them.
 	fmt.Print(medians(all, m))
 
 	if b.out != "" {
-		if err := os.MkdirAll(b.out, 0o755); err != nil {
+		if err := b.write(h, all, missing); err != nil {
 			return err
 		}
-		for name, text := range map[string][]byte{"failover.md": []byte(md), "failover.csv": table(all), "failover.svg": plot(h, all, m)} {
-			if err := os.WriteFile(filepath.Join(b.out, name), text, 0o644); err != nil {
-				return err
-			}
-		}
 	}
+
 	var faulty []error
 	for _, t := range all {
 		switch {
@@ -62,6 +58,30 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 		}
 	}
 	return errors.Join(append(faulty, overlaps(m)...)...)
+}
+
+// write writes the page, the table of all runs and the plot. After a partial measurement, the contenders that it left
+// out keep their runs.
+func (b *bench) write(h header, measured []*trial, missing []string) error {
+	all := slices.DeleteFunc(slices.Clone(measured), func(t *trial) bool { return t.c.slug == releaseSlug })
+	if b.isPartial() {
+		kept, err := keptTrials(filepath.Join(b.out, tableFile), all)
+		if err != nil {
+			return err
+		}
+		all = append(all, kept...)
+		missing = nil
+	}
+
+	if err := os.MkdirAll(b.out, 0o755); err != nil {
+		return err
+	}
+	m := cells(all)
+	return errors.Join(
+		os.WriteFile(filepath.Join(b.out, "failover.md"), []byte(markdown(h, all, m, missing)), 0o644),
+		os.WriteFile(filepath.Join(b.out, tableFile), table(all), 0o644),
+		os.WriteFile(filepath.Join(b.out, "failover.svg"), plot(all, m), 0o644),
+	)
 }
 
 // overlaps returns an error for each fault after which two commands ran at once with the default settings.
@@ -76,31 +96,6 @@ func overlaps(m map[[2]string]*cell) (found []error) {
 	return found
 }
 
-// table is every trial as comma-separated values, for whoever wants to count
-// otherwise.
-func table(all []*trial) []byte {
-	var out bytes.Buffer
-	w := csv.NewWriter(&out)
-	_ = w.Write([]string{"contender", "settings", "fault", "run", "takeover_ms", "nobody_ms", "two_ms", "two_to_the_end", "changes_before", "outcome"})
-	num := func(d time.Duration) string { return fmt.Sprintf("%.2f", float64(d)/float64(time.Millisecond)) }
-	for _, t := range all {
-		outcome := "ok"
-		took, idle, two := num(t.took), num(max(0, t.idle)), num(t.together)
-		switch {
-		case t.err != nil:
-			outcome = "not measured"
-		case t.never:
-			outcome = "nobody took over"
-		}
-		if outcome != "ok" {
-			took, idle, two = "", "", ""
-		}
-		_ = w.Write([]string{t.c.name, t.c.settings, t.f.name, fmt.Sprint(t.run), took, idle, two, fmt.Sprint(t.still), fmt.Sprint(t.unasked), outcome})
-	}
-	w.Flush()
-	return out.Bytes()
-}
-
 // used are the contenders of the trials, in their order.
 func used(all []*trial) []contender {
 	has := map[string]bool{}
@@ -108,7 +103,7 @@ func used(all []*trial) []contender {
 		has[t.c.slug] = true
 	}
 	var list []contender
-	for _, c := range contenders() {
+	for _, c := range append(contenders(), releaseContender("")) {
 		if has[c.slug] {
 			list = append(list, c)
 		}
@@ -141,13 +136,14 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	last := ""
 	for _, c := range used(all) {
 		if c.name != last {
-			p("- **%s** (%s): %s\n", c.name, c.peer.version(), c.how)
+			t := all[slices.IndexFunc(all, func(t *trial) bool { return t.c.slug == c.slug })]
+			p("- **%s** (%s; measured on %s): %s\n", c.name, t.version, t.date, c.how)
 		}
 		last = c.name
 	}
-	p("\nWritten by `make bench-failover` on %s: %d cores, "+
-		"load %s before and %s after; %d runs of each kind, one cluster at a time.\n",
-		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter, h.runs)
+	p("\n## Number of runs\n\n%s", grid(used(all), m, (*cell).runs))
+	p("\nWritten by `make bench-failover` on %s: %d cores, load %s before and %s after; one cluster at a time.\n",
+		h.began.UTC().Format(time.DateOnly), runtime.NumCPU(), h.loadBefore, h.loadAfter)
 	return s.String()
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -43,7 +44,7 @@ func TestMs(t *testing.T) {
 
 // made is a run of every contender and fault, with one of each way to fail.
 func made() []*trial {
-	all := plan(contenders(), 2, 1)
+	all := plan(contenders(), runCounts{announced: 2, silent: 2}, 1)
 	for i, t := range all {
 		t.took, t.idle = time.Duration(i+1)*time.Millisecond, time.Millisecond
 	}
@@ -57,7 +58,7 @@ func made() []*trial {
 // TestPlan: every contender meets every fault in each round, whatever the seed.
 func TestPlan(t *testing.T) {
 	list := contenders()
-	all := plan(list, 3, 7)
+	all := plan(list, runCounts{announced: 3, silent: 3}, 7)
 	per := len(list) * len(faults)
 	if len(all) != 3*per {
 		t.Fatalf("%d trials, want %d", len(all), 3*per)
@@ -76,10 +77,22 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+func TestAnnouncedFaultsGetTheirOwnNumberOfRuns(t *testing.T) {
+	got := map[string]int{}
+	for _, tr := range plan(contenders()[:1], runCounts{announced: 15, silent: 3}, 1) {
+		got[tr.f.name]++
+	}
+
+	want := map[string]int{"crash": 15, "clean stop": 15, "freeze": 3, "partition": 3, "host death": 3}
+	if !maps.Equal(got, want) {
+		t.Errorf("runs = %v, want %v", got, want)
+	}
+}
+
 func TestReport(t *testing.T) {
 	all := made()
 	m := cells(all)
-	h := header{runs: 2, loadBefore: "0.10, 0.20"}
+	h := header{loadBefore: "0.10, 0.20"}
 	md := markdown(h, all, m, []string{"etcd: not measured, no etcd here"})
 	for _, want := range []string{
 		"load 0.10, 0.20", "nobody took over in 1 runs", "1 runs not measured",
@@ -93,7 +106,7 @@ func TestReport(t *testing.T) {
 	if err != nil || len(rows) != len(all)+1 {
 		t.Errorf("%d lines of values, want %d: %v", len(rows), len(all)+1, err)
 	}
-	svg := plot(h, all, m)
+	svg := plot(all, m)
 	circles := 0
 	for d := xml.NewDecoder(strings.NewReader(string(svg))); ; {
 		token, err := d.Token()
@@ -115,10 +128,10 @@ func TestReport(t *testing.T) {
 func TestTwoCommandsAtOnceAreAnError(t *testing.T) {
 	both := &cell{together: figures{0, time.Second}}
 	found := overlaps(map[[2]string]*cell{
-		{"interlok-ha-1s-5", "crash"}:     both,
-		{"interlok-ha-1s-5", "freeze"}:    {together: figures{0}},
-		{"interlok-ha-1s-5", "partition"}: both,
-		{"keepalived-1s-5", "crash"}:      both,
+		{"interlok-ha-1s-5", "crash"}:      both,
+		{"interlok-ha-1s-5", "freeze"}:     {together: figures{0}},
+		{"interlok-ha-1s-5", "partition"}:  both,
+		{"keepalived-tuned-1s-5", "crash"}: both,
 	})
 	if len(found) != 1 || !strings.HasPrefix(found[0].Error(), "crash: two commands") {
 		t.Errorf("the errors are %q, want one for our crash", found)
@@ -131,15 +144,15 @@ func TestTable(t *testing.T) {
 		return &cell{took: figures{took}, together: figures{together}, still: still}
 	}
 	m := map[[2]string]*cell{
-		{"interlok-ha-1s-5", "crash"}: of(20*time.Millisecond, 0, 0),
-		{"keepalived-1s-5", "crash"}:  of(4*time.Second, time.Second, 1),
-		{"keepalived-1s-3", "freeze"}: of(2*time.Second, time.Second, 0),
+		{"interlok-ha-1s-5", "crash"}:       of(20*time.Millisecond, 0, 0),
+		{"keepalived-tuned-1s-5", "crash"}:  of(4*time.Second, time.Second, 1),
+		{"keepalived-usual-1s-3", "freeze"}: of(2*time.Second, time.Second, 0),
 	}
 	md := markdown(header{}, made(), m, nil) + medians(made(), m)
 	for _, want := range []string{
 		"\n| interlok-ha, 1 s × 5, the defaults | 20.0 |  |",
-		"\n| keepalived, 1 s × 5 | 1000+ |  |",
-		"\n| keepalived, 1 s × 3, the defaults |  |  | 2000 |",
+		"\n| keepalived, 1 s × 5, tuned priorities | 1000+ |  |",
+		"\n| keepalived, 1 s × 3, usual priorities |  |  | 2000 |",
 	} {
 		if !strings.Contains(md, want) {
 			t.Errorf("no row %q in\n%s", want, md)

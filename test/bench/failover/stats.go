@@ -39,6 +39,14 @@ func (c *cell) median() string {
 	return ms(c.took.median())
 }
 
+// runs is the number of runs that gave a time, for the table.
+func (c *cell) runs() string {
+	if !c.measured() {
+		return ""
+	}
+	return fmt.Sprint(len(c.took))
+}
+
 // twoMasters is the longest time that two acted at once, for the table.
 func (c *cell) twoMasters() string {
 	switch {

@@ -41,6 +41,9 @@ type trial struct {
 	never    bool          // nobody else acted within takeLimit
 	unasked  int           // changes of master before the fault
 	err      error         // it could not be measured
+
+	version string // version is that of the contender's program.
+	date    string // date is the day of the measurement.
 }
 
 // do runs the trial in a folder of its own.
@@ -52,6 +55,7 @@ func (t *trial) do(ctx context.Context, b *bench) {
 	if t.err = makeRun(dir); t.err != nil {
 		return
 	}
+	t.version = t.c.peer.version()
 	c := b.newCluster(dir)
 	if t.err = t.start(c); t.err == nil {
 		t.err = t.measure(ctx, c)
@@ -176,16 +180,33 @@ func (t *trial) calmDown(ctx context.Context, c *cluster) (still bool, err error
 	return false, err
 }
 
+// runCounts says how often each contender meets a fault.
+type runCounts struct {
+	announced int // announced is the number of runs for a fault with fault.announced.
+	silent    int // silent is the number of runs for any other fault.
+}
+
+func (r runCounts) of(f fault) int {
+	if f.announced {
+		return r.announced
+	}
+	return r.silent
+}
+
 // plan is every trial, the contenders in turns, so that noise hits all alike.
 // The faults of one kind are spread evenly over the time between two
 // heartbeats, up to latest: that makes the median steadier than chance would.
-func plan(list []contender, runs int, seed uint64) []*trial {
+func plan(list []contender, runs runCounts, seed uint64) []*trial {
 	chance := rand.New(rand.NewPCG(seed, 0))
 	var all []*trial
-	for run := range runs {
+	for run := range max(runs.announced, runs.silent) {
 		var round []*trial
-		phase := latest * (float64(run) + 0.5) / float64(runs)
 		for _, f := range faults {
+			if run >= runs.of(f) {
+				continue
+			}
+
+			phase := latest * (float64(run) + 0.5) / float64(runs.of(f))
 			for _, c := range list {
 				round = append(round, &trial{c: c, f: f, run: run + 1, phase: phase})
 			}
