@@ -190,7 +190,7 @@ func TestDeferredHandoverBeginsOnlyIfTheMasterIsStillUnhealthy(t *testing.T) {
 			c.vary(r)
 
 			r.Step(r.now, Wake{})
-			c.check(t, "hands over", r.handover.active)
+			c.check(t, "hands over", r.handover.isActive())
 		})
 	}
 }

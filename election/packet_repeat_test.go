@@ -20,7 +20,7 @@ func TestPrepareIsRepeatedIfAnotherPacketMayOvertakeIt(t *testing.T) {
 		{"a packet to each of them", true, withAll(toSuccessor, toOther)},
 		{"a multicast packet", true, multicast},
 		{"the regular retry is due", false, withAll(toSuccessor, withTimePassed(50*time.Millisecond))},
-		{"the master drains already", false, withAll(toSuccessor, withState(heartbeat.StateDraining))},
+		{"the master drains already", false, withAll(toSuccessor, (*rig).stopWork)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := masterRig(t)

@@ -66,7 +66,7 @@ func (m *eligibility) isBelowMark(p *peer) bool {
 // isBehind reports whether the handover has to wait for p's copy of the cache. It does not wait for a slave that
 // receives nothing, because a handover is the remedy if no slave reaches this master's cache.
 func (m *eligibility) isBehind(p *peer) bool {
-	if !m.handover.optional || !m.serviceWorks() {
+	if !m.handover.kind.isOptional() || !m.serviceWorks() {
 		return false
 	}
 

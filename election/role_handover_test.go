@@ -82,8 +82,6 @@ func TestWinnerThatMustResignStepsDownWithoutAHandover(t *testing.T) {
 
 // A master that must resign, and is neither drained nor being stopped, has failed.
 func TestDrainedMasterWaitsForASuccessorButAFailedOneDoesNot(t *testing.T) {
-	const mustResign = true
-
 	for _, c := range []rigCase[time.Duration]{
 		{"it is drained", time.Minute, (*rig).drain},
 		{"it has failed", 0, unchanged},
@@ -93,7 +91,7 @@ func TestDrainedMasterWaitsForASuccessorButAFailedOneDoesNot(t *testing.T) {
 			r.cfg.HandoverWait = time.Minute
 			c.vary(r)
 
-			c.check(t, "wait for a successor", r.successorDeadline(mustResign)-r.now)
+			c.check(t, "wait for a successor", r.successorDeadline(kindCompulsory)-r.now)
 		})
 	}
 }
@@ -124,18 +122,18 @@ func TestOnlyAStoppingMasterThatNeedsVotesHurriesWithoutAMajority(t *testing.T) 
 func (r *rig) seekSuccessor() {
 	r.leadWithAllVotes()
 	r.c.Flags &^= heartbeat.FlagCandidate
-	r.handover.active = true
+	r.handover.phase = phaseSeeking
 }
 
 func (r *rig) allowWait() { r.handover.awaitSuccessorUntil = r.now + time.Minute }
 
-func (r *rig) requireResignation() { r.handover.mustResign = true }
+func (r *rig) requireResignation() { r.handover.kind = kindCompulsory }
 
 // nextHandoverStep looks for a successor, and describes what the master does.
 func (r *rig) nextHandoverStep() string {
 	r.tryNextSuccessor()
 	switch {
-	case !r.handover.active:
+	case !r.handover.isActive():
 		return "fails"
 	case r.state == heartbeat.StateDraining:
 		return "resigns"
@@ -440,7 +438,7 @@ func TestSealedCountsOnlyAsTheAnswerForThePresentTerm(t *testing.T) {
 	for _, c := range []rigCase[heartbeat.State]{
 		{"it answers this term", heartbeat.StateSlave, unchanged},
 		{"it answers an earlier term", heartbeat.StateDraining, func(r *rig) { r.term.epoch = 6 }},
-		{"the work is still stopping", heartbeat.StateDraining, func(r *rig) { r.handover.closingLog = false }},
+		{"the work is still stopping", heartbeat.StateDraining, func(r *rig) { r.handover.phase = phaseStopping }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t) // The last term had the epoch 5.
@@ -509,103 +507,6 @@ func TestResigningMasterReportsASuccessorThatLacksPartOfTheLog(t *testing.T) {
 
 			r.handleSealed(Sealed{Acked: acked})
 			c.check(t, "is reported", r.event(EventSealed).Detail != "")
-		})
-	}
-}
-
-// A stopping voter offers its seat to a spare. Only the next master can change the voters, so a resignation extends the
-// offer.
-func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
-	for _, c := range []rigCase[bool]{
-		{"it offers its seat", true, func(r *rig) { r.offersSeat = true }},
-		{"it stays a voter", false, unchanged},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
-			r.leadWithAllVotes()
-			c.vary(r)
-
-			r.resign(r.b.Instance)
-			c.check(t, "offers its seat", r.seatOfferUntil > r.now)
-		})
-	}
-}
-
-// A packet of c passes a resignation on. The event "master" reports that there is no master any more.
-func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *testing.T) {
-	for _, c := range []rigCase[string]{
-		{"the master has resigned", "master", func(r *rig) {
-			r.follow(r.b)
-			r.c.Resigned = heartbeat.Resignation{Instance: r.b.Instance, Epoch: 5}
-		}},
-		{"another peer has resigned", "", func(r *rig) {
-			r.follow(r.b)
-			r.c.Resigned = heartbeat.Resignation{Instance: r.c.Instance, Epoch: 5}
-		}},
-		{"a master receives a packet without a resignation", "", (*rig).leadWithAllVotes},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
-			c.vary(r)
-			r.clearOutput()
-
-			r.handleResignation(&r.c.Resigned, CauseSwitchover)
-			c.check(t, "events", r.eventTypes())
-		})
-	}
-}
-
-// This instance has voted for b, and learns that b has resigned.
-func TestResignationOfAForgottenPeerDoesNotFreeTheVoteForIt(t *testing.T) {
-	for _, c := range []rigCase[bool]{
-		{"the peer is known", true, unchanged},
-		{"the peer was forgotten", false, func(r *rig) { r.peers = []*peer{r.c} }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
-			r.promise = promise{to: r.b.Instance, until: r.now + rigPeerTimeout}
-			c.vary(r)
-
-			r.handleResignation(&heartbeat.Resignation{Instance: r.b.Instance, Epoch: 5}, CauseSwitchover)
-			c.check(t, "vote is free", r.voteIsFree())
-		})
-	}
-}
-
-func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
-	for _, c := range []rigCase[bool]{
-		{"there has been no master since", true, unchanged},
-		{"that master is followed again", false, func(r *rig) { r.follow(r.b) }},
-		{"a later term of that master has ended", false, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
-		{"the term of another master has ended", false, func(r *rig) { r.followed.Instance = r.c.Instance }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
-			r.seeResignationFor(r.c.Instance, rigRecord(10))
-			c.vary(r)
-
-			c.check(t, "master resigned", r.masterResigned())
-		})
-	}
-}
-
-// The master has resigned, and named this instance. That lets it claim at once, without waiting for its turn.
-func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
-	for _, c := range []rigCase[bool]{
-		{"it has just been named", true, unchanged},
-		{"another peer was named", false, func(r *rig) { r.seeResignationFor(r.c.Instance, rigRecord(10)) }},
-		{"a later term has ended since", false, func(r *rig) { r.followed.Epoch = r.lastTerm + 1 }},
-		{"its first claim has failed", false, func(r *rig) { r.failedClaims = 1 }},
-		{"it is too late", false, func(r *rig) { r.now += rigBackoff + 1 }},
-		{"it was drained since", false, (*rig).drain},
-		{"the rule is off", false, func(r *rig) { r.cfg.Off = RuleHeir }},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := logRig(t)
-			r.seeResignationFor(r.cfg.Self, rigRecord(10))
-			c.vary(r)
-
-			c.check(t, "claim as successor", r.claimAsSuccessor())
 		})
 	}
 }

@@ -55,7 +55,7 @@ func TestResumeCancelsOnlyADrainThatStillWaitsForItsSuccessor(t *testing.T) {
 			c.vary(r)
 
 			r.resume()
-			c.check(t, "the drain is cancelled", !r.handover.active)
+			c.check(t, "the drain is cancelled", !r.handover.isActive())
 		})
 	}
 }

@@ -79,7 +79,7 @@ func TestMasterAcceptsOnlyANewRequestThatIsSignedOrForced(t *testing.T) {
 			c.vary(r)
 
 			r.handleRequest(r.b, &r.b.Packet)
-			c.check(t, "hands over", r.handover.active)
+			c.check(t, "hands over", r.handover.isActive())
 		})
 	}
 }

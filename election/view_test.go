@@ -267,7 +267,7 @@ func TestViewListsAsPeersTheMachinesThatMayBeRunning(t *testing.T) {
 
 func TestHandoverToAnyPeerNeedsAFitOneInContact(t *testing.T) {
 	orderHandoverToSilentPeer := func(r *rig) {
-		r.handover = handover{active: true, requestedSuccessor: r.c.Instance, orderedAt: r.now}
+		r.handover = handover{phase: phaseSeeking, requestedSuccessor: r.c.Instance, orderedAt: r.now}
 	}
 
 	for _, c := range []rigCase[error]{

@@ -67,7 +67,7 @@ func (m *Machine) setMembers(in Members) {
 // handOverIfRemoved makes a removed master hand over as soon as a peer can take over. It works on until then.
 func (m *Machine) handOverIfRemoved() {
 	if m.wasRemoved() && m.CanHandOver(m.now, heartbeat.InstanceID{}) == nil {
-		m.startOrEscalateHandover(Handover{Reason: removedMessage, Cause: CauseSwitchover}, false)
+		m.startOrEscalateHandover(Handover{Reason: removedMessage, Cause: CauseSwitchover}, kindOptionalMove)
 	}
 }
 

@@ -57,7 +57,7 @@ func TestRemovedMasterWorksOnUntilAPeerCanTakeOver(t *testing.T) {
 			c.vary(r)
 
 			r.handOverIfRemoved()
-			c.check(t, "hands over", len(r.out.Events) > 0 || r.handover.active)
+			c.check(t, "hands over", len(r.out.Events) > 0 || r.handover.isActive())
 		})
 	}
 }
