@@ -37,6 +37,19 @@ func (rec *recorder) outcome() int {
 	return 0
 }
 
+// responseHeader returns the headers of a response whose handler has chosen a status.
+func (rec *recorder) responseHeader() http.Header {
+	if !rec.held { // The body has not begun, so the status and the headers are still in Gin's writer.
+		return rec.Header()
+	}
+	return rec.header
+}
+
+// isBypassed reports whether the handler has written its body directly to Gin's writer.
+func (rec *recorder) isBypassed() bool {
+	return !rec.held && rec.gin != nil && rec.gin.Written() && rec.outcome() != http.StatusNoContent
+}
+
 // abort panics, which is the only way for a handler to send no response.
 func (rec *recorder) abort() {
 	if rec.gin != nil { // Gin's Recovery ends that panic and sends the stored status, so make the connection fail

@@ -1,0 +1,120 @@
+package httphook
+
+import (
+	"bytes"
+	"compress/gzip"
+	"compress/zlib"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.
+
+const (
+	// maxJudgedBody is the size of the largest body that Options.Failed gets, after its decompression.
+	maxJudgedBody = 16 << 20
+	// unjudgedInterval is how often the log names a response that Options.Failed could not get.
+	unjudgedInterval = time.Minute
+)
+
+var (
+	errDeclaredFailure = errors.New("the response describes a failure, according to Options.Failed")
+
+	errBodyTooLarge = fmt.Errorf("its body exceeds %d MiB; send less", maxJudgedBody>>20)
+	errBodyBypassed = errors.New("the handler has written it directly to Gin's writer; " +
+		"put the middleware around the engine")
+)
+
+// isDeclaredFailure reports whether Options.Failed rejects a response that would otherwise make its request done.
+func (m *middleware) isDeclaredFailure(req *request, rec *recorder) bool {
+	if m.Failed == nil {
+		return false
+	}
+
+	header, body, err := rec.plainResponse()
+	if err == nil {
+		return m.Failed(header, body)
+	}
+
+	if omitted, isDue := m.unjudged.admit(); isDue {
+		slog.Warn("httphook: Options.Failed cannot get a response, so only its status counts",
+			"workflow", m.step.Name(), "id", req.id, "reason", err, "omitted", omitted)
+	}
+	return false
+}
+
+// plainResponse returns a copy of the response's header, and its body without compression.
+func (rec *recorder) plainResponse() (http.Header, []byte, error) {
+	if rec.isBypassed() {
+		return nil, nil, errBodyBypassed
+	}
+
+	body, err := inflateBody(rec.body, rec.bodyEncoding())
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(body) > maxJudgedBody {
+		return nil, nil, errBodyTooLarge
+	}
+
+	header := rec.responseHeader().Clone()
+	header.Del("Content-Encoding")
+	header.Del("Content-Length")
+	return header, body, nil
+}
+
+// inflateBody undoes a Content-Encoding. It stops after one byte more than maxJudgedBody.
+func inflateBody(body []byte, encoding string) ([]byte, error) {
+	if !isEncoded(encoding) || len(body) == 0 {
+		return body, nil
+	}
+
+	var plain io.Reader
+	var err error
+	switch strings.ToLower(encoding) {
+	case "gzip", "x-gzip":
+		plain, err = gzip.NewReader(bytes.NewReader(body))
+	case "deflate":
+		plain, err = zlib.NewReader(bytes.NewReader(body))
+	default:
+		err = errors.ErrUnsupported
+	}
+
+	if err == nil {
+		body, err = io.ReadAll(io.LimitReader(plain, maxJudgedBody+1))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("decode its body as %.32q: %w; compress outside the middleware", encoding, err)
+	}
+	return body, nil
+}
+
+// logRate limits a line of the log to one in each unjudgedInterval.
+type logRate struct {
+	// mu guards the fields below.
+	mu sync.Mutex
+	// latest is when the line was last logged, and omitted counts its causes since then.
+	latest  time.Time
+	omitted int
+}
+
+// admit reports whether the line is due. If so, it also returns how many were omitted since the one before.
+func (l *logRate) admit() (omitted int, isDue bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.latest) < unjudgedInterval {
+		l.omitted++
+		return 0, false
+	}
+
+	omitted = l.omitted
+	l.omitted = 0
+	l.latest = time.Now()
+	return omitted, true
+}
