@@ -132,24 +132,38 @@ func (a *attempt) reportFailedEffects() {
 		return
 	}
 
-	remedy := "set httphook.Options.RetryFailedEffects, and call no further effect after its error"
-	marker := ""
-	if a.onFailedEffect() == delivery.RetryFailedEffect {
-		remedy = "answer with a status from 500, or let no other effect end after it"
-		marker = ledger.RetriesMarker
-	}
-
 	s := a.workflow
 	for _, f := range failed {
 		if omitted, isDue := s.profiler.deliveries.failureLog.admit(s.name, f.name); isDue {
 			slog.Warn("httphook: an effect has failed and will not be repeated, because its request is done; "+
-				"unless the effect is optional, "+remedy,
+				"unless the effect is optional, answer with a status from 500, "+
+				"or let httphook.Options.Failed return true for the response",
 				"workflow", s.name, "id", a.id, "effect", f.name, "error", failureText(f.err), "omitted", omitted)
 		}
 	}
 
+	marker := ""
+	if a.onFailedEffect() == delivery.RetryFailedEffect {
+		marker = ledger.RetriesMarker
+	}
+
 	// The instance gets each request, because an operator may just have cleared the advice.
-	a.reportMistake(ledger.FailedEffect, failed[len(failed)-1].name, marker)
+	for _, name := range latestNames(failed) {
+		a.reportMistake(ledger.FailedEffect, name, marker)
+	}
+}
+
+// latestNames returns the different names of the effects that have failed last, as many as the instance keeps. The
+// latest comes last, because an instance of release 0.12.0 keeps only the last report.
+func latestNames(failed []*failedEffect) (names []string) {
+	for _, f := range slices.Backward(failed) {
+		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {
+			names = append(names, f.name)
+		}
+	}
+
+	slices.Reverse(names)
+	return names
 }
 
 // In each failureLogInterval, a workflow logs one line for each of up to maxLoggedEffects names. So an optional effect

@@ -17,6 +17,8 @@ type fingerprintedTry struct {
 	name, id string
 	// result is that of the effect. Without one the effect fails.
 	result string
+	// inner is the call with which the handler reports an inner delivery after its effect, if it has one.
+	inner *ledger.Call
 	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
 	bodySize int
 	want     ledger.AnswerState
@@ -57,6 +59,10 @@ func (try fingerprintedTry) run(t *testing.T, s *ledger.Session) {
 		call(end)
 	}
 
+	if try.inner != nil {
+		call(*try.inner)
+	}
+
 	end := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
 	if try.bodySize > 0 {
 		end.Mode = ledger.Completed
@@ -67,6 +73,9 @@ func (try fingerprintedTry) run(t *testing.T, s *ledger.Session) {
 
 func TestSecondFingerprint(t *testing.T) {
 	const roomForBodies = 1000
+	innerBegins := &ledger.Call{Op: ledger.OpInner}
+	innerCompletes := &ledger.Call{Op: ledger.OpInner, Mode: ledger.Completed}
+
 	for name, tries := range map[string][]fingerprintedTry{
 		"a repetition has another order": {
 			{fingerprint: "ab", orderless: 7, hasEffect: true},
@@ -106,6 +115,23 @@ func TestSecondFingerprint(t *testing.T) {
 		"so does a list in a result": {
 			{fingerprint: "ab", orderless: 7, hasEffect: true},
 			{fingerprint: "ba", orderless: 7, hasEffect: true, result: "[3,5]"},
+			{fingerprint: "ab", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ba", orderless: 7},
+		},
+		"an inner delivery has begun, which still counts after a try without one": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, inner: innerBegins},
+			{fingerprint: "ab", orderless: 7},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+			{fingerprint: "ab", orderless: 7, bodySize: 200},
+			{fingerprint: "ba", orderless: 7, want: ledger.AnswerCompleted},
+		},
+		"the library of release 0.12.0 reports only the end of an inner delivery": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true, inner: innerCompletes},
+			{fingerprint: "ba", orderless: 7, want: ledger.Differs},
+		},
+		"inner deliveries belong to the order in which they began": {
+			{fingerprint: "ab", orderless: 7, hasEffect: true},
+			{fingerprint: "ba", orderless: 7, inner: innerBegins},
 			{fingerprint: "ab", orderless: 7, want: ledger.Differs},
 			{fingerprint: "ba", orderless: 7},
 		},
@@ -158,5 +184,38 @@ func TestSecondFingerprintFollowsTheReleasedFields(t *testing.T) {
 	archived := j.Summary()
 	if got, want := string(archived.Append(nil)), "\x00"+released; got != want {
 		t.Errorf("the archived journal = %q, want %q", got, want)
+	}
+}
+
+func TestBeginOfAnInnerDeliveryIsStoredAtOnce(t *testing.T) {
+	var cluster memory.Cluster
+	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"}
+	begin.Fingerprint, begin.Orderless = "ab", 7
+
+	// The master dies in the first effect of the inner message.
+	s := ledger.New(cluster.Promote(false)).NewSession()
+	defer s.Close()
+	for _, c := range []ledger.Call{
+		begin,
+		{Op: ledger.OpEffect, Effect: "charge"},
+		{Op: ledger.OpInner},
+		{Op: ledger.OpBegin, Delivery: 1, Workflow: "parcels", Message: "o-17/0"},
+		{Op: ledger.OpEffect, Delivery: 1, Effect: "ship"},
+	} {
+		if _, err := s.Call(c); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	next := ledger.New(cluster.Promote(false)).NewSession()
+	defer next.Close()
+	fingerprintedTry{fingerprint: "ba", orderless: 7, want: ledger.Differs}.run(t, next)
+}
+
+func TestKeepsOrderIsOnlyAFlag(t *testing.T) {
+	j := ledger.Journal{Sender: ledger.Sender{Fingerprint: "ab", Orderless: 7, KeepsOrder: true}}
+	const want = "\x80\x80\xc0\x01\x00\x00\x02ab\x00\x00\x00\x00\x07"
+	if got := string(j.Append(nil)); got != want {
+		t.Errorf("the journal = %q, want %q", got, want)
 	}
 }

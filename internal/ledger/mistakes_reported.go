@@ -2,12 +2,11 @@ package ledger
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 )
 
-// This file keeps the mistakes that a program has noticed in a handler that succeeds. They are neither stored nor
+// This file keeps the mistakes that a program has noticed in a handler or its caller. They are neither stored nor
 // replicated, because the program reports them again when they recur.
 
 // OpMistake reports a mistake of the handler of Call.Message in Call.Workflow, which concerns Call.Effect.
@@ -28,16 +27,22 @@ const (
 	// ReusedID says that an adapter has skipped the message as a duplicate, although its payload differs from that of
 	// the message that is done. It concerns no effect.
 	ReusedID Mode = "reused-id"
+	// ChangedRequest says that an unfinished HTTP request with effects has come again with another fingerprint. It
+	// concerns no effect.
+	ChangedRequest Mode = "changed-request"
 )
 
 const (
 	// mistakeLifetime is for how long a mistake is reported.
 	mistakeLifetime = 24 * time.Hour
-	// maxMistakes limits the mistakes of all workflows together.
+	// maxMistakes limits the pairs of a workflow and a kind of mistake.
 	maxMistakes = 100
+	// MaxMistakeNames is for how many names of effects each such pair has a mistake of its own. So an optional effect
+	// that fails all the time does not hide another one.
+	MaxMistakeNames = 10
 )
 
-// Mistake is the latest mistake of one kind in a workflow.
+// Mistake is the latest mistake of one kind that concerns the effects with one name in a workflow.
 type Mistake struct {
 	// Kind is one of the modes of OpMistake.
 	Kind                       Mode
@@ -59,15 +64,14 @@ func (l *Ledger) noteMistake(c *Call) {
 	defer l.store.Unlock()
 
 	if l.mistakes == nil {
-		l.mistakes = map[mistakeKey]Mistake{}
+		l.mistakes = map[mistakeKey][]Mistake{}
 	}
 	key := mistakeKey{c.Mode, c.Workflow}
-	delete(l.mistakes, key)
-	if len(l.mistakes) >= maxMistakes {
+	if l.mistakes[key] == nil && len(l.mistakes) >= maxMistakes {
 		return
 	}
 
-	l.mistakes[key] = Mistake{
+	latest := Mistake{
 		Kind:     c.Mode,
 		Workflow: c.Workflow,
 		ID:       c.Message,
@@ -75,17 +79,38 @@ func (l *Ledger) noteMistake(c *Call) {
 		Path:     Cut(c.Error, MaxError),
 		At:       time.Now(),
 	}
+
+	// The names beyond the limit share the last place, so that a name which varies displaces no earlier report.
+	kept := slices.DeleteFunc(l.mistakes[key], Mistake.hasExpired)
+	if i := slices.IndexFunc(kept, func(m Mistake) bool { return m.Effect == latest.Effect }); i >= 0 {
+		kept[i] = latest
+	} else {
+		kept = append(kept[:min(len(kept), MaxMistakeNames-1)], latest)
+	}
+	l.mistakes[key] = kept
 }
 
+func (m Mistake) hasExpired() bool { return time.Since(m.At) >= mistakeLifetime }
+
 // Mistakes returns the mistakes that were reported lately, sorted by workflow.
-func (l *Ledger) Mistakes() []Mistake {
+func (l *Ledger) Mistakes() (all []Mistake) {
 	l.store.Lock()
 	defer l.store.Unlock()
 
-	maps.DeleteFunc(l.mistakes, func(_ mistakeKey, m Mistake) bool { return time.Since(m.At) >= mistakeLifetime })
-	return slices.SortedFunc(maps.Values(l.mistakes), func(a, b Mistake) int {
-		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), cmp.Compare(a.Kind, b.Kind))
+	for key, kept := range l.mistakes {
+		kept = slices.DeleteFunc(kept, Mistake.hasExpired)
+		all = append(all, kept...)
+
+		l.mistakes[key] = kept
+		if len(kept) == 0 {
+			delete(l.mistakes, key)
+		}
+	}
+
+	slices.SortFunc(all, func(a, b Mistake) int {
+		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Effect, b.Effect))
 	})
+	return all
 }
 
 // ForgetMistakes empties the list of [Ledger.Mistakes].

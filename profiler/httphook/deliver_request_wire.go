@@ -7,6 +7,8 @@ import (
 
 // This file splits a message of Protocol Buffers into its fields. It cannot use package protowire, because a program
 // whose go.sum lacks that module would no longer build after an upgrade.
+//
+// This file is frozen; see deliver_request_orderless.go.
 
 // wireType is the lowest three bits of a tag, which say how the value after the tag is encoded.
 type wireType uint8

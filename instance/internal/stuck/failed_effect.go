@@ -10,21 +10,19 @@ import (
 // doneDespiteFailure describes an HTTP request that is done although an effect has failed. It leaves out the
 // request's id, because the effect may be optional, and scripts treat an id in the status as unfinished work.
 func doneDespiteFailure(m ledger.Mistake) *finding.Draft {
-	change := "set httphook.Options.RetryFailedEffects to true in the program, and call no further effect after " +
-		"the error"
-	if m.RetriesFailedEffects() {
-		change = "answer its error with a status from 500. RetryFailedEffects did not apply, because another effect " +
-			"ended later"
-	}
-
-	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
+	d := finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
 		"The effect %.64q has failed, and will not be repeated.", m.Effect).
 		Explain("A request of the workflow %.64q is done, because the service answered with a status below "+
 			"400 at %s.", m.Workflow, timestamp(m.At)).
-		Explain("That may have happened to earlier requests too.").
-		Remedy("Find the requests in the service's log, which names one a minute and counts the others.").
+		Explain("That may have happened to earlier requests too.")
+	if m.RetriesFailedEffects() {
+		d.Explain("RetryFailedEffects did not apply, because another effect ended later.")
+	}
+
+	return d.Remedy("Find the requests in the service's log, which names one a minute and counts the others.").
 		Run(finding.Master, shell.Journalctl("--grep", "will not be repeated")).
 		Remedy("Check the effect with its receiver, and do the missing work by hand.").
-		Remedy("If the effect is required, %s.", change).
+		Remedy("If the effect is required, answer its error with a status from 500. " +
+			"Or let httphook.Options.Failed in the program return true for such a response.").
 		Remedy("If it is optional, let its function return profiler.Permanent(err), which is not reported.")
 }

@@ -7,14 +7,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// This file explains the mistakes that a program has noticed in messages that succeed.
+// This file explains the mistakes that a program has noticed, and has reported to its instance.
 
 // mistakeFindings describes each kind of mistake.
 var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
-	ledger.FailedEffect: doneDespiteFailure,
-	ledger.LateEffect:   lateEffect,
-	ledger.NestedWrite:  nestedWrite,
-	ledger.ReusedID:     reusedID,
+	ledger.FailedEffect:   doneDespiteFailure,
+	ledger.LateEffect:     lateEffect,
+	ledger.NestedWrite:    nestedWrite,
+	ledger.ReusedID:       reusedID,
+	ledger.ChangedRequest: changedRequest,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.

@@ -1,0 +1,111 @@
+package httphook
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// ledgerPlugin gives a profiler a ledger that the test can read.
+type ledgerPlugin struct{ ledger *ledger.Ledger }
+
+func (ledgerPlugin) Observe([]profiler.Event) {}
+
+func (p ledgerPlugin) Ledger() *ledger.Ledger { return p.ledger }
+
+// watchMistakes moves the shop to a new master, and returns a function that lists the kinds and effects of the mistakes
+// that were reported there.
+func (s *shop) watchMistakes() (list func() []string) {
+	l := ledger.New(new(memory.Cluster).Promote(false))
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{ledgerPlugin{l}}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.p = p
+
+	return func() (all []string) {
+		for _, m := range l.Mistakes() {
+			all = append(all, strings.TrimSpace(string(m.Kind)+" "+m.Effect))
+		}
+		return all
+	}
+}
+
+func TestOnlyAHalfDoneRequestIsReportedWhenItsRepetitionDiffers(t *testing.T) {
+	for name, c := range map[string]struct {
+		status int
+		want   []string
+	}{
+		"half done":       {status: http.StatusBadGateway, want: []string{"changed-request"}},
+		"done":            {status: http.StatusOK},
+		"failed for good": {status: http.StatusPaymentRequired},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logged := recordLog(t)
+			s := newShop(t, Options{}, chargesAndAnswers(c.status, "", ""))
+			mistakes := s.watchMistakes()
+
+			s.post("o-17", `{"id":1}`)
+			for range 3 {
+				if got := s.post("o-17", `{"id":2}`).Code; got != http.StatusUnprocessableEntity {
+					t.Errorf("the repetition gets %d, want 422", got)
+				}
+			}
+
+			equal(t, mistakes(), c.want...)
+			if got := strings.Count(logged.String(), "Options.Fingerprint"); got != len(c.want) {
+				t.Errorf("the log is %q, want %d lines with the remedy", logged, len(c.want))
+			}
+		})
+	}
+}
+
+func TestEachFailedEffectOfARequestIsReported(t *testing.T) {
+	recordLog(t)
+	ship := effectCall{name: "ship", err: errCarrierDown}
+	mail := effectCall{name: "mail", err: errCarrierDown}
+	s := newShop(t, Options{}, alwaysAccepts(ship, mail))
+	mistakes := s.watchMistakes()
+
+	s.post("o-17", "")
+	equal(t, mistakes(), "failed-effect mail", "failed-effect ship")
+}
+
+func TestRequestKeepsItsOrderOnceAnInnerDeliveryHasBegun(t *testing.T) {
+	recordLog(t)
+	shipment := errCarrierDown
+	s := newShop(t, Options{}, nil)
+	s.handle = func(w http.ResponseWriter, r *http.Request) {
+		pay := func(context.Context, string) (string, error) { return "receipt", nil }
+		_, _ = profiler.Effect(r.Context(), "charge", "", pay)
+
+		ship := func(context.Context) error { return shipment }
+		if s.p.Workflow("parcels").Deliver(r.Context(), "o-17/0", ship) != nil {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		created(w, r)
+	}
+	wantStatus := func(body string, want int) {
+		t.Helper()
+		r := s.request("o-17", body)
+		r.Header.Set("Content-Type", "application/proto")
+		if got := s.send(r).Code; got != want {
+			t.Errorf("the request gets %d, want %d", got, want)
+		}
+	}
+
+	wantStatus(entryA1+entryB2, http.StatusBadGateway)
+	s.p = s.takeover()
+	wantStatus(entryB2+entryA1, http.StatusUnprocessableEntity)
+
+	// The order no longer counts once the request is done.
+	shipment = nil
+	wantStatus(entryA1+entryB2, http.StatusCreated)
+	wantStatus(entryB2+entryA1, http.StatusCreated)
+}
