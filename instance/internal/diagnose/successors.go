@@ -55,12 +55,19 @@ func (f *Facts) slowPeers() (slow []election.PeerView) {
 
 // dependsOn reports whether a takeover may need this slow peer: it is a candidate, and no candidate is in sync.
 func (f *Facts) dependsOn(slow election.PeerView) bool {
-	isInSync := func(p election.PeerView) bool {
-		return p.Eligible && slices.ContainsFunc(f.Cache.Followers, func(s cache.Follower) bool {
-			return s.Instance == cache.InstanceID(p.ID) && s.InStep
-		})
-	}
-	return slow.Eligible && !slices.ContainsFunc(f.View.Peers, isInSync)
+	return slow.Eligible && !f.hasSuccessorInSync()
+}
+
+// hasSuccessorInSync reports whether this master has a slave that is in sync, and may take over.
+func (f *Facts) hasSuccessorInSync() bool {
+	return slices.ContainsFunc(f.View.Peers, func(p election.PeerView) bool { return p.Eligible && f.isInSync(p) })
+}
+
+// isInSync reports whether a peer's copy of this master's cache is in sync. It returns false on a slave.
+func (f *Facts) isInSync(p election.PeerView) bool {
+	return slices.ContainsFunc(f.Cache.Followers, func(s cache.Follower) bool {
+		return s.Instance == cache.InstanceID(p.ID) && s.InStep
+	})
 }
 
 // speedUp returns the remedies for a slow slave.

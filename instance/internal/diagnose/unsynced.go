@@ -9,8 +9,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file makes the problem cache-unreachable last until its slave is in sync. A slave that makes progress again can
-// still be minutes behind.
+// This file makes the problem cache-unreachable last until its slave is in sync, because a slave that makes progress
+// again can still be minutes behind. On the master the problem also ends once another candidate is in sync.
 
 // Unsynced lists the slaves that were reported as cache-unreachable, and have not been in sync since.
 type Unsynced struct {
@@ -39,9 +39,9 @@ func (f *Facts) masterID() heartbeat.InstanceID {
 	return f.View.Follow.Instance
 }
 
-// unsyncedNames returns the slaves in f.Unsynced that are still out of sync.
+// unsyncedNames returns the slaves in f.Unsynced that are still out of sync, unless a takeover needs none of them.
 func (f *Facts) unsyncedNames() []string {
-	if f.Unsynced.master != f.masterID() {
+	if f.Unsynced.master != f.masterID() || f.hasSuccessorInSync() {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(f.Unsynced.names), f.hasCaughtUp)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 )
 
 // withRecoveringSlave makes a the master of b, which was reported as too slow, and is now getting closer.
@@ -58,5 +59,21 @@ func TestCacheUnreachableLastsOnASlave(t *testing.T) {
 
 		end(f)
 		wantUnreachable(t, f, when)
+	}
+}
+
+func TestCacheUnreachableEndsOnceAnotherCandidateIsInSync(t *testing.T) {
+	f := well()
+	withRecoveringSlave(f)
+	f.SlowSlaves = []cache.InstanceID{cache.InstanceID(idB)}
+	f.Cache.Followers[1].InStep = true
+
+	f.View.Peers[1].Eligible = false
+	wantUnreachable(t, f, "while only a witness is in sync", "b")
+
+	f.View.Peers[1].Eligible = true
+	wantUnreachable(t, f, "once the candidate c is in sync")
+	if got := subjectsOf(f.Status().Advice, adviceSlaveSlow); !slices.Equal(got, []string{"b"}) {
+		t.Errorf("the advice slave-slow is about %q, want b", got)
 	}
 }
