@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -53,9 +54,29 @@ func setupCommand(instance string) shell.Command {
 	return shell.Interlok("unit setup --instance", instance)
 }
 
-// checkOwners refuses a plan with a unit of another cluster, because preparing it would stop that cluster's service.
-func checkOwners(ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, names []string, instance string) error {
+// foreignUnitError is the refusal of `unit setup` to take units from another cluster.
+type foreignUnitError struct {
+	error          // This is the usage error for the user of `unit setup`.
+	cause string   // cause is the first line of that error.
+	roots []string // roots has the names under which the units were prepared.
+}
+
+func (e foreignUnitError) Unwrap() error { return e.error }
+
+// forNewMachine returns the refusal for init or join, which have no flag that moves a unit.
+func (e foreignUnitError) forNewMachine(subcommand string) error {
+	remove := shell.Plain(shell.Interlok("unit remove", shell.Operands(e.roots...)...))
+	return cli.UsageError(e.cause+"\nnothing was changed",
+		"to stop it there and free it, run this, and then "+subcommand+" again: "+remove)
+}
+
+// checkOwners refuses a plan with a unit of another cluster, because preparing it would stop that cluster's service. A
+// cluster that is stopped and disabled has no service to protect, so checkOwners returns a note for each of its units.
+func checkOwners(
+	ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, names []string, instance string,
+) (notes []string, _ error) {
 	var foreign, owner string
+	var roots []string
 	hasOwnUnits := false
 	for _, m := range plan.Members {
 		switch its := m.Owner(); {
@@ -63,13 +84,18 @@ func checkOwners(ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, name
 			// This unit gets no files, or is new.
 		case its == instance:
 			hasOwnUnits = true
-		case runsOtherCluster(ctx, bus, its, instance):
+		case !runsOtherCluster(ctx, bus, its, instance):
+			// This cluster is changing to another unit, or the other cluster was deleted.
+		case isRetired(ctx, bus, its):
+			notes = append(notes, m.Name+" was taken from the cluster of "+its+", which is stopped and disabled")
+		default:
 			foreign = m.Name
 			owner = its
+			roots = append(roots, cmp.Or(systemd.PreparedAs(m.Name), m.Name))
 		}
 	}
 	if foreign == "" {
-		return nil
+		return notes, nil
 	}
 
 	// The advised command must not take this cluster's units away in turn.
@@ -77,10 +103,19 @@ func checkOwners(ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, name
 		names = []string{cmp.Or(systemd.PreparedAs(foreign), foreign)}
 	}
 
-	refusal := fmt.Sprintf("refused: %s belongs to the cluster of %s, whose service would stop\n"+
-		"nothing was changed; only --instance moves a unit to another cluster", foreign, owner)
+	cause := fmt.Sprintf("refused: %s belongs to the cluster of %s, whose service would stop", foreign, owner)
 	command := setupCommand(owner).Then("", shell.Operands(names...)...)
-	return cli.UsageError(refusal, shell.Plain(command))
+	refusal := cli.UsageError(cause+"\nnothing was changed; only --instance moves a unit to another cluster",
+		shell.Plain(command))
+
+	slices.Sort(roots)
+	return nil, foreignUnitError{error: refusal, cause: cause, roots: slices.Compact(roots)}
+}
+
+// isRetired reports whether the systemd unit of an instance is known to be stopped and disabled.
+func isRetired(ctx context.Context, bus *systemd.Bus, unit string) bool {
+	instance, err := bus.Instance(ctx, unit)
+	return err == nil && instance.IsRetired
 }
 
 // runsOtherCluster reports whether the systemd unit owner runs another cluster than the unit instance. It does not if

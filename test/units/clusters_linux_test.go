@@ -25,6 +25,7 @@ func TestSetupBesideAnotherCluster(t *testing.T) {
 	o.types(false, setup+"--cluster mial web", `no cluster "mial"`)
 	o.types(false, setup+"--cluster mail --instance interlok-ha web", "leave out")
 	o.types(true, setup+"--cluster mail www mail.target", "warning: .*"+forMail)
+	m.Do("systemctl", "enable", "interlok-ha@mail")
 
 	// A unit is also recognised by another alias, as a part of a group, and without its own drop-in.
 	o.types(false, setup+"web", forMail+" web.service")
@@ -43,4 +44,29 @@ func TestSetupBesideAnotherCluster(t *testing.T) {
 	m.Do("rm", "-r", "/etc/interlok-ha/mail")
 	o.types(true, setup+"mail.target; test ! -e "+dropIns, "covered")
 	o.types(true, "interlok-ha unit remove --cluster orders web", "changed")
+}
+
+// A trial cluster has had the unit web, and init now sets up the real cluster.
+func TestInitBesideATrialCluster(t *testing.T) {
+	_, m := alone(t)
+	m.Write("/run/template.sed", lab.Do(t, "../..", "cat", "packaging/template.sed"))
+	m.Do("sh", "-ec", "cd /usr/lib/systemd/system; sed -f /run/template.sed interlok-ha.service >interlok-ha@.service")
+	m.Do("sh", "-ec", "rm /etc/interlok-ha/*")
+	m.Write("/etc/interlok-ha/trial/bootstrap.properties",
+		"failover.cluster=trial\nfailover.interface=lo\nfailover.port=2720\nfailover.workload.unit=web\n")
+
+	const prepare = "interlok-ha unit setup --instance interlok-ha@trial web"
+	found := "interlok-ha init --cluster web --unit web --peers " + m.Addr() + "," + m.Addr() + "1," + m.Addr() + "2"
+	o := operator{t: t, Machine: m}
+
+	// A cluster that runs, or is enabled, keeps its unit until the operator follows the hint.
+	o.types(true, prepare+"; systemctl start interlok-ha@trial", "covered")
+	o.types(false, found, "belongs to the cluster of interlok-ha@trial")
+	m.Do("sh", "-ec", "systemctl stop interlok-ha@trial; systemctl enable interlok-ha@trial")
+	o.types(true, o.types(false, found, "hint: .*(interlok-ha unit .*)"), "changed")
+	o.types(true, found, "runs, and starts at boot")
+
+	m.Do("sh", "-ec", "systemctl stop interlok-ha; systemctl disable interlok-ha@trial")
+	o.types(true, prepare, "covered")
+	o.types(true, found, "note: web.service was taken from the cluster of interlok-ha@trial")
 }
