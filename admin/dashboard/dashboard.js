@@ -108,7 +108,7 @@ function show(status) {
   text("role", roleOf(me));
   text("master", says + ((master || successor) && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
-  drawFindings("problems", status.problems || []);
+  drawFindings("problems", problemsOf(status));
   drawFindings("advice", status.advice || []);
   instances(status);
   votes(status);
@@ -142,6 +142,19 @@ function findingOf(finding) {
     make("p", "", finding.detail || ""),
     make("ul", "", ...(finding.remedies || []).map(remedyOf)),
     make("p", "", ...links.flatMap((link, i) => i ? [" · ", link] : [link])));
+}
+
+// problemsOf returns the problems as a terminal shows them. In an outage, the causes come first, and a problem does not
+// begin with a remedy that stands above it.
+function problemsOf({ problems = [], causes }) {
+  if (!causes) return problems;
+  const shown = new Set();
+  return [...new Set([...causes, ...problems.keys()])].map((i) => {
+    const remedies = [...problems[i].remedies || []];
+    while (shown.has(JSON.stringify(remedies[0]))) remedies.shift();
+    remedies.forEach((remedy) => shown.add(JSON.stringify(remedy)));
+    return { ...problems[i], remedies };
+  });
 }
 
 // drawFindings lists the problems or the advice. It leaves an unchanged list alone, so that a link keeps the focus.
@@ -182,7 +195,8 @@ function readinessOf(i, status) {
   if (status.service?.successor && onlyWaits) return ["waits for " + status.service.successor, ""];
   if (why) return ["cannot take over: " + why, "busy"];
   if (status.votes?.heard < status.votes?.needed) return ["cannot take over: too few votes are heard", "busy"];
-  return i.state && i.state !== "slave" ? [i.state, "busy"] : ["ready to take over", "good"];
+  if (i.state && i.state !== "slave") return [i.state, "busy"];
+  return i.startFailed ? ["the service failed to start there, so a takeover may fail", "busy"] : ["ready to take over", "good"];
 }
 
 function instances(status) {
@@ -201,7 +215,8 @@ function instances(status) {
       link.title = "its own dashboard";
       name.append(link);
     } else name.append(i.name);
-    const place = i.role === "slave" && kind === "good" ? places.get(i.id) || i.position : 0;
+    const isInLine = kind === "good" || (i.startFailed && !i.unready);
+    const place = i.role === "slave" && isInLine ? places.get(i.id) || i.position : 0;
     return make("li", colour, make("div", "", name, make("span", "badge " + colour, role)), make("p", kind, ready), make("dl", "", ...facts([
       ["last heard", i.here ? "this instance" : i.lastContactMs === undefined ? "" : span(i.lastContactMs) + " ago"],
       ["version", i.version],
@@ -373,6 +388,12 @@ at("chart").addEventListener("keydown", (event) => {
   if (event.key.startsWith("Arrow") && all[to]) all[to].focus();
 });
 
+// noteTimeline sets the sentence below the timeline, for as long as no bar is picked.
+function noteTimeline(words) {
+  at("chart").dataset.quiet = words;
+  pick();
+}
+
 let drawn = 0; // when
 let awaitsHistory = false; // Further requests would burden the slow link over which a successor copies.
 async function lookAtHistory() {
@@ -381,12 +402,17 @@ async function lookAtHistory() {
   try {
     timeline(await ask("v1/history", { headers: headers() }));
   } catch (failed) {
-    text("moment", failed.message, "quiet");
+    noteTimeline("The timeline could not be loaded: " + explain(failed));
   }
   awaitsHistory = false;
 }
 
-at("range").addEventListener("change", lookAtHistory);
+const loading = "Loading the timeline …";
+noteTimeline(loading);
+at("range").addEventListener("change", () => {
+  noteTimeline(loading);
+  lookAtHistory();
+});
 
 let reached = Date.now();
 async function look() {

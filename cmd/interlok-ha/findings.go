@@ -12,8 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// printFindings prints the alarms and the advice of a status. A terminal gets their parts. A pipe gets one line for
-// each, because scripts search those.
+// printFindings prints the alarms and the advice of a status. A terminal gets their parts, and the causes of an outage
+// first. A pipe gets one line for each, in the order of the status, because scripts search those.
 func printFindings(out *screen.Page, s admin.Status) {
 	show := func(label string, f admin.Finding, paint func(string) string) {
 		if out.Columns == 0 {
@@ -24,12 +24,11 @@ func printFindings(out *screen.Page, s admin.Status) {
 		out.Finding(out.Faint(fmt.Sprintf("%-10s", label)), f, paint)
 	}
 
-	all := slices.Concat(s.Problems, s.Advice)
-	for _, text := range s.Alarms {
-		alarm := admin.Finding{Text: text}
-		if i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Text == text }); i >= 0 {
-			alarm = all[i]
-		}
+	alarms := alarmsOf(s)
+	if out.ForPerson() && len(s.Causes) > 0 {
+		alarms = withoutRepeatedRemedies(causesFirst(alarms, s))
+	}
+	for _, alarm := range alarms {
 		show("alarm", alarm, out.Red)
 	}
 
@@ -38,6 +37,50 @@ func printFindings(out *screen.Page, s admin.Status) {
 			show("advice", advice, out.Yellow)
 		}
 	}
+}
+
+// alarmsOf returns the finding of each alarm in a status.
+func alarmsOf(s admin.Status) (alarms []admin.Finding) {
+	all := slices.Concat(s.Problems, s.Advice)
+	for _, text := range s.Alarms {
+		alarm := admin.Finding{Text: text}
+		if i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Text == text }); i >= 0 {
+			alarm = all[i]
+		}
+		alarms = append(alarms, alarm)
+	}
+	return alarms
+}
+
+// causesFirst moves the problems in [admin.Status.Causes] to the front of the alarms.
+func causesFirst(alarms []admin.Finding, s admin.Status) []admin.Finding {
+	var causes []admin.Finding
+	for _, i := range s.Causes {
+		if i >= 0 && i < len(s.Problems) {
+			causes = append(causes, s.Problems[i])
+		}
+	}
+
+	isCause := func(f admin.Finding) bool { return slices.Contains(causes, f) }
+	return append(causes, slices.DeleteFunc(alarms, isCause)...)
+}
+
+// withoutRepeatedRemedies removes the first remedies of each finding if an earlier finding has them. A repeated remedy
+// that follows a new one stays, because it may be the next step of that one.
+func withoutRepeatedRemedies(all []admin.Finding) []admin.Finding {
+	isShown := map[admin.Remedy]bool{}
+	for i, f := range all {
+		remedies := f.Remedies.Items()
+		for len(remedies) > 0 && isShown[remedies[0]] {
+			remedies = remedies[1:]
+		}
+
+		for _, r := range remedies {
+			isShown[r] = true
+		}
+		all[i].Remedies = admin.ListOf(remedies)
+	}
+	return all
 }
 
 // printsForPerson reports whether the output is a table on a terminal.

@@ -126,3 +126,28 @@ func TestDoctorShowsPartsOnlyOnATerminal(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyATerminalGetsTheCauseFirst(t *testing.T) {
+	s := admin.Status{Causes: []int{2, 0, 7}}
+	for _, words := range []string{"down resume", "disk clean resume", "drained resume"} {
+		var remedies []admin.Remedy
+		summary, rest, _ := strings.Cut(words, " ")
+		for word := range strings.FieldsSeq(rest) {
+			remedies = append(remedies, admin.Remedy{Text: word})
+		}
+
+		s.Problems = append(s.Problems, admin.Finding{Text: summary, Remedies: admin.ListOf(remedies)})
+		s.Alarms = append(s.Alarms, summary)
+	}
+
+	for columns, want := range map[int]string{
+		0:  "alarm down alarm disk alarm drained",
+		80: "alarm drained - resume alarm down alarm disk - clean - resume",
+	} {
+		out := &screen.Page{Columns: columns}
+		printFindings(out, s)
+		if got := strings.Join(strings.Fields(out.String()), " "); got != want {
+			t.Errorf("with %d columns the alarms are %q, want %q", columns, got, want)
+		}
+	}
+}

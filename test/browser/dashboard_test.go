@@ -219,6 +219,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	p.see("problems", "votes")
 	p.picture("no master")
 	lookAtOutages(t, p)
+	lookAtCauses(t, p)
 	lookAtFirstFailedChecks(t, p)
 	if got := p.faults(url(t, w)); len(got) != 0 {
 		t.Errorf("the page: %q", got)

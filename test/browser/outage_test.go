@@ -56,3 +56,24 @@ func lookAtFirstFailedChecks(t *testing.T, p *page) {
 		t.Errorf("during and after the outage, the banner is %q, want %q", got, want)
 	}
 }
+
+// lookAtCauses lets the page draw an outage with its cause, a slave with a failed start, and a timeline that loads.
+func lookAtCauses(t *testing.T, p *page) {
+	got := p.eval(`(() => {
+		const remedies = [{ text: "Resume." }];
+		show({
+			...known, votes: undefined, service: { state: "down" }, causes: [2, 0],
+			problems: [{ text: "Down.", remedies }, { text: "Old." }, { text: "Drained.", remedies }],
+			peers: [{ name: "m3", id: "3", role: "slave", startFailed: true }],
+		});
+		pick();
+		at("range").dispatchEvent(new Event("change"));
+		return ["problems", "instances", "moment"].map((id) => at(id).textContent).join(" | ");
+	})()`)
+
+	for _, want := range []string{"Drained.Resume.Down.Old.", "m3slavethe service failed to start", "Loading"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the page says %q, want %q", got, want)
+		}
+	}
+}

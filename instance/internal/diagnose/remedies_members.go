@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
@@ -20,10 +21,22 @@ func (f *Facts) absentNames() []string {
 	})
 }
 
-// startAbsent advises starting the instances that are missing.
+// mayMissInstance reports whether an instance is missing, or could be missing without this one knowing its name.
+func (f *Facts) mayMissInstance() bool {
+	quorum := f.quorumInEffect()
+	hasAllVotes := quorum > 1 && f.View.Votes >= 2*quorum-1 && f.View.NoMajority == ""
+	knowsAll := hasAllVotes || (f.knowsMembers() && f.View.NoMajority == "")
+	return len(f.absentNames()) > 0 || !knowsAll
+}
+
+// startAbsent advises starting the instances that are missing, unless all are known to run.
 func (f *Facts) startAbsent(d *finding.Draft) {
-	on := cmp.Or(strings.Join(f.absentNames(), ", "), "each machine where it is stopped")
-	d.With(f.startOn(on))
+	d.If(f.mayMissInstance()).With(f.startOn(f.absentPlace()))
+}
+
+// absentPlace returns the names of the missing instances, or a phrase if none is known by name.
+func (f *Facts) absentPlace() string {
+	return cmp.Or(strings.Join(f.absentNames(), ", "), "each machine where it is stopped")
 }
 
 // startOn advises starting an instance.
@@ -55,10 +68,16 @@ func (f *Facts) checkLagging(d *finding.Draft) {
 		Run(f.masterName(), shell.Interlok("cache stats"))
 }
 
-// makeReady says for each slave that cannot take over how to change that.
+// makeReady says for each slave that cannot take over how to change that. Drained slaves come first, because they need
+// no repair.
 func (f *Facts) makeReady(d *finding.Draft) {
+	candidates := f.liveCandidates()
+	slices.SortStableFunc(candidates, func(p, q election.PeerView) int {
+		return cmp.Compare(q.Why&heartbeat.ReasonDrained, p.Why&heartbeat.ReasonDrained)
+	})
+
 	advised := 0
-	for _, p := range f.liveCandidates() {
+	for _, p := range candidates {
 		isOwn := p.Name == f.here()
 		isMaster := roles.IsMaster(p.State) || (isOwn && f.isMaster())
 		if isMaster || advised == maxNamedInstances {
@@ -77,7 +96,7 @@ func (f *Facts) makeReady(d *finding.Draft) {
 		}
 	}
 
-	d.If(advised == 0).Explain("A witness only votes, and never runs the service.").With(f.startAbsent)
+	d.If(advised == 0).Explain("A witness only votes, and never runs the service.").With(f.startOn(f.absentPlace()))
 }
 
 // upgradeOthers advises bringing all instances to one release, and names those whose release differs or is unknown.

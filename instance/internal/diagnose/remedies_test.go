@@ -22,9 +22,9 @@ func TestAnOutageRefersToOtherProblemsOnlyIfThereAreAny(t *testing.T) {
 		t.Errorf("the problems are %v, want only the outage, with a remedy of its own", got)
 	}
 
-	f.View.NoMajority = tooFew
+	f.View.Fault = "the heartbeats cannot be sent"
 	if got := f.Problems(); len(got) != 2 || !refersToOthers(got[0]) {
-		t.Errorf("the problems are %v, want an outage that refers to the missing votes", got)
+		t.Errorf("the problems are %v, want an outage that refers to the fault", got)
 	}
 }
 
@@ -92,6 +92,7 @@ func TestOnlyTheSlavesThatLagAreNamed(t *testing.T) {
 func TestTheFormerMasterIsNotStartedIfItIsKnownToRun(t *testing.T) {
 	for former, want := range map[string]int{"a": 2, "b": 1, "gone": 2} {
 		f := well()
+		f.View.Votes = 2
 		f.LostWith = former
 
 		got := finding.Describe("", "", "").With(f.askFormerMaster).Finding(f.Target).Remedies.Items()

@@ -121,3 +121,15 @@ func TestCandidateAndWitnessNameTheService(t *testing.T) {
 		}
 	}
 }
+
+func TestSlavesWithAFailedStartAreMarked(t *testing.T) {
+	f := well()
+	failure := peerinfo.FailedStart{Time: f.Now}
+	f.FailedStarts = map[heartbeat.InstanceID]peerinfo.FailedStart{f.ID: failure, idM: failure, idB: failure}
+
+	s := f.Status()
+	got := [...]bool{s.Instance.StartFailed, s.Peers[0].StartFailed, s.Peers[1].StartFailed}
+	if want := [...]bool{true, false, true}; got != want {
+		t.Errorf("StartFailed of a, the master and b = %v, want %v", got, want)
+	}
+}

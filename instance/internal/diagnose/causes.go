@@ -1,0 +1,66 @@
+package diagnose
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// This file finds the problems that explain an outage, so that a screen can show them before their consequences.
+
+// possibleCauses returns the keys of the problems that can explain the present outage. A problem comes before those
+// that it causes, and its first remedy ends the outage.
+func (f *Facts) possibleCauses() []admin.Finding {
+	key := func(code, of string) admin.Finding { return admin.Finding{Code: code, Of: of} }
+	switch {
+	case f.isTakingOver():
+		return []admin.Finding{key(admin.ProblemNoMaster, "")}
+	case f.isMaster():
+		causes := []admin.Finding{
+			key(admin.ProblemFence, ""), key(admin.ProblemFence, "slow"), key(admin.ProblemInterface, "address"),
+		}
+		for _, p := range f.UnitProblems {
+			causes = append(causes, key(admin.ProblemUnit, p.Text))
+		}
+		return append(causes,
+			key(admin.ProblemStandby, "missing"), key(admin.ProblemFlapping, "service"),
+			key(admin.ProblemStandby, "command"), key(admin.ProblemStandby, ""), key(admin.ProblemStandby, "health"))
+	case f.follows():
+		return []admin.Finding{key(admin.ProblemStandby, f.masterName())}
+	}
+
+	// A fault of this instance's network or settings makes the others look dead, so it comes before the lost quorum.
+	var causes []admin.Finding
+	if f.View.NoMajority != "" || f.View.Awaits || f.View.Isolated {
+		causes = []admin.Finding{
+			key(admin.ProblemInterface, ""), key(admin.ProblemKey, ""), key(admin.ProblemGeneration, ""),
+			key(admin.ProblemUnresolved, ""),
+		}
+	}
+	return append(causes,
+		key(admin.ProblemQuorumLost, ""), key(admin.ProblemCommit, "lacking"), key(admin.ProblemNoMaster, ""))
+}
+
+// causesAmong returns the indices of the problems that explain an outage, the root cause first, and the outage itself
+// last. It returns nil while the service works.
+func (f *Facts) causesAmong(problems []admin.Finding) (causes []int) {
+	if f.whyDown() == "" && !hasKey(problems, admin.Finding{Code: admin.ProblemServiceDown}) {
+		return nil
+	}
+
+	for _, cause := range append(f.possibleCauses(), admin.Finding{Code: admin.ProblemServiceDown}) {
+		// Of two problems with one key, the certain one names the reason. A transient one has only seen the effect.
+		var certain, transient []int
+		for i, p := range problems {
+			isCause := KeyOf(p) == cause && !slices.Contains(causes, i)
+			switch {
+			case isCause && slices.Contains(f.Lasting, p):
+				transient = append(transient, i)
+			case isCause:
+				certain = append(certain, i)
+			}
+		}
+		causes = slices.Concat(causes, certain, transient)
+	}
+	return causes
+}
