@@ -79,6 +79,8 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		return ctx, Span{}, nil
 	}
 
+	a.warnOfBareProducer(ctx, s)
+
 	r := sp.run
 	if s.nest || s.fenced || s.kind == Workflow {
 		ctx = &scope{Context: ctx, message: r.message, order: r.event.Order}

@@ -209,3 +209,28 @@ func TestRehearsalSaysThatAPanicHasEndedIt(t *testing.T) {
 		})
 	})
 }
+
+func TestRehearsalSaysWhyAnUndoHasFailed(t *testing.T) {
+	for name, want := range map[string]string{
+		"charge": `the undo "charge" has failed: an effect or an earlier undo has the same name and id`,
+		"refund": `the undo "refund" has failed: ` + errClosed.Error(),
+	} {
+		// The handler may return the undo's error, or only the one that has led to the undo.
+		for _, returnsUndoErr := range []bool{true, false} {
+			onStage(t, func(s *stage) {
+				s.deliverTwo(func(ctx context.Context) error {
+					if err := s.effects(ctx, "charge"); err != nil {
+						return err
+					}
+					err := profiler.Undo(ctx, name, "", func(context.Context, string) error { return errClosed })
+					if returnsUndoErr {
+						return err
+					}
+					return errRejected
+				})
+				s.wantLog(want, 1)
+				s.wantLog("WARN", 1)
+			})
+		}
+	}
+}

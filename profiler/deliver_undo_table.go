@@ -61,14 +61,15 @@ func (t *undoTable) hasMarked() bool {
 	return false
 }
 
-// hasFailed reports whether the last call of any undo has failed.
-func (t *undoTable) hasFailed() bool {
-	for _, u := range t.states {
-		if u.err != nil {
-			return true
+// failure returns the name and the error of an undo whose last call has failed, or "" and nil. Of several undos, the
+// one with the greatest name is returned.
+func (t *undoTable) failure() (name string, err error) {
+	for n, u := range t.states {
+		if u.err != nil && n.name >= name {
+			name, err = n.name, u.err
 		}
 	}
-	return false
+	return name, err
 }
 
 // awaitsCall reports whether the handler has yet to call an Undo of an earlier delivery.

@@ -143,6 +143,7 @@ func (c *profiledClient) do(
 ) protocol.Result {
 	var result protocol.Result
 	sent := false
+	ctx = delivery.WithoutProducerCheck(ctx)
 	refused := c.step.Do(ctx, cmp.Or(profiler.ID(ctx), ID(e)), func(ctx context.Context) error {
 		sent = true
 		result = send(ctx)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -66,7 +67,7 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 	}
 
 	ran := false
-	err := p.step.Do(ctx, id, func(ctx context.Context) error {
+	err := p.step.Do(delivery.WithoutProducerCheck(ctx), id, func(ctx context.Context) error {
 		ran = true
 		if p.step.Fenced() {
 			defer overrideCancellation(ctx, messages)()

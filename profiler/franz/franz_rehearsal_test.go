@@ -1,0 +1,39 @@
+package franz
+
+import (
+	"context"
+	"log"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
+)
+
+func TestRehearsalDoesNotWarnOfProduceOrTheHook(t *testing.T) {
+	var logged strings.Builder
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged)
+
+	p := profilertest.Rehearse(t)
+	hook, err := NewHook(p.Producer("records"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// A record without a topic fails after the hooks have run, so the client needs no broker.
+	client, err := kgo.NewClient(kgo.WithHooks(hook))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+
+	err = p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
+		_ = Produce(ctx, p.Producer("audit"), client, new(kgo.Record))
+		return nil
+	})
+	if err != nil || strings.Contains(logged.String(), "WARN") {
+		t.Errorf("got the error %v and the log %q, want neither an error nor a warning", err, &logged)
+	}
+}
