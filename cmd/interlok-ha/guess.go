@@ -26,8 +26,7 @@ var readingCommands = []string{
 
 // onlyShows reports whether cmd changes nothing, and prints to a terminal.
 func (a *app) onlyShows(cmd *cobra.Command) bool {
-	name := strings.TrimPrefix(cmd.CommandPath(), "interlok-ha ")
-	return slices.Contains(readingCommands, name) && !a.answers && screen.ForPerson(a.stdout)
+	return slices.Contains(readingCommands, subcommandName(cmd)) && !a.answers && screen.ForPerson(a.stdout)
 }
 
 // guessTimeout limits the wait for each local instance, because one of them may be frozen.
@@ -69,17 +68,6 @@ func roleAt(ctx context.Context, socket string) string {
 	return s.Instance.Role
 }
 
-// topLevelGuesses maps the subcommands of other programs to ours, where the spelling or the level differs.
-var topLevelGuesses = map[string]string{
-	"get":    "cache get",
-	"put":    "cache put",
-	"set":    "cache put",
-	"del":    "cache rm",
-	"watch":  "cache watch",
-	"leader": "status",
-	"master": "status",
-}
-
 // flagHint says what to write in place of another program's flag. It returns "" for any other error.
 func flagHint(cmd *cobra.Command, err error) string {
 	unknown, ok := errors.AsType[*pflag.NotExistError](err)
@@ -96,6 +84,10 @@ func flagHint(cmd *cobra.Command, err error) string {
 				shell.Plain(shell.Interlok("status"))
 		}
 		return "only the instances of this machine can be reached; for another, run: ssh HOST " + cmd.CommandPath()
+	case "watch", "w", "follow":
+		return watchHint(cmd)
+	case "config", "config-file", "c":
+		return configFileHint(cmd)
 	case "group":
 		if cmd.Flags().Lookup("set") != nil {
 			return "write --set failover.group=ADDRESS for the multicast group, " +
@@ -104,4 +96,41 @@ func flagHint(cmd *cobra.Command, err error) string {
 		return "an instance is found by its socket, and not by multicast; leave --group out, or write --cluster NAME"
 	}
 	return ""
+}
+
+// watchHint says how to follow what cmd shows. It returns "" if cmd is not a subcommand that only reads.
+func watchHint(cmd *cobra.Command) string {
+	name := subcommandName(cmd)
+	switch {
+	case name == "events", name == "cache watch":
+		return "leave that flag out, because " + name + " runs until you interrupt it"
+	case !slices.Contains(readingCommands, name):
+		return ""
+	case strings.HasPrefix(name, "cache "):
+		return didYouMean("cache watch")
+	case name == "status", name == "history", name == "members ls":
+		return "`interlok-ha events` prints each change, and `watch " + cmd.CommandPath() + "` repeats this subcommand"
+	}
+	return "`watch " + cmd.CommandPath() + "` repeats this subcommand"
+}
+
+// configFileHint says how cmd finds its settings. It returns "" if cmd needs none.
+func configFileHint(cmd *cobra.Command) string {
+	switch {
+	case !cmd.HasParent():
+		return "the file of settings is an argument, as in `interlok-ha run FILE`; subcommands such as status need none"
+	case cmd.Flag("set") != nil && strings.Contains(cmd.Use, "FILE"):
+		return "the file of settings is an argument; write " + cmd.UseLine()
+	case cmd.Flag("set") != nil:
+		return "this subcommand reads no file of settings; write --set KEY=VALUE"
+	case cmd.Flag("socket") != nil:
+		return "an instance is found by its socket; leave that flag out, or write --cluster NAME"
+	}
+	return ""
+}
+
+// subcommandName returns the words after the program's name, such as "cache ls". It returns "" for the program itself.
+func subcommandName(cmd *cobra.Command) string {
+	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
+	return name
 }

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// This file suggests the right command to a person who types a subcommand that does not exist.
+
+// guess has the hint for some subcommands of other programs.
+type guess struct {
+	// typed lists the beginnings of the command lines that get the hint, without the program's name.
+	typed []string
+	hint  string
+}
+
+// guesses covers systemctl, etcdctl, patronictl and pcs, and the words that many programs share. The longest match
+// wins, so "member add" comes before "member".
+var guesses = []guess{
+	// These subcommands show the state.
+	{[]string{"ps", "ls", "list", "show", "info", "state", "topology", "leader", "master"}, didYouMean("status")},
+	{[]string{"endpoint", "cluster", "resource", "quorum", "alarm", "list-units"}, didYouMean("status")},
+	{[]string{"health", "endpoint health", "is-active", "is-failed"}, didYouMean("status --exit-code")},
+	{[]string{"check", "cluster verify"}, didYouMean("doctor")},
+	{[]string{"nodes", "node", "member", "peers"}, didYouMean("members ls")},
+	{[]string{"log", "logs", "journal"}, "under systemd the log is in `journalctl -u interlok-ha`, " +
+		"and `interlok-ha history` lists the takeovers"},
+
+	// These move the service, or keep it where it is.
+	{[]string{"failover", "stepdown", "step-down", "demote", "resign", "handover"}, didYouMean("switchover")},
+	{[]string{"move", "move-leader", "resource move", "resource relocate"}, didYouMean("switchover --to NAME")},
+	{[]string{"flush"}, didYouMean("switchover --cancel")},
+	{[]string{"standby", "node standby", "cluster standby", "resource ban", "cordon"}, didYouMean("drain")},
+	{[]string{"unstandby", "node unstandby", "cluster unstandby", "undrain", "uncordon"}, didYouMean("resume")},
+	{[]string{"resource clear", "resource cleanup"}, didYouMean("resume")},
+	{[]string{"pause", "node maintenance", "resource unmanage"}, didYouMean("maintenance on")},
+	{[]string{"unpause", "node unmaintenance", "resource manage"}, didYouMean("maintenance off")},
+	{[]string{"resource restart", "resource disable", "resource enable"}, "`interlok-ha switchover` restarts the " +
+		"service on another machine, and `interlok-ha maintenance on` lets you stop it by hand"},
+	{[]string{"alarm disarm"}, didYouMean("acknowledge")},
+	{[]string{"stonith confirm"}, didYouMean("fence confirm NAME")},
+	{[]string{"stonith"}, "the setting failover.fence.command powers a former master off"},
+
+	// These change the members.
+	{[]string{"setup", "bootstrap", "cluster setup", "resource create"}, didYouMean("init")},
+	{[]string{"add", "member add", "members add", "node add", "cluster node add"}, "`interlok-ha init` without " +
+		"arguments prints a token here; paste it into `interlok-ha join` on the new machine"},
+	{[]string{"member remove", "member rm", "node remove", "cluster node remove"}, didYouMean("members rm NAME")},
+	{[]string{"remove", "rm", "delete"}, "`interlok-ha members rm NAME` removes a machine, " +
+		"and `interlok-ha cache rm KEY` an entry"},
+	{[]string{"cluster destroy"}, didYouMean("leave")},
+
+	// These concern the cache.
+	{[]string{"get"}, didYouMean("cache get")},
+	{[]string{"put", "set"}, didYouMean("cache put")},
+	{[]string{"del"}, didYouMean("cache rm")},
+	{[]string{"watch"}, didYouMean("cache watch")},
+	{[]string{"reinit", "endpoint hashkv"}, didYouMean("cache verify")},
+	{[]string{"snapshot", "config backup"}, didYouMean("backup FILE")},
+	{[]string{"snapshot restore", "config restore"}, didYouMean("restore FILE")},
+	{[]string{"snapshot status"}, didYouMean("cache ls --file PATH")},
+	{[]string{"lock", "elect"}, didYouMean("run -- COMMAND")},
+
+	// These concern the settings.
+	{[]string{"validate", "config validate", "config verify", "config test"}, didYouMean("config check FILE")},
+	{[]string{"show-config", "cat", "property", "config get", "config list"}, didYouMean("config show")},
+	{[]string{"edit", "edit-config", "config edit", "config set", "property set"}, editHint},
+	{[]string{"reload", "config reload", "daemon-reload"}, "`systemctl reload interlok-ha` loads changed keys, " +
+		"and `systemctl restart interlok-ha` changed settings"},
+	{[]string{"constraint"}, "the settings failover.slave.position and failover.failback prefer one machine"},
+
+	// systemd starts and stops the instance.
+	{[]string{"start", "cluster start"}, "did you mean `interlok-ha run`, or `systemctl start interlok-ha` " +
+		"on a machine that init or join has set up?"},
+	{[]string{"stop", "cluster stop"}, "`systemctl stop interlok-ha` stops this instance, " +
+		"and `interlok-ha drain` only moves the service away"},
+	{[]string{"restart", "try-restart"}, "`systemctl restart interlok-ha` restarts this instance, " +
+		"and `interlok-ha switchover` restarts the service on another machine"},
+	{[]string{"enable", "cluster enable"}, systemctlHint("enable")},
+	{[]string{"disable", "cluster disable"}, systemctlHint("disable")},
+	{[]string{"is-enabled"}, systemctlHint("is-enabled")},
+	{[]string{"reset-failed"}, systemctlHint("reset-failed")},
+	{[]string{"kill"}, systemctlHint("kill")},
+	{[]string{"mask"}, systemctlHint("mask")},
+	{[]string{"unmask"}, systemctlHint("unmask")},
+}
+
+const editHint = "edit /etc/interlok-ha/bootstrap.properties on each machine, " +
+	"and then run `systemctl restart interlok-ha` on one machine at a time"
+
+// synonyms maps the words of other programs to the subcommands that do the same, in any group that has them.
+var synonyms = map[string]string{
+	"set":     "put",
+	"del":     "rm",
+	"delete":  "rm",
+	"remove":  "rm",
+	"keys":    "ls",
+	"list":    "ls",
+	"dump":    "export",
+	"load":    "import",
+	"serve":   "run",
+	"server":  "run",
+	"enable":  "on",
+	"disable": "off",
+}
+
+func didYouMean(subcommand string) string { return "did you mean `interlok-ha " + subcommand + "`?" }
+
+func systemctlHint(subcommand string) string {
+	return "did you mean `systemctl " + subcommand + " interlok-ha`?"
+}
+
+// subcommandHint says what to type in place of args, whose first word is no subcommand of cmd. A known word comes
+// before a similar spelling, which can have the opposite meaning, as get has for set.
+func subcommandHint(cmd *cobra.Command, args []string) string {
+	group := strings.Fields(subcommandName(cmd))
+	if hint := guessedHint(slices.Concat(group, args)); hint != "" {
+		return hint
+	}
+
+	candidates := append([]string{synonyms[args[0]]}, cmd.SuggestionsFor(args[0])...)
+	for _, name := range candidates {
+		if slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == name }) {
+			return didYouMean(strings.Join(append(group, name), " "))
+		}
+	}
+	return "see `" + cmd.CommandPath() + " --help`"
+}
+
+// guessedHint returns the hint for the longest beginning of words that guesses lists, or "".
+func guessedHint(words []string) string {
+	const longestGuess = 3
+	for n := min(len(words), longestGuess); n > 0; n-- {
+		typed := strings.Join(words[:n], " ")
+		for _, g := range guesses {
+			if slices.Contains(g.typed, typed) {
+				return g.hint
+			}
+		}
+	}
+	return ""
+}
