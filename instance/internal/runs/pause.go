@@ -9,12 +9,14 @@ import (
 )
 
 // Runs that a busy receiver has refused together would return together, and be refused again. So their pauses are
-// lengthened at random, by up to a half.
+// lengthened at random, by up to a half, but at most by maxSpread.
 const (
 	// crowdWindow is the time within which the failures of two runs count as one event.
 	crowdWindow = time.Second
 	// exactBackoffs is how many of a step's first back-offs are never lengthened, because most errors pass by then.
 	exactBackoffs = 2
+	// maxSpread is the most that is added to a pause, so that a daily retry stays daily.
+	maxSpread = time.Minute
 )
 
 // failure records that a run has to try something again.
@@ -36,7 +38,7 @@ func (t *term) pauseAfter(r *run, report flowapi.Report, failures int) int64 {
 
 	isInCrowd := r.queue.noteFailure(r)
 	if isInCrowd && (requested > 0 || failures > exactBackoffs) {
-		pause += rand.Int64N(pause/2 + 1)
+		pause += rand.Int64N(min(pause/2, maxSpread.Milliseconds()) + 1)
 	}
 	return pause
 }

@@ -30,6 +30,7 @@ func TestOnlyPausesOfACrowdAreSpread(t *testing.T) {
 		"the third pause":    {runs: 9, failures: 3, least: 4000, most: 6000},
 		"a crowd, requested": {runs: 9, failures: 1, requestedMs: 8000, least: 8001, most: 12001},
 		"the test kit":       {runs: 9, failures: 3, requestedMs: 8000, inTestKit: true, least: 8000, most: 8000},
+		"a crowd, for a day": {runs: 9, failures: 1, requestedMs: 86_400_000, least: 86_400_001, most: 86_460_001},
 		"an endless request": {
 			runs: 1, failures: 1, requestedMs: math.MaxInt64, least: maxWaitMs + 1, most: maxWaitMs + 1,
 		},
