@@ -12,7 +12,8 @@ import (
 const OrderedHeader = "Interlok-Ordered"
 
 var errOrderedSchedule = errors.New("a schedule gives its runs no order key; " +
-	"let a scheduled workflow spawn this one as a child")
+	"let a scheduled workflow spawn this one as a child, " +
+	"and give the scheduled one a concurrency of 1, so that missed runs keep their order")
 
 // CheckOrderKey returns an error if a run cannot have this order key.
 func CheckOrderKey(key string) error { return checkText("the order key", key, MaxID) }
