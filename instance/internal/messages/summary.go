@@ -109,7 +109,7 @@ type estimate struct {
 // estimate returns how many messages of the summarised block the filter may select, without reading them. The filter
 // must not be restricted to the messages in flight. now is in milliseconds since 1970.
 func (s *summary) estimate(f *filter, now int64) estimate {
-	e := estimate{exact: f.Search == "" && f.selector == nil, newest: math.MinInt64}
+	e := estimate{exact: f.Search == "" && f.OrderKey == "" && f.selector == nil, newest: math.MinInt64}
 	minAge := f.OlderMs
 	maxAge := cmp.Or(f.NewerMs, math.MaxInt64)
 
@@ -132,7 +132,7 @@ func (f *filter) admits(t *traits) bool {
 	switch {
 	case f.Workflow != "" && f.Workflow != t.workflow, f.State != "" && f.State != t.state:
 		return false
-	case f.selector != nil && !t.mayBeSelected[f.selectorAt]:
+	case f.selector != nil && !t.mayBeSelected[f.selectorAt], f.OrderKey != "" && !t.run:
 		return false
 	}
 	return true

@@ -20,7 +20,7 @@ func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
 		return flowapi.Working
 	case h.Open, h.Wake <= time.Now().UnixMilli(): // the attempt of an earlier master has to be resumed
 		return flowapi.Queued
-	case e.awaitsTry(m, h):
+	case e.store.awaitsTry(m, h):
 		return flowapi.Retrying
 	case h.Listens:
 		return flowapi.Waiting
@@ -30,11 +30,11 @@ func (e *Engine) PhaseOf(m *mirror.Message, h *Header) string {
 
 // awaitsTry reports whether a failed step of a run is waiting for its next try. Listing the runs calls it for each
 // waiting run, so it decodes only the lines that may matter.
-func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
+func (s store) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	_, lines, _ := bytes.Cut(m.Payload, []byte("\n"))
 	var paged []byte
 	for n := 1; n <= h.Pages; n++ {
-		page, _ := e.store.get(pageKey(m.ID, n))
+		page, _ := s.get(pageKey(m.ID, n))
 		paged = append(paged, bytes.TrimPrefix(page.Payload, []byte(pageMark))...)
 	}
 	if paged != nil {
@@ -42,6 +42,7 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	}
 
 	for line := range bytes.Lines(lines) {
+		// The name of EventRetriedNow contains that of EventRetried.
 		if !bytes.Contains(line, []byte(EventError)) && !bytes.Contains(line, []byte(EventRetried)) {
 			continue
 		}
@@ -51,7 +52,7 @@ func (e *Engine) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 		switch event.Type {
 		case EventError:
 			awaits = awaits || event.Until > time.Now().UnixMilli()
-		case EventRetried: // a retry ends the pauses of all steps
+		case EventRetried, EventRetriedNow: // a retry ends the pauses of all steps
 			awaits = false
 		}
 	}

@@ -65,6 +65,8 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 			unsure = len(failed) > 0
 		case e.Type == flowapi.Failed: // the function has called all steps that follow the error
 			unsure = false
+		case e.Type == EventRetriedNow:
+			a.endPauses()
 		case e.Type == EventRetried:
 			// A retry repeats the steps whose errors the workflow has not handled, and resets the counts of failures.
 			if !unsure && len(failed) > 0 {

@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"errors"
+	"flag"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func TestEarlierReleaseRefusesOrderKeyAndNow(t *testing.T) {
+	// The handler reads the requests as release 0.12.0 does, with the fields and parameters that it knows.
+	c := clientOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body struct {
+			ID string `json:"id"`
+		}
+		err := errors.Join(readQuery(r, new(flag.FlagSet)), readBody(w, r, &body))
+		if err == nil {
+			t.Errorf("the request %s has nothing that an earlier release would refuse", r.URL)
+			return
+		}
+		writeProblem(w, err)
+	}))
+
+	_, listErr := c.Messages(t.Context(), MessageQuery{OrderKey: "k"})
+	_, retryErr := c.RetryMessage(t.Context(), MessageRef{ID: "1", Now: true}, 0)
+	for want, err := range map[string]error{"list the runs on an upgraded": listErr, "nothing was retried": retryErr} {
+		if refusal, ok := errors.AsType[*Error](err); !ok || !strings.Contains(refusal.Mend, want) {
+			t.Errorf("the error is %#v, want a refusal with the remedy %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package messages
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+func TestListSelectsTheExactOrderKey(t *testing.T) {
+	const odd = `<"ü\>`
+	m := newMaster(t)
+	tasks := m.work()
+	start := func(id, key string) {
+		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: key}))
+	}
+
+	// The result of this run looks like the field of another key.
+	start("done", "a")
+	end := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpComplete, Result: []byte(`{"orderKey":"ab"}`)}
+	_, err := m.cfg.Runs.Report(t.Context(), end)
+	m.must(err)
+
+	for id, key := range map[string]string{"1": "a", "2": "a", "3": "ab", "4": "A", "5": odd, "a": ""} {
+		start(id, key)
+	}
+
+	for _, tt := range []struct {
+		q    admin.MessageQuery
+		want string
+	}{
+		{admin.MessageQuery{OrderKey: "a"}, "1 2 done"},
+		{admin.MessageQuery{OrderKey: "a", State: admin.MessageInFlight}, "1 2"},
+		{admin.MessageQuery{OrderKey: "a", Workflow: "other"}, ""},
+		{admin.MessageQuery{OrderKey: "ab"}, "3"},
+		{admin.MessageQuery{OrderKey: odd}, "5"},
+		{admin.MessageQuery{Search: "ab", Deep: true}, ""},
+	} {
+		tt.q.Limit = 10
+		page := m.List(t.Context(), tt.q)
+
+		var ids []string
+		for _, found := range page.Messages {
+			ids = append(ids, found.ID)
+		}
+		slices.Sort(ids)
+		if got := strings.Join(ids, " "); got != tt.want || page.Matches != len(ids) {
+			t.Errorf("%+v finds %q and counts %d, want %q", tt.q, got, page.Matches, tt.want)
+		}
+	}
+}
+
+func TestShortListCountsOnlyTheRunsOfItsOrderKey(t *testing.T) {
+	m := newMaster(t)
+	for i := range 3000 {
+		run := flowapi.Run{Workflow: "w", ID: fmt.Sprint(i), OrderKey: fmt.Sprint(i % 100)}
+		m.must(m.cfg.Runs.Start(t.Context(), run))
+	}
+
+	if got := m.List(t.Context(), admin.MessageQuery{OrderKey: "7", Limit: 1}).Matches; got != 30 {
+		t.Errorf("the list counts %d runs, want 30", got)
+	}
+}
+
+func TestRefusedRetryNamesTheFlagThatEndsThePause(t *testing.T) {
+	m := newMaster(t)
+	tasks := m.work()
+	m.start("w", "u-1")
+	_, err := m.cfg.Runs.Report(t.Context(),
+		flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpFail, Error: "busy", Ms: 36_000_000})
+	m.must(err)
+
+	_, err = m.Retry(t.Context(), admin.MessageRef{ID: "u-1"})
+	if refusal, ok := errors.AsType[*admin.Error](err); !ok || !strings.Contains(refusal.Mend, "retry --now") {
+		t.Errorf("the error is %#v, want a refusal that names the flag", err)
+	}
+	if d := m.show("u-1", true); d.Phase != flowapi.Retrying || !strings.Contains(d.Now, "--now") {
+		t.Errorf("the run is %s, and its advice is %q, want retrying and the flag", d.Phase, d.Now)
+	}
+
+	got, err := m.Retry(t.Context(), admin.MessageRef{ID: "u-1", Now: true})
+	m.must(err)
+	if got.Phase != flowapi.Working {
+		t.Errorf("after the retry the run is %s, want working", got.Phase)
+	}
+}

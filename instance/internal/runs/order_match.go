@@ -1,0 +1,31 @@
+package runs
+
+import (
+	"bytes"
+
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// OrderKeyMatcher recognises the stored runs with one order key.
+type OrderKeyMatcher struct {
+	key   string
+	field []byte // This is the key as a stored header has it.
+}
+
+// MatchOrderKey returns a matcher for the runs with this order key.
+func MatchOrderKey(key string) *OrderKeyMatcher {
+	field := appendLine([]byte(`"orderKey":`), key)
+	return &OrderKeyMatcher{key: key, field: bytes.TrimSpace(field)}
+}
+
+// Matches reports whether a message stores a run with the key. A list calls it for each message, so it decodes only the
+// headers that contain the field. Those have to be decoded, because a run's result can contain the same text.
+func (o *OrderKeyMatcher) Matches(m *mirror.Message) bool {
+	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
+	if !bytes.Contains(line, o.field) {
+		return false
+	}
+
+	_, h, isRun := HeaderOf(m)
+	return isRun && h.OrderKey == o.key
+}

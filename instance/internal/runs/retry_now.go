@@ -1,0 +1,84 @@
+package runs
+
+import (
+	"context"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// EventRetriedNow says that somebody has ended the pauses between the tries of a running run. Unlike EventRetried, it
+// repeats no step that has failed permanently, and keeps the counts of failures. Release 0.12.0 ignores the event.
+const EventRetriedNow = "retried-now"
+
+// RetryNow is like Retry, but also ends the pauses between the tries of a run and of its unfinished descendants. Those
+// runs stay running, so they keep their turns.
+func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
+	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
+		wasRetried, err := t.retry(keyOf(n))
+		if err != nil {
+			return nil, e.cfg.toAPIError(err)
+		}
+
+		wasPausing, err := t.endPausesOfTree(keyOf(n))
+		if wasRetried || wasPausing || err != nil {
+			return nil, e.cfg.toAPIError(err)
+		}
+		return nil, refuse(keyOf(n), rec, "it is in no pause between tries, and --now ends no sleep or wait")
+	})
+}
+
+// endPausesOfTree ends the pauses of a running run and of its running descendants, and reports whether there was one.
+func (t *term) endPausesOfTree(key string) (did bool, _ error) {
+	rec, err := t.newestRecord(key)
+	if rec == nil || rec.State != flowapi.Running {
+		return false, err
+	}
+
+	for _, c := range t.store.children(rec) {
+		if c.ended {
+			continue
+		}
+
+		also, err := t.endPausesOfTree(c.key)
+		if err != nil {
+			return false, err
+		}
+		did = did || also
+	}
+
+	also, err := t.endPauses(key)
+	return did || also, err
+}
+
+// endPauses makes the failed steps of one run due at once, and reports whether any of them was waiting for its try.
+func (t *term) endPauses(key string) (did bool, _ error) {
+	r, err := t.openRun(key)
+	if r == nil {
+		return false, err
+	}
+
+	stored, _ := t.store.get(key) // The call of openRun has saved all changes.
+	if r.ended || !t.store.awaitsTry(&stored, &r.rec.Header) {
+		return false, t.save(r)
+	}
+
+	t.record(r, Event{Type: EventRetriedNow, Instance: t.cfg.Instance})
+	if a := r.attempt; a != nil {
+		a.endPauses()
+		a.wakeBranches(time.Now().UnixMilli())
+		a.wake = min(a.wake, 1) // The attempt may be about to suspend itself for the pause.
+	} else {
+		t.wake(r)
+	}
+	return true, t.save(r)
+}
+
+// endPauses makes the steps that have failed due at once.
+func (a *attempt) endPauses() {
+	for _, s := range a.steps {
+		if s.failures > 0 {
+			s.due = 1 // This is a time in the past.
+		}
+	}
+}
