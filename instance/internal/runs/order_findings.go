@@ -74,6 +74,25 @@ func heldKeyFinding(h holdup) *finding.Draft {
 		With(h.offerCancel)
 }
 
+// refusedKeyFinding names the order key with the most refused starts. keys is the number of all keys that have some.
+func refusedKeyFinding(workflow string, most refusedStarts, keys int) *finding.Draft {
+	d := finding.Describe(adviceRunsWait, workflow+" has a full key",
+		"Starts of the workflow %.64q with the order key %.200q were refused.", workflow, most.key).
+		Explain("At least %d runs waited for that key, and unfinished runs had used half of their room.", longLane).
+		Explain("The rest is kept for other keys.").
+		Explain("%s refused, the last at %s.", pluralize(most.count, "1 start was", "%d starts were"),
+			timestamp(most.last))
+	d.If(keys > 1).Explain("Starts were also refused for %s.", pluralize(keys-1, "1 other key", "%d other keys"))
+
+	return d.Explain("This advice ends %.0f minutes after the last refusal.", refusedFor.Minutes()).
+		Remedy("List the key's runs. If the one in the column BEHIND is stuck, see what it waits for.").
+		Run(finding.Master,
+			shell.Interlok("messages ls --state in-flight --workflow", workflow).Then("--order-key", most.key)).
+		Remedy("If they are only slow, let the callers start fewer, or let the developer divide the key.").
+		Remedy("Check that the callers repeat the refused starts in their order.").
+		LinkList(flowapi.Queued)
+}
+
 // keylessFinding counts the runs that lack the order key which their workflow expects.
 func keylessFinding(workflow string, count, unfinished int) *finding.Draft {
 	d := finding.Describe(adviceRunsUnordered, workflow, "%s of the workflow %.64q %s started without an order key.",

@@ -88,12 +88,15 @@ func (k *keylessEnds) recent() int {
 	return k.count
 }
 
-// orderAdvice reports the order keys that are held for long, and the runs that lack their key.
+// orderAdvice reports the order keys that are held for long or have no room, and the runs that lack their key.
 func (t *term) orderAdvice() (all []admin.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		q := t.queues[name]
 		if h := t.holdupOf(q, holdsLong); h.keys > 0 {
 			all = append(all, t.cfg.finish(heldKeyFinding(h)))
+		}
+		if most, keys := q.refusals.recent(); keys > 0 {
+			all = append(all, t.cfg.finish(refusedKeyFinding(name, most, keys)))
 		}
 
 		unfinished := q.runs - q.keyed

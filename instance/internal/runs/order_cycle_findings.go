@@ -1,0 +1,107 @@
+package runs
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+// maxNamedRuns is how many runs of a cycle its finding describes.
+const maxNamedRuns = 20
+
+// cycleFinding describes the first of a workflow's cycles, and counts the others.
+func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
+	c := cycles[0]
+	first := holdup{workflow: workflow, id: c[0].run.id()}
+
+	d := problem(workflow+" has a cycle", "Runs of the workflow %.64q wait for each other for ever.", workflow).
+		With(c.describe).
+		Explain("All later runs with their order keys wait too.")
+	d.If(len(cycles) > 1).Explain("There %s.", pluralize(len(cycles)-1, "is 1 more cycle", "are %d more cycles"))
+
+	return d.Remedy("See what the run %.200q has done.", first.id).
+		Run(finding.Master, first.command("messages show")).
+		With(c.offerCancel).
+		Remedy("To prevent cycles, the developer lets no run with an order key wait for a child with another one.").
+		LinkMessage(c[0].run.key, workflow).
+		LinkList(flowapi.Waiting)
+}
+
+// describe says for each run what it has completed, and what it waits for. A child that is behind is only mentioned
+// with its parent.
+func (c cycle) describe(d *finding.Draft) {
+	count := 0
+	for i, w := range c {
+		if w.isBehind {
+			continue
+		}
+
+		count++
+		if count > maxNamedRuns {
+			continue
+		}
+
+		awaited := "its child " + c.name(i+1)
+		if c[(i+1)%len(c)].isBehind {
+			awaited = "a child that is behind " + c.name(i+2)
+		}
+		d.Explain("The run %s has completed %s, and waits for %s.", c.name(i), w.completedText(), awaited)
+	}
+
+	if more := count - maxNamedRuns; more > 0 {
+		d.Explain("The cycle has %s.", pluralize(more, "1 more run", "%d more runs"))
+	}
+}
+
+// name returns the id of the run at an index that may wrap around, with its workflow unless that is the first run's.
+func (c cycle) name(i int) string {
+	r := c[i%len(c)].run
+	if r.queue == c[0].run.queue {
+		return fmt.Sprintf("%.200q", r.id())
+	}
+	return fmt.Sprintf("%.200q of the workflow %.64q", r.id(), r.queue.name)
+}
+
+// offerCancel adds the remedies that break the cycle at its first run.
+func (c cycle) offerCancel(d *finding.Draft) {
+	w := c[0]
+	first := holdup{workflow: w.run.queue.name, id: w.run.id()}
+
+	risk := "Its children are cancelled too, and its remaining steps do not run."
+	if w.compensates {
+		risk += " It runs its compensations, so its work has to be started anew."
+	} else if len(w.completed) > 0 {
+		risk += " Nothing undoes " + w.completedText() + ", so its work is left half done."
+	}
+	d.Remedy("To let the others go on, cancel one run of the cycle.").
+		Risk(risk).
+		Run(finding.Master, first.command("messages cancel"))
+
+	// A run that has begun its compensations keeps its cancel after a retry.
+	canResume := !slices.ContainsFunc(c, func(w waiter) bool { return w.compensates })
+	d.If(canResume).Remedy("To finish its work, retry it when the others have ended.").
+		Risk("It comes after the newer runs with its order key, and may overwrite their work.").
+		Run(finding.Master, first.command("messages retry"))
+}
+
+// completedText names the completed steps of a run.
+func (w waiter) completedText() string {
+	var quoted []string
+	for _, name := range w.completed[:min(len(w.completed), maxNamedSteps)] {
+		quoted = append(quoted, fmt.Sprintf("%.64q", name))
+	}
+
+	switch list := strings.Join(quoted, ", "); {
+	case len(w.completed) == 0:
+		return "no step"
+	case len(w.completed) == 1:
+		return "the step " + list
+	case len(w.completed) > maxNamedSteps:
+		return "the steps " + list + " and others"
+	default:
+		return "the steps " + list
+	}
+}
