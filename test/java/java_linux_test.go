@@ -53,7 +53,7 @@ func adapter(t *testing.T, class string, args ...string) []string {
 		lab.Do(t, "../..", "clients/java/build.sh", built)
 		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
 			"-d", built, "Main.java", "Cases.java", "Inherited.java", "Limits.java", "RandomAdapter.java",
-			"FileStop.java", "Outages.java", "Launcher.java", "Times.java",
+			"FileStop.java", "MessageStop.java", "Outages.java", "Launcher.java", "Times.java",
 			"com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
 	}
 	jar := built + "/interlok-ha-profiler.jar"

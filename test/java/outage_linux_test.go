@@ -3,6 +3,7 @@ package java
 import (
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,30 @@ func TestOutage(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			if cmd.ProcessState.ExitCode() != tt.status || !strings.Contains(string(out), tt.text) {
 				t.Errorf("%v, want the status %d and %q\n%s", err, tt.status, tt.text, out)
+			}
+		})
+	}
+}
+
+// TestOutageWarnsOfFailoverURL opens connections with several URLs, with and without interlok.ha.outage.
+func TestOutageWarnsOfFailoverURL(t *testing.T) {
+	warning := regexp.MustCompile(`interlok\.ha\.outage .* connection (\w+) .* failover: .* maxReconnectAttempts`)
+	for limit, want := range map[string][]string{"5m": {"endless", "negative", "startup"}, "off": nil} {
+		t.Run(limit, func(t *testing.T) {
+			cmd := mockInstance(t, t.TempDir(), "urls", func(*http.Request, string) (int, string) {
+				return http.StatusOK, "{}"
+			})
+			t.Parallel()
+
+			cmd.Args[slices.Index(cmd.Args, "Limits")] = "Outages"
+			cmd.Args = slices.Insert(cmd.Args, 1, "-Dinterlok.ha.outage="+limit)
+			out, err := cmd.CombinedOutput()
+			var got []string
+			for _, match := range warning.FindAllStringSubmatch(string(out), -1) {
+				got = append(got, match[1])
+			}
+			if cmd.ProcessState.ExitCode() != 7 || !slices.Equal(got, want) || strings.Contains(string(out), "secret") {
+				t.Errorf("%v and warnings of %q, want the status 7, %q and no password\n%s", err, got, want, out)
 			}
 		})
 	}

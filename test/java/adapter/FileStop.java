@@ -236,7 +236,7 @@ public class FileStop {
 
     void finish() {
       released.countDown();
-      workflow.consumer.awaitPoll();
+      ((FsConsumerImpl) workflow.consumer).awaitPoll();
     }
 
     void finishDuring(Runnable stop) throws InterruptedException {

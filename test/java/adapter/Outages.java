@@ -1,5 +1,6 @@
 import com.adaptris.core.Channel;
 import com.adaptris.core.ConnectionErrorHandler;
+import com.adaptris.core.jms.JmsConnection;
 import com.adaptris.core.management.UnifiedBootstrap;
 import java.nio.file.Paths;
 
@@ -31,6 +32,14 @@ public class Outages {
         second.requestStop();
         loseBroker(first, true);
         outlastLimit();
+        break;
+      case "urls":
+        new JmsConnection("plain", "tcp://a:61616").init();
+        new JmsConnection("limited", "failover:(tcp://a:61616)?maxReconnectAttempts=5").init();
+        new JmsConnection("endless", "failover:(tcp://a:61616)?jms.password=secret").init();
+        new JmsConnection("endless", "failover:(tcp://a:61616)?jms.password=secret").init();
+        new JmsConnection("negative", "failover:(tcp://a:61616)?maxReconnectAttempts=-1").init();
+        new JmsConnection("startup", "failover://tcp://a:61616?startupMaxReconnectAttempts=5").init();
         break;
       default:
     }

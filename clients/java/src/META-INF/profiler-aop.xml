@@ -7,6 +7,8 @@
             requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
     <aspect name="com.adaptris.failover.plugin.FileConsumerAspect"
             requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
+    <aspect name="com.adaptris.failover.plugin.ConsumerAspect"
+            requires="org.aspectj.apache.bcel.classfile.annotation.RuntimeVisTypeAnnos"/>
   </aspects>
   <!-- AspectJ would copy advice into classes that load after the aspect, where it cannot access our package. -->
   <weaver options="-XnoInline"/>

@@ -1,5 +1,7 @@
 package org.aspectj.lang;
 
 public interface JoinPoint {
+  Object getThis();
+
   Object[] getArgs();
 }

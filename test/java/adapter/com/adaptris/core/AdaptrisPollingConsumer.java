@@ -1,22 +1,25 @@
 package com.adaptris.core;
 
 /** Polls once after each start, on a thread of its own. A stop interrupts that thread, and then waits for it. */
-public abstract class AdaptrisPollingConsumer extends Component {
+public abstract class AdaptrisPollingConsumer extends AdaptrisMessageConsumerImp {
   public static final ThreadGroup POLLERS = new ThreadGroup("pollers");
 
-  private final WorkflowImp workflow;
   private volatile Thread poller;
 
   protected AdaptrisPollingConsumer(WorkflowImp workflow) {
-    this.workflow = workflow;
-    workflow.consumer = this;
+    super(workflow);
   }
 
-  public WorkflowImp retrieveAdaptrisMessageListener() {
-    return workflow;
+  /** The consumer stands in for its poller. */
+  public Object getPoller() {
+    return this;
   }
 
-  protected abstract void processMessages();
+  protected abstract int processMessages();
+
+  public final boolean continueProcessingMessages(int count) {
+    return true;
+  }
 
   @Override
   public void start() {

@@ -7,6 +7,7 @@ public class Channel extends Component {
   public volatile boolean brokerIsDown;
   public volatile boolean portIsTaken;
   public volatile boolean available = true;
+  public Component consumeConnection; // It may be null.
   private final List<WorkflowImp> workflows = new ArrayList<>();
 
   public void add(WorkflowImp workflow) {
@@ -32,12 +33,14 @@ public class Channel extends Component {
   public void start() {
     if (portIsTaken) throw new IllegalStateException("the port is taken");
     workflows.forEach(WorkflowImp::requestStart);
+    if (consumeConnection != null) consumeConnection.requestStart();
     available = true;
   }
 
-  /** Stops all consumers before the first workflow, as Interlok 3.0.6 to 5 do. */
+  /** Stops their connection and all consumers before the first workflow, as Interlok 3.0.6 to 5 do. */
   @Override
   public void stop() {
+    if (consumeConnection != null) consumeConnection.requestStop();
     for (WorkflowImp workflow : workflows) workflow.getConsumer().requestStop();
     workflows.forEach(WorkflowImp::requestStop);
   }

@@ -1,7 +1,7 @@
 package com.adaptris.core;
 
 /** Changes its state as Interlok's components do: under its own lock, and only after the transition has returned. */
-public abstract class Component {
+public abstract class Component implements StateManagedComponent {
   private static class StartedState {}
 
   private volatile Object state = "closed";
@@ -29,6 +29,7 @@ public abstract class Component {
     state = new StartedState();
   }
 
+  @Override
   public void requestStop() {
     stopIfStarted();
   }

@@ -7,7 +7,7 @@ public class WorkflowImp extends Component implements Workflow {
   private final AdaptrisMessageProducer producer;
   private int arrivals;
   Channel channel;
-  public AdaptrisPollingConsumer consumer; // null unless it polls
+  public AdaptrisMessageConsumerImp consumer; // null if a test passes the messages in itself
   public volatile Runnable afterFailure = () -> {}; // It stands for the produce-exception-handler.
   public int unavailableAt; // the arrival at which the channel is not available, counted from 1
   public final RetryMessageErrorHandlerImp handler = new RetryMessageErrorHandlerImp(this);
@@ -27,12 +27,16 @@ public class WorkflowImp extends Component implements Workflow {
       handleBadMessage(msg);
       return;
     }
+    handleMessage(msg);
+  }
+
+  protected void handleMessage(AdaptrisMessage msg) {
     workflowStart(msg);
     AdaptrisMessage wip = msg;
     try {
       wip = (AdaptrisMessage) msg.clone();
       services.doService(wip);
-      producer.produce(wip);
+      doProduce(wip);
     } catch (Exception e) {
       msg.getObjectHeaders().put("java.lang.Exception", e);
       handleBadMessage(msg);
@@ -41,7 +45,11 @@ public class WorkflowImp extends Component implements Workflow {
     workflowEnd(msg, wip);
   }
 
-  public AdaptrisPollingConsumer getConsumer() {
+  private synchronized void doProduce(AdaptrisMessage msg) throws Exception {
+    producer.produce(msg);
+  }
+
+  public AdaptrisMessageConsumerImp getConsumer() {
     return consumer;
   }
 

@@ -5,15 +5,13 @@ import java.io.IOException;
 import java.nio.file.Files;
 
 /** A file that a consumer has in progress. Except where a field says otherwise, only the consumer's thread uses it. */
-final class InputFile {
+final class InputFile extends Work {
   static final ThreadLocal<InputFile> CURRENT = new ThreadLocal<>();
 
   /** This is the file's name before the consumer renamed it. Any thread may read it. */
   final File original;
   /** The version is the same when this file is read again, and differs for a later file of the same name. */
   final String version;
-  /** A stop sets this field on its own thread, when it goes on although the file is still in progress. */
-  volatile boolean interrupted;
   /** A restart sets this field on its own thread, if an interruption has to count as the message's own failure. */
   volatile boolean staysFailed;
 
@@ -27,6 +25,12 @@ final class InputFile {
   InputFile(File original) {
     this.original = original;
     this.version = currentVersion();
+  }
+
+  /** A local file gets its name back instead, and is read again. */
+  @Override
+  boolean staysInFlight() {
+    return false;
   }
 
   private String currentVersion() {

@@ -1,5 +1,7 @@
 package com.adaptris.failover.plugin;
 
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -12,7 +14,10 @@ final class Outage {
       Pattern.compile("(?:(\\d{1,9})h)?(?:(\\d{1,9})m)?(?:(\\d{1,9})s)?(?:(\\d{1,9})(?:ms)?)?");
   /** These are the units of the groups in TIME. */
   private static final TimeUnit[] UNITS = {TimeUnit.HOURS, TimeUnit.MINUTES, TimeUnit.SECONDS, TimeUnit.MILLISECONDS};
+  /** Matches the option with which a failover URL gives up. Its default, -1, means never. */
+  private static final Pattern GIVES_UP = Pattern.compile("maxReconnectAttempts=\\d");
 
+  private final Set<String> warned = ConcurrentHashMap.newKeySet(); // These connections have had their warning.
   private final String setting = System.getProperty(PROPERTY, "").trim();
   private final long limitMs = millis(setting); // The value 0 means no limit.
   private long workedAt = System.nanoTime(); // Only the thread that calls isOverdue uses it.
@@ -37,6 +42,20 @@ final class Outage {
       if (number != null) sum += UNITS[i].toMillis(Long.parseLong(number));
     }
     return sum;
+  }
+
+  /** Warns of a JMS connection whose client reconnects for ever, because its channel then never goes down. */
+  void warnIfHiddenBy(Object connection) {
+    Object vendor = Getters.value(connection, "getVendorImplementation");
+    String url = vendor == null ? null : Getters.text(vendor, "retrieveBrokerDetailsForLogging");
+    if (limitMs == 0 || url == null || !url.contains("failover:") || GIVES_UP.matcher(url).find()) return;
+
+    // The URL is not printed, because it may contain a password.
+    String name = Names.step(connection);
+    if (!warned.add(name)) return;
+    Log.line(PROPERTY + " cannot notice that the connection " + name + " has lost its broker, because its failover: "
+        + "URL reconnects for ever. Add the option maxReconnectAttempts, "
+        + "as in failover:(tcp://broker:61616)?maxReconnectAttempts=5");
   }
 
   /** Records the present state of the channels, and reports whether they have been down for too long. */

@@ -20,8 +20,9 @@ public class FsConsumerImpl extends AdaptrisPollingConsumer {
   }
 
   @Override
-  protected void processMessages() {
+  protected int processMessages() {
     processFolder(folder);
+    return 0;
   }
 
   private void processFolder(File folder) {

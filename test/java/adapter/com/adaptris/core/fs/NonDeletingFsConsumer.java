@@ -15,10 +15,11 @@ public class NonDeletingFsConsumer extends FsConsumerImpl {
   }
 
   @Override
-  protected void processMessages() {
+  protected int processMessages() {
     seen.clear();
     super.processMessages();
     evict();
+    return 0;
   }
 
   /** Forgets the files that this poll has not seen, as Interlok does if polls are more than 12 hours apart. */

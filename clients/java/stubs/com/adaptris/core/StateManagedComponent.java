@@ -1,0 +1,5 @@
+package com.adaptris.core;
+
+public interface StateManagedComponent {
+  void requestStop();
+}

@@ -1,0 +1,238 @@
+import com.adaptris.core.Adapter;
+import com.adaptris.core.AdaptrisMessage;
+import com.adaptris.core.AdaptrisPollingConsumer;
+import com.adaptris.core.Channel;
+import com.adaptris.core.ConnectionErrorHandler;
+import com.adaptris.core.DefaultAdaptrisMessageImp;
+import com.adaptris.core.NullMessageProducer;
+import com.adaptris.core.PoolingWorkflow;
+import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.ftp.FtpConsumer;
+import com.adaptris.core.http.jetty.BasicJettyConsumer;
+import com.adaptris.core.http.jetty.JettyConnection;
+import com.adaptris.core.jms.JmsConnection;
+import com.adaptris.core.management.ShutdownHandler;
+import com.adaptris.core.management.UnifiedBootstrap;
+import com.adaptris.core.runtime.AdapterManager;
+import java.nio.file.Paths;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/**
+ * MessageStop FOLDER: an adapter whose pools, and whose consumers of FTP, JMS and HTTP, are stopped while they have
+ * open messages. It prints a line "CASE: OUTCOME" for each case, whose workflow has that name too.
+ */
+public class MessageStop {
+  static final Adapter adapter = UnifiedBootstrap.adapter;
+
+  public static void main(String[] args) throws Exception {
+    Main.folder = Paths.get(args[0]);
+    Main.boot();
+
+    polls();
+    pools();
+    requests();
+    cutOff();
+    adapter.requestClose(); // This sends the last reports.
+    System.exit(0);
+  }
+
+  static void polls() throws Exception {
+    Case ftp = new Case("ftp").withFtp().start(1);
+    ftp.finishDuring(ftp.channel::requestStop).print(ftp.files());
+
+    Case download = new Case("download").withFtp();
+    ((FtpConsumer) download.workflow.consumer).download = download::hold;
+    download.start(1).finishDuring(download.channel::requestStop).print(download.files());
+
+    Case hook = new Case("hook").withFtp().start(1);
+    hook.finishDuring(new ShutdownHandler()).print(hook.files());
+    FileStop.restartEmpty();
+
+    // The jar does not know this consumer, which confirms each input after its message has ended.
+    Case mail = new Case("mail");
+    mail.released.countDown();
+    Case confirms = new Case("confirms").withTrigger(); // Only its hold is used.
+    AtomicInteger confirmed = new AtomicInteger();
+    new AdaptrisPollingConsumer(mail.workflow) {
+      @Override
+      protected int processMessages() {
+        do {
+          mail.workflow.onAdaptrisMessage(new DefaultAdaptrisMessageImp("mail"));
+          if (confirms.hold()) confirmed.incrementAndGet();
+        } while (continueProcessingMessages(confirmed.get()) && confirmed.get() < 20);
+        return confirmed.get();
+      }
+    };
+    mail.start(1);
+    confirms.reached.acquire();
+    confirms.finishDuring(mail.channel::requestStop);
+    mail.print(confirmed + " confirmed");
+  }
+
+  static void pools() throws Exception {
+    Case files = new Case("pool", true).withFtp().startPool();
+    files.finishDuring(files.channel::requestStop).print(files.files());
+
+    Case old = new Case("pool-of-3", true).withFtp();
+    ((PoolingWorkflow) old.workflow).isInterlok3 = true;
+    old.startPool().finishDuring(old.workflow::requestClose).print(old.files());
+
+    // These queues never end, so a stop that waited for an idle pool would take its whole minute.
+    Case jms = new Case("jms", true).withJms().startPool();
+    jms.finishDuring(jms.channel::requestStop).print(jms.late + " too late to confirm");
+
+    Case workflow = new Case("jms-workflow", true).withJms().startPool();
+    workflow.finishDuring(workflow.workflow::requestStop).print("");
+  }
+
+  static void requests() throws Exception {
+    for (String name : new String[] {"jetty", "embedded"}) {
+      Case http = new Case(name);
+      BasicJettyConsumer consumer = new BasicJettyConsumer(http.workflow);
+      JettyConnection server = new JettyConnection(consumer);
+      if (name.equals("jetty")) http.channel.consumeConnection = server;
+      http.start(0);
+
+      BasicJettyConsumer.Response open = new BasicJettyConsumer.Response();
+      new Thread(server.threads, () -> consumer.servlet.service("open", open)).start();
+      http.reached.acquire();
+      Thread stop = FileStop.untilItWaits(http.channel::requestStop);
+      BasicJettyConsumer.Response during = new BasicJettyConsumer.Response();
+      consumer.servlet.service("during", during);
+      http.released.countDown();
+      stop.join();
+
+      http.start(0);
+      BasicJettyConsumer.Response after = new BasicJettyConsumer.Response();
+      consumer.servlet.service("after", after);
+      http.print("statuses " + open.status + " " + during.status + " " + after.status);
+    }
+  }
+
+  static void cutOff() throws Exception {
+    Case restarted = new Case("restarted", true).withFtp().startPool();
+    restarted.loseConnection().print("");
+
+    new Case("trigger").withTrigger().start(1).loseConnection().print("");
+
+    Case forced = new Case("forced").withFtp().start(1);
+    Case trigger = new Case("forced-trigger").withTrigger().start(1);
+    new AdapterManager().forceClose();
+    forced.print(forced.files());
+    trigger.print("");
+    FileStop.restartEmpty();
+  }
+
+  /** A channel with one workflow, and the service in which its messages wait. */
+  static class Case extends Main.Step {
+    final Semaphore reached = new Semaphore(0);
+    final CountDownLatch released = new CountDownLatch(1);
+    final List<String> server = new CopyOnWriteArrayList<>();
+    final AtomicInteger finished = new AtomicInteger();
+    final AtomicInteger stored = new AtomicInteger(); // The error handler has stored so many messages whole.
+    final AtomicInteger late = new AtomicInteger(); // So many have finished after the stop of their consumer.
+    final Channel channel = adapter.addChannel();
+    final WorkflowImp workflow;
+
+    Case(String name) {
+      this(name, false);
+    }
+
+    Case(String name, boolean pooling) {
+      super(name);
+      NullMessageProducer producer = new NullMessageProducer();
+      workflow = pooling ? new PoolingWorkflow(name, this, producer) : new WorkflowImp(name, this, producer);
+      workflow.handler.limit = 0;
+      workflow.handler.service = new Main.Step("stores") {
+        @Override
+        public void doService(AdaptrisMessage m) {
+          if (!Thread.currentThread().isInterrupted()) stored.incrementAndGet();
+        }
+      };
+      channel.add(workflow);
+    }
+
+    Case withFtp() {
+      for (int i = 1; i <= 20; i++) server.add("file-" + i);
+      new FtpConsumer(server, workflow);
+      return this;
+    }
+
+    Case withTrigger() {
+      new AdaptrisPollingConsumer(workflow) {
+        @Override
+        protected int processMessages() {
+          retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp("tick"));
+          return 1;
+        }
+      };
+      return this;
+    }
+
+    Case withJms() {
+      JmsConnection connection = new JmsConnection("broker", "tcp://broker");
+      connection.addConsumer(workflow);
+      channel.consumeConnection = connection;
+      return this;
+    }
+
+    @Override
+    public void doService(AdaptrisMessage m) throws Exception {
+      if (!hold()) throw new Exception("interrupted");
+      if (!workflow.consumer.isStarted()) late.incrementAndGet();
+      finished.incrementAndGet();
+    }
+
+    /** Waits for the release, and reports whether it has come. The thread keeps an interrupt. */
+    boolean hold() {
+      reached.release();
+      try {
+        return released.await(20, TimeUnit.SECONDS);
+      } catch (InterruptedException e) {
+        Thread.currentThread().interrupt();
+        return false;
+      }
+    }
+
+    Case start(int open) {
+      channel.requestStart();
+      reached.acquireUninterruptibly(open);
+      return this;
+    }
+
+    /** Returns when both workers are busy, and the consumer waits with a third message. */
+    Case startPool() {
+      start(2);
+      while (!((PoolingWorkflow) workflow).workers.hasQueuedThreads()) Main.sleep(5);
+      return this;
+    }
+
+    Case finishDuring(Runnable stop) throws InterruptedException {
+      Thread thread = FileStop.untilItWaits(stop);
+      released.countDown();
+      thread.join();
+      return this;
+    }
+
+    Case loseConnection() {
+      new ConnectionErrorHandler(channel, false).handleConnectionException();
+      return this;
+    }
+
+    String files() {
+      return server.size() + " left, first " + (server.isEmpty() ? "none" : server.get(0));
+    }
+
+    void print(String more) throws InterruptedException {
+      if (workflow instanceof PoolingWorkflow) ((PoolingWorkflow) workflow).awaitWorkers();
+      String outcome = finished + " finished, " + stored + " stored";
+      System.out.println(id + ": " + outcome + (more.isEmpty() ? "" : ", " + more));
+      adapter.getChannels().remove(channel);
+    }
+  }
+}

@@ -1,0 +1,68 @@
+package java
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// TestStopWaitsForOpenMessages stops pools, and consumers other than that for folders. MessageStop.java has the cases.
+// An FTP server has 20 files at first, and a pool has two workers.
+func TestStopWaitsForOpenMessages(t *testing.T) {
+	want := map[string]string{
+		"ftp":            "1 finished, 0 stored, 19 left, first file-2",
+		"download":       "1 finished, 0 stored, 19 left, first file-2",
+		"hook":           "1 finished, 0 stored, 19 left, first file-2",
+		"mail":           "1 finished, 0 stored, 1 confirmed",
+		"pool":           "3 finished, 0 stored, 17 left, first file-4",
+		"pool-of-3":      "3 finished, 0 stored, 17 left, first file-4",
+		"jms":            "3 finished, 0 stored, 0 too late to confirm",
+		"jms-workflow":   "3 finished, 0 stored",
+		"jetty":          "2 finished, 0 stored, statuses 200 503 200",
+		"embedded":       "2 finished, 0 stored, statuses 200 503 200",
+		"restarted":      "0 finished, 3 stored",
+		"trigger":        "0 finished, 1 stored",
+		"forced":         "0 finished, 1 stored, 20 left, first file-1_wip",
+		"forced-trigger": "0 finished, 1 stored",
+	}
+	wantInFlight := []string{"forced", "forced-trigger", "restarted"}
+
+	var mu sync.Mutex
+	var inFlight []string
+	doubt := regexp.MustCompile(`"id":"([^/"]+)/[^"]*","kind":"producer","step":"error-handler\?"`)
+	cmd := mockInstance(t, t.TempDir(), "", func(_ *http.Request, body string) (int, string) {
+		mu.Lock()
+		defer mu.Unlock()
+		for _, match := range doubt.FindAllStringSubmatch(body, -1) {
+			inFlight = append(inFlight, match[1])
+		}
+		return http.StatusOK, "{}"
+	})
+	cmd.Args[slices.Index(cmd.Args, "Limits")] = "MessageStop"
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Error(err)
+	}
+
+	got := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		name, outcome, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		got[name] = outcome
+	}
+	for name := range want {
+		if got[name] != want[name] {
+			t.Errorf("%s: got %q, want %q", name, got[name], want[name])
+		}
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	slices.Sort(inFlight)
+	if inFlight = slices.Compact(inFlight); !slices.Equal(inFlight, wantInFlight) {
+		t.Errorf("messages of %q stay in flight, want %q", inFlight, wantInFlight)
+	}
+}
