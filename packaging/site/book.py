@@ -12,6 +12,8 @@ from pathlib import Path
 import links
 
 INDEX = "docs/README.md"
+# These pages only forward the links of released programs, so neither the sidebar nor the search shows them.
+FORWARDING_PAGES = ("docs/fencing.md", "docs/running.md")
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
 CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)
 
@@ -41,7 +43,7 @@ def sidebar(pages: list[str]) -> str:
     for page in pages:
         if page.startswith("examples/"):
             part_of.setdefault(page, "Examples")
-    for page in pages:
+    for page in sorted(pages, key=lambda page: page in FORWARDING_PAGES):
         part_of.setdefault(page, "Other pages")
 
     lines = ["# Summary"]
@@ -51,6 +53,14 @@ def sidebar(pages: list[str]) -> str:
     return "\n".join(lines) + "\n"
 
 
+def hide_forwarding_pages(site: Path) -> None:
+    """Removes the forwarding pages from the built sidebar, which exists as a script and as a page."""
+    addresses = "|".join(re.escape(page.removesuffix(".md") + ".html") for page in FORWARDING_PAGES)
+    item = re.compile(rf'<li [^>]*><span [^>]*><a href="(?:{addresses})".*?</li>')
+    for file in site.glob("toc*"):
+        file.write_text(item.sub("", file.read_text("utf-8")), "utf-8")
+
+
 def keep_braces(markdown: str) -> str:
     """Escapes the end of a heading such as GET /{key}, which mdBook would read as attributes, and would not show."""
     return CODE_OR_BRACED_HEADING.sub(lambda match: f"{match[1]}&#125;" if match[1] else match[0], markdown)
@@ -58,10 +68,11 @@ def keep_braces(markdown: str) -> str:
 
 def render(work: Path, pages: list[str], repository: str) -> Path:
     """Builds the pages in the empty folder work, and returns the folder of the result."""
-    for name in ("book.toml", "site.css", "diagrams.js", "names.js"):
+    for name in ("book.toml", "site.css", "diagrams.js", "names.js", "ranking.js", "tables.js"):
         shutil.copy(Path(__file__).with_name(name), work)
     with open(work / "book.toml", "a", encoding="utf-8") as settings:
         settings.write(f'git-repository-url = "{repository}"\n')
+        settings.writelines(f'search.chapter."{page}".enable = false\n' for page in FORWARDING_PAGES)
 
     for page in pages:
         copy = work / "src" / page
@@ -80,6 +91,7 @@ def main(out: str, repository: str, ref: str) -> None:
 
     with tempfile.TemporaryDirectory() as work:
         site = render(Path(work), pages, repository)
+        hide_forwarding_pages(site)
         errors = links.Linker(site, pages, files, repository, ref).link_all()
         if errors:
             sys.exit("\n".join([*errors, "site: correct these links, and run make site again"]))

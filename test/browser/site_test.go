@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -102,6 +104,82 @@ func TestSiteIsSearched(t *testing.T) {
 		p.awaitTrue(element("#the-fencing-token:target"))
 		if faults := p.faults(root); len(faults) > 0 {
 			t.Errorf("faults below %s = %q, want none", root, faults)
+		}
+	}
+}
+
+// searchResults types a query into the open search, and returns the page of each result, such as "docs/setup".
+func (p *page) searchResults(query string) []string {
+	p.c.t.Helper()
+	p.write("mdbook-searchbar", query)
+	p.key("End")
+	p.see("mdbook-searchresults-header", "'"+query+"'")
+	return strings.Fields(p.eval(`[...document.querySelectorAll('#mdbook-searchresults a')]
+		.map(link => link.getAttribute('href').split('.html')[0]).join(' ')`))
+}
+
+func TestSiteGuidesANewcomer(t *testing.T) {
+	root := "file://" + newCheckout(t).mustMakeSite() + "/"
+	c := startChromium(t)
+	p := c.open(root + "index.html")
+	p.awaitTrue(element(`#mdbook-sidebar a[href$="questions.html"]`))
+
+	for _, name := range []string{"fencing", "running"} {
+		if p.eval("Boolean("+element(`#mdbook-sidebar a[href$="docs/`+name+`.html"]`)+")") != "false" {
+			t.Errorf("the sidebar has the forwarding page %s, want it hidden", name)
+		}
+	}
+
+	p.click("mdbook-search-toggle")
+	p.awaitTrue("document.activeElement.id == 'mdbook-searchbar'")
+	wantAnswersFirst(p)
+	wantGuidesBeforeTheReference(p)
+
+	// A released program links to this section, which only forwards.
+	c.open(root + "docs/running.html#keys").awaitTrue(element("#keys:target"))
+
+	// On a phone, the last cell of each row is on the screen, and wide enough to read.
+	for _, name := range []string{"README", "docs/settings", "docs/benchmarks", "docs/reference/problems"} {
+		p := c.open(root + name + ".html")
+		p.size(375, "light")
+		p.awaitTrue(element("td[data-heading]"))
+		p.awaitTrue(`[...document.querySelectorAll('main td:last-child:not(:empty)')]
+			.map(cell => cell.getBoundingClientRect()).every(box => box.right <= 375 && box.width > 250)`)
+	}
+}
+
+func wantAnswersFirst(p *page) {
+	p.c.t.Helper()
+	for query, want := range map[string]string{
+		"two nodes":                       "docs/questions",
+		"VIP":                             "docs/questions",
+		"split brain":                     "docs/questions",
+		"remove a node":                   "docs/questions",
+		"rolling upgrade":                 "docs/questions",
+		"where are the logs of my laptop": "docs/questions", // No section has all of these words.
+		"pip install":                     "docs/install",
+		"DRBD":                            "docs/files",
+	} {
+		pages := p.searchResults(query)
+		if first := pages[:min(3, len(pages))]; !slices.Contains(first, want) {
+			p.c.t.Errorf("the first results for %q are %q, want %s among them", query, first, want)
+		}
+	}
+}
+
+func wantGuidesBeforeTheReference(p *page) {
+	p.c.t.Helper()
+	isReference := regexp.MustCompile(`^docs/(reference/|settings$|README$)`).MatchString
+	isLeftOut := regexp.MustCompile(`^(CHANGELOG|ARCHITECTURE|CONTRIBUTING|PROTOCOL|docs/(dev|results)|test)`)
+
+	for _, query := range []string{"failback", "rehearsal", "keepalived"} {
+		pages := p.searchResults(query)
+		guides := slices.DeleteFunc(slices.Clone(pages), isReference)
+		if len(guides) == 0 || !slices.Equal(guides, pages[:len(guides)]) {
+			p.c.t.Errorf("the results for %q are %q, want the guides first", query, pages)
+		}
+		if slices.ContainsFunc(pages, isLeftOut.MatchString) {
+			p.c.t.Errorf("the results for %q are %q, want only pages for users", query, pages)
 		}
 	}
 }
