@@ -72,7 +72,7 @@ step_redis() {
 
 step_recover() {
 	need_namespaces
-	go_test ./test/manual -run='TestBackup|TestRecover'
+	go_test ./test/manual -run='TestBackup|TestRecover|TestStateFileInCache'
 }
 step_soak() {
 	need_namespaces

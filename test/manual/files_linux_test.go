@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -85,6 +86,62 @@ func TestLeasesInCache(t *testing.T) {
 	request("02", "192.0.2.102")
 
 	sh.must("for M in $first c; do cut_power; done; rm */run.log")
+}
+
+// feedReader stands for a program with one state file. It mails each article of the feed that the file does not list,
+// and notes the name of its machine. It then fails, as for a second feed that is broken.
+const feedReader = `cat >feed-reader <<'EOF'
+#!/bin/sh
+touch "$2"
+for article in $(grep -vxFf "$2" feed); do echo $article >>mails; echo $article >>"$2"; done
+echo $INTERLOK_HA_INSTANCE >reader
+exit 1
+EOF
+chmod +x feed-reader`
+
+// TestStateFileInCache follows the recipe for one state file. No article may be mailed twice, neither on a machine
+// whose file is out of date, nor on one that has no file.
+func TestStateFileInCache(t *testing.T) {
+	if system.Test(t); os.Geteuid() != 0 {
+		t.Skip("network namespaces need root")
+	}
+	t.Parallel()
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+
+	script := blocks(t, "files.md", "A program with one state file")[0].text
+	here := strings.NewReplacer("/var/lib/interlok-ha", "$INTERLOK_HA_INSTANCE", "sleep 300", "sleep 0.2")
+	sh := newShell(t)
+	sh.must(fiveMachines + "\n" + feedReader + "\nWORK='exec sh feeds.sh'")
+	sh.must("cat >feeds.sh <<'EOF'\n" + here.Replace(script) + "EOF")
+
+	if printed, ok := sh.run("INTERLOK_HA_INSTANCE=. sh feeds.sh || test -e reader"); ok {
+		t.Fatalf("without an instance the script ran the program and printed %q, want a failure", printed)
+	}
+
+	// The program has mailed the article "old" before there was a cluster.
+	sh.must("SITE= M=a; interlok-ha init --cluster feeds --peers 192.0.2.1,192.0.2.2,192.0.2.3")
+	sh.must("for M in b c; do interlok-ha join; done; echo old | tee feed {a,b,c}/feeds.state")
+	sh.must("for M in a b c; do start; done")
+	publish := func(article string) {
+		sh.must("echo " + article + " >>feed; M=b")
+		sh.must("until interlok-ha cache get feeds.state | grep -x " + article + "; do sleep 0.1; done")
+	}
+	publish("0")
+	sh.onMachines("a,b,c# interlok-ha status --exit-code\n… 3 of 3 votes …\n")
+	sh.must("for M in a b c; do interlok-ha is-master -q || rm $M/feeds.state; done")
+
+	for i, machine := range []string{"c", "a", "c", "b"} {
+		sh.must("M=" + machine + "; interlok-ha is-master -q || interlok-ha switchover --to $M")
+		sh.must("until grep -x $M reader; do sleep 0.1; done")
+		publish(strconv.Itoa(i + 1))
+	}
+	sh.must("disown -a; kill -9 $(ip netns pids b); until grep -x '[ac]' reader; do sleep 0.1; done")
+
+	if got, _ := sh.run("xargs <mails"); strings.TrimSpace(got) != "0 1 2 3 4" {
+		t.Errorf("the mails are %q, want each new article once", got)
+	}
+	sh.must("kill -9 $(ip netns pids a; ip netns pids c); rm */run.log")
 }
 
 // TestRestoreBeforeStart runs the guide's script for Litestream, with a stand-in that restores the text "new". If any

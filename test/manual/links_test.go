@@ -36,6 +36,9 @@ const released = `cache.md#memory cache.md#on-disk cache.md#what-a-put-promises 
 	operating.md#change-the-key recover.md#other-symptoms recover.md#tokens-went-back setup.md#network-and-firewall
 	setup.md#who-votes fencing.md#the-fence-command`
 
+// moved are the sections that the manual of an earlier release had, and to which readers may have kept links.
+const moved = `setup.md#install setup.md#uninstall concepts.md#the-parts`
+
 // anchor is the name that GitHub gives to a heading.
 func anchor(heading string) string {
 	return strings.Map(func(r rune) rune {
@@ -112,6 +115,9 @@ func TestLinks(t *testing.T) {
 	}
 	for to := range strings.FieldsSeq(released) {
 		follow("a released program", "docs", to)
+	}
+	for to := range strings.FieldsSeq(moved) {
+		follow("an earlier manual", "docs", to)
 	}
 	for name := range pages {
 		if strings.HasPrefix(name, "docs/") && !reached[name] {

@@ -59,6 +59,29 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	sh.must("! grep charging b.log c.log")
 }
 
+// The README's rehearsal ends by itself, and shows what the README says.
+func TestCommandsOfTheReadmeRehearse(t *testing.T) {
+	system.Test(t)
+	t.Parallel()
+	runtime.LockOSThread() // the shell dies with the thread that started it
+	defer runtime.UnlockOSThread()
+
+	commands := strings.Replace(blocks(t, readme, "Wrap a workflow with hooks")[0].text,
+		"go build -o ", fmt.Sprintf("go -C %q build -o $PWD/", Root(t)), 1)
+	printed, ok := newShell(t).run("{\n" + commands + "} </dev/null")
+	if !ok {
+		t.Fatalf("the commands have failed, and printed\n%s", printed)
+	}
+
+	for text, want := range map[string]int{
+		"charging o-17": 1, "shipping o-17": 1, "begins again": 2, "orders: 1 message rehearsed\n": 1, "WARN": 0,
+	} {
+		if got := strings.Count(printed, text); got != want {
+			t.Errorf("the output has %q %d times, want %d times:\n%s", text, got, want, printed)
+		}
+	}
+}
+
 // If the first instance exits, the README's loop ends and prints the log.
 func TestReadmeShowsWhyAStartFails(t *testing.T) {
 	const standIns = `go() { mkdir try; }; sleep() { wait; }
