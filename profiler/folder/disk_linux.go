@@ -27,14 +27,24 @@ func checkWritable(dir string) error {
 		return nil
 	}
 
-	// A file system that does not count its blocks or inodes reports a total of zero.
+	if err := whyUnwritable(&stat); err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	return nil
+}
+
+// whyUnwritable returns EROFS, ENOSPC or nil for a file system.
+func whyUnwritable(stat *unix.Statfs_t) error {
+	// A file system that does not count its blocks or inodes reports a total of zero. Those under FUSE often invent
+	// their inodes, and some builds of rclone report that none is free.
+	countsInodes := stat.Files > 0 && stat.Type != unix.FUSE_SUPER_MAGIC
 	lacksBlocks := stat.Blocks > 0 && stat.Bavail == 0
-	lacksInodes := stat.Files > 0 && stat.Ffree == 0
+	lacksInodes := countsInodes && stat.Ffree == 0
 	switch {
 	case stat.Flags&unix.ST_RDONLY != 0:
-		return fmt.Errorf("%s: %w", dir, unix.EROFS)
+		return unix.EROFS
 	case lacksBlocks || lacksInodes:
-		return fmt.Errorf("%s: %w", dir, unix.ENOSPC)
+		return unix.ENOSPC
 	}
 	return nil
 }
