@@ -18,7 +18,8 @@ var subscriberWarnings = map[string]string{
 		"OverwriteSaramaConfig; partitions without a commit are then read from their beginning",
 	"sql.Subscriber": "by default, a dead machine's transaction on PostgreSQL blocks the next master for two hours; " +
 		"add tcp_keepalives_idle=10&tcp_keepalives_interval=5&tcp_user_timeout=25000 to the query of each " +
-		"subscriber's PostgreSQL URL, or set these three with ALTER ROLE",
+		"subscriber's PostgreSQL URL, or set these three with ALTER ROLE; PgBouncer refuses them in a URL, so " +
+		"behind it set tcp_keepidle=10, tcp_keepintvl=5 and tcp_user_timeout=25000 in pgbouncer.ini instead",
 }
 
 // subscribers has the names of the subscribers of which one Deliver has warned.

@@ -28,6 +28,7 @@ func TestEachSubscriberWithAHarmfulDefaultGetsOneWarning(t *testing.T) {
 		e.run("kettle", "kettle")
 		e.wantLogged("Offsets.Initial", 1)
 		e.wantLogged("tcp_keepalives_idle", 1)
+		e.wantLogged("pgbouncer.ini", 1)
 		e.wantLogged("\n", 2)
 	})
 }
