@@ -37,6 +37,9 @@ type Process struct {
 	waiting  atomic.Bool  // waiting is true after Prepare, until Begin is called.
 	result   Result       // result says how the run ended. It is valid once done is closed.
 
+	// unkillable is true while processes of the run have outlived their kill by seconds.
+	unkillable atomic.Bool
+
 	mu  sync.Mutex // mu guards the fields below.
 	seq uint64     // seq is the sequence number of the last frame to the keeper.
 	// asked is CauseStopped or CauseKilled once Stop or Kill was called, and otherwise 0. It becomes the cause in the
@@ -152,6 +155,10 @@ func (p *Process) Pid() int { return int(p.pid.Load()) }
 // Done returns a channel that is closed once COMMAND, all its descendants and the keeper process have
 // ended. By then the keeper has closed the [Config.HoldFiles] too.
 func (p *Process) Done() <-chan struct{} { return p.done }
+
+// Unkillable reports whether processes of the run are still there about two seconds after they were killed. They
+// usually wait in the kernel for a file system. The instance calls this method for its status.
+func (p *Process) Unkillable() bool { return p.unkillable.Load() }
 
 // Result returns how the run of COMMAND ended. It is valid once the channel of Done is closed.
 func (p *Process) Result() Result {

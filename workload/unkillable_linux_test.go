@@ -1,0 +1,41 @@
+package workload
+
+import (
+	"runtime"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// A tracer holds a killed process at its exit, as a hanging mount does.
+func TestProcessThatOutlivesItsKillIsReported(t *testing.T) {
+	p := begin(t, Config{Command: []string{"/bin/sleep", "1000"}}, hour())
+	<-p.Started()
+
+	runtime.LockOSThread() // Only the thread that traces a process can release it.
+	defer runtime.UnlockOSThread()
+	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_SEIZE, uintptr(p.Pid()), 0, unix.PTRACE_O_TRACEEXIT, 0, 0)
+	if errno != 0 {
+		t.Fatal(errno)
+	}
+	if p.Unkillable() {
+		t.Error("the process counts as unkillable before its kill")
+	}
+
+	p.Kill()
+	for deadline := time.Now().Add(patient); !p.Unkillable() && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if !p.Unkillable() {
+		t.Error("the process does not count as unkillable after its kill")
+	}
+
+	if err := unix.PtraceDetach(p.Pid()); err != nil {
+		t.Fatal(err)
+	}
+	finish(t, p)
+	if p.Unkillable() {
+		t.Error("the process counts as unkillable after its end")
+	}
+}
