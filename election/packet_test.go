@@ -171,10 +171,12 @@ func TestUnreadyInstanceIsFlaggedUnhealthyUnlessItIsMaster(t *testing.T) {
 func TestOnlyADrainingMasterIsFlaggedAsAwaitingAJob(t *testing.T) {
 	draining := withState(heartbeat.StateDraining)
 	runsJob := func(r *rig) { r.awaitsJob = true }
+	holdsStop := func(r *rig) { r.handover.phase = phaseAwaitingJobs }
 
 	for _, c := range []rigCase[bool]{
 		{"a draining master with a job", true, withAll(draining, runsJob)},
 		{"a draining master without a job", false, draining},
+		{"a master that holds its stop, before the report of the job", true, withAll(draining, holdsStop)},
 		{"a working master with a job", false, runsJob},
 	} {
 		t.Run(c.name, func(t *testing.T) {
