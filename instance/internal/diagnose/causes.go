@@ -38,7 +38,8 @@ func (f *Facts) possibleCauses() []admin.Finding {
 		}
 	}
 	return append(causes,
-		key(admin.ProblemQuorumLost, ""), key(admin.ProblemCommit, "lacking"), key(admin.ProblemNoMaster, ""))
+		key(admin.ProblemQuorumLost, ""), key(admin.ProblemCommit, "lacking"), key(admin.ProblemNoMaster, ""),
+		key(admin.ProblemStandby, "paused"))
 }
 
 // causesAmong returns the indices of the problems that explain an outage, the root cause first, and the outage itself

@@ -125,6 +125,10 @@ func TestACheckThatNeverPassedShowsItsOutputWithTheAlarm(t *testing.T) {
 		t.Errorf("before the alarm, the log gets %q, want nothing", got)
 	}
 
+	if got := f.UnpassedCheck([]admin.Finding{{Code: admin.ProblemServiceDown}}); got != f.HealthResult {
+		t.Errorf("with service-down, the log gets %q, want %q", got, f.HealthResult)
+	}
+
 	f.Lasting = f.find(f.Protocol.Checks.transient)
 	if got := f.UnpassedCheck(f.Problems()); got != f.HealthResult {
 		t.Errorf("with the alarm, the log gets %q, want %q", got, f.HealthResult)
