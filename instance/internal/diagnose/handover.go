@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
@@ -15,6 +16,20 @@ const (
 	// usualHandoverWait is how long a handover may look for its successor without advice.
 	usualHandoverWait = 500 * time.Millisecond
 )
+
+// Handover describes the order that has begun a handover.
+type Handover struct {
+	Cause election.Cause
+	Began time.Time
+}
+
+// waitingOrder returns the name of the order that waits. A drain takes over a handover that was waiting already.
+func (f *Facts) waitingOrder() election.Cause {
+	if f.View.Drained {
+		return election.CauseDrain
+	}
+	return f.Handover.Cause
+}
 
 // adviseWaitingHandover says what this master's handover waits for, and how to call it off.
 func adviseWaitingHandover(f *Facts, l *findings) {
@@ -33,6 +48,8 @@ func adviseWaitingHandover(f *Facts, l *findings) {
 
 	l.report(true, adviceHandoverWaits, "", "A handover waits until %s.", awaited).
 		Explain("The service stays on %.64q meanwhile.", f.Settings.Name).
+		Explain("The order is a %s, and has waited since %s.",
+			f.waitingOrder(), f.Handover.Began.Format(time.DateTime)).
 		Remedy("To keep the service there, call the handover off.").
 		Run(f.here(), shell.Interlok("switchover --cancel"))
 }

@@ -2,17 +2,20 @@ package diagnose
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
 )
 
 func withWaitingHandover(f *Facts) {
 	asMaster(f)
 	f.View.HandoverWaits = true
 	f.View.HandoverAge = time.Second
+	f.Handover = Handover{Cause: election.CauseFailback, Began: f.Now}
 	f.View.Laggard = "far"
 	f.Cache.Followers = append(f.Cache.Followers, cache.Follower{Name: "far", BehindBytes: 5 << 20})
 }
@@ -28,5 +31,18 @@ func TestMasterThatWaitsForASlaveNamesItAndStaysReady(t *testing.T) {
 	}
 	if s.Instance.Unready != "" {
 		t.Errorf("the master is unready because of %v, want it ready", s.Instance.Unready.Items())
+	}
+}
+
+func TestWaitingHandoverNamesItsOrderAndItsBeginning(t *testing.T) {
+	for isDrained, order := range map[bool]string{false: "failback", true: "drain"} {
+		f := well()
+		withWaitingHandover(f)
+		f.View.Drained = isDrained
+
+		got := f.find([]check{adviseWaitingHandover})[0].Detail
+		if want := "a " + order + ", and has waited since 2030-01-01 00:00:00."; !strings.HasSuffix(got, want) {
+			t.Errorf("the detail is %q, want it to end with %q", got, want)
+		}
 	}
 }
