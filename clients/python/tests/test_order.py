@@ -71,22 +71,39 @@ class Keys(Case):
     def test_only_children_that_race_for_a_key_are_logged(self) -> None:
         board = ha.workflow(name="board", order_by=str)(lambda key: None)
         loop = ha.workflow(name="loop")(lambda keys: len([board.spawn(key) for key in keys]))
-        fanout = ha.workflow(name="fanout")(lambda keys: len(ha.each(board.spawn, keys)))
-        together = threading.Barrier(2)
-        post = _socket.post
+        alone = threading.Lock()
 
-        def post_together(route: str, body: Any, *more: Any) -> Any:
-            if body.get("id", "").startswith("fanout/"):
-                together.wait()
-            return post(route, body, *more)
+        def spawn(key: str) -> None:
+            with alone:  # No two starts overlap in time, as if each branch had a step of another length first.
+                board.spawn(key)
 
-        with mock.patch.object(_socket, "post", post_together), mock.patch("interlok_ha._order.log") as log:
+        @ha.workflow
+        def fanout(batches: list[str], limit: int) -> None:
+            ha.each(lambda keys: ha.each(spawn, keys, limit=limit), batches, limit=1)
+
+        with mock.patch("interlok_ha._order.log") as log:
             testing.run(loop, "aa")
-            testing.run(fanout, "ab")
+            testing.run(fanout, ["ab", "ba"], 4)
+            testing.run(fanout, ["aa"], 1)
             log.warning.assert_not_called()
 
+            testing.run(fanout, ["abab"], 4)
+            log.warning.assert_called_once()
+
+    def test_async_branches_that_race_for_a_key_are_logged(self) -> None:
+        board = ha.workflow(name="board", order_by=str)(lambda key: None)
+
+        @ha.workflow
+        async def fanout(keys: str) -> None:
+            await ha.each_async(board.spawn_async, keys)
+
+        with mock.patch("interlok_ha._order.log") as log:
             testing.run(fanout, "aa")
             log.warning.assert_called_once()
+
+    def test_the_advice_for_a_schedule_keeps_missed_runs_in_order(self) -> None:
+        with self.assertRaisesRegex(ValueError, "spawn this one as a child.*concurrency of 1"):
+            ha.workflow(name="close", order_by=str, cron="@daily", zone="UTC")(lambda at: None)
 
     def test_a_blocked_try_is_not_overtaken_after_its_timeout(self) -> None:
         unblock = threading.Event()

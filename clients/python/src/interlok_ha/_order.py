@@ -1,11 +1,12 @@
 """The order keys of runs."""
 
-import contextlib
 import inspect
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
+from ._attempt import Attempt
+from ._branch import Branch
 from ._errors import log
 from ._identity import is_plain_text
 from ._socket import Json
@@ -28,7 +29,6 @@ class Order:
         self._workflow = workflow
         self._signature = signature
         self._function = function
-        self._spawns: dict[tuple[str, str], object] = {}  # These starts of children are in progress.
         self._has_warned = False
 
         if not callable(function) or inspect.iscoroutinefunction(function) or not self._takes_arguments():
@@ -73,22 +73,24 @@ class Order:
         check_key(key)
         return key
 
-    @contextlib.contextmanager
-    def spawning(self, parent: Json, key: str) -> Iterator[None]:
-        """Surround the start of a child, and log the first time that two starts of one attempt race for a key."""
-        spawn = parent["attempt"], key
-        own = object()
-        if self._spawns.setdefault(spawn, own) is not own and not self._has_warned:
+    def note_spawn(self, parent: Attempt, branch: Branch, key: str) -> None:
+        """Record that a branch starts a child, and log the first time that parallel branches share a key.
+
+        The start is compared only with the last one of its key: if each follows from the last, they all have an order.
+        """
+        if not branch.race_path:
+            return
+
+        with parent.lock:
+            last = parent.keyed_spawns.get((self._workflow, key), branch)
+            parent.keyed_spawns[self._workflow, key] = branch
+
+        if branch.races_with(last) and not self._has_warned:
             self._has_warned = True
             log.warning(
                 "Parallel branches of the run %s of %s start children of %s with the same order key, so these run in "
                 "any order; to keep the order of the items, call spawn() in a plain loop",
-                parent["id"],
-                parent["workflow"],
+                parent.task["id"],
+                parent.task["workflow"],
                 self._workflow,
             )
-
-        try:
-            yield
-        finally:
-            self._spawns.pop(spawn, None)
