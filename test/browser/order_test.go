@@ -24,9 +24,13 @@ func TestOrderKey(t *testing.T) {
 		c.Do("messages", "start", "orders", id, "--order-key", hostile, "--instance", "a")
 	}
 	giveUp(t, c.Socket("a"), holder)
+	c.Do("messages", "start", "orders", "unrelated", "--order-key", "other", "--instance", "a")
 
 	p := chrome.open(url(t, a))
 	p.see("found", "behind "+holder+", order key "+hostile)
+	p.see("found", "unrelated")
+	p.write("search-order-key", hostile)
+	p.awaitTrue("at('found').rows.length === 2 && !at('found').textContent.includes('unrelated')")
 	p.fits()
 	p.picture("order-list")
 
