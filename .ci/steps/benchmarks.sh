@@ -18,12 +18,12 @@ step_workflows() {
 step_address() {
 	need_namespaces
 	need make keepalived ping:iputils-ping
-	make bench-address
+	make bench-address RUNS=5 SHORT_RUNS=9
 }
 step_failover() {
 	need_namespaces
 	need keepalived redis-server redis-sentinel etcd:etcd-server etcdctl:etcd-client
-	go -C test/bench/failover run . -all
+	go -C test/bench/failover run . -all -short-runs=5
 }
 step_scale() { go -C test/bench test -count=1 -v -timeout=60m $(day_night -short '') ./scale -measure; }
 step_listing() { go test -run='^$' -bench=Listing -benchtime=20x -v ./test/e2e; }

@@ -185,7 +185,8 @@ func library(dir string, node int, set []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	cfg := ha.Config{Set: set, Environ: os.Environ(), Keeper: true, Log: zerolog.New(os.Stderr).With().Timestamp().Logger()}
+	log := zerolog.New(os.Stderr).With().Timestamp().Logger()
+	cfg := ha.Config{Set: set, Environ: os.Environ(), Keeper: true, Log: log}
 	return ha.Run(ctx, cfg, func(ctx context.Context, _ *ha.Master) error {
 		acting := make(chan bool, 1)
 		acting <- true

@@ -117,7 +117,8 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	p := func(format string, args ...any) { fmt.Fprintf(&s, format, args...) }
 	p("# Takeover times\n\n")
 	p("![take-over times](failover.svg)\n\n")
-	p("Three nodes, each in its own network namespace. A time runs from just before the fault until another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
+	p("Three nodes, each in its own network namespace. A time runs from just before the fault until " +
+		"another node acts as master. [failover.csv](failover.csv) has every run.\n\n")
 	p("## Longest time with two masters in ms\n\nA `+` means that two still acted when the run ended. "+
 		"A time of 5 ms can be a single line that our test program wrote before it read that it had lost its role. "+
 		"keepalived has two masters for as long as the test lets the fault last; both its processes are frozen, "+
@@ -132,7 +133,8 @@ func markdown(h header, all []*trial, m map[[2]string]*cell, missing []string) s
 	for _, f := range faults {
 		p("- **%s**: %s.\n", f.name, f.what)
 	}
-	p("\nFaults are spread evenly over the first %.0f %% of a heartbeat interval. What acts as master writes the time every 5 ms:\n\n", 100*latest)
+	p("\nFaults are spread evenly over the first %.0f %% of a heartbeat interval. "+
+		"What acts as master writes the time every 5 ms:\n\n", 100*latest)
 	last := ""
 	for _, c := range used(all) {
 		if c.name != last {
@@ -181,10 +183,12 @@ func troubles(list []contender, m map[[2]string]*cell) (lines []string) {
 			}
 			unasked += k.unasked
 			if k.never > 0 {
-				lines = append(lines, fmt.Sprintf("%s, %s, %s: nobody took over in %d runs", c.name, c.settings, f.name, k.never))
+				lines = append(lines, fmt.Sprintf("%s, %s, %s: nobody took over in %d runs",
+					c.name, c.settings, f.name, k.never))
 			}
 			if k.failed > 0 {
-				lines = append(lines, fmt.Sprintf("%s, %s, %s: %d runs not measured", c.name, c.settings, f.name, k.failed))
+				lines = append(lines, fmt.Sprintf("%s, %s, %s: %d runs not measured",
+					c.name, c.settings, f.name, k.failed))
 			}
 		}
 		if unasked > 0 {
