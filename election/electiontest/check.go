@@ -33,6 +33,7 @@ type claimSeen struct {
 //	S7                 each packet and guard, and how long work outlives one
 //	S13 to S16         each new master's log, and each record taken (records.go)
 //	S17, L1            once more at the end of a calm time
+//	S22                each successor that skips the pull, and each record written (sealed.go)
 //	L4                 each claim, and each instance that leaves
 //	L5, L6             each stretch of time without a master, and each list of voters (seats.go)
 //	S21, L7            each hand-over that has not stopped the work yet (calloff.go)
@@ -69,6 +70,7 @@ type checker struct {
 	ackedAt time.Duration // when a record was last acknowledged
 	damaged bool          // a disk has lost records that were synced
 	seats   seatsSeen
+	seals   []seal // one for each pull that was skipped
 }
 
 func (c *checker) init(s *sim) {

@@ -157,6 +157,18 @@ func TestChecker(t *testing.T) {
 			s.chk.newEpoch(s.a, 3)
 			s.chk.newEpoch(s.b, 3)
 		}},
+		{"a record behind the seal when a successor skips the pull", 2, "S22", func(s *stage) {
+			s.a.c.log.put(s.a.id, 3)
+			s.b.c.log = s.a.c.log
+			s.a.c.log.put(s.a.id, 3)
+			s.chk.skipsPull(s.b, election.Event{Epoch: 4})
+		}},
+		{"a record of an older term after a successor has skipped the pull", 2, "S22", func(s *stage) {
+			s.b.c.log.put(s.a.id, 3)
+			s.chk.skipsPull(s.b, election.Event{Epoch: 5})
+			s.c.c.epoch = 4
+			s.c.put()
+		}},
 		{"two masters in a calm time", 0, "S3", func(s *stage) {
 			s.a.working, s.b.working = true, true
 			s.a.guard.Until, s.b.guard.Until = time.Hour*3, time.Hour*3

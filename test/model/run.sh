@@ -33,8 +33,9 @@ pattern() {
 	S13) echo 'assertion violated .*acked<=' ;;
 	S15) echo 'assertion violated .*dead\[' ;;
 	S16) echo 'assertion violated .*shut\[' ;;
+	S18) echo 'assertion violated .*committed\[e\]&' ;;
 	stranded) echo 'assertion violated .*died==0' ;;
-	reached) echo 'assertion violated .*(called_off|top|acked|&8\))==0' ;;
+	reached) echo 'assertion violated .*(called_off|top|acked|committed\[e\]|&8\))==0' ;;
 	esac
 }
 
@@ -48,7 +49,7 @@ build() {
 	gcc -DSAFETY -DNOREDUCE -DMEMLIM="$mem" $3 -o pan pan.c 2>gcc.out || { cat gcc.out >&2; exit 1; }
 }
 
-# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | stranded | reached
+# check NAME MODEL EXPECTED FLAGS: EXPECTED = none | S1 | S2 | S13 | S15 | S16 | S18 | stranded | reached
 check() {
 	local name=$1 model=$2 flags=$4
 	if [ "$mode" = trail ]; then
@@ -112,6 +113,7 @@ check re-epoch        lease    none "-DCR=0 -DREEP"
 check heir            handover none "-DLOSS=2"
 check log             log      none "-DCR=1"
 check log-two-die     log      none "-DCR=2 -DMAX=4"
+check sealed          sealed   none "-DTERMS=3"
 check voters          voters   none "-DCHANGES=1"
 
 # --- witnesses: with no tick of time, a second reign can only come from ... ---
@@ -120,6 +122,7 @@ check by-obituary     lease reached "-DWITNESS -DNO_TICK -DNO_RELEASE"
 check by-re-epoch     lease reached "-DWITNESS -DNO_TICK -DNO_RELEASE -DCR=0 -DREEP"
 
 check in-step         log      reached "-DWITNESS"
+check without-pull    sealed   reached "-DWITNESS"
 check after-call-off  handover reached "-DWITNESS"
 check newcomer        voters   reached "-DWITNESS"
 
@@ -131,6 +134,13 @@ if [ "$mode" != quick ]; then
 	check sure-silent     log      S13 "-DSURE_SILENT"
 	check no-behind       log      S15 "-DNO_BEHIND"
 	check no-pull-seal    log      S16 "-DNO_PULL_SEAL"
+
+	# --- mutants: a successor that skips the pull, S18 must break ---
+	check any-epoch       sealed   S18 "-DONLY_S18 -DANY_EPOCH"
+	check unopened        sealed   S18 "-DONLY_S18 -DUNOPENED"
+	check short-log       sealed   S18 "-DONLY_S18 -DSHORT_LOG"
+	check put-after-seal  sealed   S18 "-DONLY_S18 -DLATE_PUT"
+	check no-promise      sealed   S18 "-DONLY_S18 -DNO_PROMISE"
 
 	# --- mutants: the list of voters, S1 (two masters) must break ---
 	check unlisted        voters   S1 "-DUNLISTED"
@@ -179,6 +189,7 @@ if [ "$mode" = full ]; then
 	check together-late lease none "-DDISK -DREEP -DDUP -DLATE -DTP=1 -DTL=1"
 	check embargo-end   lease none "-DCR=1 -DEMB_END"
 	check two-changes   voters none "-DCHANGES=2"
+	check four-seals    sealed none "-DTERMS=4"
 	check four-terms    voters none "-DCHANGES=1 -DTERMS=4"
 fi
 
