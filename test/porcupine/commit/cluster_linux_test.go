@@ -27,6 +27,9 @@ type setUp struct {
 	database bool // PostgreSQL has a vote
 	noCopy   bool // a further instance has a vote, but no copy
 	memory   bool // commits in memory; otherwise the default of package ha applies
+
+	// firstProgram runs on the first host in place of this build, unless it is empty.
+	firstProgram string
 }
 
 // cluster is a running set-up. One goroutine uses it.

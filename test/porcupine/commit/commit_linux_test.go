@@ -23,6 +23,8 @@ var (
 	faults = flag.Int("faults", 0, "number of faults, shared among the set-ups; 0 skips the tests that need root")
 	seed   = flag.Uint64("seed", 1, "seed of the faults")
 	lease  time.Duration
+
+	switchovers = flag.Int("switchovers", 0, "number of disturbed switchovers in each of two clusters; 0 skips them")
 )
 
 var setUps = []setUp{
@@ -42,7 +44,7 @@ func TestMain(m *testing.M) {
 	}
 	flag.DurationVar(&lease, "lease", 800*time.Millisecond, "the lease; a very busy machine needs a longer one")
 	flag.Parse()
-	if *faults > 0 {
+	if *faults > 0 || *switchovers > 0 {
 		if os.Getenv(isolatedVariable) == "" {
 			exit(isolate())
 		}
@@ -65,13 +67,13 @@ func exit(err error) {
 // then vanish with the process, however it ends. All clusters run at once, since they mostly wait.
 func isolate() error {
 	if os.Geteuid() != 0 {
-		return errors.New("-faults makes network namespaces and mounts: run it as root")
+		return errors.New("-faults and -switchovers make network namespaces and mounts: run them as root")
 	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(self, append([]string{fmt.Sprint("-test.parallel=", len(setUps)+1)}, os.Args[1:]...)...)
+	cmd := exec.Command(self, append([]string{fmt.Sprint("-test.parallel=", len(setUps)+3)}, os.Args[1:]...)...)
 	cmd.Env = append(os.Environ(), isolatedVariable+"=1")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}

@@ -15,6 +15,12 @@
 // The seed decides the faults and the pauses between them. It does not decide who is master or how processes are
 // scheduled, so a failure may need several runs. A failed cluster keeps its logs, and names their folder.
 //
+// # Switchovers
+//
+// With -switchovers=200, two further clusters play that many rounds of one switchover each. At a random moment of it,
+// a machine is killed, frozen or cut off, or loses power. In one of the clusters, the latest release is the master or
+// the successor, which needs the git history.
+//
 // # Power cuts
 //
 // A state directory is a FUSE file system in the test's memory, so the product needs no hook. A sync takes some

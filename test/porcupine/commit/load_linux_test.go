@@ -1,6 +1,7 @@
 package commit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -18,6 +19,9 @@ var registers = []string{"x", "y", "z"}
 type load struct {
 	serial atomic.Int64 // makes each value and key unique
 	clock  atomic.Int64 // orders calls and returns
+
+	// maxPause limits a client's random pause between two requests. Zero stands for 40 ms.
+	maxPause time.Duration
 
 	mu       sync.Mutex // guards the fields below
 	history  []operation
@@ -70,7 +74,7 @@ func (l *load) session(ctx context.Context, m *machine) {
 			seen[q.Key] = r.Value
 		}
 		master = r.Outcome != refused
-		time.Sleep(rand.N(40 * time.Millisecond))
+		time.Sleep(rand.N(cmp.Or(l.maxPause, 40*time.Millisecond)))
 	}
 }
 

@@ -53,6 +53,9 @@ func newMachine(c *cluster, host int, set []string) *machine {
 	must(c.t, os.MkdirAll(m.state, 0o700))
 	self, err := os.Executable()
 	must(c.t, err)
+	if host == 0 && c.firstProgram != "" {
+		self = c.firstProgram
+	}
 	own := []string{"failover.cluster=" + c.name, "failover.name=" + name, "failover.state.dir=" + m.state}
 	m.command = slices.Concat(c.network.inside(host), []string{self, instanceVerb, m.clients, api}, own, set)
 	c.t.Cleanup(m.kill)
