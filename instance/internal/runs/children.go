@@ -260,8 +260,9 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	return ""
 }
 
-// retryChildren retries the children that a run still needs, and reports whether there was one.
-func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
+// retryChildren retries the children that a run still needs, and reports whether there was one. They wait for the
+// turns of the ancestors in waitsFor.
+func (t *term) retryChildren(parent *Record, waitsFor []string) (retried bool, _ error) {
 	for _, c := range t.store.children(parent) {
 		if c.needsNoRetry(parent) || !t.store.has(c.key) {
 			continue
@@ -274,7 +275,7 @@ func (t *term) retryChildren(parent *Record) (retried bool, _ error) {
 			}
 		}
 
-		did, err := t.retry(c.key)
+		did, err := t.retry(c.key, waitsFor)
 		if err != nil {
 			return false, err
 		}

@@ -127,3 +127,22 @@ func TestCompensationWaitsForAGrandchild(t *testing.T) {
 		})
 	}
 }
+
+func TestCompensationFollowsAGrandchildThatEndsInAHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got arrivals
+		leaf := saga(got.note("inner", 2*time.Second, flow.Compensation()))
+		mid := flow.Define("mid", leaf.Call)
+		l := newLab(t, 1, nil, leaf, mid, define("w", func(ctx context.Context) error {
+			_, err := mid.Call(ctx, 0)
+			return errors.Join(err, got.note("outer", 0, flow.Compensation())(ctx))
+		}, flow.ReturnCancelled()))
+		l.start("0")
+		time.Sleep(time.Second)
+		l.succeed(l.master().Cancel(t.Context(), named("1")))
+
+		got.expectAfter(t, time.Second, "inner")
+		l.struck <- handsOver
+		got.expectAfter(t, time.Minute, "inner outer")
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
@@ -57,6 +58,12 @@ func IsChild(key string) bool {
 // startsChild reports whether a step has the form (WORKFLOW)#n.
 func startsChild(slot string) bool {
 	return strings.HasPrefix(slot, "(") && strings.Contains(slot, ")#")
+}
+
+// runOf returns the workflow and the id of the run with this key.
+func runOf(key string) flowapi.Run {
+	workflow, id, _ := strings.Cut(strings.TrimPrefix(key, mirror.RunPrefix), "/")
+	return flowapi.Run{Workflow: workflow, ID: id}
 }
 
 // signalOf returns the signal with which the parent of a child receives its end.

@@ -15,6 +15,8 @@ type lane struct {
 	behind    []*run // These are the other runs, as a heap by their places.
 	lastPlace uint64 // No run of the lane has a greater place.
 
+	kept []*keptTurn // Descendants of cancelled runs keep these turns. They are sorted by their places.
+
 	waitedSince time.Time // Since this time, runs have waited for the present turn to end.
 	pausedUntil time.Time // No run gets the turn before this time.
 }

@@ -106,25 +106,71 @@ func BenchmarkOrderBacklog(b *testing.B) {
 			tasks := make(chan flowapi.Task, 1)
 			l.work(func(task flowapi.Task) { tasks <- task })
 
-			spent := map[string]time.Duration{}
-			measure := func(unit string, f func()) {
-				began := time.Now()
-				f()
-				spent[unit] += time.Since(began)
-			}
+			spent := stopwatch{}
 			for b.Loop() {
-				measure("ns/start", l.start)
-				measure("ns/end", func() { l.report(<-tasks, flowapi.OpComplete, "") })
-				measure("ns/status", func() {
-					l.Problems()
-					l.Advice()
-				})
+				spent.measure("ns/start", l.start)
+				spent.measure("ns/end", func() { l.report(<-tasks, flowapi.OpComplete, "") })
+				spent.measure("ns/status", l.status)
 			}
-
-			for unit, d := range spent {
-				b.ReportMetric(float64(d)/float64(b.N), unit)
-			}
+			spent.report(b)
 		})
+	}
+}
+
+// BenchmarkOrderFamilies is like BenchmarkOrderBacklog, but each waiting run has a child that waits for the run's turn,
+// as it does after a retry. An end is that of a child and its parent.
+func BenchmarkOrderFamilies(b *testing.B) {
+	for _, runs := range []int{2000, 20_000} {
+		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {
+			l := newBacklog(b, 0, 1)
+			for range runs {
+				l.addRetriedFamily()
+			}
+			tasks := make(chan flowapi.Task, 2)
+			l.work(func(task flowapi.Task) { tasks <- task })
+
+			spent := stopwatch{}
+			for b.Loop() {
+				spent.measure("ns/start+cancel+retry", l.addRetriedFamily)
+				spent.measure("ns/end", func() {
+					l.report(<-tasks, flowapi.OpComplete, "")
+					l.report(<-tasks, flowapi.OpComplete, "")
+				})
+				spent.measure("ns/status", l.status)
+			}
+			spent.report(b)
+		})
+	}
+}
+
+// addRetriedFamily starts a run and a child of it, cancels both, and retries them.
+func (l *backlog) addRetriedFamily() {
+	parent := named(strconv.Itoa(l.started))
+	l.start()
+
+	child := flowapi.Run{Workflow: "w", ID: "w/" + parent.ID + "/(w)#1", Child: true}
+	l.must(l.Start(l.b.Context(), child))
+	l.must(l.Cancel(l.b.Context(), parent))
+	l.must(l.Retry(l.b.Context(), parent))
+}
+
+func (l *backlog) status() {
+	l.Problems()
+	l.Advice()
+}
+
+// stopwatch sums up the times of a benchmark by their units.
+type stopwatch map[string]time.Duration
+
+func (s stopwatch) measure(unit string, f func()) {
+	began := time.Now()
+	f()
+	s[unit] += time.Since(began)
+}
+
+func (s stopwatch) report(b *testing.B) {
+	for unit, d := range s {
+		b.ReportMetric(float64(d)/float64(b.N), unit)
 	}
 }
 

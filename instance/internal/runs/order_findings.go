@@ -23,16 +23,28 @@ func (h holdup) command(words shell.Literal) shell.Command {
 
 // describe says how many runs wait for the first holder, and how many wait in all.
 func (h holdup) describe(d *finding.Draft) {
-	d.Explain("The run %.200q keeps its turn, so %s.", h.id, pluralize(h.behind,
-		"1 later run with the same order key waits", "%d later runs with the same order key wait"))
+	waiting := pluralize(h.behind,
+		"1 later run with the same order key waits", "%d later runs with the same order key wait")
+	if h.cancelled.ID == "" {
+		d.Explain("The run %.200q keeps its turn, so %s.", h.id, waiting)
+	} else {
+		d.Explain("The run %.200q keeps the turn of its cancelled ancestor %.200q of the workflow %.64q, so %s.",
+			h.id, h.cancelled.ID, h.cancelled.Workflow, waiting)
+	}
+
 	d.If(h.keys > 1).Explain("In all, %d runs wait for %d keys.", h.waiting, h.keys)
 	d.LinkMessage(keyOf(flowapi.Run{Workflow: h.workflow, ID: h.id}), h.workflow)
 }
 
 // offerCancel adds the remedy that ends the turn of the first holder.
 func (h holdup) offerCancel(d *finding.Draft) {
+	risk := "Its remaining steps do not run."
+	if h.cancelled.ID != "" {
+		risk = "Its remaining compensations do not run."
+	}
+
 	d.Remedy("To let the later runs go on without that run, cancel it.").
-		Risk("Its remaining steps do not run.").
+		Risk(risk).
 		Run(finding.Master, h.command("messages cancel"))
 }
 

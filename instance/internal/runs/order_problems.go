@@ -1,12 +1,14 @@
 package runs
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // This file decides when the findings about order keys apply. The file order_findings.go words them.
@@ -28,42 +30,78 @@ type holdup struct {
 	id       string
 	behind   int  // This many runs wait for it.
 	hasEnded bool // It was cancelled or removed, but its step has not returned.
+
+	// cancelled is the ancestor whose turn the holder keeps. It is the zero value if the holder has a turn of its own.
+	cancelled flowapi.Run
 }
 
-// holdupOf sums up the lanes of a workflow in which runs wait for a run that matches.
-func (t *term) holdupOf(q *queue, matches func(*run) bool) holdup {
-	h := holdup{workflow: q.name}
-	var first *run
-	for l := range q.contended {
-		r := t.blockerOf(l)
-		if r == nil || !matches(r) {
+// hold is a lane in which runs wait, together with the run that they wait for.
+type hold struct {
+	lane *lane
+	run  *run
+}
+
+// holds returns the holds by the workflows of their runs. A descendant that keeps a turn counts for its own workflow.
+func (t *term) holds() map[string][]hold {
+	all := map[string][]hold{}
+	for _, q := range t.queues {
+		for l := range q.contended {
+			if r := t.blockerOf(l); r != nil {
+				all[r.queue.name] = append(all[r.queue.name], hold{lane: l, run: r})
+			}
+		}
+	}
+	return all
+}
+
+// holdupOf sums up those holds of a workflow that match.
+func holdupOf(holds []hold, matches func(hold) bool) holdup {
+	var h holdup
+	var first hold
+	for _, held := range holds {
+		if !matches(held) {
 			continue
 		}
 
 		h.keys++
-		h.waiting += l.Len()
-		if first == nil || r.place < first.place {
-			first = r
+		h.waiting += held.lane.Len()
+		if first.run == nil || held.isBefore(first) {
+			first = held
 		}
 	}
+	if first.run == nil {
+		return h
+	}
 
-	if first != nil {
-		h.id = first.id()
-		h.behind = first.lane.Len()
-		h.hasEnded = first.lane.holder != first
+	h.workflow = first.run.queue.name
+	h.id = first.run.id()
+	h.behind = first.lane.Len()
+	h.hasEnded = first.run.ended && !first.isGivenUp()
+	if first.run.lane != first.lane {
+		h.cancelled = runOf(first.lane.presentKeptTurn().Run)
 	}
 	return h
 }
 
-// holdsGivenUp reports whether a run has the turn although it was given up.
-func holdsGivenUp(r *run) bool { return r.lane.holder == r && r.isGivenUp() }
+// isBefore reports whether the run of a hold was started before that of another.
+func (h hold) isBefore(other hold) bool {
+	a := h.run
+	b := other.run
+	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.created, b.created), cmp.Compare(a.key, b.key)) < 0
+}
 
-// holdsLong reports whether a run that is not given up has kept others waiting for long.
-func holdsLong(r *run) bool { return !holdsGivenUp(r) && time.Since(r.lane.waitedSince) > heldAfter }
+// isGivenUp reports whether the run has or keeps the turn although it was given up.
+func (h hold) isGivenUp() bool {
+	hasTurn := h.lane.holder == h.run || (len(h.run.keeps) > 0 && !h.run.removed)
+	return hasTurn && h.run.isGivenUp()
+}
+
+// isLong reports whether a run that is not given up has kept others waiting for long.
+func (h hold) isLong() bool { return !h.isGivenUp() && time.Since(h.lane.waitedSince) > heldAfter }
 
 // givenUpProblem reports the given-up runs of a workflow, together with the runs that wait behind them.
 func (t *term) givenUpProblem(q *queue, count int) *finding.Draft {
-	if h := t.holdupOf(q, holdsGivenUp); h.keys > 0 {
+	if h := holdupOf(t.holds()[q.name], hold.isGivenUp); h.keys > 0 {
 		return stuckKeyFinding(count, h)
 	}
 	return givenUpFinding(q.name, count)
@@ -90,9 +128,10 @@ func (k *keylessEnds) recent() int {
 
 // orderAdvice reports the order keys that are held for long or have no room, and the runs that lack their key.
 func (t *term) orderAdvice() (all []admin.Finding) {
+	holds := t.holds()
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		q := t.queues[name]
-		if h := t.holdupOf(q, holdsLong); h.keys > 0 {
+		if h := holdupOf(holds[name], hold.isLong); h.keys > 0 {
 			all = append(all, t.cfg.finish(heldKeyFinding(h)))
 		}
 		if most, keys := q.refusals.recent(); keys > 0 {

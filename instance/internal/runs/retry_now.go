@@ -15,7 +15,8 @@ const EventRetriedNow = "retried-now"
 // runs stay running, so they keep their turns.
 func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
-		wasRetried, err := t.retry(keyOf(n))
+		wasRetried, err := t.retry(keyOf(n), nil)
+		t.passTurns()
 		if err != nil {
 			return nil, e.cfg.toAPIError(err)
 		}
