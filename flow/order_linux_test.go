@@ -28,6 +28,8 @@ func (r *rig) order() {
 	r.endPassesTheTurn()
 	r.givenUpRunKeepsItsTurn()
 	r.cancelledStepKeepsTheTurn()
+	r.compensatingDescendantKeepsTheTurn()
+	r.stepOfACancelledChildKeepsTheTurn()
 	r.childrenHaveKeys()
 	r.programComputesTheKey()
 	r.requestedPause()
@@ -166,6 +168,48 @@ func (r *rig) cancelledStepKeepsTheTurn() {
 	release()
 	r.expectPost("d2", "done")
 	r.expectCalls("d", "slow", "next")
+}
+
+func (r *rig) compensatingDescendantKeepsTheTurn() {
+	const child = "board/board-j1/(script)#1"
+	const saga = "script/" + child + "/(saga)#1"
+	r.setScript(child, []op{{Saga: true}})
+	r.setScript(saga, []op{{Step: "create"}, {Receive: "approved", SleepMs: hourMs, Else: "drop"}})
+	awaitCreate, releaseCreate := r.hold(saga, "create")
+	awaitDrop, releaseDrop := r.hold(saga, "drop")
+	r.post("j1", op{Child: true})
+	r.post("j2", op{Step: "next"})
+	awaitCreate()
+	releaseCreate()
+	r.awaitRest("saga", saga)
+
+	r.cancelPost("j1")
+	r.expectPost("j1", "cancelled")
+	awaitDrop()
+	r.expectQueued("j2")
+
+	releaseDrop()
+	r.expectPost("j2", "done")
+	r.expectCalls("j", "create", "drop", "next")
+}
+
+// As with the run's own step, only a thread of Python stays in the step of the child.
+func (r *rig) stepOfACancelledChildKeepsTheTurn() {
+	const child = "board/board-k1/(script)#1"
+	r.setScript(child, steps("slow", "never"))
+	await, release := r.hold(child, "slow")
+	r.post("k1", op{Child: true})
+	r.post("k2", op{Step: "next"})
+	await()
+
+	r.cancelPost("k1")
+	if slices.Contains(r.command, "python3") && !slices.Contains(r.command, "async") {
+		r.expectQueued("k2")
+	}
+
+	release()
+	r.expectPost("k2", "done")
+	r.expectCalls("k", "slow", "next")
 }
 
 func (r *rig) childrenHaveKeys() {

@@ -36,6 +36,7 @@ type op struct {
 	Child    bool
 	Call     string // The run calls a child of the workflow "board" with this input.
 	Spawn    string // It spawns such a child.
+	Saga     bool   // It calls a child of the workflow "saga".
 	LimitMs  int    // the timeout of a step whose last error reaches the workflow
 	Undoes   bool   // the step is a compensation
 }
@@ -139,6 +140,8 @@ func (p player) try(ctx context.Context, o op) (string, error) {
 		return flow.Signal[string](o.Receive).Receive(ctx, time.Duration(o.SleepMs)*time.Millisecond)
 	case o.Child:
 		return flow.Define[string, string]("script", nil).Call(ctx, "+")
+	case o.Saga:
+		return flow.Define[string, string]("saga", nil).Call(ctx, "+")
 	case o.Call != "":
 		return flow.Define[string, string]("board", nil, orderByInput).Call(ctx, o.Call)
 	case o.Spawn != "":

@@ -65,6 +65,8 @@ def attempt(op):
         return ha.receive(op["Receive"], op["SleepMs"] / 1000)
     if op["Child"]:
         return scripts.call("+")
+    if op["Saga"]:
+        return sagas.call("+")
     if op["Call"]:
         return boards.call(op["Call"])
     if op["Spawn"]:
@@ -98,6 +100,8 @@ async def attempt_async(op):
         return await ha.receive_async(op["Receive"], op["SleepMs"] / 1000)
     if op["Child"]:
         return await scripts.call_async("+")
+    if op["Saga"]:
+        return await sagas.call_async("+")
     if op["Call"]:
         return await boards.call_async(op["Call"])
     if op["Spawn"]:
@@ -127,7 +131,7 @@ def tick(due):
 
 scripts = ha.workflow(name="script", backoff=0.001)(script_async if "async" in sys.argv else script)
 boards = ha.workflow(name="board", backoff=0.001, order_by=str)(script_async if "async" in sys.argv else script)
-ha.workflow(name="saga", cancelled="raise")(script_async if "async" in sys.argv else script)
+sagas = ha.workflow(name="saga", cancelled="raise")(script_async if "async" in sys.argv else script)
 ha.workflow(name="tick", cron="* * * * * *", zone="UTC")(tick)
 
 

@@ -34,7 +34,7 @@ from .._branch import caller
 from .._errors import Error, Suspended
 from .._socket import Json, encode
 from .._workflow import Workflow, defined
-from ._engine import Post, Run
+from ._run import Post, Run
 from ._server import Server, spawn
 
 __all__ = ["Instance", "run", "run_async"]

@@ -3,7 +3,8 @@
 import math
 
 from .._socket import Json
-from ._engine import Engine, Refusal, Run
+from ._engine import Engine, Refusal
+from ._run import Run
 
 
 def summary(engine: Engine, run: Run) -> Json:

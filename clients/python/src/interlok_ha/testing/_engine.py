@@ -1,14 +1,9 @@
 """Stands in for the engine of an instance. TestConformance of package flow makes the same demands of both."""
 
-import collections
-import dataclasses
-import hashlib
 import itertools
 import math
-import re
 import threading
 import time
-import urllib.parse
 from collections.abc import Callable
 
 from .._attempt import LEVEL, TRANSACTION, VALIDATED
@@ -16,14 +11,13 @@ from .._errors import CANCELLED, log, log_given_up
 from .._order import check_key
 from .._socket import Json
 from .._timeouts import replaces
+from ._run import MAX_ID, Post, Run, Step, path_of
 from ._turns import Turns
 
 ENDLESS = 1 << 50  # the milliseconds of a wait without a timeout
-MAX_ID = 700  # bytes
 MAX_STEPS = 10_000  # of one run, so that an endless loop fails its test
 MAX_REPLAYS = 50  # after so many attempts a sleep no longer ends the attempt, because each replays the whole journal
 MAX_FUTILE = 200  # replays in a row that call only new steps; parallel branches can cause a few
-MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
 STOP = {"proceed": False}
 ADVICE = "read the time, random values and all else that can change inside a step"
 OWN_TURN = (
@@ -35,84 +29,9 @@ OWN_TURN = (
 # can reach the engine of the next test.
 _attempt_numbers = itertools.count(1)
 
-Post = Callable[[Json], None]  # passes a task to a program, and does not block
-
 
 class Refusal(Exception):
     """The error of a request. Its arguments are the kind and the text."""
-
-
-@dataclasses.dataclass
-class Step:
-    """A step, sleep or wait that has no outcome yet."""
-
-    due: float = 0
-    began: float = 0
-    failures: int = 0
-    error: str = ""
-    waits: bool = False
-    signals: list[str] = dataclasses.field(default_factory=list)
-    awaited: list[str] = dataclasses.field(default_factory=list)  # the signals with which its wait began
-    timeout: float = 0  # the milliseconds with which its wait began
-
-    def wait(self) -> Json:
-        """Describe its wait as the journal of an instance does."""
-        return {"signals": self.awaited if len(self.awaited) <= MAX_AWAITED else [], "ms": self.timeout}
-
-
-class Run:
-    """The state of a run."""
-
-    def __init__(self, workflow: str, id: str, request: Json, parent: "Run | None", now: float) -> None:
-        self.workflow, self.id, self.input, self.parent = workflow, id, request.get("input"), parent
-        self.form = request.get("form")
-        self.order_key: str = request.get("orderKey", "")
-        self.root: tuple[str, str] = parent.root if parent else (workflow, id)  # its first ancestor
-        self.children: list[Run] = []
-        self.started = self.updated = now
-        self.completed: list[Json] = []  # the steps as state() shows them
-        self.outcome: Json = {"state": "running"}
-        self.steps: dict[str, Json] = {}  # the outcomes, in their order
-        self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
-        self.timeouts: dict[str, Step] = {}  # the waits that have timed out, and that no step has followed
-        self.letters: dict[str, Json] = {}  # the signals by NAME#n, in their order
-        self.keys = collections.defaultdict[str, set[str]](set)  # of the signals, by name
-        self.attempts = 0
-        self.attempt = ""  # the one in progress
-        self.post: Post = lambda task: None  # to the program of that attempt
-        self.settings: Json = {}
-        self.rehearsed: dict[str, object] = {}  # see Engine._rehearse
-        self.repeated = 0  # the last attempt that has repeated a call
-        self.compensates = self.cancelling = False
-        self.cancelled: set[str] = set()  # the paths of the branches that have received the cancel
-
-    @property
-    def running(self) -> bool:
-        return bool(self.outcome["state"] == "running")
-
-    def winner(self, step: Step) -> str:
-        return next((name for name in self.letters if name in step.signals), "")
-
-    def ready_at(self, step: Step) -> float:
-        return 0 if self.winner(step) else step.due
-
-    def wake(self) -> float:
-        """Return when the next attempt is due."""
-        return min((self.ready_at(step) for step in self.open.values() if step.waits), default=0)
-
-    def pass_timeouts(self, slot: str, reopened: list[str]) -> None:
-        """Make the timeouts final that a step follows, except those that the program has withdrawn."""
-        for wait in [wait for wait in self.timeouts if not _are_parallel(wait, slot)]:
-            step = self.timeouts.pop(wait)
-            if wait in reopened:
-                self.open[wait] = step
-                del self.steps[wait]
-
-    def key(self, slot: str) -> str:
-        key = f"{self.workflow}/{self.id}/" + slot.replace("%", "%25").replace("/", "%2F")
-        if not key.isascii() or key[0] == " ":
-            key = "/" + urllib.parse.quote(key, safe=bytes(range(128)).replace(b"%", b""))
-        return _shortened(key) if _starts_child(slot) and len(key) > MAX_ID else key
 
 
 class Engine:
@@ -123,7 +42,8 @@ class Engine:
         self.runs: dict[tuple[str, str], Run] = {}
         self._running: dict[Run, None] = {}  # in their order, without those that wait for their turn
         self._turns = Turns()
-        # These attempts of runs with order keys may have steps in progress, even if their runs were cancelled.
+        # These attempts may have steps in progress, even if their runs were cancelled. Each of those runs has an order
+        # key, or an ancestor with one.
         self._unreturned: dict[str, Run] = {}
         self.attempts: dict[str, Run] = {}
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
@@ -175,7 +95,7 @@ class Engine:
             return
         run.attempt, run.attempts = str(next(_attempt_numbers)), run.attempts + 1
         self.attempts[run.attempt] = run
-        if run.order_key:
+        if run.is_in_order:
             self._unreturned[run.attempt] = run
         for step in run.open.values():
             step.waits = False
@@ -196,11 +116,12 @@ class Engine:
             self._pass_turn(self._unreturned.pop(attempt))
 
     def _pass_turn(self, run: Run) -> None:
-        """Admit the next run with the same order key, if this run has ended and its steps have returned."""
-        if run.outcome["state"] in ("running", "given-up") or run in self._unreturned.values():
-            return
-        if successor := self._turns.leave(run):
-            self._running[successor] = None
+        """Admit the runs that have waited for this one, if it has ended and its steps have returned."""
+        if self._has_stopped(run):
+            self._running.update(dict.fromkeys(self._turns.leave(run)))
+
+    def _has_stopped(self, run: Run) -> bool:
+        return not run.unfinished and run not in self._unreturned.values()
 
     def find(self, request: Json) -> Run:
         if run := self.runs.get((request["workflow"], request["id"])):
@@ -230,19 +151,22 @@ class Engine:
         run, name, key = self.find(request), request["name"], request["key"]
         if not key or not name or "#" in name:
             raise Refusal("usage", "a signal needs a key, and a name without #")
-        if run.outcome["state"] not in ("running", "given-up") and key not in run.keys[name]:
+        if not run.unfinished and key not in run.keys[name]:
             raise Refusal("unknown", f"the run {run.id} of {run.workflow} has ended, and takes no signal")
         self._deliver(run, name, key, {"result": request.get("value"), "form": request.get("form")})
 
     def cancel(self, run: Run) -> bool:
         todo = [run]  # a chain of children is too long for recursion
         while todo:
-            if not (it := todo.pop()).cancelling and it.outcome["state"] in ("running", "given-up"):
+            if not (it := todo.pop()).cancelling and it.unfinished:
                 self._cancel_one(it)
                 todo += reversed(it.children)
         return run.outcome["state"] not in ("done", "failed")
 
     def _cancel_one(self, run: Run) -> None:
+        if run.order_key:
+            self._turns.keep(run, [other for other in run.descendants() if not self._has_stopped(other)])
+
         if run.compensates:
             run.cancelling, run.outcome, self._running[run] = True, {"state": "running"}, None
             for step in run.open.values():
@@ -293,7 +217,7 @@ class Engine:
             return self._end(run, report)
         if op == "complete" and not slot.startswith(("(items)#", *VALIDATED)):
             times = {"endedMs": int(run.updated), "tookUs": int((run.updated - run.open[slot].began) * 1000)}
-            place = {"name": slot.rpartition("#")[0], "branch": _path(slot)[:-1]}
+            place = {"name": slot.rpartition("#")[0], "branch": path_of(slot)[:-1]}
             run.completed.append(place | times | {"result": report.get("result")})
         self._settle(run, slot, report)
         return {"proceed": True}
@@ -402,19 +326,19 @@ class Engine:
         return behind.issuperset(step.signals)
 
     def _passes_in_place(self, run: Run, slot: str) -> bool:
-        if run.attempts <= MAX_REPLAYS or not self._hurried() or _path(slot):
+        if run.attempts <= MAX_REPLAYS or not self._hurried() or path_of(slot):
             return False
         alone = len(self.attempts) == 1 and run.open.keys() <= {"", slot}
         return alone and 0 < run.ready_at(run.open[slot]) < self.next_due()
 
     def _raise_cancel(self, run: Run, slot: str) -> Json:
-        if any(path.startswith(_path(slot)) for path in run.cancelled):
+        if any(path.startswith(path_of(slot)) for path in run.cancelled):
             why = f"it calls {slot} after its cancel; do that work in a step with compensation=True"
             return self._give_up(run, why)
         if children := [c.id.rpartition("/")[2] + "#1" for c in run.children if c.running]:
             run.open[slot] = Step(due=math.inf, waits=True, signals=children)  # work is undone in reverse order
             return STOP | {"parked": True}
-        run.cancelled.add(_path(slot))
+        run.cancelled.add(path_of(slot))
         return self._settle(run, slot, {"op": "fail", "error": CANCELLED})
 
     def deadlock(self) -> str:
@@ -428,7 +352,7 @@ class Engine:
             if run.outcome["state"] == "given-up":
                 reasons.append(f"{name} was given up: {run.outcome['error']}")
             elif holder := self._turns.holder_before(run):
-                reasons.append(f"{name} waits behind the run {holder.id}, which has the same order key")
+                reasons.append(f"{name} waits behind {self._turns.describe(holder)}")
             elif run.running and not self._place(run):
                 reasons.append(f"{name} has no function; import the module that defines it")
             elif run.running and signals:
@@ -437,34 +361,10 @@ class Engine:
         return "; ".join(reasons)
 
 
-def _starts_child(slot: str) -> bool:
-    return slot.startswith("(") and ")#" in slot
-
-
-def _shortened(key: str) -> str:
-    """Return a short key for the start of a child, which still shows the id with which its chain began."""
-    head, _, last = key.rpartition("/")
-    origin = next((part for part in reversed(head.split("/")) if not _starts_child(part)), "")
-    origin = re.sub(r"~[0-9a-f]{32}$", "", origin).lstrip(" ")[:100]
-    return f"{origin}~{hashlib.sha256(head.encode()).hexdigest()[:32]}/{last}"
-
-
-def _path(slot: str) -> str:
-    return slot.rpartition("#")[2].rstrip("0123456789")
-
-
-def _are_parallel(slot: str, other: str) -> bool:
-    """Return whether two steps are in different branches of one scope."""
-    for i, (a, b) in enumerate(zip(_path(slot).split("."), _path(other).split("."), strict=False)):
-        if a != b:
-            return i % 2 == 1
-    return False
-
-
 def _timeout(report: Json) -> float:
     ms: float = max(0, report.get("ms", 0))
     return ms if ms < ENDLESS else math.inf
 
 
 def _parks(slot: str, step: Step) -> bool:
-    return bool(_path(slot) or step.signals)
+    return bool(path_of(slot) or step.signals)

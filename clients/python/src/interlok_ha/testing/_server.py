@@ -15,7 +15,8 @@ from typing import Any
 
 from .._socket import Json, encode
 from . import _console
-from ._engine import Engine, Post, Refusal, Run
+from ._engine import Engine, Refusal
+from ._run import Post, Run
 
 TICK = 0.05  # seconds between two looks at the clock
 GLANCE = 1  # a wait of fewer seconds only looks at a run, so the clock does not jump for it

@@ -1,10 +1,8 @@
 """Decides which run of each order key may work."""
 
 import collections
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from ._engine import Run
+from ._run import Run
 
 
 class Turns:
@@ -12,13 +10,33 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues: dict[tuple[str, str], collections.OrderedDict[Run, None]] = {}
+        # A cancelled run stays in its queue until its keepers have stopped: its descendants, and the run itself.
+        self._keepers: dict[Run, dict[Run, None]] = {}
+        self._kept: dict[Run, list[Run]] = {}  # These are the cancelled runs whose turns each keeper keeps.
 
-    def join(self, run: "Run") -> None:
+    def join(self, run: Run) -> None:
         """Put a run at the back of its queue, if it has a key."""
         if run.order_key:
             self._queues.setdefault((run.workflow, run.order_key), collections.OrderedDict())[run] = None
 
-    def leave(self, run: "Run") -> "Run | None":
+    def keep(self, run: Run, descendants: list[Run]) -> None:
+        """Let a run that is about to be cancelled keep its turn until these descendants have stopped too."""
+        self._keepers[run] = dict.fromkeys([*descendants, run])
+        for keeper in self._keepers[run]:
+            self._kept.setdefault(keeper, []).append(run)
+
+    def leave(self, run: Run) -> list[Run]:
+        """Record that a run has stopped, and return the runs that get a turn because of that."""
+        leavers = [] if run in self._keepers else [run]
+        for cancelled in self._kept.pop(run, []):
+            del self._keepers[cancelled][run]
+            if not self._keepers[cancelled]:
+                del self._keepers[cancelled]
+                leavers.append(cancelled)
+
+        return [successor for leaver in leavers if (successor := self._remove(leaver))]
+
+    def _remove(self, run: Run) -> Run | None:
         """Remove a run from its queue, and return the run to which it passes the turn, if any."""
         queue = self._queues.get((run.workflow, run.order_key))
         if not queue or run not in queue:
@@ -28,7 +46,7 @@ class Turns:
         del queue[run]
         return next(iter(queue), None) if had_turn else None
 
-    def holder_before(self, run: "Run") -> "Run | None":
+    def holder_before(self, run: Run) -> Run | None:
         """Return the holder of the turn for which a run waits, if it does."""
         queue = self._queues.get((run.workflow, run.order_key))
         if not queue or run not in queue:
@@ -36,3 +54,10 @@ class Turns:
 
         holder = next(iter(queue))
         return None if holder is run else holder
+
+    def describe(self, holder: Run) -> str:
+        """Name the run that keeps others waiting, which is the holder or one of its descendants."""
+        keeper = next(iter(self._keepers.get(holder, [])), holder)
+        if keeper is holder:
+            return f"the run {holder.id}, which has the same order key"
+        return f"the run {keeper.id} of {keeper.workflow}, which keeps the turn of the cancelled run {holder.id}"
