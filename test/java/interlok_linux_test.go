@@ -1,16 +1,10 @@
 package java
 
 import (
-	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,12 +17,33 @@ import (
 var interlok = os.Getenv("INTERLOK")
 
 const (
-	rowsPerFile = 100
-	heldRow     = 20 // The receiver delays its answer to this row, so that the file is in progress.
-	bootTime    = 2 * time.Minute
+	bootTime = 3 * time.Minute
+	// stopTime is less than the minute that a stop may wait, and far more than any order needs.
+	stopTime = 55 * time.Second
+	// quietTime is how long no order must have begun or ended, before the unfinished ones count as left behind.
+	quietTime = 8 * orderTime
 )
 
-// TestRealInterlok moves a real adapter in three ways while it has a file, and counts the rows at their receiver.
+// tableOfStops has the rows of the table in docs/reference/interlok.md. Its planned stops must do no harm at all.
+var tableOfStops = []struct {
+	consumer, workflow string
+	kill               string // These are the kinds of harm that a kill may do.
+}{
+	{"folder", "standard", "repeated"},
+	{"folder", "pooling", "lost repeated"},
+	{"ftp", "standard", "stranded"},
+	{"ftp", "pooling", "lost stranded"},
+	{"jms", "standard", "repeated"},
+	{"jms", "pooling", "lost repeated"},
+	{"jdbc", "standard", "repeated"},
+	{"jdbc", "pooling", "stranded"},
+	{"jetty", "standard", "repeated"},
+	{"jetty", "pooling", "repeated"},
+}
+
+// TestRealInterlok moves a busy real adapter in three ways, and counts its orders at their receiver. The selected cells
+// of a column run side by side, as the channels of one adapter. One cell is selected as in
+// -run TestRealInterlok/kill/jms/pooling.
 func TestRealInterlok(t *testing.T) {
 	if interlok == "" {
 		t.Skip("a system test: INTERLOK=DIR runs it")
@@ -36,164 +51,139 @@ func TestRealInterlok(t *testing.T) {
 	if err := exec.Command("javap", "-cp", interlok+"/*", "com.adaptris.core.Adapter").Run(); err != nil {
 		t.Fatalf("INTERLOK=%s is not the absolute path of the jars that CONTRIBUTING.md lists: %v", interlok, err)
 	}
+	adapter(t, "") // The columns share the jar that this builds.
 
-	shop := newShop(t)
-	c := lab.New(t, "failover.workload.standby=warm", "failover.delay=200", "failover.retries=20")
-	jmxOfA := "service:jmx:jmxmp://" + system.FreeAddr(t)
-	a := c.Start("a", shop.install(t, jmxOfA)...)
-	a.WaitState(admin.StateMaster, bootTime)
-	b := c.Start("b", shop.install(t, "service:jmx:jmxmp://"+system.FreeAddr(t))...)
-
-	// stopWith runs a command that stops the master's adapter in the middle of a file.
-	stopWith := func(file string, master *lab.Instance, program string, args ...string) {
-		release := shop.upload(t, file)
-		stop := exec.CommandContext(t.Context(), program, args...)
-		stop.Stderr = t.Output()
-		if err := stop.Start(); err != nil {
-			t.Fatal(err)
-		}
-
-		master.WaitStatus("the adapter declares its stop", bootTime, func(s admin.Status) bool {
-			return s.Workload.Declared != nil && s.Workload.Declared.State == admin.DeclaredStopping
+	for _, stop := range []string{"switchover", "jmx", "kill"} {
+		t.Run(stop, func(t *testing.T) {
+			t.Parallel()
+			testColumn(t, stop)
 		})
-		release()
-		if err := stop.Wait(); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
 	}
-
-	awaitStandby(b)
-	stopWith("jmx", a, "java", "-cp", interlok+"/*", "testdata/StopByJmx.java", jmxOfA)
-	b.WaitState(admin.StateMaster, bootTime)
-	shop.wantRows(t, "jmx", 0)
-
-	// An instance ends when its command has ended with 0.
-	a.Exit(soon)
-	a = c.Start("a", shop.install(t, jmxOfA)...)
-	awaitStandby(a)
-	stopWith("switchover", b, lab.Binary(), "switchover", "--socket", c.Socket("b"))
-	a.WaitState(admin.StateMaster, bootTime)
-	shop.wantRows(t, "switchover", 0)
-
-	awaitStandby(b)
-	release := shop.upload(t, "kill")
-	a.KillHard()
-	b.WaitState(admin.StateMaster, bootTime)
-	release()
-	shop.wantRows(t, "kill", heldRow)
 }
 
-func awaitStandby(slave *lab.Instance) {
-	slave.WaitStatus("its adapter is loaded and waits", bootTime, func(s admin.Status) bool {
+func testColumn(t *testing.T, stop string) {
+	var feeds []*feed
+	var left []admin.CacheEntry
+	var moved bool
+	for _, row := range tableOfStops {
+		t.Run(row.consumer+"/"+row.workflow, func(t *testing.T) {
+			f := &feed{Consumer: row.consumer, Workflow: row.workflow}
+			feeds = append(feeds, f)
+			t.Parallel() // The cell goes on when testColumn has returned.
+
+			if !moved {
+				t.Fatal("the adapter has not moved")
+			}
+			if stop == "kill" {
+				checkKill(t, f, left, row.kill)
+			} else {
+				checkPlannedStop(t, f, left)
+			}
+		})
+	}
+
+	if len(feeds) > 0 {
+		left = moveAdapter(t, newShop(t, feeds), stop)
+		moved = true
+	}
+}
+
+// moveAdapter stops a busy adapter, and lets its successor finish. It returns the messages that stay in flight.
+func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
+	c := lab.New(t, "failover.workload.standby=warm", "failover.delay=200", "failover.retries=30")
+	jmx := "service:jmx:jmxmp://" + system.FreeAddr(t)
+	a := c.Start("a", s.install(jmx)...)
+	a.WaitState(admin.StateMaster, bootTime)
+	b := c.Start("b", s.install("service:jmx:jmxmp://"+system.FreeAddr(t))...)
+	b.WaitStatus("its adapter is loaded and waits", bootTime, func(s admin.Status) bool {
 		return s.Workload != nil && s.Workload.State == "standby"
+	})
+
+	underLoad := func(what string, ok func() bool) {
+		lab.Wait(t, what, bootTime, func() bool {
+			if a.Count("interlok-ha: the adapter has failed to start") > 0 {
+				t.Fatal("the adapter has failed to start")
+			}
+			for _, f := range s.Feeds {
+				f.refill()
+			}
+			return ok()
+		})
+	}
+	underLoad("each workflow has finished some orders", func() bool {
+		return !slices.ContainsFunc(s.Feeds, func(f *feed) bool { return len(f.orders)-len(f.unfinished()) < 3 })
+	})
+
+	began := time.Now()
+	switch stop {
+	case "switchover":
+		s.start(exec.Command(lab.Binary(), "switchover", "--socket", c.Socket("a")))
+	case "jmx":
+		s.start(exec.Command("java", "-cp", interlok+"/*", "testdata/StopByJmx.java", jmx))
+	case "kill":
+		a.KillHard()
+	}
+	underLoad("the slave has taken over", func() bool {
+		status, err := b.Status()
+		return err == nil && status.Instance.State == admin.StateMaster
+	})
+	took := time.Since(began).Round(time.Second)
+	t.Log("the slave was master after", took)
+	if took > stopTime {
+		t.Errorf("the stop took %v, want at most %v", took, stopTime)
+	}
+
+	for _, f := range s.Feeds {
+		f.send()
+	}
+	lab.Wait(t, "the successor has finished what it can", bootTime, func() bool {
+		waits := func(f *feed) bool { return slices.Contains(f.unfinished(), f.orders[len(f.orders)-1]) }
+		return !slices.ContainsFunc(s.Feeds, waits) && s.idleFor() > quietTime
+	})
+
+	// A poll of an empty table is in flight for a moment too.
+	return slices.DeleteFunc(entries(t, c, "b", "in-flight"), func(e admin.CacheEntry) bool {
+		return e.AgeMs < quietTime.Milliseconds()
 	})
 }
 
-// shop is what surrounds the adapter: the folder of its inputs, and the receiver of their rows.
-type shop struct {
-	in, url string
-
-	mu       sync.Mutex // It guards the fields below.
-	received map[string]int
-	holds    map[string]chan struct{} // The answer to such a row waits until its channel is closed.
-}
-
-func newShop(t *testing.T) *shop {
-	s := &shop{in: t.TempDir(), received: map[string]int{}, holds: map[string]chan struct{}{}}
-	server := httptest.NewServer(http.HandlerFunc(s.receive))
-	t.Cleanup(server.Close)
-	s.url = server.URL
-	return s
-}
-
-func (s *shop) receive(_ http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body)
-	text := strings.TrimSpace(string(body))
-
-	s.mu.Lock()
-	s.received[text]++
-	hold := s.holds[text]
-	s.mu.Unlock()
-
-	if hold != nil {
-		select {
-		case <-hold:
-		case <-r.Context().Done():
+// listed counts the messages of a feed among entries of the cache.
+func listed(f *feed, all []admin.CacheEntry) (n int) {
+	for _, e := range all {
+		if strings.HasPrefix(e.Key, "orders@"+f.Name+"/") {
+			n++
 		}
 	}
+	return n
 }
 
-func row(file string, n int) string { return fmt.Sprint(file, ",", n) }
-
-func (s *shop) count(file string, n int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.received[row(file, n)]
-}
-
-// install writes the configuration of one machine's adapter, and returns its command.
-func (s *shop) install(t *testing.T, jmx string) []string {
-	t.Helper()
-	xml, err := os.ReadFile("testdata/adapter.xml")
-	if err != nil {
-		t.Fatal(err)
+func checkPlannedStop(t *testing.T, f *feed, left []admin.CacheEntry) {
+	got := f.harm()
+	t.Logf("%d orders: %+v", len(f.orders), got)
+	if got != (harm{}) {
+		t.Errorf("harm = %+v, want none", got)
 	}
-
-	dir := t.TempDir()
-	writeFile(t, dir+"/adapter.xml", strings.NewReplacer("$IN", s.in, "$RECEIVER", s.url).Replace(string(xml)))
-	writeFile(t, dir+"/bootstrap.properties",
-		"adapterConfigUrl=file://localhost/./adapter.xml\nmanagementComponents=jmx\njmxserviceurl="+jmx+"\n")
-
-	command := append([]string{"env", "-C", dir}, adapter(t, "")...)
-	return append(command[:slices.Index(command, "-Dinterlok.ha.id=name")],
-		"-Dinterlok.ha.id=originalname,lastmodified",
-		"--add-exports=java.xml/com.sun.xml.internal.stream=ALL-UNNAMED",
-		"--add-opens=java.base/java.lang=ALL-UNNAMED",
-		"--add-opens=java.base/java.util=ALL-UNNAMED",
-		"-cp", dir+":"+interlok+"/*", "com.adaptris.core.management.SimpleBootstrap", "bootstrap.properties")
-}
-
-// upload adds a file, and returns when the adapter waits at heldRow. The adapter goes on after a call of release.
-func (s *shop) upload(t *testing.T, file string) (release func()) {
-	t.Helper()
-	hold := make(chan struct{})
-	s.mu.Lock()
-	s.holds[row(file, heldRow)] = hold
-	s.mu.Unlock()
-
-	var rows strings.Builder
-	for n := 1; n <= rowsPerFile; n++ {
-		fmt.Fprintln(&rows, row(file, n))
-	}
-	draft := filepath.Join(t.TempDir(), file)
-	writeFile(t, draft, rows.String())
-	if err := os.Rename(draft, filepath.Join(s.in, file)); err != nil {
-		t.Fatal(err)
-	}
-
-	lab.Wait(t, "the adapter is within the file", bootTime, func() bool { return s.count(file, heldRow) > 0 })
-	return func() { close(hold) }
-}
-
-// wantRows waits until a file is consumed, and checks that all its rows have arrived, with so many duplicates.
-func (s *shop) wantRows(t *testing.T, file string, duplicates int) {
-	t.Helper()
-	lab.Wait(t, "the file is consumed", bootTime, func() bool { return filesIn(t, s.in) == "" })
-
-	var distinct, all int
-	for n := 1; n <= rowsPerFile; n++ {
-		distinct += min(s.count(file, n), 1)
-		all += s.count(file, n)
-	}
-	if distinct != rowsPerFile || all-distinct != duplicates {
-		t.Errorf("%s: %d rows with %d duplicates, want %d with %d",
-			file, distinct, all-distinct, rowsPerFile, duplicates)
+	if n := listed(f, left); n > 0 {
+		t.Errorf("%d messages stay in flight, want none", n)
 	}
 }
 
-func writeFile(t *testing.T, path, text string) {
-	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
+func checkKill(t *testing.T, f *feed, left []admin.CacheEntry, allowed string) {
+	got := f.harm()
+	t.Logf("%d orders: %+v, and %d stay in flight", len(f.orders), got, listed(f, left))
+	for kind, n := range map[string]int{"lost": got.lost, "stranded": got.stranded, "repeated": got.repeated} {
+		if n > 0 && !strings.Contains(allowed, kind) {
+			t.Errorf("%d orders are %s, want only %q", n, kind, allowed)
+		}
+	}
+
+	// An order that has had an effect must be known, because that effect was fenced.
+	var halfDone int
+	for _, order := range f.unfinished() {
+		begun, _ := f.shop.counts(order)
+		halfDone += min(begun, 1)
+	}
+	if n := listed(f, left); n < halfDone {
+		t.Errorf("%d messages stay in flight, want the %d that have begun and are unfinished", n, halfDone)
 	}
 }
