@@ -39,13 +39,17 @@ func (f *feed) prepare(s *shop) {
 	s.t.Cleanup(f.callers.Wait)
 }
 
+// threads returns how many orders the workflow processes at once, with Interlok's defaults.
+func (f *feed) threads() int {
+	if f.Workflow == "pooling" {
+		return 10
+	}
+	return 1
+}
+
 // refill sends orders until more are unfinished than the workflow has threads, so that it is never idle.
 func (f *feed) refill() {
-	backlog := 3
-	if f.Workflow == "pooling" {
-		backlog = 14
-	}
-	for n := len(f.unfinished()); n < backlog; n++ {
+	for n := len(f.unfinished()); n < f.threads()+3; n++ {
 		f.send()
 	}
 }

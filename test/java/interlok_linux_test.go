@@ -30,7 +30,7 @@ var tableOfStops = []struct {
 	kill               string // These are the kinds of harm that a kill may do.
 }{
 	{"folder", "standard", "repeated"},
-	{"folder", "pooling", "lost repeated"},
+	{"folder", "pooling", "lost"},
 	{"ftp", "standard", "stranded"},
 	{"ftp", "pooling", "lost stranded"},
 	{"jms", "standard", "repeated"},
@@ -114,16 +114,26 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 		return !slices.ContainsFunc(s.Feeds, func(f *feed) bool { return len(f.orders)-len(f.unfinished()) < 3 })
 	})
 
-	began := time.Now()
 	switch stop {
 	case "switchover":
 		s.start(exec.Command(lab.Binary(), "switchover", "--socket", c.Socket("a")))
 	case "jmx":
 		s.start(exec.Command("java", "-cp", interlok+"/*", "testdata/StopByJmx.java", jmx))
 	case "kill":
+		s.holds.Store(true)
+		underLoad("each thread of each workflow is within an order", func() bool {
+			return !slices.ContainsFunc(s.Feeds, func(f *feed) bool { return s.held(f) < f.threads() })
+		})
 		a.KillHard()
+		s.holds.Store(false)
 	}
+
+	began := time.Now()
 	underLoad("the slave has taken over", func() bool {
+		// The JMX client needs a while to start, and the stop begins only then.
+		if status, err := a.Status(); err == nil && works(status) {
+			began = time.Now()
+		}
 		status, err := b.Status()
 		return err == nil && status.Instance.State == admin.StateMaster
 	})
@@ -145,6 +155,10 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 	return slices.DeleteFunc(entries(t, c, "b", "in-flight"), func(e admin.CacheEntry) bool {
 		return e.AgeMs < quietTime.Milliseconds()
 	})
+}
+
+func works(s admin.Status) bool {
+	return s.Workload != nil && s.Workload.Declared != nil && s.Workload.Declared.State == admin.DeclaredStarted
 }
 
 // listed counts the messages of a feed among entries of the cache.
@@ -171,6 +185,9 @@ func checkPlannedStop(t *testing.T, f *feed, left []admin.CacheEntry) {
 func checkKill(t *testing.T, f *feed, left []admin.CacheEntry, allowed string) {
 	got := f.harm()
 	t.Logf("%d orders: %+v, and %d stay in flight", len(f.orders), got, listed(f, left))
+	if got == (harm{}) {
+		t.Errorf("the kill has done no harm, want %q", allowed)
+	}
 	for kind, n := range map[string]int{"lost": got.lost, "stranded": got.stranded, "repeated": got.repeated} {
 		if n > 0 && !strings.Contains(allowed, kind) {
 			t.Errorf("%d orders are %s, want only %q", n, kind, allowed)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"text/template"
 	"time"
@@ -32,14 +33,17 @@ type shop struct {
 	t   *testing.T
 	dir string // It has a folder for each feed, and is the root of the FTP server.
 
+	holds atomic.Bool // While it is true, an order that begins gets no answer at all.
+
 	commandMu sync.Mutex // It guards the two fields below, which belong to testdata/Servers.java.
 	commands  io.Writer
 	answers   chan string
 
-	mu        sync.Mutex // It guards the fields below.
-	begun     map[string]int
-	done      map[string]int
-	changedAt time.Time // An order has last begun or ended then.
+	mu         sync.Mutex // It guards the fields below.
+	begun      map[string]int
+	done       map[string]int
+	unanswered map[string]int
+	changedAt  time.Time // An order has last begun or ended then.
 }
 
 func newShop(t *testing.T, feeds []*feed) *shop {
@@ -53,6 +57,7 @@ func newShop(t *testing.T, feeds []*feed) *shop {
 		answers:      make(chan string),
 		begun:        map[string]int{},
 		done:         map[string]int{},
+		unanswered:   map[string]int{},
 	}
 	receiver := httptest.NewServer(http.HandlerFunc(s.receive))
 	t.Cleanup(receiver.Close)
@@ -136,6 +141,10 @@ func (s *shop) receive(w http.ResponseWriter, r *http.Request) {
 	case order == "none": // A poll has found no row in its table.
 	case r.URL.Path == "/done":
 		s.record(s.done, order)
+	case s.holds.Load():
+		s.record(s.begun, order)
+		s.record(s.unanswered, order)
+		<-r.Context().Done()
 	default:
 		s.record(s.begun, order)
 		time.Sleep(orderTime)
@@ -155,6 +164,16 @@ func (s *shop) counts(order string) (begun, done int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.begun[order], s.done[order]
+}
+
+// held returns how many orders of a feed have got no answer because of holds.
+func (s *shop) held(f *feed) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, order := range f.orders {
+		n += s.unanswered[order]
+	}
+	return n
 }
 
 func (s *shop) idleFor() time.Duration {
