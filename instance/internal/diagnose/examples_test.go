@@ -24,7 +24,7 @@ var furtherExamples = []func(*Facts){
 	withPastEvents, withEdits, withUnitAdvice, withWeakSettings, withFailures, withSlowSlaves, withFailingCheck,
 	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
-	withWaitingHandover, withCopyingSuccessor, withUnsyncedPreferred,
+	withWaitingHandover, withCopyingSuccessor, withUnkillableService, withUnsyncedPreferred,
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true
