@@ -4,8 +4,42 @@
   // The index only has links, so it counts as reference too.
   const reference = /^docs\/(reference\/|settings\.html|README\.html)/;
   const isReference = result => reference.test(window.search.doc_urls[result.ref]);
+  const isAnswer = result => window.search.doc_urls[result.ref].startsWith('docs/questions.html');
+  const answerWeight = 1.5;
+
+  // Other tools have other words for the same things. Each word of a group also finds the others.
+  const synonyms = [
+    'machine node server host',
+    'master leader primary',
+    'slave replica standby follower secondary',
+    'failover takeover',
+    'switchover handover',
+    'setting config configuration',
+    'remove delete',
+    'upgrade update',
+    'two 2 dual',
+    'three 3',
+  ].map(group => group.split(' '));
+  const synonymWeight = 0.7;
 
   const searchFor = elasticlunr.Index.prototype.search;
+
+  // Returns the best result of each section that has the word or one of its synonyms.
+  function sectionsWith(index, word, options) {
+    const stem = text => index.pipeline.run([text])[0];
+    const group = synonyms.find(group => group.some(other => stem(other) === stem(word))) ?? [];
+
+    const results = searchFor.call(index, word, options);
+    for (const synonym of group) {
+      // A synonym has to match as a whole word, or "2" would find each number that begins with that digit.
+      for (const result of searchFor.call(index, synonym, {...options, expand: false})) {
+        results.push({...result, score: result.score * synonymWeight});
+      }
+    }
+
+    results.sort((a, b) => a.score - b.score);
+    return new Map(results.map(result => [result.ref, result])).values();
+  }
 
   elasticlunr.Index.prototype.search = function (query, options) {
     // The pipeline drops words such as "the", which the index does not have.
@@ -13,12 +47,18 @@
 
     const sections = new Map();
     for (const word of words) {
-      for (const {ref, doc, score} of searchFor.call(this, word, options)) {
+      for (const {ref, doc, score} of sectionsWith(this, word, options)) {
         const section = sections.get(ref) ?? {ref, doc, score: 0, matches: 0};
         section.score += score;
         section.matches++;
         sections.set(ref, section);
       }
+    }
+
+    // An answer has only three sentences, so it may lack one word that a long section has by chance.
+    for (const section of [...sections.values()].filter(isAnswer)) {
+      section.score *= answerWeight;
+      if (section.matches >= 2 && section.matches < words.length) section.matches++;
     }
 
     return [...sections.values()]

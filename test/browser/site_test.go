@@ -152,6 +152,8 @@ func wantAnswersFirst(p *page) {
 	p.c.t.Helper()
 	for query, want := range map[string]string{
 		"two nodes":                       "docs/questions",
+		"2 node cluster":                  "docs/questions",
+		"remove a replica":                "docs/questions",
 		"VIP":                             "docs/questions",
 		"split brain":                     "docs/questions",
 		"remove a node":                   "docs/questions",
