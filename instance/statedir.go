@@ -100,8 +100,11 @@ func (n *Node) openStore() (saved election.State, err error) {
 		EpochsGrow: s.Election.Quorum > 0,
 		Work:       func() *admin.Workload { return n.work.Status() },
 		View:       n.electionView,
-		Status:     n.Status,
-		Ask:        n.askPeers,
+
+		StoppedOnPurpose: func() bool { return n.command.StoppedOnPurpose() },
+
+		Status: n.Status,
+		Ask:    n.askPeers,
 	})
 
 	n.loss = events.OpenLossRecord(filepath.Join(s.StateDir, "lost"))

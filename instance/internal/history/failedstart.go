@@ -18,13 +18,10 @@ const steadyTime = 10 * time.Second
 
 // ownService is what this master has observed of its service in the present term.
 type ownService struct {
-	// restartsBefore is the work's number of restarts at the beginning of the term.
-	restartsBefore int
-
 	worksSince time.Time // The service has worked since this time. It is zero while the service does not work.
 	restarts   int       // The work had this number of restarts at the last observation.
 	hasWorked  bool      // The service has worked for a moment, so it has also passed its health check.
-	wasSteady  bool      // The service has worked for steadyTime.
+	wasSteady  bool      // The service has worked for steadyTime since its last restart.
 }
 
 // RecordOwnService notes whether the service works on this master. Call it once per Config.Interval.
@@ -36,6 +33,7 @@ func (h *History) RecordOwnService(works bool) {
 
 	s := &h.service
 	if !works || restarts != s.restarts {
+		s.wasSteady = s.wasSteady && restarts == s.restarts
 		s.worksSince = time.Time{}
 		s.restarts = restarts
 		return
@@ -59,8 +57,10 @@ func (h *History) judgeStart(e election.Event) {
 	case election.CauseHealth:
 		hasFailed = !s.hasWorked
 	case election.CauseWorkload:
-		// A master that restarts its service gives up only after those starts have failed too.
-		hasFailed = h.work().Restarts > s.restartsBefore || !s.wasSteady
+		// Only the last start counts, because the service may have worked for long after an earlier crash.
+		hasStarted := s.wasSteady && h.work().Restarts == s.restarts
+		wasStopped := h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose()
+		hasFailed = !hasStarted && !wasStopped
 	default:
 		// An operator who tests a repair may move the service back before steadyTime has passed.
 		if !s.worksSince.IsZero() {

@@ -16,6 +16,7 @@ type ownTerm struct {
 	worksFor     int            // The service works for so many seconds.
 	restartEvery int            // It is restarted after so many seconds, unless this is 0.
 	end          election.Cause // The term ends for this cause, unless it is empty.
+	isStopped    bool           // An operator has stopped the service.
 }
 
 func (term ownTerm) play(h *History) {
@@ -27,6 +28,7 @@ func (term ownTerm) play(h *History) {
 		h.RecordOwnService(true)
 		time.Sleep(time.Second)
 	}
+	h.cfg.StoppedOnPurpose = func() bool { return term.isStopped }
 	if term.end != "" {
 		h.Observe(election.Event{Type: election.EventStopWork, Cause: term.end})
 	}
@@ -43,7 +45,9 @@ func TestFailedStart(t *testing.T) {
 		"it exits at once":         {terms: []ownTerm{fails}, want: true},
 		"it had worked earlier":    {terms: []ownTerm{crashes, fails}, want: true},
 		"it crashes once":          {terms: []ownTerm{crashes}},
-		"its restarts fail":        {terms: []ownTerm{{worksFor: 60, restartEvery: 20, end: fails.end}}, want: true},
+		"its restarts fail":        {terms: []ownTerm{{worksFor: 62, restartEvery: 20, end: fails.end}}, want: true},
+		"it worked after a crash":  {terms: []ownTerm{{worksFor: 35, restartEvery: 20, end: fails.end}}},
+		"it is stopped at once":    {terms: []ownTerm{{worksFor: 2, end: fails.end, isStopped: true}}},
 		"its check never passes":   {terms: []ownTerm{{end: election.CauseHealth}}, want: true},
 		"its check fails later":    {terms: []ownTerm{{worksFor: 2, end: election.CauseHealth}}},
 		"it works again":           {terms: []ownTerm{fails, {worksFor: 11}}},

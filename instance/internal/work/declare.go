@@ -71,6 +71,7 @@ func (r *run) declaredState() string {
 func (w *Command) resultOf(r *run) workload.Result {
 	result := r.Result()
 	d := r.declaration()
+	w.hasDeclared.Store(d.State != "")
 	if d.State != admin.DeclaredFailed {
 		w.startFailure.Store(nil)
 		return result

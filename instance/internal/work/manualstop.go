@@ -20,11 +20,24 @@ const manualStopLasts = 24 * time.Hour
 func (u *unitWork) stoppedByHand(unit string) {
 	s := u.cfg.Settings
 	j := u.cfg.Jobs
+	u.wasStoppedByHand.Store(true)
 	if s.Workload.Restart != config.RestartAlways {
 		stop := units.ManualStop{Unit: unit, Instance: s.Name, Time: time.Now().Round(0)}
 		j.change(func() { j.lists.ManualStop = stop })
 		j.record(unit + " was stopped by hand")
 	}
+}
+
+// StoppedOnPurpose reports whether an operator has ended the last run: by `systemctl stop`, or by an order to a command
+// that declares its state, such as a stop of an adapter by JMX. w may be nil.
+func (w *Command) StoppedOnPurpose() bool {
+	switch {
+	case w == nil:
+		return false
+	case w.units != nil:
+		return w.units.wasStoppedByHand.Load()
+	}
+	return w.hasDeclared.Load() && w.ExitedCleanly()
 }
 
 // ManualStop returns the last `systemctl stop` that has ended a term on any machine. The result is zero if that is old

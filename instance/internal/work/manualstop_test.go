@@ -29,6 +29,9 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 			u.cfg.Settings.Workload.Restart = restart
 			u.cfg.Jobs.setRunning([]string{"backup.service"})
 			u.stoppedByHand("web.service")
+			if !(&Command{units: &u}).StoppedOnPurpose() {
+				t.Error("the stop by hand does not count as one on purpose")
+			}
 		}
 		expect := func(when string, want bool) {
 			t.Helper()
@@ -55,4 +58,19 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 			t.Error("the run that 0.6.0 has stored is lost")
 		}
 	})
+}
+
+func TestOnlyACleanExitOfACommandThatDeclaresItsStateIsAStopOnPurpose(t *testing.T) {
+	for name, c := range map[string]struct{ hasDeclared, isClean, want bool }{
+		"a stop by JMX":            {true, true, true},
+		"a failed start":           {true, false, false},
+		"a script that daemonizes": {false, true, false},
+	} {
+		w := &Command{runner: &runner{}}
+		w.hasDeclared.Store(c.hasDeclared)
+		w.isClean.Store(c.isClean)
+		if got := w.StoppedOnPurpose(); got != c.want {
+			t.Errorf("%s: stopped on purpose: %v, want %v", name, got, c.want)
+		}
+	}
 }
