@@ -234,8 +234,7 @@ func (m *Machine) mayStartWork() bool {
 	// Nothing has arrived for Timers.Down. Either work without the proof, or step down and let another instance try.
 	refuses = refuses || m.yieldsToLongerLog()
 	if refuses {
-		m.loseMastership(CauseCache, "committed records of the cache may be missing here", heartbeat.InstanceID{})
-		m.backoffUntil = m.now + 2*m.timers.Down
+		m.stepDownForCache("committed records of the cache may be missing here")
 	}
 	return !refuses
 }

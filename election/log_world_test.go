@@ -541,3 +541,48 @@ func TestWinnerWaitsForALongerLogOnlyWhileRecordsArrive(t *testing.T) {
 		})
 	}
 }
+
+// winnerThatCopies returns a node that has just won its claim, and an eligible peer whose log is far longer.
+func winnerThatCopies(t *testing.T) (*node, *fake) {
+	w, n := claimingNode(t)
+	n.holdBarrier = true
+	p := w.slave(high)
+	p.p.Log = pos(1, 1000)
+	n.runUntil(opening, 2*delay)
+	return n, p
+}
+
+// copyFor lets the given time pass, in which the node receives one record in each interval.
+func copyFor(n *node, d time.Duration) {
+	for range d / delay {
+		n.step(election.LogAt{Log: pos(1, n.log.Log.N+1)})
+		n.w.run(delay)
+	}
+}
+
+func TestWinnerThatCopiesGivesWayOnlyToAPeerThatCanWork(t *testing.T) {
+	lacksAddress := func(p *fake) {
+		p.p.Traits = heartbeat.TraitTold | heartbeat.TraitReasons
+		p.p.Reasons = heartbeat.ReasonAddress
+	}
+
+	for name, c := range map[string]struct {
+		vary func(*node, *fake)
+		want heartbeat.State
+	}{
+		"it is eligible":       {func(*node, *fake) {}, slave},
+		"it is drained":        {func(_ *node, p *fake) { p.p.Flags |= heartbeat.FlagDrained }, opening},
+		"it lacks its address": {func(_ *node, p *fake) { lacksAddress(p) }, opening},
+		"maintenance": {
+			func(n *node, _ *fake) { n.step(election.SetMaintenance{For: time.Hour, At: 1}) },
+			opening,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, p := winnerThatCopies(t)
+			c.vary(n, p)
+			copyFor(n, down+2*delay)
+			n.wantState(c.want)
+		})
+	}
+}

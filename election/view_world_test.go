@@ -254,3 +254,45 @@ func TestViewNamesEachVoter(t *testing.T) {
 		t.Errorf("the voters are %q, want %q", got, want)
 	}
 }
+
+// The slave refuses its own drain if it sees no other eligible instance.
+func TestMasterThatShutsDownIsNotEligible(t *testing.T) {
+	for name, votesNeeded := range map[string]uint8{"with a quorum": 2, "without one": 0} {
+		t.Run(name, func(t *testing.T) {
+			w := mesh(t, 3, quorum(votesNeeded))
+			w.run(5 * down)
+			leaver := w.onlyMaster()
+			observer := w.nodes[0]
+			if observer == leaver {
+				observer = w.nodes[1]
+			}
+			seesEligibleMaster := func() bool {
+				return slices.ContainsFunc(observer.m.View(w.now).Peers, func(p election.PeerView) bool {
+					return p.ID == leaver.cfg.Self && p.Eligible
+				})
+			}
+			if !seesEligibleMaster() {
+				t.Fatal("the working master is not eligible, want it to be")
+			}
+
+			leaver.holdWork = true
+			leaver.step(election.Stop{})
+			w.run(delay)
+			leaver.wantState(draining)
+			if seesEligibleMaster() {
+				t.Error("the master that shuts down is eligible, want it not to be")
+			}
+		})
+	}
+}
+
+func TestMasterAnnouncesAtOnceThatItsWorkHasStarted(t *testing.T) {
+	_, n, _, _ := masterWithSlaves(t)
+	n.step(election.Readiness{Unready: heartbeat.ReasonStarting})
+	n.clear()
+
+	n.step(election.Readiness{})
+	if got := n.lastSent(heartbeat.KindHeartbeat).Reasons; got != 0 {
+		t.Errorf("the heartbeat has the reasons %b, want none", got)
+	}
+}
