@@ -81,12 +81,6 @@ func timeoutMs(timeout time.Duration) int64 {
 	return max(1, timeout.Milliseconds())
 }
 
-// Drain makes the instance resign if it is master, and keeps it from becoming master again until Resume is
-// called.
-func (c *Client) Drain(ctx context.Context, force bool) (Status, error) {
-	return call[Status](ctx, c, http.MethodPost, "/v1/drain", forceBody{force})
-}
-
 // Resume lets the instance become master again after Drain.
 func (c *Client) Resume(ctx context.Context) (Status, error) {
 	return call[Status](ctx, c, http.MethodPost, "/v1/resume", struct{}{})

@@ -50,5 +50,6 @@ func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r.Jobs = n.jobs.OwnRuns()
 	r.ManualStop = n.jobs.ManualStop()
 	r.FailedStart = n.ownFailedStart()
+	r.AnnouncesStart = true
 	return r
 }

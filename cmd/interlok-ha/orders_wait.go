@@ -114,7 +114,7 @@ func (a *app) explainResume(cmd *cobra.Command, s admin.Status) {
 	case waits && screen.ForPerson(a.stderr):
 		screen.PrintLine(a.stderr, "interlok-ha: "+goesOnText(cmd, s))
 	case s.Instance.State == admin.StateDraining:
-		screen.PrintLine(a.stderr, "interlok-ha: the handover has begun and cannot be cancelled; "+
+		screen.PrintLine(a.stderr, "interlok-ha: resume does not end the handover; "+
 			s.Instance.Name+" takes part again after it")
 	}
 }

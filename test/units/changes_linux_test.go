@@ -225,7 +225,7 @@ func TestOrdersDuringJob(t *testing.T) {
 	startJob()
 	order("drain", "--force")
 	order("resume", "")
-	m.Do("sh", "-ec", "grep 'cannot be cancelled' /run/resume.said; systemctl stop job")
+	m.Do("sh", "-ec", "grep 'does not end the handover' /run/resume.said; systemctl stop job")
 	c.until(m, "grep 'resumed meanwhile' /run/drain.said")
 
 	startJob()

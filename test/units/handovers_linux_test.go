@@ -66,6 +66,8 @@ type successorState struct {
 
 type fates [len(handovers)]fate
 
+const startFails = "the service fails at its start"
+
 var successorStates = []successorState{
 	{name: "in sync", fates: fates{moves, moves, moves, moves, moves}},
 	{name: "moments behind", fates: fates{moves, moves, moves, moves, moves}, before: keepBehind},
@@ -83,9 +85,15 @@ var successorStates = []successorState{
 	},
 	{
 		name:   "lost after that wait",
-		fates:  fates{returns, isDown, returns, isDown, returns},
+		fates:  fates{returns, returns, returns, isDown, returns},
 		before: func(s *scene) { s.write("slow-stop", "") },
 		during: loseDuringStop,
+	},
+	{
+		name:    startFails,
+		fates:   fates{returns, returns, returns, isDown, returns},
+		before:  breakService,
+		hasJobs: true, // Only a unit can fail before it counts as working, because the health check passes anyway.
 	},
 }
 
@@ -142,6 +150,16 @@ func failCheck(s *scene) {
 	s.write("sick-"+s.successor.Name(), "")
 	s.repair = func() { s.remove("sick-" + s.successor.Name()) }
 	s.await("a failing check", func() bool { return isUnready(s, s.successor, "health") })
+}
+
+// breakService makes the unit fail at its start on the successor, which looks ready until then.
+func breakService(s *scene) {
+	s.write("broken-"+s.successor.Name(), "")
+	s.repair = func() {
+		s.remove("broken-" + s.successor.Name())
+		_, err := s.successor.api.Resume(s.t.Context()) // This ends its pause.
+		s.check(err)
+	}
 }
 
 func isUnready(s *scene, m member, code string) bool {
@@ -209,8 +227,11 @@ func playHandover(t *testing.T, h handover, state successorState) (fate, time.Du
 	got, downtime := observeFate(s, sceneLease)
 	s.await("the answer", func() bool { return len(answer) > 0 })
 
-	if err := <-answer; (err != nil) != (got == stays || got == returns) {
-		t.Errorf("the service %s, and the command returns %v; want an error exactly if it stays or returns", got, err)
+	// A switchover waits only for the new master, and not for its service.
+	isUnnoticed := h.name == "switchover" && state.name == startFails
+	mustFail := got == stays || (got == returns && !isUnnoticed)
+	if err := <-answer; (err != nil) != mustFail {
+		t.Errorf("the service %s, and the command returns %v; want an error: %v", got, err, mustFail)
 	}
 	return got, downtime
 }
@@ -296,10 +317,13 @@ const handoversIntroduction = "# Handovers compared\n\n" +
 
 const handoversLegend = "\nBold cells can be down for longer than the lease, " +
 	"which is the pause after the master's machine is killed.\n\n" +
-	"- A service that *stays* is never stopped: the command fails, and a drain is undone. " +
-	"One that **returns** restarts on the former master.\n" +
+	"- A service that *stays* is never stopped, and one that **returns** restarts on the former master. " +
+	"In both cases `drain` fails, and is undone.\n" +
+	"- A service that fails on the successor after it has counted as working is not covered: `drain` has succeeded " +
+	"by then, and only `resume` lets the service return. A command without a health check counts at once. " +
+	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
 	"- A service is **down** until the successor has recovered. So `drain` before you stop an instance. " +
-	"After a drain, `resume` ends the outage too.\n" +
+	"If the successor is minutes behind, the former master takes the service back soon after its return.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- The master that is [not ready](problems.md#why-an-instance-is-not-ready) has lost its floating address, " +
 	"so it moves the service without waiting for jobs.\n"

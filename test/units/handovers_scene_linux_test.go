@@ -153,7 +153,8 @@ func (s *scene) startUnits(settings []string) {
 			return
 		}
 
-		m.Write(unitFolder+"web.service", "[Service]\nKillMode=mixed\nExecStart=/bin/sh /srv/shared/service %H\n")
+		m.Write(unitFolder+"web.service", "[Service]\nKillMode=mixed\n"+
+			"ExecStartPre=/bin/test ! -e /srv/shared/broken-%H\nExecStart=/bin/sh /srv/shared/service %H\n")
 		m.Write(unitFolder+"backup.timer", "[Timer]\nOnActiveSec=1y\n")
 		m.Write(unitFolder+"backup.service",
 			"[Service]\nType=oneshot\nExecStart=/bin/sh -c 'while [ -e /srv/shared/job ]; do sleep 0.2; done'\n")

@@ -26,6 +26,8 @@ type Report struct {
 	OtherMasters []string `json:"otherMasters,omitempty"`
 	// FailedStart is set until the service has worked on that machine again, or an operator has acknowledged it.
 	FailedStart FailedStart `json:"failedStart,omitzero"`
+	// AnnouncesStart is true after 0.12.0. The first heartbeat of a new master then says that its units are starting.
+	AnnouncesStart bool `json:"announcesStart,omitempty"`
 }
 
 // FailedStart says when and why a master gave up starting its service. The zero value means that none has failed.

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+func (a *app) drainCmd() *cobra.Command {
+	var force bool
+	cmd := a.orderCommand(&cobra.Command{
+		Use:   "drain [--force]",
+		Short: "Take an instance out of service until it is resumed",
+		Long: `Take an instance out of service: it hands over if it is master, and does not
+become master until resume, not even after a restart. The last instance that
+could be master refuses, since the work would stop. So does a master whose
+successor stays far behind.
+
+A master then waits until the service works on its successor. If no instance is
+left that can run the service, the drain is undone, and the command fails.
+--force skips these checks, and the wait.`,
+	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
+		return a.drain(cmd, c, force)
+	})
+
+	cmd.Flags().BoolVar(&force, "force", false, "drain the instance even if no other one can take over quickly")
+	return cmd
+}
+
+// drain orders a drain. It returns the new status, and the text to print after the instance's name.
+func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Status, string, error) {
+	before, _ := c.Status(cmd.Context()) // The order reports any error.
+	a.warnOfJavaNext(before)
+
+	goesOn := "the drain goes on"
+	awaitsService := before.Instance.Role == admin.RoleMaster && !force
+	if awaitsService {
+		goesOn = goesOnText(cmd, before)
+		a.warnOfFailedStarts(before)
+	}
+	defer a.explainInterrupt(goesOn)()
+	defer a.explainWait(cmd.Context(), c)()
+
+	s, err := c.Drain(cmd.Context(), force)
+	switch s.Instance.State {
+	case admin.StateSlave, admin.StateClaiming, admin.StateMaster:
+		return s, "was resumed meanwhile, and takes part as " + s.Instance.Role, err
+	}
+
+	if err == nil && screen.ForPerson(a.stderr) {
+		for _, warning := range warningsAfterDrain(s, awaitsService) {
+			screen.PrintLine(a.stderr, "interlok-ha: warning: "+warning)
+		}
+	}
+	return s, orderTarget(cmd, s).Sprintf("stays out until `%s`", shell.Interlok("resume")), err
+}
+
+// warnOfFailedStarts says that the drain of the master with the status s may move the service to a slave on which it
+// has failed to start.
+func (a *app) warnOfFailedStarts(s admin.Status) {
+	for _, f := range s.Advice {
+		if f.Code == "start-failed" {
+			screen.PrintLine(a.stderr, "interlok-ha: warning: "+f.Summary+
+				" If it moves there, drain waits until it has worked for 10 s or has failed again.")
+		}
+	}
+}
+
+// warningsAfterDrain returns what an operator should know before stopping the drained machine, whose status is s.
+func warningsAfterDrain(s admin.Status, awaitedService bool) (warnings []string) {
+	if awaitedService && s.Service != nil && s.Service.State == admin.ServiceDown {
+		warnings = append(warnings, "the service does not work yet: "+s.Service.Why)
+	}
+	if quorumNeedsOwnVote(s) {
+		warnings = append(warnings, "do not stop "+s.Instance.Name+" now: "+
+			"without its vote the others have no quorum, and the service would stop")
+	}
+	return warnings
+}
+
+// quorumNeedsOwnVote reports whether the cluster has a quorum that it would lose if the instance with the status s
+// were stopped. A spare takes the seat of a voter that stops.
+func quorumNeedsOwnVote(s admin.Status) bool {
+	votes := s.Votes
+	if votes == nil || votes.Heard < votes.Needed || len(votes.Spares.Items()) > 0 {
+		return false
+	}
+
+	return slices.ContainsFunc(votes.Voters.Items(), func(v admin.Voter) bool {
+		return v.Name == s.Instance.Name && votes.Heard-v.Votes < votes.Needed
+	})
+}

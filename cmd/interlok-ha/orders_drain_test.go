@@ -1,0 +1,30 @@
+package main
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+func TestDrainWarnsOnlyIfAStopWouldLoseTheQuorum(t *testing.T) {
+	const voter = `"voters":[{"name":"a","votes":1}]`
+	for votes, want := range map[string]bool{
+		`null`:                                 false,
+		`{"needed":2,"heard":3,` + voter + `}`: false,
+		`{"needed":2,"heard":2,` + voter + `}`: true,
+		`{"needed":2,"heard":1,` + voter + `}`: false,
+
+		`{"needed":2,"heard":2,"spares":["d"],` + voter + `}`:      false,
+		`{"needed":2,"heard":2,"voters":[{"name":"b","votes":1}]}`: false,
+		`{"needed":2,"heard":3,"voters":[{"name":"a","votes":2}]}`: true,
+	} {
+		var s admin.Status
+		if err := json.Unmarshal([]byte(`{"instance":{"name":"a"},"votes":`+votes+`}`), &s); err != nil {
+			t.Fatal(err)
+		}
+		if got := warningsAfterDrain(s, true); (len(got) > 0) != want {
+			t.Errorf("with the votes %s the warnings are %q, want one: %v", votes, got, want)
+		}
+	}
+}

@@ -1,0 +1,204 @@
+package control
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/instance/internal/async"
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
+	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+)
+
+// A drained master cannot take the service back by itself. So the command that has drained it watches the successor,
+// and undoes the drain if the service would otherwise stay down. See PROTOCOL.md §6.6.
+
+const (
+	// startAllowance is how much longer than a lease a drain waits for the service. A slower start counts as a success.
+	startAllowance = 10 * time.Second
+	// retryAllowance replaces startAllowance for a successor on which the service has failed to start before. It
+	// outlasts the start timeouts of systemd and Interlok, with their restarts.
+	retryAllowance = 10 * time.Minute
+	// causeWait is how long a drain that was undone waits for the successor's report, which has the cause of a failure.
+	causeWait = 3 * time.Second
+)
+
+// serviceWatch follows the service from a drained master to its successor.
+type serviceWatch struct {
+	*Control
+
+	// successors has the names of the peers that could take over when the drain was ordered.
+	successors []string
+	// earlierFailures has the failed start that each peer reported then, by name. Unlike an id, a name outlasts a
+	// restart. A peer whose report was not known has no entry.
+	earlierFailures map[string]peerinfo.FailedStart
+
+	// master is the last master that was followed. It was first seen in its role at masterSince.
+	master      heartbeat.InstanceID
+	masterSince time.Time
+}
+
+// peerReports has the reports of the peers by their ids.
+type peerReports = map[heartbeat.InstanceID]peerinfo.Report
+
+// newServiceWatch notes the state of the peers before the drain of this master, whose view is v.
+func (c *Control) newServiceWatch(v election.View) *serviceWatch {
+	w := &serviceWatch{Control: c, earlierFailures: map[string]peerinfo.FailedStart{}}
+	reports := c.cfg.Reports()
+	for _, p := range v.Peers {
+		if report, isKnown := reports[p.ID]; isKnown {
+			w.earlierFailures[p.Name] = report.FailedStart
+		}
+		if w.canRun(v, p, reports) && !slices.Contains(w.successors, p.Name) {
+			w.successors = append(w.successors, p.Name)
+		}
+	}
+	return w
+}
+
+// await waits until the service works on another instance, or until the time for that is over. If no instance is left
+// that can run the service, it undoes the drain and returns the cause. Call it when this instance's term has ended.
+func (w *serviceWatch) await(ctx context.Context) error {
+	began := time.Now()
+	hadSuccessorAt := began
+	mustUndo := false
+
+	err := w.waitFor(ctx, "", func(v election.View) bool {
+		if !v.Drained || w.drainIsFinal.Load() {
+			return true
+		}
+
+		now := time.Now()
+		reports := w.cfg.Reports()
+		if !w.hasCandidate(v, reports) {
+			mustUndo = now.Sub(hadSuccessorAt) >= w.patienceBeforeUndo(v)
+			return mustUndo
+		}
+
+		hadSuccessorAt = now
+		return w.works(v, reports) || now.Sub(began) >= w.timeLimit(v, reports)
+	})
+
+	// The drain itself is done, so the caller's deadline is no error. Nothing is undone after it, because the operator
+	// may be working on this machine by then.
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case !mustUndo:
+		return err
+	}
+
+	if err := w.cfg.Election.Tell(election.Resume{}); err != nil {
+		return apierror.Unavailable(err)
+	}
+	return w.undoneError(ctx)
+}
+
+// hasCandidate reports whether another instance runs the service, or may yet do so.
+func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
+	isMasterKnownOnlyToPeers := !v.Follow.Instance.IsZero() && roles.Followed(v).ID.IsZero()
+	return isMasterKnownOnlyToPeers ||
+		slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return w.canRun(v, p, reports) })
+}
+
+// canRun reports whether the peer p runs the service, or may yet do so.
+func (w *serviceWatch) canRun(v election.View, p election.PeerView, reports peerReports) bool {
+	isAlive := p.Age < w.cfg.Settings.Down() || p.ID == v.Follow.Instance
+	hasOnlyPaused := p.Why&heartbeat.Barring == heartbeat.ReasonLate
+	return isAlive && (p.Eligible || hasOnlyPaused) && w.newFailure(p, reports) == ""
+}
+
+// newFailure returns the cause if the service has failed to start on the peer p since the drain was ordered, or "". A
+// peer whose instance exits after such a failure is eligible again as soon as it was restarted.
+func (w *serviceWatch) newFailure(p election.PeerView, reports peerReports) string {
+	earlier, isKnown := w.earlierFailures[p.Name]
+	failure := reports[p.ID].FailedStart
+	if !isKnown || failure.Time.Equal(earlier.Time) {
+		return ""
+	}
+	return failure.Cause
+}
+
+// works reports whether the service works on the master that this instance follows. Where the service has failed to
+// start before, it may run for a moment again. So there it counts only when that master has withdrawn its report.
+func (w *serviceWatch) works(v election.View, reports peerReports) bool {
+	master := roles.Followed(v)
+	if !roles.IsMaster(master.State) {
+		return false
+	}
+
+	if master.ID != w.master {
+		w.master = master.ID
+		w.masterSince = time.Now()
+	}
+
+	report, hasReport := reports[master.ID]
+	if hasReport && w.mayHideStart(master, report) {
+		return false
+	}
+	return master.Eligible && !master.Why.Has(diagnose.NotWorking) && report.FailedStart.Time.IsZero()
+}
+
+// timeLimit returns for how long after the end of this instance's term the drain waits for the service.
+func (w *serviceWatch) timeLimit(v election.View, reports peerReports) time.Duration {
+	if hasFailedBefore := !reports[v.Follow.Instance].FailedStart.Time.IsZero(); hasFailedBefore {
+		return w.cfg.Settings.Down() + retryAllowance
+	}
+	return w.cfg.Settings.Down() + startAllowance
+}
+
+// undoneError returns the error of a drain that was undone. It says what has become of each successor.
+func (w *serviceWatch) undoneError(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, causeWait)
+	defer cancel()
+
+	var v election.View
+	var reports peerReports
+	mayReportFailure := func(p election.PeerView) bool {
+		hasGivenUp := p.Why.Has(heartbeat.ReasonPaused | heartbeat.ReasonHealth)
+		return hasGivenUp && slices.Contains(w.successors, p.Name) && w.newFailure(p, reports) == ""
+	}
+	async.Poll(ctx, causeWait/30, func() bool {
+		v, _ = w.cfg.Election.View() // After an error the view has no peers, which only makes the text less exact.
+		reports = w.cfg.Reports()
+		return !slices.ContainsFunc(v.Peers, mayReportFailure)
+	})
+
+	var fates []string
+	areAllDrained := true
+	for _, name := range w.successors {
+		isLive := func(p election.PeerView) bool { return p.Name == name && p.Age < w.cfg.Settings.Down() }
+		p := roles.FindPeer(v, isLive)
+		areAllDrained = areAllDrained && p.Why.Has(heartbeat.ReasonDrained)
+		fates = append(fates, w.describeFate(name, p, reports))
+	}
+
+	if areAllDrained {
+		return allDrainedError()
+	}
+	return apierror.New(admin.KindRefused,
+		"no other instance can run the service, so the drain is undone: "+strings.Join(fates, "; "),
+		w.cfg.Target.Sprintf("check with %s that the service returns here, and repair the successor; "+
+			"add --force if no instance is to work", shell.Interlok("status")))
+}
+
+// describeFate says why the successor with the given name cannot run the service. p is zero if it is not heard.
+func (w *serviceWatch) describeFate(name string, p election.PeerView, reports peerReports) string {
+	switch cause := w.newFailure(p, reports); {
+	case p.ID.IsZero():
+		return name + " has stopped or fallen silent"
+	case cause != "":
+		return "the service has failed to start on " + name + " (" + escape.Text(cause, "") + ")"
+	case p.Why != 0:
+		return name + " cannot take over, because " + diagnose.PeerReason(p)
+	}
+	return name + " has not taken over"
+}
