@@ -15,7 +15,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import _deadline, _socket, _workflow, testing
+from interlok_ha import _deadline, _workflow, testing
 from interlok_ha._retry_after import pause_ms
 
 

@@ -200,3 +200,43 @@ func TestLongCycleIsShortened(t *testing.T) {
 		b.expectProblem("The cycle has 3 more runs", true)
 	})
 }
+
+// BenchmarkOrderCycle measures a search and the findings of a status while many runs wait behind a cycle.
+func BenchmarkOrderCycle(b *testing.B) {
+	for _, runs := range []int{2000, 20_000} {
+		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {
+			l := newBacklog(b, runs, 2)
+			tasks := make(chan flowapi.Task, 2)
+			l.work(func(task flowapi.Task) { tasks <- task })
+			for range 2 {
+				task := <-tasks
+				other := map[string]string{"0": "1", "1": "0"}[task.ID]
+				child := flowapi.Run{Workflow: "w", ID: "w/" + task.ID + "/(w)#1", Child: true, OrderKey: other}
+				l.must(l.Start(b.Context(), child))
+
+				wait := flowapi.Report{Attempt: task.Attempt, Op: flowapi.OpSleep, Step: "(wait)#1", Ms: maxWaitMs}
+				wait.Signals = []string{"(w)#1#1"}
+				_, err := l.Report(b.Context(), wait)
+				l.must(err)
+				l.report(task, flowapi.OpIdle, "")
+			}
+
+			term := l.current()
+			var inSearch time.Duration
+			for b.Loop() {
+				began := time.Now()
+				found := term.readWaitGraph(nil).cycles()
+				inSearch += time.Since(began)
+
+				term.mu.Lock()
+				term.cycles = found
+				term.mu.Unlock()
+				if got := l.Problems(); len(got) != 1 {
+					b.Fatalf("the problems are %v, want the cycle", got)
+				}
+			}
+			b.ReportMetric(float64(inSearch)/float64(b.N), "ns/search")
+			b.ReportMetric(float64(b.Elapsed()-inSearch)/float64(b.N), "ns/status")
+		})
+	}
+}
