@@ -32,3 +32,15 @@ func explainNowBy0120(err error) error {
 	}
 	return err
 }
+
+// isMoreRefusedBy0120 reports whether an instance up to release 0.12.0 has refused a retry with [MessageRef].More
+// because it does not know that field. It has then retried nothing.
+func isMoreRefusedBy0120(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	if !ok || refusal.Err == nil {
+		return false
+	}
+
+	field, isLacked := lackedField(refusal.Err.Error())
+	return isLacked && strings.Contains(field, `"more"`)
+}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"net/http"
@@ -28,5 +29,23 @@ func TestEarlierReleaseRefusesOrderKeyAndNow(t *testing.T) {
 		if refusal, ok := errors.AsType[*Error](err); !ok || !strings.Contains(refusal.Mend, want) {
 			t.Errorf("the error is %#v, want a refusal with the remedy %q", err, want)
 		}
+	}
+}
+
+func TestEarlierReleaseRetriesWithoutMore(t *testing.T) {
+	c := clientOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var body struct {
+			ID string `json:"id"`
+		}
+		if err := readBody(w, r, &body); err != nil {
+			writeProblem(w, err)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(Message{ID: body.ID})
+	}))
+
+	m, err := c.RetryMessage(t.Context(), MessageRef{ID: "1", More: true}, 0)
+	if err != nil || m.ID != "1" {
+		t.Errorf("the retry returns the message %q and the error %v, want the message 1", m.ID, err)
 	}
 }

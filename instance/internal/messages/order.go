@@ -1,8 +1,11 @@
 package messages
 
 import (
+	"strings"
+
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
+	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
 // hasLostTurn reports whether a retry would put a run behind all others with its order key.
@@ -13,6 +16,14 @@ func hasLostTurn(h *runs.Header) bool {
 // orderAdvice returns d.Now, adapted to the order key of the run.
 func orderAdvice(h *runs.Header, d *admin.MessageDetail) string {
 	switch {
+	case len(h.WaitsFor) > 0:
+		ancestor := strings.TrimPrefix(h.WaitsFor[len(h.WaitsFor)-1], mirror.RunPrefix)
+		return "It was retried with its ancestor " + ancestor + ", and waits for that run's turn. " +
+			"If that run is not running, retry it again."
+	case len(h.Keeps) > 0:
+		ancestor := strings.TrimPrefix(h.Keeps[0].Run, mirror.RunPrefix)
+		return d.Now + " It keeps the turn of its cancelled ancestor " + ancestor +
+			", so later runs with that order key wait for it."
 	case h.OrderKey == "":
 		return d.Now
 	case h.State == admin.MessageGivenUp:
@@ -20,6 +31,9 @@ func orderAdvice(h *runs.Header, d *admin.MessageDetail) string {
 	case hasLostTurn(h):
 		return d.Now + " It has lost its turn, so a retry comes after the newer runs with its order key, " +
 			"and may overwrite their work."
+	case d.BehindWorkflow != "":
+		return "It waits for the earlier runs with its order key. One of them was cancelled, and its descendant " +
+			d.Behind + " of the workflow " + d.BehindWorkflow + " has not stopped yet."
 	case d.Behind != "":
 		return "It waits for the earlier runs with its order key. It is the turn of " + d.Behind + "."
 	case h.Behind && d.Copy != nil:

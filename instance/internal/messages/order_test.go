@@ -88,3 +88,50 @@ func TestRefusedRetryNamesTheFlagThatEndsThePause(t *testing.T) {
 		t.Errorf("after the retry the run is %s, want working", got.Phase)
 	}
 }
+
+func TestRetriesWithMoreWaitForTheLastOne(t *testing.T) {
+	m := newMaster(t)
+	for _, id := range []string{"1", "2", "3"} {
+		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: "k"}))
+		_, err := m.Cancel(t.Context(), admin.MessageRef{ID: id})
+		m.must(err)
+	}
+
+	for _, id := range []string{"3", "2", "1"} {
+		_, err := m.Retry(t.Context(), admin.MessageRef{ID: id, More: true})
+		m.must(err)
+	}
+	if _, err := m.Retry(t.Context(), admin.MessageRef{ID: "unknown"}); admin.KindOf(err) != admin.KindUnknown {
+		t.Errorf("the last retry returns %v, want that the run is unknown", err)
+	}
+
+	second := m.show("2", true)
+	third := m.show("3", true)
+	if second.Behind != "1" || second.Place >= third.Place {
+		t.Errorf("the run 2 is behind %q in the place %d, want it behind 1, and before the place %d",
+			second.Behind, second.Place, third.Place)
+	}
+}
+
+func TestBehindNamesTheChildThatKeepsATurn(t *testing.T) {
+	const child = "p/1/(w)#1"
+	m := newMaster(t)
+	tasks := m.work()
+	for _, id := range []string{"1", "2"} {
+		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "p", ID: id, OrderKey: "k"}))
+	}
+	m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: child, Child: true}))
+	begin := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpBegin, Step: "a#1"}
+	begin.RaiseCancelled = true
+	_, err := m.cfg.Runs.Report(t.Context(), begin)
+	m.must(err)
+
+	_, err = m.Cancel(t.Context(), admin.MessageRef{ID: "1"})
+	m.must(err)
+	if d := m.show("2", true); d.Behind != child || d.BehindWorkflow != "w" || !strings.Contains(d.Now, child) {
+		t.Errorf("the run is behind %q of %q, and its advice is %q, want the child", d.Behind, d.BehindWorkflow, d.Now)
+	}
+	if d := m.show(child, true); !strings.Contains(d.Now, "cancelled ancestor p/1") {
+		t.Errorf("the advice for the child is %q, want it to name the parent", d.Now)
+	}
+}

@@ -25,6 +25,8 @@ type selected struct {
 
 	turns []turn // These belong to the run and to the descendants that are changed with it.
 	rank  int    // Among the runs with one order key, those with a lower rank are changed first.
+
+	hasOrderedChildren bool // Some of the turns belong to descendants.
 }
 
 // describe copies what decides when the message is changed.
@@ -79,7 +81,27 @@ func (change messageChange) batches(
 	for _, stage := range slices.SortedFunc(maps.Keys(byStage), compare) {
 		groups = slices.AppendSeq(groups, slices.Chunk(byStage[stage], changesAtOnce))
 	}
+
+	hasOrderedChildren := func(s selected) bool { return s.hasOrderedChildren }
+	if slices.ContainsFunc(all, hasOrderedChildren) {
+		groups = announceMore(groups)
+	}
 	return groups, nil
+}
+
+// announceMore makes the master wait for all retries before it queues their runs. No order of the retries could do
+// that, because the children of two parents can have been started in turns. The last retry is sent alone.
+func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
+	last := groups[len(groups)-1]
+	final := last[len(last)-1]
+	groups[len(groups)-1] = last[:len(last)-1]
+
+	for _, group := range groups {
+		for i := range group {
+			group[i].More = true
+		}
+	}
+	return append(groups, []admin.MessageRef{final})
 }
 
 // mayHaveTurns reports whether order keys can decide in which order the messages are changed.
@@ -167,6 +189,7 @@ func (a *ancestry) addTurnsOfChildren(ctx context.Context, states []string) erro
 	for _, m := range keyed {
 		if s := a.topSelected(m.Parent); s != nil {
 			s.addTurn(m)
+			s.hasOrderedChildren = true
 		}
 	}
 	return nil

@@ -59,6 +59,41 @@ func TestChildrenOfOneKeyAreRetriedInTheOrderOfTheirStarts(t *testing.T) {
 	}
 }
 
+func TestOnlyRetriesWithOrderedChildrenAnnounceMore(t *testing.T) {
+	for childKey, want := range map[string][]bool{"x": {true, true, false}, "": {false, false, false}} {
+		page := admin.MessagePage{HasOrderKeys: true}
+		for _, id := range []string{"a", "b", "c"} {
+			parent := admin.Message{ID: id, Key: id, Run: true, State: admin.MessageFailed}
+			parent.Started = &admin.Time{Time: time.Unix(1000, 0)}
+			child := parent
+			child.Key = id + "/child"
+			child.Parent = id
+			child.OrderKey = childKey
+			page.Messages = append(page.Messages, parent, child)
+		}
+
+		flags := make(chan bool, len(page.Messages))
+		instance := func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				var body struct{ More bool }
+				_ = json.NewDecoder(r.Body).Decode(&body)
+				flags <- body.More
+			}
+			_ = json.NewEncoder(w).Encode(page)
+		}
+		runAgainst(t, instance, "json", "retry", "--state", "failed")
+		close(flags)
+
+		var got []bool
+		for more := range flags {
+			got = append(got, more)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("with children of the key %q, the retries have more = %v, want %v", childKey, got, want)
+		}
+	}
+}
+
 func TestHolderOfAKeyIsCancelledAfterTheRunsThatWait(t *testing.T) {
 	var ids []string
 	var page admin.MessagePage
