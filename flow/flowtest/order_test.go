@@ -92,3 +92,37 @@ func TestDeadlockNamesTheHolder(t *testing.T) {
 	_, err := flowtest.Run(t, outer, "k", flowtest.With(inner))
 	wantError(t, err, "waits behind flow/outer/test,")
 }
+
+func TestTimeIsSkippedWhileAChildKeepsTheTurn(t *testing.T) {
+	var drops atomic.Int64
+	database := flow.Define("database", func(ctx context.Context, _ string) (bool, error) {
+		cancelled := flow.Sleep(ctx, time.Hour)
+		_, err := flow.Step(ctx, "drop", func(context.Context) (bool, error) {
+			if drops.Add(1) == 1 {
+				return false, flow.RetryAfter(errors.New("busy"), time.Hour)
+			}
+			return true, nil
+		}, flow.Compensation())
+		return false, errors.Join(cancelled, err)
+	}, flow.ReturnCancelled())
+	provision := flow.Define("provision", func(ctx context.Context, tenant string) (bool, error) {
+		if flow.ID(ctx) == "1" {
+			return database.Call(ctx, tenant)
+		}
+		return drops.Load() == 2, nil
+	}, byInput)
+
+	kit := flowtest.New(t, flowtest.With(provision, database))
+	ctx := kit.Context()
+	if err := errors.Join(provision.Start(ctx, "1", "k"), provision.Start(ctx, "2", "k")); err != nil {
+		t.Fatal(err)
+	}
+	kit.Advance(time.Minute)
+	if err := provision.Cancel(ctx, "1"); err != nil {
+		t.Fatal(err)
+	}
+
+	if isAfterDrop, err := provision.Wait(ctx, "2"); err != nil || !isAfterDrop {
+		t.Errorf("the second run returns %v, %v, want that it has followed the compensation", isAfterDrop, err)
+	}
+}

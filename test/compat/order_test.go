@@ -69,6 +69,32 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	f.completeBoards(f.master(), "9", "8", "7", "6")
 }
 
+// Parents and children that either release has retried go on in their order under the other one.
+func TestRetriedFamiliesBesideRelease0120(t *testing.T) {
+	old, now := programOf(t, release0120), lab.Binary()
+	t.Parallel()
+
+	for _, programs := range [][2]string{{old, now}, {now, old}} {
+		f := newFleet(t, 1)
+		f.restart(programs[0], "a")
+		client := admin.NewFlowClient(f.Socket("a"))
+
+		var want []string
+		for _, id := range []string{"9", "8"} {
+			child := flowapi.Run{Workflow: "board", ID: "board/" + id + "/(board)#1", OrderKey: "part", Child: true}
+			f.do("a", "messages", "start", "board", id, "--order-key", "page")
+			check(client.Start(t.Context(), child))
+			f.do("a", "messages", "cancel", id)
+			f.do("a", "messages", "retry", id)
+			want = append(want, id, child.ID)
+		}
+		client.CloseIdleConnections()
+
+		f.restart(programs[1], "a")
+		f.completeBoards("a", want...)
+	}
+}
+
 func (f *fleet) moveMasterTo(name string) {
 	f.t.Helper()
 	f.awaitSync()

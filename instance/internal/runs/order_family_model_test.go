@@ -156,7 +156,8 @@ func hasUnlistedChild(e *Engine) bool {
 	defer t.mu.Unlock()
 	for key, r := range t.runs {
 		parent, _ := t.store.load(r.parent)
-		if parent != nil && !slices.ContainsFunc(t.store.children(parent), func(c *child) bool { return c.key == key }) {
+		isThisRun := func(c *child) bool { return c.key == key }
+		if parent != nil && !slices.ContainsFunc(t.store.children(parent), isThisRun) {
 			return true
 		}
 	}

@@ -3,6 +3,7 @@ package runs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -94,6 +95,10 @@ func TestGivenUpCompensationKeepsTheTurnWithoutTheParentsRecord(t *testing.T) {
 			l.expectAhead("flow/w/k2", "child/"+firstChild)
 			l.expectProblem(`keeps the turn of its cancelled ancestor "k1" of the workflow "w"`, true)
 			l.expectProblem("messages "+remedy+" --workflow child", true)
+			_, _, stuck := Skipping{l.master()}.Skip(0)
+			if want := firstChild + ", which keeps the turn"; !strings.Contains(fmt.Sprint(stuck), want) {
+				t.Errorf("a test kit reports %v, want %q", stuck, want)
+			}
 
 			isMended.Store(true)
 			if child := runOf("flow/child/" + firstChild); remedy == "retry" {
