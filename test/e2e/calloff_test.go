@@ -33,7 +33,7 @@ func pairThatStopsSlowly(t *testing.T) (c *lab.Cluster, a, b *lab.Instance, phas
 	return c, a, b, phase
 }
 
-func TestDrainHoldsIfTheSuccessorIsLostAsTheStopEnds(t *testing.T) {
+func TestDrainIsUndoneIfTheSuccessorIsLostAsTheStopEnds(t *testing.T) {
 	t.Parallel()
 	c, a, b, phase := pairThatStopsSlowly(t)
 
@@ -45,10 +45,8 @@ func TestDrainHoldsIfTheSuccessorIsLostAsTheStopEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if got := <-answer; got.Code != 0 {
-		t.Errorf("drain answers %+v, want the exit code 0", got)
-	}
-	a.WaitState(admin.StateDrained, soon)
+	refused(t, <-answer, "the drain is undone: b has stopped or fallen silent")
+	a.WaitState(admin.StateMaster, soon)
 }
 
 // onTerminal starts a subcommand on a new terminal. The function shown waits for its end, and returns its output.
