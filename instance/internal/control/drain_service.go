@@ -84,7 +84,12 @@ func (w *serviceWatch) await(ctx context.Context) error {
 		}
 
 		hadSuccessorAt = now
-		return w.works(v, reports) || now.Sub(began) >= w.timeLimit(v, reports)
+		if now.Sub(began) < w.timeLimit(v, reports) {
+			return w.works(v, reports)
+		}
+
+		mustUndo = w.isLastCandidateFailing(v, reports)
+		return true
 	})
 
 	// The drain itself is done, so the caller's deadline is no error. Nothing is undone after it, because the operator
@@ -107,6 +112,14 @@ func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
 	isMasterKnownOnlyToPeers := !v.Follow.Instance.IsZero() && roles.Followed(v).ID.IsZero()
 	return isMasterKnownOnlyToPeers ||
 		slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return w.canRun(v, p, reports) })
+}
+
+// isLastCandidateFailing reports whether the service neither runs nor starts on the master, and no slave could replace
+// that master. A service that is slow to fail has not used up its restarts when the time limit is reached.
+func (w *serviceWatch) isLastCandidateFailing(v election.View, reports peerReports) bool {
+	master := roles.Followed(v)
+	canReplace := func(p election.PeerView) bool { return p.ID != master.ID && w.canRun(v, p, reports) }
+	return master.Why.Has(heartbeat.ReasonCommand) && !slices.ContainsFunc(v.Peers, canReplace)
 }
 
 // canRun reports whether the peer p runs the service, or may yet do so.
@@ -197,6 +210,8 @@ func (w *serviceWatch) describeFate(name string, p election.PeerView, reports pe
 		return name + " has stopped or fallen silent"
 	case cause != "":
 		return "the service has failed to start on " + name + " (" + escape.Text(cause, "") + ")"
+	case p.Why != 0 && roles.IsMaster(p.State):
+		return name + " is master, but " + diagnose.PeerReason(p)
 	case p.Why != 0:
 		return name + " cannot take over, because " + diagnose.PeerReason(p)
 	}
