@@ -92,7 +92,8 @@ func TestGraphQLGoesOnAfterAFailureBetweenEffects(t *testing.T) {
 	shop := gophersShop(t, office)
 
 	wantAnswer(t, shop, `{`+query+`,"variables":{"item":"kettle","n":9007199254740993}}`, http.StatusOK, "is down")
-	for _, variables := range []string{`{"item":"cup","n":9007199254740993}`, `{"item":"kettle","n":9007199254740992}`} {
+	others := []string{`{"item":"cup","n":9007199254740993}`, `{"item":"kettle","n":9007199254740992}`}
+	for _, variables := range others {
 		wantAnswer(t, shop, `{`+query+`,"variables":`+variables+`}`, http.StatusUnprocessableEntity, "different")
 	}
 	for range 2 {
