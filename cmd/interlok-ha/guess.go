@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -101,17 +102,19 @@ func flagHint(cmd *cobra.Command, err error) string {
 // watchHint says how to follow what cmd shows. It returns "" if cmd is not a subcommand that only reads.
 func watchHint(cmd *cobra.Command) string {
 	name := subcommandName(cmd)
+	repeat := cli.Target(cmd).Sprintf("`watch %s` repeats this subcommand", shell.Interlok(shell.Literal(name)))
+
 	switch {
 	case name == "events", name == "cache watch":
 		return "leave that flag out, because " + name + " runs until you interrupt it"
 	case !slices.Contains(readingCommands, name):
 		return ""
 	case strings.HasPrefix(name, "cache "):
-		return didYouMean("cache watch")
+		return cli.Target(cmd).Sprintf("did you mean `%s`?", shell.Interlok("cache watch"))
 	case name == "status", name == "history", name == "members ls":
-		return "`interlok-ha events` prints each change, and `watch " + cmd.CommandPath() + "` repeats this subcommand"
+		return cli.Target(cmd).Sprintf("`%s` prints each change, and %s", shell.Interlok("events"), repeat)
 	}
-	return "`watch " + cmd.CommandPath() + "` repeats this subcommand"
+	return repeat
 }
 
 // configFileHint says how cmd finds its settings. It returns "" if cmd needs none.

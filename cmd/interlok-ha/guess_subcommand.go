@@ -1,10 +1,13 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
 // This file suggests the right command to a person who types a subcommand that does not exist.
@@ -25,8 +28,9 @@ var guesses = []guess{
 	{[]string{"health", "endpoint health", "is-active", "is-failed"}, didYouMean("status --exit-code")},
 	{[]string{"check", "cluster verify"}, didYouMean("doctor")},
 	{[]string{"nodes", "node", "member", "peers"}, didYouMean("members ls")},
-	{[]string{"log", "logs", "journal"}, "under systemd the log is in `journalctl -u interlok-ha`, " +
-		"and `interlok-ha history` lists the takeovers"},
+	{[]string{"log", "logs", "journal"}, hintf(
+		"under systemd the log is in %s, and %s lists the takeovers",
+		shell.ServiceLog("-u"), shell.Interlok("history"))},
 
 	// These move the service, or keep it where it is.
 	{[]string{"failover", "stepdown", "step-down", "demote", "resign", "handover"}, didYouMean("switchover")},
@@ -37,19 +41,22 @@ var guesses = []guess{
 	{[]string{"resource clear", "resource cleanup"}, didYouMean("resume")},
 	{[]string{"pause", "node maintenance", "resource unmanage"}, didYouMean("maintenance on")},
 	{[]string{"unpause", "node unmaintenance", "resource manage"}, didYouMean("maintenance off")},
-	{[]string{"resource restart", "resource disable", "resource enable"}, "`interlok-ha switchover` restarts the " +
-		"service on another machine, and `interlok-ha maintenance on` lets you stop it by hand"},
+	{[]string{"resource restart", "resource disable", "resource enable"}, hintf(
+		"%s restarts the service on another machine, and %s lets you stop it by hand",
+		shell.Interlok("switchover"), shell.Interlok("maintenance on"))},
 	{[]string{"alarm disarm"}, didYouMean("acknowledge")},
 	{[]string{"stonith confirm"}, didYouMean("fence confirm NAME")},
 	{[]string{"stonith"}, "the setting failover.fence.command powers a former master off"},
 
 	// These change the members.
 	{[]string{"setup", "bootstrap", "cluster setup", "resource create"}, didYouMean("init")},
-	{[]string{"add", "member add", "members add", "node add", "cluster node add"}, "`interlok-ha init` without " +
-		"arguments prints a token here; paste it into `interlok-ha join` on the new machine"},
+	{[]string{"add", "member add", "members add", "node add", "cluster node add"}, hintf(
+		"%s without arguments prints a token here; paste it into %s on the new machine",
+		shell.Interlok("init"), shell.Interlok("join"))},
 	{[]string{"member remove", "member rm", "node remove", "cluster node remove"}, didYouMean("members rm NAME")},
-	{[]string{"remove", "rm", "delete"}, "`interlok-ha members rm NAME` removes a machine, " +
-		"and `interlok-ha cache rm KEY` an entry"},
+	{[]string{"remove", "rm", "delete"}, hintf(
+		"%s removes a machine, and %s an entry",
+		shell.Interlok("members rm NAME"), shell.Interlok("cache rm KEY"))},
 	{[]string{"cluster destroy"}, didYouMean("leave")},
 
 	// These concern the cache.
@@ -66,18 +73,24 @@ var guesses = []guess{
 	// These concern the settings.
 	{[]string{"validate", "config validate", "config verify", "config test"}, didYouMean("config check FILE")},
 	{[]string{"show-config", "cat", "property", "config get", "config list"}, didYouMean("config show")},
-	{[]string{"edit", "edit-config", "config edit", "config set", "property set"}, editHint},
-	{[]string{"reload", "config reload", "daemon-reload"}, "`systemctl reload interlok-ha` loads changed keys, " +
-		"and `systemctl restart interlok-ha` changed settings"},
+	{[]string{"edit", "edit-config", "config edit", "config set", "property set"}, hintf(
+		"edit /etc/interlok-ha/bootstrap.properties on each machine, and then run %s on one machine at a time",
+		shell.Service("restart"))},
+	{[]string{"reload", "config reload", "daemon-reload"}, hintf(
+		"%s loads changed keys, and %s changed settings",
+		shell.Service("reload"), shell.Service("restart"))},
 	{[]string{"constraint"}, "the settings failover.slave.position and failover.failback prefer one machine"},
 
 	// systemd starts and stops the instance.
-	{[]string{"start", "cluster start"}, "did you mean `interlok-ha run`, or `systemctl start interlok-ha` " +
-		"on a machine that init or join has set up?"},
-	{[]string{"stop", "cluster stop"}, "`systemctl stop interlok-ha` stops this instance, " +
-		"and `interlok-ha drain` only moves the service away"},
-	{[]string{"restart", "try-restart"}, "`systemctl restart interlok-ha` restarts this instance, " +
-		"and `interlok-ha switchover` restarts the service on another machine"},
+	{[]string{"start", "cluster start"}, hintf(
+		"did you mean %s, or %s on a machine that init or join has set up?",
+		shell.Interlok("run"), shell.Service("start"))},
+	{[]string{"stop", "cluster stop"}, hintf(
+		"%s stops this instance, and %s only moves the service away",
+		shell.Service("stop"), shell.Interlok("drain"))},
+	{[]string{"restart", "try-restart"}, hintf(
+		"%s restarts this instance, and %s restarts the service on another machine",
+		shell.Service("restart"), shell.Interlok("switchover"))},
 	{[]string{"enable", "cluster enable"}, systemctlHint("enable")},
 	{[]string{"disable", "cluster disable"}, systemctlHint("disable")},
 	{[]string{"is-enabled"}, systemctlHint("is-enabled")},
@@ -86,9 +99,6 @@ var guesses = []guess{
 	{[]string{"mask"}, systemctlHint("mask")},
 	{[]string{"unmask"}, systemctlHint("unmask")},
 }
-
-const editHint = "edit /etc/interlok-ha/bootstrap.properties on each machine, " +
-	"and then run `systemctl restart interlok-ha` on one machine at a time"
 
 // synonyms maps the words of other programs to the subcommands that do the same, in any group that has them.
 var synonyms = map[string]string{
@@ -106,10 +116,19 @@ var synonyms = map[string]string{
 	"disable": "off",
 }
 
-func didYouMean(subcommand string) string { return "did you mean `interlok-ha " + subcommand + "`?" }
+// hintf puts commands into a hint. They name no cluster, because the flags of an unknown subcommand are not parsed.
+func hintf(format string, commands ...shell.Command) string {
+	var printed []any
+	for _, command := range commands {
+		printed = append(printed, "`"+shell.Plain(command)+"`")
+	}
+	return fmt.Sprintf(format, printed...)
+}
 
-func systemctlHint(subcommand string) string {
-	return "did you mean `systemctl " + subcommand + " interlok-ha`?"
+func didYouMean(words shell.Literal) string { return hintf("did you mean %s?", shell.Interlok(words)) }
+
+func systemctlHint(words shell.Literal) string {
+	return hintf("did you mean %s?", shell.Service(words))
 }
 
 // subcommandHint says what to type in place of args, whose first word is no subcommand of cmd. A known word comes
@@ -123,7 +142,7 @@ func subcommandHint(cmd *cobra.Command, args []string) string {
 	candidates := append([]string{synonyms[args[0]]}, cmd.SuggestionsFor(args[0])...)
 	for _, name := range candidates {
 		if slices.ContainsFunc(cmd.Commands(), func(sub *cobra.Command) bool { return sub.Name() == name }) {
-			return didYouMean(strings.Join(append(group, name), " "))
+			return "did you mean `" + cmd.CommandPath() + " " + name + "`?"
 		}
 	}
 	return "see `" + cmd.CommandPath() + " --help`"
