@@ -14,7 +14,7 @@ func TestFailedEffectsOfAWorkflowGetOneAdvice(t *testing.T) {
 
 	report.Message = "o-17"
 	program.Post(report)
-	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", `"orders"`, "RetryFailedEffects to true")
+	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", `"orders"`, "httphook.Options.Failed")
 
 	report.Message = "o-18"
 	report.Error = ledger.RetriesMarker
