@@ -1,7 +1,9 @@
 package folder
 
 import (
+	"bufio"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 
@@ -12,21 +14,26 @@ import (
 // applies to all mounts by FUSE but those of sshfs, which requests the size from its server when a file is opened.
 func cachingMount(dir string) string {
 	var stat unix.Stat_t
-	table, err := os.ReadFile("/proc/self/mountinfo")
-	if err != nil || unix.Stat(dir, &stat) != nil {
+	if unix.Stat(dir, &stat) != nil {
 		return ""
 	}
 
+	table, err := os.Open("/proc/self/mountinfo")
+	if err != nil {
+		return ""
+	}
+	defer table.Close()
+
 	device := uint64(stat.Dev) //nolint:unconvert // Dev has 32 bits on MIPS.
-	return cachingType(string(table), fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device)))
+	return cachingType(table, fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device)))
 }
 
 // cachingType is like cachingMount for a device in a table with the format of proc_pid_mountinfo(5):
 //
 //	ID PARENT MAJOR:MINOR ROOT MOUNTPOINT OPTIONS [TAG…] - TYPE SOURCE OPTIONS
-func cachingType(table, device string) string {
-	for line := range strings.Lines(table) {
-		mount, fileSystem, _ := strings.Cut(line, " - ")
+func cachingType(table io.Reader, device string) string {
+	for lines := bufio.NewScanner(table); lines.Scan(); {
+		mount, fileSystem, _ := strings.Cut(lines.Text(), " - ")
 		if fields := strings.Fields(mount); len(fields) < 3 || fields[2] != device {
 			continue
 		}

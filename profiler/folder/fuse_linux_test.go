@@ -2,6 +2,7 @@ package folder
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +23,7 @@ func TestOnlyFUSEOtherThanSSHFSMayCacheSizes(t *testing.T) {
 		"0:44": "",
 		"0:99": "",
 	} {
-		if got := cachingType(table, device); got != want {
+		if got := cachingType(strings.NewReader(table), device); got != want {
 			t.Errorf("the caching type of %s = %q, want %q", device, got, want)
 		}
 	}
