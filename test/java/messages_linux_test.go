@@ -31,14 +31,11 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 	wantInFlight := []string{"forced", "forced-trigger", "restarted"}
 
 	var mu sync.Mutex
-	var inFlight []string
-	doubt := regexp.MustCompile(`"id":"([^/"]+)/[^"]*","kind":"producer","step":"error-handler\?"`)
+	var reports strings.Builder
 	cmd := mockInstance(t, t.TempDir(), "", func(_ *http.Request, body string) (int, string) {
 		mu.Lock()
 		defer mu.Unlock()
-		for _, match := range doubt.FindAllStringSubmatch(body, -1) {
-			inFlight = append(inFlight, match[1])
-		}
+		reports.WriteString(body)
 		return http.StatusOK, "{}"
 	})
 	cmd.Args[slices.Index(cmd.Args, "Limits")] = "MessageStop"
@@ -61,8 +58,20 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 
 	mu.Lock()
 	defer mu.Unlock()
-	slices.Sort(inFlight)
-	if inFlight = slices.Compact(inFlight); !slices.Equal(inFlight, wantInFlight) {
-		t.Errorf("messages of %q stay in flight, want %q", inFlight, wantInFlight)
+	if got := leftInDoubt(reports.String()); !slices.Equal(got, wantInFlight) {
+		t.Errorf("messages of %q stay in flight, want %q", got, wantInFlight)
 	}
+}
+
+// leftInDoubt returns the workflows of the messages that have the doubt error-handler?, and no report of their end.
+func leftInDoubt(reports string) (workflows []string) {
+	doubt := regexp.MustCompile(`"id":"(([^/"]+)/[^"]*)","kind":"producer","step":"error-handler\?"`)
+	for _, match := range doubt.FindAllStringSubmatch(reports, -1) {
+		id, workflow := match[1], match[2]
+		if !strings.Contains(reports, `"`+id+`","kind":"workflow","step":"`+workflow+`","phase":"failed"`) {
+			workflows = append(workflows, workflow)
+		}
+	}
+	slices.Sort(workflows)
+	return slices.Compact(workflows)
 }
