@@ -13,7 +13,7 @@ import (
 
 // version is the release number, as in CHANGELOG.md. Development builds carry it too, and differ only in
 // their Git revision.
-const version = "0.12.0"
+const version = "0.13.0"
 
 // buildInfo describes how this binary was built.
 type buildInfo struct {
