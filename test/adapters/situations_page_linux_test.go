@@ -19,8 +19,10 @@ two effects. It answers an ordinary error with 502 or ''Internal'', and a perman
 
 The outcome is what the receiver gets, and the message's [stage](deliver.md#stages). A cell lists the answers that the
 source gets, or the folders to which the file moves. ''poison'' is a copy in Watermill's ''PoisonTopic''. The log names
-each message of a broker or folder that has failed. Advice about a reused id needs the same process to have seen both
-contents, so there is none after a switchover or restart.`
+each message of a broker or folder that has failed.
+
+The cluster gives advice when a message reuses the id of a done message, but has other content. Only the process that
+has handled the first message can compare the two, so there is no such advice after a switchover or a restart.`
 
 func TestReferenceOfSituations(t *testing.T) {
 	// The manual has one line for each paragraph, and a raw string cannot contain a backquote.

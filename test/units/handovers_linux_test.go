@@ -315,18 +315,19 @@ const handoversIntroduction = "# Handovers compared\n\n" +
 	"The table shows what happens to a working service that has one successor and a witness. " +
 	"A [test](../../test/units/handovers_linux_test.go) runs each cell.\n"
 
-const handoversLegend = "\nBold cells can be down for longer than the lease, " +
-	"which is the pause after the master's machine is killed.\n\n" +
+const handoversLegend = "\nIf the master's machine dies, the service pauses for about one lease. " +
+	"In the bold cells, the pause can be longer than that.\n\n" +
 	"- A service that *stays* is never stopped, and one that **returns** restarts on the former master. " +
 	"In both cases `drain` fails, and is undone.\n" +
 	"- A service that fails on the successor after it has counted as working is not covered: `drain` has succeeded " +
 	"by then, and only `resume` lets the service return. A command without a health check counts at once. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
-	"- A service is **down** until the successor has recovered. So `drain` before you stop an instance. " +
+	"- A service that is **down** runs nowhere until the successor has recovered. " +
+	"To avoid that, run `drain` before you stop an instance. " +
 	"If the successor is minutes behind, the former master takes the service back soon after its return.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
-	"- The master that is [not ready](problems.md#why-an-instance-is-not-ready) has lost its floating address, " +
-	"so it moves the service without waiting for jobs.\n"
+	"- In the last column, the master is [not ready](problems.md#why-an-instance-is-not-ready) because it has lost " +
+	"its floating address. Such a master does not wait for the jobs of timers before it moves the service.\n"
 
 func TestReferenceOfHandovers(t *testing.T) {
 	headings := []string{"the successor is"}
