@@ -21,7 +21,7 @@ took. What took the most time in all comes first. The figures are the master's,
 also on a slave, and begin anew when another instance becomes master.
 
 P50 and P99 cover the last 1,000 runs, so they show a recent slowdown. SHARE is
-the step's part of its workflow's time, including the runs that are still open.
+the step's share of its workflow's time, including the runs that are still open.
 Nested and parallel steps can add up to more than 100 %. To see the steps of one
 message, use messages show.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
