@@ -85,8 +85,12 @@ func flagHint(cmd *cobra.Command, err error) string {
 				shell.Plain(shell.Interlok("status"))
 		}
 		return "only the instances of this machine can be reached; for another, run: ssh HOST " + cmd.CommandPath()
-	case "watch", "w", "follow":
+	case "watch", "w", "W", "follow", "f":
 		return watchHint(cmd)
+	case "candidate":
+		if subcommandName(cmd) == "switchover" {
+			return "write --to NAME"
+		}
 	case "config", "config-file", "c":
 		return configFileHint(cmd)
 	case "group":

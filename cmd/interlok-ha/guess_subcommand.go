@@ -24,7 +24,7 @@ type guess struct {
 var guesses = []guess{
 	// These subcommands show the state.
 	{[]string{"ps", "ls", "list", "show", "info", "state", "topology", "leader", "master"}, didYouMean("status")},
-	{[]string{"endpoint", "cluster", "resource", "quorum", "alarm", "list-units"}, didYouMean("status")},
+	{[]string{"endpoint", "cluster", "resource", "quorum", "alarm", "list-units", "dsn"}, didYouMean("status")},
 	{[]string{"health", "endpoint health", "is-active", "is-failed"}, didYouMean("status --exit-code")},
 	{[]string{"check", "cluster verify"}, didYouMean("doctor")},
 	{[]string{"nodes", "node", "member", "peers"}, didYouMean("members ls")},
@@ -40,6 +40,9 @@ var guesses = []guess{
 	{[]string{"unstandby", "node unstandby", "cluster unstandby", "undrain", "uncordon"}, didYouMean("resume")},
 	{[]string{"resource clear", "resource cleanup"}, didYouMean("resume")},
 	{[]string{"pause", "node maintenance", "resource unmanage"}, didYouMean("maintenance on")},
+	{[]string{"maintenance status", "maintenance show"}, didYouMean("status")},
+	{[]string{"property set maintenance-mode=true", "maintenance start"}, didYouMean("maintenance on")},
+	{[]string{"property set maintenance-mode=false", "maintenance stop"}, didYouMean("maintenance off")},
 	{[]string{"unpause", "node unmaintenance", "resource manage"}, didYouMean("maintenance off")},
 	{[]string{"resource restart", "resource disable", "resource enable"}, hintf(
 		"%s restarts the service on another machine, and %s lets you stop it by hand",
@@ -50,7 +53,7 @@ var guesses = []guess{
 
 	// These change the members.
 	{[]string{"setup", "bootstrap", "cluster setup", "resource create"}, didYouMean("init")},
-	{[]string{"add", "member add", "members add", "node add", "cluster node add"}, hintf(
+	{[]string{"add", "member add", "members add", "node add", "cluster node add", "host"}, hintf(
 		"%s without arguments prints a token here; paste it into %s on the new machine",
 		shell.Interlok("init"), shell.Interlok("join"))},
 	{[]string{"member remove", "member rm", "node remove", "cluster node remove"}, didYouMean("members rm NAME")},
@@ -69,6 +72,8 @@ var guesses = []guess{
 	{[]string{"snapshot restore", "config restore"}, didYouMean("restore FILE")},
 	{[]string{"snapshot status"}, didYouMean("cache ls --file PATH")},
 	{[]string{"lock", "elect"}, didYouMean("run -- COMMAND")},
+	{[]string{"txn"}, hintf("the cache has no transactions, and %s writes one entry", shell.Interlok("cache put"))},
+	{[]string{"compact", "compaction", "defrag"}, "the cache compacts its file by itself"},
 
 	// These concern the settings.
 	{[]string{"validate", "config validate", "config verify", "config test"}, didYouMean("config check FILE")},
@@ -79,6 +84,7 @@ var guesses = []guess{
 	{[]string{"reload", "config reload", "daemon-reload"}, hintf(
 		"%s loads changed keys, and %s changed settings",
 		shell.Service("reload"), shell.Service("restart"))},
+	{[]string{"lease"}, "the master's lease is the setting failover.delay times failover.retries"},
 	{[]string{"constraint"}, "the settings failover.slave.position and failover.failback prefer one machine"},
 
 	// systemd starts and stops the instance.

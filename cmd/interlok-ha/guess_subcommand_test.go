@@ -36,6 +36,15 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 		"help pause":             "`interlok-ha maintenance on`",
 		"cache nonsense":         "see `interlok-ha cache --help`",
 
+		// A similar spelling would suggest leave, run and dev for these.
+		"lease grant 5": "failover.delay",
+		"txn":           "no transactions",
+		"dsn":           "`interlok-ha status`",
+
+		"property set maintenance-mode=true": "`interlok-ha maintenance on`",
+		"switchover --candidate b":           "write --to NAME",
+
+		"events -f":             "leave that flag out",
 		"status --watch":        "`interlok-ha events`",
 		"cache ls -w":           "`interlok-ha cache watch`",
 		"messages ls --watch":   "`watch interlok-ha messages ls`",
