@@ -102,6 +102,7 @@ func (n *Node) openStore() (saved election.State, err error) {
 		View:       n.electionView,
 
 		StoppedOnPurpose: func() bool { return n.command.StoppedOnPurpose() },
+		DeclaredFailure:  func() bool { return n.command != nil && n.command.StartFailure() != "" },
 
 		Status: n.Status,
 		Ask:    n.askPeers,

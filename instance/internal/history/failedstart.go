@@ -18,6 +18,9 @@ const steadyTime = 10 * time.Second
 
 // ownService is what this master has observed of its service in the present term.
 type ownService struct {
+	// restartsBefore is the work's number of restarts at the beginning of the term.
+	restartsBefore int
+
 	worksSince time.Time // The service has worked since this time. It is zero while the service does not work.
 	restarts   int       // The work had this number of restarts at the last observation.
 	hasWorked  bool      // The service has worked for a moment, so it has also passed its health check.
@@ -57,10 +60,7 @@ func (h *History) judgeStart(e election.Event) {
 	case election.CauseHealth:
 		hasFailed = !s.hasWorked
 	case election.CauseWorkload:
-		// Only the last start counts, because the service may have worked for long after an earlier crash.
-		hasStarted := s.wasSteady && h.work().Restarts == s.restarts
-		wasStopped := h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose()
-		hasFailed = !hasStarted && !wasStopped
+		hasFailed = h.isFailedStart(s)
 	default:
 		// An operator who tests a repair may move the service back before steadyTime has passed.
 		if !s.worksSince.IsZero() {
@@ -72,6 +72,21 @@ func (h *History) judgeStart(e election.Event) {
 		cause := fmt.Sprintf("%.300s", cmp.Or(h.recentExit(), e.Detail))
 		h.setFailedStart(peerinfo.FailedStart{Time: time.Now(), Cause: cause})
 	}
+}
+
+// isFailedStart reports whether a term that the service s has ended counts as a failed start.
+func (h *History) isFailedStart(s ownService) bool {
+	restarts := h.work().Restarts
+	switch {
+	case h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose():
+		return false
+	case h.cfg.DeclaredFailure != nil && h.cfg.DeclaredFailure():
+		// A declared failure ends the term at once, so the crashes of earlier runs have no part in it.
+		return !s.wasSteady || restarts != s.restarts
+	}
+
+	// A master that restarts its service gives up only after those starts have failed too.
+	return !s.wasSteady || restarts > s.restartsBefore
 }
 
 // recentExit returns how the service has ended just now, or "" if it has not.

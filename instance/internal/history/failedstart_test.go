@@ -17,6 +17,7 @@ type ownTerm struct {
 	restartEvery int            // It is restarted after so many seconds, unless this is 0.
 	end          election.Cause // The term ends for this cause, unless it is empty.
 	isStopped    bool           // An operator has stopped the service.
+	isDeclared   bool           // The service has declared its failure.
 }
 
 func (term ownTerm) play(h *History) {
@@ -29,6 +30,7 @@ func (term ownTerm) play(h *History) {
 		time.Sleep(time.Second)
 	}
 	h.cfg.StoppedOnPurpose = func() bool { return term.isStopped }
+	h.cfg.DeclaredFailure = func() bool { return term.isDeclared }
 	if term.end != "" {
 		h.Observe(election.Event{Type: election.EventStopWork, Cause: term.end})
 	}
@@ -45,8 +47,7 @@ func TestFailedStart(t *testing.T) {
 		"it exits at once":         {terms: []ownTerm{fails}, want: true},
 		"it had worked earlier":    {terms: []ownTerm{crashes, fails}, want: true},
 		"it crashes once":          {terms: []ownTerm{crashes}},
-		"its restarts fail":        {terms: []ownTerm{{worksFor: 62, restartEvery: 20, end: fails.end}}, want: true},
-		"it worked after a crash":  {terms: []ownTerm{{worksFor: 35, restartEvery: 20, end: fails.end}}},
+		"its restarts fail":        {terms: []ownTerm{{worksFor: 60, restartEvery: 20, end: fails.end}}, want: true},
 		"it is stopped at once":    {terms: []ownTerm{{worksFor: 2, end: fails.end, isStopped: true}}},
 		"its check never passes":   {terms: []ownTerm{{end: election.CauseHealth}}, want: true},
 		"its check fails later":    {terms: []ownTerm{{worksFor: 2, end: election.CauseHealth}}},
@@ -54,6 +55,17 @@ func TestFailedStart(t *testing.T) {
 		"it keeps restarting":      {terms: []ownTerm{fails, {worksFor: 60, restartEvery: 5}}, want: true},
 		"it is tested briefly":     {terms: []ownTerm{fails, {worksFor: 2, end: election.CauseSwitchover}}},
 		"it moves before it works": {terms: []ownTerm{fails, {end: election.CauseSwitchover}}, want: true},
+
+		"it is stopped after a crash": {
+			terms: []ownTerm{{worksFor: 35, restartEvery: 20, end: fails.end, isStopped: true}},
+		},
+		"it declares an outage after a crash": {
+			terms: []ownTerm{{worksFor: 35, restartEvery: 20, end: fails.end, isDeclared: true}},
+		},
+		"it declares that its restart has failed": {
+			terms: []ownTerm{{worksFor: 22, restartEvery: 20, end: fails.end, isDeclared: true}},
+			want:  true,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			work := &admin.Workload{Restarts: 7}
