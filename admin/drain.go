@@ -9,9 +9,13 @@ import (
 )
 
 // A drain waits for the service on the successor, and succeeds if the caller's deadline ends that wait. So the client
-// sends its deadline, and the instance answers before it. Release 0.12.0 ignores the query, and does not wait.
+// sends its deadline, and the instance answers before it. Without that query the instance does not wait, because a
+// client for 0.12.0 would time out. An instance of 0.12.0 ignores the query, and never waits.
 
-// deadlineDrainer is a [Node] whose drain can end its wait for the service at a deadline.
+// longestServiceWait is sent by a client without a deadline. It exceeds the instance's own limits.
+const longestServiceWait = 24 * time.Hour
+
+// deadlineDrainer is a [Node] whose drain can wait for the service until a deadline.
 type deadlineDrainer interface {
 	DrainBy(ctx context.Context, force bool, deadline time.Time) error
 }
@@ -21,7 +25,7 @@ func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
 	given := r.URL.Query().Get("serviceWaitMs")
 	waitMs, err := strconv.ParseInt(cmp.Or(given, "0"), 10, 64)
 	if err != nil || waitMs < 0 {
-		return nil, usage("serviceWaitMs is not a number of milliseconds", "leave it out for the instance's own limit")
+		return nil, usage("serviceWaitMs is not a number of milliseconds", "leave it out for no wait")
 	}
 
 	return operationHandler(a, func(ctx context.Context, body forceBody) (any, error) {
@@ -37,7 +41,7 @@ func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
 // Without force, a master then waits until the service works on its successor. If no instance is left that can run the
 // service, it undoes the drain, and the error has [KindRefused]. A deadline of ctx ends that wait without an error.
 func (c *Client) Drain(ctx context.Context, force bool) (Status, error) {
-	var wait time.Duration
+	wait := longestServiceWait
 	if deadline, ok := ctx.Deadline(); ok {
 		// Leave some time for the answer.
 		left := time.Until(deadline)

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -20,10 +21,19 @@ func TestDrainPassesTheCallersDeadlineOn(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 
-	if _, err := NewClient(path).Drain(ctx, false); err != nil {
+	for _, ctx := range []context.Context{ctx, t.Context()} {
+		if _, err := NewClient(path).Drain(ctx, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// A client of 0.12.0 sends no query.
+	if _, err := call[Status](ctx, NewClient(path), http.MethodPost, "/v1/drain", forceBody{}); err != nil {
 		t.Fatal(err)
 	}
-	if got, want := node.ordered(), []string{"drain for 5m0s"}; !slices.Equal(got, want) {
+
+	want := []string{"drain for 5m0s", "drain for 24h0m0s", "drain"}
+	if got := node.ordered(); !slices.Equal(got, want) {
 		t.Errorf("the orders are %q, want %q", got, want)
 	}
 }

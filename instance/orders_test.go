@@ -43,6 +43,7 @@ var (
 		AcknowledgeAll(context.Context) ([]string, error)
 		AcknowledgeMessages(context.Context, []string) ([]string, error)
 		CancelSwitchover(context.Context) error
+		DrainBy(context.Context, bool, time.Time) error
 		admin.Forgetter
 		admin.Historian
 		admin.Waiter

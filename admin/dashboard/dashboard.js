@@ -623,7 +623,8 @@ function order(id, path, body, what, to = "answer") {
 
 order("switchover", "v1/switchover", () => at("to").value ? { to: at("to").value } : {},
   ({ master }, before) => master === before ? master + " is master, as before." : "Handed over.");
-order("drain", "v1/drain", () => ({}), () => "Drained: it stays out until Resume.");
+// The wait for the service has to end before the request times out.
+order("drain", "v1/drain?serviceWaitMs=55000", () => ({}), () => "Drained: it stays out until Resume.");
 order("resume", "v1/resume", () => ({}), () => "Resumed.");
 at("orders").addEventListener("submit", (event) => event.preventDefault());
 at("token").addEventListener("input", () => {

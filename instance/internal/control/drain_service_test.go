@@ -106,6 +106,11 @@ func (m *drainedMaster) control() *Control {
 	})
 }
 
+// drainAndWait orders a drain as the command does, which has no deadline of its own.
+func drainAndWait(ctx context.Context, c *Control, force bool) error {
+	return c.DrainBy(ctx, force, time.Now().Add(time.Hour))
+}
+
 // wantOutcome checks the result of a drain. An empty cause stands for a success, after which the drain has to last.
 func (m *drainedMaster) wantOutcome(t *testing.T, err error, cause string) {
 	t.Helper()
@@ -180,13 +185,27 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &drainedMaster{phases: c.phases, isRelease: c.isRelease}
 				began := time.Now()
-				m.wantOutcome(t, m.control().Drain(t.Context(), false), c.cause)
+				m.wantOutcome(t, drainAndWait(t.Context(), m.control(), false), c.cause)
 				if took := time.Since(began); (took - c.takes).Abs() > 200*time.Millisecond {
 					t.Errorf("the drain took %v, want %v", took, c.takes)
 				}
 			})
 		})
 	}
+}
+
+// A script for 0.12.0 may call the API with a timeout that is shorter than the start of its service.
+func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
+		m := &drainedMaster{phases: []successorPhase{{state: heartbeat.StateSlave}, starts}}
+
+		began := time.Now()
+		m.wantOutcome(t, m.control().Drain(t.Context(), false), "")
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the drain took %v, want at most a second", took)
+		}
+	})
 }
 
 // withDyingSuccessor runs a test whose drain would be undone after 7 s.
@@ -204,7 +223,7 @@ func TestNoDrainIsUndoneAfterACommandHasSucceeded(t *testing.T) {
 	withDyingSuccessor(t, "a local deadline", func(t *testing.T, m *drainedMaster, c *Control) {
 		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
 		defer cancel()
-		err := c.Drain(ctx, false)
+		err := drainAndWait(ctx, c, false)
 		time.Sleep(time.Minute)
 		m.wantOutcome(t, err, "")
 	})
@@ -216,10 +235,10 @@ func TestNoDrainIsUndoneAfterACommandHasSucceeded(t *testing.T) {
 	for name, cause := range map[string]string{"a forced repetition": "", "a plain repetition": "fallen silent"} {
 		withDyingSuccessor(t, name, func(t *testing.T, m *drainedMaster, c *Control) {
 			first := make(chan error)
-			go func() { first <- c.Drain(t.Context(), false) }()
+			go func() { first <- drainAndWait(t.Context(), c, false) }()
 			synctest.Wait()
 
-			second := c.Drain(t.Context(), cause == "")
+			second := drainAndWait(t.Context(), c, cause == "")
 			m.wantOutcome(t, <-first, cause)
 			m.wantOutcome(t, second, cause)
 		})
