@@ -144,6 +144,44 @@ func TestStateFileInCache(t *testing.T) {
 	sh.must("kill -9 $(ip netns pids a; ip netns pids c); rm */run.log")
 }
 
+// TestStateFileWhenCommandsFail runs the recipe for one state file until its first pause, with stand-ins that print
+// what they do. The script must never load an older file after the program has run, as it would after an exit.
+func TestStateFileWhenCommandsFail(t *testing.T) {
+	const standIns = `exec 3>&1
+cache_ls() { echo feeds.state; }
+cache_get() { echo old; }
+cache_put() { echo put $(cat) >&3; }
+cache() { cache_$2; }
+reader() { echo run; echo new >>"$2"; }
+sleep() { [ $1 != 300 ] || { echo pause; exit; }; }`
+	here := strings.NewReplacer("/var/lib/interlok-ha", ".", "interlok-ha", "cache", "feed-reader", "reader")
+	script := here.Replace(blocks(t, "files.md", "A program with one state file")[0].text)
+
+	for _, test := range []struct{ name, fault, want string }{
+		{"nothing fails", "", "run put old new pause"},
+		{"the file cannot be loaded", "cache_get() { echo half; false; }", ""},
+		{
+			"the first put fails",
+			"cache_put() { ! mkdir failed && echo put $(cat) >&3; }",
+			"run put old new pause",
+		},
+		{"the first run writes no file", "cache_ls() { :; }; reader() { echo run; }", "run pause"},
+		{"the file is almost too large", "cache_get() { head -c 1000000 /dev/zero; }", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), "sh", "-c", standIns+"\n"+test.fault+"\n"+script)
+			cmd.Dir = t.TempDir()
+
+			printed, err := cmd.Output()
+			got := strings.Join(strings.Fields(string(printed)), " ")
+			mustFail := test.want == ""
+			if got != test.want || (err != nil) != mustFail {
+				t.Errorf("the script did %q, with the error %v; want %q", got, err, test.want)
+			}
+		})
+	}
+}
+
 // TestRestoreBeforeStart runs the guide's script for Litestream, with a stand-in that restores the text "new". If any
 // command of the script fails, the service must not start, because it could find the old database.
 func TestRestoreBeforeStart(t *testing.T) {
