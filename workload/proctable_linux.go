@@ -46,6 +46,8 @@ func (t *procTable) scan() error {
 		return os.NewSyscallError("open /proc", errno)
 	}
 	defer func() { _ = unix.Close(dir) }()
+
+	isSorted := true
 	for {
 		n, err := unix.Getdents(dir, t.dents[:])
 		if err == unix.EINTR {
@@ -63,12 +65,17 @@ func (t *procTable) scan() error {
 			size := min(max(int(binary.NativeEndian.Uint16(b[16:18])), 19), len(b))
 			name, _, _ := bytes.Cut(b[19:size], []byte{0})
 			if p, ok := t.read(number(name)); ok {
+				isSorted = isSorted && (len(t.procs) == 0 || t.procs[len(t.procs)-1].pid < p.pid)
 				t.procs = append(t.procs, p)
 			}
 			b = b[size:]
 		}
 	}
-	slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) }) // the kernel already lists them in this order, so this is cheap
+
+	// Linux lists the processes in this order, so the keeper need not hold the code for sorting in its memory.
+	if !isSorted {
+		slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) })
+	}
 	return nil
 }
 

@@ -1,7 +1,9 @@
 package workload
 
 import (
+	"bufio"
 	"bytes"
+	"io"
 	"os"
 	"strconv"
 
@@ -12,33 +14,54 @@ import (
 // needed only for startup, and the kernel reloads the others from the file on demand. Slim skips mappings
 // with modified pages, which could not be reloaded.
 func Slim() {
-	maps, err := os.ReadFile("/proc/self/smaps")
+	smaps, err := os.Open("/proc/self/smaps")
 	if err != nil {
 		return
 	}
+	mappings := reloadableMappings(smaps)
+	_ = smaps.Close()
 
-	var start, end uint64 // This is the address range to release. It is empty if the mapping must stay in memory.
-	for line := range bytes.Lines(maps) {
-		// A mapping begins with a line of this form: start-end perms offset device inode path
-		fields := bytes.Fields(line)
-		if from, to, ok := bytes.Cut(fields[0], []byte("-")); ok && len(fields) >= 5 {
-			start = 0
-			end = 0
-			if perms := string(fields[1]); (perms == "r-xp" || perms == "r--p") && string(fields[4]) != "0" {
-				start, _ = strconv.ParseUint(string(from), 16, 64)
-				end, _ = strconv.ParseUint(string(to), 16, 64)
-			}
-		}
+	// This comes last, because the kernel reloads all code that runs afterwards, together with its neighbouring pages.
+	for _, m := range mappings {
+		_, _, _ = unix.Syscall(unix.SYS_MADVISE, uintptr(m.start), uintptr(m.end-m.start), unix.MADV_DONTNEED)
+	}
+}
 
-		switch string(fields[0]) {
-		case "Anonymous:": // a mapping with changed pages must stay, for example one that the program loader wrote to
-			if string(fields[1]) != "0" {
-				end = start
-			}
-		case "Swap:": // changed pages may also be in the swap space; this line comes after "Anonymous:"
-			if string(fields[1]) == "0" && start < end {
-				_, _, _ = unix.Syscall(unix.SYS_MADVISE, uintptr(start), uintptr(end-start), unix.MADV_DONTNEED)
-			}
+// mapping is a range of addresses in this process.
+type mapping struct{ start, end uint64 }
+
+// reloadableMappings returns the read-only mappings of files that have no modified pages. It reads the format of
+// proc_pid_smaps(5) line by line, because the keeper has no garbage collector and would keep a copy of the whole text.
+func reloadableMappings(smaps io.Reader) (list []mapping) {
+	var m mapping // m is empty if the present mapping must stay in memory.
+	for lines := bufio.NewScanner(smaps); lines.Scan(); {
+		name, rest, _ := bytes.Cut(lines.Bytes(), []byte(" "))
+		isZero := bytes.HasPrefix(bytes.TrimSpace(rest), []byte("0 "))
+
+		switch {
+		case bytes.Contains(name, []byte("-")):
+			m = readOnlyFileMapping(name, rest)
+		case string(name) == "Anonymous:" && !isZero: // the program loader, for example, has written to the mapping
+			m = mapping{}
+		case string(name) == "Swap:" && isZero && m.start < m.end: // this line comes after "Anonymous:"
+			list = append(list, m)
 		}
 	}
+	return list
+}
+
+// readOnlyFileMapping parses the first line of a mapping, which has the addresses as "start-end", and then the details
+// "perms offset device inode path". It returns an empty mapping unless a file is mapped privately and read-only.
+func readOnlyFileMapping(addresses, details []byte) (m mapping) {
+	if !bytes.HasPrefix(details, []byte("r-xp ")) && !bytes.HasPrefix(details, []byte("r--p ")) {
+		return mapping{}
+	}
+	if fields := bytes.Fields(details); len(fields) < 4 || string(fields[3]) == "0" {
+		return mapping{}
+	}
+
+	from, to, _ := bytes.Cut(addresses, []byte("-"))
+	m.start, _ = strconv.ParseUint(string(from), 16, 64)
+	m.end, _ = strconv.ParseUint(string(to), 16, 64)
+	return m
 }
