@@ -32,11 +32,18 @@ func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 
 	p := prepared(t, Config{Command: shell("echo started; exec sleep 60"), Stdout: w}, Reign{})
 	keeper := p.keeper.Pid
-	for deadline := time.Now().Add(patient); readCalls(t, keeper) < crowd; time.Sleep(time.Millisecond) {
+	hasScannedAndWaits := func() bool {
+		hasScanned := readCalls(t, keeper) >= crowd
+		now, _ := new(procTable).read(keeper)
+		return hasScanned && now.state == 'S'
+	}
+	for deadline := time.Now().Add(patient); !hasScannedAndWaits(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("the waiting keeper has read %d times, want a scan of %d processes", readCalls(t, keeper), crowd)
 		}
 	}
+
+	before := readCalls(t, keeper)
 
 	// The second echo comes after any scan that follows the start of the command.
 	if !p.Begin(5, hour()) {
@@ -45,11 +52,7 @@ func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 	line(t, r)
 	answers(t, p)
 	answers(t, p)
-
-	before := readCalls(t, keeper)
-	answers(t, p)
-	answers(t, p)
 	if reads := readCalls(t, keeper) - before; reads >= crowd {
-		t.Errorf("two renewals of the lease have taken %d reads, want no further scan", reads)
+		t.Errorf("the start and two renewals of the lease have taken %d reads, want no further scan", reads)
 	}
 }
