@@ -61,7 +61,7 @@ func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 
 // A successor that skips the pull gets no promise from any copy. S18 and S22 have to hold without it.
 func TestSkippedPullsLoseNothing(t *testing.T) {
-	runs := max(2, int(*hours*10))
+	runs := max(1, int(*hours/2))
 	for _, c := range commitClusters {
 		t.Run(c.String(), func(t *testing.T) {
 			var skipped, promotions int

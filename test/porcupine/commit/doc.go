@@ -19,7 +19,7 @@
 //
 // With -switchovers=200, two further clusters play that many rounds of one switchover each. At a random moment of it,
 // a machine is killed, frozen or cut off, or loses power. In one of the clusters, the latest release is the master or
-// the successor, which needs the git history.
+// the successor, which needs the git history. A run of fewer than ten rounds leaves that cluster out.
 //
 // # Power cuts
 //

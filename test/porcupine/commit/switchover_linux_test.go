@@ -16,6 +16,9 @@ import (
 // skippedPull is part of the line that a successor logs if it opens its term without asking the other copies.
 const skippedPull = "has the whole sealed log"
 
+// mixedFrom is the least number of switchovers that is worth the time for building the latest release.
+const mixedFrom = 10
+
 // disturbances are the kinds of faults that hit a switchover.
 var disturbances = []string{"kill", "power cut", "split", "cut a link", "freeze"}
 
@@ -27,7 +30,12 @@ func TestSwitchoversLoseNothing(t *testing.T) {
 	}
 	t.Parallel()
 
-	for i, name := range []string{"current", "mixed"} {
+	clusters := []string{"current"}
+	if *switchovers >= mixedFrom {
+		clusters = append(clusters, "mixed")
+	}
+
+	for i, name := range clusters {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := setUp{name: name, copies: 3, quorum: 2}
