@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.
@@ -24,7 +26,7 @@ const (
 )
 
 var (
-	errDeclaredFailure = errors.New("the response describes a failure, according to Options.Failed")
+	errDeclaredFailure = errors.New(ledger.DeclaredError)
 
 	errBodyTooLarge = fmt.Errorf("its body exceeds %d MiB; send less", maxJudgedBody>>20)
 	errBodyBypassed = errors.New("the handler has written it directly to Gin's writer; " +

@@ -143,3 +143,21 @@ func TestUnreadableResponsesDoNotFloodTheLog(t *testing.T) {
 		t.Errorf("the log has %d lines, want 1", got)
 	}
 }
+
+func TestPanicInFailedLeavesTheRequestUnfinished(t *testing.T) {
+	failed := func(_ http.Header, body []byte) bool { return body[0] != '{' }
+	s := newShop(t, Options{Failed: failed}, chargesAndAnswers(http.StatusOK, "", ""))
+	func() {
+		defer func() {
+			if recover() == nil {
+				t.Error("the panic has not reached the server")
+			}
+		}()
+		s.post("o-17", "")
+	}()
+
+	s.handle = chargesAndAnswers(http.StatusOK, "", withoutErrors)
+	if got := s.post("o-17", "").Body.String(); got != withoutErrors {
+		t.Errorf("the repetition gets %q, want %q", got, withoutErrors)
+	}
+}
