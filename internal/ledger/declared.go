@@ -14,5 +14,5 @@ func (r *reservation) leavesNoRecord() bool {
 	}
 
 	hasHistory := r.Attempts > 1 || r.Diverged
-	return !hasHistory && !r.KeepsOrder && len(r.Steps) == 0
+	return !hasHistory && !r.HasInner && len(r.Steps) == 0
 }

@@ -27,7 +27,7 @@ func TestDeclaredFailureLeavesARecordOnlyAfterWork(t *testing.T) {
 		"stored without any work":    {[]ledger.Call{begin, effect, withdrawn, declared}, 0},
 		"an effect":                  {[]ledger.Call{begin, effect, declared}, 1},
 		"a step that has failed":     {[]ledger.Call{begin, step, failedStep, declared}, 1},
-		"an order that is kept":      {[]ledger.Call{begin, {Op: ledger.OpInner}, declared}, 1},
+		"an inner delivery":          {[]ledger.Call{begin, {Op: ledger.OpInner}, declared}, 1},
 		"a failure by the status":    {[]ledger.Call{begin, badRequest}, 1},
 		"an earlier try is recorded": {[]ledger.Call{begin, badRequest, begin, declared}, 1},
 	} {

@@ -212,10 +212,51 @@ func TestBeginOfAnInnerDeliveryIsStoredAtOnce(t *testing.T) {
 	fingerprintedTry{fingerprint: "ba", orderless: 7, want: ledger.Differs}.run(t, next)
 }
 
-func TestKeepsOrderIsOnlyAFlag(t *testing.T) {
-	j := ledger.Journal{Sender: ledger.Sender{Fingerprint: "ab", Orderless: 7, KeepsOrder: true}}
+func TestHasInnerIsOnlyAFlag(t *testing.T) {
+	j := ledger.Journal{Sender: ledger.Sender{Fingerprint: "ab", Orderless: 7, HasInner: true}}
 	const want = "\x80\x80\xc0\x01\x00\x00\x02ab\x00\x00\x00\x00\x07"
 	if got := string(j.Append(nil)); got != want {
 		t.Errorf("the journal = %q, want %q", got, want)
+	}
+}
+
+func TestChangeAfterAnInnerDeliveryRunsAndIsReported(t *testing.T) {
+	inner := &ledger.Call{Op: ledger.OpInner, Mode: ledger.Completed}
+	for name, c := range map[string]struct {
+		first, second fingerprintedTry
+		wantReport    bool
+	}{
+		"another order in Protocol Buffers": {
+			first:      fingerprintedTry{fingerprint: "ab", orderless: 7, inner: inner},
+			second:     fingerprintedTry{fingerprint: "ba", orderless: 7},
+			wantReport: true,
+		},
+		"another order in JSON": {
+			first:      fingerprintedTry{fingerprint: "ab", inner: inner},
+			second:     fingerprintedTry{fingerprint: "ba"},
+			wantReport: true,
+		},
+		"the same request": {
+			first:  fingerprintedTry{fingerprint: "ab", inner: inner},
+			second: fingerprintedTry{fingerprint: "ab"},
+		},
+		"no inner delivery": {
+			first:  fingerprintedTry{fingerprint: "ab"},
+			second: fingerprintedTry{fingerprint: "ba"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var cluster memory.Cluster
+			l := ledger.New(cluster.Promote(false))
+			s := l.NewSession()
+			defer s.Close()
+			c.first.run(t, s)
+			c.second.run(t, s)
+
+			got := l.Mistakes()
+			if isReported := len(got) == 1 && got[0].Kind == ledger.ChangedAfterInner; isReported != c.wantReport {
+				t.Errorf("the mistakes are %+v, want a report = %v", got, c.wantReport)
+			}
+		})
 	}
 }

@@ -36,7 +36,7 @@ import (
 //	failed inner with the flag 131072: the workflow and the id as texts
 //	overflows    with the flag 262144: number. The flag 524288 says that an HTTP handler wrote no status.
 //	orderless    with the flag 1048576: number, the second fingerprint. The flag 2097152 says that the request
-//	             keeps its order nevertheless.
+//	             has made an inner delivery.
 //
 // Readers skip further bytes and flags, because later versions may add some.
 const (
@@ -61,7 +61,7 @@ const (
 	flagOverflows
 	flagSilent
 	flagOrderless
-	flagKeepsOrder
+	flagHasInner
 
 	// These are the bits in the state of an effect.
 	stateMask      = 3
@@ -145,7 +145,7 @@ func (j *Journal) Append(b []byte) []byte {
 	flags |= flagIf(j.Failures > 0, flagFailures) | flagIf(j.flags.setAside, flagSetAside)
 	flags |= flagIf(j.Advanced != 0, flagAdvanced) | flagIf(j.FailedInner != Inner{}, flagFailedInner)
 	flags |= flagIf(j.Overflows > 0, flagOverflows) | flagIf(j.Silent, flagSilent)
-	flags |= flagIf(j.Orderless != 0, flagOrderless) | flagIf(j.KeepsOrder, flagKeepsOrder)
+	flags |= flagIf(j.Orderless != 0, flagOrderless) | flagIf(j.HasInner, flagHasInner)
 
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
@@ -333,7 +333,7 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 	if flags&flagOrderless != 0 {
 		j.Orderless = r.number()
 	}
-	j.KeepsOrder = flags&flagKeepsOrder != 0
+	j.HasInner = flags&flagHasInner != 0
 }
 
 // reader reads the fields of a journal. After an error it returns zeros.

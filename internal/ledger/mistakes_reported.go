@@ -30,6 +30,9 @@ const (
 	// ChangedRequest says that an unfinished HTTP request with effects has come again with another fingerprint. It
 	// concerns no effect.
 	ChangedRequest Mode = "changed-request"
+	// ChangedAfterInner says that a request has run again with another fingerprint, after it had made an inner
+	// delivery. The ledger notices that itself, so no program sends this mode.
+	ChangedAfterInner Mode = "changed-after-inner"
 )
 
 const (
@@ -44,7 +47,7 @@ const (
 
 // Mistake is the latest mistake of one kind that concerns the effects with one name in a workflow.
 type Mistake struct {
-	// Kind is one of the modes of OpMistake.
+	// Kind is one of the modes of OpMistake, or ChangedAfterInner.
 	Kind                       Mode
 	Workflow, ID, Effect, Path string
 	At                         time.Time
@@ -62,7 +65,11 @@ type mistakeKey struct {
 func (l *Ledger) noteMistake(c *Call) {
 	l.store.Lock()
 	defer l.store.Unlock()
+	l.addMistake(c)
+}
 
+// addMistake keeps the mistake that c describes. The caller holds the store's lock.
+func (l *Ledger) addMistake(c *Call) {
 	if l.mistakes == nil {
 		l.mistakes = map[mistakeKey][]Mistake{}
 	}
