@@ -105,6 +105,22 @@ func refusedKeyFinding(workflow string, most refusedStarts, keys int) *finding.D
 		LinkList(flowapi.Queued)
 }
 
+// interruptedRetryFinding names a run whose retry has resumed only some of its descendants, and counts the other ones.
+func interruptedRetryFinding(ancestor flowapi.Run, others int) *finding.Draft {
+	h := holdup{workflow: ancestor.Workflow, id: ancestor.ID}
+	d := finding.Describe(adviceRunsWait, "interrupted retry",
+		"A retry of the run %.200q of the workflow %.64q was interrupted.", h.id, h.workflow).
+		Explain("It has resumed descendants, which wait for the turn of that run.")
+	d.If(others > 0).Explain("The same is true of %s.", pluralize(others, "1 more run", "%d more runs"))
+
+	return d.Remedy("To let them go on, repeat the retry.").
+		Run(finding.Master, h.command("messages retry")).
+		Remedy("To end them instead, cancel that run.").
+		Risk("Their remaining steps do not run.").
+		Run(finding.Master, h.command("messages cancel")).
+		LinkMessage(keyOf(ancestor), h.workflow)
+}
+
 // keylessFinding counts the runs that lack the order key which their workflow expects.
 func keylessFinding(workflow string, count, unfinished int) *finding.Draft {
 	d := finding.Describe(adviceRunsUnordered, workflow, "%s of the workflow %.64q %s started without an order key.",

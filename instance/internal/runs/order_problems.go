@@ -126,8 +126,13 @@ func (k *keylessEnds) recent() int {
 	return k.count
 }
 
-// orderAdvice reports the order keys that are held for long or have no room, and the runs that lack their key.
+// orderAdvice reports the order keys that are held for long or have no room, the runs that lack their key, and the
+// retries that were interrupted.
 func (t *term) orderAdvice() (all []admin.Finding) {
+	if ancestors := t.leftByRetries(); len(ancestors) > 0 {
+		all = append(all, t.cfg.finish(interruptedRetryFinding(runOf(ancestors[0]), len(ancestors)-1)))
+	}
+
 	holds := t.holds()
 	for _, name := range slices.Sorted(maps.Keys(t.queues)) {
 		q := t.queues[name]

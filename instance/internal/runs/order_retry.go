@@ -3,6 +3,7 @@ package runs
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -23,6 +24,7 @@ const gatherFor = 10 * time.Second
 type deferredRuns struct {
 	due     []*run            // The next call of passTurns looks at these runs.
 	waiting map[string][]*run // These runs wait for the turn of the ancestor with this cache key.
+	left    map[*run]string   // An interrupted retry has resumed these runs, but not the ancestor with this cache key.
 
 	gathered    []*run          // These runs wait for further retries of their command.
 	gatherKeys  map[laneID]bool // The gathered runs have these keys. A new run with one of them is gathered too.
@@ -33,7 +35,7 @@ type deferredRuns struct {
 type laneID struct{ workflow, orderKey string }
 
 func newDeferredRuns() deferredRuns {
-	return deferredRuns{waiting: map[string][]*run{}, gatherKeys: map[laneID]bool{}}
+	return deferredRuns{waiting: map[string][]*run{}, left: map[*run]string{}, gatherKeys: map[laneID]bool{}}
 }
 
 // GatherRetries announces that a command retries several runs. These take their places only at [Engine.AdmitRetries].
@@ -138,8 +140,11 @@ func (t *term) admitDeferred() {
 			if !r.isDeferred || r.ended || t.runs[r.key] != r {
 				continue
 			}
-			if ancestor, _ := t.awaitedAncestor(r); ancestor != "" {
+			if ancestor, l := t.awaitedAncestor(r); ancestor != "" {
 				d.waiting[ancestor] = append(d.waiting[ancestor], r)
+				if l == nil && !t.isUnfinished(t.runs[ancestor]) {
+					d.left[r] = ancestor
+				}
 			} else if t.load(r) {
 				t.admitRun(r)
 			}
@@ -183,6 +188,15 @@ func (t *term) isLeftByRetry(r *run, ancestorKey string) bool {
 
 	rec, _ := t.newestRecord(r.key)
 	return rec != nil && !rec.Cancelling
+}
+
+// leftByRetries returns the cache keys of the ancestors whose retries were interrupted, in alphabetical order. It
+// forgets the runs that no longer wait for such a retry.
+func (t *term) leftByRetries() []string {
+	maps.DeleteFunc(t.deferred.left, func(r *run, ancestor string) bool {
+		return !r.isDeferred || !t.isUnfinished(r) || t.isUnfinished(t.runs[ancestor])
+	})
+	return slices.Compact(slices.Sorted(maps.Values(t.deferred.left)))
 }
 
 // admitRun puts a deferred run, whose record is loaded, at the back of its lane or into its queue.

@@ -64,6 +64,7 @@ func TestChildOfARetriedRunWaitsForItsTurn(t *testing.T) {
 			got.expectAfter(t, 30*time.Second, "")
 			l.expectAhead("flow/child/"+firstChild, "w/k2")
 			l.expectAdvice(adviceRunsUnordered, false)
+			l.expectAdvice("was interrupted", false)
 
 			got.expectAfter(t, time.Minute, "2 1")
 			l.expectNoLanes()
@@ -109,8 +110,16 @@ func TestChildWaitsUntilARefusedRetryIsRepeated(t *testing.T) {
 
 		got.expectAfter(t, time.Hour, "slow")
 		l.expectAhead("flow/child/"+firstChild, "w/k1")
+
+		const interrupted = `A retry of the run "k1" of the workflow "w" was interrupted`
+		l.expectAdvice(interrupted, true)
+		l.struck <- handsOver
+		got.expectAfter(t, time.Minute, "slow")
+		l.expectAdvice(interrupted, true)
+
 		l.must(l.master().Retry(t.Context(), named("k1")))
 		got.expectAfter(t, time.Second, "slow quick")
+		l.expectAdvice(interrupted, false)
 	})
 }
 
