@@ -31,11 +31,11 @@ func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
 }
 
 // describe says for each run what it has completed, and what it waits for. A child that is behind is only mentioned
-// with its parent.
+// with its parent, unless it was cancelled.
 func (c cycle) describe(d *finding.Draft) {
 	count := 0
 	for i, w := range c {
-		if w.isBehind {
+		if w.isBehind && !w.isCancelled {
 			continue
 		}
 
@@ -44,16 +44,25 @@ func (c cycle) describe(d *finding.Draft) {
 			continue
 		}
 
-		awaited := "its child " + c.name(i+1)
-		if c[(i+1)%len(c)].isBehind {
-			awaited = "a child that is behind " + c.name(i+2)
-		}
-		d.Explain("The run %s has completed %s, and waits for %s.", c.name(i), w.completedText(), awaited)
+		d.Explain("The run %s has completed %s, and waits for %s.", c.name(i), w.completedText(), c.awaitedText(i))
 	}
 
 	if more := count - maxNamedRuns; more > 0 {
 		d.Explain("The cycle has %s.", pluralize(more, "1 more run", "%d more runs"))
 	}
+}
+
+// awaitedText says what the run at this index waits for.
+func (c cycle) awaitedText(i int) string {
+	switch next := c[(i+1)%len(c)]; {
+	case c[i].isBehind:
+		return c.name(i+1) + " before it can compensate for its cancel"
+	case next.isCancelled:
+		return "the compensations of " + c.name(i+1)
+	case next.isBehind:
+		return "a child that is behind " + c.name(i+2)
+	}
+	return "its child " + c.name(i+1)
 }
 
 // name returns the id of the run at an index that may wrap around, with its workflow unless that is the first run's.
@@ -69,6 +78,13 @@ func (c cycle) name(i int) string {
 func (c cycle) offerCancel(d *finding.Draft) {
 	w := c[0]
 	first := holdup{workflow: w.run.queue.name, id: w.run.id()}
+
+	if w.isCancelledBehind() {
+		d.Remedy("To let the others go on, cancel that run again.").
+			Risk("Its own compensations do not run. Those of its ancestors do.").
+			Run(finding.Master, first.command("messages cancel"))
+		return
+	}
 
 	risk := "Its children are cancelled too, and its remaining steps do not run."
 	if w.compensates {

@@ -10,12 +10,13 @@ import (
 )
 
 // A run that holds an order key can wait for a child that is behind another key's holder, which in turn waits for a
-// child behind the first. This file finds such cycles; order_waits.go says what each run waits for.
+// child behind the first. This file finds such cycles; order_waits.go says what each run waits for. A cancel does not
+// end a child that compensates, so a cycle can also lead through cancelled runs and the turns that they keep.
 //
 // The search has to read journals, so it runs in the background, and the status only reads its last result. It begins
 // at the holders of the contended lanes, and visits a run that is behind only if a visited parent waits for it.
 
-// cycle has runs of which each waits for the next one, and the last for the first. The first one holds an order key.
+// cycle has runs of which each waits for the next one, and the last for the first. The first one is to be cancelled.
 type cycle []waiter
 
 // watchCycles searches for cycles until the term ends. It locks mu.
@@ -109,11 +110,16 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 	return next
 }
 
-// cycleOf describes a ring of runs. It begins at the holder that was started last, which has probably done least.
+// cycleOf describes a ring of runs. It begins at a cancelled run that waits for its key, if there is one. Otherwise it
+// begins at the holder that was started last, which has probably done least.
 func (g waitGraph) cycleOf(ring []*run) cycle {
 	var c cycle
 	for _, r := range ring {
 		c = append(c, g[r])
+	}
+
+	if i := slices.IndexFunc(c, waiter.isCancelledBehind); i >= 0 {
+		return slices.Concat(c[i:], c[:i])
 	}
 
 	first := -1
@@ -128,8 +134,19 @@ func (g waitGraph) cycleOf(ring []*run) cycle {
 	return slices.Concat(c[first:], c[:first])
 }
 
+// isCancelledBehind reports whether a run waits for its turn only to compensate.
+func (w waiter) isCancelledBehind() bool { return w.isCancelled && w.isBehind }
+
 // before returns the run that waits for the one at this index.
 func (c cycle) before(i int) waiter { return c[(i+len(c)-1)%len(c)] }
+
+// forgetCycleOf removes the cycle of a run that begins to compensate. Its finding would advise a second cancel, which
+// skips the compensations. The next search finds what is left of the cycle.
+func (t *term) forgetCycleOf(r *run) {
+	t.cycles = slices.DeleteFunc(t.cycles, func(c cycle) bool {
+		return slices.ContainsFunc(c, func(w waiter) bool { return w.run == r })
+	})
+}
 
 // intactCycles returns the cycles of the last search that no cancel has broken since, by the workflow of their first
 // runs.

@@ -21,10 +21,10 @@ type waiter struct {
 
 	// waits has the runs of each such wait. One of them has to end.
 	waits [][]*run
-	// isBehind says that the only wait is for the holder of an order key. Otherwise all waits are for children.
+	// isBehind says that the only wait is for the holder of an order key. Otherwise all waits are for descendants.
 	isBehind bool
 
-	// progress is the zero value if the run is behind, or has ended.
+	// progress is the zero value if the run has ended.
 	progress
 }
 
@@ -36,6 +36,7 @@ type progress struct {
 	childKeys   [][]string // These are the keys of the children in each wait; see childWaits.
 	completed   []string   // These are the names of the first few steps that the run has completed.
 	compensates bool       // The run undoes its work when it is cancelled.
+	isCancelled bool       // The run was cancelled, and has not finished its compensations.
 }
 
 // maxNamedSteps is how many completed steps of a run a finding names.
@@ -66,19 +67,27 @@ func (t *term) readWaitGraph(last waitGraph) waitGraph {
 	return g
 }
 
-// contendedHolders returns the runs that have their turn while others wait for it. It locks mu.
+// contendedHolders returns the runs that have or keep a turn while others wait for it. It locks mu.
 func (t *term) contendedHolders() (all []*run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 
 	for _, q := range t.queues {
 		for l := range q.contended {
-			if l.holder != nil {
-				all = append(all, l.holder)
+			if holder := t.holderOf(l); holder != nil {
+				all = append(all, holder)
 			}
 		}
 	}
 	return all
+}
+
+// holderOf returns the run that has the turn in a lane, or else a descendant that keeps it, or nil.
+func (t *term) holderOf(l *lane) *run {
+	if l.holder != nil {
+		return l.holder
+	}
+	return t.keeperOf(t.dueKeptTurn(l))
 }
 
 // isUnfinished reports whether a run has not ended, and was neither given up nor replaced.
@@ -89,14 +98,16 @@ func (t *term) isUnfinished(r *run) bool { return r != nil && !r.ended && t.runs
 func (t *term) waiterOf(r *run, last progress) waiter {
 	t.mu.Lock()
 	w := waiter{run: r, created: r.created, isBehind: r.isBehind()}
-	if w.isBehind && r.lane.holder != nil {
-		w.waits = [][]*run{{r.lane.holder}}
+	if w.isBehind {
+		if holder := t.holderOf(r.lane); holder != nil {
+			w.waits = [][]*run{{holder}}
+		}
 	}
 	isUnfinished := t.isUnfinished(r)
 	saved := r.saved
 	t.mu.Unlock()
 
-	if w.isBehind || !isUnfinished {
+	if !isUnfinished {
 		return w
 	}
 
@@ -104,24 +115,46 @@ func (t *term) waiterOf(r *run, last progress) waiter {
 	if !last.isRead || last.saved != saved {
 		w.progress = t.store.readProgress(r, saved)
 	}
-	w.waits = t.unfinishedRuns(w.childKeys)
+	if !w.isBehind {
+		w.waits = t.unfinishedRuns(w.childKeys)
+	}
 	return w
 }
 
-// readProgress reads the record of a run. One that cannot be read waits for nothing. Nor does one that is cancelled,
-// because a compensation cannot wait.
+// readProgress reads the record of a run. One that cannot be read waits for nothing.
 func (s store) readProgress(r *run, saved cache.Pos) progress {
 	p := progress{isRead: true, saved: saved}
 	rec, _ := s.load(r.key)
-	if rec == nil || !rec.Parent || rec.Cancelling {
+	if rec == nil {
+		return p
+	}
+
+	p.compensates = rec.Compensates
+	p.isCancelled = rec.Cancelling
+	if !rec.Parent && !rec.Cancelling {
 		return p
 	}
 
 	events, _ := s.journal(rec)
-	p.childKeys = childWaits(r, events)
 	p.completed = completedNames(events)
-	p.compensates = rec.Compensates
+	if !rec.Cancelling {
+		p.childKeys = childWaits(r, events)
+	} else if rec.Listens && Endless(rec.Wake) { // A compensation cannot wait, so the run is in awaitDescendants.
+		p.childKeys = s.compensationWaits(rec)
+	}
 	return p
+}
+
+// compensationWaits returns one wait for each descendant of a run that has not finished its compensations.
+func (s store) compensationWaits(parent *Record) (all [][]string) {
+	for _, c := range s.children(parent) {
+		rec, _ := s.load(c.key)
+		if rec != nil && rec.compensating() {
+			all = append(all, []string{c.key})
+		}
+		all = append(all, s.compensationWaits(rec)...)
+	}
+	return all
 }
 
 // childWaits returns the keys of the children in each open wait that has neither a timeout nor another signal. It omits

@@ -1,0 +1,116 @@
+package runs
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/flow"
+)
+
+// Only a child that has worked before compensates for a cancel. So it is a retry that puts such a child behind others.
+
+// exampleCancelledCycle returns two opposite transfers, of which one was cancelled together with its child.
+func exampleCancelledCycle() cycle {
+	c := exampleCycle(true)
+	c[0].isCancelled = true
+	c[1].isCancelled = true
+	return append(c[1:], c[0])
+}
+
+// retryTransfers retries the transfer "a", whose credit has failed, while the opposite transfer "b" has its turn. Each
+// has its id as its key, and calls a child with the other key. A cancelled run records its refund.
+func retryTransfers(t *testing.T, got *receiver) *lab {
+	var w *flow.Workflow[string, int]
+	w = flow.Define("w", func(ctx context.Context, account string) (n int, err error) {
+		if other, isTransfer := map[string]string{"a": "b", "b": "a"}[flow.ID(ctx)]; isTransfer {
+			if err = nap(ctx); err == nil {
+				n, err = w.Call(ctx, other)
+			}
+		} else {
+			n, err = got.put(ctx, 1)
+		}
+
+		if errors.Is(err, flow.ErrCancelled) {
+			err = errors.Join(err, got.note("refund-"+account, 0, flow.Compensation())(ctx))
+		}
+		return n, err
+	}, flow.OrderBy(func(account string) string { return account }), flow.ReturnCancelled())
+
+	l := newLab(t, 1, nil, w)
+	l.must(w.Start(t.Context(), "a", "a"))
+	time.Sleep(2 * time.Minute)
+
+	got.isMended.Store(true)
+	l.must(w.Start(t.Context(), "b", "b"))
+	l.must(l.master().Retry(t.Context(), named("a")))
+	return l
+}
+
+func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const cancelParent, cancelChild = "messages cancel --workflow w a", "messages cancel --workflow w 'w/a/(w)#1'"
+		var got receiver
+		l := retryTransfers(t, &got)
+		got.expectAfter(t, 2*time.Minute, "")
+		l.expectProblem(cycleText, true)
+
+		// The former finding is withdrawn, because a second cancel of a parent would skip its refund.
+		l.must(l.master().Cancel(t.Context(), named("a")))
+		l.expectProblem(cycleText, false)
+
+		l.struck <- handsOver
+		got.expectAfter(t, time.Minute, "")
+		l.expectProblem(cancelParent, false)
+		l.expectProblem(cancelChild, true)
+
+		l.must(l.master().Cancel(t.Context(), named("w/a/(w)#1")))
+		got.expectAfter(t, time.Minute, "refund-a 1")
+		l.expectProblem(cycleText, false)
+		l.expectNoLanes()
+	})
+}
+
+// The cancelled parent does not compensate, so only its child keeps its turn.
+func TestCycleThroughAKeptTurnIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got receiver
+		var w *flow.Workflow[int, int]
+		child := flow.Define("child", func(ctx context.Context, n int) (int, error) {
+			if flow.ID(ctx) != "ahead" {
+				return got.put(ctx, n)
+			}
+			if err := flow.Sleep(ctx, time.Hour); err != nil {
+				return 0, err
+			}
+			return w.Call(ctx, 2)
+		}, oneKey, flow.ReturnCancelled())
+		w = flow.Define("w", func(ctx context.Context, n int) (int, error) {
+			if flow.ID(ctx) != "k1" {
+				return got.put(ctx, n)
+			}
+			return child.Call(ctx, 1)
+		}, oneKey)
+
+		l := newLab(t, 1, nil, w, child)
+		l.startKeyed("k1")
+		time.Sleep(time.Second)
+		got.isMended.Store(true)
+		l.must(child.Start(t.Context(), "ahead", 0))
+		l.must(l.master().Retry(t.Context(), named("k1")))
+		l.must(l.master().Cancel(t.Context(), named("k1")))
+		l.startKeyed("k2")
+
+		// There is no cycle while the run ahead of the child only sleeps.
+		got.expectAfter(t, 59*time.Minute, "")
+		l.expectProblem(cycleText, false)
+
+		got.expectAfter(t, 2*time.Minute, "")
+		l.expectProblem("messages cancel --workflow child '"+firstChild+"'", true)
+		l.must(l.master().Cancel(t.Context(), runOf("flow/child/"+firstChild)))
+		got.expectAfter(t, time.Second, "0 2")
+		l.expectNoLanes()
+	})
+}
