@@ -320,7 +320,8 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"- A service that *stays* is never stopped, and one that **returns** restarts on the former master. " +
 	"In both cases `drain` fails, and is undone.\n" +
 	"- A service that fails on the successor after it has counted as working is not covered: `drain` has succeeded " +
-	"by then, and only `resume` lets the service return. A command without a health check counts at once. " +
+	"by then, and only `resume` lets the service return. A command without a health check counts at once, " +
+	"and so does the `Work` of package ha. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
 	"- A service that is **down** runs nowhere until the successor has recovered. " +
 	"To avoid that, run `drain` before you stop an instance. " +
