@@ -9,6 +9,7 @@ import com.adaptris.core.PoolingWorkflow;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.core.ftp.FtpConsumer;
 import com.adaptris.core.http.jetty.BasicJettyConsumer;
+import com.adaptris.core.http.jetty.JettyAsyncWorkflowInterceptor;
 import com.adaptris.core.http.jetty.JettyConnection;
 import com.adaptris.core.jms.JmsConnection;
 import com.adaptris.core.management.ShutdownHandler;
@@ -36,6 +37,7 @@ public class MessageStop {
     polls();
     pools();
     requests();
+    unansweredRequest();
     cutOff();
     adapter.requestClose(); // This sends the last reports.
     System.exit(0);
@@ -112,6 +114,24 @@ public class MessageStop {
       consumer.servlet.service("after", after);
       http.print("statuses " + open.status + " " + during.status + " " + after.status);
     }
+  }
+
+  /** A stop waits for the message of a request, but not for a response that another workflow would have to send. */
+  static void unansweredRequest() throws Exception {
+    Case http = new Case("async");
+    http.workflow.getInterceptors().add(new JettyAsyncWorkflowInterceptor());
+    BasicJettyConsumer consumer = new BasicJettyConsumer(http.workflow);
+    JettyConnection server = new JettyConnection(consumer);
+    http.channel.consumeConnection = server;
+    http.start(0);
+
+    BasicJettyConsumer.Response response = new BasicJettyConsumer.Response();
+    Thread request = new Thread(server.threads, () -> consumer.servlet.service("open", response));
+    request.start();
+    http.reached.acquire();
+    http.finishDuring(http.channel::requestStop);
+    request.join();
+    http.print("status " + response.status);
   }
 
   static void cutOff() throws Exception {

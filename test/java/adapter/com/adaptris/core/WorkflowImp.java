@@ -1,10 +1,14 @@
 package com.adaptris.core;
 
+import java.util.ArrayList;
+import java.util.List;
+
 /** Calls what a message goes through in the order in which Interlok's workflows do. */
 public class WorkflowImp extends Component implements Workflow {
   private final String id;
   private final Service services;
   private final AdaptrisMessageProducer producer;
+  private final List<Object> interceptors = new ArrayList<>();
   private int arrivals;
   Channel channel;
   public AdaptrisMessageConsumerImp consumer; // null if a test passes the messages in itself
@@ -51,6 +55,10 @@ public class WorkflowImp extends Component implements Workflow {
 
   public AdaptrisMessageConsumerImp getConsumer() {
     return consumer;
+  }
+
+  public List<Object> getInterceptors() {
+    return interceptors;
   }
 
   public Channel obtainChannel() {

@@ -1,6 +1,7 @@
 package com.adaptris.failover.plugin;
 
 import java.lang.reflect.Field;
+import java.util.List;
 import java.util.concurrent.Callable;
 import org.aspectj.lang.ProceedingJoinPoint;
 import org.aspectj.lang.annotation.AfterReturning;
@@ -21,6 +22,7 @@ public class ConsumerAspect {
   private static final String SUBMIT = "withincode(* " + POOL + ".onMessage(..)) && call(* java.util.concurrent.*.";
   private static final String POLLER = CORE + "AdaptrisPollingConsumer";
   private static final String JETTY = CORE + "http.jetty.";
+  private static final String ASYNC_INTERCEPTOR = JETTY + "JettyAsyncWorkflowInterceptor";
   private static final int SERVICE_UNAVAILABLE = 503;
 
   /** This is the poll that a thread runs, or null. */
@@ -167,9 +169,24 @@ public class ConsumerAspect {
     if (consumer == null) return call.proceed();
 
     Work request = new Work();
-    if (Intake.of(consumer).admit(request)) return proceedAs(request, call);
-    response.getClass().getMethod("sendError", int.class).invoke(response, SERVICE_UNAVAILABLE);
-    return null;
+    if (!Intake.of(consumer).admit(request)) {
+      response.getClass().getMethod("sendError", int.class).invoke(response, SERVICE_UNAVAILABLE);
+      return null;
+    }
+    if (!isAnsweredElsewhere(consumer)) return proceedAs(request, call);
+
+    // The workflow that responds may stop first, so a stop waits only for the request's own message.
+    request.intake.end(request);
+    return call.proceed();
+  }
+
+  /** Reports whether the workflow of a Jetty consumer leaves its responses to another workflow. */
+  private static boolean isAnsweredElsewhere(Object consumer) {
+    Object workflow = Getters.value(consumer, "retrieveAdaptrisMessageListener");
+    Object interceptors = workflow == null ? null : Getters.value(workflow, "getInterceptors");
+    if (!(interceptors instanceof List)) return false;
+
+    return ((List<?>) interceptors).stream().anyMatch(each -> each.getClass().getName().equals(ASYNC_INTERCEPTOR));
   }
 
   /** The server's stop closes the sockets of its callers, and interrupts its threads. */

@@ -3,12 +3,15 @@ package com.adaptris.core.http.jetty;
 import com.adaptris.core.AdaptrisMessageConsumerImp;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.WorkflowImp;
+import java.util.concurrent.TimeUnit;
 
 public class BasicJettyConsumer extends AdaptrisMessageConsumerImp {
   public final BasicServlet servlet = new BasicServlet();
+  private final WorkflowImp workflow;
 
   public BasicJettyConsumer(WorkflowImp workflow) {
     super(workflow);
+    this.workflow = workflow;
   }
 
   @Override
@@ -32,7 +35,17 @@ public class BasicJettyConsumer extends AdaptrisMessageConsumerImp {
 
     private void processRequest(String request, Response response) {
       retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp(request));
-      response.status = 200;
+      response.status = workflow.getInterceptors().isEmpty() ? 200 : awaitOtherWorkflow();
+    }
+
+    /** Returns the status 202 after the request's timeout, or 0 if the server stops before that. */
+    private int awaitOtherWorkflow() {
+      try {
+        TimeUnit.SECONDS.sleep(20);
+        return 202;
+      } catch (InterruptedException e) {
+        return 0;
+      }
     }
   }
 }
