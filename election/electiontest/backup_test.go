@@ -9,7 +9,8 @@ import (
 
 // TestRestoredBackup lets the restored machine die at every stage of the first election. While no second copy is
 // intact, the next master may warn of a loss, which the action wipe excuses. On a lossy network L2 does not
-// apply, so the others may wait for the only copy.
+// apply, so the others may wait for the only copy. L5 counts that wait, so the restored machine returns early enough
+// for a winner that still copies to give way to it (T90).
 func TestRestoredBackup(t *testing.T) {
 	const cluster = "delay 200ms\nalone 2s\nquorum 2\ncache sync\ndurable true\nsnapshot 1s\nbarrier 100ms\n" +
 		"node a setup=init\nnode b position=1 setup=%s\nnode c setup=%[1]s\n" +
@@ -25,7 +26,7 @@ func TestRestoredBackup(t *testing.T) {
 		check("9s expect master a\n9s expect at-most cache.maybe-lost 0")
 		step := time.Duration(effort.Count(1000, 200)) * time.Millisecond
 		for at := 5100 * time.Millisecond; at < 8*time.Second; at += step {
-			check("%v crash a\n10s crash b c\n10s start b c\n15s start a\n30s expect one\n"+
+			check("%v crash a\n10s crash b c\n10s start b c\n13s start a\n30s expect one\n"+
 				"30s expect first-record b a", at)
 		}
 	}
