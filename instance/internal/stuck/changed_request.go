@@ -32,5 +32,7 @@ func changedAfterInner(m ledger.Mistake) *finding.Draft {
 		Explain("Nothing is wrong if each id comes from its item, or if only the order of a map has changed.").
 		Explain("That happened to the request %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
 		Remedy("Ask the developer to derive the id of each inner message from its item.").
-		Remedy("If the ids were positions, compare the items of such requests with what their receivers have got.")
+		Remedy("If the ids were positions, compare the items of such requests with what their receivers have got.").
+		Remedy("If clients only encode each try anew, let httphook.Options.Fingerprint return the decoded request.").
+		Risk("Requests that began before that change may get 422 when they are repeated.")
 }
