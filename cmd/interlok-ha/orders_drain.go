@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -36,10 +38,10 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 	before, _ := c.Status(cmd.Context()) // The order reports any error.
 	a.warnOfJavaNext(before)
 
-	goesOn := "the drain goes on"
+	goesOn := func() string { return "the drain goes on" }
 	awaitsService := before.Instance.Role == admin.RoleMaster && !force
 	if awaitsService {
-		goesOn = goesOnText(cmd, before)
+		goesOn = func() string { return interruptedDrainText(cmd, c, before) }
 		a.warnOfFailedStarts(before)
 	}
 	defer a.explainInterrupt(goesOn)()
@@ -57,6 +59,28 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 		}
 	}
 	return s, orderTarget(cmd, s).Sprintf("stays out until `%s`", shell.Interlok("resume")), err
+}
+
+// interruptedDrainText says what becomes of a master's drain if its command ends now. before is the status at the time
+// of the order.
+func interruptedDrainText(cmd *cobra.Command, c *admin.Client, before admin.Status) string {
+	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
+	defer cancel()
+
+	now, _ := c.Status(ctx) // Without an answer, the handover may still be waiting.
+	if !isTooLateToCallOff(now) {
+		return goesOnText(cmd, before)
+	}
+
+	return orderTarget(cmd, now).Sprintf("%s stays drained, even if the service fails on its successor; "+
+		"check the service with %s, and end the drain with %s",
+		now.Instance.Name, shell.Interlok("status"), shell.Interlok("resume"))
+}
+
+// isTooLateToCallOff reports whether the drained master with the status s has begun to stop its service.
+func isTooLateToCallOff(s admin.Status) bool {
+	_, waits := waitingHandover(s)
+	return s.Instance.State == admin.StateDrained || (s.Instance.State == admin.StateDraining && !waits)
 }
 
 // warnOfFailedStarts says that the drain of the master with the status s may move the service to a slave on which it

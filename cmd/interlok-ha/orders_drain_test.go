@@ -28,3 +28,22 @@ func TestDrainWarnsOnlyIfAStopWouldLoseTheQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainCanBeCalledOffOnlyBeforeTheServiceStops(t *testing.T) {
+	for status, want := range map[string]bool{
+		`{}`:                                false,
+		`{"instance":{"state":"master"}}`:   false,
+		`{"instance":{"state":"draining"}}`: true,
+		`{"instance":{"state":"drained"}}`:  true,
+
+		`{"instance":{"state":"draining"},"advice":[{"code":"handover-waits"}]}`: false,
+	} {
+		var s admin.Status
+		if err := json.Unmarshal([]byte(status), &s); err != nil {
+			t.Fatal(err)
+		}
+		if got := isTooLateToCallOff(s); got != want {
+			t.Errorf("isTooLateToCallOff(%s) = %v, want %v", status, got, want)
+		}
+	}
+}

@@ -77,9 +77,9 @@ func goesOnText(cmd *cobra.Command, s admin.Status) string {
 		master, shell.Interlok("switchover --cancel"))
 }
 
-// explainInterrupt prints the text if Ctrl-C is pressed before stop is called. The signal then ends the process as
-// usual, because a shell aborts its script only in that case.
-func (a *app) explainInterrupt(text string) (stop func()) {
+// explainInterrupt prints the result of text if Ctrl-C is pressed before stop is called. The signal then ends the
+// process as usual, because a shell aborts its script only in that case.
+func (a *app) explainInterrupt(text func() string) (stop func()) {
 	if signal.Ignored(os.Interrupt) { // A script has started this process in the background.
 		return func() {}
 	}
@@ -93,7 +93,7 @@ func (a *app) explainInterrupt(text string) (stop func()) {
 			return
 		}
 
-		screen.PrintLine(a.stderr, "interlok-ha: "+text)
+		screen.PrintLine(a.stderr, "interlok-ha: "+text())
 		signal.Stop(interrupts)
 		if self, err := os.FindProcess(os.Getpid()); err == nil {
 			_ = self.Signal(os.Interrupt) // If this fails, the next Ctrl-C ends the process.

@@ -64,6 +64,25 @@ func onTerminal(t *testing.T, args ...string) (typed *os.File, shown func() stri
 	}
 }
 
+func TestInterruptedDrainSaysThatItStays(t *testing.T) {
+	t.Parallel()
+	c, a, _, phase := pairThatStopsSlowly(t)
+
+	typed, shown := onTerminal(t, "drain", "--socket", c.Socket("a"))
+	waitFile(t, phase, "stopping")
+	if _, err := typed.WriteString("\x03"); err != nil {
+		t.Fatal(err)
+	}
+	if got := shown(); !strings.Contains(got, "a stays drained") || strings.Contains(got, "--cancel") {
+		t.Errorf("Ctrl-C prints %q, want that a stays drained, and no advice to call the drain off", got)
+	}
+
+	if err := os.Remove(phase); err != nil {
+		t.Fatal(err)
+	}
+	a.WaitState(admin.StateDrained, soon)
+}
+
 func TestSwitchoverOnATerminal(t *testing.T) {
 	t.Parallel()
 	c, _, b, phase := pairThatStopsSlowly(t)
