@@ -37,9 +37,14 @@ func (f *Facts) possibleCauses() []admin.Finding {
 			key(admin.ProblemUnresolved, ""),
 		}
 	}
+	causes = append(causes, key(admin.ProblemQuorumLost, ""))
+
+	// A silent witness database explains an outage only while its vote is needed.
+	if f.View.NoMajority != "" {
+		causes = append(causes, key(admin.ProblemWitness, ""))
+	}
 	return append(causes,
-		key(admin.ProblemQuorumLost, ""), key(admin.ProblemCommit, "lacking"), key(admin.ProblemNoMaster, ""),
-		key(admin.ProblemStandby, "paused"))
+		key(admin.ProblemCommit, "lacking"), key(admin.ProblemNoMaster, ""), key(admin.ProblemStandby, "paused"))
 }
 
 // causesAmong returns the indices of the problems that explain an outage, the root cause first, and the outage itself

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -91,6 +92,23 @@ func withOldAlarm(f *Facts) { f.NotifyFailure = "exit status 1" }
 func TestAServiceThatWorksHasNoCauses(t *testing.T) {
 	if s := statusAfterOutage(withOldAlarm); len(s.Problems) != 1 || s.Causes != nil {
 		t.Errorf("the causes are %v among %v, want none among one problem", s.Causes, s.Problems)
+	}
+}
+
+func TestASilentDatabaseIsACauseOnlyWhileVotesAreMissing(t *testing.T) {
+	databaseIsDown := func(f *Facts) { f.WitnessErr = errors.New("connection refused") }
+	for name, c := range map[string]struct {
+		outage func(*Facts)
+		want   bool
+	}{
+		"votes are missing":           {twoAreDead, true},
+		"both candidates are drained": {bothAreDrained, false},
+	} {
+		s := statusAfterOutage(c.outage, databaseIsDown)
+		got := slices.ContainsFunc(s.Causes, func(i int) bool { return s.Problems[i].Code == admin.ProblemWitness })
+		if got != c.want {
+			t.Errorf("if %s, the database is a cause: %v, want %v", name, got, c.want)
+		}
 	}
 }
 
