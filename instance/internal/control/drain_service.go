@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -96,7 +97,7 @@ func (w *serviceWatch) await(ctx context.Context) error {
 	// may be working on this machine by then.
 	switch {
 	case ctx.Err() != nil:
-		return nil
+		return w.interruptedWaitError(ctx)
 	case !mustUndo:
 		return err
 	}
@@ -105,6 +106,18 @@ func (w *serviceWatch) await(ctx context.Context) error {
 		return apierror.Unavailable(err)
 	}
 	return w.undoneError(ctx)
+}
+
+// interruptedWaitError returns an error if the wait for the service was cancelled, and nil otherwise. A caller receives
+// that error if this instance is stopped during the wait, so that a script does not take the service for granted.
+func (c *Control) interruptedWaitError(ctx context.Context) error {
+	if !errors.Is(ctx.Err(), context.Canceled) {
+		return nil
+	}
+	return apierror.New(admin.KindUnavailable,
+		"the instance was stopped before the service worked on its successor, and stays drained",
+		c.cfg.Target.Sprintf("check the service with %s on another machine; to end the drain, start this instance "+
+			"and run %s", shell.Interlok("status"), shell.Interlok("resume")))
 }
 
 // hasCandidate reports whether another instance runs the service, or may yet do so.

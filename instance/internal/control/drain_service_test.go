@@ -244,3 +244,22 @@ func TestNoDrainIsUndoneAfterACommandHasSucceeded(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainFailsIfTheInstanceIsStoppedDuringTheWait(t *testing.T) {
+	withDyingSuccessor(t, "with a repetition", func(t *testing.T, m *drainedMaster, c *Control) {
+		ctx, stopInstance := context.WithCancel(t.Context())
+		results := make(chan error)
+		for range 2 {
+			go func() { results <- drainAndWait(ctx, c, false) }()
+			time.Sleep(2 * time.Second)
+		}
+		stopInstance()
+
+		for range 2 {
+			if err := <-results; admin.KindOf(err) != admin.KindUnavailable {
+				t.Errorf("the drain returns %v, want that the instance was stopped", err)
+			}
+		}
+		m.wantOutcome(t, nil, "")
+	})
+}
