@@ -1,7 +1,10 @@
 package control
 
 import (
+	"context"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -54,5 +57,38 @@ func TestStandingAsideEndsWithoutMaster(t *testing.T) {
 	}
 	if f.View.Follow.Instance[0] = 1; !aside.refrainsFromClaim(f) {
 		t.Error("it does not stand aside for the next master")
+	}
+}
+
+// An idle instance wakes up once for all its watchers, as long as none of them drifts by the time that its work takes.
+func TestWatchFactsKeepsItsRhythm(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tt := range map[string]struct {
+		state    heartbeat.State
+		watchFor time.Duration
+		want     []time.Duration
+	}{
+		"an idle slave": {heartbeat.StateSlave, 350 * ms, []time.Duration{0, 100 * ms, 200 * ms, 300 * ms}},
+		"a new master":  {heartbeat.StateMaster, 35 * ms, []time.Duration{0, 13 * ms, 26 * ms}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &play{scenes: []scene{{view: election.View{State: tt.state}}}}
+			p.local.HealthPending = true
+
+			ask(t, p, nil, func(c *Control) {
+				ctx, cancel := context.WithTimeout(t.Context(), tt.watchFor)
+				defer cancel()
+
+				var visits []time.Duration
+				began := time.Now()
+				c.watchFacts(ctx, 100*ms, func(*diagnose.Facts) {
+					visits = append(visits, time.Since(began))
+					time.Sleep(3 * ms)
+				})
+				if !slices.Equal(visits, tt.want) {
+					t.Errorf("%s: the visits began at %v, want %v", name, visits, tt.want)
+				}
+			})
+		})
 	}
 }
