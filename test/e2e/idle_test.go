@@ -4,7 +4,10 @@ package e2e
 
 import (
 	"flag"
+	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,7 +26,13 @@ var (
 func BenchmarkIdle(b *testing.B) {
 	if *idleProgram != "" {
 		defer lab.Use(lab.Binary())
-		lab.Use(*idleProgram)
+		lab.Use(installed(b, *idleProgram))
+	}
+
+	// A GOGC that is meant for the compiler would reach the instances, and replace their own setting.
+	b.Setenv("GOGC", "") // This restores the variable afterwards.
+	if err := os.Unsetenv("GOGC"); err != nil {
+		b.Fatal(err)
 	}
 
 	b.Run("defaults", func(b *testing.B) { measureIdle(b) })
@@ -33,7 +42,18 @@ func BenchmarkIdle(b *testing.B) {
 	})
 }
 
-// measureIdle reports the memory of each process, and its share of a core.
+// installed copies a program in the way in which package lab copies that of this tree, and returns the copy's path.
+// The kernel maps more or fewer pages of a file depending on how it was written, and those count as resident memory.
+func installed(t testing.TB, program string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "interlok-ha")
+	if out, err := exec.CommandContext(t.Context(), "install", program, path).CombinedOutput(); err != nil {
+		t.Fatalf("cannot copy %s: %v\n%s", program, err, out)
+	}
+	return path
+}
+
+// measureIdle reports the resident memory of each process, the part of it that no file backs, and its share of a core.
 func measureIdle(b *testing.B, settings ...string) {
 	c := lab.New(b, settings...)
 	for _, name := range []string{"a", "b", "c"} {
@@ -58,6 +78,7 @@ func measureIdle(b *testing.B, settings ...string) {
 			mib := float64(lab.RSS(pid)) / (1 << 20)
 			cpu := 100 * float64(lab.CPU(pid)-before[who]) / float64(took)
 			b.ReportMetric(mib, who+"-MiB")
+			b.ReportMetric(float64(statusNumber(b, pid, "RssAnon"))/(1<<10), who+"-anon-MiB")
 			b.ReportMetric(cpu, who+"-%cpu")
 		}
 	}
@@ -66,14 +87,20 @@ func measureIdle(b *testing.B, settings ...string) {
 // parent is the parent of a process: of a command, its keeper.
 func parent(t testing.TB, pid int) int {
 	t.Helper()
+	return statusNumber(t, pid, "PPid")
+}
+
+// statusNumber returns the number in a field of proc_pid_status(5). Sizes are in KiB.
+func statusNumber(t testing.TB, pid int, field string) (n int) {
+	t.Helper()
 	status, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, _ := strings.Cut(string(status), "PPid:\t")
-	n, err := strconv.Atoi(strings.SplitN(rest, "\n", 2)[0])
-	if err != nil {
-		t.Fatal(err)
+
+	_, rest, _ := strings.Cut(string(status), "\n"+field+":")
+	if _, err := fmt.Sscan(rest, &n); err != nil {
+		t.Fatalf("cannot read %s of process %d: %v", field, pid, err)
 	}
 	return n
 }
