@@ -24,6 +24,7 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 		"jetty":          "2 finished, 0 stored, statuses 200 503 200",
 		"embedded":       "2 finished, 0 stored, statuses 200 503 200",
 		"async":          "1 finished, 0 stored, status 0",
+		"own-request":    "1 finished, 0 stored, status 0",
 		"restarted":      "0 finished, 3 stored",
 		"trigger":        "0 finished, 1 stored",
 		"forced":         "0 finished, 1 stored, 20 left, first file-1_wip",

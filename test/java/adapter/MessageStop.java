@@ -38,6 +38,7 @@ public class MessageStop {
     pools();
     requests();
     unansweredRequest();
+    requestThatStops();
     cutOff();
     adapter.requestClose(); // This sends the last reports.
     System.exit(0);
@@ -130,6 +131,28 @@ public class MessageStop {
     request.start();
     http.reached.acquire();
     http.finishDuring(http.channel::requestStop);
+    request.join();
+    http.print("status " + response.status);
+  }
+
+  /** A pool's message that stops its own channel does not wait for its request, because that waits for the message. */
+  static void requestThatStops() throws Exception {
+    Case http = new Case("own-request", true) {
+      @Override
+      public void doService(AdaptrisMessage m) {
+        channel.requestStop();
+        finished.incrementAndGet();
+      }
+    };
+    http.workflow.getInterceptors().add("jetty-pooling-workflow-interceptor");
+    BasicJettyConsumer consumer = new BasicJettyConsumer(http.workflow);
+    JettyConnection server = new JettyConnection(consumer);
+    http.channel.consumeConnection = server;
+    http.start(0);
+
+    BasicJettyConsumer.Response response = new BasicJettyConsumer.Response();
+    Thread request = new Thread(server.threads, () -> consumer.servlet.service("stop", response));
+    request.start();
     request.join();
     http.print("status " + response.status);
   }

@@ -132,7 +132,13 @@ final class Intake {
   /** Omits this thread's own work, because a message can restart its own channel, and would wait for itself. */
   private List<Work> awaitable(long lastInput) {
     List<Work> others = new ArrayList<>(open);
-    others.removeIf(work -> work.input > lastInput || work.interrupted || work.isOnThisThread());
+    others.removeIf(work -> work.input > lastInput || work.interrupted || needsThisThread(work));
     return others;
+  }
+
+  /** A request to a pool lasts until its worker has finished. A poll does not, and may still delete its input. */
+  private boolean needsThisThread(Work work) {
+    Work own = Work.current();
+    return work.isOnThisThread() || !polls && own != null && own.intake == this && own.input == work.input;
   }
 }

@@ -35,11 +35,11 @@ public class BasicJettyConsumer extends AdaptrisMessageConsumerImp {
 
     private void processRequest(String request, Response response) {
       retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp(request));
-      response.status = workflow.getInterceptors().isEmpty() ? 200 : awaitOtherWorkflow();
+      response.status = workflow.getInterceptors().isEmpty() ? 200 : awaitOtherThread();
     }
 
     /** Returns the status 202 after the request's timeout, or 0 if the server stops before that. */
-    private int awaitOtherWorkflow() {
+    private int awaitOtherThread() {
       try {
         TimeUnit.SECONDS.sleep(20);
         return 202;
