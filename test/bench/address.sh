@@ -7,11 +7,11 @@
 # FAULTS="stop cut" selects faults, and TOOLS="interlok_ha keepalived_usual keepalived_tuned" selects tools. SHORT_RUNS=15
 # is the number of runs for a stop and a kill, which vary most, and RUNS=9 that for each other fault. RELEASE=PROGRAM
 # adds another build of interlok-ha. A run takes up to 7 s, so all of them take about twenty minutes.
-# Needs root, keepalived, iproute2 and ping (Debian: keepalived iproute2 iputils-ping).
+# Needs root, keepalived, iproute2, ping and ps (Debian: keepalived iproute2 iputils-ping procps).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-for tool in ip bridge keepalived ping; do command -v $tool >/dev/null || { echo "no $tool here" >&2; exit 1; }; done
+for tool in ip bridge keepalived ping ps; do command -v $tool >/dev/null || { echo "no $tool here" >&2; exit 1; }; done
 declare -A titles=(
 	[stop]="is stopped gracefully" [kill]="has its main process killed" [freeze]="has its main process frozen"
 	[kill-all]="has all its processes killed" [freeze-all]="has all its processes frozen" [cut]="is cut off" [die]=dies
@@ -92,10 +92,17 @@ vrrp() { # runs keepalived on the machine $1 with the priority $2
 
 has() { [[ $(space $1 ip -o addr show dev eth0) = *" $address/"* ]]; }
 
-lose() { # the master $1 by the fault $2; the first process in its namespace is the main one
+# main_of PID... prints the oldest of these processes whose parent is not among them. The lowest id would not do,
+# because ids wrap around.
+main_of() {
+	ps -o pid=,ppid= --sort=start_time -p "$*" | awk -v all=" $* " '!found && !index(all, " " $2 " ") { found = $1 }
+		END { print found }'
+}
+
+lose() { # the master $1 by the fault $2
 	local all first
 	all=$(ip netns pids $base-$1)
-	first=$(sort -n <<<"$all" | head -n 1)
+	first=$(main_of $all)
 	case $2 in
 	stop) kill -TERM $first ;;
 	kill) kill -9 $first ;;
