@@ -12,7 +12,7 @@ import (
 
 // This file suggests the right command to a person who types a subcommand that does not exist.
 
-// guess has the hint for some subcommands of other programs.
+// guess names our command for users who have typed a subcommand of another program, such as systemctl.
 type guess struct {
 	// typed lists the beginnings of the command lines that get the hint, without the program's name.
 	typed []string

@@ -28,7 +28,8 @@ func (c *checker) skipsPull(n *node, e election.Event) {
 	}
 }
 
-// checkSeals checks that a log of n does not end in a record whose absence a successor has relied on.
+// checkSeals checks a log of n that ends at pos. A successor that skips the pull assumes that no record lies between
+// the sealed log and its own term, so no log may end there.
 func (c *checker) checkSeals(n *node, pos heartbeat.LogPos) {
 	if c.lossy || c.forced { // Epochs can then repeat.
 		return

@@ -153,8 +153,9 @@ func (w *serviceWatch) newFailure(p election.PeerView, reports peerReports) stri
 	return failure.Cause
 }
 
-// works reports whether the service works on the master that this instance follows. Where the service has failed to
-// start before, it may run for a moment again. So there it counts only when that master has withdrawn its report.
+// works reports whether the service works on the master that this instance follows. A service that has failed to
+// start on that master before may run for a moment, and then fail again. Such a service counts as working only once
+// the master no longer reports the failed start.
 func (w *serviceWatch) works(v election.View, reports peerReports) bool {
 	master := roles.Followed(v)
 	if !roles.IsMaster(master.State) {

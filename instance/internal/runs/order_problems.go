@@ -96,7 +96,8 @@ func (h hold) isGivenUp() bool {
 	return hasTurn && h.run.isGivenUp()
 }
 
-// isLong reports whether a run that is not given up has kept others waiting for long.
+// isLong reports whether other runs have waited for this turn for longer than heldAfter. It is false if the run that
+// has the turn is given up, because givenUpProblem reports that.
 func (h hold) isLong() bool { return !h.isGivenUp() && time.Since(h.lane.waitedSince) > heldAfter }
 
 // givenUpProblem reports the given-up runs of a workflow, together with the runs that wait behind them.
