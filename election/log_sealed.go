@@ -6,19 +6,22 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file decides when a new master need not ask its peers for cache records. See "The sealed log" in PROTOCOL.md
-// §6.7, and the model test/model/sealed.pml.
+// In a handover, the old master seals its log, which means that it accepts no further writes. This file decides when
+// the successor can therefore skip requesting cache records from its peers. See "The sealed log" in PROTOCOL.md §6.7,
+// and the model test/model/sealed.pml.
 
-// sealedLogEnd returns the last position that any copy of the cache can ever reach before this new master's term. It
-// returns zero if that position is unknown, which it is except for a named successor in a cluster with a quorum.
+// sealedLogEnd returns the last position that any copy of the cache can ever reach before this new master's term. Only
+// the named successor of a handover, in a cluster with a quorum, can know that position. In all other cases the result
+// is zero.
 func (m *eligibility) sealedLogEnd() heartbeat.LogPos {
 	isSuccessor := m.claim.kind == claimAfterHandover && m.term.lastMasterResigned
 	if !isSuccessor || !m.commitsByQuorum() {
 		return heartbeat.LogPos{}
 	}
 
-	// A log that ends in the resigner's term outranks all that earlier masters may still write. No later master can
-	// have written anything if there is no epoch between that term and this one.
+	// If the resigned master's log ends with a record of its own term, the log is newer than anything that earlier
+	// masters may still write. If this term's epoch directly follows that master's epoch, no master in between can have
+	// written either.
 	r := &m.claim.resignation
 	endsInLastTerm := r.Log.Epoch == r.Epoch && r.Epoch+1 == m.term.epoch
 
@@ -31,9 +34,10 @@ func (m *eligibility) sealedLogEnd() heartbeat.LogPos {
 
 // resignerHasWaitedForSeal reports whether the last packet of the master that resigned names the final end of its log.
 //
-// A master that does not hear its successor resigns in the same step in which it requests the seal, so a put can still
-// pass the position in its resignation. That is ruled out if the master has acknowledged a recent packet of this
-// instance: either it heard its successor when it resigned, or it has sent another packet after the seal.
+// A master that has lost contact with its successor resigns without waiting for its log to be sealed. A write can then
+// still extend the log beyond the position in the resignation. This cannot have gone unnoticed if the master has
+// acknowledged a recent packet of this instance. Either the master was in contact with its successor when it resigned,
+// or it has sent another packet after the seal.
 func (m *eligibility) resignerHasWaitedForSeal() bool {
 	resigner := m.peer(m.claim.resignation.Instance)
 	return resigner != nil && resigner.hasAcked && m.now-resigner.ackedPacketSentAt < m.timers.Lease

@@ -6,19 +6,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// handoverKind says how much a master wants to give up its role. That decides which successors it accepts, how long it
-// waits for one, and what it does if there is none.
+// handoverKind says how urgent a handover is. The kind decides which successors the master accepts, how long it waits
+// for a successor, and what it does if there is none.
 type handoverKind uint8
 
 const (
-	// kindPrompt is the handover of a master that is not ready, or to a successor that is promoted by force. It waits
-	// neither for jobs nor for a slave that is behind. Without a successor, the master stays.
+	// kindPrompt applies if the master is no longer ready, or if an operator promotes the successor by force. The
+	// master waits neither for running jobs nor for a slave to catch up. Without a successor, it stays master.
 	kindPrompt handoverKind = iota
-	// kindOptionalMove is a switchover or a failback. It waits for jobs and for a slave that is behind, and an operator
-	// can cancel it meanwhile. Without a successor that can take over quickly, the master stays.
+	// kindOptionalMove is a switchover or a failback. The master waits for running jobs to end and for a slave to catch
+	// up, and an operator can cancel the handover meanwhile. If no successor can take over quickly, the master stays.
 	kindOptionalMove
-	// kindOptionalDrain is a drain that is not forced. It is like kindOptionalMove, but any successor will do, even one
-	// that has to win an ordinary election. If the master stays, the drain is undone.
+	// kindOptionalDrain is a drain that is not forced. It is like kindOptionalMove, but the master accepts any
+	// successor, even a peer that first has to win an ordinary election. If the handover is called off, the drain is
+	// undone.
 	kindOptionalDrain
 	// kindCompulsory follows a failure, a shutdown or a forced drain. The master resigns even without a successor.
 	kindCompulsory
@@ -38,10 +39,12 @@ func kindOfOrder(in Handover) handoverKind {
 // isOptional reports whether the handover can be called off until the work is told to stop.
 func (k handoverKind) isOptional() bool { return k == kindOptionalMove || k == kindOptionalDrain }
 
-// takesAnySuccessor reports whether this instance is not to stay master, so that a hindered peer is good enough.
+// takesAnySuccessor reports whether the master accepts even a successor that reports a hindrance. That is the case for
+// a drain and for a compulsory handover, because this instance is not meant to stay master.
 func (k handoverKind) takesAnySuccessor() bool { return k == kindOptionalDrain || k == kindCompulsory }
 
-// forced returns the kind that a handover has after its successor was promoted by force. It is no longer optional.
+// forced returns the kind to which a handover changes when an operator promotes its successor by force. The handover
+// can then no longer be called off.
 func (k handoverKind) forced() handoverKind {
 	if k.takesAnySuccessor() {
 		return kindCompulsory
@@ -49,23 +52,26 @@ func (k handoverKind) forced() handoverKind {
 	return kindPrompt
 }
 
-// handoverPhase says how far a handover has got. The loss of mastership ends each phase.
+// handoverPhase says how far a handover has got. In any phase, the handover ends if this instance loses mastership.
 type handoverPhase uint8
 
 const (
-	// phaseNone means that no handover is under way, and that all fields of handover are zero. An order to a working
-	// master ends it.
+	// phaseNone means that no handover is under way, and that all fields of handover are zero. The phase ends when a
+	// working master is ordered to hand over.
 	phaseNone handoverPhase = iota
 
-	// phaseSeeking means that the master works in StateMaster, and asks one peer after the other to take over. It ends
-	// when a peer has agreed, or when none is left to wait for. In the second case the kind decides whether the
-	// handover goes on or is called off.
+	// phaseSeeking means that the master keeps working in StateMaster, and asks one peer after the other to take over.
+	// The phase ends when a peer has agreed, or when no peer is left to wait for. If no peer has agreed, the
+	// handoverKind decides whether the handover goes on or is called off.
 	phaseSeeking
 
-	// phaseAwaitingJobs means that the search has succeeded, and that EventAwaitJobs was emitted. The master is in
-	// StateDraining, but its work goes on, and no deadline runs. Only an optional handover of a work with jobs gets
-	// here. JobsEnded ends the phase: phaseSeekingAgain follows if the caller had to wait, and otherwise phaseStopping.
-	// A cancellation ends it too, and so does a compulsory order, which stops the work at once.
+	// phaseAwaitingJobs means that the search for a successor has succeeded, and that EventAwaitJobs was emitted. The
+	// master is in StateDraining, but its service keeps running, and the wait has no deadline. A handover reaches this
+	// phase only if it is optional and the service has jobs.
+	//
+	// JobsEnded ends the phase. The next phase is phaseSeekingAgain if the caller had to wait for a job, and otherwise
+	// phaseStopping. The phase also ends if the handover is cancelled, or if it becomes compulsory, which stops the
+	// service at once.
 	phaseAwaitingJobs
 
 	// phaseSeekingAgain is like phaseSeeking, but the master remains in StateDraining. The search is repeated because
@@ -78,7 +84,8 @@ const (
 	phaseStopping
 
 	// phaseSealing means that the work has stopped, that EventSeal was emitted, and that the successor copies the rest
-	// of the log. The master resigns at Sealed, at the deadline, or when the successor falls silent.
+	// of the log. The master resigns when the input Sealed arrives, when the deadline passes, or when the successor
+	// falls silent.
 	phaseSealing
 )
 
@@ -92,25 +99,26 @@ type handover struct {
 	reason             string
 	cause              Cause
 	requestedSuccessor heartbeat.InstanceID // It is zero if the best peer is to take over.
-	orderedBy          heartbeat.InstanceID // This peer has sent the order. It is zero for an order to this instance.
+	orderedBy          heartbeat.InstanceID // This peer has sent the order. It is zero if the order was given locally.
 	orderedAt          time.Duration        // The handover began at this time.
 	abandoned          bool                 // The caller that ordered it no longer waits for the outcome.
 
 	// These fields describe the search for a successor.
 	search     successorSearch
-	successor  heartbeat.InstanceID   // This master has last asked this peer to take over.
-	askedAt    time.Duration          // It began to ask that peer at this time.
-	askedPeers []heartbeat.InstanceID // It has already asked these peers in the present round.
-	// successorName names the requested successor, or the one that has agreed. Unlike an id, it outlasts a restart.
+	successor  heartbeat.InstanceID   // This is the peer that was most recently asked to take over.
+	askedAt    time.Duration          // The first request to that peer was sent at this time.
+	askedPeers []heartbeat.InstanceID // These peers were already asked in the present round.
+	// successorName is the name of the requested successor, or of the peer that has agreed to take over. Unlike an id,
+	// the name stays the same when the peer restarts.
 	successorName string
 	waitReported  bool // An event has already reported that this master waits for a successor.
 
-	// deadline ends the present wait for the successor: first for its READY, and later for its copy of the rest of the
-	// log. It is 0 if this master is not waiting.
+	// deadline ends the present wait for the successor. The master first waits for the successor's READY packet, and
+	// later for the successor to copy the rest of the log. The value is 0 if the master is not waiting.
 	deadline            time.Duration
 	awaitSuccessorUntil time.Duration // Until then this master waits for a successor that is not ready yet.
-	askAgainUntil       time.Duration // Until then it keeps asking a peer that has not answered.
-	nextPrepareAt       time.Duration // It then asks the successor again whether it can take over.
+	askAgainUntil       time.Duration // Until then this master repeats its request to a peer that has not answered.
+	nextPrepareAt       time.Duration // At this time the request to take over is sent again.
 
 	// testWriteSaveSeq is the Output.SaveSeq of a save that tests this master's disk. The test is needed because the
 	// successor may depend on this instance's vote, which has to be stored first.
@@ -121,7 +129,7 @@ type handover struct {
 // isActive reports whether a handover is under way.
 func (h *handover) isActive() bool { return h.phase != phaseNone }
 
-// holdsStop reports whether this master is draining, although it has not told its work to stop.
+// holdsStop reports whether this master is already in StateDraining, but delays the stop of its service for jobs.
 func (h *handover) holdsStop() bool {
 	return h.phase == phaseAwaitingJobs || h.phase == phaseSeekingAgain
 }

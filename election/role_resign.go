@@ -29,8 +29,8 @@ func (m *Machine) resign(successor heartbeat.InstanceID) {
 	m.noMasterSince = m.now
 	m.claimTurn = claimTurn{}
 
-	// The time for replacing this voter by a spare may have run out while the work stopped. Extend it a little, because
-	// only the next master can change the voters.
+	// A voter that shuts down waits a limited time for a spare to replace it. That time may have run out while the
+	// service stopped. Extend it a little, because only the next master can change the voters.
 	if m.offersSeat {
 		m.seatOfferUntil = max(m.seatOfferUntil, m.now+min(m.timers.Delay, time.Second))
 	}

@@ -5,9 +5,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file checks S22: a pull that a successor skips could have found nothing, and could have kept nothing out.
+// A new master normally pulls missing records from its peers, but a successor with the whole sealed log skips that
+// pull. This file checks the invariant S22: the skipped pull would neither have found a record, nor have prevented a
+// late write of an earlier master.
 
-// seal is what a successor has relied on: no record lies between the end of the sealed log and the successor's term.
+// seal records the assumption of a successor that has skipped its pull: no record exists after the end of the sealed
+// log and before the successor's epoch.
 type seal struct {
 	end   heartbeat.LogPos
 	epoch uint64 // the successor's epoch
@@ -18,7 +21,7 @@ func (n *node) hasSealedLog(e election.Event) bool {
 	return e.To != heartbeat.LogPos{} && n.c.log.pos() == e.To && n.c.lacks <= 0
 }
 
-// skipsPull checks all copies when n skips its pull, also those that are on the disks of stopped nodes.
+// skipsPull records that n skips its pull, and checks every copy of the log, including the copies on disk.
 func (c *checker) skipsPull(n *node, e election.Event) {
 	c.s.rep.skippedPulls++
 	c.seals = append(c.seals, seal{end: n.c.log.pos(), epoch: e.Epoch})
@@ -28,10 +31,10 @@ func (c *checker) skipsPull(n *node, e election.Event) {
 	}
 }
 
-// checkSeals checks a log of n that ends at pos. A successor that skips the pull assumes that no record lies between
-// the sealed log and its own term, so no log may end there.
+// checkSeals checks a log of n that ends at pos. A successor that skips the pull assumes that no record exists after
+// the sealed log and before its own term. A log that ends in that gap violates S22.
 func (c *checker) checkSeals(n *node, pos heartbeat.LogPos) {
-	if c.lossy || c.forced { // Epochs can then repeat.
+	if c.lossy || c.forced { // After lost state or a forced promotion, an epoch can be used twice.
 		return
 	}
 
