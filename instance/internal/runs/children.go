@@ -260,8 +260,8 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	return ""
 }
 
-// retryChildren retries the children that a run still needs, and reports whether there was one. They wait for the
-// turns of the ancestors in waitsFor.
+// retryChildren retries the children that a run still needs, and reports whether it has retried any. Each retried child
+// waits until the ancestors in waitsFor have their turns.
 func (t *term) retryChildren(parent *Record, waitsFor []string) (retried bool, _ error) {
 	for _, c := range t.store.children(parent) {
 		if c.needsNoRetry(parent) || !t.store.has(c.key) {

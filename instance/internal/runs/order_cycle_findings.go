@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// maxNamedRuns is how many runs of a cycle its finding describes.
+// maxNamedRuns limits the number of runs that the finding about a cycle describes.
 const maxNamedRuns = 20
 
 // cycleFinding describes the first of a workflow's cycles, and counts the others.
@@ -30,8 +30,8 @@ func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
 		LinkList(flowapi.Waiting)
 }
 
-// describe says for each run what it has completed, and what it waits for. A child that is behind is only mentioned
-// with its parent, unless it was cancelled.
+// describe adds to the finding what each run of the cycle has completed, and what it waits for. A child that waits for
+// its turn is mentioned only in its parent's entry, unless the child was cancelled.
 func (c cycle) describe(d *finding.Draft) {
 	count := 0
 	for i, w := range c {
@@ -65,7 +65,8 @@ func (c cycle) awaitedText(i int) string {
 	return "its child " + c.name(i+1)
 }
 
-// name returns the id of the run at an index that may wrap around, with its workflow unless that is the first run's.
+// name returns the quoted id of the run at index i, modulo the cycle's length. It adds the run's workflow if that
+// differs from the workflow of the cycle's first run.
 func (c cycle) name(i int) string {
 	r := c[i%len(c)].run
 	if r.queue == c[0].run.queue {
@@ -96,7 +97,7 @@ func (c cycle) offerCancel(d *finding.Draft) {
 		Risk(risk).
 		Run(finding.Master, first.command("messages cancel"))
 
-	// A run that has begun its compensations keeps its cancel after a retry.
+	// A retry cannot finish the work of a run that has begun its compensations, because such a run stays cancelled.
 	canResume := !slices.ContainsFunc(c, func(w waiter) bool { return w.compensates })
 	d.If(canResume).Remedy("To finish its work, retry it when the others have ended.").
 		Risk("It comes after the newer runs with its order key, and may overwrite their work.").

@@ -9,14 +9,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
-// A run that holds an order key can wait for a child that is behind another key's holder, which in turn waits for a
-// child behind the first. This file finds such cycles; order_waits.go says what each run waits for. A cancel does not
-// end a child that compensates, so a cycle can also lead through cancelled runs and the turns that they keep.
+// Runs with order keys can deadlock. For example, the runs A and B each have the turn of their own key, and each waits
+// for a child that needs the other's key. This file finds such cycles; order_waits.go says what each run waits for. A
+// cancelled run still has to run its compensations, so a cycle can also include cancelled runs, and descendants that
+// keep a cancelled run's turn.
 //
-// The search has to read journals, so it runs in the background, and the status only reads its last result. It begins
-// at the holders of the contended lanes, and visits a run that is behind only if a visited parent waits for it.
+// The search has to read journals, so it runs in the background, and the status only reads its last result. The search
+// begins at each run that has a turn for which other runs wait. It visits a waiting child only if it has visited a
+// parent that waits for that child.
 
-// cycle has runs of which each waits for the next one, and the last for the first. The first one is to be cancelled.
+// cycle lists runs that wait for each other: each waits for the next, and the last waits for the first. The status
+// advises cancelling the first run.
 type cycle []waiter
 
 // watchCycles searches for cycles until the term ends. It locks mu.
@@ -37,12 +40,13 @@ func (t *term) watchCycles() {
 	}
 }
 
-// cycles returns cycles that share no run, and that only a cancel can end. The oldest comes first.
+// cycles returns the cycles of waits in g, the oldest first. No run is in two of them. Only a cancel can end a cycle.
 func (g waitGraph) cycles() (all []cycle) {
 	next := g.deadlocks()
 	visited := map[*run]bool{}
 
-	// Each deadlocked run leads to another one, so a walk ends in a new cycle, or in the path of an earlier walk.
+	// Each deadlocked run waits for another deadlocked run. So a walk along these waits either closes a new cycle, or
+	// reaches a run that an earlier walk has visited.
 	for _, r := range slices.SortedFunc(maps.Keys(next), func(a, b *run) int { return strings.Compare(a.key, b.key) }) {
 		var path []*run
 		for ; !visited[r]; r = next[r] {
@@ -59,8 +63,8 @@ func (g waitGraph) cycles() (all []cycle) {
 	return all
 }
 
-// deadlocks returns the runs that can never end, each with such a run that it waits for. A run ends only when all its
-// waits are over, and a wait is over when any of its runs has ended.
+// deadlocks finds the runs that can never end, and maps each to another deadlocked run that it waits for. A run can end
+// only when all its waits are over. A wait can be for several runs, and is over as soon as one of them has ended.
 func (g waitGraph) deadlocks() (next map[*run]*run) {
 	type wait struct {
 		owner  *run
@@ -84,7 +88,7 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 		}
 	}
 
-	// Each run that can end may free further ones.
+	// A run that can end also ends the waits for it, so further runs may become able to end.
 	for ; len(free) > 0; free = free[1:] {
 		for _, w := range waitsFor[free[0]] {
 			if w.canEnd {
@@ -110,8 +114,9 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 	return next
 }
 
-// cycleOf describes a ring of runs. It begins at a cancelled run that waits for its key, if there is one. Otherwise it
-// begins at the holder that was started last, which has probably done least.
+// cycleOf turns a ring of runs into a cycle, which begins with the best run to cancel. The first choice is a cancelled
+// run that waits for its turn. Otherwise it is the most recently started run that has a turn, because that run has
+// probably done the least work.
 func (g waitGraph) cycleOf(ring []*run) cycle {
 	var c cycle
 	for _, r := range ring {
@@ -134,22 +139,22 @@ func (g waitGraph) cycleOf(ring []*run) cycle {
 	return slices.Concat(c[first:], c[:first])
 }
 
-// isCancelledBehind reports whether a run waits for its turn only to compensate.
+// isCancelledBehind reports whether the run was cancelled, and waits for its turn in order to run its compensations.
 func (w waiter) isCancelledBehind() bool { return w.isCancelled && w.isBehind }
 
 // before returns the run that waits for the one at this index.
 func (c cycle) before(i int) waiter { return c[(i+len(c)-1)%len(c)] }
 
-// forgetCycleOf removes the cycle of a run that begins to compensate. Its finding would advise a second cancel, which
-// skips the compensations. The next search finds what is left of the cycle.
+// forgetCycleOf forgets the cycle that contains r, when r begins its compensations. The status would otherwise still
+// advise cancelling r, and a second cancel skips the compensations. If a cycle remains, the next search finds it.
 func (t *term) forgetCycleOf(r *run) {
 	t.cycles = slices.DeleteFunc(t.cycles, func(c cycle) bool {
 		return slices.ContainsFunc(c, func(w waiter) bool { return w.run == r })
 	})
 }
 
-// intactCycles returns the cycles of the last search that no cancel has broken since, by the workflow of their first
-// runs.
+// intactCycles returns the cycles from the last search in which no run has ended since. They are grouped by the
+// workflow of each cycle's first run.
 func (t *term) intactCycles() map[string][]cycle {
 	hasEnded := func(w waiter) bool { return !t.isUnfinished(w.run) }
 

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// A cancelled run often ends at once, while its descendants are still in a step or undo their work. These descendants
-// keep its turn until they have stopped, so that the next run does not work beside them.
+// A cancelled run often ends at once, while its descendants are still in a step or are undoing their work. The next run
+// with the same order key must not work at the same time as these descendants. So they keep the cancelled run's turn
+// until they have stopped.
 //
 // The cancelled run is not in flight, so a new master does not read it, and the cache may evict it. Each descendant
 // therefore stores the turns that it keeps, in Header.Keeps.
@@ -22,12 +23,12 @@ type Turn struct {
 // keptTurn is the turn of a cancelled run, together with the descendants that keep it.
 type keptTurn struct {
 	Turn
-	keepers  []string // These are the cache keys of the descendants. keeperOf removes those that have stopped.
-	hasBegun bool     // The runs ahead have ended. That is false for a run that was cancelled while it was behind.
+	keepers  []string // These are the descendants' cache keys. keeperOf removes the keys of stopped descendants.
+	hasBegun bool     // This is true once all runs ahead of the cancelled run have ended, so that its turn has come.
 }
 
-// keepTurn makes the descendants of a run that is about to be cancelled keep its turn. They store that before the
-// cancel is stored, so that no takeover finds a cancelled run whose descendants do not know of it.
+// keepTurn makes the descendants of a run that is about to be cancelled keep its turn. The descendants are saved before
+// the cancel is. So after a takeover, the new master never finds a cancelled run whose turn nobody has recorded.
 func (t *term) keepTurn(rec *Record) {
 	r := t.find(rec.Message.ID)
 	if r == nil || r.lane == nil {
@@ -41,7 +42,7 @@ func (t *term) keepTurn(rec *Record) {
 	}
 }
 
-// addKeepers makes the descendants of a run keep a turn of the lane l, unless they have stopped.
+// addKeepers records that the descendants of parent keep the given turn in the lane l. It skips stopped descendants.
 func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	for _, c := range t.store.children(parent) {
 		rec, _ := t.newestRecord(c.key)
@@ -49,7 +50,7 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 			continue
 		}
 
-		// A descendant with the same order key has a turn of its own, which it could never reach if it kept this one.
+		// A descendant with the same order key waits in the same lane. If it kept this turn, it would block itself.
 		if rec.pinned() && rec.OrderKey == l.key && rec.Message.Workflow == l.queue.name {
 			continue
 		}
@@ -59,7 +60,8 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 			r.rec = rec
 			r.dirty = true
 			r.keeps = rec.Keeps
-			_ = t.save(r) // A full cache must not prevent a cancel, which saves the run again.
+			// Ignore the error, because a full cache must not prevent a cancel. The cancel saves this run again.
+			_ = t.save(r)
 		}
 		if rec.pinned() || t.lateAttemptOf(c.key) != nil {
 			l.addKeeper(turn, c.key)
@@ -68,14 +70,14 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	}
 }
 
-// adoptKeptTurns adds the turns that an inherited or imported run keeps to their lanes.
+// adoptKeptTurns registers r in the lane of each turn that r keeps. r comes from a former master or from an import.
 func (t *term) adoptKeptTurns(r *run) {
 	for _, turn := range r.keeps {
 		t.openLane(t.queue(runOf(turn.Run).Workflow), turn.OrderKey).addKeeper(turn, r.key)
 	}
 }
 
-// laneOf returns the lane of a turn, or nil if that has no runs.
+// laneOf returns the lane to which a turn belongs, or nil if that lane has no runs.
 func (t *term) laneOf(turn Turn) *lane {
 	if q := t.queues[runOf(turn.Run).Workflow]; q != nil {
 		return q.lanes[turn.OrderKey]
@@ -132,21 +134,22 @@ func (t *term) keeperOf(k *keptTurn) *run {
 	return nil
 }
 
-// dueKeptTurn returns the kept turn that is ahead of all runs that wait in a lane, or nil.
+// dueKeptTurn returns the lane's first kept turn if it comes before all waiting runs of the lane, and otherwise nil.
 func (t *term) dueKeptTurn(l *lane) *keptTurn {
 	for len(l.kept) > 0 && t.keeperOf(l.kept[0]) == nil {
 		l.kept[0] = nil
 		l.kept = l.kept[1:]
 	}
 
-	// If the places are equal, the cancelled run itself is waiting, because it compensates.
+	// Equal places mean that the first waiting run is the cancelled run itself, which has to run its compensations.
 	if len(l.kept) == 0 || (l.Len() > 0 && l.behind[0].place <= l.kept[0].Place) {
 		return nil
 	}
 	return l.kept[0]
 }
 
-// beginKeptTurn lets the descendants go on that have waited for the turn of a run that was cancelled meanwhile.
+// beginKeptTurn begins the turn of a run that was cancelled while it waited in its lane. The descendants that have
+// waited for that turn can then go on.
 func (t *term) beginKeptTurn(l *lane, k *keptTurn) {
 	if !k.hasBegun {
 		k.hasBegun = true
@@ -155,7 +158,7 @@ func (t *term) beginKeptTurn(l *lane, k *keptTurn) {
 	}
 }
 
-// reviewKeptTurns makes the next call of passTurns look at the lanes of these turns.
+// reviewKeptTurns makes the next call of passTurns check the lanes to which these turns belong.
 func (t *term) reviewKeptTurns(turns []Turn) {
 	for _, turn := range turns {
 		t.reviewLane(t.laneOf(turn))

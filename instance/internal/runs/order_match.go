@@ -9,7 +9,7 @@ import (
 // OrderKeyMatcher recognises the stored runs with one order key.
 type OrderKeyMatcher struct {
 	key   string
-	field []byte // This is the key as a stored header has it.
+	field []byte // This is the JSON field with the key, exactly as it appears in a stored header.
 }
 
 // MatchOrderKey returns a matcher for the runs with this order key.
@@ -18,8 +18,9 @@ func MatchOrderKey(key string) *OrderKeyMatcher {
 	return &OrderKeyMatcher{key: key, field: bytes.TrimSpace(field)}
 }
 
-// Matches reports whether a message stores a run with the key. A list calls it for each message, so it decodes only the
-// headers that contain the field. Those have to be decoded, because a run's result can contain the same text.
+// Matches reports whether a message stores a run with the order key. A listing calls it for every message, so it first
+// searches the raw header for the JSON field. A header that contains the field is then decoded, because a run's result
+// can contain the same text.
 func (o *OrderKeyMatcher) Matches(m *mirror.Message) bool {
 	line, _, _ := bytes.Cut(m.Payload, []byte("\n"))
 	if !bytes.Contains(line, o.field) {

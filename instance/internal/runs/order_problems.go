@@ -31,7 +31,7 @@ type holdup struct {
 	behind   int  // This many runs wait for it.
 	hasEnded bool // It was cancelled or removed, but its step has not returned.
 
-	// cancelled is the ancestor whose turn the holder keeps. It is the zero value if the holder has a turn of its own.
+	// cancelled is set if the blocking run keeps the turn of a cancelled ancestor, and names that ancestor.
 	cancelled flowapi.Run
 }
 
@@ -41,7 +41,8 @@ type hold struct {
 	run  *run
 }
 
-// holds returns the holds by the workflows of their runs. A descendant that keeps a turn counts for its own workflow.
+// holds returns all lanes in which runs wait, grouped by the workflow of the blocking run. If a descendant keeps a
+// cancelled run's turn, the lane is listed under the descendant's workflow.
 func (t *term) holds() map[string][]hold {
 	all := map[string][]hold{}
 	for _, q := range t.queues {
@@ -54,7 +55,7 @@ func (t *term) holds() map[string][]hold {
 	return all
 }
 
-// holdupOf sums up those holds of a workflow that match.
+// holdupOf summarizes the holds for which matches returns true. All holds belong to one workflow.
 func holdupOf(holds []hold, matches func(hold) bool) holdup {
 	var h holdup
 	var first hold
@@ -83,14 +84,14 @@ func holdupOf(holds []hold, matches func(hold) bool) holdup {
 	return h
 }
 
-// isBefore reports whether the run of a hold was started before that of another.
+// isBefore reports whether the blocking run of h was started before the blocking run of other.
 func (h hold) isBefore(other hold) bool {
 	a := h.run
 	b := other.run
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.created, b.created), cmp.Compare(a.key, b.key)) < 0
 }
 
-// isGivenUp reports whether the run has or keeps the turn although it was given up.
+// isGivenUp reports whether the blocking run was given up, and still has its own turn or keeps an ancestor's turn.
 func (h hold) isGivenUp() bool {
 	hasTurn := h.lane.holder == h.run || (len(h.run.keeps) > 0 && !h.run.removed)
 	return hasTurn && h.run.isGivenUp()
@@ -127,8 +128,8 @@ func (k *keylessEnds) recent() int {
 	return k.count
 }
 
-// orderAdvice reports the order keys that are held for long or have no room, the runs that lack their key, and the
-// retries that were interrupted.
+// orderAdvice reports the order keys whose turn has lasted long, and the order keys whose new runs were refused for
+// lack of room. It also reports runs that lack an order key, and retries that were interrupted.
 func (t *term) orderAdvice() (all []admin.Finding) {
 	if ancestors := t.leftByRetries(); len(ancestors) > 0 {
 		all = append(all, t.cfg.finish(interruptedRetryFinding(runOf(ancestors[0]), len(ancestors)-1)))

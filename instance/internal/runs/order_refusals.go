@@ -31,7 +31,8 @@ func (r *refusals) add(key string) {
 	r.byKey[key] = refusedStarts{key: key, count: earlier + 1, last: time.Now()}
 }
 
-// recent forgets the old refusals. It returns those of the key that has the most, and the number of keys.
+// recent forgets the old refusals. It returns the entry of the order key with the most refusals, and the number of
+// order keys that still have refusals.
 func (r *refusals) recent() (most refusedStarts, keys int) {
 	maps.DeleteFunc(r.byKey, func(_ string, s refusedStarts) bool { return time.Since(s.last) > refusedFor })
 

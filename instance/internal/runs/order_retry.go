@@ -10,24 +10,28 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// A retry defers the runs that it resumes, if they have lost their turn or have an ancestor that has. A deferred run is
-// in no lane and in no queue. It is admitted when the retry is complete, and the ancestors in Header.WaitsFor allow it.
-// Runs that are admitted together go to the back of their lanes in the order of their first starts.
+// A run with an order key loses its turn when it ends. If a retry resumes such a run, the run and its resumed
+// descendants are first deferred, which means that they are in no lane and in no queue. A deferred run is admitted once
+// the retry is complete and the ancestors in Header.WaitsFor have their turns. Runs that are admitted together go to
+// the back of their lanes, in the order in which they were first started.
 //
-// A child must not enter its own lane before its parent has the turn. It could otherwise get ahead of a child of the
-// run that is ahead of its parent, and each of the four would wait for another.
+// A child must not enter its own lane before its parent has the turn, or four runs could deadlock. Suppose that the
+// parent B waits behind A, and that B's child gets ahead of A's child in the children's lane. Then A waits for its
+// child, A's child for B's child, B's child for B's turn, and B for A.
 
-// gatherFor is how long the runs of a command's retries stay deferred if the rest of those retries does not arrive.
+// gatherFor is how long the master waits for the next retry of a series, before it admits the runs gathered so far.
 const gatherFor = 10 * time.Second
 
 // deferredRuns has the runs that a retry has resumed, and that are not admitted yet.
 type deferredRuns struct {
-	due     []*run            // The next call of passTurns looks at these runs.
-	waiting map[string][]*run // These runs wait for the turn of the ancestor with this cache key.
-	left    map[*run]string   // An interrupted retry has resumed these runs, but not the ancestor with this cache key.
+	due     []*run            // The next call of passTurns checks whether these runs can be admitted.
+	waiting map[string][]*run // This has the runs that wait for an ancestor's turn, by the ancestor's cache key.
+	// This has the runs that an interrupted retry has resumed without their ancestor. The value is the ancestor's cache
+	// key.
+	left map[*run]string
 
-	gathered    []*run          // These runs wait for further retries of their command.
-	gatherKeys  map[laneID]bool // The gathered runs have these keys. A new run with one of them is gathered too.
+	gathered    []*run          // These runs wait until a series of retries is complete.
+	gatherKeys  map[laneID]bool // These are the gathered runs' lanes. A new run for one of them is gathered too.
 	gatherUntil time.Time       // Until this time, further retries are expected.
 }
 
@@ -38,7 +42,8 @@ func newDeferredRuns() deferredRuns {
 	return deferredRuns{waiting: map[string][]*run{}, left: map[*run]string{}, gatherKeys: map[laneID]bool{}}
 }
 
-// GatherRetries announces that a command retries several runs. These take their places only at [Engine.AdmitRetries].
+// GatherRetries announces that more retries will follow. The resumed runs enter their lanes only when
+// [Engine.AdmitRetries] is called, or after gatherFor.
 func (e *Engine) GatherRetries() {
 	if t := e.current(); t != nil {
 		t.mu.Lock()
@@ -47,7 +52,7 @@ func (e *Engine) GatherRetries() {
 	}
 }
 
-// AdmitRetries lets the gathered runs take their places, and returns once those are committed.
+// AdmitRetries puts the gathered runs into their lanes, and returns once their new places are committed.
 func (e *Engine) AdmitRetries(ctx context.Context) error {
 	t := e.current()
 	if t == nil {
@@ -66,15 +71,16 @@ func (e *Engine) AdmitRetries(ctx context.Context) error {
 	return e.cfg.toAPIError(t.commit(ctx, nil))
 }
 
-// turnsToAwait returns the ancestors for whose turns a run has to wait if a retry resumes it, and those for its
-// children. inherited has the ones that the retry has passed on its way down to the run.
+// turnsToAwait returns the ancestors whose turns a run has to wait for after a retry, and the same list for the run's
+// children. A retry descends from parent to child, and inherited is the list that it has computed for the parent's
+// children.
 func (t *term) turnsToAwait(rec *Record, inherited []string) (own, forChildren []string) {
 	key := rec.Message.ID
 	r := t.runs[key]
 	isInLane := rec.pinned() && r != nil && r.lane != nil
 
-	// A run that has a place, or keeps one, does not wait for its ancestors, because the runs ahead of those may be
-	// waiting for it.
+	// A run that is already in a lane, or keeps a cancelled ancestor's turn, must not wait for its ancestors. The runs
+	// ahead of those ancestors may be waiting for this run, which would be a deadlock.
 	if isInLane || len(rec.Keeps) > 0 {
 		inherited = nil
 	}
@@ -93,14 +99,14 @@ func (t *term) deferRun(r *run, h *Header) {
 	t.countKey(r, h)
 }
 
-// gather defers a run until the present retry, or all retries of its command, are complete.
+// gather defers a run until the present retry is complete, or until the last retry of a series is.
 func (t *term) gather(r *run, h *Header) {
 	t.deferRun(r, h)
 	t.deferred.gathered = append(t.deferred.gathered, r)
 	t.deferred.gatherKeys[laneID{r.queue.name, h.OrderKey}] = true
 }
 
-// placeNewRun puts a new run with an order key behind all others with that key, including the gathered ones.
+// placeNewRun puts a new run behind all other runs with its order key, including those that a retry has gathered.
 func (t *term) placeNewRun(r *run, h *Header) {
 	t.takeLastPlace(r.queue, h)
 	if t.deferred.gatherKeys[laneID{r.queue.name, h.OrderKey}] {
@@ -111,7 +117,7 @@ func (t *term) placeNewRun(r *run, h *Header) {
 	}
 }
 
-// reviewWaiting makes the next call of passTurns look at the runs that wait for the ancestor with this cache key.
+// reviewWaiting makes the next call of passTurns check the runs that wait for the ancestor with this cache key.
 func (t *term) reviewWaiting(key string) {
 	d := &t.deferred
 	d.due = append(d.due, d.waiting[key]...)
@@ -131,7 +137,7 @@ func (t *term) admitDeferred() {
 		due := d.due
 		d.due = nil
 
-		// The former places decide between starts in one millisecond.
+		// Sort by the time of the first start. Runs that were started in the same millisecond keep their former order.
 		slices.SortStableFunc(due, func(a, b *run) int {
 			return cmp.Or(cmp.Compare(a.created, b.created), cmp.Compare(a.place, b.place))
 		})
@@ -152,9 +158,9 @@ func (t *term) admitDeferred() {
 	}
 }
 
-// awaitedAncestor returns the cache key of the ancestor for whose turn a deferred run has to wait, or "". The lane is
-// that of the ancestor, or nil if that is in none. The nearest ancestor that has or will get a turn decides, because
-// that one waits for the others itself.
+// awaitedAncestor returns the cache key of the ancestor whose turn a deferred run has to wait for, or "". It also
+// returns that ancestor's lane, or nil if the ancestor is in no lane. Only the nearest ancestor that has or will get a
+// turn matters, because that ancestor itself waits for the more distant ones.
 func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 	for _, key := range slices.Backward(r.waitsFor) {
 		ancestor := t.runs[key]
@@ -178,8 +184,8 @@ func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 	return "", nil
 }
 
-// isLeftByRetry reports whether the retry of an ancestor has resumed a run, but not the ancestor, because of a takeover
-// or an error. The run then waits until that retry is repeated, unless the run is cancelled.
+// isLeftByRetry reports whether a takeover or an error has interrupted the retry of an ancestor, so that r was resumed
+// but the ancestor was not. r then waits until the retry is repeated. The result is false if r is cancelled.
 func (t *term) isLeftByRetry(r *run, ancestorKey string) bool {
 	ancestor, _ := t.newestRecord(ancestorKey)
 	if ancestor == nil || ancestor.pinned() || ancestor.State == flowapi.Done {
@@ -214,7 +220,7 @@ func (t *term) admitRun(r *run) {
 	}
 
 	r.dirty = true
-	_ = t.save(r) // The run's next attempt tries again.
+	_ = t.save(r) // If the save fails, the run's next attempt saves it again.
 	t.asleep.remove(r)
 	if !r.ended {
 		t.enqueue(r, true, 0)

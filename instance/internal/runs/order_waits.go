@@ -9,19 +9,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 )
 
-// This file finds out which runs wait for which others. The file order_cycles.go searches the result.
+// This file builds the graph of which runs wait for which other runs. order_cycles.go searches that graph for cycles.
 
 // cycleSearchEvery is the pause between two searches for cycles.
 const cycleSearchEvery = 10 * time.Second
 
-// waiter is a run together with the waits that only the end of another run can end.
+// waiter is a run together with those of its waits that end only when another run ends.
 type waiter struct {
 	run     *run
 	created int64
 
-	// waits has the runs of each such wait. One of them has to end.
+	// waits lists the awaited runs for each wait. A wait is over as soon as one of its runs has ended.
 	waits [][]*run
-	// isBehind says that the only wait is for the holder of an order key. Otherwise all waits are for descendants.
+	// isBehind says that the run waits only for the turn of its order key. Otherwise all its waits are for descendants.
 	isBehind bool
 
 	// progress is the zero value if the run has ended.
@@ -42,11 +42,12 @@ type progress struct {
 // maxNamedSteps is how many completed steps of a run a finding names.
 const maxNamedSteps = 4
 
-// waitGraph has the holders of the contended lanes, and all runs that they wait for, directly or through others.
+// waitGraph has each run that blocks a lane, and all runs that those runs wait for, directly or indirectly.
 type waitGraph map[*run]waiter
 
-// readWaitGraph returns the present graph, and takes the runs that have not changed from the last one. It locks mu for
-// one run at a time. That suffices, because a wait in the graph lasts until one of its runs has ended.
+// readWaitGraph returns the present graph. For runs that have not changed, it reuses their progress from the graph
+// last. It locks mu for only one run at a time. The graph is still consistent, because a wait in it lasts until one of
+// the awaited runs has ended.
 func (t *term) readWaitGraph(last waitGraph) waitGraph {
 	g := waitGraph{}
 	for todo := t.contendedHolders(); len(todo) > 0 && t.ctx.Err() == nil; todo = todo[1:] {
@@ -61,7 +62,7 @@ func (t *term) readWaitGraph(last waitGraph) waitGraph {
 		}
 	}
 
-	if t.ctx.Err() != nil { // The graph lacks some runs.
+	if t.ctx.Err() != nil { // The loop was cut short, so the graph is incomplete.
 		return nil
 	}
 	return g
@@ -82,7 +83,8 @@ func (t *term) contendedHolders() (all []*run) {
 	return all
 }
 
-// holderOf returns the run that has the turn in a lane, or else a descendant that keeps it, or nil.
+// holderOf returns the run that has the turn in a lane. Without such a run, it returns a descendant that keeps the turn
+// of a cancelled run, or nil.
 func (t *term) holderOf(l *lane) *run {
 	if l.holder != nil {
 		return l.holder
@@ -93,8 +95,8 @@ func (t *term) holderOf(l *lane) *run {
 // isUnfinished reports whether a run has not ended, and was neither given up nor replaced.
 func (t *term) isUnfinished(r *run) bool { return r != nil && !r.ended && t.runs[r.key] == r }
 
-// waiterOf returns what a run waits for. It reads the run's record unless last is still current. It locks mu, but not
-// while it reads.
+// waiterOf returns what a run waits for. It reads the run's record only if the record has changed since last was read.
+// It locks mu, but releases the lock before it reads the record.
 func (t *term) waiterOf(r *run, last progress) waiter {
 	t.mu.Lock()
 	w := waiter{run: r, created: r.created, isBehind: r.isBehind()}
@@ -121,7 +123,7 @@ func (t *term) waiterOf(r *run, last progress) waiter {
 	return w
 }
 
-// readProgress reads the record of a run. One that cannot be read waits for nothing.
+// readProgress reads the record of a run. If the record cannot be read, the run counts as waiting for nothing.
 func (s store) readProgress(r *run, saved cache.Pos) progress {
 	p := progress{isRead: true, saved: saved}
 	rec, _ := s.load(r.key)
@@ -157,8 +159,9 @@ func (s store) compensationWaits(parent *Record) (all [][]string) {
 	return all
 }
 
-// childWaits returns the keys of the children in each open wait that has neither a timeout nor another signal. It omits
-// a wait for more than maxAwaited children, because the journal does not say whether that has a signal too.
+// childWaits returns the cache keys of the awaited children, for each open wait that only a child's end can end. So it
+// omits a wait that has a timeout, or that also accepts a signal. It also omits a wait for more than maxAwaited
+// children, because the journal does not say whether such a wait accepts a signal.
 func childWaits(r *run, events []Event) (all [][]string) {
 	children := map[string]string{}
 	for _, e := range events {
@@ -188,8 +191,8 @@ func childWaits(r *run, events []Event) (all [][]string) {
 	return all
 }
 
-// unfinishedRuns returns the runs for the keys of each wait. It omits a wait if the term lacks one of its runs, which
-// has then ended. It locks mu.
+// unfinishedRuns looks up the runs for the cache keys of each wait. A run that is not in t.runs has ended, so a wait
+// for that run is over and is omitted. It locks mu.
 func (t *term) unfinishedRuns(waits [][]string) (all [][]*run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -206,11 +209,12 @@ func (t *term) unfinishedRuns(waits [][]string) (all [][]*run) {
 	return all
 }
 
-// completedNames returns the names of the user's steps that have completed, and one more than a finding names.
+// completedNames returns the names of the user's steps that have completed. It returns at most maxNamedSteps+1 names,
+// so that the caller can see whether there are more than it shows.
 func completedNames(events []Event) (names []string) {
 	for _, e := range events {
 		name := nameOf(e.Step)
-		isOfUser := e.Type == EventCompleted && !strings.HasPrefix(name, "(") // Such a name is one of the library.
+		isOfUser := e.Type == EventCompleted && !strings.HasPrefix(name, "(") // The library's own steps begin with "(".
 		if isOfUser && len(names) <= maxNamedSteps && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 // Runs that a busy receiver has refused together would return together, and be refused again. So their pauses are
-// lengthened at random, by up to a half, but at most by maxSpread.
+// lengthened at random. The addition is at most half of the pause, and at most maxSpread.
 const (
 	// crowdWindow is the time within which the failures of two runs count as one event.
 	crowdWindow = time.Second

@@ -42,7 +42,7 @@ func (s store) awaitsTry(m *mirror.Message, h *Header) (awaits bool) {
 	}
 
 	for line := range bytes.Lines(lines) {
-		// The name of EventRetriedNow contains that of EventRetried.
+		// The search for EventRetried also finds EventRetriedNow, whose name begins with the same text.
 		if !bytes.Contains(line, []byte(EventError)) && !bytes.Contains(line, []byte(EventRetried)) {
 			continue
 		}

@@ -7,12 +7,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// EventRetriedNow says that somebody has ended the pauses between the tries of a running run. Unlike EventRetried, it
-// repeats no step that has failed permanently, and keeps the counts of failures. Release 0.12.0 ignores the event.
+// EventRetriedNow says that an operator has made a running run try its failed steps again at once. Unlike EventRetried,
+// it does not repeat a step that has failed permanently, and does not reset the counts of failures. Release 0.12.0
+// ignores the event.
 const EventRetriedNow = "retried-now"
 
-// RetryNow is like Retry, but also ends the pauses between the tries of a run and of its unfinished descendants. Those
-// runs stay running, so they keep their turns.
+// RetryNow is like Retry, but also ends the pauses before the next tries of failed steps, in the run and in its
+// unfinished descendants. Those runs have never ended, so they keep the turns of their order keys.
 func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
 		wasRetried, err := t.retry(keyOf(n), nil)
@@ -29,7 +30,8 @@ func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
 	})
 }
 
-// endPausesOfTree ends the pauses of a running run and of its running descendants, and reports whether there was one.
+// endPausesOfTree calls endPauses for a running run and its running descendants. It reports whether any pause has
+// ended.
 func (t *term) endPausesOfTree(key string) (did bool, _ error) {
 	rec, err := t.newestRecord(key)
 	if rec == nil || rec.State != flowapi.Running {
@@ -52,7 +54,8 @@ func (t *term) endPausesOfTree(key string) (did bool, _ error) {
 	return did || also, err
 }
 
-// endPauses makes the failed steps of one run due at once, and reports whether any of them was waiting for its try.
+// endPauses makes the failed steps of one run due at once, and reports whether any of them was waiting for its next
+// try.
 func (t *term) endPauses(key string) (did bool, _ error) {
 	r, err := t.openRun(key)
 	if r == nil {
@@ -68,7 +71,7 @@ func (t *term) endPauses(key string) (did bool, _ error) {
 	if a := r.attempt; a != nil {
 		a.endPauses()
 		a.wakeBranches(time.Now().UnixMilli())
-		a.wake = min(a.wake, 1) // The attempt may be about to suspend itself for the pause.
+		a.wake = min(a.wake, 1) // If the attempt is about to suspend itself for the pause, it wakes up again at once.
 	} else {
 		t.wake(r)
 	}
