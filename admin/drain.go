@@ -8,11 +8,15 @@ import (
 	"time"
 )
 
-// A drain waits for the service on the successor, and succeeds if the caller's deadline ends that wait. So the client
-// sends its deadline, and the instance answers before it. Without that query the instance does not wait, because a
-// client for 0.12.0 would time out. An instance of 0.12.0 ignores the query, and never waits.
+// After a drain, the instance waits until the service works on its successor. The drain counts as a success even if the
+// caller's deadline ends that wait. So the client sends its remaining time in the query parameter serviceWaitMs, and
+// the instance answers within that time.
+//
+// A client of release 0.12.0 sends no such parameter, and would time out during the wait. So the instance does not wait
+// if the parameter is missing. An instance of release 0.12.0 ignores the parameter, and never waits.
 
-// longestServiceWait is sent by a client without a deadline. It exceeds the instance's own limits.
+// longestServiceWait is the wait that a client requests if its context has no deadline. It is longer than any wait that
+// the instance itself permits.
 const longestServiceWait = 24 * time.Hour
 
 // deadlineDrainer is a [Node] whose drain can wait for the service until a deadline.
@@ -21,7 +25,7 @@ type deadlineDrainer interface {
 }
 
 func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
-	// Other parameters are ignored, as they always were on this route.
+	// Unknown query parameters are not rejected, because this route has always ignored them.
 	given := r.URL.Query().Get("serviceWaitMs")
 	waitMs, err := strconv.ParseInt(cmp.Or(given, "0"), 10, 64)
 	if err != nil || waitMs < 0 {
@@ -39,7 +43,8 @@ func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
 // Drain makes the instance resign if it is master, and keeps it from becoming master again until Resume is called.
 //
 // Without force, a master then waits until the service works on its successor. If no instance is left that can run the
-// service, it undoes the drain, and the error has [KindRefused]. A deadline of ctx ends that wait without an error.
+// service, the former master undoes the drain, and the error has [KindRefused]. If the deadline of ctx comes first,
+// Drain stops waiting and returns no error.
 func (c *Client) Drain(ctx context.Context, force bool) (Status, error) {
 	wait := longestServiceWait
 	if deadline, ok := ctx.Deadline(); ok {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// explainOrderKeyBy0120 replaces the error of an instance up to release 0.12.0, which refuses a list with
-// [MessageQuery].OrderKey because it does not know that parameter.
+// explainOrderKeyBy0120 returns a clearer error if an instance has rejected [MessageQuery].OrderKey. Instances up to
+// release 0.12.0 do not know that parameter.
 func (c *Client) explainOrderKeyBy0120(err error) error {
 	if !lacksParameter(err, "orderKey") {
 		return err
@@ -19,8 +19,8 @@ func (c *Client) explainOrderKeyBy0120(err error) error {
 	}
 }
 
-// explainNowBy0120 replaces the remedy in the error of an instance up to release 0.12.0, which refuses a retry with
-// [MessageRef].Now because it does not know that field.
+// explainNowBy0120 puts a better remedy into err if an instance has rejected a retry because of [MessageRef].Now.
+// Instances up to release 0.12.0 do not know that field.
 func explainNowBy0120(err error) error {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok || refusal.Err == nil {
@@ -33,8 +33,8 @@ func explainNowBy0120(err error) error {
 	return err
 }
 
-// isMoreRefusedBy0120 reports whether an instance up to release 0.12.0 has refused a retry with [MessageRef].More
-// because it does not know that field. It has then retried nothing.
+// isMoreRefusedBy0120 reports whether an instance has rejected a retry because of [MessageRef].More. Instances up to
+// release 0.12.0 do not know that field, and retry nothing if a request contains it.
 func isMoreRefusedBy0120(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok || refusal.Err == nil {

@@ -144,8 +144,8 @@ function findingOf(finding) {
     make("p", "", ...links.flatMap((link, i) => i ? [" · ", link] : [link])));
 }
 
-// problemsOf returns the problems as a terminal shows them. In an outage, the causes come first, and a problem does not
-// begin with a remedy that stands above it.
+// problemsOf returns the problems in the order in which the CLI prints them. During an outage, the problems that cause
+// it come first. The leading remedies of a problem are then omitted if an earlier problem already shows them.
 function problemsOf({ problems = [], causes }) {
   if (!causes) return problems;
   const shown = new Set();
@@ -388,7 +388,7 @@ at("chart").addEventListener("keydown", (event) => {
   if (event.key.startsWith("Arrow") && all[to]) all[to].focus();
 });
 
-// noteTimeline sets the sentence below the timeline, for as long as no bar is picked.
+// noteTimeline sets the sentence that is shown below the timeline while none of its bars is selected.
 function noteTimeline(words) {
   at("chart").dataset.quiet = words;
   pick();
@@ -623,7 +623,7 @@ function order(id, path, body, what, to = "answer") {
 
 order("switchover", "v1/switchover", () => at("to").value ? { to: at("to").value } : {},
   ({ master }, before) => master === before ? master + " is master, as before." : "Handed over.");
-// The wait for the service has to end before the request times out.
+// A drain waits for the service to start on the successor. Limit that wait, so that the request does not time out.
 order("drain", "v1/drain?serviceWaitMs=55000", () => ({}), () => "Drained: it stays out until Resume.");
 order("resume", "v1/resume", () => ({}), () => "Resumed.");
 at("orders").addEventListener("submit", (event) => event.preventDefault());

@@ -12,8 +12,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// printFindings prints the alarms and the advice of a status. A terminal gets their parts, and the causes of an outage
-// first. A pipe gets one line for each, in the order of the status, because scripts search those.
+// printFindings prints the alarms and the advice of a status. On a terminal, each finding is laid out with its
+// explanation and remedies, and the causes of an outage come first. In a pipe, each finding is one line and the order
+// is that of the status, because scripts search those lines.
 func printFindings(out *screen.Page, s admin.Status) {
 	show := func(label string, f admin.Finding, paint func(string) string) {
 		if out.Columns == 0 {
@@ -65,8 +66,8 @@ func causesFirst(alarms []admin.Finding, s admin.Status) []admin.Finding {
 	return append(causes, slices.DeleteFunc(alarms, isCause)...)
 }
 
-// withoutRepeatedRemedies removes the first remedies of each finding if an earlier finding has them. A repeated remedy
-// that follows a new one stays, because it may be the next step of that one.
+// withoutRepeatedRemedies removes the leading remedies of each finding if an earlier finding already shows them. It
+// stops at a finding's first new remedy, because the remedies after it may be its next steps.
 func withoutRepeatedRemedies(all []admin.Finding) []admin.Finding {
 	isShown := map[admin.Remedy]bool{}
 	for i, f := range all {

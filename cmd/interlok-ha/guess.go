@@ -103,7 +103,7 @@ func flagHint(cmd *cobra.Command, err error) string {
 	return ""
 }
 
-// watchHint says how to follow what cmd shows. It returns "" if cmd is not a subcommand that only reads.
+// watchHint says how to watch the output of cmd for changes. It returns "" unless cmd is a read-only subcommand.
 func watchHint(cmd *cobra.Command) string {
 	name := subcommandName(cmd)
 	repeat := cli.Target(cmd).Sprintf("`watch %s` repeats this subcommand", shell.Interlok(shell.Literal(name)))
@@ -121,7 +121,7 @@ func watchHint(cmd *cobra.Command) string {
 	return repeat
 }
 
-// configFileHint says how cmd finds its settings. It returns "" if cmd needs none.
+// configFileHint says how to pass settings to cmd, or how to select its instance. It returns "" if cmd needs neither.
 func configFileHint(cmd *cobra.Command) string {
 	switch {
 	case !cmd.HasParent():

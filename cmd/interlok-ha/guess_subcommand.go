@@ -12,15 +12,15 @@ import (
 
 // This file suggests the right command to a person who types a subcommand that does not exist.
 
-// guess names our command for users who have typed a subcommand of another program, such as systemctl.
+// guess is a hint for users who have typed a subcommand of another program, such as systemctl.
 type guess struct {
 	// typed lists the beginnings of the command lines that get the hint, without the program's name.
 	typed []string
 	hint  string
 }
 
-// guesses covers systemctl, etcdctl, patronictl and pcs, and the words that many programs share. The longest match
-// wins, so "member add" comes before "member".
+// guesses covers the subcommands of systemctl, etcdctl, patronictl and pcs, and words that many programs use. The
+// longest match wins, so the entry for "member add" overrides the entry for "member".
 var guesses = []guess{
 	// These subcommands show the state.
 	{[]string{"ps", "ls", "list", "show", "info", "state", "topology", "leader", "master"}, didYouMean("status")},
@@ -106,7 +106,8 @@ var guesses = []guess{
 	{[]string{"unmask"}, systemctlHint("unmask")},
 }
 
-// synonyms maps the words of other programs to the subcommands that do the same, in any group that has them.
+// synonyms maps words of other programs to our subcommands with the same meaning. It applies at every level, so "cache
+// del" leads to "cache rm".
 var synonyms = map[string]string{
 	"set":     "put",
 	"del":     "rm",
@@ -122,7 +123,8 @@ var synonyms = map[string]string{
 	"disable": "off",
 }
 
-// hintf puts commands into a hint. They name no cluster, because the flags of an unknown subcommand are not parsed.
+// hintf formats a hint that contains commands. The commands have no --cluster flag even if the user has typed one,
+// because the flags of an unknown subcommand are not parsed.
 func hintf(format string, commands ...shell.Command) string {
 	var printed []any
 	for _, command := range commands {
@@ -137,8 +139,8 @@ func systemctlHint(words shell.Literal) string {
 	return hintf("did you mean %s?", shell.Service(words))
 }
 
-// subcommandHint says what to type in place of args, whose first word is no subcommand of cmd. A known word comes
-// before a similar spelling, which can have the opposite meaning, as get has for set.
+// subcommandHint says what to type in place of args, whose first word is not a subcommand of cmd. It tries the lists of
+// known words before it looks for a similar spelling. A similar word can mean the opposite, as with get and set.
 func subcommandHint(cmd *cobra.Command, args []string) string {
 	group := strings.Fields(subcommandName(cmd))
 	if hint := guessedHint(slices.Concat(group, args)); hint != "" {
@@ -154,7 +156,7 @@ func subcommandHint(cmd *cobra.Command, args []string) string {
 	return "see `" + cmd.CommandPath() + " --help`"
 }
 
-// guessedHint returns the hint for the longest beginning of words that guesses lists, or "".
+// guessedHint returns the hint for the longest prefix of words that has an entry in guesses, or "".
 func guessedHint(words []string) string {
 	const longestGuess = 3
 	for n := min(len(words), longestGuess); n > 0; n-- {

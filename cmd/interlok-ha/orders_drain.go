@@ -35,7 +35,7 @@ left that can run the service, the drain is undone, and the command fails.
 
 // drain orders a drain. It returns the new status, and the text to print after the instance's name.
 func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Status, string, error) {
-	before, _ := c.Status(cmd.Context()) // The order reports any error.
+	before, _ := c.Status(cmd.Context()) // If the instance cannot be reached, c.Drain below reports the error.
 	a.warnOfJavaNext(before)
 
 	goesOn := func() string { return "the drain goes on" }
@@ -61,13 +61,13 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 	return s, orderTarget(cmd, s).Sprintf("stays out until `%s`", shell.Interlok("resume")), err
 }
 
-// interruptedDrainText says what becomes of a master's drain if its command ends now. before is the status at the time
-// of the order.
+// interruptedDrainText says what happens to the drain of a master if the user interrupts this command now. The argument
+// before is the status from just before the drain was requested.
 func interruptedDrainText(cmd *cobra.Command, c *admin.Client, before admin.Status) string {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()
 
-	now, _ := c.Status(ctx) // Without an answer, the handover may still be waiting.
+	now, _ := c.Status(ctx) // If this request fails, assume that the handover is still waiting.
 	if !isTooLateToCallOff(now) {
 		return goesOnText(cmd, before)
 	}
@@ -83,8 +83,8 @@ func isTooLateToCallOff(s admin.Status) bool {
 	return s.Instance.State == admin.StateDrained || (s.Instance.State == admin.StateDraining && !waits)
 }
 
-// warnOfFailedStarts says that the drain of the master with the status s may move the service to a slave on which it
-// has failed to start.
+// warnOfFailedStarts warns that a drain may move the service to a slave on which the service has failed to start
+// before. s is the status of the master.
 func (a *app) warnOfFailedStarts(s admin.Status) {
 	for _, f := range s.Advice {
 		if f.Code == "start-failed" {
@@ -106,8 +106,8 @@ func warningsAfterDrain(s admin.Status, awaitedService bool) (warnings []string)
 	return warnings
 }
 
-// quorumNeedsOwnVote reports whether the cluster has a quorum that it would lose if the instance with the status s
-// were stopped. A spare takes the seat of a voter that stops.
+// quorumNeedsOwnVote reports whether the cluster would lose its quorum if the instance with the status s were stopped.
+// It returns false if there is a spare, because the spare would replace the stopped voter.
 func quorumNeedsOwnVote(s admin.Status) bool {
 	votes := s.Votes
 	if votes == nil || votes.Heard < votes.Needed || len(votes.Spares.Items()) > 0 {

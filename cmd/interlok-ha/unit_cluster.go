@@ -54,7 +54,7 @@ func setupCommand(instance string) shell.Command {
 	return shell.Interlok("unit setup --instance", instance)
 }
 
-// foreignUnitError is the refusal of `unit setup` to take units from another cluster.
+// foreignUnitError is returned by `unit setup` for units that belong to another cluster.
 type foreignUnitError struct {
 	error          // This is the usage error for the user of `unit setup`.
 	cause string   // cause is the first line of that error.
@@ -63,15 +63,16 @@ type foreignUnitError struct {
 
 func (e foreignUnitError) Unwrap() error { return e.error }
 
-// forNewMachine returns the refusal for init or join, which have no flag that moves a unit.
+// forNewMachine rewords the error for init or join. Those subcommands have no flag that moves a unit to this cluster.
 func (e foreignUnitError) forNewMachine(subcommand string) error {
 	remove := shell.Plain(shell.Interlok("unit remove", shell.Operands(e.roots...)...))
 	return cli.UsageError(e.cause+"\nnothing was changed",
 		"to stop it there and free it, run this, and then "+subcommand+" again: "+remove)
 }
 
-// checkOwners refuses a plan with a unit of another cluster, because preparing it would stop that cluster's service. A
-// cluster that is stopped and disabled has no service to protect, so checkOwners returns a note for each of its units.
+// checkOwners rejects a plan that contains a unit of another cluster, because preparing the unit would stop that
+// cluster's service. If the other cluster's instance is stopped and disabled, there is no service to protect.
+// checkOwners then accepts the unit, and returns a note about it.
 func checkOwners(
 	ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, names []string, instance string,
 ) (notes []string, _ error) {

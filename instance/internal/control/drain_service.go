@@ -19,30 +19,31 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// A drained master cannot take the service back by itself. So the command that has drained it watches the successor,
-// and undoes the drain if the service would otherwise stay down. See PROTOCOL.md §6.6.
+// A drained instance cannot become master again, even if the service fails on its successor. So the call of DrainBy
+// watches the successor, and undoes the drain if the service would otherwise stay down. See PROTOCOL.md §6.6.
 
 const (
-	// startAllowance is how much longer than a lease a drain waits for the service. A slower start counts as a success.
+	// startAllowance plus one lease is how long a drain waits for the service. If the service is still starting after
+	// that time, the drain counts as a success.
 	startAllowance = 10 * time.Second
-	// retryAllowance replaces startAllowance for a successor on which the service has failed to start before. It
-	// outlasts the start timeouts of systemd and Interlok, with their restarts.
+	// retryAllowance replaces startAllowance for a successor on which the service has failed to start before. It is
+	// longer than the start timeouts of systemd and Interlok, including their restarts.
 	retryAllowance = 10 * time.Minute
-	// causeWait is how long a drain that was undone waits for the successor's report, which has the cause of a failure.
+	// causeWait is how long this instance waits, after undoing a drain, for the successor to report why it has failed.
 	causeWait = 3 * time.Second
 )
 
-// serviceWatch follows the service from a drained master to its successor.
+// serviceWatch checks that the service starts on another instance after this master was drained.
 type serviceWatch struct {
 	*Control
 
 	// successors has the names of the peers that could take over when the drain was ordered.
 	successors []string
-	// earlierFailures has the failed start that each peer reported then, by name. Unlike an id, a name outlasts a
-	// restart. A peer whose report was not known has no entry.
+	// earlierFailures has the failed start that each peer had reported before the drain. The key is the peer's name,
+	// because its id changes at a restart. A peer from which no report had arrived has no entry.
 	earlierFailures map[string]peerinfo.FailedStart
 
-	// master is the last master that was followed. It was first seen in its role at masterSince.
+	// master is the most recent master that this watch has seen, and masterSince is when it first saw that master.
 	master      heartbeat.InstanceID
 	masterSince time.Time
 }
@@ -65,8 +66,8 @@ func (c *Control) newServiceWatch(v election.View) *serviceWatch {
 	return w
 }
 
-// await waits until the service works on another instance, or until the time for that is over. If no instance is left
-// that can run the service, it undoes the drain and returns the cause. Call it when this instance's term has ended.
+// await waits until the service works on another instance, or until timeLimit has passed. If no instance is left that
+// can run the service, it undoes the drain and returns the cause. Call it when this instance's term has ended.
 func (w *serviceWatch) await(ctx context.Context) error {
 	began := time.Now()
 	hadSuccessorAt := began
@@ -93,8 +94,8 @@ func (w *serviceWatch) await(ctx context.Context) error {
 		return true
 	})
 
-	// The drain itself is done, so the caller's deadline is no error. Nothing is undone after it, because the operator
-	// may be working on this machine by then.
+	// The drain itself is done, so it is not an error if the caller's deadline has passed. The drain is never undone
+	// after that deadline, because the operator may already be working on this machine.
 	switch {
 	case ctx.Err() != nil:
 		return w.interruptedWaitError(ctx)
@@ -108,8 +109,8 @@ func (w *serviceWatch) await(ctx context.Context) error {
 	return w.undoneError(ctx)
 }
 
-// interruptedWaitError returns an error if the wait for the service was cancelled, and nil otherwise. A caller receives
-// that error if this instance is stopped during the wait, so that a script does not take the service for granted.
+// interruptedWaitError returns an error if the wait for the service was cancelled, and nil otherwise. The wait is
+// cancelled, for example, if this instance is stopped. The error keeps a script from assuming that the service works.
 func (c *Control) interruptedWaitError(ctx context.Context) error {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		return nil
@@ -127,8 +128,9 @@ func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
 		slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return w.canRun(v, p, reports) })
 }
 
-// isLastCandidateFailing reports whether the service neither runs nor starts on the master, and no slave could replace
-// that master. A service that is slow to fail has not used up its restarts when the time limit is reached.
+// isLastCandidateFailing reports whether the service is neither running nor starting on the master, and no slave could
+// replace that master. This detects a service that fails so slowly that the master is still restarting it when the
+// drain's time limit is reached.
 func (w *serviceWatch) isLastCandidateFailing(v election.View, reports peerReports) bool {
 	master := roles.Followed(v)
 	canReplace := func(p election.PeerView) bool { return p.ID != master.ID && w.canRun(v, p, reports) }
@@ -142,8 +144,8 @@ func (w *serviceWatch) canRun(v election.View, p election.PeerView, reports peer
 	return isAlive && (p.Eligible || hasOnlyPaused) && w.newFailure(p, reports) == ""
 }
 
-// newFailure returns the cause if the service has failed to start on the peer p since the drain was ordered, or "". A
-// peer whose instance exits after such a failure is eligible again as soon as it was restarted.
+// newFailure returns the cause if the service has failed to start on the peer p since the drain was ordered, or "".
+// p.Eligible does not reveal such a failure, because an instance that exits after it is eligible again once restarted.
 func (w *serviceWatch) newFailure(p election.PeerView, reports peerReports) string {
 	earlier, isKnown := w.earlierFailures[p.Name]
 	failure := reports[p.ID].FailedStart
@@ -194,7 +196,8 @@ func (w *serviceWatch) undoneError(ctx context.Context) error {
 		return hasGivenUp && slices.Contains(w.successors, p.Name) && w.newFailure(p, reports) == ""
 	}
 	async.Poll(ctx, causeWait/30, func() bool {
-		v, _ = w.cfg.Election.View() // After an error the view has no peers, which only makes the text less exact.
+		// After an error the view has no peers, which only makes the error text less exact.
+		v, _ = w.cfg.Election.View()
 		reports = w.cfg.Reports()
 		return !slices.ContainsFunc(v.Peers, mayReportFailure)
 	})
@@ -217,7 +220,7 @@ func (w *serviceWatch) undoneError(ctx context.Context) error {
 			"add --force if no instance is to work", shell.Interlok("status")))
 }
 
-// describeFate says why the successor with the given name cannot run the service. p is zero if it is not heard.
+// describeFate says why the successor with the given name cannot run the service. p is zero if that peer is silent.
 func (w *serviceWatch) describeFate(name string, p election.PeerView, reports peerReports) string {
 	switch cause := w.newFailure(p, reports); {
 	case p.ID.IsZero():

@@ -8,8 +8,8 @@ import (
 
 // This file finds the problems that explain an outage, so that a screen can show them before their consequences.
 
-// possibleCauses returns the keys of the problems that can explain the present outage. A problem comes before those
-// that it causes, and its first remedy ends the outage.
+// possibleCauses returns the keys of the problems that can explain the present outage. Each problem is listed before
+// the problems that it causes. A problem is listed only if its first remedy ends the outage.
 func (f *Facts) possibleCauses() []admin.Finding {
 	key := func(code, of string) admin.Finding { return admin.Finding{Code: code, Of: of} }
 	switch {
@@ -29,7 +29,7 @@ func (f *Facts) possibleCauses() []admin.Finding {
 		return []admin.Finding{key(admin.ProblemStandby, f.masterName())}
 	}
 
-	// A fault of this instance's network or settings makes the others look dead, so it comes before the lost quorum.
+	// A fault in this instance's network or settings makes its peers look dead, so such faults precede the lost quorum.
 	var causes []admin.Finding
 	if f.View.NoMajority != "" || f.View.Awaits || f.View.Isolated {
 		causes = []admin.Finding{
@@ -55,7 +55,8 @@ func (f *Facts) causesAmong(problems []admin.Finding) (causes []int) {
 	}
 
 	for _, cause := range append(f.possibleCauses(), admin.Finding{Code: admin.ProblemServiceDown}) {
-		// Of two problems with one key, the certain one names the reason. A transient one has only seen the effect.
+		// Two problems can have the same key. A transient problem, from f.Lasting, describes only a symptom. So it
+		// comes after a certain problem, which names the reason.
 		var certain, transient []int
 		for i, p := range problems {
 			isCause := KeyOf(p) == cause && !slices.Contains(causes, i)

@@ -12,9 +12,9 @@ import (
 
 // This file has the advice about a failback that does not happen at the configured time.
 
-// adviseFailback reports that the next failback, the handover to the preferred instance, waits longer than configured,
-// because the last one has failed, or a master was unreachable. It is silent while the preferred instance is master,
-// because the switchover that it advises would lead away from that instance.
+// adviseFailback reports that the next failback, the handover to the preferred instance, waits longer than configured.
+// That happens after a failback has failed, or after a master was unreachable. Nothing is reported while the preferred
+// instance is master, because the advised switchover would move the service away from that instance.
 func adviseFailback(f *Facts, l *findings) {
 	isBack := roles.Followed(f.View).Set == 1
 	if f.isMaster() {
@@ -32,8 +32,8 @@ func adviseFailback(f *Facts, l *findings) {
 		Run(f.here(), shell.Interlok("switchover"))
 }
 
-// adviseUnsyncedFailback reports on the master that a failback is due, and waits for the preferred instance's copy of
-// the cache.
+// adviseUnsyncedFailback reports on the master that a failback is due, but has to wait until the preferred instance's
+// copy of the cache is in sync.
 func adviseUnsyncedFailback(f *Facts, l *findings) {
 	mayHandBack := f.isMaster() && f.Settings.Failback > 0 && f.Settings.Election.Position != 1
 	preferred := roles.FindPeer(f.View, func(p election.PeerView) bool { return p.Set == 1 && f.isLive(p) })

@@ -17,13 +17,14 @@ const (
 	usualHandoverWait = 500 * time.Millisecond
 )
 
-// Handover describes the order that has begun a handover.
+// Handover says why and when a handover was ordered.
 type Handover struct {
 	Cause election.Cause
 	Began time.Time
 }
 
-// waitingOrder returns the name of the order that waits. A drain takes over a handover that was waiting already.
+// waitingOrder returns the cause of the waiting handover. If this instance was drained during the wait, the drain
+// replaces the original cause.
 func (f *Facts) waitingOrder() election.Cause {
 	if f.View.Drained {
 		return election.CauseDrain

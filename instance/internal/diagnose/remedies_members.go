@@ -21,7 +21,7 @@ func (f *Facts) absentNames() []string {
 	})
 }
 
-// mayMissInstance reports whether an instance is missing, or could be missing without this one knowing its name.
+// mayMissInstance reports whether an instance is known to be missing, or whether an unknown instance could be missing.
 func (f *Facts) mayMissInstance() bool {
 	quorum := f.quorumInEffect()
 	hasAllVotes := quorum > 1 && f.View.Votes >= 2*quorum-1 && f.View.NoMajority == ""
@@ -68,8 +68,8 @@ func (f *Facts) checkLagging(d *finding.Draft) {
 		Run(f.masterName(), shell.Interlok("cache stats"))
 }
 
-// makeReady says for each slave that cannot take over how to change that. Drained slaves come first, because they need
-// no repair.
+// makeReady adds a remedy for each slave that cannot take over. Drained slaves come first, because they only have to be
+// resumed.
 func (f *Facts) makeReady(d *finding.Draft) {
 	candidates := f.liveCandidates()
 	slices.SortStableFunc(candidates, func(p, q election.PeerView) int {

@@ -5,8 +5,8 @@ import "github.com/interlok-ha/interlok-ha/internal/shell"
 // adviceUnkillable is the code of the advice about a process of the service that outlives SIGKILL.
 const adviceUnkillable = "unkillable"
 
-// adviseUnkillable says why a stop of the service does not end. The instance has to wait, because the process could
-// still write when the kernel wakes it.
+// adviseUnkillable reports a process of the service that survives SIGKILL, and so blocks the stop. The instance has to
+// wait for that process, because the process could still write when the kernel wakes it.
 func adviseUnkillable(f *Facts, l *findings) {
 	l.report(f.Unkillable, adviceUnkillable, "", "A process of the service on %.64q cannot be killed.", f.here()).
 		Explain("It waits inside the kernel. The usual cause is a hanging mount, whose file server does not answer.").

@@ -9,8 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file makes the problem cache-unreachable last until its slave is in sync, because a slave that makes progress
-// again can still be minutes behind. On the master the problem also ends once another candidate is in sync.
+// This file keeps reporting the problem cache-unreachable until the affected slave is in sync. A slave that has begun
+// to copy again can still be minutes behind. The master also stops reporting the problem once another candidate is in
+// sync.
 
 // Unsynced lists the slaves that were reported as cache-unreachable, and have not been in sync since.
 type Unsynced struct {
@@ -39,7 +40,8 @@ func (f *Facts) masterID() heartbeat.InstanceID {
 	return f.View.Follow.Instance
 }
 
-// unsyncedNames returns the slaves in f.Unsynced that are still out of sync, unless a takeover needs none of them.
+// unsyncedNames returns the slaves in f.Unsynced that are still out of sync. It returns nil if the master has changed,
+// or if another slave is in sync and can take over.
 func (f *Facts) unsyncedNames() []string {
 	if f.Unsynced.master != f.masterID() || f.hasSuccessorInSync() {
 		return nil

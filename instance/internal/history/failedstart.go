@@ -74,18 +74,19 @@ func (h *History) judgeStart(e election.Event) {
 	}
 }
 
-// isFailedStart reports whether a term that the service s has ended counts as a failed start.
+// isFailedStart reports whether the failure of the service s, which has ended this term, counts as a failed start.
 func (h *History) isFailedStart(s ownService) bool {
 	restarts := h.work().Restarts
 	switch {
 	case h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose():
 		return false
 	case h.cfg.DeclaredFailure != nil && h.cfg.DeclaredFailure():
-		// A declared failure ends the term at once, so the crashes of earlier runs have no part in it.
+		// A failure that the service declares itself ends the term at once. So only the last run counts, and crashes
+		// earlier in the term do not.
 		return !s.wasSteady || restarts != s.restarts
 	}
 
-	// A master that restarts its service gives up only after those starts have failed too.
+	// If the master has restarted the service in this term, it has given up only because those restarts failed too.
 	return !s.wasSteady || restarts > s.restartsBefore
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 )
 
-// noteHandover remembers the beginning of a handover. An event without a cause only reports that the handover waits.
-// The caller holds the mutex.
+// noteHandover records the beginning of a handover. It ignores an event without a cause, because such an event only
+// reports that a handover is still waiting. The caller holds the mutex.
 func (h *History) noteHandover(e election.Event, happened time.Time) {
 	if e.Cause != "" {
 		h.handover = diagnose.Handover{Cause: e.Cause, Began: happened}

@@ -26,7 +26,8 @@ type Report struct {
 	OtherMasters []string `json:"otherMasters,omitempty"`
 	// FailedStart is set until the service has worked on that machine again, or an operator has acknowledged it.
 	FailedStart FailedStart `json:"failedStart,omitzero"`
-	// AnnouncesStart is true after 0.12.0. The first heartbeat of a new master then says that its units are starting.
+	// AnnouncesStart is true in releases after 0.12.0. In those releases, a new master's very first heartbeat says that
+	// its systemd units are still starting.
 	AnnouncesStart bool `json:"announcesStart,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // changedRequest describes an unfinished HTTP request whose repetition was refused. It leaves out the request's id,
-// because a later repetition may succeed, and scripts treat an id in the status as unfinished work.
+// because scripts treat any id in the status as unfinished work, and a later repetition may have finished the request.
 func changedRequest(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a changed request",
 		"A half-done request of %.64q was refused, because its repetition differs.", m.Workflow).
@@ -23,7 +23,8 @@ func changedRequest(m ledger.Mistake) *finding.Draft {
 		Risk("Requests that began before that change get 422 when they are repeated.")
 }
 
-// changedAfterInner describes a request that has run again with other content, after it had made an inner delivery.
+// changedAfterInner describes a request that was repeated with other content, after its handler had made an inner
+// delivery. An inner delivery processes one item of the request as a message of its own.
 func changedAfterInner(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" may mix up items",
 		"A half-done request of %.64q ran again with other content.", m.Workflow).

@@ -28,8 +28,9 @@ func (u *unitWork) stoppedByHand(unit string) {
 	}
 }
 
-// StoppedOnPurpose reports whether an operator has ended the last run: by `systemctl stop`, or by an order to a command
-// that declares its state, such as a stop of an adapter by JMX. w may be nil.
+// StoppedOnPurpose reports whether an operator has ended the last run of the service. For systemd units, that means
+// `systemctl stop`. For a command, it means a clean exit after the command has declared its state, as when an adapter
+// is stopped by JMX. w may be nil.
 func (w *Command) StoppedOnPurpose() bool {
 	switch {
 	case w == nil:

@@ -1,12 +1,12 @@
 package work
 
-// KillReporter is work whose processes can outlive the attempt to kill them.
+// KillReporter is implemented by a service whose processes can survive an attempt to kill them.
 type KillReporter interface {
-	// Unkillable reports whether a process of the work has been killed, and is still there seconds later.
+	// Unkillable reports whether a process of the service still exists several seconds after it was killed.
 	Unkillable() bool
 }
 
-// Unkillable implements [KillReporter]. It is false for systemd units, whose processes systemd kills.
+// Unkillable implements [KillReporter]. It returns false for systemd units, because systemd kills their processes.
 func (w *Command) Unkillable() bool {
 	r := w.currentRun()
 	if r == nil {

@@ -26,7 +26,7 @@ type selected struct {
 	turns []turn // These belong to the run and to the descendants that are changed with it.
 	rank  int    // Among the runs with one order key, those with a lower rank are changed first.
 
-	hasOrderedChildren bool // Some of the turns belong to descendants.
+	hasOrderedChildren bool // This is true if some entries of turns belong to descendants of the run.
 }
 
 // describe copies what decides when the message is changed.
@@ -89,8 +89,9 @@ func (change messageChange) batches(
 	return groups, nil
 }
 
-// announceMore makes the master wait for all retries before it queues their runs. No order of the retries could do
-// that, because the children of two parents can have been started in turns. The last retry is sent alone.
+// announceMore sets More on all retries but the last, so that the master collects the runs and queues them in their
+// original order. Sorting the retries here is not enough, because two parents can have started their children
+// alternately. The last retry gets a group of its own, so that it is sent after all others.
 func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
 	last := groups[len(groups)-1]
 	final := last[len(last)-1]
