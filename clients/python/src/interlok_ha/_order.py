@@ -74,9 +74,10 @@ class Order:
         return key
 
     def note_spawn(self, parent: Attempt, branch: Branch, key: str) -> None:
-        """Record that a branch starts a child, and log the first time that parallel branches share a key.
+        """Record that a branch starts a child, and warn once if parallel branches use the same order key.
 
-        The start is compared only with the last one of its key: if each follows from the last, they all have an order.
+        Each start is compared only with the previous start that has the same key. That is enough, because the order of
+        all starts is fixed if no two consecutive starts run in parallel.
         """
         if not branch.race_path:
             return

@@ -42,8 +42,8 @@ class Engine:
         self.runs: dict[tuple[str, str], Run] = {}
         self._running: dict[Run, None] = {}  # in their order, without those that wait for their turn
         self._turns = Turns()
-        # These attempts may have steps in progress, even if their runs were cancelled. Each of those runs has an order
-        # key, or an ancestor with one.
+        # These attempts may still have steps in progress, even if their runs were cancelled. An attempt is listed only
+        # if its run, or an ancestor of its run, has an order key.
         self._unreturned: dict[str, Run] = {}
         self.attempts: dict[str, Run] = {}
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended
@@ -116,7 +116,7 @@ class Engine:
             self._pass_turn(self._unreturned.pop(attempt))
 
     def _pass_turn(self, run: Run) -> None:
-        """Admit the runs that have waited for this one, if it has ended and its steps have returned."""
+        """Start the runs that wait for this run's turn to end, if this run has ended and its steps have returned."""
         if self._has_stopped(run):
             self._running.update(dict.fromkeys(self._turns.leave(run)))
 

@@ -1,4 +1,4 @@
-"""Has the state of a run in a test, and the names of its steps."""
+"""Defines the state of a run in a test, and the names of its steps."""
 
 import collections
 import dataclasses
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from .._socket import Json
 
 MAX_ID = 700  # bytes
-MAX_AWAITED = 4  # the journal of an instance names so many signals of a wait
+MAX_AWAITED = 4  # An instance's journal lists the signals of a wait only up to this number.
 
 Post = Callable[[Json], None]  # passes a task to a program, and does not block
 
@@ -29,7 +29,7 @@ class Step:
     timeout: float = 0  # the milliseconds with which its wait began
 
     def wait(self) -> Json:
-        """Describe its wait as the journal of an instance does."""
+        """Describe the step's wait in the format of an instance's journal."""
         return {"signals": self.awaited if len(self.awaited) <= MAX_AWAITED else [], "ms": self.timeout}
 
 
@@ -40,20 +40,21 @@ class Run:
         self.workflow, self.id, self.input, self.parent = workflow, id, request.get("input"), parent
         self.form = request.get("form")
         self.order_key: str = request.get("orderKey", "")
-        self.root: tuple[str, str] = parent.root if parent else (workflow, id)  # its first ancestor
-        self.is_in_order: bool = bool(self.order_key or (parent and parent.is_in_order))  # It or an ancestor has a key.
+        self.root: tuple[str, str] = parent.root if parent else (workflow, id)  # the topmost ancestor, or this run
+        # This is true if the run or one of its ancestors has an order key.
+        self.is_in_order: bool = bool(self.order_key or (parent and parent.is_in_order))
         self.children: list[Run] = []
         self.started = self.updated = now
         self.completed: list[Json] = []  # the steps as state() shows them
         self.outcome: Json = {"state": "running"}
         self.steps: dict[str, Json] = {}  # the outcomes, in their order
-        self.open = collections.defaultdict[str, Step](Step)  # "" is the function itself
-        self.timeouts: dict[str, Step] = {}  # the waits that have timed out, and that no step has followed
+        self.open = collections.defaultdict[str, Step](Step)  # The key "" stands for the workflow's function.
+        self.timeouts: dict[str, Step] = {}  # These waits have timed out, and no later step has begun yet.
         self.letters: dict[str, Json] = {}  # the signals by NAME#n, in their order
-        self.keys = collections.defaultdict[str, set[str]](set)  # of the signals, by name
+        self.keys = collections.defaultdict[str, set[str]](set)  # the keys of the received signals, by name
         self.attempts = 0
-        self.attempt = ""  # the one in progress
-        self.post: Post = lambda task: None  # to the program of that attempt
+        self.attempt = ""  # the attempt in progress
+        self.post: Post = lambda task: None  # sends a task to the program that runs that attempt
         self.settings: Json = {}
         self.rehearsed: dict[str, object] = {}  # see Engine._rehearse
         self.repeated = 0  # the last attempt that has repeated a call
@@ -71,7 +72,7 @@ class Run:
 
     def descendants(self) -> list["Run"]:
         found = self.children[:]
-        for run in found:  # The list grows meanwhile, because a chain of children is too long for recursion.
+        for run in found:  # The list grows during the loop. Recursion could overflow on a long chain of children.
             found.extend(run.children)
         return found
 
@@ -86,7 +87,7 @@ class Run:
         return min((self.ready_at(step) for step in self.open.values() if step.waits), default=0)
 
     def pass_timeouts(self, slot: str, reopened: list[str]) -> None:
-        """Make the timeouts final that a step follows, except those that the program has withdrawn."""
+        """Make the timeouts before the step in slot final, but reopen the waits that are listed in reopened."""
         for wait in [wait for wait in self.timeouts if not _are_parallel(wait, slot)]:
             step = self.timeouts.pop(wait)
             if wait in reopened:
@@ -105,7 +106,7 @@ def _starts_child(slot: str) -> bool:
 
 
 def _shortened(key: str) -> str:
-    """Return a short key for the start of a child, which still shows the id with which its chain began."""
+    """Shorten the key of a step that starts a child. The result still shows the id of the topmost ancestor."""
     head, _, last = key.rpartition("/")
     origin = next((part for part in reversed(head.split("/")) if not _starts_child(part)), "")
     origin = re.sub(r"~[0-9a-f]{32}$", "", origin).lstrip(" ")[:100]

@@ -10,9 +10,10 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues: dict[tuple[str, str], collections.OrderedDict[Run, None]] = {}
-        # A cancelled run stays in its queue until its keepers have stopped: its descendants, and the run itself.
+        # A cancelled run stays in its queue until the run and all its descendants have stopped. This maps each
+        # cancelled run to those of them that have not stopped yet, which are called its keepers.
         self._keepers: dict[Run, dict[Run, None]] = {}
-        self._kept: dict[Run, list[Run]] = {}  # These are the cancelled runs whose turns each keeper keeps.
+        self._kept: dict[Run, list[Run]] = {}  # This maps each keeper to the cancelled runs that wait for it.
 
     def join(self, run: Run) -> None:
         """Put a run at the back of its queue, if it has a key."""
@@ -20,7 +21,7 @@ class Turns:
             self._queues.setdefault((run.workflow, run.order_key), collections.OrderedDict())[run] = None
 
     def keep(self, run: Run, descendants: list[Run]) -> None:
-        """Let a run that is about to be cancelled keep its turn until these descendants have stopped too."""
+        """Keep the turn of a run that is about to be cancelled, until the run and these descendants have stopped."""
         self._keepers[run] = dict.fromkeys([*descendants, run])
         for keeper in self._keepers[run]:
             self._kept.setdefault(keeper, []).append(run)
@@ -56,7 +57,7 @@ class Turns:
         return None if holder is run else holder
 
     def describe(self, holder: Run) -> str:
-        """Name the run that keeps others waiting, which is the holder or one of its descendants."""
+        """Name the run that keeps others waiting: the run that has the turn, or one of its descendants."""
         keeper = next(iter(self._keepers.get(holder, [])), holder)
         if keeper is holder:
             return f"the run {holder.id}, which has the same order key"

@@ -10,8 +10,8 @@ import org.aspectj.lang.annotation.Aspect;
 import org.aspectj.lang.annotation.Before;
 
 /**
- * Follows each input from its consumer through its workflow as {@link Work}, and has the stops of workflows, consumers
- * and connections wait for it. {@link FileConsumerAspect} adds what only files need.
+ * Tracks each input of a consumer as {@link Work} until its workflow has processed it. A workflow, consumer or
+ * connection that is stopped first waits for that work. {@link FileConsumerAspect} adds what only files need.
  */
 @Aspect
 public class ConsumerAspect {
@@ -25,12 +25,14 @@ public class ConsumerAspect {
   private static final String ASYNC_INTERCEPTOR = JETTY + "JettyAsyncWorkflowInterceptor";
   private static final int SERVICE_UNAVAILABLE = 503;
 
-  /** This is the poll that a thread runs, or null. */
+  /** This is the poll that the current thread is running, or null. */
   private final ThreadLocal<Poll> polls = new ThreadLocal<>();
 
   /** One poll of a consumer. */
   private static final class Poll {
-    /** This is the work on the latest message. It lasts until the consumer has confirmed or deleted its input. */
+    /**
+     * This is the work on the poll's latest message. It lasts until the consumer has confirmed or deleted the input.
+     */
     Work latest;
 
     void endLatest() {
@@ -46,7 +48,7 @@ public class ConsumerAspect {
     Object consumer = Getters.value(workflow, "getConsumer");
     if (consumer == null) return call.proceed();
 
-    // A message of a poll is a new input, unless FileConsumerAspect follows it already.
+    // Each message of a poll counts as a new input, unless FileConsumerAspect already tracks it as a file.
     Intake intake = Intake.of(consumer);
     Poll poll = polls.get();
     if (poll != null && poll.latest == Work.current()) {
@@ -60,7 +62,10 @@ public class ConsumerAspect {
     return proceedAs(intake.begin(new Work()), call);
   }
 
-  /** A pool's work begins before its thread does, or a stop could miss it. Later versions submit a Callable. */
+  /**
+   * Registers the work when a task is submitted to a pool, because a stop could miss a task whose thread has not begun
+   * yet. Later versions of Interlok submit a Callable instead of a Runnable.
+   */
   @Around(SUBMIT + "execute(Runnable)) || " + SUBMIT + "submit(java.util.concurrent.Callable))")
   public Object submit(ProceedingJoinPoint call) throws Throwable {
     Object task = call.getArgs()[0];
@@ -73,7 +78,7 @@ public class ConsumerAspect {
     }
   }
 
-  /** Runs what a pool has submitted as a work. */
+  /** Wraps a task of a pooling workflow, so that the worker's thread runs it as a {@link Work}. */
   private static final class Task implements Runnable, Callable<Object> {
     private final Work work;
     private final Object submitted;
@@ -104,13 +109,20 @@ public class ConsumerAspect {
     }
   }
 
-  /** The wait precedes the stop, because that holds the workflow's lock, which a message needs too. */
+  /**
+   * Waits for open messages before Interlok stops the workflow. Interlok holds the workflow's lock during the stop, and
+   * a message needs that lock too.
+   */
   @Around(STOP_WORKFLOW + " && !this(" + POOL + ") && this(workflow)")
   public Object stopWorkflow(ProceedingJoinPoint call, Object workflow) throws Throwable {
     return Stop.of(workflow).afterPolls(call);
   }
 
-  /** A standard workflow's stop waits for its message at the lock. A pool's stop takes that lock from its workers. */
+  /**
+   * Waits for the workers of a pooling workflow before Interlok stops it. The stop of a standard workflow cannot get
+   * the workflow's lock until the message has ended. The stop of a pool gets the lock at once, and so blocks the
+   * workers that need it.
+   */
   @Around(STOP_WORKFLOW + " && this(" + POOL + ") && this(workflow)")
   public Object stopPool(ProceedingJoinPoint call, Object workflow) throws Throwable {
     return Stop.of(workflow).afterPool(call, workflow);
@@ -133,7 +145,7 @@ public class ConsumerAspect {
     }
   }
 
-  /** A consumer calls this method between two inputs. */
+  /** Ends the poll early during a stop. A consumer calls the intercepted method between two inputs. */
   @Around("execution(boolean " + POLLER + ".continueProcessingMessages(..)) && this(consumer)")
   public Object continuePoll(ProceedingJoinPoint call, Object consumer) throws Throwable {
     Poll poll = polls.get();
@@ -141,7 +153,7 @@ public class ConsumerAspect {
     return Intake.of(consumer).isOpen() ? call.proceed() : false;
   }
 
-  /** A connection can also stop its consumers itself. */
+  /** Waits for a polling consumer's messages, because a connection can stop a consumer without its workflow. */
   @Around("execution(void " + POLLER + ".stop()) && this(consumer)")
   public Object stopPolling(ProceedingJoinPoint call, Object consumer) throws Throwable {
     Intake.of(consumer).setStopped(true);
@@ -153,15 +165,18 @@ public class ConsumerAspect {
     Intake.of(consumer).setStopped(false);
   }
 
-  // Consumers that are sent their inputs
+  // Consumers to which a broker or a caller sends the inputs
 
-  /** The broker delivers no more by now, and the consumers are still open, so a pool can confirm its messages. */
+  /**
+   * Waits for open messages once the JMS connection has stopped. At that point the broker delivers nothing new, but the
+   * consumers are still open, so a pool can still confirm its messages.
+   */
   @AfterReturning("execution(void " + CORE + "jms.JmsConnection.stopConnection()) && this(connection)")
   public void stoppedJms(Object connection) {
     Stop.ofConnection(connection).awaitMessages();
   }
 
-  /** A request that arrives while a stop waits is refused, because the server would end before its response. */
+  /** Refuses a request with 503 while a stop is waiting, because the server would shut down before it could respond. */
   @Around("execution(void " + JETTY + "BasicJettyConsumer.BasicServlet.processRequest(*, *)) && this(servlet)"
       + " && args(*, response)")
   public Object serve(ProceedingJoinPoint call, Object servlet, Object response) throws Throwable {
@@ -175,7 +190,8 @@ public class ConsumerAspect {
     }
     if (!isAnsweredElsewhere(consumer)) return proceedAs(request, call);
 
-    // The workflow that responds may stop first, so a stop waits only for the request's own message.
+    // Another workflow sends the response, and may be stopped first. So a stop does not wait for the response, but only
+    // for the message that the request creates.
     request.intake.end(request);
     return call.proceed();
   }
@@ -189,13 +205,13 @@ public class ConsumerAspect {
     return ((List<?>) interceptors).stream().anyMatch(each -> each.getClass().getName().equals(ASYNC_INTERCEPTOR));
   }
 
-  /** The server's stop closes the sockets of its callers, and interrupts its threads. */
+  /** Waits for open requests first, because Jetty's stop closes the callers' sockets and interrupts its threads. */
   @Around("execution(void " + JETTY + "JettyConnection.stopConnection()) && this(connection)")
   public Object stopJetty(ProceedingJoinPoint call, Object connection) throws Throwable {
     return Stop.ofConnection(connection).afterRequests(call);
   }
 
-  /** A shared or embedded server stops after its consumers. */
+  /** Waits for open requests when the consumer stops, because a shared or embedded server stops only after that. */
   @Around("execution(void " + JETTY + "BasicJettyConsumer.stop()) && this(consumer)")
   public Object stopServlet(ProceedingJoinPoint call, Object consumer) throws Throwable {
     return Stop.ofConsumer(consumer).afterRequests(call);
@@ -210,7 +226,7 @@ public class ConsumerAspect {
     }
   }
 
-  /** Returns the consumer whose inner class a servlet is, or null. */
+  /** Returns the consumer to which a servlet belongs, or null. The servlet is an inner class of the consumer. */
   private static Object outerInstance(Object servlet) {
     try {
       Field outer = servlet.getClass().getDeclaredField("this$0");

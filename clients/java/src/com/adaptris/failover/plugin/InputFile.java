@@ -27,7 +27,7 @@ final class InputFile extends Work {
     this.version = currentVersion();
   }
 
-  /** A local file gets its name back instead, and is read again. */
+  /** Returns false, because an interrupted local file is renamed back to its original name, and is read again. */
   @Override
   boolean staysInFlight() {
     return false;

@@ -6,7 +6,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 
-/** Lists the work that one consumer's inputs cause, and decides whether that consumer may begin another input. */
+/**
+ * Tracks the unfinished work on the inputs of one consumer, and decides whether the consumer may begin another input.
+ */
 final class Intake {
   /** So many restarts of its channel may have one file read again. */
   private static final int MAX_INTERRUPTIONS = 2;
@@ -15,16 +17,19 @@ final class Intake {
 
   private static final Attachments<Intake> BY_CONSUMER = new Attachments<>(); // Adding one needs the class's lock.
 
-  /** A consumer that polls can be kept from fetching its next input. Any other one is sent its inputs. */
+  /**
+   * This is true if the consumer polls, so that a stop can keep it from fetching its next input. Otherwise a broker or
+   * a caller sends the inputs to the consumer.
+   */
   final boolean polls;
 
   // The fields below are guarded by this.
   private final List<Work> open = new ArrayList<>();
-  private long inputs; // So many have arrived.
+  private long inputs; // This is the number of inputs that have arrived.
   private final Map<String, Integer> restarts = new LinkedHashMap<>(); // The key is the version of a file.
   private int stops; // So many stops are under way.
-  private long deadline; // While there are stops, their waits end at this System.nanoTime.
-  private int refusals; // So many of those stops have a consumer that does not poll refuse its inputs.
+  private long deadline; // At this System.nanoTime, the stops that are under way give up waiting.
+  private int refusals; // This counts the stops that make a non-polling consumer refuse new inputs.
   private boolean stopped; // The consumer has stopped, but its thread may still go through a listing of the folder.
 
   private Intake(Object consumer) {
@@ -44,14 +49,17 @@ final class Intake {
     return polls ? stops == 0 && !stopped && !Lifecycle.ending : refusals == 0;
   }
 
-  /** Begins the work on a new input if the consumer may take one, and reports whether it may. */
+  /** Begins the work on a new input, unless the consumer has to refuse inputs. Reports whether the work has begun. */
   synchronized boolean admit(Work work) {
     if (!isOpen()) return false;
     begin(work);
     return true;
   }
 
-  /** Begins a work that cannot be refused. It is on a new input, unless this thread is passing its own input on. */
+  /**
+   * Registers work that cannot be refused. If this thread is already working on an input of this consumer, the new work
+   * belongs to the same input. Otherwise it counts as a new input.
+   */
   synchronized Work begin(Work work) {
     Work source = Work.current();
     if (source != null && source.intake == this) {
@@ -75,7 +83,10 @@ final class Intake {
     notifyAll();
   }
 
-  /** Notes a stop, whose waits end at a System.nanoTime. A stop within another one does not get more time. */
+  /**
+   * Records that a stop has begun, which waits until the given System.nanoTime. A nested stop cannot extend the
+   * deadline of the outer stop.
+   */
   synchronized void stopBegins(long until, boolean refuses) {
     if (stops == 0 || until - deadline < 0) deadline = until;
     stops++;
@@ -96,7 +107,10 @@ final class Intake {
     return inputs;
   }
 
-  /** Waits until the inputs up to the given one have ended, the stop's time is over, or this thread is interrupted. */
+  /**
+   * Waits until the work on all inputs up to the number lastInput has ended. It returns earlier if the stop's deadline
+   * passes, or if this thread is interrupted.
+   */
   synchronized void await(long lastInput) {
     try {
       while (!awaitable(lastInput).isEmpty() && deadline - System.nanoTime() > 0) {
@@ -107,7 +121,7 @@ final class Intake {
     }
   }
 
-  /** Marks the work on the inputs up to the given one as interrupted. No stop waits for it any more. */
+  /** Marks the work on all inputs up to the number lastInput as interrupted, so that no stop waits for it any more. */
   synchronized void giveUp(long lastInput, boolean planned) {
     for (Work work : awaitable(lastInput)) {
       work.outlastedStop = planned;
@@ -129,14 +143,21 @@ final class Intake {
     return exhausted;
   }
 
-  /** Omits this thread's own work, because a message can restart its own channel, and would wait for itself. */
+  /**
+   * Returns the work that a stop has to wait for. This thread's own work is omitted, because a message can restart its
+   * own channel, and would then wait for itself.
+   */
   private List<Work> awaitable(long lastInput) {
     List<Work> others = new ArrayList<>(open);
     others.removeIf(work -> work.input > lastInput || work.interrupted || needsThisThread(work));
     return others;
   }
 
-  /** A request to a pool lasts until its worker has finished. A poll does not, and may still delete its input. */
+  /**
+   * Reports whether the work cannot end while this thread waits. That is true of this thread's own work, and of a
+   * request that waits for this thread as a pool's worker. A poll does not wait for the worker, and may still have to
+   * delete its input.
+   */
   private boolean needsThisThread(Work work) {
     Work own = Work.current();
     return work.isOnThisThread() || !polls && own != null && own.intake == this && own.input == work.input;

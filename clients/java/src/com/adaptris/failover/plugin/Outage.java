@@ -14,10 +14,10 @@ final class Outage {
       Pattern.compile("(?:(\\d{1,9})h)?(?:(\\d{1,9})m)?(?:(\\d{1,9})s)?(?:(\\d{1,9})(?:ms)?)?");
   /** These are the units of the groups in TIME. */
   private static final TimeUnit[] UNITS = {TimeUnit.HOURS, TimeUnit.MINUTES, TimeUnit.SECONDS, TimeUnit.MILLISECONDS};
-  /** Matches the option with which a failover URL gives up. Its default, -1, means never. */
+  /** Matches the option that limits the reconnects of a failover: URL. The option's default, -1, means no limit. */
   private static final Pattern GIVES_UP = Pattern.compile("maxReconnectAttempts=\\d");
 
-  private final Set<String> warned = ConcurrentHashMap.newKeySet(); // These connections have had their warning.
+  private final Set<String> warned = ConcurrentHashMap.newKeySet(); // A warning was logged for these connections.
   private final String setting = System.getProperty(PROPERTY, "").trim();
   private final long limitMs = millis(setting); // The value 0 means no limit.
   private long workedAt = System.nanoTime(); // Only the thread that calls isOverdue uses it.
@@ -44,7 +44,10 @@ final class Outage {
     return sum;
   }
 
-  /** Warns of a JMS connection whose client reconnects for ever, because its channel then never goes down. */
+  /**
+   * Warns if the client of a JMS connection reconnects for ever. The channel then stays up without its broker, so the
+   * outage is never noticed.
+   */
   void warnIfHiddenBy(Object connection) {
     Object vendor = Getters.value(connection, "getVendorImplementation");
     String url = vendor == null ? null : Getters.text(vendor, "retrieveBrokerDetailsForLogging");

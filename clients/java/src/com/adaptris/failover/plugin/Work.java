@@ -1,23 +1,23 @@
 package com.adaptris.failover.plugin;
 
 /**
- * What one thread does for one input of a consumer, and what a {@link Stop} waits for. In a pool an input has two: the
- * consumer's thread fetches it, and a worker processes it.
+ * The work that one thread does for one input of a consumer. A {@link Stop} waits for it. In a pooling workflow each
+ * input has two Work objects: one for the consumer's thread that fetches it, and one for the worker that processes it.
  */
 class Work {
   /** This is the innermost work of a thread, or null. */
   private static final ThreadLocal<Work> CURRENT = new ThreadLocal<>();
 
-  /** A stop sets this field on its own thread, when it goes on although the work has not ended. */
+  /** A stop sets this field, from another thread, when it no longer waits for this unfinished work. */
   volatile boolean interrupted;
 
-  Intake intake; // Intake sets it at the beginning.
-  long input; // Intake numbers its inputs in the order of their arrival.
+  Intake intake; // Intake.begin sets this field.
+  long input; // This is the number of the input. Intake numbers its inputs in the order of their arrival.
   boolean isRemoteFile; // The input is a file from FTP or SFTP.
-  volatile boolean outlastedStop; // It is true if the stop that has interrupted it was a planned one.
+  volatile boolean outlastedStop; // This is true if a planned stop has interrupted this work.
 
   private volatile Thread thread; // It is null until a thread has entered this work.
-  private Work outer; // The thread had that work before it entered this one.
+  private Work outer; // This was the thread's current work before the thread entered this work.
 
   static Work current() {
     return CURRENT.get();
@@ -41,8 +41,9 @@ class Work {
   }
 
   /**
-   * Reports whether the message has to stay in flight if it fails now. That is so if a stop has cut it off. A restart
-   * after an error does not count, because it can recur often, unless it strands a file on a server.
+   * Reports whether the message has to stay in flight if it fails now. That is the case if a planned stop has
+   * interrupted it. A restart after an error normally does not count, because such restarts can recur often. It counts
+   * only for a file from FTP or SFTP, which the restart leaves behind on its server.
    */
   boolean staysInFlight() {
     return outlastedStop || interrupted && isRemoteFile;
