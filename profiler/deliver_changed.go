@@ -8,7 +8,8 @@ import (
 )
 
 // A repetition of an HTTP request may differ from the first try, and is then refused with 422. If the first try has
-// charged a card and then failed, that refusal leaves the order half done. This file reports it with the remedies.
+// charged a card and then failed, that refusal leaves the order half done. This file reports such refusals in the log
+// and to the instance.
 
 // reportChangedRequest reports that an unfinished request with effects has come again with another fingerprint.
 func (a *attempt) reportChangedRequest() {
@@ -24,6 +25,6 @@ func (a *attempt) reportChangedRequest() {
 			"workflow", s.name, "id", a.id, "omitted", omitted)
 	}
 
-	// The instance gets each request, because an operator may just have cleared the advice.
+	// Unlike the log, the instance receives every refusal, because an operator may just have cleared the advice.
 	a.reportMistake(ledger.ChangedRequest, "", "")
 }

@@ -153,8 +153,9 @@ func (a *attempt) reportFailedEffects() {
 	}
 }
 
-// latestNames returns the different names of the effects that have failed last, as many as the instance keeps. The
-// latest comes last, because an instance of release 0.12.0 keeps only the last report.
+// latestNames returns the names of the most recently failed effects, without duplicates, and at most
+// ledger.MaxMistakeNames of them. The most recent name comes last, because an instance of release 0.12.0 keeps only the
+// last report.
 func latestNames(failed []*failedEffect) (names []string) {
 	for _, f := range slices.Backward(failed) {
 		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {

@@ -7,15 +7,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// warnOfBareProducer warns if s is a producer that begins in a rehearsal, and outside any effect. In Interlok a
-// producer is the step that sends, but here it only reports, so each run of the handler repeats what it sends.
+// warnOfBareProducer warns during a rehearsal if s is a producer that begins outside any effect. Users of Interlok may
+// expect a producer to protect what it sends, but here a producer only reports the step. So each run of the handler
+// would send again.
 func (a *attempt) warnOfBareProducer(ctx context.Context, s *Step) {
 	if a.rehearsal == nil || s.kind != Producer || !delivery.HasProducerCheck(ctx) {
 		return
 	}
 
-	// The function of an effect may pass the handler's context in place of its own, so any running effect may be the
-	// caller. A producer that merely runs beside an effect is noticed in the last run, which skips the effects.
+	// An effect's function may use the handler's context instead of its own. So there is no warning while any effect is
+	// running, because that effect may have called the producer. A producer that only happens to run beside an effect
+	// is still noticed in the rehearsal's last run, in which all effects are skipped.
 	around, _ := ctx.Value(effectKey{}).(*effect)
 	a.mu.Lock()
 	mayBeInEffect := (around != nil && around.attempt == a) || a.effects.hasPermitted()

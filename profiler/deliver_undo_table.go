@@ -61,8 +61,8 @@ func (t *undoTable) hasMarked() bool {
 	return false
 }
 
-// failure returns the name and the error of an undo whose last call has failed, or "" and nil. Of several undos, the
-// one with the greatest name is returned.
+// failure returns the name and the error of an undo whose last call has failed, or "" and nil. If several undos have
+// failed, it returns the one whose name sorts last.
 func (t *undoTable) failure() (name string, err error) {
 	for n, u := range t.states {
 		if u.err != nil && n.name >= name {

@@ -2,18 +2,19 @@ package delivery
 
 import "context"
 
-// A rehearsal warns of a producer that runs outside any effect. The transports and interceptors of the adapters are
-// exempt, because they report every call of a client, including the reads that a handler may repeat.
+// A rehearsal warns if a producer, a step that sends something, runs outside any effect. The adapters' transports and
+// interceptors are exempt from this check. They report every call of a client as a producer, including reads that a
+// handler may safely repeat.
 
 type producerCheckKey struct{}
 
-// WithProducerCheck returns the context for a rehearsed handler.
+// WithProducerCheck returns a context in which producers are checked. A rehearsal passes it to the handler.
 func WithProducerCheck(ctx context.Context) context.Context {
 	return context.WithValue(ctx, producerCheckKey{}, true)
 }
 
-// WithoutProducerCheck returns the context with which a transport or an interceptor begins its step. Outside a
-// rehearsal that is ctx itself, which may be nil.
+// WithoutProducerCheck returns a context in which producers are not checked. A transport or an interceptor begins its
+// step with that context. Outside a rehearsal the result is ctx itself, which may be nil.
 func WithoutProducerCheck(ctx context.Context) context.Context {
 	if ctx == nil || !HasProducerCheck(ctx) {
 		return ctx

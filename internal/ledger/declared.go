@@ -1,13 +1,14 @@
 package ledger
 
-// GraphQL answers an invalid request with the status 200, and a program declares that as a failure. Anybody who can
-// reach the service can send such requests in any number. In a full store each of their records would evict a done
-// message, so the ledger keeps none.
+// A GraphQL server answers an invalid request with the status 200, and the program declares that response a failure
+// with httphook.Options.Failed. Anybody who can reach the service can send any number of invalid requests. In a full
+// store, the record of each would evict the record of a completed message. So the ledger stores no record for them.
 
-// DeclaredError is the error of a request whose response has failed according to httphook.Options.Failed.
+// DeclaredError is the error of a request for whose response httphook.Options.Failed has returned true.
 const DeclaredError = "the response describes a failure, according to Options.Failed"
 
-// leavesNoRecord reports whether the delivery that ends is a declared failure of which nothing has to be remembered.
+// leavesNoRecord reports whether the record of this ending delivery can be dropped. That is the case for a declared
+// failure at the first attempt, if the handler has begun no effect, step or inner delivery.
 func (r *reservation) leavesNoRecord() bool {
 	if r.Error != DeclaredError || !r.isBareFailure() {
 		return false

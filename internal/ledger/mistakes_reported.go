@@ -27,8 +27,8 @@ const (
 	// ReusedID says that an adapter has skipped the message as a duplicate, although its payload differs from that of
 	// the message that is done. It concerns no effect.
 	ReusedID Mode = "reused-id"
-	// ChangedRequest says that an unfinished HTTP request with effects has come again with another fingerprint. It
-	// concerns no effect.
+	// ChangedRequest says that an unfinished HTTP request, which has begun effects, was repeated with another
+	// fingerprint. The mistake names no particular effect.
 	ChangedRequest Mode = "changed-request"
 	// ChangedAfterInner says that a request has run again with another fingerprint, after it had made an inner
 	// delivery. The ledger notices that itself, so no program sends this mode.
@@ -38,14 +38,14 @@ const (
 const (
 	// mistakeLifetime is for how long a mistake is reported.
 	mistakeLifetime = 24 * time.Hour
-	// maxMistakes limits the pairs of a workflow and a kind of mistake.
+	// maxMistakes limits the entries of Ledger.mistakes. There is one entry for each workflow and kind of mistake.
 	maxMistakes = 100
-	// MaxMistakeNames is for how many names of effects each such pair has a mistake of its own. So an optional effect
-	// that fails all the time does not hide another one.
+	// MaxMistakeNames limits the effect names for which one entry keeps separate mistakes. The names are kept apart so
+	// that an optional effect that fails all the time does not hide the failure of another effect.
 	MaxMistakeNames = 10
 )
 
-// Mistake is the latest mistake of one kind that concerns the effects with one name in a workflow.
+// Mistake describes the latest mistake for one combination of a workflow, a kind of mistake and an effect name.
 type Mistake struct {
 	// Kind is one of the modes of OpMistake, or ChangedAfterInner.
 	Kind                       Mode
@@ -87,7 +87,8 @@ func (l *Ledger) addMistake(c *Call) {
 		At:       time.Now(),
 	}
 
-	// The names beyond the limit share the last place, so that a name which varies displaces no earlier report.
+	// If the list is full, a new effect name replaces only the last element. So effects with ever new names cannot push
+	// out the earlier reports.
 	kept := slices.DeleteFunc(l.mistakes[key], Mistake.hasExpired)
 	if i := slices.IndexFunc(kept, func(m Mistake) bool { return m.Effect == latest.Effect }); i >= 0 {
 		kept[i] = latest

@@ -33,10 +33,10 @@ func checkWritable(dir string) error {
 	return nil
 }
 
-// whyUnwritable returns EROFS, ENOSPC or nil for a file system.
+// whyUnwritable returns EROFS if a file system is read-only, ENOSPC if it is full, and otherwise nil.
 func whyUnwritable(stat *unix.Statfs_t) error {
-	// A file system that does not count its blocks or inodes reports a total of zero. Those under FUSE often invent
-	// their inodes, and some builds of rclone report that none is free.
+	// A file system that does not count its blocks or inodes reports a total of zero. FUSE file systems often report
+	// made-up inode counts, and some builds of rclone report that no inode is free.
 	countsInodes := stat.Files > 0 && stat.Type != unix.FUSE_SUPER_MAGIC
 	lacksBlocks := stat.Blocks > 0 && stat.Bavail == 0
 	lacksInodes := countsInodes && stat.Ffree == 0

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cachingMount returns the type of a folder's file system if that may show an outdated size, and otherwise "". That
-// applies to all mounts by FUSE but those of sshfs, which requests the size from its server when a file is opened.
+// cachingMount returns the type of a folder's file system if it may report outdated file sizes, and otherwise "". Any
+// FUSE mount may do so, except for sshfs, which requests the size from its server when a file is opened.
 func cachingMount(dir string) string {
 	var stat unix.Stat_t
 	if unix.Stat(dir, &stat) != nil {
@@ -28,7 +28,8 @@ func cachingMount(dir string) string {
 	return cachingType(table, fmt.Sprintf("%d:%d", unix.Major(device), unix.Minor(device)))
 }
 
-// cachingType is like cachingMount for a device in a table with the format of proc_pid_mountinfo(5):
+// cachingType is like cachingMount, but looks up a device in a mount table. The table has the format of
+// proc_pid_mountinfo(5):
 //
 //	ID PARENT MAJOR:MINOR ROOT MOUNTPOINT OPTIONS [TAG…] - TYPE SOURCE OPTIONS
 func cachingType(table io.Reader, device string) string {

@@ -19,9 +19,9 @@ import (
 // This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.
 
 const (
-	// maxJudgedBody is the size of the largest body that Options.Failed gets, after its decompression.
+	// maxJudgedBody is the size of the largest body that is passed to Options.Failed, measured after decompression.
 	maxJudgedBody = 16 << 20
-	// unjudgedInterval is how often the log names a response that Options.Failed could not get.
+	// unjudgedInterval is the least time between two warnings that a response could not be passed to Options.Failed.
 	unjudgedInterval = time.Minute
 )
 
@@ -71,7 +71,8 @@ func (rec *recorder) plainResponse() (http.Header, []byte, error) {
 	return header, body, nil
 }
 
-// inflateBody undoes a Content-Encoding. It stops after one byte more than maxJudgedBody.
+// inflateBody decompresses a body according to its Content-Encoding. It returns at most maxJudgedBody+1 bytes, which is
+// enough for the caller to see that the body is too large.
 func inflateBody(body []byte, encoding string) ([]byte, error) {
 	if !isEncoded(encoding) || len(body) == 0 {
 		return body, nil
@@ -97,16 +98,17 @@ func inflateBody(body []byte, encoding string) ([]byte, error) {
 	return body, nil
 }
 
-// logRate limits a line of the log to one in each unjudgedInterval.
+// logRate limits a log message to once in each unjudgedInterval.
 type logRate struct {
 	// mu guards the fields below.
 	mu sync.Mutex
-	// latest is when the line was last logged, and omitted counts its causes since then.
+	// latest is when the message was last logged, and omitted counts how often it was suppressed since then.
 	latest  time.Time
 	omitted int
 }
 
-// admit reports whether the line is due. If so, it also returns how many were omitted since the one before.
+// admit reports whether the message may be logged now. If so, it also returns how often the message was suppressed
+// since it was last logged.
 func (l *logRate) admit() (omitted int, isDue bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

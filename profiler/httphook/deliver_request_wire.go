@@ -8,7 +8,7 @@ import (
 // This file splits a message of Protocol Buffers into its fields. It cannot use package protowire, because a program
 // whose go.sum lacks that module would no longer build after an upgrade.
 //
-// This file is frozen; see deliver_request_orderless.go.
+// Do not add rules to this file; deliver_request_orderless.go says why.
 
 // wireType is the lowest three bits of a tag, which say how the value after the tag is encoded.
 type wireType uint8
