@@ -37,7 +37,7 @@ type Process struct {
 	waiting  atomic.Bool  // waiting is true after Prepare, until Begin is called.
 	result   Result       // result says how the run ended. It is valid once done is closed.
 
-	// unkillable is true while processes of the run have outlived their kill by seconds.
+	// unkillable is true while processes of the run still exist seconds after they were killed.
 	unkillable atomic.Bool
 
 	mu  sync.Mutex // mu guards the fields below.

@@ -72,7 +72,7 @@ func (t *procTable) scan() error {
 		}
 	}
 
-	// Linux lists the processes in this order, so the keeper need not hold the code for sorting in its memory.
+	// Linux normally lists the processes by pid. Skipping the sort then keeps its code out of the keeper's memory.
 	if !isSorted {
 		slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) })
 	}

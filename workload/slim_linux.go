@@ -21,7 +21,8 @@ func Slim() {
 	mappings := reloadableMappings(smaps)
 	_ = smaps.Close()
 
-	// This comes last, because the kernel reloads all code that runs afterwards, together with its neighbouring pages.
+	// Release the pages last, because any code that runs afterwards is paged in again, together with neighbouring
+	// pages.
 	for _, m := range mappings {
 		_, _, _ = unix.Syscall(unix.SYS_MADVISE, uintptr(m.start), uintptr(m.end-m.start), unix.MADV_DONTNEED)
 	}
@@ -30,8 +31,9 @@ func Slim() {
 // mapping is a range of addresses in this process.
 type mapping struct{ start, end uint64 }
 
-// reloadableMappings returns the read-only mappings of files that have no modified pages. It reads the format of
-// proc_pid_smaps(5) line by line, because the keeper has no garbage collector and would keep a copy of the whole text.
+// reloadableMappings returns the read-only file mappings without modified pages. smaps has the format of
+// proc_pid_smaps(5). The text is read line by line, because the keeper runs without garbage collection, and would never
+// free a copy of the whole text.
 func reloadableMappings(smaps io.Reader) (list []mapping) {
 	var m mapping // m is empty if the present mapping must stay in memory.
 	for lines := bufio.NewScanner(smaps); lines.Scan(); {

@@ -12,7 +12,7 @@ from pathlib import Path
 import links
 
 INDEX = "docs/README.md"
-# These pages only forward the links of released programs, so neither the sidebar nor the search shows them.
+# These pages exist only because released programs link to them, so neither the sidebar nor the search shows them.
 FORWARDING_PAGES = ("docs/fencing.md", "docs/running.md")
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
 CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)
@@ -54,7 +54,7 @@ def sidebar(pages: list[str]) -> str:
 
 
 def hide_forwarding_pages(site: Path) -> None:
-    """Removes the forwarding pages from the built sidebar, which exists as a script and as a page."""
+    """Removes the forwarding pages from the sidebar, which mdBook builds both as a script and as a page."""
     addresses = "|".join(re.escape(page.removesuffix(".md") + ".html") for page in FORWARDING_PAGES)
     item = re.compile(rf'<li [^>]*><span [^>]*><a href="(?:{addresses})".*?</li>')
     for file in site.glob("toc*"):

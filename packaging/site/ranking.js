@@ -1,7 +1,8 @@
-// This script orders the results of mdBook's search. Sections that have all words of the query come first, the guides
-// before the reference. Sections that lack some words follow, because a reader may use a word that the manual does not.
+// This script orders the results of mdBook's search. Sections that contain all words of the query come first, and among
+// them the guides come before the reference. Sections that lack some words are still listed, because a reader may use a
+// word that the manual does not use.
 (() => {
-  // The index only has links, so it counts as reference too.
+  // The manual's index page, README.html, contains only links, so it is ranked like the reference.
   const reference = /^docs\/(reference\/|settings\.html|README\.html)/;
   const isReference = result => reference.test(window.search.doc_urls[result.ref]);
   const isAnswer = result => window.search.doc_urls[result.ref].startsWith('docs/questions.html');
@@ -55,7 +56,8 @@
       }
     }
 
-    // An answer has only three sentences, so it may lack one word that a long section has by chance.
+    // An answer on the page of questions has only three sentences, so it easily lacks a word that a long section
+    // contains by chance. One missing word is therefore forgiven.
     for (const section of [...sections.values()].filter(isAnswer)) {
       section.score *= answerWeight;
       if (section.matches >= 2 && section.matches < words.length) section.matches++;
