@@ -10,7 +10,7 @@ import (
 )
 
 func TestEarlierReleaseRefusesOrderKeyAndNow(t *testing.T) {
-	// The handler reads the requests as release 0.12.0 does, with the fields and parameters that it knows.
+	// The handler imitates release 0.12.0, so it accepts only the fields and parameters of that release.
 	c := clientOf(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var body struct {
 			ID string `json:"id"`

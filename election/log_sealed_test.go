@@ -6,7 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The master b has sealed the log of epoch 5 at record 10, and has named this instance, which now wins its claim.
+// The master b has sealed its log of epoch 5 at record 10. It has named this instance as its successor, and this
+// instance now wins its claim.
 func TestBarrierNamesTheEndOfTheSealedLogOnlyIfNothingCanFollowIt(t *testing.T) {
 	sealed := rigRecord(10)
 	var unknown heartbeat.LogPos

@@ -552,7 +552,7 @@ func winnerThatCopies(t *testing.T) (*node, *fake) {
 	return n, p
 }
 
-// copyFor lets the given time pass, in which the node receives one record in each interval.
+// copyFor advances the time by d, and delivers one record to the node in each heartbeat interval.
 func copyFor(n *node, d time.Duration) {
 	for range d / delay {
 		n.step(election.LogAt{Log: pos(1, n.log.Log.N+1)})

@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A stopping voter offers its seat to a spare. Only the next master can change the voters, so a resignation extends the
-// offer.
+// A voter that shuts down offers its seat to a spare for a limited time. Only the next master can change the voters, so
+// a master that resigns extends that time.
 func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it offers its seat", true, func(r *rig) { r.offersSeat = true }},
@@ -24,7 +24,7 @@ func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	}
 }
 
-// A packet of c passes a resignation on. The event "master" reports that there is no master any more.
+// In most cases a packet of the peer c contains a resignation. The event "master" means here that no master is left.
 func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master has resigned", "master", func(r *rig) {
@@ -82,7 +82,8 @@ func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
 	}
 }
 
-// The master has resigned, and named this instance. That lets it claim at once, without waiting for its turn.
+// The master has resigned, and named this instance as its successor. So this instance may claim at once, without
+// waiting for its turn.
 func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been named", true, unchanged},

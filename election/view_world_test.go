@@ -255,7 +255,7 @@ func TestViewNamesEachVoter(t *testing.T) {
 	}
 }
 
-// The slave refuses its own drain if it sees no other eligible instance.
+// A slave refuses to be drained if it sees no other eligible instance, so a master that shuts down must not count.
 func TestMasterThatShutsDownIsNotEligible(t *testing.T) {
 	for name, votesNeeded := range map[string]uint8{"with a quorum": 2, "without one": 0} {
 		t.Run(name, func(t *testing.T) {

@@ -193,7 +193,7 @@ func (r *rig) compensatingDescendantKeepsTheTurn() {
 	r.expectCalls("j", "create", "drop", "next")
 }
 
-// As with the run's own step, only a thread of Python stays in the step of the child.
+// A cancel interrupts the child's step, except in synchronous Python. Only there does the next run have to wait.
 func (r *rig) stepOfACancelledChildKeepsTheTurn() {
 	const child = "board/board-k1/(script)#1"
 	r.setScript(child, steps("slow", "never"))

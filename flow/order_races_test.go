@@ -29,7 +29,8 @@ func TestOnlyParallelSpawnsWithOneKeyAreLogged(t *testing.T) {
 			board := flow.Define("board", func(context.Context, string) (int, error) { return 0, nil },
 				flow.OrderBy(func(key string) string { return key }))
 
-			// No two starts overlap in time, as if each branch had a step of another length first.
+			// The channel keeps the starts from overlapping, as if each branch had first run a step of a different
+			// length.
 			alone := make(chan bool, 1)
 			spawn := func(ctx context.Context, key string) (int, error) {
 				alone <- true

@@ -95,7 +95,7 @@ func TestOrderedWorkflowIsReleasedAsTheGuideSays(t *testing.T) {
 		return err == nil
 	})
 
-	// The update of another host shows that the new code works, while that of the first host still has to wait.
+	// The update of another host shows that the new code works. The update of the first host still has to wait.
 	r.deploy(r.guideCode("A workflow with order keys"))
 	start("u-2", "www", `{"args": ["www", "new"], "kwargs": {"version": 2}}`)
 	start("u-3", "mail", `{"args": ["mail", "other"], "kwargs": {"version": 2}}`)

@@ -36,7 +36,7 @@ type op struct {
 	Child    bool
 	Call     string // The run calls a child of the workflow "board" with this input.
 	Spawn    string // It spawns such a child.
-	Saga     bool   // It calls a child of the workflow "saga".
+	Saga     bool   // The run calls a child of the workflow "saga".
 	LimitMs  int    // the timeout of a step whose last error reaches the workflow
 	Undoes   bool   // the step is a compensation
 }

@@ -22,7 +22,8 @@ func readCalls(t *testing.T, pid int) (calls int) {
 	return calls
 }
 
-// A scan reads one file for each process, so a crowd of processes makes it stand out from the keeper's other reads.
+// A scan of the process table reads one file for each process. The test starts many processes, so that a scan stands
+// out from the keeper's other reads.
 func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 	const crowd = 100
 	r, w := pipe(t)
@@ -45,7 +46,7 @@ func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 
 	before := readCalls(t, keeper)
 
-	// The second echo comes after any scan that follows the start of the command.
+	// If the keeper scans after it has started the command, it does so before it answers the second renewal.
 	if !p.Begin(5, hour()) {
 		t.Fatal("the keeper has not accepted the order to begin")
 	}

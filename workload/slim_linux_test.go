@@ -40,7 +40,7 @@ func TestSlimFindsTheCodeOfThisProcess(t *testing.T) {
 	}
 }
 
-// The keeper has no garbage collector, so it keeps for good what Slim has allocated.
+// The keeper runs without garbage collection, so memory that Slim allocates is never freed.
 func TestSlimAllocatesNothingForEachLine(t *testing.T) {
 	smaps := strings.Repeat(smapsEntry("1000-2000 rw-p 00000000 00:00 0 ", 4, 0), 1000)
 	const limit = 100 // Other goroutines may allocate a little meanwhile.

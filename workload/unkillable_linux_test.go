@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A tracer holds a killed process at its exit, as a hanging mount does.
+// The test uses ptrace to keep a killed process from exiting, which imitates a hanging mount.
 func TestProcessThatOutlivesItsKillIsReported(t *testing.T) {
 	p := begin(t, Config{Command: []string{"/bin/sleep", "1000"}}, hour())
 	<-p.Started()

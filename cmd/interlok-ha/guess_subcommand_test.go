@@ -36,7 +36,7 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 		"help pause":             "`interlok-ha maintenance on`",
 		"cache nonsense":         "see `interlok-ha cache --help`",
 
-		// A similar spelling would suggest leave, run and dev for these.
+		// A search for a similar spelling would wrongly suggest leave, run and dev for these words.
 		"lease grant 5": "failover.delay",
 		"txn":           "no transactions",
 		"dsn":           "`interlok-ha status`",
@@ -60,7 +60,7 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 	}
 }
 
-// A guess that is listed twice, or that has become a subcommand, would never get its hint.
+// A word would never get its hint if guesses listed it twice, or if it had become a real subcommand.
 func TestEachGuessGetsItsHint(t *testing.T) {
 	for _, g := range guesses {
 		for _, typed := range g.typed {
@@ -81,7 +81,7 @@ func TestEachSuggestedCommandExists(t *testing.T) {
 				err = cmd.ValidateArgs(cmd.Flags().Args())
 			}
 
-			// The hints for the cache name the subcommand without its key.
+			// A hint for the cache omits the argument KEY, so that argument may be missing.
 			lacksOnlyKey := strings.Contains(cmd.Use, " KEY") && len(rest) == 0
 			if cmd.HasSubCommands() || (err != nil && !lacksOnlyKey) {
 				t.Errorf("%s finds %q with the error %v, want a valid call", match[0], cmd.CommandPath(), err)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// disturbedHandovers returns a scenario of switchovers, each of which up to three faults hit within 40 ms.
+// disturbedHandovers returns a scenario of switchovers. Up to three faults hit each switchover within 40 ms.
 func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 	const (
 		handovers = 8
@@ -59,7 +59,8 @@ func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 	return sc
 }
 
-// A successor that skips the pull gets no promise from any copy. S18 and S22 have to hold without it.
+// A pull makes each contacted copy promise to refuse older masters. A successor that skips the pull gets no such
+// promise, and the invariants S18 and S22 still have to hold.
 func TestSkippedPullsLoseNothing(t *testing.T) {
 	runs := max(1, int(*hours/2))
 	for _, c := range commitClusters {

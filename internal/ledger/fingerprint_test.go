@@ -17,7 +17,7 @@ type fingerprintedTry struct {
 	name, id string
 	// result is that of the effect. Without one the effect fails.
 	result string
-	// inner is the call with which the handler reports an inner delivery after its effect, if it has one.
+	// inner is the call with which the handler reports an inner delivery after its effect, or nil.
 	inner *ledger.Call
 	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
 	bodySize int

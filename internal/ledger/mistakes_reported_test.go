@@ -37,7 +37,7 @@ func TestEachNameOfAnEffectKeepsItsMistake(t *testing.T) {
 		fail("mail")
 		wantEffects("mail", "ship")
 
-		// A name that varies takes the free places, and then only the last one.
+		// Effects with ever new names fill the free places in the list. After that they replace only the last element.
 		for i := range 100 {
 			fail(fmt.Sprint("x", i))
 		}

@@ -104,7 +104,7 @@ func TestRequestKeepsItsOrderOnceAnInnerDeliveryHasBegun(t *testing.T) {
 	s.p = s.takeover()
 	wantStatus(entryB2+entryA1, http.StatusUnprocessableEntity)
 
-	// The order no longer counts once the request is done.
+	// Once the request is done, a repetition with its entries in another order is accepted.
 	shipment = nil
 	wantStatus(entryA1+entryB2, http.StatusCreated)
 	wantStatus(entryB2+entryA1, http.StatusCreated)

@@ -21,7 +21,7 @@ func endsWithErrors(_ http.Header, body []byte) bool {
 	return bytes.HasSuffix(body, []byte(withErrors))
 }
 
-// recordLog returns what the test logs from now on.
+// recordLog returns a buffer that receives everything that is logged from now on.
 func recordLog(t *testing.T) *strings.Builder {
 	before := log.Writer()
 	t.Cleanup(func() { log.SetOutput(before) })

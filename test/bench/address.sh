@@ -4,9 +4,10 @@
 # in network namespaces. The script fails only after an error, if an address does not move, or if interlok-ha has it on
 # two machines although its instance or its keeper could act.
 #
-# FAULTS="stop cut" selects faults, and TOOLS="interlok_ha keepalived_usual keepalived_tuned" selects tools. SHORT_RUNS=15
-# is the number of runs for a stop and a kill, which vary most, and RUNS=9 that for each other fault. RELEASE=PROGRAM
-# adds another build of interlok-ha. A run takes up to 7 s, so all of them take about twenty minutes.
+# FAULTS="stop cut" selects faults, and TOOLS="interlok_ha keepalived_usual keepalived_tuned" selects tools.
+# SHORT_RUNS=15 is the number of runs for the faults stop and kill, whose times vary most. RUNS=9 is the number of runs
+# for each other fault. RELEASE=PROGRAM adds another build of interlok-ha. A run takes up to 7 s, so all runs together
+# take about twenty minutes.
 # Needs root, keepalived, iproute2, ping and ps (Debian: keepalived iproute2 iputils-ping procps).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
@@ -77,7 +78,7 @@ instance() { # runs the program $2 on the machine $1; the third is a witness
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
 
-# A backup waits the longer, the lower its priority is. The default is 100, and the highest for a backup is 254.
+# A backup with a lower priority waits longer before it takes over. The default is 100, and a backup's maximum is 254.
 keepalived_usual() { vrrp "$1" $((99 + $1)); }
 keepalived_tuned() { vrrp "$1" $((252 + $1)); }
 
@@ -92,8 +93,8 @@ vrrp() { # runs keepalived on the machine $1 with the priority $2
 
 has() { [[ $(space $1 ip -o addr show dev eth0) = *" $address/"* ]]; }
 
-# main_of PID... prints the oldest of these processes whose parent is not among them. The lowest id would not do,
-# because ids wrap around.
+# main_of PID... prints the oldest of these processes whose parent is not among them. It sorts by start time and not by
+# process id, because ids wrap around.
 main_of() {
 	ps -o pid=,ppid= --sort=start_time -p "$*" | awk -v all=" $* " '!found && !index(all, " " $2 " ") { found = $1 }
 		END { print found }'
@@ -114,7 +115,8 @@ lose() { # the master $1 by the fault $2
 	esac
 }
 
-# is_announced reports whether a process announces the fault $1, so that the address moves at once.
+# is_announced reports whether the failing machine notifies its peers of the fault $1, so that the address moves at
+# once.
 is_announced() { [[ $1 = stop || $1 = kill ]]; }
 
 fail() { { echo "$1"; tail -n 20 "$dir"/log?; } >&2; exit 1; }

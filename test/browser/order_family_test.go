@@ -14,7 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// TestKeptTurn follows a waiting run to the child of another workflow that keeps the turn of a cancelled run.
+// TestKeptTurn follows the link from a waiting run to the run that blocks it. The blocking run is the child of a
+// cancelled run, and belongs to another workflow.
 func TestKeptTurn(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
@@ -54,8 +55,8 @@ func TestKeptTurn(t *testing.T) {
 	}
 }
 
-// serveFamilies works on the workflow provision, whose child waits until it is cancelled, and is then given up in its
-// compensation. The channel is closed when the first child has begun its work.
+// serveFamilies runs a program with the workflow provision. That workflow's child waits until it is cancelled, and is
+// then given up during its compensation. The returned channel is closed when the first child has begun its work.
 func serveFamilies(t *testing.T, socket string) (hasBegun <-chan struct{}) {
 	t.Helper()
 	t.Setenv("INTERLOK_HA_SOCKET", socket)

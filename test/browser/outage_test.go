@@ -57,7 +57,7 @@ func lookAtFirstFailedChecks(t *testing.T, p *page) {
 	}
 }
 
-// lookAtCauses lets the page draw an outage with its cause, a slave with a failed start, and a timeline that loads.
+// lookAtCauses checks how the page shows an outage with its cause, a slave with a failed start, and a loading timeline.
 func lookAtCauses(t *testing.T, p *page) {
 	got := p.eval(`(() => {
 		const remedies = [{ text: "Resume." }];

@@ -69,7 +69,7 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	f.completeBoards(f.master(), "9", "8", "7", "6")
 }
 
-// Parents and children that either release has retried go on in their order under the other one.
+// Parents and children that one release has retried must keep their order when the other release takes over.
 func TestRetriedFamiliesBesideRelease0120(t *testing.T) {
 	old, now := programOf(t, release0120), lab.Binary()
 	t.Parallel()

@@ -27,7 +27,7 @@ func TestLongerTurnsAfterARollbackTo0120(t *testing.T) {
 		check(client.Start(t.Context(), flowapi.Run{Workflow: "board", ID: childOf(id), Child: true}))
 	}
 
-	// The first run is asked to pause for ten hours, and completes its step after the retry.
+	// The first run's step fails and requests a pause of ten hours. The step completes after the retry.
 	f.do("a", "messages", "start", "board", "paused", "--order-key", "page")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpFail, Error: "busy", Ms: (10 * time.Hour).Milliseconds()})
 	f.do("a", "messages", "retry", "--now", "paused")
@@ -85,7 +85,7 @@ func (f *fleet) reportStep(name string, end flowapi.Report) {
 		end.Step = begin.Step
 		must(client.Report(f.t.Context(), end))
 
-		// After a failure, the next try finds the pause.
+		// After a failure, the program tries to begin the step again, and so learns of the pause.
 		next := begin
 		if end.Op == flowapi.OpComplete {
 			next.Op = flowapi.OpSleep
@@ -98,8 +98,8 @@ func (f *fleet) reportStep(name string, end flowapi.Report) {
 	})
 }
 
-// serveBoards plays a program with the workflow "board". play returns the last report of an attempt, and whether the
-// program expects another attempt.
+// serveBoards imitates a program with the workflow "board". The function play handles one attempt. It returns the
+// attempt's last report, and whether the program expects another attempt.
 func (f *fleet) serveBoards(name string, play func(*admin.FlowClient, flowapi.Task) (flowapi.Report, bool)) {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)

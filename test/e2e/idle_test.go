@@ -29,7 +29,7 @@ func BenchmarkIdle(b *testing.B) {
 		lab.Use(installed(b, *idleProgram))
 	}
 
-	// A GOGC that is meant for the compiler would reach the instances, and replace their own setting.
+	// GOGC may be set for the compiler. The instances would inherit it, and it would override their own setting.
 	b.Setenv("GOGC", "") // This restores the variable afterwards.
 	if err := os.Unsetenv("GOGC"); err != nil {
 		b.Fatal(err)
@@ -42,8 +42,8 @@ func BenchmarkIdle(b *testing.B) {
 	})
 }
 
-// installed copies a program in the way in which package lab copies that of this tree, and returns the copy's path.
-// The kernel maps more or fewer pages of a file depending on how it was written, and those count as resident memory.
+// installed copies a program in the same way as package lab copies this tree's build, and returns the copy's path. The
+// way matters, because the number of a file's pages that count as resident memory depends on how the file was written.
 func installed(t testing.TB, program string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "interlok-ha")
@@ -53,7 +53,7 @@ func installed(t testing.TB, program string) string {
 	return path
 }
 
-// measureIdle reports the resident memory of each process, the part of it that no file backs, and its share of a core.
+// measureIdle reports for each process its resident memory, the anonymous part of that memory, and its CPU usage.
 func measureIdle(b *testing.B, settings ...string) {
 	c := lab.New(b, settings...)
 	for _, name := range []string{"a", "b", "c"} {

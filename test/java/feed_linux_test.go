@@ -18,7 +18,7 @@ type feed struct {
 	Consumer, Workflow string
 	Name               string // It names the channel, and its folder, queue or table.
 	Dir                string
-	Port               uint16 // Jetty listens there, on whichever machine is master.
+	Port               uint16 // Jetty listens on this port, on whichever machine is master.
 
 	shop    *shop
 	orders  []string // These have been sent.
@@ -47,7 +47,7 @@ func (f *feed) threads() int {
 	return 1
 }
 
-// refill sends orders until more are unfinished than the workflow has threads, so that it is never idle.
+// refill sends orders until there are more unfinished orders than workflow threads, so that the workflow is never idle.
 func (f *feed) refill() {
 	for n := len(f.unfinished()); n < f.threads()+3; n++ {
 		f.send()
@@ -106,9 +106,9 @@ func (f *feed) atSource() []string {
 
 // harm counts what has gone wrong with the orders of a feed.
 type harm struct {
-	lost     int // These are unfinished, and their source no longer has them.
-	stranded int // The source has these, but no adapter reads them any more.
-	repeated int // These have begun more than once.
+	lost     int // These orders are unfinished, and their source no longer has them.
+	stranded int // These orders are still at their source, but no adapter reads them any more.
+	repeated int // These orders have begun more than once.
 }
 
 func (f *feed) harm() (h harm) {

@@ -20,7 +20,7 @@ const (
 	bootTime = 3 * time.Minute
 	// stopTime is less than the minute that a stop may wait, and far more than any order needs.
 	stopTime = 55 * time.Second
-	// quietTime is how long no order must have begun or ended, before the unfinished ones count as left behind.
+	// quietTime is how long the test waits after the last activity, before it counts unfinished orders as left behind.
 	quietTime = 8 * orderTime
 )
 
@@ -41,9 +41,9 @@ var tableOfStops = []struct {
 	{"jetty", "pooling", "repeated"},
 }
 
-// TestRealInterlok moves a busy real adapter in three ways, and counts its orders at their receiver. The selected cells
-// of a column run side by side, as the channels of one adapter. One cell is selected as in
-// -run TestRealInterlok/kill/jms/pooling.
+// TestRealInterlok stops a busy real adapter in three ways, so that its successor takes over, and counts the orders
+// that reach the receiver. For each way, all selected rows of tableOfStops run side by side, as channels of one
+// adapter. To select one way and one row, use for example -run TestRealInterlok/kill/jms/pooling.
 func TestRealInterlok(t *testing.T) {
 	if interlok == "" {
 		t.Skip("a system test: INTERLOK=DIR runs it")
@@ -51,7 +51,7 @@ func TestRealInterlok(t *testing.T) {
 	if err := exec.Command("javap", "-cp", interlok+"/*", "com.adaptris.core.Adapter").Run(); err != nil {
 		t.Fatalf("INTERLOK=%s is not the absolute path of the jars that CONTRIBUTING.md lists: %v", interlok, err)
 	}
-	adapter(t, "") // The columns share the jar that this builds.
+	adapter(t, "") // Build the jar once, before the parallel subtests use it.
 
 	for _, stop := range []string{"switchover", "jmx", "kill"} {
 		t.Run(stop, func(t *testing.T) {
@@ -69,7 +69,7 @@ func testColumn(t *testing.T, stop string) {
 		t.Run(row.consumer+"/"+row.workflow, func(t *testing.T) {
 			f := &feed{Consumer: row.consumer, Workflow: row.workflow}
 			feeds = append(feeds, f)
-			t.Parallel() // The cell goes on when testColumn has returned.
+			t.Parallel() // The subtest pauses here until testColumn has returned.
 
 			if !moved {
 				t.Fatal("the adapter has not moved")
@@ -151,7 +151,7 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 		return !slices.ContainsFunc(s.Feeds, waits) && s.idleFor() > quietTime
 	})
 
-	// A poll of an empty table is in flight for a moment too.
+	// Ignore recent entries, because even a poll of an empty table is in flight for a moment.
 	return slices.DeleteFunc(entries(t, c, "b", "in-flight"), func(e admin.CacheEntry) bool {
 		return e.AgeMs < quietTime.Milliseconds()
 	})
@@ -194,7 +194,7 @@ func checkKill(t *testing.T, f *feed, left []admin.CacheEntry, allowed string) {
 		}
 	}
 
-	// An order that has had an effect must be known, because that effect was fenced.
+	// An order that has had an effect must be listed as in flight, because the publish fence has recorded it first.
 	var halfDone int
 	for _, order := range f.unfinished() {
 		begun, _ := f.shop.counts(order)

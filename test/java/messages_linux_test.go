@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestStopWaitsForOpenMessages stops pools, and consumers other than that for folders. MessageStop.java has the cases.
-// An FTP server has 20 files at first, and a pool has two workers.
+// TestStopWaitsForOpenMessages stops pooling workflows, and all kinds of consumers except the folder consumer.
+// MessageStop.java has the cases. In those cases an FTP server has 20 files at first, and a pool has two workers.
 func TestStopWaitsForOpenMessages(t *testing.T) {
 	want := map[string]string{
 		"ftp":            "1 finished, 0 stored, 19 left, first file-2",
@@ -65,7 +65,8 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 	}
 }
 
-// leftInDoubt returns the workflows of the messages that have the doubt error-handler?, and no report of their end.
+// leftInDoubt returns the workflow of each message that was marked with the step "error-handler?", and whose end was
+// never reported.
 func leftInDoubt(reports string) (workflows []string) {
 	doubt := regexp.MustCompile(`"id":"(([^/"]+)/[^"]*)","kind":"producer","step":"error-handler\?"`)
 	for _, match := range doubt.FindAllStringSubmatch(reports, -1) {

@@ -20,10 +20,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// orderTime is how long the receiver delays its answer to the beginning of an order, so that a stop finds open ones.
+// orderTime is how long the receiver delays its answer when an order begins, so that a stop finds open orders.
 const orderTime = time.Second
 
-// shop is what surrounds a real adapter: the servers that its orders come from, and the receiver that counts them.
+// shop is the environment of a real adapter: the servers that its orders come from, and the receiver that counts them.
 // The template testdata/adapter.xml reads the exported fields.
 type shop struct {
 	Feeds                             []*feed
@@ -43,7 +43,7 @@ type shop struct {
 	begun      map[string]int
 	done       map[string]int
 	unanswered map[string]int
-	changedAt  time.Time // An order has last begun or ended then.
+	changedAt  time.Time // This is when an order last began or ended.
 }
 
 func newShop(t *testing.T, feeds []*feed) *shop {
@@ -123,7 +123,7 @@ func (s *shop) command(format string, args ...any) (rows []string) {
 	s.commandMu.Lock()
 	defer s.commandMu.Unlock()
 
-	_, _ = fmt.Fprintf(s.commands, format+"\n", args...) // If this fails, the answers end too.
+	_, _ = fmt.Fprintf(s.commands, format+"\n", args...) // If this write fails, s.answers is closed too.
 	for row := range s.answers {
 		if row == "" {
 			return rows
@@ -166,7 +166,7 @@ func (s *shop) counts(order string) (begun, done int) {
 	return s.begun[order], s.done[order]
 }
 
-// held returns how many orders of a feed have got no answer because of holds.
+// held returns how many orders of a feed have got no answer because s.holds was true.
 func (s *shop) held(f *feed) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

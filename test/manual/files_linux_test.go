@@ -88,8 +88,8 @@ func TestLeasesInCache(t *testing.T) {
 	sh.must("for M in $first c; do cut_power; done; rm */run.log")
 }
 
-// feedReader stands for a program with one state file. It mails each article of the feed that the file does not list,
-// and notes the name of its machine. It then fails, as for a second feed that is broken.
+// feedReader imitates a program with one state file. It mails each article of the feed that the file does not list, and
+// records the name of its machine. It then exits with an error, as if a second feed were broken.
 const feedReader = `cat >feed-reader <<'EOF'
 #!/bin/sh
 touch "$2"
@@ -145,7 +145,7 @@ func TestStateFileInCache(t *testing.T) {
 }
 
 // TestStateFileWhenCommandsFail runs the recipe for one state file until its first pause, with stand-ins that print
-// what they do. The script must never load an older file after the program has run, as it would after an exit.
+// what they do. The script must not exit after the program has run, because its restart would load an older file.
 func TestStateFileWhenCommandsFail(t *testing.T) {
 	const standIns = `exec 3>&1
 cache_ls() { echo feeds.state; }

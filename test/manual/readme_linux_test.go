@@ -59,7 +59,7 @@ func TestCommandsOfTheReadme(t *testing.T) {
 	sh.must("! grep charging b.log c.log")
 }
 
-// The README's rehearsal ends by itself, and shows what the README says.
+// The README's commands for a rehearsal end by themselves, and print what the README shows.
 func TestCommandsOfTheReadmeRehearse(t *testing.T) {
 	system.Test(t)
 	t.Parallel()

@@ -46,7 +46,7 @@ func TestSetupBesideAnotherCluster(t *testing.T) {
 	o.types(true, "interlok-ha unit remove --cluster orders web", "changed")
 }
 
-// A trial cluster has had the unit web, and init now sets up the real cluster.
+// The unit web belongs to a cluster that was set up as a trial, and init now sets up the real cluster with that unit.
 func TestInitBesideATrialCluster(t *testing.T) {
 	_, m := alone(t)
 	m.Write("/run/template.sed", lab.Do(t, "../..", "cat", "packaging/template.sed"))

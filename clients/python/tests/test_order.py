@@ -74,7 +74,8 @@ class Keys(Case):
         alone = threading.Lock()
 
         def spawn(key: str) -> None:
-            with alone:  # No two starts overlap in time, as if each branch had a step of another length first.
+            # The lock keeps the starts from overlapping, as if each branch had first run a step of a different length.
+            with alone:
                 board.spawn(key)
 
         @ha.workflow

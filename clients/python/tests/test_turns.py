@@ -1,4 +1,4 @@
-"""What only the test kit has of turns: skipped time, and its report of runs that cannot go on."""
+"""Tests order keys in the test kit: how it skips time, and how it reports runs that cannot go on."""
 
 import logging
 import unittest

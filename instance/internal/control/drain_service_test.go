@@ -16,19 +16,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 )
 
-// successorPhase is what the drained master sees of its only successor b, from some time after the order on.
+// successorPhase is the state of the only successor b, as the drained master sees it. The phase begins when the time in
+// from has passed since the drain was ordered.
 type successorPhase struct {
 	from     time.Duration
 	state    heartbeat.State
 	why      heartbeat.Reasons
 	isSilent bool
-	failure  int64 // This is the time of the failed start in its report, or 0.
+	failure  int64 // This is the time of the failed start that b reports, or 0.
 }
 
-// drainedMaster is an election whose term ends as soon as it is drained. Its lease is 5 s.
+// drainedMaster is a fake election with a lease of 5 s. Its master's term ends as soon as the master is drained.
 type drainedMaster struct {
 	Election
-	// phases begins with the state before the order.
+	// phases lists the successor's states over time. The first element is its state before the drain.
 	phases    []successorPhase
 	isRelease bool // The successor runs 0.12.0.
 
@@ -106,12 +107,12 @@ func (m *drainedMaster) control() *Control {
 	})
 }
 
-// drainAndWait orders a drain as the command does, which has no deadline of its own.
+// drainAndWait orders a drain with a distant deadline, like the subcommand drain, which has no timeout.
 func drainAndWait(ctx context.Context, c *Control, force bool) error {
 	return c.DrainBy(ctx, force, time.Now().Add(time.Hour))
 }
 
-// wantOutcome checks the result of a drain. An empty cause stands for a success, after which the drain has to last.
+// wantOutcome checks the result of a drain. If cause is empty, the drain must have succeeded and still be in effect.
 func (m *drainedMaster) wantOutcome(t *testing.T, err error, cause string) {
 	t.Helper()
 	if v, _ := m.View(); v.Drained != (cause == "") {
@@ -194,7 +195,7 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 	}
 }
 
-// A script for 0.12.0 may call the API with a timeout that is shorter than the start of its service.
+// A script that was written for release 0.12.0 may call the API with a timeout that expires before the service starts.
 func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
@@ -208,7 +209,7 @@ func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
 	})
 }
 
-// withDyingSuccessor runs a test whose drain would be undone after 7 s.
+// withDyingSuccessor runs a test in which the successor dies, so that a drain would be undone after 7 s.
 func withDyingSuccessor(t *testing.T, name string, test func(*testing.T, *drainedMaster, *Control)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {

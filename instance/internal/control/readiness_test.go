@@ -60,7 +60,8 @@ func TestStandingAsideEndsWithoutMaster(t *testing.T) {
 	}
 }
 
-// An idle instance wakes up once for all its watchers, as long as none of them drifts by the time that its work takes.
+// The time that a visit takes must not shift the following visits. Otherwise the periodic checks of an idle instance
+// would drift apart, and each would wake the process separately.
 func TestWatchFactsKeepsItsRhythm(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tt := range map[string]struct {

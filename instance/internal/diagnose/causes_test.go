@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
-// statusAfterOutage returns the status once the result of the changes has lasted for two leases.
+// statusAfterOutage applies the changes to the facts of a healthy instance, and returns the status two leases later.
 func statusAfterOutage(changes ...func(*Facts)) admin.Status {
 	f := well()
 	for _, change := range changes {
@@ -23,7 +23,7 @@ func statusAfterOutage(changes ...func(*Facts)) admin.Status {
 	return f.Status()
 }
 
-// commandsOf returns the commands in the remedies of the problems, each with its place.
+// commandsOf returns the commands in the remedies of the problems, each with the machine on which it is to be run.
 func commandsOf(problems ...admin.Finding) (commands []string) {
 	for _, p := range problems {
 		for _, r := range p.Remedies.Items() {

@@ -8,7 +8,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// withUnsyncedPreferred makes a the master of b, which has been due for a failback for an hour, and is not in sync.
+// withUnsyncedPreferred makes the instance a the master. A failback to the preferred instance b has been due for an
+// hour, but b is not in sync.
 func withUnsyncedPreferred(f *Facts) {
 	asMaster(f)
 	f.Settings.Failback = time.Minute

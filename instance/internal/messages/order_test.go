@@ -19,7 +19,7 @@ func TestListSelectsTheExactOrderKey(t *testing.T) {
 		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: key}))
 	}
 
-	// The result of this run looks like the field of another key.
+	// This run's result contains the same JSON as the header of a run with the order key "ab".
 	start("done", "a")
 	end := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpComplete, Result: []byte(`{"orderKey":"ab"}`)}
 	_, err := m.cfg.Runs.Report(t.Context(), end)

@@ -118,7 +118,7 @@ func BenchmarkOrderBacklog(b *testing.B) {
 }
 
 // BenchmarkOrderFamilies is like BenchmarkOrderBacklog, but each waiting run has a child that waits for the run's turn,
-// as it does after a retry. An end is that of a child and its parent.
+// as it does after a retry. The metric ns/end covers the ends of both a child and its parent.
 func BenchmarkOrderFamilies(b *testing.B) {
 	for _, runs := range []int{2000, 20_000} {
 		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {
@@ -159,7 +159,7 @@ func (l *backlog) status() {
 	l.Advice()
 }
 
-// stopwatch sums up the times of a benchmark by their units.
+// stopwatch sums up the measured times for each metric of a benchmark, such as "ns/end".
 type stopwatch map[string]time.Duration
 
 func (s stopwatch) measure(unit string, f func()) {

@@ -10,9 +10,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 )
 
-// Only a child that has worked before compensates for a cancel. So it is a retry that puts such a child behind others.
+// A cancelled child runs compensations only if it has already done some work. Such a child can wait behind other runs
+// only after a retry, so these tests use retries.
 
-// exampleCancelledCycle returns two opposite transfers, of which one was cancelled together with its child.
+// exampleCancelledCycle returns a cycle of two transfers in opposite directions. One of them was cancelled together
+// with its child.
 func exampleCancelledCycle() cycle {
 	c := exampleCycle(true)
 	c[0].isCancelled = true
@@ -21,7 +23,8 @@ func exampleCancelledCycle() cycle {
 }
 
 // retryTransfers retries the transfer "a", whose credit has failed, while the opposite transfer "b" has its turn. Each
-// has its id as its key, and calls a child with the other key. A cancelled run records its refund.
+// transfer uses its own id as its order key, and calls a child with the other transfer's key. A cancelled run records
+// its refund.
 func retryTransfers(t *testing.T, got *receiver) *lab {
 	var w *flow.Workflow[string, int]
 	w = flow.Define("w", func(ctx context.Context, account string) (n int, err error) {
@@ -57,7 +60,7 @@ func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
 		got.expectAfter(t, 2*time.Minute, "")
 		l.expectProblem(cycleText, true)
 
-		// The former finding is withdrawn, because a second cancel of a parent would skip its refund.
+		// The status must stop advising a cancel, because a second cancel of the parent would skip its refund.
 		l.must(l.master().Cancel(t.Context(), named("a")))
 		l.expectProblem(cycleText, false)
 
@@ -73,7 +76,7 @@ func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
 	})
 }
 
-// The cancelled parent does not compensate, so only its child keeps its turn.
+// The cancelled parent has no compensations, so it ends at once, and only its child keeps the parent's turn.
 func TestCycleThroughAKeptTurnIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got receiver

@@ -15,7 +15,7 @@ import (
 
 const cycleText = "wait for each other"
 
-// exampleCycle returns two opposite transfers.
+// exampleCycle returns a cycle of two transfers in opposite directions.
 func exampleCycle(compensates bool) (c cycle) {
 	q := &queue{name: "ledger"}
 	for _, id := range []string{"t-b", "t-a"} {
@@ -27,8 +27,8 @@ func exampleCycle(compensates bool) (c cycle) {
 	return c
 }
 
-// bank has the workflow w. Its input is "FROM TO…", and its order key is FROM. A run books, and then calls pay with
-// the other accounts, unless there are none.
+// bank is a lab with the workflow w for transfers. The input of w is a list of accounts, "FROM TO…", and its order key
+// is FROM. A run executes the step "book", and then calls pay with the TO accounts, if there are any.
 type bank struct {
 	*lab
 	w      *flow.Workflow[string, int]
@@ -68,7 +68,8 @@ func callFirst(ctx context.Context, b *bank, to []string) error {
 	return err
 }
 
-// selectAny spawns a child for each account, and waits for one of those or of the other cases.
+// selectAny returns a payment that spawns a child for each account. It then waits until any child ends, or one of the
+// other cases is ready.
 func selectAny(timeout time.Duration, others ...flow.Case) payment {
 	return func(ctx context.Context, b *bank, to []string) error {
 		var cases []flow.Case
@@ -201,7 +202,8 @@ func TestLongCycleIsShortened(t *testing.T) {
 	})
 }
 
-// BenchmarkOrderCycle measures a search and the findings of a status while many runs wait behind a cycle.
+// BenchmarkOrderCycle measures the search for cycles, and the findings for a status, while many runs wait behind a
+// cycle.
 func BenchmarkOrderCycle(b *testing.B) {
 	for _, runs := range []int{2000, 20_000} {
 		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {

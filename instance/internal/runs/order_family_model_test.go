@@ -17,11 +17,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// familyModel is an orderModel whose runs work through children and grandchildren. All calls of a family carry the
-// ticket of its root, so they must neither overlap nor descend, whichever member makes them.
+// familyModel is an orderModel whose runs do their work in children and grandchildren. A family is a run with its
+// descendants. All calls of a family carry the ticket of its root. The receiver checks that calls with different
+// tickets do not overlap, and that the tickets never decrease, whichever run makes the call.
 type familyModel struct {
 	orderModel
-	undone int // This many compensations were called. mu guards it.
+	undone int // This counts the compensations that were called. mu guards it.
 }
 
 // call is a step that calls the receiver.
@@ -40,7 +41,7 @@ func (m *familyModel) work(ctx context.Context, u update) (bool, error) {
 	return true, m.call(ctx, "close", u)
 }
 
-// undoing returns a workflow's function that compensates for body after a cancel.
+// undoing wraps body in a workflow function that runs a compensation after a cancel.
 func (m *familyModel) undoing(body familyFunc) familyFunc {
 	return func(ctx context.Context, u update) (bool, error) {
 		_, err := body(ctx, u)
@@ -60,7 +61,8 @@ func (m *familyModel) undoing(body familyFunc) familyFunc {
 
 type familyFunc = func(context.Context, update) (bool, error)
 
-// workflows returns the root w, and those that it reaches. Each run of w calls one line of descendants.
+// workflows returns the root workflow w, and the workflows of its descendants. Each run of w calls one child, which may
+// call a grandchild.
 func (m *familyModel) workflows(rootCompensates bool) []flow.Definition {
 	byKey := flow.OrderBy(func(u update) string { return strconv.Itoa(u.Key) })
 	plain := flow.Define("plain", m.work, flow.Attempts(2))
@@ -106,7 +108,7 @@ func (m *familyModel) members(u update) (all []*Record) {
 	return all
 }
 
-// resumeGivenUp retries each member that was given up alone, and reports whether all members have ended.
+// resumeGivenUp retries each given-up run of a family separately, and reports whether all its runs have ended.
 func (m *familyModel) resumeGivenUp(u update) (haveEnded bool) {
 	haveEnded = true
 	for _, rec := range m.members(u) {
@@ -133,7 +135,7 @@ func (m *familyModel) retryFamily(u update) {
 	})
 }
 
-// cancel cancels a family. It repeats a cancel that a takeover has interrupted, without ending any compensation.
+// cancel cancels a family. It repeats a cancel that a takeover has interrupted, but never aborts a compensation.
 func (m *familyModel) cancel(u update) {
 	m.lab.insist(func(ctx context.Context, e *Engine) bool {
 		if hasUnlistedChild(e) {
@@ -144,8 +146,8 @@ func (m *familyModel) cancel(u update) {
 	})
 }
 
-// hasUnlistedChild reports whether a master has died between the start of a child and the entry in its parent's
-// journal. No cancel reaches such a child until the parent has repeated that start.
+// hasUnlistedChild reports whether a child exists that its parent's journal does not list. That happens if a master
+// dies just after it has started the child. No cancel reaches the child until the parent has repeated that start.
 func hasUnlistedChild(e *Engine) bool {
 	t := e.current()
 	if t == nil {
@@ -164,7 +166,7 @@ func hasUnlistedChild(e *Engine) bool {
 	return false
 }
 
-// operate is the client and the operator of one key. It returns whether all runs of that key have ended.
+// operate acts as the client and the operator for one order key. It reports whether all runs of that key have ended.
 func (m *familyModel) operate(key int) (haveEnded bool) {
 	for n := range modelRunsPerKey {
 		u := update{key, n}

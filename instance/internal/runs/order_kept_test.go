@@ -113,7 +113,7 @@ func TestGivenUpCompensationKeepsTheTurnWithoutTheParentsRecord(t *testing.T) {
 	}
 }
 
-// forgetEntry keeps an entry from the next master.
+// forgetEntry removes a cache entry, so that the next master does not find it.
 func (l *lab) forgetEntry(key string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

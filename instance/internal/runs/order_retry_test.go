@@ -13,7 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// receiver records the inputs of the runs that reach it, and declines them until it is mended.
+// receiver fails each call permanently until isMended is set. After that it records the input of each call.
 type receiver struct {
 	arrivals
 	isMended atomic.Bool
@@ -32,7 +32,8 @@ func (r *receiver) put(ctx context.Context, n int) (int, error) {
 	})(ctx)
 }
 
-// retryBehindAnother lets k1 fail in its child, and retries it while k2 sleeps for a minute before its own child.
+// retryBehindAnother makes the child of the run k1 fail, and then retries k1. Meanwhile the run k2 has the turn, and
+// sleeps for a minute before it calls its own child.
 func retryBehindAnother(t *testing.T, got *receiver, childOptions ...flow.Option) *lab {
 	child := flow.Define("child", got.put, childOptions...)
 	l := newLab(t, 1, nil, child, flow.Define("w", func(ctx context.Context, _ int) (int, error) {
@@ -52,7 +53,8 @@ func retryBehindAnother(t *testing.T, got *receiver, childOptions ...flow.Option
 	return l
 }
 
-// A child with a key must not take its place early, because it would then block the child of the run ahead.
+// A child with an order key must not enter its lane before its parent has the turn. It would block the child of the run
+// that is ahead of its parent.
 func TestChildOfARetriedRunWaitsForItsTurn(t *testing.T) {
 	for _, options := range [][]flow.Option{nil, {oneKey}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -123,7 +125,8 @@ func TestChildWaitsUntilARefusedRetryIsRepeated(t *testing.T) {
 	})
 }
 
-// stopBatches cancels two batches without keys. Their failed children have one key, and were started as 1, 2, 3 and 4.
+// stopBatches starts and cancels two parent runs without order keys. Their four children share one order key, and have
+// failed. The children were started in the order of their inputs 1 to 4.
 func stopBatches(t *testing.T, got *receiver) (l *lab, child *flow.Workflow[int, int]) {
 	child = flow.Define("child", got.put, oneKey)
 	l = newLab(t, 1, nil, child, flow.Define("w", func(ctx context.Context, numbers []int) ([]int, error) {

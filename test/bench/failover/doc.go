@@ -13,8 +13,8 @@
 // bridge for each trial, one trial at a time.
 // What is not installed is named in the table, and left out.
 //
-// -only measures some contenders, and the files then keep the runs of the others.
-// -release times another build of interlok-ha in turns with this one.
+// -only measures only some contenders; the result files keep the earlier runs of the others. -release also measures
+// another build of interlok-ha, alternating with this build.
 //
 // All are measured alike. Whoever believes to be master writes the time
 // (CLOCK_BOOTTIME) every 5 ms; a take-over lasts from just before the fault to

@@ -13,8 +13,8 @@ type fault struct {
 	what string
 	// hold is for how long the fault lasts after the take-over.
 	hold time.Duration
-	// announced is true if a process can announce the fault. The takeover then takes milliseconds, which vary so much
-	// that their median needs more runs.
+	// announced is true if the failing node can notify its peers of the fault. The takeover then takes only
+	// milliseconds. Such short times vary so much that a stable median needs more runs.
 	announced bool
 	do        func(c *cluster, p peer, node int) error
 	// undo brings the old master back after that; nil for one that is gone.

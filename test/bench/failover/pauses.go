@@ -43,7 +43,7 @@ const (
 	aftermath = 1200 * time.Millisecond
 )
 
-// pauseContenders returns the leases of the manual's table, and keepalived with its default timers.
+// pauseContenders returns interlok-ha with each lease in the manual's table, and keepalived with its default timers.
 func pauseContenders() (list []contender) {
 	const ms = time.Millisecond
 	for _, lease := range []interlok{

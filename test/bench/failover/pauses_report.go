@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// reportPauses prints the page, and writes it to pauses.md unless it is partial. It fails if a series is incomplete, or
-// if the advised lease has not outlasted the promised pause.
+// reportPauses prints the page, and writes it to pauses.md unless the measurement was partial. It fails if a series is
+// incomplete, or if a pause of at most promisedPause has restarted the service under the recommended lease.
 func (b *bench) reportPauses(page string, all []*series) error {
 	fmt.Println(page)
 	var faulty []error

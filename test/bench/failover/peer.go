@@ -99,7 +99,8 @@ func contenders() []contender {
 // releaseSlug is the slug of the contender that the flag -release adds.
 const releaseSlug = "release-init"
 
-// releaseContender returns another build of interlok-ha with the settings of init. Its figures are only printed.
+// releaseContender returns the contender for another build of interlok-ha, with the settings that init writes. Its
+// results are printed, but not written to the result files.
 func releaseContender(program string) contender {
 	lease := interlok{delay: 200 * time.Millisecond, retries: 5, asInit: true, program: program}
 	return contender{

@@ -60,8 +60,8 @@ func (b *bench) report(h header, all []*trial, missing []string) error {
 	return errors.Join(append(faulty, overlaps(m)...)...)
 }
 
-// write writes the page, the table of all runs and the plot. After a partial measurement, the contenders that it left
-// out keep their runs.
+// write writes the page, the table of all runs and the plot. Contenders that were not measured this time keep their
+// earlier runs.
 func (b *bench) write(h header, measured []*trial, missing []string) error {
 	all := slices.DeleteFunc(slices.Clone(measured), func(t *trial) bool { return t.c.slug == releaseSlug })
 	if b.isPartial() {

@@ -39,7 +39,7 @@ func (c *cell) median() string {
 	return ms(c.took.median())
 }
 
-// runs is the number of runs that gave a time, for the table.
+// runs returns the number of runs in which a takeover time was measured, as text for the table.
 func (c *cell) runs() string {
 	if !c.measured() {
 		return ""

@@ -33,7 +33,7 @@ func TestPartialMeasurementKeepsTheOtherContenders(t *testing.T) {
 	}
 }
 
-// A renamed contender would otherwise show only at the end of the next partial measurement.
+// Without this test, a renamed contender would cause an error only at the end of the next partial measurement.
 func TestPublishedTableCanBeKept(t *testing.T) {
 	kept, err := keptTrials(filepath.Join("../../../docs/results", tableFile), nil)
 	if err != nil || len(kept) == 0 {

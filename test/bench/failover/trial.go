@@ -180,7 +180,7 @@ func (t *trial) calmDown(ctx context.Context, c *cluster) (still bool, err error
 	return false, err
 }
 
-// runCounts says how often each contender meets a fault.
+// runCounts says how many runs each contender gets for each fault.
 type runCounts struct {
 	announced int // announced is the number of runs for a fault with fault.announced.
 	silent    int // silent is the number of runs for any other fault.

@@ -24,8 +24,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * MessageStop FOLDER: an adapter whose pools, and whose consumers of FTP, JMS and HTTP, are stopped while they have
- * open messages. It prints a line "CASE: OUTCOME" for each case, whose workflow has that name too.
+ * MessageStop FOLDER runs an adapter, and stops its pools and its FTP, JMS and HTTP consumers while they have open
+ * messages. It prints a line "CASE: OUTCOME" for each case. Each case has a workflow of the same name.
  */
 public class MessageStop {
   static final Adapter adapter = UnifiedBootstrap.adapter;
@@ -56,10 +56,10 @@ public class MessageStop {
     hook.finishDuring(new ShutdownHandler()).print(hook.files());
     FileStop.restartEmpty();
 
-    // The jar does not know this consumer, which confirms each input after its message has ended.
+    // The jar has no special support for this consumer, which confirms each input after its message has ended.
     Case mail = new Case("mail");
     mail.released.countDown();
-    Case confirms = new Case("confirms").withTrigger(); // Only its hold is used.
+    Case confirms = new Case("confirms").withTrigger(); // This case is used only for its method hold.
     AtomicInteger confirmed = new AtomicInteger();
     new AdaptrisPollingConsumer(mail.workflow) {
       @Override
@@ -135,7 +135,10 @@ public class MessageStop {
     http.print("status " + response.status);
   }
 
-  /** A pool's message that stops its own channel does not wait for its request, because that waits for the message. */
+  /**
+   * A message in a pool stops its own channel. The stop must not wait for the message's HTTP request, because the
+   * request waits for the message.
+   */
   static void requestThatStops() throws Exception {
     Case http = new Case("own-request", true) {
       @Override
@@ -177,8 +180,9 @@ public class MessageStop {
     final CountDownLatch released = new CountDownLatch(1);
     final List<String> server = new CopyOnWriteArrayList<>();
     final AtomicInteger finished = new AtomicInteger();
-    final AtomicInteger stored = new AtomicInteger(); // The error handler has stored so many messages whole.
-    final AtomicInteger late = new AtomicInteger(); // So many have finished after the stop of their consumer.
+    final AtomicInteger stored = new AtomicInteger(); // This counts the messages that the error handler stored whole.
+    // This counts the messages that finished after their consumer had stopped.
+    final AtomicInteger late = new AtomicInteger();
     final Channel channel = adapter.addChannel();
     final WorkflowImp workflow;
 
@@ -231,7 +235,7 @@ public class MessageStop {
       finished.incrementAndGet();
     }
 
-    /** Waits for the release, and reports whether it has come. The thread keeps an interrupt. */
+    /** Waits until the test releases the message, and reports whether it has. It preserves the interrupt flag. */
     boolean hold() {
       reached.release();
       try {

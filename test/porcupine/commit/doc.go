@@ -17,9 +17,10 @@
 //
 // # Switchovers
 //
-// With -switchovers=200, two further clusters play that many rounds of one switchover each. At a random moment of it,
-// a machine is killed, frozen or cut off, or loses power. In one of the clusters, the latest release is the master or
-// the successor, which needs the git history. A run of fewer than ten rounds leaves that cluster out.
+// With -switchovers=200, two further clusters play that many rounds of one switchover each. At a random moment of each
+// switchover, a machine is killed, frozen or cut off, or loses power. In one of the two clusters, the master or the
+// successor runs the latest release, which is built from the git history. A run of fewer than ten rounds leaves that
+// cluster out.
 //
 // # Power cuts
 //

@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// releaseMain makes a program of the file that has runInstance.
+// releaseMain is the function main that turns the file with runInstance into a program.
 const releaseMain = `
 func main() {
 	if err := runInstance(os.Args[2], os.Args[3], os.Args[4:]); err != nil {

@@ -16,14 +16,15 @@ import (
 // skippedPull is part of the line that a successor logs if it opens its term without asking the other copies.
 const skippedPull = "has the whole sealed log"
 
-// mixedFrom is the least number of switchovers that is worth the time for building the latest release.
+// mixedFrom is the least number of switchovers for which the mixed cluster runs. For fewer, building the latest release
+// is not worth the time.
 const mixedFrom = 10
 
 // disturbances are the kinds of faults that hit a switchover.
 var disturbances = []string{"kill", "power cut", "split", "cut a link", "freeze"}
 
-// TestSwitchoversLoseNothing disturbs each switchover by a fault at a random moment. In the mixed cluster, the latest
-// release is either the master or the successor.
+// TestSwitchoversLoseNothing disturbs each switchover by a fault at a random moment. In the mixed cluster, either the
+// master or the successor runs the latest release.
 func TestSwitchoversLoseNothing(t *testing.T) {
 	if *switchovers == 0 {
 		t.Skip("needs -switchovers, and root")
@@ -74,7 +75,7 @@ type handovers struct {
 	outcomes map[string]int // outcomes counts the disturbed switchovers by their direction and result.
 }
 
-// playRound plays one switchover in a whole cluster, and ends the test if anything acknowledged is lost.
+// playRound plays one switchover in a healthy cluster, and ends the test if an acknowledged write is lost.
 func (h *handovers) playRound(k kind) {
 	f := fault{
 		kind:    k,

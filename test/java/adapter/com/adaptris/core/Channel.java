@@ -37,7 +37,7 @@ public class Channel extends Component {
     available = true;
   }
 
-  /** Stops their connection and all consumers before the first workflow, as Interlok 3.0.6 to 5 do. */
+  /** Stops the consumers' connection and all consumers before any workflow, as Interlok 3.0.6 to 5 do. */
   @Override
   public void stop() {
     if (consumeConnection != null) consumeConnection.requestStop();

@@ -6,7 +6,10 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** Has two workers. As in Interlok, its stop waits for them in vain, because it holds the lock that they need. */
+/**
+ * A workflow with two workers. As in Interlok, its stop waits in vain for the workers, because the stop holds the lock
+ * that they need.
+ */
 public class PoolingWorkflow extends WorkflowImp {
   public final Semaphore workers = new Semaphore(2);
   public boolean isInterlok3;

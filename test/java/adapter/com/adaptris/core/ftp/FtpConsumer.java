@@ -6,7 +6,7 @@ import com.adaptris.core.WorkflowImp;
 import java.util.ArrayList;
 import java.util.List;
 
-/** Renames, reads and deletes the files of a server. As in Interlok, an interrupted thread cannot delete one. */
+/** Renames, reads and deletes the files of a server. As in Interlok, an interrupted thread cannot delete a file. */
 public class FtpConsumer extends AdaptrisPollingConsumer {
   public Runnable download = () -> {};
   private final List<String> server;

@@ -8,7 +8,10 @@ import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Delivers the messages of an endless queue, until it or its consumer is stopped. It stands in for its vendor too. */
+/**
+ * Delivers the messages of an endless queue, until the connection or its consumer is stopped. This class also serves as
+ * the connection's vendor implementation.
+ */
 public class JmsConnection extends Component {
   public final AtomicInteger delivered = new AtomicInteger();
   private final String id;

@@ -1,4 +1,4 @@
 package com.adaptris.core.http.jetty;
 
-/** Has each request wait for a response from another workflow. In these tests none ever comes. */
+/** Makes each request wait for a response from another workflow. In these tests that response never comes. */
 public class JettyAsyncWorkflowInterceptor {}

@@ -4,7 +4,7 @@ import com.adaptris.core.Component;
 import java.util.Collections;
 import java.util.Set;
 
-/** Is a server with one consumer. Its stop interrupts the threads that serve requests. */
+/** Imitates a server with one consumer. Its stop interrupts the threads that serve requests. */
 public class JettyConnection extends Component {
   public final ThreadGroup threads = new ThreadGroup("jetty");
   private final BasicJettyConsumer consumer;
