@@ -22,9 +22,9 @@ become master until resume, not even after a restart. The last instance that
 could be master refuses, since the work would stop. So does a master whose
 successor stays far behind.
 
-A master then waits until the service works on its successor. If no instance is
-left that can run the service, the drain is undone, and the command fails.
---force skips these checks, and the wait.`,
+After a master has handed over, the command waits until the service works on the
+successor. If no instance is left that can run the service, the drain is undone,
+and the command fails. --force skips both the checks and the wait.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		return a.drain(cmd, c, force)
 	})

@@ -90,10 +90,12 @@ var successorStates = []successorState{
 		during: loseDuringStop,
 	},
 	{
-		name:    startFails,
-		fates:   fates{returns, returns, returns, isDown, returns},
-		before:  breakService,
-		hasJobs: true, // Only a unit can fail before it counts as working, because the health check passes anyway.
+		name:   startFails,
+		fates:  fates{returns, returns, returns, isDown, returns},
+		before: breakService,
+		// This row needs the scene with units. The other scene's health check passes even if its command is broken,
+		// so that command would count as working before it fails.
+		hasJobs: true,
 	},
 }
 
@@ -319,13 +321,14 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"In the bold cells, the pause can be longer than that.\n\n" +
 	"- A service that *stays* is never stopped, and one that **returns** restarts on the former master. " +
 	"In both cases `drain` fails, and is undone.\n" +
-	"- A service that fails on the successor after it has counted as working is not covered: `drain` has succeeded " +
-	"by then, and only `resume` lets the service return. A command without a health check counts at once, " +
-	"and so does the `Work` of package ha. " +
+	"- `drain` succeeds as soon as the service counts as working on the successor. If the service fails after that, " +
+	"it returns to the drained machine only when you run `resume`. A command without a health check counts as " +
+	"working as soon as it has started, and so does the `Work` of package ha. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
 	"- A service that is **down** runs nowhere until the successor has recovered. " +
 	"To avoid that, run `drain` before you stop an instance. " +
-	"If the successor is minutes behind, the former master takes the service back soon after its return.\n" +
+	"If the successor's copy of the cache is minutes behind, you can also start the former master again, " +
+	"which soon takes the service back.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- In the last column, the master is [not ready](problems.md#why-an-instance-is-not-ready) because it has lost " +
 	"its floating address. Such a master does not wait for the jobs of timers before it moves the service.\n"
