@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// After a drain, the instance waits until the service works on its successor. The drain counts as a success even if the
-// caller's deadline ends that wait. So the client sends its remaining time in the query parameter serviceWaitMs, and
-// the instance answers within that time.
+// After a drain, the instance delays its answer until the service works on its successor. If the caller's deadline
+// comes first, the caller should still get a success and not a timeout, because the drain itself is done. So the client
+// sends its remaining time in the query parameter serviceWaitMs, and the instance answers within that time.
 //
 // A client of release 0.12.0 sends no such parameter, and would time out during the wait. So the instance does not wait
 // if the parameter is missing. An instance of release 0.12.0 ignores the parameter, and never waits.
@@ -42,9 +42,9 @@ func (a *api) drain(w http.ResponseWriter, r *http.Request) (any, error) {
 
 // Drain makes the instance resign if it is master, and keeps it from becoming master again until Resume is called.
 //
-// Without force, a master then waits until the service works on its successor. If no instance is left that can run the
-// service, the former master undoes the drain, and the error has [KindRefused]. If the deadline of ctx comes first,
-// Drain stops waiting and returns no error.
+// If the instance was master and force is false, Drain then waits until the service works on the successor. If no
+// instance is left that can run the service, the former master undoes the drain, and the error has [KindRefused]. If
+// the deadline of ctx comes during that wait, Drain stops waiting and returns no error.
 func (c *Client) Drain(ctx context.Context, force bool) (Status, error) {
 	wait := longestServiceWait
 	if deadline, ok := ctx.Deadline(); ok {

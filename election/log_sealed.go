@@ -19,9 +19,9 @@ func (m *eligibility) sealedLogEnd() heartbeat.LogPos {
 		return heartbeat.LogPos{}
 	}
 
-	// If the resigned master's log ends with a record of its own term, the log is newer than anything that earlier
-	// masters may still write. If this term's epoch directly follows that master's epoch, no master in between can have
-	// written either.
+	// Two conditions rule out newer records from other masters. First, the resigned master's log has to end with a
+	// record of its own term, so that the log is newer than anything that earlier masters may still write. Second, the
+	// new epoch has to be the resigned master's epoch plus 1, so that there was no master in between.
 	r := &m.claim.resignation
 	endsInLastTerm := r.Log.Epoch == r.Epoch && r.Epoch+1 == m.term.epoch
 
@@ -34,10 +34,10 @@ func (m *eligibility) sealedLogEnd() heartbeat.LogPos {
 
 // resignerHasWaitedForSeal reports whether the last packet of the master that resigned names the final end of its log.
 //
-// A master that has lost contact with its successor resigns without waiting for its log to be sealed. A write can then
-// still extend the log beyond the position in the resignation. This cannot have gone unnoticed if the master has
-// acknowledged a recent packet of this instance. Either the master was in contact with its successor when it resigned,
-// or it has sent another packet after the seal.
+// A master that has lost contact with its successor resigns without waiting for its log to be sealed. A late write can
+// then extend the log beyond the position in the resignation. To rule that out, this function requires that the master
+// has acknowledged a recent packet of this instance. If the acknowledgement came before the resignation, the master was
+// in contact, and so has waited for the seal. If it came later, its packet also named the final end of the log.
 func (m *eligibility) resignerHasWaitedForSeal() bool {
 	resigner := m.peer(m.claim.resignation.Instance)
 	return resigner != nil && resigner.hasAcked && m.now-resigner.ackedPacketSentAt < m.timers.Lease

@@ -145,7 +145,8 @@ function findingOf(finding) {
 }
 
 // problemsOf returns the problems in the order in which the CLI prints them. During an outage, the problems that cause
-// it come first. The leading remedies of a problem are then omitted if an earlier problem already shows them.
+// the outage come first, and repeated remedies are omitted: each problem's list of remedies begins at the first one
+// that no earlier problem shows.
 function problemsOf({ problems = [], causes }) {
   if (!causes) return problems;
   const shown = new Set();
@@ -623,7 +624,8 @@ function order(id, path, body, what, to = "answer") {
 
 order("switchover", "v1/switchover", () => at("to").value ? { to: at("to").value } : {},
   ({ master }, before) => master === before ? master + " is master, as before." : "Handed over.");
-// A drain waits for the service to start on the successor. Limit that wait, so that the request does not time out.
+// The instance answers a drain request only once the service works on the successor. The parameter serviceWaitMs limits
+// that wait, so that the request does not time out.
 order("drain", "v1/drain?serviceWaitMs=55000", () => ({}), () => "Drained: it stays out until Resume.");
 order("resume", "v1/resume", () => ({}), () => "Resumed.");
 at("orders").addEventListener("submit", (event) => event.preventDefault());

@@ -66,8 +66,9 @@ func causesFirst(alarms []admin.Finding, s admin.Status) []admin.Finding {
 	return append(causes, slices.DeleteFunc(alarms, isCause)...)
 }
 
-// withoutRepeatedRemedies removes the leading remedies of each finding if an earlier finding already shows them. It
-// stops at a finding's first new remedy, because the remedies after it may be its next steps.
+// withoutRepeatedRemedies shortens each finding's list of remedies, so that the list begins at the first remedy that no
+// earlier finding shows. Repeated remedies later in the list stay, because they may be steps that follow the new
+// remedy.
 func withoutRepeatedRemedies(all []admin.Finding) []admin.Finding {
 	isShown := map[admin.Remedy]bool{}
 	for i, f := range all {

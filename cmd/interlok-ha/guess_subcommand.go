@@ -106,8 +106,8 @@ var guesses = []guess{
 	{[]string{"unmask"}, systemctlHint("unmask")},
 }
 
-// synonyms maps words of other programs to our subcommands with the same meaning. It applies at every level, so "cache
-// del" leads to "cache rm".
+// synonyms maps words of other programs to our subcommands with the same meaning. It also applies to nested
+// subcommands, so a user who types "cache del" gets the hint "cache rm".
 var synonyms = map[string]string{
 	"set":     "put",
 	"del":     "rm",
@@ -139,8 +139,9 @@ func systemctlHint(words shell.Literal) string {
 	return hintf("did you mean %s?", shell.Service(words))
 }
 
-// subcommandHint says what to type in place of args, whose first word is not a subcommand of cmd. It tries the lists of
-// known words before it looks for a similar spelling. A similar word can mean the opposite, as with get and set.
+// subcommandHint says what to type in place of args, whose first word is not a subcommand of cmd. It looks in guesses
+// and synonyms first, and only then for a subcommand with a similar spelling. Spelling comes last because it can
+// mislead: "set" looks like "get", but means the opposite.
 func subcommandHint(cmd *cobra.Command, args []string) string {
 	group := strings.Fields(subcommandName(cmd))
 	if hint := guessedHint(slices.Concat(group, args)); hint != "" {

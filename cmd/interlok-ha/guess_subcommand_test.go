@@ -81,7 +81,8 @@ func TestEachSuggestedCommandExists(t *testing.T) {
 				err = cmd.ValidateArgs(cmd.Flags().Args())
 			}
 
-			// A hint for the cache omits the argument KEY, so that argument may be missing.
+			// Hints name the cache's subcommands without their argument KEY, so the error about that missing argument
+			// is accepted.
 			lacksOnlyKey := strings.Contains(cmd.Use, " KEY") && len(rest) == 0
 			if cmd.HasSubCommands() || (err != nil && !lacksOnlyKey) {
 				t.Errorf("%s finds %q with the error %v, want a valid call", match[0], cmd.CommandPath(), err)

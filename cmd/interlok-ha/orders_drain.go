@@ -61,8 +61,8 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 	return s, orderTarget(cmd, s).Sprintf("stays out until `%s`", shell.Interlok("resume")), err
 }
 
-// interruptedDrainText says what happens to the drain of a master if the user interrupts this command now. The argument
-// before is the status from just before the drain was requested.
+// interruptedDrainText says what happens to the drain of a master if the user interrupts this command now. The
+// parameter named "before" has the status that was read just ahead of the drain request.
 func interruptedDrainText(cmd *cobra.Command, c *admin.Client, before admin.Status) string {
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
 	defer cancel()

@@ -77,8 +77,9 @@ func goesOnText(cmd *cobra.Command, s admin.Status) string {
 		master, shell.Interlok("switchover --cancel"))
 }
 
-// explainInterrupt prints the result of text if Ctrl-C is pressed before stop is called. The signal then kills the
-// process as usual, because a shell aborts its script only if the command has died from the signal.
+// explainInterrupt watches for Ctrl-C until the returned function stop is called. On Ctrl-C it prints the string that
+// text() returns, and then lets SIGINT kill the process. A normal exit would not do, because a shell aborts its script
+// only if the command has died from the signal.
 func (a *app) explainInterrupt(text func() string) (stop func()) {
 	if signal.Ignored(os.Interrupt) { // A script has started this process in the background.
 		return func() {}

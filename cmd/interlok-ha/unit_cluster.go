@@ -86,7 +86,8 @@ func checkOwners(
 		case its == instance:
 			hasOwnUnits = true
 		case !runsOtherCluster(ctx, bus, its, instance):
-			// This cluster is changing to another unit, or the other cluster was deleted.
+			// There is no conflict. Either the owner is this same cluster, whose instance is moving to another systemd
+			// unit, or the owner's cluster was deleted.
 		case isRetired(ctx, bus, its):
 			notes = append(notes, m.Name+" was taken from the cluster of "+its+", which is stopped and disabled")
 		default:

@@ -8,9 +8,12 @@ import (
 )
 
 // TestRestoredBackup lets the restored machine die at every stage of the first election. While no second copy is
-// intact, the next master may warn of a loss, which the action wipe excuses. On a lossy network L2 does not
-// apply, so the others may wait for the only copy. That wait counts against the time limit of L5. So the restored
-// machine returns early, while a new master that is still copying can step down in its favour (T90).
+// intact, the next master may warn of a loss, which the action wipe excuses. On a lossy network L2 does not apply, so
+// the others may wait for the only copy.
+//
+// The checker counts that wait as time without a master, which the invariant L5 of PROTOCOL.md limits. After the
+// restored machine has returned, a new master may copy from it for one lease, and then step down in its favour (rule
+// T90). The scenario restarts the restored machine early enough that this extra lease fits within the limit.
 func TestRestoredBackup(t *testing.T) {
 	const cluster = "delay 200ms\nalone 2s\nquorum 2\ncache sync\ndurable true\nsnapshot 1s\nbarrier 100ms\n" +
 		"node a setup=init\nnode b position=1 setup=%s\nnode c setup=%[1]s\n" +

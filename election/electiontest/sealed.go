@@ -5,9 +5,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A new master normally pulls missing records from its peers, but a successor with the whole sealed log skips that
-// pull. This file checks the invariant S22: the skipped pull would neither have found a record, nor have prevented a
-// late write of an earlier master.
+// A new master normally pulls missing records from its peers, which also makes them refuse further writes of earlier
+// masters. In a handover, the old master seals its log, which means that it writes no further record. A successor that
+// has this whole log skips the pull. This file checks that skipping is safe (invariant S22): no peer has a record that
+// the pull would have copied, and no earlier master adds such a record later.
 
 // seal records the assumption of a successor that has skipped its pull: no record exists after the end of the sealed
 // log and before the successor's epoch.
@@ -16,7 +17,8 @@ type seal struct {
 	epoch uint64 // the successor's epoch
 }
 
-// hasSealedLog reports whether the node may answer an EventBarrier without contacting its peers.
+// hasSealedLog reports whether the node has the whole sealed log, whose end the EventBarrier e names. If so, the node
+// may skip the pull.
 func (n *node) hasSealedLog(e election.Event) bool {
 	return e.To != heartbeat.LogPos{} && n.c.log.pos() == e.To && n.c.lacks <= 0
 }

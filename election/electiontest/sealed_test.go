@@ -59,8 +59,9 @@ func (c commitCluster) disturbedHandovers(seed uint64) *Scenario {
 	return sc
 }
 
-// A pull makes each contacted copy promise to refuse older masters. A successor that skips the pull gets no such
-// promise, and the invariants S18 and S22 still have to hold.
+// When a new master pulls missing records, each peer that it contacts promises to refuse the records of earlier
+// masters. A successor that skips the pull gets no such promise. This test checks that the invariants S18 and S22 of
+// PROTOCOL.md hold nevertheless.
 func TestSkippedPullsLoseNothing(t *testing.T) {
 	runs := max(1, int(*hours/2))
 	for _, c := range commitClusters {

@@ -74,7 +74,8 @@ class Keys(Case):
         alone = threading.Lock()
 
         def spawn(key: str) -> None:
-            # The lock keeps the starts from overlapping, as if each branch had first run a step of a different length.
+            # The warning has to appear even if parallel branches happen to spawn their children at different times. The
+            # lock forces that case.
             with alone:
                 board.spawn(key)
 

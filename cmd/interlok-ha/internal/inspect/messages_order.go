@@ -90,8 +90,9 @@ func (change messageChange) batches(
 }
 
 // announceMore sets More on all retries but the last, so that the master collects the runs and queues them in their
-// original order. Sorting the retries here is not enough, because two parents can have started their children
-// alternately. The last retry gets a group of its own, so that it is sent after all others.
+// original order. Sorting the retries here is not enough, because the retry of a parent resumes all its children. If
+// the parents A and B have started children in the order A1, B1, A2, no order of the two retries restores that
+// sequence. The groups are sent one after another, so the last retry is moved into a final group of its own.
 func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
 	last := groups[len(groups)-1]
 	final := last[len(last)-1]

@@ -42,8 +42,9 @@ class Engine:
         self.runs: dict[tuple[str, str], Run] = {}
         self._running: dict[Run, None] = {}  # in their order, without those that wait for their turn
         self._turns = Turns()
-        # These attempts may still have steps in progress, even if their runs were cancelled. An attempt is listed only
-        # if its run, or an ancestor of its run, has an order key.
+        # _unreturned maps each attempt that has not returned yet to its run. Such an attempt may still have steps in
+        # progress, even if its run was cancelled. An attempt is listed only if its run, or an ancestor of its run, has
+        # an order key.
         self._unreturned: dict[str, Run] = {}
         self.attempts: dict[str, Run] = {}
         self.awaited: list[Run] = []  # the clock jumps while one of these has not ended

@@ -10,8 +10,8 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues: dict[tuple[str, str], collections.OrderedDict[Run, None]] = {}
-        # A cancelled run stays in its queue until the run and all its descendants have stopped. This maps each
-        # cancelled run to those of them that have not stopped yet, which are called its keepers.
+        # A cancelled run stays in its queue until the run itself and all its descendants have stopped. Until each of
+        # these runs stops, it is called a keeper of the cancelled run. _keepers maps each cancelled run to its keepers.
         self._keepers: dict[Run, dict[Run, None]] = {}
         self._kept: dict[Run, list[Run]] = {}  # This maps each keeper to the cancelled runs that wait for it.
 

@@ -10,8 +10,8 @@ import org.aspectj.lang.annotation.Aspect;
 import org.aspectj.lang.annotation.Before;
 
 /**
- * Tracks each input of a consumer as {@link Work} until its workflow has processed it. A workflow, consumer or
- * connection that is stopped first waits for that work. {@link FileConsumerAspect} adds what only files need.
+ * Tracks each input of a consumer as {@link Work} until its workflow has processed it. Before a workflow, consumer or
+ * connection stops, this aspect waits for that work to end. {@link FileConsumerAspect} adds what only files need.
  */
 @Aspect
 public class ConsumerAspect {
@@ -110,8 +110,8 @@ public class ConsumerAspect {
   }
 
   /**
-   * Waits for open messages before Interlok stops the workflow. Interlok holds the workflow's lock during the stop, and
-   * a message needs that lock too.
+   * Waits for the messages in progress before Interlok stops the workflow. The wait has to come first, because Interlok
+   * holds the workflow's lock during the stop, and a message needs that lock too.
    */
   @Around(STOP_WORKFLOW + " && !this(" + POOL + ") && this(workflow)")
   public Object stopWorkflow(ProceedingJoinPoint call, Object workflow) throws Throwable {
@@ -119,9 +119,9 @@ public class ConsumerAspect {
   }
 
   /**
-   * Waits for the workers of a pooling workflow before Interlok stops it. The stop of a standard workflow cannot get
-   * the workflow's lock until the message has ended. The stop of a pool gets the lock at once, and so blocks the
-   * workers that need it.
+   * Waits for the worker threads of a pooling workflow before Interlok stops that workflow. Interlok takes a workflow's
+   * lock in order to stop it. In a standard workflow, the lock is not free until the current message has ended. In a
+   * pooling workflow, Interlok gets the lock at once, and would then block the workers that still need the lock.
    */
   @Around(STOP_WORKFLOW + " && this(" + POOL + ") && this(workflow)")
   public Object stopPool(ProceedingJoinPoint call, Object workflow) throws Throwable {
@@ -168,8 +168,8 @@ public class ConsumerAspect {
   // Consumers to which a broker or a caller sends the inputs
 
   /**
-   * Waits for open messages once the JMS connection has stopped. At that point the broker delivers nothing new, but the
-   * consumers are still open, so a pool can still confirm its messages.
+   * Waits for the messages in progress once the JMS connection has stopped. At that point the broker delivers nothing
+   * new, but the consumers are still open, so a pooling workflow can still acknowledge its messages.
    */
   @AfterReturning("execution(void " + CORE + "jms.JmsConnection.stopConnection()) && this(connection)")
   public void stoppedJms(Object connection) {
@@ -190,8 +190,8 @@ public class ConsumerAspect {
     }
     if (!isAnsweredElsewhere(consumer)) return proceedAs(request, call);
 
-    // Another workflow sends the response, and may be stopped first. So a stop does not wait for the response, but only
-    // for the message that the request creates.
+    // The response to this request is sent by another workflow, which may already have stopped when this one stops. So
+    // a stop does not wait for the response, but only for the message that the request creates.
     request.intake.end(request);
     return call.proceed();
   }

@@ -57,8 +57,8 @@ final class Intake {
   }
 
   /**
-   * Registers work that cannot be refused. If this thread is already working on an input of this consumer, the new work
-   * belongs to the same input. Otherwise it counts as a new input.
+   * Registers work even during a stop, unlike {@link #admit}. If this thread is already working on an input of this
+   * consumer, the new work belongs to the same input. Otherwise the work counts as a new input.
    */
   synchronized Work begin(Work work) {
     Work source = Work.current();
@@ -84,8 +84,8 @@ final class Intake {
   }
 
   /**
-   * Records that a stop has begun, which waits until the given System.nanoTime. A nested stop cannot extend the
-   * deadline of the outer stop.
+   * Records that a stop has begun. The parameter until is the System.nanoTime at which the stop gives up waiting for
+   * unfinished work. A nested stop cannot extend the deadline of the outer stop.
    */
   synchronized void stopBegins(long until, boolean refuses) {
     if (stops == 0 || until - deadline < 0) deadline = until;
@@ -154,9 +154,10 @@ final class Intake {
   }
 
   /**
-   * Reports whether the work cannot end while this thread waits. That is true of this thread's own work, and of a
-   * request that waits for this thread as a pool's worker. A poll does not wait for the worker, and may still have to
-   * delete its input.
+   * Reports whether this thread would deadlock if it waited for the work. That is true of this thread's own work. It is
+   * also true if this thread is a pool's worker, and the work is the request that waits for this worker's result. A
+   * polling consumer is different: its thread does not wait for the worker, and may still have to delete the input, so
+   * the worker should wait for that thread.
    */
   private boolean needsThisThread(Work work) {
     Work own = Work.current();

@@ -45,8 +45,8 @@ final class Outage {
   }
 
   /**
-   * Warns if the client of a JMS connection reconnects for ever. The channel then stays up without its broker, so the
-   * outage is never noticed.
+   * Warns if the client library of a JMS connection is set to retry a lost broker for ever. The channel then stays up
+   * while its broker is down, so this class never notices the outage.
    */
   void warnIfHiddenBy(Object connection) {
     Object vendor = Getters.value(connection, "getVendorImplementation");

@@ -42,8 +42,9 @@ class Work {
 
   /**
    * Reports whether the message has to stay in flight if it fails now. That is the case if a planned stop has
-   * interrupted it. A restart after an error normally does not count, because such restarts can recur often. It counts
-   * only for a file from FTP or SFTP, which the restart leaves behind on its server.
+   * interrupted the message. If a restart after an error has interrupted it, the message normally does not stay in
+   * flight, because such restarts can recur often. The exception is a file from FTP or SFTP, which the restart leaves
+   * behind on its server.
    */
   boolean staysInFlight() {
     return outlastedStop || interrupted && isRemoteFile;
