@@ -7,11 +7,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// A repetition of an HTTP request may differ from the first try, and is then refused with 422. If the first try has
-// charged a card and then failed, that refusal leaves the order half done. This file reports such refusals in the log
-// and to the instance.
+// If a caller repeats an HTTP request with the same idempotency key but other content, the repetition is refused with
+// 422. If the first try has charged a card and then failed, that refusal leaves the order half done. This file reports
+// such refusals in the log and to the instance.
 
-// reportChangedRequest reports that an unfinished request with effects has come again with another fingerprint.
+// reportChangedRequest reports that an unfinished request, which has already begun effects, was repeated with other
+// content, as its fingerprint shows.
 func (a *attempt) reportChangedRequest() {
 	if a.exchange == nil || !a.exchange.ReportsChange {
 		return
@@ -25,6 +26,7 @@ func (a *attempt) reportChangedRequest() {
 			"workflow", s.name, "id", a.id, "omitted", omitted)
 	}
 
-	// Unlike the log, the instance receives every refusal, because an operator may just have cleared the advice.
+	// The warning above is rate-limited, but the instance receives every refusal. The instance shows refusals as advice
+	// in its status, and has to show that advice again if an operator has just cleared it.
 	a.reportMistake(ledger.ChangedRequest, "", "")
 }

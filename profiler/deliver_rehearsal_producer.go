@@ -7,17 +7,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// warnOfBareProducer warns during a rehearsal if s is a producer that begins outside any effect. Users of Interlok may
-// expect a producer to protect what it sends, but here a producer only reports the step. So each run of the handler
-// would send again.
+// warnOfBareProducer warns during a rehearsal if s is a producer that begins outside any effect. Users of the Java
+// server Interlok may expect that a completed producer is not repeated. But in this package, a Producer step is only
+// reported, and never skipped. So outside an effect, it sends again in each run of the handler.
 func (a *attempt) warnOfBareProducer(ctx context.Context, s *Step) {
 	if a.rehearsal == nil || s.kind != Producer || !delivery.HasProducerCheck(ctx) {
 		return
 	}
 
-	// An effect's function may use the handler's context instead of its own. So there is no warning while any effect is
-	// running, because that effect may have called the producer. A producer that only happens to run beside an effect
-	// is still noticed in the rehearsal's last run, in which all effects are skipped.
+	// ctx does not always show that the producer was called inside an effect, because the effect's function may pass on
+	// the handler's context instead of its own. So there is no warning while any effect is running. A producer that
+	// only happens to run beside an effect is still noticed in the rehearsal's last run, in which all effects are
+	// skipped.
 	around, _ := ctx.Value(effectKey{}).(*effect)
 	a.mu.Lock()
 	mayBeInEffect := (around != nil && around.attempt == a) || a.effects.hasPermitted()

@@ -46,7 +46,8 @@ func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 
 	before := readCalls(t, keeper)
 
-	// If the keeper scans after it has started the command, it does so before it answers the second renewal.
+	// The keeper must not scan again after it has started the command. Each call of answers renews the lease, and waits
+	// for the reply. A wrong scan would be over by the second reply, and so would show in the count of reads.
 	if !p.Begin(5, hour()) {
 		t.Fatal("the keeper has not accepted the order to begin")
 	}

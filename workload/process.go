@@ -37,7 +37,7 @@ type Process struct {
 	waiting  atomic.Bool  // waiting is true after Prepare, until Begin is called.
 	result   Result       // result says how the run ended. It is valid once done is closed.
 
-	// unkillable is true while processes of the run still exist seconds after they were killed.
+	// unkillable is true while processes of COMMAND still exist seconds after they were killed.
 	unkillable atomic.Bool
 
 	mu  sync.Mutex // mu guards the fields below.
@@ -156,8 +156,8 @@ func (p *Process) Pid() int { return int(p.pid.Load()) }
 // ended. By then the keeper has closed the [Config.HoldFiles] too.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Unkillable reports whether processes of the run are still there about two seconds after they were killed. They
-// usually wait in the kernel for a file system. The instance calls this method for its status.
+// Unkillable reports whether processes of COMMAND still exist about two seconds after they were killed. They usually
+// wait in the kernel for a file system. The instance calls this method for its status.
 func (p *Process) Unkillable() bool { return p.unkillable.Load() }
 
 // Result returns how the run of COMMAND ended. It is valid once the channel of Done is closed.

@@ -72,7 +72,8 @@ func (t *procTable) scan() error {
 		}
 	}
 
-	// Linux normally lists the processes by pid. Skipping the sort then keeps its code out of the keeper's memory.
+	// Linux normally lists the processes in the order of their pids. Not calling the sort in that case saves memory in
+	// the keeper, because code that never runs is not paged in.
 	if !isSorted {
 		slices.SortFunc(t.procs, func(a, b proc) int { return byPid(a, b.pid) })
 	}

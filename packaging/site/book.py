@@ -12,7 +12,8 @@ from pathlib import Path
 import links
 
 INDEX = "docs/README.md"
-# These pages exist only because released programs link to them, so neither the sidebar nor the search shows them.
+# These pages exist only because earlier releases of interlok-ha link to them, so neither the sidebar nor the search
+# shows them.
 FORWARDING_PAGES = ("docs/fencing.md", "docs/running.md")
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
 CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)

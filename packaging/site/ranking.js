@@ -8,7 +8,8 @@
   const isAnswer = result => window.search.doc_urls[result.ref].startsWith('docs/questions.html');
   const answerWeight = 1.5;
 
-  // Other tools have other words for the same things. Each word of a group also finds the others.
+  // Readers may search with the terms of other tools. Each string below is a group of synonyms, and a search for one of
+  // its words also finds the others.
   const synonyms = [
     'machine node server host',
     'master leader primary',
@@ -25,14 +26,16 @@
 
   const searchFor = elasticlunr.Index.prototype.search;
 
-  // Returns the best result of each section that has the word or one of its synonyms.
+  // Searches for the word and for each of its synonyms. If several of these searches find the same section, only the
+  // result with the highest score is returned for that section.
   function sectionsWith(index, word, options) {
     const stem = text => index.pipeline.run([text])[0];
     const group = synonyms.find(group => group.some(other => stem(other) === stem(word))) ?? [];
 
     const results = searchFor.call(index, word, options);
     for (const synonym of group) {
-      // A synonym has to match as a whole word, or "2" would find each number that begins with that digit.
+      // A synonym has to match as a whole word. Otherwise a search for "two", whose synonym is "2", would also find
+      // "200".
       for (const result of searchFor.call(index, synonym, {...options, expand: false})) {
         results.push({...result, score: result.score * synonymWeight});
       }
@@ -43,7 +46,7 @@
   }
 
   elasticlunr.Index.prototype.search = function (query, options) {
-    // The pipeline drops words such as "the", which the index does not have.
+    // Leave out stop words such as "the", which are not indexed. The pipeline of elasticlunr returns nothing for them.
     const words = [...new Set(elasticlunr.tokenizer(query))].filter(word => this.pipeline.run([word])[0]);
 
     const sections = new Map();

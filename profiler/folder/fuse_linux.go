@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cachingMount returns the type of a folder's file system if it may report outdated file sizes, and otherwise "". Any
-// FUSE mount may do so, except for sshfs, which requests the size from its server when a file is opened.
+// cachingMount checks whether the file system of dir may report outdated file sizes. If so, it returns the file
+// system's type, and otherwise "". Any FUSE mount may report outdated sizes, except for sshfs, which requests the size
+// from its server when a file is opened.
 func cachingMount(dir string) string {
 	var stat unix.Stat_t
 	if unix.Stat(dir, &stat) != nil {

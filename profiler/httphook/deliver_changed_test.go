@@ -18,8 +18,8 @@ func (ledgerPlugin) Observe([]profiler.Event) {}
 
 func (p ledgerPlugin) Ledger() *ledger.Ledger { return p.ledger }
 
-// watchMistakes moves the shop to a new master, and returns a function that lists the kinds and effects of the mistakes
-// that were reported there.
+// watchMistakes gives the shop a new profiler, with an empty ledger. The returned function lists the programming
+// mistakes that were reported to that ledger, each as its kind and the name of the effect concerned.
 func (s *shop) watchMistakes() (list func() []string) {
 	l := ledger.New(new(memory.Cluster).Promote(false))
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{ledgerPlugin{l}}})
@@ -104,7 +104,7 @@ func TestRequestKeepsItsOrderOnceAnInnerDeliveryHasBegun(t *testing.T) {
 	s.p = s.takeover()
 	wantStatus(entryB2+entryA1, http.StatusUnprocessableEntity)
 
-	// Once the request is done, a repetition with its entries in another order is accepted.
+	// Once the request is done, a repetition with the entries of its map in another order is accepted.
 	shipment = nil
 	wantStatus(entryA1+entryB2, http.StatusCreated)
 	wantStatus(entryB2+entryA1, http.StatusCreated)

@@ -33,7 +33,8 @@ var (
 		"put the middleware around the engine")
 )
 
-// isDeclaredFailure reports whether Options.Failed rejects a response that would otherwise make its request done.
+// isDeclaredFailure reports whether Options.Failed classifies the response as a failure. It is called for a response
+// that would otherwise mark its request as done.
 func (m *middleware) isDeclaredFailure(req *request, rec *recorder) bool {
 	if m.Failed == nil {
 		return false

@@ -8,7 +8,8 @@ import (
 // This file splits a message of Protocol Buffers into its fields. It cannot use package protowire, because a program
 // whose go.sum lacks that module would no longer build after an upgrade.
 //
-// Do not add rules to this file; deliver_request_orderless.go says why.
+// Do not extend this file with further heuristics for recognising a repeated request. The comment at the top of
+// deliver_request_orderless.go says why.
 
 // wireType is the lowest three bits of a tag, which say how the value after the tag is encoded.
 type wireType uint8

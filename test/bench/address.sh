@@ -78,7 +78,8 @@ instance() { # runs the program $2 on the machine $1; the third is a witness
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
 
-# A backup with a lower priority waits longer before it takes over. The default is 100, and a backup's maximum is 254.
+# In keepalived, a backup with a lower priority waits longer before it takes over. The default priority is 100, and the
+# highest that a backup can have is 254.
 keepalived_usual() { vrrp "$1" $((99 + $1)); }
 keepalived_tuned() { vrrp "$1" $((252 + $1)); }
 

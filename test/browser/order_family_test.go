@@ -55,8 +55,9 @@ func TestKeptTurn(t *testing.T) {
 	}
 }
 
-// serveFamilies runs a program with the workflow provision. That workflow's child waits until it is cancelled, and is
-// then given up during its compensation. The returned channel is closed when the first child has begun its work.
+// serveFamilies runs a program with the workflow provision. Each run of provision starts a child run, which waits until
+// it is cancelled. The child then tries to undo its work, fails, and is given up. The returned channel is closed when
+// the first child has begun its work.
 func serveFamilies(t *testing.T, socket string) (hasBegun <-chan struct{}) {
 	t.Helper()
 	t.Setenv("INTERLOK_HA_SOCKET", socket)

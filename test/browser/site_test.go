@@ -135,7 +135,7 @@ func TestSiteGuidesANewcomer(t *testing.T) {
 	wantAnswersFirst(p)
 	wantGuidesBeforeTheReference(p)
 
-	// A released program links to this section, which now contains only a link to the new place.
+	// An earlier release of interlok-ha links to this section, which now contains only a link to the new place.
 	c.open(root + "docs/running.html#keys").awaitTrue(element("#keys:target"))
 
 	// On a phone, the last cell of each row is on the screen, and wide enough to read.

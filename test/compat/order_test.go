@@ -69,7 +69,8 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	f.completeBoards(f.master(), "9", "8", "7", "6")
 }
 
-// Parents and children that one release has retried must keep their order when the other release takes over.
+// Parent runs and their child runs are retried under release 0.12.0, and then executed under this build, or the other
+// way round. In both cases the runs must keep their order.
 func TestRetriedFamiliesBesideRelease0120(t *testing.T) {
 	old, now := programOf(t, release0120), lab.Binary()
 	t.Parallel()

@@ -13,7 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// Release 0.12.0 completes runs that have the event retried-now, or the field keeps or waitsFor.
+// This build can store the event "retried-now" and the fields "keeps" and "waitsFor" in a run's record. Release 0.12.0
+// knows none of them, but must still complete such runs after a rollback.
 func TestLongerTurnsAfterARollbackTo0120(t *testing.T) {
 	old, now := programOf(t, release0120), lab.Binary()
 	t.Parallel()
@@ -27,18 +28,21 @@ func TestLongerTurnsAfterARollbackTo0120(t *testing.T) {
 		check(client.Start(t.Context(), flowapi.Run{Workflow: "board", ID: childOf(id), Child: true}))
 	}
 
-	// The first run's step fails and requests a pause of ten hours. The step completes after the retry.
+	// The first run's step fails and requests a pause of ten hours. "retry --now" ends that pause, and the step then
+	// completes.
 	f.do("a", "messages", "start", "board", "paused", "--order-key", "page")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpFail, Error: "busy", Ms: (10 * time.Hour).Milliseconds()})
 	f.do("a", "messages", "retry", "--now", "paused")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpComplete})
 
-	// The child of a cancelled run has completed a step, and has yet to compensate.
+	// Cancel a run whose child has completed a step. The child still has to undo that step, and its record gets the
+	// field "keeps".
 	startFamily("undone")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpComplete})
 	f.do("a", "messages", "cancel", "undone")
 
-	// The child of a retried run waits for its parent's turn.
+	// Cancel and retry a run that has a child. The child has to wait until its parent is first among the runs with the
+	// order key "page", so the child's record gets the field "waitsFor".
 	startFamily("retried")
 	f.do("a", "messages", "cancel", "retried")
 	f.do("a", "messages", "retry", "retried")
@@ -70,8 +74,8 @@ func TestLongerTurnsAfterARollbackTo0120(t *testing.T) {
 	}
 }
 
-// reportStep plays one attempt in which the step "put" begins at once, and ends with the given report. A run
-// that completes the step then waits for the signal "go".
+// reportStep imitates a program during one attempt of a run. It begins the step "put", and then sends the parameter end
+// as the outcome of that step. A run that completes the step then waits for the signal "go".
 func (f *fleet) reportStep(name string, end flowapi.Report) {
 	f.t.Helper()
 	f.serveBoards(name, func(client *admin.FlowClient, task flowapi.Task) (flowapi.Report, bool) {

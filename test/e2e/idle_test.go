@@ -29,7 +29,8 @@ func BenchmarkIdle(b *testing.B) {
 		lab.Use(installed(b, *idleProgram))
 	}
 
-	// GOGC may be set for the compiler. The instances would inherit it, and it would override their own setting.
+	// CI sets GOGC to speed up the compiler. If the instances inherited that variable, it would override their own
+	// setting for the garbage collector.
 	b.Setenv("GOGC", "") // This restores the variable afterwards.
 	if err := os.Unsetenv("GOGC"); err != nil {
 		b.Fatal(err)
@@ -42,8 +43,9 @@ func BenchmarkIdle(b *testing.B) {
 	})
 }
 
-// installed copies a program in the same way as package lab copies this tree's build, and returns the copy's path. The
-// way matters, because the number of a file's pages that count as resident memory depends on how the file was written.
+// installed copies a program in the same way as package lab copies this tree's build, and returns the copy's path. Both
+// programs have to be copied alike, because the resident memory of a process depends on how its executable file was
+// written.
 func installed(t testing.TB, program string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "interlok-ha")

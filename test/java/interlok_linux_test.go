@@ -18,13 +18,15 @@ var interlok = os.Getenv("INTERLOK")
 
 const (
 	bootTime = 3 * time.Minute
-	// stopTime is less than the minute that a stop may wait, and far more than any order needs.
+	// stopTime is how long the test allows for the adapter's stop. It is far more than any order needs, but less than
+	// the stop's timeout of one minute, so a stop that runs into that timeout fails the test.
 	stopTime = 55 * time.Second
 	// quietTime is how long the test waits after the last activity, before it counts unfinished orders as left behind.
 	quietTime = 8 * orderTime
 )
 
-// tableOfStops has the rows of the table in docs/reference/interlok.md. Its planned stops must do no harm at all.
+// tableOfStops has the rows of the table in docs/reference/interlok.md. It lists only the harm that a kill may do,
+// because a switchover or a stop by JMX must do no harm at all.
 var tableOfStops = []struct {
 	consumer, workflow string
 	kill               string // These are the kinds of harm that a kill may do.
@@ -130,7 +132,8 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 
 	began := time.Now()
 	underLoad("the slave has taken over", func() bool {
-		// The JMX client needs a while to start, and the stop begins only then.
+		// Measure from the last moment at which the service on a still works. A stop by JMX begins only once the JMX
+		// client has started, which takes a while.
 		if status, err := a.Status(); err == nil && works(status) {
 			began = time.Now()
 		}
@@ -151,7 +154,8 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 		return !slices.ContainsFunc(s.Feeds, waits) && s.idleFor() > quietTime
 	})
 
-	// Ignore recent entries, because even a poll of an empty table is in flight for a moment.
+	// Ignore recent entries. Each poll of a database table is a message that is in flight for a moment, even if the
+	// table has no orders.
 	return slices.DeleteFunc(entries(t, c, "b", "in-flight"), func(e admin.CacheEntry) bool {
 		return e.AgeMs < quietTime.Milliseconds()
 	})
@@ -161,7 +165,7 @@ func works(s admin.Status) bool {
 	return s.Workload != nil && s.Workload.Declared != nil && s.Workload.Declared.State == admin.DeclaredStarted
 }
 
-// listed counts the messages of a feed among entries of the cache.
+// listed returns how many of the given cache entries are messages of the feed f.
 func listed(f *feed, all []admin.CacheEntry) (n int) {
 	for _, e := range all {
 		if strings.HasPrefix(e.Key, "orders@"+f.Name+"/") {
@@ -194,7 +198,8 @@ func checkKill(t *testing.T, f *feed, left []admin.CacheEntry, allowed string) {
 		}
 	}
 
-	// An order that has had an effect must be listed as in flight, because the publish fence has recorded it first.
+	// An unfinished order that has reached the receiver must be listed as in flight, because the publish fence records
+	// the order in the cache before the adapter calls the receiver.
 	var halfDone int
 	for _, order := range f.unfinished() {
 		begun, _ := f.shop.counts(order)

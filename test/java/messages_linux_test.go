@@ -65,8 +65,9 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 	}
 }
 
-// leftInDoubt returns the workflow of each message that was marked with the step "error-handler?", and whose end was
-// never reported.
+// leftInDoubt returns the workflow of each message that has the mark "error-handler?" in the reports, but no report of
+// its end. The jar sets that mark on a message that fails during a stop, because the error handler may have stored the
+// message or sent it on.
 func leftInDoubt(reports string) (workflows []string) {
 	doubt := regexp.MustCompile(`"id":"(([^/"]+)/[^"]*)","kind":"producer","step":"error-handler\?"`)
 	for _, match := range doubt.FindAllStringSubmatch(reports, -1) {

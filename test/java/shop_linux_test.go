@@ -134,7 +134,8 @@ func (s *shop) command(format string, args ...any) (rows []string) {
 	return nil
 }
 
-// receive answers with the order itself, because the answer becomes the message's payload.
+// receive handles the adapter's HTTP calls, and counts each order as begun or done. It echoes the order, because the
+// adapter replaces its message's payload with the response.
 func (s *shop) receive(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	switch order := string(body); {

@@ -88,8 +88,8 @@ func TestLeasesInCache(t *testing.T) {
 	sh.must("for M in $first c; do cut_power; done; rm */run.log")
 }
 
-// feedReader imitates a program with one state file. It mails each article of the feed that the file does not list, and
-// records the name of its machine. It then exits with an error, as if a second feed were broken.
+// feedReader imitates a program with one state file. It mails each article of a news feed that the state file does not
+// list yet, and records on which machine it has run. It then exits with an error, as if a second feed were broken.
 const feedReader = `cat >feed-reader <<'EOF'
 #!/bin/sh
 touch "$2"
@@ -144,8 +144,10 @@ func TestStateFileInCache(t *testing.T) {
 	sh.must("kill -9 $(ip netns pids a; ip netns pids c); rm */run.log")
 }
 
-// TestStateFileWhenCommandsFail runs the recipe for one state file until its first pause, with stand-ins that print
-// what they do. The script must not exit after the program has run, because its restart would load an older file.
+// TestStateFileWhenCommandsFail runs the manual's script for a program with one state file, up to the script's first
+// pause between two runs. Stubs replace the script's commands, and print what they do. Once the program has run, the
+// script must not exit even if saving the file fails, because a restarted script would load the older file from the
+// cache.
 func TestStateFileWhenCommandsFail(t *testing.T) {
 	const standIns = `exec 3>&1
 cache_ls() { echo feeds.state; }

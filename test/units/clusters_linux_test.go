@@ -59,7 +59,8 @@ func TestInitBesideATrialCluster(t *testing.T) {
 	found := "interlok-ha init --cluster web --unit web --peers " + m.Addr() + "," + m.Addr() + "1," + m.Addr() + "2"
 	o := operator{t: t, Machine: m}
 
-	// A cluster that runs, or is enabled, keeps its unit until the operator follows the hint.
+	// While the trial cluster runs or is enabled, init refuses to take the unit web from it. The operator first has to
+	// run the command that init prints as a hint.
 	o.types(true, prepare+"; systemctl start interlok-ha@trial", "covered")
 	o.types(false, found, "belongs to the cluster of interlok-ha@trial")
 	m.Do("sh", "-ec", "systemctl stop interlok-ha@trial; systemctl enable interlok-ha@trial")

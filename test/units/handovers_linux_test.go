@@ -93,8 +93,9 @@ var successorStates = []successorState{
 		name:   startFails,
 		fates:  fates{returns, returns, returns, isDown, returns},
 		before: breakService,
-		// This row needs the scene with units. The other scene's health check passes even if its command is broken,
-		// so that command would count as working before it fails.
+		// hasJobs makes the test run the service as systemd units, which this row needs. Otherwise the service is a
+		// plain command, whose health check passes even if the command is broken. The broken service would then count
+		// as working before it fails.
 		hasJobs: true,
 	},
 }
@@ -154,7 +155,7 @@ func failCheck(s *scene) {
 	s.await("a failing check", func() bool { return isUnready(s, s.successor, "health") })
 }
 
-// breakService makes the unit fail at its start on the successor, which looks ready until then.
+// breakService makes the service's unit fail when the successor starts it. Until that start, the successor looks ready.
 func breakService(s *scene) {
 	s.write("broken-"+s.successor.Name(), "")
 	s.repair = func() {

@@ -11,7 +11,7 @@
 //
 // Everything runs in network namespaces that it makes itself, three nodes on a
 // bridge for each trial, one trial at a time.
-// What is not installed is named in the table, and left out.
+// A tool that is not installed is not measured, and the report says so.
 //
 // -only measures only some contenders; the result files keep the earlier runs of the others. -release also measures
 // another build of interlok-ha, alternating with this build.

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// This file writes and reads the table that has every run of a takeover.
+// This file writes and reads the CSV file of results, which has one row for each trial of a takeover.
 
 const tableFile = "failover.csv"
 
@@ -64,7 +64,8 @@ func (t *trial) row() []string {
 	}
 }
 
-// keptTrials returns the trials in a table whose contenders have not been measured again.
+// keptTrials reads earlier trials from a CSV file. It returns only the trials of those contenders that have no new
+// trial in the parameter measured.
 func keptTrials(file string, measured []*trial) (kept []*trial, _ error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {

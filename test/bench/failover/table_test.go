@@ -33,7 +33,8 @@ func TestPartialMeasurementKeepsTheOtherContenders(t *testing.T) {
 	}
 }
 
-// Without this test, a renamed contender would cause an error only at the end of the next partial measurement.
+// A measurement with -only ends by reading the published results, which fails if a contender was renamed since. This
+// test finds that error without a measurement.
 func TestPublishedTableCanBeKept(t *testing.T) {
 	kept, err := keptTrials(filepath.Join("../../../docs/results", tableFile), nil)
 	if err != nil || len(kept) == 0 {

@@ -24,8 +24,9 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * MessageStop FOLDER runs an adapter, and stops its pools and its FTP, JMS and HTTP consumers while they have open
- * messages. It prints a line "CASE: OUTCOME" for each case. Each case has a workflow of the same name.
+ * The command "MessageStop FOLDER" runs an adapter. It stops the adapter's pooling workflows and its FTP, JMS and HTTP
+ * consumers while they are processing messages. It prints a line "CASE: OUTCOME" for each case. Each case has a
+ * workflow of the same name.
  */
 public class MessageStop {
   static final Adapter adapter = UnifiedBootstrap.adapter;
@@ -85,7 +86,8 @@ public class MessageStop {
     ((PoolingWorkflow) old.workflow).isInterlok3 = true;
     old.startPool().finishDuring(old.workflow::requestClose).print(old.files());
 
-    // These queues never end, so a stop that waited for an idle pool would take its whole minute.
+    // These JMS queues never run out of messages. So if a stop simply waited until the pool of workers is idle, it
+    // would run into its timeout of one minute.
     Case jms = new Case("jms", true).withJms().startPool();
     jms.finishDuring(jms.channel::requestStop).print(jms.late + " too late to confirm");
 
@@ -136,8 +138,9 @@ public class MessageStop {
   }
 
   /**
-   * A message in a pool stops its own channel. The stop must not wait for the message's HTTP request, because the
-   * request waits for the message.
+   * While a pooling workflow processes a message from an HTTP request, its service stops the workflow's own channel.
+   * That stop must not wait for the HTTP request to end, because the request waits for the service, which would be a
+   * deadlock.
    */
   static void requestThatStops() throws Exception {
     Case http = new Case("own-request", true) {

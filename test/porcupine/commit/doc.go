@@ -19,8 +19,8 @@
 //
 // With -switchovers=200, two further clusters play that many rounds of one switchover each. At a random moment of each
 // switchover, a machine is killed, frozen or cut off, or loses power. In one of the two clusters, the master or the
-// successor runs the latest release, which is built from the git history. A run of fewer than ten rounds leaves that
-// cluster out.
+// successor runs the latest release, which is built from the git history. If -switchovers is less than 10, the cluster
+// with the latest release is left out.
 //
 // # Power cuts
 //

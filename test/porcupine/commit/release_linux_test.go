@@ -10,7 +10,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// releaseMain is the function main that turns the file with runInstance into a program.
+// releaseMain is the source of a function main. buildRelease appends it to a copy of instance_linux_test.go, so that
+// the copy can be built as a program.
 const releaseMain = `
 func main() {
 	if err := runInstance(os.Args[2], os.Args[3], os.Args[4:]); err != nil {

@@ -13,18 +13,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-// skippedPull is part of the line that a successor logs if it opens its term without asking the other copies.
+// skippedPull is part of the line that a successor logs if it already has all records of the old master, and so begins
+// its term without requesting (pulling) records from its peers.
 const skippedPull = "has the whole sealed log"
 
-// mixedFrom is the least number of switchovers for which the mixed cluster runs. For fewer, building the latest release
-// is not worth the time.
+// mixedFrom is the least value of -switchovers at which the test also runs a mixed cluster, in which one machine has
+// the latest release. For fewer switchovers, building that release is not worth the time.
 const mixedFrom = 10
 
 // disturbances are the kinds of faults that hit a switchover.
 var disturbances = []string{"kill", "power cut", "split", "cut a link", "freeze"}
 
-// TestSwitchoversLoseNothing disturbs each switchover by a fault at a random moment. In the mixed cluster, either the
-// master or the successor runs the latest release.
+// TestSwitchoversLoseNothing disturbs each switchover by a fault at a random moment. In the subtest "mixed", either the
+// master or the successor runs the latest release instead of this build.
 func TestSwitchoversLoseNothing(t *testing.T) {
 	if *switchovers == 0 {
 		t.Skip("needs -switchovers, and root")
@@ -51,7 +52,8 @@ func TestSwitchoversLoseNothing(t *testing.T) {
 			}
 			h.load.maxPause = 10 * time.Millisecond
 
-			// Undisturbed switchovers show how long one takes. In the mixed cluster they go in both directions.
+			// First measure how long a switchover takes without a fault. In the mixed cluster, these rounds hand over
+			// both from this build to the latest release, and back.
 			for range 4 {
 				h.playRound(kind{name: "undisturbed switchover", inject: h.measure})
 			}
@@ -130,7 +132,7 @@ func (h *handovers) measure(_ *cluster, f fault, _ *machine) {
 	}
 }
 
-// disturb orders a switchover, and injects a fault at the target while it runs.
+// disturb requests a switchover. While the switchover runs, it injects a fault into the machine target.
 func (h *handovers) disturb(c *cluster, f fault, target *machine) {
 	master, successor := h.sides(f)
 	name := disturbances[h.rng.IntN(len(disturbances))]
@@ -157,7 +159,8 @@ func (h *handovers) version(m *machine) string {
 	return "current"
 }
 
-// reportOutcomes logs the counts, and fails if the test has not exercised what it is for.
+// reportOutcomes logs how the switchovers have ended. It fails the test if no undisturbed switchover has succeeded, or
+// if no successor has begun its term without requesting records from its peers.
 func (h *handovers) reportOutcomes() {
 	skipped := 0
 	for _, m := range h.machines {

@@ -7,8 +7,8 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
 /**
- * A workflow with two workers. As in Interlok, its stop waits in vain for the workers, because the stop holds the lock
- * that they need.
+ * A workflow with two workers. As in Interlok, a busy worker cannot finish while the workflow is being stopped, because
+ * the stopping thread holds a lock that the worker needs.
  */
 public class PoolingWorkflow extends WorkflowImp {
   public final Semaphore workers = new Semaphore(2);

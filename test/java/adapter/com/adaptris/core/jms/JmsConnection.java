@@ -9,8 +9,8 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Delivers the messages of an endless queue, until the connection or its consumer is stopped. This class also serves as
- * the connection's vendor implementation.
+ * Delivers the messages of an endless queue, until the connection or its consumer is stopped. Interlok has a separate
+ * object for the details of the broker's vendor, but here getVendorImplementation returns the connection itself.
  */
 public class JmsConnection extends Component {
   public final AtomicInteger delivered = new AtomicInteger();
