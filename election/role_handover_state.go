@@ -11,21 +11,24 @@ import (
 type handoverKind uint8
 
 const (
-	// kindPrompt applies if the master is no longer ready, or if an operator promotes the successor by force. The
-	// master waits neither for running jobs nor for a slave to catch up. Without a successor, it stays master.
+	// kindPrompt applies if the master is no longer ready to run the service, or if an operator forces a slave to take
+	// over. The master waits neither for running jobs nor for a slave to catch up. Without a successor, it stays
+	// master.
 	kindPrompt handoverKind = iota
-	// kindOptionalMove is a switchover or a failback. The master waits for running jobs to end and for a slave to catch
-	// up, and an operator can cancel the handover meanwhile. If no successor can take over quickly, the master stays.
+	// kindOptionalMove is a switchover, which an operator orders, or a failback, which moves the service back to the
+	// preferred instance. The master waits for running jobs to end and for a slave to catch up, and an operator can
+	// cancel the handover meanwhile. If no successor can take over quickly, the master stays.
 	kindOptionalMove
-	// kindOptionalDrain is a drain that is not forced. It is like kindOptionalMove, but the master accepts any
-	// successor, even a peer that first has to win an ordinary election. If the handover is called off, the drain is
-	// undone.
+	// kindOptionalDrain is a drain that is not forced. A drain is an operator's order that this instance give up
+	// mastership, and not become master again until it is resumed. The handover is like kindOptionalMove, but the
+	// master accepts any successor, even a peer that first has to win an ordinary election. If the handover is called
+	// off, the drain is undone, so this instance may remain master.
 	kindOptionalDrain
 	// kindCompulsory follows a failure, a shutdown or a forced drain. The master resigns even without a successor.
 	kindCompulsory
 )
 
-// kindOfOrder returns the kind of handover that an order from the caller begins.
+// kindOfOrder returns the kind of handover with which the master carries out the given order.
 func kindOfOrder(in Handover) handoverKind {
 	switch {
 	case in.NoClaimFor > 0:
@@ -39,8 +42,9 @@ func kindOfOrder(in Handover) handoverKind {
 // isOptional reports whether the handover can be called off until the work is told to stop.
 func (k handoverKind) isOptional() bool { return k == kindOptionalMove || k == kindOptionalDrain }
 
-// takesAnySuccessor reports whether the master accepts even a successor that reports a hindrance. That is the case for
-// a drain and for a compulsory handover, because this instance is not meant to stay master.
+// takesAnySuccessor reports whether the master accepts even a successor that is only a last resort, for one of the
+// reasons in heartbeat.Hindering. The master does so in a drain and in a compulsory handover, because it is not meant
+// to stay master.
 func (k handoverKind) takesAnySuccessor() bool { return k == kindOptionalDrain || k == kindCompulsory }
 
 // forced returns the kind to which a handover changes when an operator promotes its successor by force. The handover
@@ -69,23 +73,23 @@ const (
 	// master is in StateDraining, but its service keeps running, and the wait has no deadline. A handover reaches this
 	// phase only if it is optional and the service has jobs.
 	//
-	// JobsEnded ends the phase. The next phase is phaseSeekingAgain if the caller had to wait for a job, and otherwise
-	// phaseStopping. The phase also ends if the handover is cancelled, or if it becomes compulsory, which stops the
-	// service at once.
+	// The input JobsEnded, the reply to that event, ends the phase. If JobsEnded says that a job had to be waited for,
+	// the next phase is phaseSeekingAgain. If no job was running, the next phase is phaseStopping. The phase also ends
+	// if the handover is cancelled, or if it becomes compulsory, which stops the service at once.
 	phaseAwaitingJobs
 
 	// phaseSeekingAgain is like phaseSeeking, but the master remains in StateDraining. The search is repeated because
-	// the successor may have been lost while the jobs ran. If it succeeds, phaseAwaitingJobs follows again, because
-	// another job may have started.
+	// the successor may have been lost while the jobs ran. If the search succeeds, the handover returns to
+	// phaseAwaitingJobs, because another job may have started during the search.
 	phaseSeekingAgain
 
 	// phaseStopping means that EventStopWork was emitted, so the handover cannot be called off any more. The master
 	// keeps renewing its lease. WorkStopped ends the phase.
 	phaseStopping
 
-	// phaseSealing means that the work has stopped, that EventSeal was emitted, and that the successor copies the rest
-	// of the log. The master resigns when the input Sealed arrives, when the deadline passes, or when the successor
-	// falls silent.
+	// phaseSealing means that the service has stopped, and that EventSeal was emitted to make the cache read-only. The
+	// successor now copies the writes that it still lacks. The master resigns when the input Sealed arrives, when the
+	// deadline passes, or when the successor falls silent.
 	phaseSealing
 )
 
@@ -120,8 +124,8 @@ type handover struct {
 	askAgainUntil       time.Duration // Until then this master repeats its request to a peer that has not answered.
 	nextPrepareAt       time.Duration // At this time the request to take over is sent again.
 
-	// testWriteSaveSeq is the Output.SaveSeq of a save that tests this master's disk. The test is needed because the
-	// successor may depend on this instance's vote, which has to be stored first.
+	// testWriteSaveSeq is the Output.SaveSeq of a save that tests this master's disk. The successor may need this
+	// instance's vote, and this instance can vote only if it can save the vote to disk.
 	testWriteSaveSeq uint64
 	peersTestingDisk []diskTestingPeer
 }

@@ -29,8 +29,9 @@ func (m *Machine) resign(successor heartbeat.InstanceID) {
 	m.noMasterSince = m.now
 	m.claimTurn = claimTurn{}
 
-	// A voter that shuts down waits a limited time for a spare to replace it. That time may have run out while the
-	// service stopped. Extend it a little, because only the next master can change the voters.
+	// If this master is a voter and is shutting down, it waits a limited time for a spare to replace it as a voter.
+	// Only the next master can make that replacement, but stopping the service may have used up the time. So extend the
+	// wait a little.
 	if m.offersSeat {
 		m.seatOfferUntil = max(m.seatOfferUntil, m.now+min(m.timers.Delay, time.Second))
 	}
@@ -82,8 +83,8 @@ func (m *leadership) masterResigned() bool {
 func (m *Machine) claimAsSuccessor() bool {
 	named := m.masterResigned() && m.resignation.Heir == m.cfg.Self && m.ruleOn(RuleHeir)
 
-	// The successor has priority only for its first attempt, and only for Timers.Backoff. Then the other slaves may
-	// try.
+	// The successor has priority only for its first attempt, and only for Timers.Backoff. Once that attempt has failed
+	// or that time has passed, the other slaves may claim mastership.
 	missedTurn := m.failedClaims > 0 || m.now-m.resignation.receivedAt > m.timers.Backoff
 	if !named || missedTurn {
 		return false

@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// A voter that shuts down offers its seat to a spare for a limited time. Only the next master can change the voters, so
-// a master that resigns extends that time.
+// A voter that shuts down waits a limited time for a spare to take its seat, which is its place among the voters. If
+// that voter is the master, only the next master can make the change. So the master extends its wait when it resigns.
 func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it offers its seat", true, func(r *rig) { r.offersSeat = true }},
@@ -24,7 +24,8 @@ func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	}
 }
 
-// In most cases a packet of the peer c contains a resignation. The event "master" means here that no master is left.
+// Each case passes the resignation in a packet of the peer c, if there is one, to this instance. The expected value
+// "master" is the type of the event which reports that the cluster has no master any more.
 func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master has resigned", "master", func(r *rig) {

@@ -255,7 +255,8 @@ func TestViewNamesEachVoter(t *testing.T) {
 	}
 }
 
-// A slave refuses to be drained if it sees no other eligible instance, so a master that shuts down must not count.
+// A slave refuses to be drained if no other instance is eligible to be master. A master that is shutting down will soon
+// be gone, so the slave must not count that master as eligible.
 func TestMasterThatShutsDownIsNotEligible(t *testing.T) {
 	for name, votesNeeded := range map[string]uint8{"with a quorum": 2, "without one": 0} {
 		t.Run(name, func(t *testing.T) {

@@ -193,7 +193,8 @@ func (r *rig) compensatingDescendantKeepsTheTurn() {
 	r.expectCalls("j", "create", "drop", "next")
 }
 
-// A cancel interrupts the child's step, except in synchronous Python. Only there does the next run have to wait.
+// The test cancels a run while its child is in a step. The cancel interrupts that step, unless the step is synchronous
+// Python code. In that case the next run with the same order key has to wait until the step has returned.
 func (r *rig) stepOfACancelledChildKeepsTheTurn() {
 	const child = "board/board-k1/(script)#1"
 	r.setScript(child, steps("slow", "never"))

@@ -11,7 +11,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// guideSteps has the steps that the examples of the guide call. Each appends a line to the file effects.
+// guideSteps defines the steps that the Python examples in docs/workflows.md call. Each step appends a line to a file
+// named "effects".
 const guideSteps = `
 import os, sys, interlok_ha
 os.chdir(sys.argv[1])
@@ -95,7 +96,8 @@ func TestOrderedWorkflowIsReleasedAsTheGuideSays(t *testing.T) {
 		return err == nil
 	})
 
-	// The update of another host shows that the new code works. The update of the first host still has to wait.
+	// The order key is the host. The run u-3 for the host "mail" finishes at once, which shows that the new code works.
+	// The run u-2 for "www" has to wait behind u-1, which is still retrying.
 	r.deploy(r.guideCode("A workflow with order keys"))
 	start("u-2", "www", `{"args": ["www", "new"], "kwargs": {"version": 2}}`)
 	start("u-3", "mail", `{"args": ["mail", "other"], "kwargs": {"version": 2}}`)

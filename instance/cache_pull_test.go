@@ -51,8 +51,8 @@ func TestSuccessorContactsNoPeerOnlyIfItHasTheWholeSealedLog(t *testing.T) {
 					t.Errorf("position after the pull = %v, want %v", got, sealed)
 				}
 
-				// A peer promises to follow the new term when it is contacted, so its promise shows whether it was
-				// contacted.
+				// When the new master contacts a peer, that peer promises to follow the new term. So a promise for the
+				// new epoch shows that the peer was contacted.
 				if pulled := master.Cache.Promised().Epoch == e.Epoch; pulled != c.wantPull {
 					t.Errorf("contacted the peer = %v, want %v", pulled, c.wantPull)
 				}

@@ -19,15 +19,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// A drained instance cannot become master again, even if the service fails on its successor. So the call of DrainBy
-// watches the successor, and undoes the drain if the service would otherwise stay down. See PROTOCOL.md §6.6.
+// While an instance is drained, it cannot become master, even if the service fails on its successor. So DrainBy watches
+// the successor, and undoes the drain if the service would otherwise stay down. See PROTOCOL.md §6.6.
 
 const (
 	// startAllowance plus one lease is how long a drain waits for the service. If the service is still starting after
 	// that time, the drain counts as a success.
 	startAllowance = 10 * time.Second
 	// retryAllowance replaces startAllowance for a successor on which the service has failed to start before. It is
-	// longer than the start timeouts of systemd and Interlok, including their restarts.
+	// longer than the time that systemd or Interlok allows a service for its start, including restarts.
 	retryAllowance = 10 * time.Minute
 	// causeWait is how long this instance waits, after undoing a drain, for the successor to report why it has failed.
 	causeWait = 3 * time.Second
@@ -94,8 +94,8 @@ func (w *serviceWatch) await(ctx context.Context) error {
 		return true
 	})
 
-	// The drain itself is done, so it is not an error if the caller's deadline has passed. The drain is never undone
-	// after that deadline, because the operator may already be working on this machine.
+	// If the caller's deadline has passed, report success, because this instance has handed over and is drained. Never
+	// undo the drain after that deadline, because the operator may already be working on this machine.
 	switch {
 	case ctx.Err() != nil:
 		return w.interruptedWaitError(ctx)
@@ -129,8 +129,8 @@ func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
 }
 
 // isLastCandidateFailing reports whether the service is neither running nor starting on the master, and no slave could
-// replace that master. This detects a service that fails so slowly that the master is still restarting it when the
-// drain's time limit is reached.
+// replace that master. The check is made when the drain's time limit is reached. If each start of the service takes
+// long to fail, the master is still restarting the service at that time, and has not reported a failed start yet.
 func (w *serviceWatch) isLastCandidateFailing(v election.View, reports peerReports) bool {
 	master := roles.Followed(v)
 	canReplace := func(p election.PeerView) bool { return p.ID != master.ID && w.canRun(v, p, reports) }
@@ -145,7 +145,8 @@ func (w *serviceWatch) canRun(v election.View, p election.PeerView, reports peer
 }
 
 // newFailure returns the cause if the service has failed to start on the peer p since the drain was ordered, or "".
-// p.Eligible does not reveal such a failure, because an instance that exits after it is eligible again once restarted.
+// p.Eligible does not reveal such a failure: the peer's process may exit because of the failure, and is eligible again
+// once it has been restarted.
 func (w *serviceWatch) newFailure(p election.PeerView, reports peerReports) string {
 	earlier, isKnown := w.earlierFailures[p.Name]
 	failure := reports[p.ID].FailedStart
@@ -196,7 +197,8 @@ func (w *serviceWatch) undoneError(ctx context.Context) error {
 		return hasGivenUp && slices.Contains(w.successors, p.Name) && w.newFailure(p, reports) == ""
 	}
 	async.Poll(ctx, causeWait/30, func() bool {
-		// After an error the view has no peers, which only makes the error text less exact.
+		// If View fails, v lists no peers. That only makes the text of the returned error less exact, so ignore the
+		// failure.
 		v, _ = w.cfg.Election.View()
 		reports = w.cfg.Reports()
 		return !slices.ContainsFunc(v.Peers, mayReportFailure)

@@ -16,8 +16,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/protocol"
 )
 
-// successorPhase is the state of the only successor b, as the drained master sees it. The phase begins when the time in
-// from has passed since the drain was ordered.
+// successorPhase is the state of the only successor b, as the drained master sees it. The field named from is the time
+// between the order to drain and the beginning of the phase.
 type successorPhase struct {
 	from     time.Duration
 	state    heartbeat.State
@@ -195,7 +195,8 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 	}
 }
 
-// A script that was written for release 0.12.0 may call the API with a timeout that expires before the service starts.
+// In release 0.12.0 a drain did not wait for the service. So a script for that release may call the API with a short
+// timeout, which would expire if the drain waited.
 func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}

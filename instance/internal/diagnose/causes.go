@@ -8,8 +8,9 @@ import (
 
 // This file finds the problems that explain an outage, so that a screen can show them before their consequences.
 
-// possibleCauses returns the keys of the problems that can explain the present outage. Each problem is listed before
-// the problems that it causes. A problem is listed only if its first remedy ends the outage.
+// possibleCauses lists the problems that can explain the present outage, each identified as by [KeyOf]. Each problem is
+// listed before the problems that it causes. The status suggests remedies for each problem, and a problem belongs in
+// this list only if the first of its remedies ends the outage.
 func (f *Facts) possibleCauses() []admin.Finding {
 	key := func(code, of string) admin.Finding { return admin.Finding{Code: code, Of: of} }
 	switch {
@@ -29,7 +30,8 @@ func (f *Facts) possibleCauses() []admin.Finding {
 		return []admin.Finding{key(admin.ProblemStandby, f.masterName())}
 	}
 
-	// A fault in this instance's network or settings makes its peers look dead, so such faults precede the lost quorum.
+	// A fault in this instance's network or settings makes its peers look dead, and so causes a lost quorum. Such
+	// faults are therefore listed before the lost quorum.
 	var causes []admin.Finding
 	if f.View.NoMajority != "" || f.View.Awaits || f.View.Isolated {
 		causes = []admin.Finding{
@@ -55,8 +57,9 @@ func (f *Facts) causesAmong(problems []admin.Finding) (causes []int) {
 	}
 
 	for _, cause := range append(f.possibleCauses(), admin.Finding{Code: admin.ProblemServiceDown}) {
-		// Two problems can have the same key. A transient problem, from f.Lasting, describes only a symptom. So it
-		// comes after a certain problem, which names the reason.
+		// Two problems can have the same result of KeyOf. A problem in f.Lasting is called transient: it is reported
+		// only after it has lasted a while, and describes only a symptom. Any other problem is called certain, and
+		// names the reason. So list the certain problems first.
 		var certain, transient []int
 		for i, p := range problems {
 			isCause := KeyOf(p) == cause && !slices.Contains(causes, i)

@@ -23,8 +23,8 @@ type Handover struct {
 	Began time.Time
 }
 
-// waitingOrder returns the cause of the waiting handover. If this instance was drained during the wait, the drain
-// replaces the original cause.
+// waitingOrder returns the cause of the handover that is waiting for a job or a successor. If an operator has drained
+// this instance during that wait, the result is CauseDrain, whatever the original cause was.
 func (f *Facts) waitingOrder() election.Cause {
 	if f.View.Drained {
 		return election.CauseDrain

@@ -21,7 +21,8 @@ func (f *Facts) absentNames() []string {
 	})
 }
 
-// mayMissInstance reports whether an instance is known to be missing, or whether an unknown instance could be missing.
+// mayMissInstance reports whether an instance of the cluster may be down. That is the case if a known instance is
+// absent, or if this instance cannot be sure that it knows all the others.
 func (f *Facts) mayMissInstance() bool {
 	quorum := f.quorumInEffect()
 	hasAllVotes := quorum > 1 && f.View.Votes >= 2*quorum-1 && f.View.NoMajority == ""

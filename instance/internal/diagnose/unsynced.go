@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// This file keeps reporting the problem cache-unreachable until the affected slave is in sync. A slave that has begun
-// to copy again can still be minutes behind. The master also stops reporting the problem once another candidate is in
-// sync.
+// The problem cache-unreachable says that a slave cannot copy the master's cache. This file keeps reporting that
+// problem until the slave is in sync, because a slave that has begun to copy again can still be minutes behind. The
+// master stops reporting the problem earlier if another slave is in sync and can take over.
 
 // Unsynced lists the slaves that were reported as cache-unreachable, and have not been in sync since.
 type Unsynced struct {

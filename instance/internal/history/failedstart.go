@@ -81,12 +81,14 @@ func (h *History) isFailedStart(s ownService) bool {
 	case h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose():
 		return false
 	case h.cfg.DeclaredFailure != nil && h.cfg.DeclaredFailure():
-		// A failure that the service declares itself ends the term at once. So only the last run counts, and crashes
-		// earlier in the term do not.
+		// If the service declares its own failure, the term ends at once, without a restart. So the start has failed
+		// only if the service has not worked for steadyTime since its last restart. Crashes earlier in the term do not
+		// matter.
 		return !s.wasSteady || restarts != s.restarts
 	}
 
-	// If the master has restarted the service in this term, it has given up only because those restarts failed too.
+	// Otherwise any restart in this term makes the start count as failed. A master that has restarted the service gives
+	// up only if the service keeps failing after those restarts.
 	return !s.wasSteady || restarts > s.restartsBefore
 }
 

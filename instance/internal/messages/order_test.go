@@ -19,7 +19,8 @@ func TestListSelectsTheExactOrderKey(t *testing.T) {
 		m.must(m.cfg.Runs.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, OrderKey: key}))
 	}
 
-	// This run's result contains the same JSON as the header of a run with the order key "ab".
+	// This run has the order key "a", but its result contains the JSON text with which the order key "ab" is stored. A
+	// query for "ab" must not find the run.
 	start("done", "a")
 	end := flowapi.Report{Attempt: (<-tasks).Attempt, Op: flowapi.OpComplete, Result: []byte(`{"orderKey":"ab"}`)}
 	_, err := m.cfg.Runs.Report(t.Context(), end)

@@ -126,7 +126,8 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 	expect("after an acknowledgement", 256, 598)
 }
 
-// A new master learns only after its first search that it may lack the fences of earlier terms.
+// A publish fence is the record that a publish has begun. Here a new master learns only after the sweeper's first
+// search that its cache may lack such records from earlier terms. The next search has to take that into account.
 func TestSweeperNoticesThatFencesMayBeLost(t *testing.T) {
 	m := newMaster(t)
 	m.leave("unpublished", true, 0)

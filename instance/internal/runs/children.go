@@ -260,8 +260,9 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	return ""
 }
 
-// retryChildren retries the children that a run still needs, and reports whether it has retried any. Each retried child
-// waits until the ancestors in waitsFor have their turns.
+// retryChildren retries the children that a run still needs, and reports whether it has retried any. The parameter
+// waitsFor lists ancestors that are queued behind other runs with their order keys. Each retried child waits until it
+// is those ancestors' turn to execute.
 func (t *term) retryChildren(parent *Record, waitsFor []string) (retried bool, _ error) {
 	for _, c := range t.store.children(parent) {
 		if c.needsNoRetry(parent) || !t.store.has(c.key) {

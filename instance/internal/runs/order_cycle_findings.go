@@ -9,10 +9,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// maxNamedRuns limits the number of runs that the finding about a cycle describes.
+// maxNamedRuns limits how many runs the status describes when it reports a cycle of runs that wait for each other.
 const maxNamedRuns = 20
 
-// cycleFinding describes the first of a workflow's cycles, and counts the others.
+// cycleFinding returns the problem that reports a workflow's deadlocks, each of which is a cycle of runs that wait for
+// each other. The problem describes the first cycle, and only counts the others.
 func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
 	c := cycles[0]
 	first := holdup{workflow: workflow, id: c[0].run.id()}
@@ -30,8 +31,9 @@ func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
 		LinkList(flowapi.Waiting)
 }
 
-// describe adds to the finding what each run of the cycle has completed, and what it waits for. A child that waits for
-// its turn is mentioned only in its parent's entry, unless the child was cancelled.
+// describe adds to the finding what each run of the cycle has completed, and what it waits for. A child that is only
+// queued behind another run with its order key gets no sentence of its own, because the sentence about its parent
+// mentions it. A cancelled child always gets its own sentence.
 func (c cycle) describe(d *finding.Draft) {
 	count := 0
 	for i, w := range c {
@@ -75,7 +77,7 @@ func (c cycle) name(i int) string {
 	return fmt.Sprintf("%.200q of the workflow %.64q", r.id(), r.queue.name)
 }
 
-// offerCancel adds the remedies that break the cycle at its first run.
+// offerCancel adds the remedies that end the deadlock by cancelling the first run of the cycle.
 func (c cycle) offerCancel(d *finding.Draft) {
 	w := c[0]
 	first := holdup{workflow: w.run.queue.name, id: w.run.id()}
@@ -97,7 +99,8 @@ func (c cycle) offerCancel(d *finding.Draft) {
 		Risk(risk).
 		Run(finding.Master, first.command("messages cancel"))
 
-	// A retry cannot finish the work of a run that has begun its compensations, because such a run stays cancelled.
+	// A run that has compensations undoes its work when it is cancelled. Once it has begun to do so, it stays
+	// cancelled, and a retry cannot finish its work. So advise a retry only if no run of the cycle has compensations.
 	canResume := !slices.ContainsFunc(c, func(w waiter) bool { return w.compensates })
 	d.If(canResume).Remedy("To finish its work, retry it when the others have ended.").
 		Risk("It comes after the newer runs with its order key, and may overwrite their work.").
