@@ -2,9 +2,9 @@ package delivery
 
 import "context"
 
-// A rehearsal warns if a producer, a step that sends something, runs outside any effect. The adapters' transports and
-// interceptors are exempt from this check. They report every call of a client as a producer, including reads that a
-// handler may safely repeat.
+// A rehearsal warns if a producer, a step that sends something, runs outside any effect. The adapters that add hooks to
+// a client, such as an HTTP transport or a gRPC interceptor, are exempt from this check. That is because they report
+// every call of the client as a producer, including reads that a handler may safely repeat.
 
 type producerCheckKey struct{}
 
@@ -13,8 +13,9 @@ func WithProducerCheck(ctx context.Context) context.Context {
 	return context.WithValue(ctx, producerCheckKey{}, true)
 }
 
-// WithoutProducerCheck returns a context in which producers are not checked. A transport or an interceptor begins its
-// step with that context. Outside a rehearsal the result is ctx itself, which may be nil.
+// WithoutProducerCheck returns a context in which producers are not checked. An adapter that adds hooks to a client
+// uses it, so that a rehearsal does not warn about the client's calls. Outside a rehearsal the result is ctx itself,
+// which may be nil.
 func WithoutProducerCheck(ctx context.Context) context.Context {
 	if ctx == nil || !HasProducerCheck(ctx) {
 		return ctx

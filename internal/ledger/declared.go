@@ -1,14 +1,16 @@
 package ledger
 
-// A GraphQL server answers an invalid request with the status 200, and the program declares that response a failure
-// with httphook.Options.Failed. Anybody who can reach the service can send any number of invalid requests. In a full
-// store, the record of each would evict the record of a completed message. So the ledger stores no record for them.
+// With httphook.Options.Failed, a program can declare that a response is a failure despite its status. For example, a
+// GraphQL server answers an invalid request with the status 200. Anybody who can reach the service can send any number
+// of invalid requests. In a full store, the record of each would evict the record of a completed message. So the ledger
+// stores no record for them.
 
 // DeclaredError is the error of a request for whose response httphook.Options.Failed has returned true.
 const DeclaredError = "the response describes a failure, according to Options.Failed"
 
-// leavesNoRecord reports whether the record of this ending delivery can be dropped. That is the case for a declared
-// failure at the first attempt, if the handler has begun no effect, step or inner delivery.
+// leavesNoRecord is called when a delivery ends, and reports whether its record can be dropped. That is the case if
+// httphook.Options.Failed has declared the first attempt a failure, and the handler has begun no effect, no step and no
+// delivery of another message.
 func (r *reservation) leavesNoRecord() bool {
 	if r.Error != DeclaredError || !r.isBareFailure() {
 		return false

@@ -9,14 +9,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
-// Runs with order keys can deadlock. For example, the runs A and B each have the turn of their own key, and each waits
-// for a child that needs the other's key. This file finds such cycles; order_waits.go says what each run waits for. A
-// cancelled run still has to run its compensations, so a cycle can also include cancelled runs, and descendants that
-// keep a cancelled run's turn.
+// Among the runs with one order key, only the run that has the turn may work. So runs with order keys can deadlock. For
+// example, the runs A and B each have the turn of their own key, and each waits for a child that needs the other's key.
+// This file finds such cycles; order_waits.go says what each run waits for.
+//
+// A cycle can include a cancelled run, because that run may still have to undo its work with compensations. It can also
+// include a descendant of a cancelled run, because the next run with the cancelled run's order key waits until that
+// descendant has stopped.
 //
 // The search has to read journals, so it runs in the background, and the status only reads its last result. The search
-// begins at each run that has a turn for which other runs wait. It visits a waiting child only if it has visited a
-// parent that waits for that child.
+// begins at each run that has a turn for which other runs wait. From there it follows the waits, so it skips each
+// waiting run that none of the visited runs waits for.
 
 // cycle lists runs that wait for each other: each waits for the next, and the last waits for the first. The status
 // advises cancelling the first run.
@@ -114,9 +117,9 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 	return next
 }
 
-// cycleOf turns a ring of runs into a cycle, which begins with the best run to cancel. The first choice is a cancelled
-// run that waits for its turn. Otherwise it is the most recently started run that has a turn, because that run has
-// probably done the least work.
+// cycleOf turns a ring of runs into a cycle, which begins with the best run to cancel. The best is a run that is
+// already cancelled, and waits for its turn to run its compensations: cancelling it again ends it at once. Without such
+// a run, the best is the most recently started run that has a turn, because that run has probably done the least work.
 func (g waitGraph) cycleOf(ring []*run) cycle {
 	var c cycle
 	for _, r := range ring {
@@ -145,8 +148,9 @@ func (w waiter) isCancelledBehind() bool { return w.isCancelled && w.isBehind }
 // before returns the run that waits for the one at this index.
 func (c cycle) before(i int) waiter { return c[(i+len(c)-1)%len(c)] }
 
-// forgetCycleOf forgets the cycle that contains r, when r begins its compensations. The status would otherwise still
-// advise cancelling r, and a second cancel skips the compensations. If a cycle remains, the next search finds it.
+// forgetCycleOf forgets the cycle that contains r, when r has been cancelled and begins its compensations. The status
+// would otherwise still advise cancelling r. An operator who followed that advice would cancel r a second time, which
+// skips the compensations. If a cycle remains, the next search finds it.
 func (t *term) forgetCycleOf(r *run) {
 	t.cycles = slices.DeleteFunc(t.cycles, func(c cycle) bool {
 		return slices.ContainsFunc(c, func(w waiter) bool { return w.run == r })

@@ -10,8 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 )
 
-// A cancelled child runs compensations only if it has already done some work. Such a child can wait behind other runs
-// only after a retry, so these tests use retries.
+// These tests need a cancelled child that has work to undo, and waits behind another run with its order key. But a
+// child that has done work already has its turn, and keeps it until it ends. So the tests let the child fail and then
+// retry it, which puts it behind the other runs.
 
 // exampleCancelledCycle returns a cycle of two transfers in opposite directions. One of them was cancelled together
 // with its child.
@@ -22,9 +23,9 @@ func exampleCancelledCycle() cycle {
 	return append(c[1:], c[0])
 }
 
-// retryTransfers retries the transfer "a", whose credit has failed, while the opposite transfer "b" has its turn. Each
-// transfer uses its own id as its order key, and calls a child with the other transfer's key. A cancelled run records
-// its refund.
+// retryTransfers sets up two opposite transfers, "a" and "b". Each uses its own id as its order key, and calls a child
+// with the other transfer's key. The child of "a" fails, and "a" is retried after "b" has started. If a run is
+// cancelled, its compensation records "refund-ACCOUNT" in got.
 func retryTransfers(t *testing.T, got *receiver) *lab {
 	var w *flow.Workflow[string, int]
 	w = flow.Define("w", func(ctx context.Context, account string) (n int, err error) {
@@ -60,7 +61,8 @@ func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
 		got.expectAfter(t, 2*time.Minute, "")
 		l.expectProblem(cycleText, true)
 
-		// The status must stop advising a cancel, because a second cancel of the parent would skip its refund.
+		// Once the parent "a" is cancelled, the status must stop advising a cancel. Cancelling "a" again would skip its
+		// refund.
 		l.must(l.master().Cancel(t.Context(), named("a")))
 		l.expectProblem(cycleText, false)
 
@@ -76,7 +78,8 @@ func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
 	})
 }
 
-// The cancelled parent has no compensations, so it ends at once, and only its child keeps the parent's turn.
+// The cancelled parent has no compensations, so it ends at once, while its child goes on. The next run with the
+// parent's order key has to wait for that child.
 func TestCycleThroughAKeptTurnIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got receiver

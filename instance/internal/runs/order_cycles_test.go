@@ -28,7 +28,8 @@ func exampleCycle(compensates bool) (c cycle) {
 }
 
 // bank is a lab with the workflow w for transfers. The input of w is a list of accounts, "FROM TO…", and its order key
-// is FROM. A run executes the step "book", and then calls pay with the TO accounts, if there are any.
+// is FROM. A run executes the step "book", and then passes the TO accounts, if there are any, to the payment function
+// that newBank has received.
 type bank struct {
 	*lab
 	w      *flow.Workflow[string, int]
@@ -96,7 +97,8 @@ func TestOnlyWaitsThatCannotEndAreACycle(t *testing.T) {
 		return all(call, seq(nap, nap, nap))(ctx)
 	}
 
-	// The run "c c" keeps the key c for a day.
+	// With orSlow, a transfer to the account c sleeps for a day. So the transfer from c to c blocks the order key c for
+	// that long.
 	orSlow := func(pay payment) payment {
 		return func(ctx context.Context, b *bank, to []string) error {
 			if to[0] == "c" {

@@ -18,8 +18,9 @@ import (
 )
 
 // familyModel is an orderModel whose runs do their work in children and grandchildren. A family is a run with its
-// descendants. All calls of a family carry the ticket of its root. The receiver checks that calls with different
-// tickets do not overlap, and that the tickets never decrease, whichever run makes the call.
+// descendants. The root draws a ticket, the next number of a counter, when it is started and when it is retried after
+// its end. All calls of the family carry that ticket. The receiver checks that calls with different tickets do not
+// overlap, and that the tickets never decrease, whichever run makes the call.
 type familyModel struct {
 	orderModel
 	undone int // This counts the compensations that were called. mu guards it.
@@ -135,7 +136,8 @@ func (m *familyModel) retryFamily(u update) {
 	})
 }
 
-// cancel cancels a family. It repeats a cancel that a takeover has interrupted, but never aborts a compensation.
+// cancel cancels a family. It repeats the request if a takeover interrupts it. The request is that of CancelOnce, so a
+// repetition does not end a run that is still undoing its work.
 func (m *familyModel) cancel(u update) {
 	m.lab.insist(func(ctx context.Context, e *Engine) bool {
 		if hasUnlistedChild(e) {
@@ -166,7 +168,8 @@ func hasUnlistedChild(e *Engine) bool {
 	return false
 }
 
-// operate acts as the client and the operator for one order key. It reports whether all runs of that key have ended.
+// operate starts the runs of one order key, and cancels or retries them at random. It reports whether all runs of that
+// key have ended.
 func (m *familyModel) operate(key int) (haveEnded bool) {
 	for n := range modelRunsPerKey {
 		u := update{key, n}

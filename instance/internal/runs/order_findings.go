@@ -86,8 +86,8 @@ func heldKeyFinding(h holdup) *finding.Draft {
 		With(h.offerCancel)
 }
 
-// refusedKeyFinding describes the order key for which the most starts were refused. keys is the number of all order
-// keys with refused starts.
+// refusedKeyFinding describes the order key for which the most starts were refused. The parameter keys is the number of
+// all order keys with refused starts.
 func refusedKeyFinding(workflow string, most refusedStarts, keys int) *finding.Draft {
 	d := finding.Describe(adviceRunsWait, workflow+" has a full key",
 		"Starts of the workflow %.64q with the order key %.200q were refused.", workflow, most.key).
@@ -106,8 +106,8 @@ func refusedKeyFinding(workflow string, most refusedStarts, keys int) *finding.D
 		LinkList(flowapi.Queued)
 }
 
-// interruptedRetryFinding describes a run whose retry was interrupted after it had resumed some descendants. others is
-// the number of further runs in that state.
+// interruptedRetryFinding describes a run whose retry was interrupted after the retry had resumed some of the run's
+// descendants. The parameter others is the number of further runs with an interrupted retry.
 func interruptedRetryFinding(ancestor flowapi.Run, others int) *finding.Draft {
 	h := holdup{workflow: ancestor.Workflow, id: ancestor.ID}
 	d := finding.Describe(adviceRunsWait, "interrupted retry",

@@ -7,11 +7,12 @@ import (
 )
 
 // A cancelled run often ends at once, while its descendants are still in a step or are undoing their work. The next run
-// with the same order key must not work at the same time as these descendants. So they keep the cancelled run's turn
-// until they have stopped.
+// with the same order key must not work at the same time as these descendants. So the turn, which is the right to work
+// under that key, does not pass to the next run until the descendants have stopped. We say that they keep the cancelled
+// run's turn.
 //
-// The cancelled run is not in flight, so a new master does not read it, and the cache may evict it. Each descendant
-// therefore stores the turns that it keeps, in Header.Keeps.
+// Once the cancelled run has ended, a new master does not read its record, and the cache may evict that record. Each
+// descendant therefore stores the turns that it keeps, in Header.Keeps.
 
 // Turn is the place of a run among those with its order key.
 type Turn struct {
@@ -42,7 +43,8 @@ func (t *term) keepTurn(rec *Record) {
 	}
 }
 
-// addKeepers records that the descendants of parent keep the given turn in the lane l. It skips stopped descendants.
+// addKeepers records that the descendants of parent keep a cancelled run's turn, so that the next run with its order
+// key waits for them. l is the lane, the line of runs with that key. Descendants that have stopped are skipped.
 func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	for _, c := range t.store.children(parent) {
 		rec, _ := t.newestRecord(c.key)
@@ -50,7 +52,8 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 			continue
 		}
 
-		// A descendant with the same order key waits in the same lane. If it kept this turn, it would block itself.
+		// A descendant with the same workflow and order key as the cancelled run is waiting for that run's turn to end.
+		// If it also kept that turn, it would wait for itself.
 		if rec.pinned() && rec.OrderKey == l.key && rec.Message.Workflow == l.queue.name {
 			continue
 		}
@@ -60,7 +63,8 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 			r.rec = rec
 			r.dirty = true
 			r.keeps = rec.Keeps
-			// Ignore the error, because a full cache must not prevent a cancel. The cancel saves this run again.
+			// Ignore the error, because a full cache must not prevent a cancel. The descendant is saved again when the
+			// cancel reaches it.
 			_ = t.save(r)
 		}
 		if rec.pinned() || t.lateAttemptOf(c.key) != nil {
@@ -70,14 +74,16 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	}
 }
 
-// adoptKeptTurns registers r in the lane of each turn that r keeps. r comes from a former master or from an import.
+// adoptKeptTurns is called for a run r that a former master or an import has stored. If r keeps the turns of cancelled
+// ancestors, it makes the later runs with those ancestors' order keys wait for r again.
 func (t *term) adoptKeptTurns(r *run) {
 	for _, turn := range r.keeps {
 		t.openLane(t.queue(runOf(turn.Run).Workflow), turn.OrderKey).addKeeper(turn, r.key)
 	}
 }
 
-// laneOf returns the lane to which a turn belongs, or nil if that lane has no runs.
+// laneOf returns the lane, the line of runs, for the workflow and order key of a turn. It returns nil if there are no
+// such runs.
 func (t *term) laneOf(turn Turn) *lane {
 	if q := t.queues[runOf(turn.Run).Workflow]; q != nil {
 		return q.lanes[turn.OrderKey]
@@ -85,7 +91,7 @@ func (t *term) laneOf(turn Turn) *lane {
 	return nil
 }
 
-// addKeeper records that the run with this cache key keeps a turn.
+// addKeeper records that the descendant with this cache key has to stop before a cancelled run's turn can pass on.
 func (l *lane) addKeeper(turn Turn, key string) {
 	i, exists := l.searchKept(turn.Place)
 	if !exists {
@@ -95,7 +101,8 @@ func (l *lane) addKeeper(turn Turn, key string) {
 	l.lastPlace = max(l.lastPlace, turn.Place)
 }
 
-// keptAt returns the kept turn with this place, or nil. The lane may be nil.
+// keptAt returns the turn of the cancelled run at this place in the order, if descendants keep that turn. Otherwise, or
+// if l is nil, it returns nil.
 func (l *lane) keptAt(place uint64) *keptTurn {
 	if l == nil {
 		return nil
@@ -106,7 +113,8 @@ func (l *lane) keptAt(place uint64) *keptTurn {
 	return nil
 }
 
-// presentKeptTurn returns the kept turn for which a lane waits. Call it only if blockerOf has returned a descendant.
+// presentKeptTurn returns the turn of the cancelled run whose descendants now block the runs in l. Call it only if
+// blockerOf(l) has returned such a descendant.
 func (l *lane) presentKeptTurn() *keptTurn {
 	if l.holder != nil {
 		return l.keptAt(l.holder.place)
@@ -134,22 +142,24 @@ func (t *term) keeperOf(k *keptTurn) *run {
 	return nil
 }
 
-// dueKeptTurn returns the lane's first kept turn if it comes before all waiting runs of the lane, and otherwise nil.
+// dueKeptTurn returns the earliest turn in l that descendants of a cancelled run still keep. It returns nil if there is
+// none, or if that turn is not ahead of all the runs that wait in l.
 func (t *term) dueKeptTurn(l *lane) *keptTurn {
 	for len(l.kept) > 0 && t.keeperOf(l.kept[0]) == nil {
 		l.kept[0] = nil
 		l.kept = l.kept[1:]
 	}
 
-	// Equal places mean that the first waiting run is the cancelled run itself, which has to run its compensations.
+	// If the first waiting run has the same place as the kept turn, it is the cancelled run itself. That run needs the
+	// turn to run its compensations.
 	if len(l.kept) == 0 || (l.Len() > 0 && l.behind[0].place <= l.kept[0].Place) {
 		return nil
 	}
 	return l.kept[0]
 }
 
-// beginKeptTurn begins the turn of a run that was cancelled while it waited in its lane. The descendants that have
-// waited for that turn can then go on.
+// beginKeptTurn begins the turn of a run that was cancelled while it waited behind other runs. After a retry,
+// descendants wait for their ancestor's turn, so they can now go on.
 func (t *term) beginKeptTurn(l *lane, k *keptTurn) {
 	if !k.hasBegun {
 		k.hasBegun = true

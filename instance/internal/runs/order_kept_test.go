@@ -128,7 +128,8 @@ func (l *lab) forgetEntry(key string) {
 	l.committed = len(others)
 }
 
-// expectNoLanes checks that the master has forgotten all lanes and all deferred runs.
+// expectNoLanes checks that the master no longer has a line of runs for any order key, nor any run that it holds back
+// after a retry.
 func (l *lab) expectNoLanes() {
 	l.t.Helper()
 	t := l.master().current()

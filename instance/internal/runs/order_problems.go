@@ -31,18 +31,20 @@ type holdup struct {
 	behind   int  // This many runs wait for it.
 	hasEnded bool // It was cancelled or removed, but its step has not returned.
 
-	// cancelled is set if the blocking run keeps the turn of a cancelled ancestor, and names that ancestor.
+	// The field cancelled is set if the blocking run is a descendant of a cancelled run, and blocks that run's order
+	// key. It names the cancelled run.
 	cancelled flowapi.Run
 }
 
-// hold is a lane in which runs wait, together with the run that they wait for.
+// hold describes a blocked order key. It has the lane, which is the line of runs with that key, and the run that they
+// wait for.
 type hold struct {
 	lane *lane
 	run  *run
 }
 
-// holds returns all lanes in which runs wait, grouped by the workflow of the blocking run. If a descendant keeps a
-// cancelled run's turn, the lane is listed under the descendant's workflow.
+// holds returns an entry for each order key for which runs wait, grouped by the workflow of the blocking run. That can
+// differ from the workflow of the waiting runs, if the blocking run is a descendant of a cancelled run.
 func (t *term) holds() map[string][]hold {
 	all := map[string][]hold{}
 	for _, q := range t.queues {
@@ -55,7 +57,8 @@ func (t *term) holds() map[string][]hold {
 	return all
 }
 
-// holdupOf summarizes the holds for which matches returns true. All holds belong to one workflow.
+// holdupOf summarizes those blocked order keys in holds for which matches returns true. The caller must pass only keys
+// whose blocking runs belong to the same workflow.
 func holdupOf(holds []hold, matches func(hold) bool) holdup {
 	var h holdup
 	var first hold
@@ -91,7 +94,8 @@ func (h hold) isBefore(other hold) bool {
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.created, b.created), cmp.Compare(a.key, b.key)) < 0
 }
 
-// isGivenUp reports whether the blocking run was given up, and still has its own turn or keeps an ancestor's turn.
+// isGivenUp reports whether the blocking run was given up, and still blocks the order key. That is its own key, or the
+// key of a cancelled ancestor.
 func (h hold) isGivenUp() bool {
 	hasTurn := h.lane.holder == h.run || (len(h.run.keeps) > 0 && !h.run.removed)
 	return hasTurn && h.run.isGivenUp()
@@ -128,8 +132,9 @@ func (k *keylessEnds) recent() int {
 	return k.count
 }
 
-// orderAdvice reports the order keys whose turn has lasted long, and the order keys whose new runs were refused for
-// lack of room. It also reports runs that lack an order key, and retries that were interrupted.
+// orderAdvice reports the order keys that one run has blocked for a long time, and the order keys whose new runs were
+// refused for lack of room. It also reports runs that lack the order key that their workflow expects, and retries that
+// were interrupted.
 func (t *term) orderAdvice() (all []admin.Finding) {
 	if ancestors := t.leftByRetries(); len(ancestors) > 0 {
 		all = append(all, t.cfg.finish(interruptedRetryFinding(runOf(ancestors[0]), len(ancestors)-1)))

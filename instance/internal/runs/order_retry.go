@@ -10,24 +10,29 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// A run with an order key loses its turn when it ends. If a retry resumes such a run, the run and its resumed
-// descendants are first deferred, which means that they are in no lane and in no queue. A deferred run is admitted once
-// the retry is complete and the ancestors in Header.WaitsFor have their turns. Runs that are admitted together go to
+// The runs with one order key wait in a line, called a lane, and only the first has the turn to work. A run leaves its
+// lane when it ends, for example by failing. If an operator then retries the run, the run and its resumed descendants
+// are first deferred: they join neither a lane nor their workflow's queue.
+//
+// A deferred run is admitted, and so joins its lane or queue, once two conditions hold. The retry has resumed all its
+// runs, and each ancestor that the run's Header.WaitsFor lists has got its turn. Runs that are admitted together go to
 // the back of their lanes, in the order in which they were first started.
 //
-// A child must not enter its own lane before its parent has the turn, or four runs could deadlock. Suppose that the
-// parent B waits behind A, and that B's child gets ahead of A's child in the children's lane. Then A waits for its
-// child, A's child for B's child, B's child for B's turn, and B for A.
+// After a retry, a child may work only once its parent has the turn. Until then the child must not even line up for its
+// own order key, or four runs could deadlock. Suppose that the parents A and B share one key, and that their children
+// share another. B waits behind A, but B's child has lined up ahead of A's child. Then A waits for its child, A's child
+// for B's child, B's child for B's turn, and B for A.
 
-// gatherFor is how long the master waits for the next retry of a series, before it admits the runs gathered so far.
+// gatherFor is how long the master waits for a further retry that a client has announced. Meanwhile it holds back the
+// runs that it has resumed, so that it can line them all up in their original order.
 const gatherFor = 10 * time.Second
 
-// deferredRuns has the runs that a retry has resumed, and that are not admitted yet.
+// deferredRuns has the runs that a retry has resumed, but that the master still holds back.
 type deferredRuns struct {
 	due     []*run            // The next call of passTurns checks whether these runs can be admitted.
 	waiting map[string][]*run // This has the runs that wait for an ancestor's turn, by the ancestor's cache key.
-	// This has the runs that an interrupted retry has resumed without their ancestor. The value is the ancestor's cache
-	// key.
+	// A retry resumes descendants before their ancestor, and can be interrupted in between. This maps each descendant
+	// that was left in that state to the ancestor's cache key.
 	left map[*run]string
 
 	gathered    []*run          // These runs wait until a series of retries is complete.
@@ -35,14 +40,14 @@ type deferredRuns struct {
 	gatherUntil time.Time       // Until this time, further retries are expected.
 }
 
-// laneID names a lane, which need not exist.
+// laneID names a lane, the line of a workflow's runs with one order key. The lane need not exist yet.
 type laneID struct{ workflow, orderKey string }
 
 func newDeferredRuns() deferredRuns {
 	return deferredRuns{waiting: map[string][]*run{}, left: map[*run]string{}, gatherKeys: map[laneID]bool{}}
 }
 
-// GatherRetries announces that more retries will follow. The resumed runs enter their lanes only when
+// GatherRetries announces that more retries will follow. The resumed runs line up for their order keys only when
 // [Engine.AdmitRetries] is called, or after gatherFor.
 func (e *Engine) GatherRetries() {
 	if t := e.current(); t != nil {
@@ -52,7 +57,8 @@ func (e *Engine) GatherRetries() {
 	}
 }
 
-// AdmitRetries puts the gathered runs into their lanes, and returns once their new places are committed.
+// AdmitRetries lines up the runs that were held back since [Engine.GatherRetries], and returns once their new places in
+// the order are committed.
 func (e *Engine) AdmitRetries(ctx context.Context) error {
 	t := e.current()
 	if t == nil {
@@ -71,16 +77,17 @@ func (e *Engine) AdmitRetries(ctx context.Context) error {
 	return e.cfg.toAPIError(t.commit(ctx, nil))
 }
 
-// turnsToAwait returns the ancestors whose turns a run has to wait for after a retry, and the same list for the run's
-// children. A retry descends from parent to child, and inherited is the list that it has computed for the parent's
-// children.
+// turnsToAwait lists the ancestors that must get the turn of their order keys before a retried run may work. The result
+// own applies to the run rec, and forChildren to its children. The parameter inherited is the forChildren of the call
+// for rec's parent.
 func (t *term) turnsToAwait(rec *Record, inherited []string) (own, forChildren []string) {
 	key := rec.Message.ID
 	r := t.runs[key]
 	isInLane := rec.pinned() && r != nil && r.lane != nil
 
-	// A run that is already in a lane, or keeps a cancelled ancestor's turn, must not wait for its ancestors. The runs
-	// ahead of those ancestors may be waiting for this run, which would be a deadlock.
+	// This run may already block others, because it is lined up for its own order key, or keeps a cancelled ancestor's
+	// turn. Then it must not wait for its ancestors. They might be waiting behind a run that waits for this run, which
+	// would be a deadlock.
 	if isInLane || len(rec.Keeps) > 0 {
 		inherited = nil
 	}
@@ -91,7 +98,7 @@ func (t *term) turnsToAwait(rec *Record, inherited []string) (own, forChildren [
 	return inherited, append(slices.Clip(inherited), key)
 }
 
-// deferRun keeps a run out of its lane and its queue.
+// deferRun holds a run back, so that it neither lines up for its order key nor enters its workflow's queue.
 func (t *term) deferRun(r *run, h *Header) {
 	r.isDeferred = true
 	r.waitsFor = h.WaitsFor
@@ -99,7 +106,8 @@ func (t *term) deferRun(r *run, h *Header) {
 	t.countKey(r, h)
 }
 
-// gather defers a run until the present retry is complete, or until the last retry of a series is.
+// gather holds a run back until the present retry is complete. If the client has announced further retries, the run
+// waits for those too.
 func (t *term) gather(r *run, h *Header) {
 	t.deferRun(r, h)
 	t.deferred.gathered = append(t.deferred.gathered, r)
@@ -185,7 +193,8 @@ func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 }
 
 // isLeftByRetry reports whether a takeover or an error has interrupted the retry of an ancestor, so that r was resumed
-// but the ancestor was not. r then waits until the retry is repeated. The result is false if r is cancelled.
+// but the ancestor was not. In that case r waits until an operator retries the ancestor again. The result is false if r
+// is cancelled.
 func (t *term) isLeftByRetry(r *run, ancestorKey string) bool {
 	ancestor, _ := t.newestRecord(ancestorKey)
 	if ancestor == nil || ancestor.pinned() || ancestor.State == flowapi.Done {
@@ -205,7 +214,8 @@ func (t *term) leftByRetries() []string {
 	return slices.Compact(slices.Sorted(maps.Values(t.deferred.left)))
 }
 
-// admitRun puts a deferred run, whose record is loaded, at the back of its lane or into its queue.
+// admitRun releases a run that was held back. A run with an order key lines up behind the others with that key, and any
+// other run enters its workflow's queue. The run's record must be loaded.
 func (t *term) admitRun(r *run) {
 	h := &r.rec.Header
 	h.WaitsFor = nil

@@ -53,8 +53,8 @@ func retryBehindAnother(t *testing.T, got *receiver, childOptions ...flow.Option
 	return l
 }
 
-// A child with an order key must not enter its lane before its parent has the turn. It would block the child of the run
-// that is ahead of its parent.
+// The retried run k1 waits behind k2. The child of k1 must not line up for its own order key until k1 has the turn.
+// Otherwise that child would block the child of k2, and k2 could never end.
 func TestChildOfARetriedRunWaitsForItsTurn(t *testing.T) {
 	for _, options := range [][]flow.Option{nil, {oneKey}} {
 		synctest.Test(t, func(t *testing.T) {

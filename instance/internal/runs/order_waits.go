@@ -14,7 +14,8 @@ import (
 // cycleSearchEvery is the pause between two searches for cycles.
 const cycleSearchEvery = 10 * time.Second
 
-// waiter is a run together with those of its waits that end only when another run ends.
+// waiter describes a run and the other runs that it waits for. It omits each wait that can also end in another way, for
+// example by a timeout.
 type waiter struct {
 	run     *run
 	created int64
@@ -24,7 +25,7 @@ type waiter struct {
 	// isBehind says that the run waits only for the turn of its order key. Otherwise all its waits are for descendants.
 	isBehind bool
 
-	// progress is the zero value if the run has ended.
+	// The embedded progress is the zero value if the run has ended.
 	progress
 }
 
@@ -42,12 +43,15 @@ type progress struct {
 // maxNamedSteps is how many completed steps of a run a finding names.
 const maxNamedSteps = 4
 
-// waitGraph has each run that blocks a lane, and all runs that those runs wait for, directly or indirectly.
+// waitGraph has each run that makes others wait for an order key, and all runs that those runs wait for, directly or
+// indirectly.
 type waitGraph map[*run]waiter
 
-// readWaitGraph returns the present graph. For runs that have not changed, it reuses their progress from the graph
-// last. It locks mu for only one run at a time. The graph is still consistent, because a wait in it lasts until one of
-// the awaited runs has ended.
+// readWaitGraph returns the present graph. The parameter last is the previous graph, which saves reading the records of
+// unchanged runs again.
+//
+// It releases mu after each run, so it sees the runs at different moments. A cycle in the graph is real nevertheless,
+// as long as none of its runs has ended, because only the end of an awaited run can end one of these waits.
 func (t *term) readWaitGraph(last waitGraph) waitGraph {
 	g := waitGraph{}
 	for todo := t.contendedHolders(); len(todo) > 0 && t.ctx.Err() == nil; todo = todo[1:] {
@@ -92,11 +96,12 @@ func (t *term) holderOf(l *lane) *run {
 	return t.keeperOf(t.dueKeptTurn(l))
 }
 
-// isUnfinished reports whether a run has not ended, and was neither given up nor replaced.
+// isUnfinished reports whether a run has neither ended nor been given up, and r is still the term's object for that
+// run.
 func (t *term) isUnfinished(r *run) bool { return r != nil && !r.ended && t.runs[r.key] == r }
 
-// waiterOf returns what a run waits for. It reads the run's record only if the record has changed since last was read.
-// It locks mu, but releases the lock before it reads the record.
+// waiterOf returns what a run waits for. The parameter last has what the previous search has read from the run's
+// record, and is reused if the record has not changed. It locks mu, but releases the lock before it reads the record.
 func (t *term) waiterOf(r *run, last progress) waiter {
 	t.mu.Lock()
 	w := waiter{run: r, created: r.created, isBehind: r.isBehind()}
@@ -147,7 +152,8 @@ func (s store) readProgress(r *run, saved cache.Pos) progress {
 	return p
 }
 
-// compensationWaits returns one wait for each descendant of a run that has not finished its compensations.
+// compensationWaits finds the descendants of parent that have not finished their compensations, and returns one wait
+// for each.
 func (s store) compensationWaits(parent *Record) (all [][]string) {
 	for _, c := range s.children(parent) {
 		rec, _ := s.load(c.key)
@@ -159,9 +165,10 @@ func (s store) compensationWaits(parent *Record) (all [][]string) {
 	return all
 }
 
-// childWaits returns the cache keys of the awaited children, for each open wait that only a child's end can end. So it
-// omits a wait that has a timeout, or that also accepts a signal. It also omits a wait for more than maxAwaited
-// children, because the journal does not say whether such a wait accepts a signal.
+// childWaits finds the open waits of r that last until a child ends, and returns the children's cache keys for each
+// wait. So it omits a wait that has a timeout, or that also accepts a signal. It also omits a wait for more than
+// maxAwaited children. The journal names only the first maxAwaited things that a wait is for, and one of the rest could
+// be a signal.
 func childWaits(r *run, events []Event) (all [][]string) {
 	children := map[string]string{}
 	for _, e := range events {

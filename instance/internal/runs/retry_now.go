@@ -13,7 +13,8 @@ import (
 const EventRetriedNow = "retried-now"
 
 // RetryNow is like Retry, but also ends the pauses before the next tries of failed steps, in the run and in its
-// unfinished descendants. Those runs have never ended, so they keep the turns of their order keys.
+// unfinished descendants. A run in such a pause has not ended, so it does not have to line up again behind the other
+// runs with its order key.
 func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
 		wasRetried, err := t.retry(keyOf(n), nil)

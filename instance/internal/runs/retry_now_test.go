@@ -12,7 +12,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 )
 
-// busyOnce returns a part that requests a pause of ten hours at its first call. Each later call runs the part then.
+// busyOnce returns a part that requests a pause of ten hours at its first call. Each later call is passed on to the
+// parameter then.
 func busyOnce(then part) part {
 	var calls atomic.Int32
 	return func(ctx context.Context) error {

@@ -7,8 +7,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// changedRequest describes an unfinished HTTP request whose repetition was refused. It leaves out the request's id,
-// because scripts treat any id in the status as unfinished work, and a later repetition may have finished the request.
+// changedRequest describes an unfinished HTTP request whose repetition was refused. A later repetition may have
+// finished the request since then. So the finding leaves out the request's id, because scripts treat any id in the
+// status as unfinished work.
 func changedRequest(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a changed request",
 		"A half-done request of %.64q was refused, because its repetition differs.", m.Workflow).

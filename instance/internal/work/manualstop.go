@@ -29,8 +29,8 @@ func (u *unitWork) stoppedByHand(unit string) {
 }
 
 // StoppedOnPurpose reports whether an operator has ended the last run of the service. For systemd units, that means
-// `systemctl stop`. For a command, it means a clean exit after the command has declared its state, as when an adapter
-// is stopped by JMX. w may be nil.
+// `systemctl stop`. For a command, it means that the command has reported its state through the instance's API, and has
+// later exited cleanly. An Interlok adapter does that when it is stopped by JMX. w may be nil.
 func (w *Command) StoppedOnPurpose() bool {
 	switch {
 	case w == nil:
