@@ -22,7 +22,7 @@ func (a *attempt) reportChangedRequest() {
 	if omitted, isDue := s.profiler.deliveries.changedRequests.admit(s.name, math.MaxInt); isDue {
 		slog.Warn("httphook: an unfinished request with effects has got 422, because its repetition differs; "+
 			"the caller has to repeat the same request; if only the encoding differs, such as the id of JSON-RPC "+
-			"or the order of a map, let httphook.Options.Fingerprint return the whole decoded request",
+			"or the order of a map, let httphook.Options.Fingerprint return the decoded request without that id",
 			"workflow", s.name, "id", a.id, "omitted", omitted)
 	}
 

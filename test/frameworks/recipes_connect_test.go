@@ -25,7 +25,8 @@ func connectFingerprint(r *http.Request) string {
 	call := r.Clone(r.Context())
 	call.Body = io.NopCloser(bytes.NewReader(body))
 
-	// Connect decodes the call in any of its protocols. The interceptor then ends it, before a method runs.
+	// Connect's own handler decodes the call, whichever protocol the call uses. The interceptor keeps the decoded
+	// message, and returns before the service's method runs.
 	sortMaps := proto.MarshalOptions{Deterministic: true}
 	keep := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc {
 		return func(_ context.Context, request connect.AnyRequest) (connect.AnyResponse, error) {

@@ -24,7 +24,7 @@ import (
 
 var graphQLOptions = httphook.Options{Failed: graphQLFailed, Fingerprint: graphQLFingerprint}
 
-// graphQLFailed reports whether a response has an error other than a final one.
+// graphQLFailed reports whether a response has an error that a retry could fix. A declined card does not count.
 func graphQLFailed(_ http.Header, body []byte) bool {
 	var response struct {
 		Errors []struct{ Extensions map[string]any }
@@ -76,7 +76,7 @@ func (s shopResolver) Order(ctx context.Context, args struct{ Item string }) (*b
 	return new(true), err
 }
 
-// declinedError has the code that graphQLFailed takes for final.
+// declinedError has the code DECLINED, which graphQLFailed treats as a final answer.
 type declinedError struct{ error }
 
 func (declinedError) Extensions() map[string]any { return map[string]any{"code": "DECLINED"} }

@@ -21,7 +21,7 @@ var jsonRPCOptions = httphook.Options{Failed: jsonRPCFailed, Fingerprint: jsonRP
 
 const codeDeclined = 402
 
-// jsonRPCFailed reports whether a response has an error other than a final one.
+// jsonRPCFailed reports whether a response has an error that a retry could fix. A declined card does not count.
 func jsonRPCFailed(_ http.Header, body []byte) bool {
 	var responses []struct{ Error *struct{ Code int } }
 	if json.Unmarshal(asBatch(body), &responses) != nil {
@@ -132,7 +132,8 @@ func TestJSONRPCGoesOnAfterTheFirstCallOfABatchHasFailed(t *testing.T) {
 	wantAnswer(t, shop, batch(3, "cup", "kettle"), http.StatusUnprocessableEntity, "different")
 	wantAnswer(t, shop, batch(5, "kettle", "cup"), http.StatusOK, `"result":"kettle","id":5`)
 
-	// A stored response has the ids of the try that has completed the request.
+	// The stored response is replayed unchanged. So it has the JSON-RPC ids of the try that has completed the request,
+	// and not those of this try.
 	wantAnswer(t, shop, batch(7, "kettle", "cup"), http.StatusOK, `"result":"kettle","id":5`)
 	office.want(t, 4, "charge kettle", "charge cup", "ship cup", "ship kettle")
 }

@@ -46,7 +46,8 @@ type backOffice struct {
 	orders int
 }
 
-// fulfil charges, looks an address up, and ships. The lookup is no effect. The bank declines a piano.
+// fulfil charges, looks an address up, and ships. The lookup runs outside any effect.
+// The bank declines the charge if the item is a piano.
 func (o *backOffice) fulfil(ctx context.Context, item string) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -61,7 +62,7 @@ func (o *backOffice) fulfil(ctx context.Context, item string) error {
 	return o.act(ctx, "ship", item)
 }
 
-// act runs an effect, whose result has a number like that of a real bank.
+// act runs an effect that returns an amount in cents, as a real bank would.
 func (o *backOffice) act(ctx context.Context, name, item string) error {
 	_, err := profiler.Effect(ctx, name, item, func(context.Context, string) (cents int, _ error) {
 		if item == "piano" {

@@ -20,7 +20,8 @@ func changedRequest(m ledger.Mistake) *finding.Draft {
 		Run(finding.Master, shell.Journalctl("--grep", "its repetition differs")).
 		Remedy("Ask the caller to repeat exactly the same request, which then finishes the work.").
 		Remedy("Some clients encode each try anew, with another id of JSON-RPC or another order of a map. " +
-			"For those, let httphook.Options.Fingerprint in the program return the whole decoded request.").
+			"For those, let httphook.Options.Fingerprint in the program return the decoded request, " +
+			"without the id of JSON-RPC.").
 		Risk("Requests that began before that change get 422 when they are repeated.")
 }
 
