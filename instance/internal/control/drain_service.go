@@ -24,7 +24,8 @@ import (
 
 const (
 	// startAllowance plus one lease is how long a drain waits for the service. If the service is still starting after
-	// that time, the drain counts as a success.
+	// that time, the drain counts as a success. That includes a service which waits for a restart, because its next
+	// start may work.
 	startAllowance = 10 * time.Second
 	// retryAllowance replaces startAllowance for a successor on which the service has failed to start before. It is
 	// longer than the time that systemd or Interlok allows a service for its start, including restarts.
@@ -86,12 +87,7 @@ func (w *serviceWatch) await(ctx context.Context) error {
 		}
 
 		hadSuccessorAt = now
-		if now.Sub(began) < w.timeLimit(v, reports) {
-			return w.works(v, reports)
-		}
-
-		mustUndo = w.isLastCandidateFailing(v, reports)
-		return true
+		return w.works(v, reports) || now.Sub(began) >= w.timeLimit(v, reports)
 	})
 
 	// If the caller's deadline has passed, report success, because this instance has handed over and is drained. Never
@@ -126,15 +122,6 @@ func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
 	isMasterKnownOnlyToPeers := !v.Follow.Instance.IsZero() && roles.Followed(v).ID.IsZero()
 	return isMasterKnownOnlyToPeers ||
 		slices.ContainsFunc(v.Peers, func(p election.PeerView) bool { return w.canRun(v, p, reports) })
-}
-
-// isLastCandidateFailing reports whether the service is neither running nor starting on the master, and no slave could
-// replace that master. The check is made when the drain's time limit is reached. If each start of the service takes
-// long to fail, the master is still restarting the service at that time, and has not reported a failed start yet.
-func (w *serviceWatch) isLastCandidateFailing(v election.View, reports peerReports) bool {
-	master := roles.Followed(v)
-	canReplace := func(p election.PeerView) bool { return p.ID != master.ID && w.canRun(v, p, reports) }
-	return master.Why.Has(heartbeat.ReasonCommand) && !slices.ContainsFunc(v.Peers, canReplace)
 }
 
 // canRun reports whether the peer p runs the service, or may yet do so.

@@ -150,10 +150,9 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 		"the successor dies":    {phases: phases{ready, silent}, takes: 7 * s, cause: "b has stopped or fallen silent"},
 		"the start fails":       {phases: phases{ready, starts, givesUp(7 * s)}, takes: 9 * s, cause: "on b (a typo)"},
 		"it fails at the limit": {phases: phases{ready, starts, givesUp(14 * s)}, takes: 16 * s, cause: "a typo"},
-		"it waits for a restart at the limit": {
-			phases: phases{ready, starts, {from: 12 * s, state: master, why: heartbeat.ReasonCommand}},
+		"it waits for a restart at the limit, and then works": {
+			phases: phases{ready, starts, {from: 12 * s, state: master, why: heartbeat.ReasonCommand}, works(17 * s)},
 			takes:  15 * s,
-			cause:  "b is master, but its command does not run",
 		},
 		"the successor pauses": {
 			phases: phases{ready, silent, {from: 5 * s, state: slave, why: heartbeat.ReasonLate}, works(8 * s)},
