@@ -2,9 +2,9 @@ package delivery
 
 import "context"
 
-// A rehearsal warns if a producer, a step that sends something, runs outside any effect. The adapters that add hooks to
-// a client, such as an HTTP transport or a gRPC interceptor, are exempt from this check. That is because they report
-// every call of the client as a producer, including reads that a handler may safely repeat.
+// A rehearsal warns if a producer, a step that sends something, runs outside any effect. Some adapters, such as the
+// hooks for an HTTP or gRPC client, report every call as a producer, even a read that is safe to repeat. Their calls
+// are exempt from the check, because the warning would often be wrong.
 
 type producerCheckKey struct{}
 
@@ -14,8 +14,8 @@ func WithProducerCheck(ctx context.Context) context.Context {
 }
 
 // WithoutProducerCheck returns a context in which producers are not checked. An adapter that adds hooks to a client
-// uses it, so that a rehearsal does not warn about the client's calls. Outside a rehearsal the result is ctx itself,
-// which may be nil.
+// uses it, so that a rehearsal does not warn about the client's calls. If ctx is nil or has no such check, the function
+// returns ctx unchanged.
 func WithoutProducerCheck(ctx context.Context) context.Context {
 	if ctx == nil || !HasProducerCheck(ctx) {
 		return ctx
@@ -23,7 +23,7 @@ func WithoutProducerCheck(ctx context.Context) context.Context {
 	return context.WithValue(ctx, producerCheckKey{}, false)
 }
 
-// HasProducerCheck reports whether a rehearsal checks a producer that begins with ctx.
+// HasProducerCheck reports whether producers that are called with ctx are checked; see [WithProducerCheck].
 func HasProducerCheck(ctx context.Context) bool {
 	isChecked, _ := ctx.Value(producerCheckKey{}).(bool)
 	return isChecked

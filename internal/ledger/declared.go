@@ -2,10 +2,10 @@ package ledger
 
 // With httphook.Options.Failed, a program can declare that a response is a failure despite its status. For example, a
 // GraphQL server answers an invalid request with the status 200. Anybody who can reach the service can send any number
-// of invalid requests. In a full store, the record of each would evict the record of a completed message. So the ledger
-// stores no record for them.
+// of invalid requests. If the ledger stored a record for each, these records would fill the store and evict those of
+// completed messages. So the ledger stores no record for such requests.
 
-// DeclaredError is the error of a request for whose response httphook.Options.Failed has returned true.
+// DeclaredError is the error that a request gets when httphook.Options.Failed declares its response a failure.
 const DeclaredError = "the response describes a failure, according to Options.Failed"
 
 // leavesNoRecord is called when a delivery ends, and reports whether its record can be dropped. That is the case if

@@ -17,8 +17,8 @@ type fingerprintedTry struct {
 	name, id string
 	// result is that of the effect. Without one the effect fails.
 	result string
-	// The field inner is nil unless the handler delivers another message after its effect. It is the call that reports
-	// that delivery to the ledger.
+	// If the field inner is set, the handler delivers another message after its effect. The field is the call that
+	// reports this inner delivery to the ledger.
 	inner *ledger.Call
 	// bodySize is that of the reply with which the request is done. With 0 the delivery fails.
 	bodySize int

@@ -40,8 +40,8 @@ const (
 	mistakeLifetime = 24 * time.Hour
 	// maxMistakes limits the entries of Ledger.mistakes. There is one entry for each workflow and kind of mistake.
 	maxMistakes = 100
-	// MaxMistakeNames limits the effect names for which one entry keeps separate mistakes. The names are kept apart so
-	// that an optional effect that fails all the time does not hide the failure of another effect.
+	// MaxMistakeNames limits the list of mistakes for one workflow and kind. The list has one mistake for each effect
+	// name, so that an effect that fails all the time does not hide the failure of another effect.
 	MaxMistakeNames = 10
 )
 
@@ -87,8 +87,8 @@ func (l *Ledger) addMistake(c *Call) {
 		At:       time.Now(),
 	}
 
-	// If the list is full, a new effect name replaces only the last element. So effects with ever new names cannot push
-	// out the earlier reports.
+	// If the list is full, a new effect name replaces only the last element. So a handler that keeps generating new
+	// effect names cannot push out the earlier reports.
 	kept := slices.DeleteFunc(l.mistakes[key], Mistake.hasExpired)
 	if i := slices.IndexFunc(kept, func(m Mistake) bool { return m.Effect == latest.Effect }); i >= 0 {
 		kept[i] = latest

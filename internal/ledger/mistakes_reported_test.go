@@ -37,7 +37,8 @@ func TestEachNameOfAnEffectKeepsItsMistake(t *testing.T) {
 		fail("mail")
 		wantEffects("mail", "ship")
 
-		// Effects with ever new names fill the free places in the list. After that they replace only the last element.
+		// Each of these effects has a new name. The first ones fill the list, and each later one replaces only its last
+		// element.
 		for i := range 100 {
 			fail(fmt.Sprint("x", i))
 		}

@@ -59,8 +59,9 @@
       }
     }
 
-    // An answer on the page of questions has only three sentences, so it easily lacks a word that a long section
-    // contains by chance. One missing word is therefore forgiven.
+    // Sections are ranked by how many words of the query they contain, which favours long sections. The answers in
+    // docs/questions.html are only three sentences long. To make up for that, an answer that contains at least two of
+    // the words is credited with one word that it lacks.
     for (const section of [...sections.values()].filter(isAnswer)) {
       section.score *= answerWeight;
       if (section.matches >= 2 && section.matches < words.length) section.matches++;

@@ -10,9 +10,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow"
 )
 
-// These tests need a cancelled child that has work to undo, and waits behind another run with its order key. But a
-// child that has done work already has its turn, and keeps it until it ends. So the tests let the child fail and then
-// retry it, which puts it behind the other runs.
+// Runs with the same order key work one at a time. These tests need a child run that has already done some work, and
+// yet waits behind another run with its key. Normally that cannot happen, because a run that has begun stays first in
+// line until it ends. So the tests make the child fail and then retry it, which sends the child to the back of the
+// line.
 
 // exampleCancelledCycle returns a cycle of two transfers in opposite directions. One of them was cancelled together
 // with its child.
@@ -61,8 +62,8 @@ func TestCycleIsReportedWhileACancelledChildWaitsToCompensate(t *testing.T) {
 		got.expectAfter(t, 2*time.Minute, "")
 		l.expectProblem(cycleText, true)
 
-		// Once the parent "a" is cancelled, the status must stop advising a cancel. Cancelling "a" again would skip its
-		// refund.
+		// The status advises cancelling a run to break the cycle. Once "a" is cancelled, the status must not advise
+		// cancelling "a" again. A second cancel ends a run at once, so "a" would never make its refund.
 		l.must(l.master().Cancel(t.Context(), named("a")))
 		l.expectProblem(cycleText, false)
 
@@ -109,7 +110,8 @@ func TestCycleThroughAKeptTurnIsReported(t *testing.T) {
 		l.must(l.master().Cancel(t.Context(), named("k1")))
 		l.startKeyed("k2")
 
-		// There is no cycle while the run ahead of the child only sleeps.
+		// The child of k1 waits behind the run "ahead". There is no cycle yet, because "ahead" sleeps for an hour
+		// before it calls w.
 		got.expectAfter(t, 59*time.Minute, "")
 		l.expectProblem(cycleText, false)
 

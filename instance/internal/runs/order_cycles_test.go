@@ -28,8 +28,8 @@ func exampleCycle(compensates bool) (c cycle) {
 }
 
 // bank is a lab with the workflow w for transfers. The input of w is a list of accounts, "FROM TO…", and its order key
-// is FROM. A run executes the step "book", and then passes the TO accounts, if there are any, to the payment function
-// that newBank has received.
+// is FROM. A run first executes the step "book". If there are TO accounts, the run then passes them to the function
+// pay, which is a parameter of newBank.
 type bank struct {
 	*lab
 	w      *flow.Workflow[string, int]
@@ -69,8 +69,8 @@ func callFirst(ctx context.Context, b *bank, to []string) error {
 	return err
 }
 
-// selectAny returns a payment that spawns a child for each account. It then waits until any child ends, or one of the
-// other cases is ready.
+// selectAny returns a payment that spawns a child for each account. The payment then waits in flow.Select for the first
+// child to end. The parameters timeout and others are passed on to that Select.
 func selectAny(timeout time.Duration, others ...flow.Case) payment {
 	return func(ctx context.Context, b *bank, to []string) error {
 		var cases []flow.Case
@@ -97,8 +97,8 @@ func TestOnlyWaitsThatCannotEndAreACycle(t *testing.T) {
 		return all(call, seq(nap, nap, nap))(ctx)
 	}
 
-	// With orSlow, a transfer to the account c sleeps for a day. So the transfer from c to c blocks the order key c for
-	// that long.
+	// orSlow wraps a payment so that it sleeps for a day if the first TO account is "c". The tests use the transfer "c
+	// c" to block the order key "c" for that day.
 	orSlow := func(pay payment) payment {
 		return func(ctx context.Context, b *bank, to []string) error {
 			if to[0] == "c" {
@@ -204,8 +204,8 @@ func TestLongCycleIsShortened(t *testing.T) {
 	})
 }
 
-// BenchmarkOrderCycle measures the search for cycles, and the findings for a status, while many runs wait behind a
-// cycle.
+// BenchmarkOrderCycle measures how long it takes to find a cycle of waiting runs and to describe it for the status.
+// Many other runs wait behind the runs of that cycle.
 func BenchmarkOrderCycle(b *testing.B) {
 	for _, runs := range []int{2000, 20_000} {
 		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {

@@ -17,10 +17,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// familyModel is an orderModel whose runs do their work in children and grandchildren. A family is a run with its
-// descendants. The root draws a ticket, the next number of a counter, when it is started and when it is retried after
-// its end. All calls of the family carry that ticket. The receiver checks that calls with different tickets do not
-// overlap, and that the tickets never decrease, whichever run makes the call.
+// familyModel is an orderModel whose runs do their work in children and grandchildren. A family is a root run with its
+// descendants.
+//
+// Each family has a ticket, a number that gives its expected position in the order. The family gets a new, higher
+// ticket whenever its root is started, or is retried after it has ended. For each order key, the receiver checks that
+// calls never overlap, and that they arrive in the order of their tickets.
 type familyModel struct {
 	orderModel
 	undone int // This counts the compensations that were called. mu guards it.
@@ -136,8 +138,9 @@ func (m *familyModel) retryFamily(u update) {
 	})
 }
 
-// cancel cancels a family. It repeats the request if a takeover interrupts it. The request is that of CancelOnce, so a
-// repetition does not end a run that is still undoing its work.
+// cancel cancels a family. It repeats the request if a takeover interrupts it. An ordinary Cancel, if repeated, would
+// end a run that is still undoing its work. So this function sends the same request as CancelOnce, which is safe to
+// repeat.
 func (m *familyModel) cancel(u update) {
 	m.lab.insist(func(ctx context.Context, e *Engine) bool {
 		if hasUnlistedChild(e) {

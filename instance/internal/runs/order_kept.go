@@ -11,8 +11,8 @@ import (
 // under that key, does not pass to the next run until the descendants have stopped. We say that they keep the cancelled
 // run's turn.
 //
-// Once the cancelled run has ended, a new master does not read its record, and the cache may evict that record. Each
-// descendant therefore stores the turns that it keeps, in Header.Keeps.
+// The cancelled run's own record cannot store this fact, because a new master does not read the records of ended runs,
+// and the cache may evict them. So each descendant stores the turns that it keeps in its own record, in Header.Keeps.
 
 // Turn is the place of a run among those with its order key.
 type Turn struct {
@@ -28,8 +28,8 @@ type keptTurn struct {
 	hasBegun bool     // This is true once all runs ahead of the cancelled run have ended, so that its turn has come.
 }
 
-// keepTurn makes the descendants of a run that is about to be cancelled keep its turn. The descendants are saved before
-// the cancel is. So after a takeover, the new master never finds a cancelled run whose turn nobody has recorded.
+// keepTurn is called just before the run rec is cancelled. It records in each unfinished descendant that the descendant
+// keeps rec's turn. These records are saved before the cancel, so a new master that finds the cancel also finds them.
 func (t *term) keepTurn(rec *Record) {
 	r := t.find(rec.Message.ID)
 	if r == nil || r.lane == nil {
@@ -43,8 +43,9 @@ func (t *term) keepTurn(rec *Record) {
 	}
 }
 
-// addKeepers records that the descendants of parent keep a cancelled run's turn, so that the next run with its order
-// key waits for them. l is the lane, the line of runs with that key. Descendants that have stopped are skipped.
+// addKeepers records that the descendants of parent keep a cancelled run's turn, so that the next run waits for them.
+// The parameter l is the cancelled run's lane, the line of runs with its order key. Descendants that have stopped are
+// skipped.
 func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	for _, c := range t.store.children(parent) {
 		rec, _ := t.newestRecord(c.key)
@@ -52,8 +53,8 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 			continue
 		}
 
-		// A descendant with the same workflow and order key as the cancelled run is waiting for that run's turn to end.
-		// If it also kept that turn, it would wait for itself.
+		// Skip a descendant that has the same workflow and order key as the cancelled run. Such a descendant waits in
+		// line behind the cancelled run. If it kept that run's turn, it would wait for itself.
 		if rec.pinned() && rec.OrderKey == l.key && rec.Message.Workflow == l.queue.name {
 			continue
 		}
@@ -74,8 +75,8 @@ func (t *term) addKeepers(parent *Record, turn Turn, l *lane) {
 	}
 }
 
-// adoptKeptTurns is called for a run r that a former master or an import has stored. If r keeps the turns of cancelled
-// ancestors, it makes the later runs with those ancestors' order keys wait for r again.
+// adoptKeptTurns restores the turns that r keeps for its cancelled ancestors, so that later runs with those ancestors'
+// order keys wait for r. It is called when the master loads a run that a former master or an import has stored.
 func (t *term) adoptKeptTurns(r *run) {
 	for _, turn := range r.keeps {
 		t.openLane(t.queue(runOf(turn.Run).Workflow), turn.OrderKey).addKeeper(turn, r.key)
@@ -113,8 +114,8 @@ func (l *lane) keptAt(place uint64) *keptTurn {
 	return nil
 }
 
-// presentKeptTurn returns the turn of the cancelled run whose descendants now block the runs in l. Call it only if
-// blockerOf(l) has returned such a descendant.
+// presentKeptTurn returns the turn of the cancelled run whose descendants now block the runs in l. The caller must
+// already know from blockerOf that a descendant of a cancelled run blocks l.
 func (l *lane) presentKeptTurn() *keptTurn {
 	if l.holder != nil {
 		return l.keptAt(l.holder.place)
@@ -142,24 +143,24 @@ func (t *term) keeperOf(k *keptTurn) *run {
 	return nil
 }
 
-// dueKeptTurn returns the earliest turn in l that descendants of a cancelled run still keep. It returns nil if there is
-// none, or if that turn is not ahead of all the runs that wait in l.
+// dueKeptTurn returns the earliest turn in l that descendants of a cancelled run still keep. It returns nil if no turn
+// is kept, or if a waiting run has to go first.
 func (t *term) dueKeptTurn(l *lane) *keptTurn {
 	for len(l.kept) > 0 && t.keeperOf(l.kept[0]) == nil {
 		l.kept[0] = nil
 		l.kept = l.kept[1:]
 	}
 
-	// If the first waiting run has the same place as the kept turn, it is the cancelled run itself. That run needs the
-	// turn to run its compensations.
+	// A cancelled run can still wait in the lane, because it needs the turn for its compensations. It then has the same
+	// place as its kept turn, and goes first. That is why the comparison includes equal places.
 	if len(l.kept) == 0 || (l.Len() > 0 && l.behind[0].place <= l.kept[0].Place) {
 		return nil
 	}
 	return l.kept[0]
 }
 
-// beginKeptTurn begins the turn of a run that was cancelled while it waited behind other runs. After a retry,
-// descendants wait for their ancestor's turn, so they can now go on.
+// beginKeptTurn is called when the turn k of a cancelled run has reached the front of the lane l. If that run was
+// retried before the cancel, its descendants may still be waiting for this turn. They can now go on.
 func (t *term) beginKeptTurn(l *lane, k *keptTurn) {
 	if !k.hasBegun {
 		k.hasBegun = true

@@ -35,7 +35,8 @@ func saga(undo part) *flow.Workflow[int, int] {
 	}, flow.ReturnCancelled())
 }
 
-// cancelParent starts the runs k1 and k2 with one key, and cancels k1 while it waits for the child.
+// cancelParent starts the runs k1 and k2 with the same order key. The run k1 calls the workflow child, and is cancelled
+// while it waits for the result.
 func cancelParent(t *testing.T, got *arrivals, child *flow.Workflow[int, int]) *lab {
 	l := newLab(t, 1, nil, child, define("w", func(ctx context.Context) error {
 		if flow.ID(ctx) != "k1" {

@@ -31,8 +31,8 @@ type holdup struct {
 	behind   int  // This many runs wait for it.
 	hasEnded bool // It was cancelled or removed, but its step has not returned.
 
-	// The field cancelled is set if the blocking run is a descendant of a cancelled run, and blocks that run's order
-	// key. It names the cancelled run.
+	// The descendants of a cancelled run block its order key until they have stopped. If the blocking run is such a
+	// descendant, the field cancelled names its cancelled ancestor.
 	cancelled flowapi.Run
 }
 
@@ -43,8 +43,9 @@ type hold struct {
 	run  *run
 }
 
-// holds returns an entry for each order key for which runs wait, grouped by the workflow of the blocking run. That can
-// differ from the workflow of the waiting runs, if the blocking run is a descendant of a cancelled run.
+// holds returns the blocked order keys, grouped by the workflow of the run that blocks each key. The blocking run
+// usually belongs to the same workflow as the waiting runs. But it can also be a descendant of a cancelled run, and
+// belong to another workflow.
 func (t *term) holds() map[string][]hold {
 	all := map[string][]hold{}
 	for _, q := range t.queues {
@@ -57,8 +58,8 @@ func (t *term) holds() map[string][]hold {
 	return all
 }
 
-// holdupOf summarizes those blocked order keys in holds for which matches returns true. The caller must pass only keys
-// whose blocking runs belong to the same workflow.
+// holdupOf summarizes the blocked order keys that the function matches selects. All blocking runs in the slice holds
+// must belong to the same workflow.
 func holdupOf(holds []hold, matches func(hold) bool) holdup {
 	var h holdup
 	var first hold
@@ -94,15 +95,15 @@ func (h hold) isBefore(other hold) bool {
 	return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.created, b.created), cmp.Compare(a.key, b.key)) < 0
 }
 
-// isGivenUp reports whether the blocking run was given up, and still blocks the order key. That is its own key, or the
-// key of a cancelled ancestor.
+// isGivenUp reports whether the blocking run was given up, and still blocks the order key. The blocked key can be the
+// run's own order key, or that of a cancelled ancestor.
 func (h hold) isGivenUp() bool {
 	hasTurn := h.lane.holder == h.run || (len(h.run.keeps) > 0 && !h.run.removed)
 	return hasTurn && h.run.isGivenUp()
 }
 
-// isLong reports whether other runs have waited for this turn for longer than heldAfter. It is false if the run that
-// has the turn is given up, because givenUpProblem reports that.
+// isLong reports whether the blocking run has kept other runs waiting for longer than heldAfter. It returns false if
+// the blocking run is given up, because givenUpProblem already reports that case.
 func (h hold) isLong() bool { return !h.isGivenUp() && time.Since(h.lane.waitedSince) > heldAfter }
 
 // givenUpProblem reports the given-up runs of a workflow, together with the runs that wait behind them.

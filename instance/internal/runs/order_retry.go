@@ -11,28 +11,29 @@ import (
 )
 
 // The runs with one order key wait in a line, called a lane, and only the first has the turn to work. A run leaves its
-// lane when it ends, for example by failing. If an operator then retries the run, the run and its resumed descendants
-// are first deferred: they join neither a lane nor their workflow's queue.
+// lane when it ends, for example by failing. An operator can then retry the run, which also resumes the descendants
+// that the run still needs. At first all these runs are deferred: they join neither a lane nor their workflow's queue.
 //
-// A deferred run is admitted, and so joins its lane or queue, once two conditions hold. The retry has resumed all its
-// runs, and each ancestor that the run's Header.WaitsFor lists has got its turn. Runs that are admitted together go to
-// the back of their lanes, in the order in which they were first started.
+// A deferred run waits until the retry has resumed all the other runs too. It also waits until each ancestor in its
+// Header.WaitsFor has got the turn. Then the run is admitted, which means that it joins its lane or queue. Runs that
+// are admitted together go to the back of their lanes, in the order in which they were first started.
 //
 // After a retry, a child may work only once its parent has the turn. Until then the child must not even line up for its
 // own order key, or four runs could deadlock. Suppose that the parents A and B share one key, and that their children
 // share another. B waits behind A, but B's child has lined up ahead of A's child. Then A waits for its child, A's child
 // for B's child, B's child for B's turn, and B for A.
 
-// gatherFor is how long the master waits for a further retry that a client has announced. Meanwhile it holds back the
-// runs that it has resumed, so that it can line them all up in their original order.
+// gatherFor is how long the master waits for the next retry, after a client has announced a series of retries with
+// [Engine.GatherRetries]. The master holds the retried runs back during the series, so that it can line them all up in
+// their original order.
 const gatherFor = 10 * time.Second
 
 // deferredRuns has the runs that a retry has resumed, but that the master still holds back.
 type deferredRuns struct {
 	due     []*run            // The next call of passTurns checks whether these runs can be admitted.
 	waiting map[string][]*run // This has the runs that wait for an ancestor's turn, by the ancestor's cache key.
-	// A retry resumes descendants before their ancestor, and can be interrupted in between. This maps each descendant
-	// that was left in that state to the ancestor's cache key.
+	// A retry resumes descendants before their ancestor, and can be interrupted in between. The field left has the
+	// descendants that were resumed without their ancestor. Each value is that ancestor's cache key.
 	left map[*run]string
 
 	gathered    []*run          // These runs wait until a series of retries is complete.
@@ -77,17 +78,20 @@ func (e *Engine) AdmitRetries(ctx context.Context) error {
 	return e.cfg.toAPIError(t.commit(ctx, nil))
 }
 
-// turnsToAwait lists the ancestors that must get the turn of their order keys before a retried run may work. The result
-// own applies to the run rec, and forChildren to its children. The parameter inherited is the forChildren of the call
-// for rec's parent.
+// turnsToAwait decides which ancestors a retried run has to wait for. A run may work only after its retried ancestors
+// have got the turn for their order keys.
+//
+// A retry calls turnsToAwait for each run, from parent to child, and passes down a list of such ancestors. The
+// parameter inherited is the list from rec's parent. The first result is the list for rec itself, and the second is the
+// list to pass to rec's children.
 func (t *term) turnsToAwait(rec *Record, inherited []string) (own, forChildren []string) {
 	key := rec.Message.ID
 	r := t.runs[key]
 	isInLane := rec.pinned() && r != nil && r.lane != nil
 
-	// This run may already block others, because it is lined up for its own order key, or keeps a cancelled ancestor's
-	// turn. Then it must not wait for its ancestors. They might be waiting behind a run that waits for this run, which
-	// would be a deadlock.
+	// A run that already blocks other runs must not wait for its ancestors. An ancestor could be behind one of the
+	// blocked runs, and all three would deadlock. A run can block others if it is in a lane, or if it keeps a cancelled
+	// ancestor's turn.
 	if isInLane || len(rec.Keeps) > 0 {
 		inherited = nil
 	}
@@ -167,8 +171,9 @@ func (t *term) admitDeferred() {
 }
 
 // awaitedAncestor returns the cache key of the ancestor whose turn a deferred run has to wait for, or "". It also
-// returns that ancestor's lane, or nil if the ancestor is in no lane. Only the nearest ancestor that has or will get a
-// turn matters, because that ancestor itself waits for the more distant ones.
+// returns that ancestor's lane, or nil if the ancestor is in no lane. The search goes upwards from the nearest
+// ancestor, and stops at the first one that has a turn or waits for one. That ancestor does its own waiting for the
+// ancestors above it.
 func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 	for _, key := range slices.Backward(r.waitsFor) {
 		ancestor := t.runs[key]
@@ -192,9 +197,9 @@ func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 	return "", nil
 }
 
-// isLeftByRetry reports whether a takeover or an error has interrupted the retry of an ancestor, so that r was resumed
-// but the ancestor was not. In that case r waits until an operator retries the ancestor again. The result is false if r
-// is cancelled.
+// isLeftByRetry reports whether a retry has resumed r, but was interrupted before it resumed the given ancestor. A
+// takeover or an error can cause that. In that case r waits until an operator retries the ancestor again. The result is
+// false if r is cancelled.
 func (t *term) isLeftByRetry(r *run, ancestorKey string) bool {
 	ancestor, _ := t.newestRecord(ancestorKey)
 	if ancestor == nil || ancestor.pinned() || ancestor.State == flowapi.Done {

@@ -53,8 +53,8 @@ func retryBehindAnother(t *testing.T, got *receiver, childOptions ...flow.Option
 	return l
 }
 
-// The retried run k1 waits behind k2. The child of k1 must not line up for its own order key until k1 has the turn.
-// Otherwise that child would block the child of k2, and k2 could never end.
+// The retried run k1 waits behind k2. The children of k1 and k2 may share an order key too. So k1's child must not line
+// up for that key until k1 has the turn. Otherwise k1's child would block k2's child, and k2 could never end.
 func TestChildOfARetriedRunWaitsForItsTurn(t *testing.T) {
 	for _, options := range [][]flow.Option{nil, {oneKey}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -125,8 +125,8 @@ func TestChildWaitsUntilARefusedRetryIsRepeated(t *testing.T) {
 	})
 }
 
-// stopBatches starts and cancels two parent runs without order keys. Their four children share one order key, and have
-// failed. The children were started in the order of their inputs 1 to 4.
+// stopBatches starts two parent runs that have no order key. Together they start four children with the inputs 1 to 4,
+// in that order. The children share one order key, and all fail. stopBatches then cancels both parents.
 func stopBatches(t *testing.T, got *receiver) (l *lab, child *flow.Workflow[int, int]) {
 	child = flow.Define("child", got.put, oneKey)
 	l = newLab(t, 1, nil, child, flow.Define("w", func(ctx context.Context, numbers []int) ([]int, error) {

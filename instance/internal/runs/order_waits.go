@@ -14,13 +14,14 @@ import (
 // cycleSearchEvery is the pause between two searches for cycles.
 const cycleSearchEvery = 10 * time.Second
 
-// waiter describes a run and the other runs that it waits for. It omits each wait that can also end in another way, for
-// example by a timeout.
+// waiter describes a run and the other runs that it waits for. It includes only waits that last until another run ends.
+// A wait with a timeout, for example, is left out.
 type waiter struct {
 	run     *run
 	created int64
 
-	// waits lists the awaited runs for each wait. A wait is over as soon as one of its runs has ended.
+	// The field waits has one element for each open wait of the run. An element lists several runs if the wait is for
+	// whichever of them ends first.
 	waits [][]*run
 	// isBehind says that the run waits only for the turn of its order key. Otherwise all its waits are for descendants.
 	isBehind bool
@@ -50,8 +51,8 @@ type waitGraph map[*run]waiter
 // readWaitGraph returns the present graph. The parameter last is the previous graph, which saves reading the records of
 // unchanged runs again.
 //
-// It releases mu after each run, so it sees the runs at different moments. A cycle in the graph is real nevertheless,
-// as long as none of its runs has ended, because only the end of an awaited run can end one of these waits.
+// readWaitGraph releases mu after each run, so the graph is not a snapshot of one moment. But each wait in the graph
+// lasts until an awaited run ends. So a cycle in the graph still exists if none of its runs has ended since.
 func (t *term) readWaitGraph(last waitGraph) waitGraph {
 	g := waitGraph{}
 	for todo := t.contendedHolders(); len(todo) > 0 && t.ctx.Err() == nil; todo = todo[1:] {
@@ -72,7 +73,7 @@ func (t *term) readWaitGraph(last waitGraph) waitGraph {
 	return g
 }
 
-// contendedHolders returns the runs that have or keep a turn while others wait for it. It locks mu.
+// contendedHolders returns the result of holderOf for each order key for which runs are waiting. It locks mu.
 func (t *term) contendedHolders() (all []*run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -96,8 +97,8 @@ func (t *term) holderOf(l *lane) *run {
 	return t.keeperOf(t.dueKeptTurn(l))
 }
 
-// isUnfinished reports whether a run has neither ended nor been given up, and r is still the term's object for that
-// run.
+// isUnfinished reports whether r has neither ended nor been given up. It returns false for a stale r, which t.runs no
+// longer contains.
 func (t *term) isUnfinished(r *run) bool { return r != nil && !r.ended && t.runs[r.key] == r }
 
 // waiterOf returns what a run waits for. The parameter last has what the previous search has read from the run's
@@ -165,10 +166,11 @@ func (s store) compensationWaits(parent *Record) (all [][]string) {
 	return all
 }
 
-// childWaits finds the open waits of r that last until a child ends, and returns the children's cache keys for each
-// wait. So it omits a wait that has a timeout, or that also accepts a signal. It also omits a wait for more than
-// maxAwaited children. The journal names only the first maxAwaited things that a wait is for, and one of the rest could
-// be a signal.
+// childWaits finds the open waits of r that only the end of a child can finish. It returns the children's cache keys
+// for each such wait. A wait that has a timeout, or that also accepts a signal, is left out.
+//
+// The journal records at most maxAwaited of the children and signals in one wait. A wait with more is left out too,
+// because it might include a signal that was not recorded.
 func childWaits(r *run, events []Event) (all [][]string) {
 	children := map[string]string{}
 	for _, e := range events {
@@ -198,8 +200,8 @@ func childWaits(r *run, events []Event) (all [][]string) {
 	return all
 }
 
-// unfinishedRuns looks up the runs for the cache keys of each wait. A run that is not in t.runs has ended, so a wait
-// for that run is over and is omitted. It locks mu.
+// unfinishedRuns looks up the runs for the cache keys of each wait. It omits each wait that is already over because one
+// of its runs has ended. Such a run is no longer in t.runs. It locks mu.
 func (t *term) unfinishedRuns(waits [][]string) (all [][]*run) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -7,14 +7,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// EventRetriedNow says that an operator has made a running run try its failed steps again at once. Unlike EventRetried,
-// it does not repeat a step that has failed permanently, and does not reset the counts of failures. Release 0.12.0
-// ignores the event.
+// EventRetriedNow says that an operator has cut short the pause before the next try of a run's failed steps. Unlike
+// EventRetried, this event does not repeat a step that has failed permanently, and does not reset the counts of
+// failures. Release 0.12.0 ignores the event.
 const EventRetriedNow = "retried-now"
 
-// RetryNow is like Retry, but also ends the pauses before the next tries of failed steps, in the run and in its
-// unfinished descendants. A run in such a pause has not ended, so it does not have to line up again behind the other
-// runs with its order key.
+// RetryNow does what Retry does, and also makes each failed step that is waiting for its next try run at once. That
+// applies to the steps of the run and of its unfinished descendants. A run that was only waiting for such a try keeps
+// its place among the runs with its order key.
 func (e *Engine) RetryNow(ctx context.Context, n flowapi.Run) error {
 	return e.operate(ctx, n, func(t *term, rec *Record) (*run, error) {
 		wasRetried, err := t.retry(keyOf(n), nil)

@@ -7,9 +7,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// changedRequest describes an unfinished HTTP request whose repetition was refused. A later repetition may have
-// finished the request since then. So the finding leaves out the request's id, because scripts treat any id in the
-// status as unfinished work.
+// changedRequest describes an unfinished HTTP request that a caller has repeated with other content, and that was
+// therefore refused.
+//
+// The finding leaves out the request's id, because scripts treat any id in the status as unfinished work. This request
+// may be finished by now, if the caller has sent the original content again.
 func changedRequest(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a changed request",
 		"A half-done request of %.64q was refused, because its repetition differs.", m.Workflow).

@@ -28,9 +28,9 @@ func (u *unitWork) stoppedByHand(unit string) {
 	}
 }
 
-// StoppedOnPurpose reports whether an operator has ended the last run of the service. For systemd units, that means
-// `systemctl stop`. For a command, it means that the command has reported its state through the instance's API, and has
-// later exited cleanly. An Interlok adapter does that when it is stopped by JMX. w may be nil.
+// StoppedOnPurpose reports whether the service last ended because an operator stopped it. Systemd units count as
+// stopped on purpose after `systemctl stop`. A command counts if it has exited cleanly, and had earlier reported its
+// state to the instance's API. An Interlok adapter that is stopped by JMX is such a command. w may be nil.
 func (w *Command) StoppedOnPurpose() bool {
 	switch {
 	case w == nil:
