@@ -29,9 +29,9 @@ func (m *Machine) resign(successor heartbeat.InstanceID) {
 	m.noMasterSince = m.now
 	m.claimTurn = claimTurn{}
 
-	// If this master is a voter and is shutting down, it waits a limited time for a spare to replace it as a voter.
-	// Only the next master can make that replacement, but stopping the service may have used up the time. So extend the
-	// wait a little.
+	// A voter that shuts down waits a limited time for a spare to replace it. If that voter is the master, the
+	// replacement has to wait for the next master. Stopping the service may already have used up the time limit, so
+	// extend the limit a little.
 	if m.offersSeat {
 		m.seatOfferUntil = max(m.seatOfferUntil, m.now+min(m.timers.Delay, time.Second))
 	}
@@ -71,8 +71,8 @@ func (m *Machine) handleResignation(r *heartbeat.Resignation, cause Cause) {
 	}
 }
 
-// masterResigned reports whether the master that this instance followed has resigned. An old resignation does
-// not count: the same instance may have been elected again since, and then have crashed.
+// masterResigned reports whether the master that this instance followed has resigned. A resignation from an earlier
+// term does not count, because the same instance may have been elected again since, and then have crashed.
 func (m *leadership) masterResigned() bool {
 	f := &m.followed
 	return f.termEnded && m.resignation.Instance == f.Instance && m.resignation.Epoch >= f.Epoch

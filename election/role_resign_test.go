@@ -24,8 +24,8 @@ func TestResignedMasterLeavesItsSuccessorTimeToReplaceItAsAVoter(t *testing.T) {
 	}
 }
 
-// Each case passes the resignation in a packet of the peer c, if there is one, to this instance. The expected value
-// "master" is the type of the event which reports that the cluster has no master any more.
+// In each case, this instance receives a packet from the peer c, which may contain a resignation. If the instance
+// concludes that the cluster has no master any more, it emits an event of the type "master".
 func TestOnlyTheResignationOfTheFollowedMasterLeavesTheClusterWithoutOne(t *testing.T) {
 	for _, c := range []rigCase[string]{
 		{"the master has resigned", "master", func(r *rig) {
@@ -83,8 +83,8 @@ func TestResignationCountsOnlyForTheTermThatItEnded(t *testing.T) {
 	}
 }
 
-// The master has resigned, and named this instance as its successor. So this instance may claim at once, without
-// waiting for its turn.
+// The master has resigned, and named this instance as its successor. So this instance may claim mastership at once,
+// while any other slave would have to wait first.
 func TestNamedSuccessorHasPriorityForOnePromptClaim(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it has just been named", true, unchanged},

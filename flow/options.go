@@ -38,8 +38,9 @@ func Attempts(n int) StepOption {
 }
 
 // Backoff sets the pause after the first failure of a step. It doubles with each further one, up to five minutes. The
-// default is one second. If several runs fail together, each pause from the third on is lengthened at random, so that
-// the runs do not all try again together. The addition is at most half of the pause, and at most a minute.
+// default is one second. If several runs fail at the same time, a random delay keeps them from all trying again at the
+// same time. This delay is added to the third pause and to all later ones. It is at most half of the pause, and at most
+// a minute.
 func Backoff(first time.Duration) StepOption {
 	return func(r *flowapi.Retry) error {
 		r.BackoffMs = max(1, first.Milliseconds())

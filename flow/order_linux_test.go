@@ -193,8 +193,9 @@ func (r *rig) compensatingDescendantKeepsTheTurn() {
 	r.expectCalls("j", "create", "drop", "next")
 }
 
-// The test cancels a run while its child is in a step. The cancel interrupts that step, unless the step is synchronous
-// Python code. In that case the next run with the same order key has to wait until the step has returned.
+// The test cancels a run while its child is in a step. The cancel normally interrupts that step. A step in synchronous
+// Python code cannot be interrupted, so the next run with the same order key has to wait until such a step has
+// returned.
 func (r *rig) stepOfACancelledChildKeepsTheTurn() {
 	const child = "board/board-k1/(script)#1"
 	r.setScript(child, steps("slow", "never"))

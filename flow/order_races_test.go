@@ -29,8 +29,8 @@ func TestOnlyParallelSpawnsWithOneKeyAreLogged(t *testing.T) {
 			board := flow.Define("board", func(context.Context, string) (int, error) { return 0, nil },
 				flow.OrderBy(func(key string) string { return key }))
 
-			// The channel lets only one branch at a time call Spawn. The warning must appear even if the calls of
-			// parallel branches do not overlap in time, as when each branch first runs a step of a different length.
+			// Parallel branches that start children with the same order key must cause a warning, even if their calls
+			// of Spawn do not overlap in time. To test that, the channel lets only one branch at a time call Spawn.
 			alone := make(chan bool, 1)
 			spawn := func(ctx context.Context, key string) (int, error) {
 				alone <- true

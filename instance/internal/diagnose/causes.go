@@ -8,9 +8,9 @@ import (
 
 // This file finds the problems that explain an outage, so that a screen can show them before their consequences.
 
-// possibleCauses lists the problems that can explain the present outage, each identified as by [KeyOf]. Each problem is
-// listed before the problems that it causes. The status suggests remedies for each problem, and a problem belongs in
-// this list only if the first of its remedies ends the outage.
+// possibleCauses lists the problems that can explain the present outage. Each element has only the fields that identify
+// a problem; see [KeyOf]. Each problem is listed before the problems that it causes. Add a problem to this list only if
+// the first remedy that the status suggests for it would end the outage.
 func (f *Facts) possibleCauses() []admin.Finding {
 	key := func(code, of string) admin.Finding { return admin.Finding{Code: code, Of: of} }
 	switch {
@@ -57,9 +57,9 @@ func (f *Facts) causesAmong(problems []admin.Finding) (causes []int) {
 	}
 
 	for _, cause := range append(f.possibleCauses(), admin.Finding{Code: admin.ProblemServiceDown}) {
-		// Two problems can have the same result of KeyOf. A problem in f.Lasting is called transient: it is reported
-		// only after it has lasted a while, and describes only a symptom. Any other problem is called certain, and
-		// names the reason. So list the certain problems first.
+		// Several problems can match this cause. Those in f.Lasting go into the list transient: they are reported only
+		// after they have lasted a while, and describe only a symptom. The others go into the list certain. They name
+		// the reason for the outage, so they come first.
 		var certain, transient []int
 		for i, p := range problems {
 			isCause := KeyOf(p) == cause && !slices.Contains(causes, i)

@@ -12,10 +12,11 @@ import (
 
 // This file has the advice about a failback that does not happen at the configured time.
 
-// adviseFailback reports that the next failback, the handover to the preferred instance, waits longer than configured.
-// That happens after a failback has failed, or after a master was unreachable. The report advises a switchover. So
-// nothing is reported while the preferred instance is master, because a switchover would then move the service away
-// from that instance.
+// adviseFailback reports that the next failback is postponed. A failback is the automatic handover to the preferred
+// instance. It is postponed if an earlier failback has failed, or if a master was unreachable.
+//
+// Nothing is reported while the preferred instance is master. The report advises a switchover, which would then move
+// the service away from that instance.
 func adviseFailback(f *Facts, l *findings) {
 	isBack := roles.Followed(f.View).Set == 1
 	if f.isMaster() {

@@ -23,8 +23,9 @@ type Handover struct {
 	Began time.Time
 }
 
-// waitingOrder returns the cause of the handover that is waiting for a job or a successor. If an operator has drained
-// this instance during that wait, the result is CauseDrain, whatever the original cause was.
+// waitingOrder returns why the pending handover was ordered. A handover is pending while it waits for a timer's job to
+// end, or for a successor to become ready. If an operator has drained this instance during that wait, the result is
+// CauseDrain, whatever the original cause was.
 func (f *Facts) waitingOrder() election.Cause {
 	if f.View.Drained {
 		return election.CauseDrain

@@ -9,9 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
-// The problem cache-unreachable says that a slave cannot copy the master's cache. This file keeps reporting that
-// problem until the slave is in sync, because a slave that has begun to copy again can still be minutes behind. The
-// master stops reporting the problem earlier if another slave is in sync and can take over.
+// The problem cache-unreachable says that a slave cannot copy the master's cache. A slave that has begun to copy again
+// can still be minutes behind, so this file keeps the problem in the status until that slave is in sync. There is one
+// exception: if another slave is in sync and can take over, the master does not prolong the problem.
 
 // Unsynced lists the slaves that were reported as cache-unreachable, and have not been in sync since.
 type Unsynced struct {

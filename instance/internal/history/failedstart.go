@@ -81,14 +81,14 @@ func (h *History) isFailedStart(s ownService) bool {
 	case h.cfg.StoppedOnPurpose != nil && h.cfg.StoppedOnPurpose():
 		return false
 	case h.cfg.DeclaredFailure != nil && h.cfg.DeclaredFailure():
-		// If the service declares its own failure, the term ends at once, without a restart. So the start has failed
-		// only if the service has not worked for steadyTime since its last restart. Crashes earlier in the term do not
+		// The service has declared its own failure, which ends the term at once. That counts as a failed start only if
+		// the service had not worked for steadyTime since it was last started. Crashes before that last start do not
 		// matter.
 		return !s.wasSteady || restarts != s.restarts
 	}
 
-	// Otherwise any restart in this term makes the start count as failed. A master that has restarted the service gives
-	// up only if the service keeps failing after those restarts.
+	// Any other failure is a failed start if the service has not worked for steadyTime, or was restarted in this term.
+	// In the second case the restarts have not helped, because the master gives up only if the service keeps failing.
 	return !s.wasSteady || restarts > s.restartsBefore
 }
 

@@ -126,8 +126,9 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 	expect("after an acknowledgement", 256, 598)
 }
 
-// A publish fence is the record that a publish has begun. Here a new master learns only after the sweeper's first
-// search that its cache may lack such records from earlier terms. The next search has to take that into account.
+// A publish fence is the record that a publish has begun. In this test, the sweeper searches the cache once. Then the
+// master learns that its cache may lack such records from earlier terms. The second search must no longer trust that a
+// message without such a record is unpublished.
 func TestSweeperNoticesThatFencesMayBeLost(t *testing.T) {
 	m := newMaster(t)
 	m.leave("unpublished", true, 0)

@@ -260,9 +260,8 @@ func (s store) findNeeded(parent *Record, matches func(*Record) bool) string {
 	return ""
 }
 
-// retryChildren retries the children that a run still needs, and reports whether it has retried any. The parameter
-// waitsFor lists ancestors that are queued behind other runs with their order keys. Each retried child waits until it
-// is those ancestors' turn to execute.
+// retryChildren retries the children that a run still needs, and reports whether it has retried any. A retried child
+// normally waits until the ancestors in the parameter waitsFor have the turn of their order keys.
 func (t *term) retryChildren(parent *Record, waitsFor []string) (retried bool, _ error) {
 	for _, c := range t.store.children(parent) {
 		if c.needsNoRetry(parent) || !t.store.has(c.key) {

@@ -117,8 +117,8 @@ func BenchmarkOrderBacklog(b *testing.B) {
 	}
 }
 
-// BenchmarkOrderFamilies is like BenchmarkOrderBacklog, but each waiting run has a child that waits for the run's turn,
-// as it does after a retry. The metric ns/end covers the ends of both a child and its parent.
+// BenchmarkOrderFamilies is like BenchmarkOrderBacklog, but each waiting run was retried, and has a child that is held
+// back until the run has the turn. The metric ns/end is the time to complete one parent and its child.
 func BenchmarkOrderFamilies(b *testing.B) {
 	for _, runs := range []int{2000, 20_000} {
 		b.Run(fmt.Sprint("runs=", runs), func(b *testing.B) {

@@ -31,9 +31,9 @@ func cycleFinding(workflow string, cycles []cycle) *finding.Draft {
 		LinkList(flowapi.Waiting)
 }
 
-// describe adds to the finding what each run of the cycle has completed, and what it waits for. A child that is only
-// queued behind another run with its order key gets no sentence of its own, because the sentence about its parent
-// mentions it. A cancelled child always gets its own sentence.
+// describe adds to the finding what each run of the cycle has completed, and what it waits for. It skips a child that
+// is merely queued behind another run with the same order key, because the text about the parent already mentions that
+// child. It never skips a cancelled child.
 func (c cycle) describe(d *finding.Draft) {
 	count := 0
 	for i, w := range c {
@@ -99,8 +99,9 @@ func (c cycle) offerCancel(d *finding.Draft) {
 		Risk(risk).
 		Run(finding.Master, first.command("messages cancel"))
 
-	// A run that has compensations undoes its work when it is cancelled. Once it has begun to do so, it stays
-	// cancelled, and a retry cannot finish its work. So advise a retry only if no run of the cycle has compensations.
+	// Compensations are steps that undo a run's work when the run is cancelled. Once they have begun, a retry can only
+	// continue the undoing, and cannot finish the original work. So advise a retry only if no run of the cycle has
+	// compensations.
 	canResume := !slices.ContainsFunc(c, func(w waiter) bool { return w.compensates })
 	d.If(canResume).Remedy("To finish its work, retry it when the others have ended.").
 		Risk("It comes after the newer runs with its order key, and may overwrite their work.").

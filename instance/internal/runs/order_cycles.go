@@ -18,8 +18,8 @@ import (
 // descendant has stopped.
 //
 // The search has to read journals, so it runs in the background, and the status only reads its last result. The search
-// begins at each run that has a turn for which other runs wait. From there it follows the waits, so it skips each
-// waiting run that none of the visited runs waits for.
+// begins at each run that has the turn while others are queued behind it. From there it visits the runs that this run
+// waits for, and so on. A queued run that no visited run waits for is never examined.
 
 // cycle lists runs that wait for each other: each waits for the next, and the last waits for the first. The status
 // advises cancelling the first run.
@@ -66,8 +66,9 @@ func (g waitGraph) cycles() (all []cycle) {
 	return all
 }
 
-// deadlocks finds the runs that can never end, and maps each to another deadlocked run that it waits for. A run can end
-// only when all its waits are over. A wait can be for several runs, and is over as soon as one of them has ended.
+// deadlocks finds the runs that can never end, and maps each to another deadlocked run that it waits for. A run can
+// have several waits at once, and can end only when all of them are over. Each wait lists one or more runs, and is over
+// as soon as any one of those runs has ended.
 func (g waitGraph) deadlocks() (next map[*run]*run) {
 	type wait struct {
 		owner  *run
@@ -91,7 +92,8 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 		}
 	}
 
-	// A run that can end also ends the waits for it, so further runs may become able to end.
+	// The list free has the runs that can end. Mark the waits for each of them as over. If that was the last wait of
+	// another run, that run can end too, and is added to the list.
 	for ; len(free) > 0; free = free[1:] {
 		for _, w := range waitsFor[free[0]] {
 			if w.canEnd {
@@ -117,9 +119,9 @@ func (g waitGraph) deadlocks() (next map[*run]*run) {
 	return next
 }
 
-// cycleOf turns a ring of runs into a cycle, which begins with the best run to cancel. The best is a run that is
-// already cancelled, and waits for its turn to run its compensations: cancelling it again ends it at once. Without such
-// a run, the best is the most recently started run that has a turn, because that run has probably done the least work.
+// cycleOf returns the given runs as a cycle, rotated so that the best run to cancel comes first. It prefers a run that
+// was cancelled before, and still waits for its turn to run its compensations. A second cancel ends such a run at once.
+// Otherwise it picks the most recently started run that has a turn, because that run has probably done the least work.
 func (g waitGraph) cycleOf(ring []*run) cycle {
 	var c cycle
 	for _, r := range ring {
