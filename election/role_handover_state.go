@@ -21,8 +21,8 @@ const (
 	kindOptionalMove
 	// kindOptionalDrain is a drain that is not forced. A drain is an operator's order that this instance give up
 	// mastership, and not become master again until it is resumed. The handover is like kindOptionalMove, but the
-	// master accepts any successor, even a peer that first has to win an ordinary election. If the handover is called
-	// off, the drain is undone, so this instance may remain master.
+	// master may resign even if no peer has agreed to take over. The peers then hold an ordinary election. If the
+	// handover is called off, the drain is undone, so this instance may remain master.
 	kindOptionalDrain
 	// kindCompulsory follows a failure, a shutdown or a forced drain. The master resigns even without a successor.
 	kindCompulsory
@@ -42,9 +42,9 @@ func kindOfOrder(in Handover) handoverKind {
 // isOptional reports whether the handover can be called off until the work is told to stop.
 func (k handoverKind) isOptional() bool { return k == kindOptionalMove || k == kindOptionalDrain }
 
-// takesAnySuccessor reports whether the master accepts even a successor that is only a last resort, for one of the
-// reasons in heartbeat.Hindering. The master does so in a drain and in a compulsory handover, because it is not meant
-// to stay master.
+// takesAnySuccessor reports whether the master accepts even a successor that has one of the problems in
+// heartbeat.Hindering, such as an unwritable state directory. The master does so in a drain and in a compulsory
+// handover, because it is not meant to stay master.
 func (k handoverKind) takesAnySuccessor() bool { return k == kindOptionalDrain || k == kindCompulsory }
 
 // forced returns the kind to which a handover changes when an operator promotes its successor by force. The handover
@@ -69,9 +69,10 @@ const (
 	// handoverKind decides whether the handover goes on or is called off.
 	phaseSeeking
 
-	// phaseAwaitingJobs means that the search for a successor has succeeded, and that EventAwaitJobs was emitted. The
-	// master is in StateDraining, but its service keeps running, and the wait has no deadline. A handover reaches this
-	// phase only if it is optional and the service has jobs.
+	// phaseAwaitingJobs means that the search for a successor has succeeded, and that the master waits for the
+	// service's running jobs to end. The master has emitted EventAwaitJobs and is in StateDraining, but its service
+	// keeps running. The wait has no deadline. A handover reaches this phase only if it is optional and the service has
+	// jobs.
 	//
 	// The input JobsEnded, the reply to that event, ends the phase. If JobsEnded says that a job had to be waited for,
 	// the next phase is phaseSeekingAgain. If no job was running, the next phase is phaseStopping. The phase also ends

@@ -145,8 +145,7 @@ function findingOf(finding) {
 }
 
 // problemsOf returns the problems in the order in which the CLI prints them. During an outage, the problems that cause
-// the outage come first, and repeated remedies are omitted: each problem's list of remedies begins at the first one
-// that no earlier problem shows.
+// the outage come first. A problem's first remedies are then omitted if an earlier problem already shows them.
 function problemsOf({ problems = [], causes }) {
   if (!causes) return problems;
   const shown = new Set();

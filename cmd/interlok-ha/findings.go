@@ -40,7 +40,8 @@ func printFindings(out *screen.Page, s admin.Status) {
 	}
 }
 
-// alarmsOf returns the finding of each alarm in a status.
+// alarmsOf returns the alarms of a status with their explanations and remedies. s.Alarms has only the texts, so each
+// text is looked up among the problems and the advice.
 func alarmsOf(s admin.Status) (alarms []admin.Finding) {
 	all := slices.Concat(s.Problems, s.Advice)
 	for _, text := range s.Alarms {
@@ -66,9 +67,8 @@ func causesFirst(alarms []admin.Finding, s admin.Status) []admin.Finding {
 	return append(causes, slices.DeleteFunc(alarms, isCause)...)
 }
 
-// withoutRepeatedRemedies shortens each finding's list of remedies, so that the list begins at the first remedy that no
-// earlier finding shows. Repeated remedies later in the list stay, because they may be steps that follow the new
-// remedy.
+// withoutRepeatedRemedies drops a finding's first remedies if an earlier finding already shows them. For example, if A
+// was already shown, the list A, B becomes B. The list B, A stays whole, because A may be a step that has to follow B.
 func withoutRepeatedRemedies(all []admin.Finding) []admin.Finding {
 	isShown := map[admin.Remedy]bool{}
 	for i, f := range all {

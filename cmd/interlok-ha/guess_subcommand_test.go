@@ -60,7 +60,8 @@ func TestAWrongGuessLeadsToTheRightCommand(t *testing.T) {
 	}
 }
 
-// A word would never get its hint if guesses listed it twice, or if it had become a real subcommand.
+// This test finds entries of guesses whose hint can never appear. That happens if two entries list the same word, or if
+// a listed word has become a real subcommand.
 func TestEachGuessGetsItsHint(t *testing.T) {
 	for _, g := range guesses {
 		for _, typed := range g.typed {

@@ -77,7 +77,8 @@ func interruptedDrainText(cmd *cobra.Command, c *admin.Client, before admin.Stat
 		now.Instance.Name, shell.Interlok("status"), shell.Interlok("resume"))
 }
 
-// isTooLateToCallOff reports whether the drained master with the status s has begun to stop its service.
+// isTooLateToCallOff reports whether a drain can no longer be called off, because the master has begun to stop its
+// service. s is the status of that master.
 func isTooLateToCallOff(s admin.Status) bool {
 	_, waits := waitingHandover(s)
 	return s.Instance.State == admin.StateDrained || (s.Instance.State == admin.StateDraining && !waits)

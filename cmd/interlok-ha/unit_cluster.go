@@ -63,16 +63,17 @@ type foreignUnitError struct {
 
 func (e foreignUnitError) Unwrap() error { return e.error }
 
-// forNewMachine rewords the error for init or join. Those subcommands have no flag that moves a unit to this cluster.
+// forNewMachine rewords the error for init or join. The original error advises moving the unit to this cluster with a
+// flag, which only `unit setup` can do.
 func (e foreignUnitError) forNewMachine(subcommand string) error {
 	remove := shell.Plain(shell.Interlok("unit remove", shell.Operands(e.roots...)...))
 	return cli.UsageError(e.cause+"\nnothing was changed",
 		"to stop it there and free it, run this, and then "+subcommand+" again: "+remove)
 }
 
-// checkOwners rejects a plan that contains a unit of another cluster, because preparing the unit would stop that
-// cluster's service. If the other cluster's instance is stopped and disabled, there is no service to protect.
-// checkOwners then accepts the unit, and returns a note about it.
+// checkOwners rejects a plan that contains a systemd unit of another cluster, because setting the unit up for this
+// cluster would stop the other cluster's service. If the other cluster's instance is stopped and disabled, there is no
+// service to protect. checkOwners then accepts the unit, and returns a note about it.
 func checkOwners(
 	ctx context.Context, bus *systemd.Bus, plan *systemd.Plan, names []string, instance string,
 ) (notes []string, _ error) {
@@ -86,8 +87,8 @@ func checkOwners(
 		case its == instance:
 			hasOwnUnits = true
 		case !runsOtherCluster(ctx, bus, its, instance):
-			// There is no conflict. Either the owner is this same cluster, whose instance is moving to another systemd
-			// unit, or the owner's cluster was deleted.
+			// There is no conflict. Either the unit's cluster was deleted, or the unit already belongs to this cluster
+			// and only the instance's own systemd unit is changing.
 		case isRetired(ctx, bus, its):
 			notes = append(notes, m.Name+" was taken from the cluster of "+its+", which is stopped and disabled")
 		default:

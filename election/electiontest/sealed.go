@@ -17,8 +17,8 @@ type seal struct {
 	epoch uint64 // the successor's epoch
 }
 
-// hasSealedLog reports whether the node has the whole sealed log, whose end the EventBarrier e names. If so, the node
-// may skip the pull.
+// hasSealedLog reports whether the node has the old master's whole sealed log, which ends at the position e.To. If so,
+// the node may skip the pull.
 func (n *node) hasSealedLog(e election.Event) bool {
 	return e.To != heartbeat.LogPos{} && n.c.log.pos() == e.To && n.c.lacks <= 0
 }
@@ -33,8 +33,9 @@ func (c *checker) skipsPull(n *node, e election.Event) {
 	}
 }
 
-// checkSeals checks a log of n that ends at pos. A successor that skips the pull assumes that no record exists after
-// the sealed log and before its own term. A log that ends in that gap violates S22.
+// checkSeals checks the invariant S22 for one copy of the log, which belongs to n and ends at pos. The copy violates
+// S22 if a successor has skipped its pull, and pos lies after the end of the sealed log but before that successor's
+// term.
 func (c *checker) checkSeals(n *node, pos heartbeat.LogPos) {
 	if c.lossy || c.forced { // After lost state or a forced promotion, an epoch can be used twice.
 		return

@@ -90,9 +90,12 @@ func (change messageChange) batches(
 }
 
 // announceMore sets More on all retries but the last, so that the master collects the runs and queues them in their
-// original order. Sorting the retries here is not enough, because the retry of a parent resumes all its children. If
-// the parents A and B have started children in the order A1, B1, A2, no order of the two retries restores that
-// sequence. The groups are sent one after another, so the last retry is moved into a final group of its own.
+// original order. Sorting the retries here is not enough, because the retry of a parent resumes all its children. For
+// example, the parent A has started the children A1 and A2, and the parent B has started B1 between them. Retrying A
+// first gives A1, A2, B1, and retrying B first gives B1, A1, A2.
+//
+// The retries within a group are sent in parallel. The retry without More has to arrive last, so it gets a final group
+// of its own.
 func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
 	last := groups[len(groups)-1]
 	final := last[len(last)-1]

@@ -10,8 +10,8 @@ class Turns:
 
     def __init__(self) -> None:
         self._queues: dict[tuple[str, str], collections.OrderedDict[Run, None]] = {}
-        # A cancelled run stays in its queue until the run itself and all its descendants have stopped. Until each of
-        # these runs stops, it is called a keeper of the cancelled run. _keepers maps each cancelled run to its keepers.
+        # A cancelled run stays in its queue until the run itself and all its descendants have stopped. _keepers maps
+        # each cancelled run to its keepers, which are those of these runs that have not stopped yet.
         self._keepers: dict[Run, dict[Run, None]] = {}
         self._kept: dict[Run, list[Run]] = {}  # This maps each keeper to the cancelled runs that wait for it.
 

@@ -31,7 +31,8 @@ public class ConsumerAspect {
   /** One poll of a consumer. */
   private static final class Poll {
     /**
-     * This is the work on the poll's latest message. It lasts until the consumer has confirmed or deleted the input.
+     * One poll can fetch several messages, and this field tracks the most recent one. That message counts as unfinished
+     * until the consumer has confirmed or deleted it at its source.
      */
     Work latest;
 
@@ -119,9 +120,10 @@ public class ConsumerAspect {
   }
 
   /**
-   * Waits for the worker threads of a pooling workflow before Interlok stops that workflow. Interlok takes a workflow's
-   * lock in order to stop it. In a standard workflow, the lock is not free until the current message has ended. In a
-   * pooling workflow, Interlok gets the lock at once, and would then block the workers that still need the lock.
+   * Waits for the worker threads of a pooling workflow before Interlok stops that workflow. Interlok holds the
+   * workflow's lock during the stop. Unlike a standard workflow, a pooling workflow does not hold that lock for the
+   * whole duration of a message. So without this wait, the stop would get the lock at once, and block any worker that
+   * needs the lock later.
    */
   @Around(STOP_WORKFLOW + " && this(" + POOL + ") && this(workflow)")
   public Object stopPool(ProceedingJoinPoint call, Object workflow) throws Throwable {
@@ -190,8 +192,9 @@ public class ConsumerAspect {
     }
     if (!isAnsweredElsewhere(consumer)) return proceedAs(request, call);
 
-    // The response to this request is sent by another workflow, which may already have stopped when this one stops. So
-    // a stop does not wait for the response, but only for the message that the request creates.
+    // One workflow receives this request, and a second workflow sends the response. The second workflow may be stopped
+    // first, and then no response comes. So a stop waits only for the message that the request creates, and not for the
+    // response.
     request.intake.end(request);
     return call.proceed();
   }

@@ -155,9 +155,9 @@ final class Intake {
 
   /**
    * Reports whether this thread would deadlock if it waited for the work. That is true of this thread's own work. It is
-   * also true if this thread is a pool's worker, and the work is the request that waits for this worker's result. A
-   * polling consumer is different: its thread does not wait for the worker, and may still have to delete the input, so
-   * the worker should wait for that thread.
+   * also true if this thread is a pool's worker, and the work belongs to the consumer's thread that is waiting for this
+   * worker's result. The thread of a polling consumer does not wait for results, so a worker can safely wait for that
+   * thread to delete its input.
    */
   private boolean needsThisThread(Work work) {
     Work own = Work.current();

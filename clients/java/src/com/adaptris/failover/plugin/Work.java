@@ -41,10 +41,9 @@ class Work {
   }
 
   /**
-   * Reports whether the message has to stay in flight if it fails now. That is the case if a planned stop has
-   * interrupted the message. If a restart after an error has interrupted it, the message normally does not stay in
-   * flight, because such restarts can recur often. The exception is a file from FTP or SFTP, which the restart leaves
-   * behind on its server.
+   * Reports whether the message has to stay listed as in flight if it fails now. The result is true if a planned stop
+   * has interrupted the message. A channel's restart after an error can also interrupt a message. Such restarts can be
+   * frequent, so the result is then true only for a file from FTP or SFTP, which may be left behind on its server.
    */
   boolean staysInFlight() {
     return outlastedStop || interrupted && isRemoteFile;
