@@ -26,7 +26,7 @@ func (a *attempt) reportChangedRequest() {
 			"workflow", s.name, "id", a.id, "omitted", omitted)
 	}
 
-	// The warning above is rate-limited, but the instance receives every refusal. The instance shows refusals as advice
-	// in its status, and has to show that advice again if an operator has just cleared it.
+	// The instance shows refusals as advice in its status. An operator can clear that advice, and the next refusal has
+	// to bring it back. So this report, unlike the warning above, is not rate-limited.
 	a.reportMistake(ledger.ChangedRequest, "", "")
 }

@@ -154,8 +154,8 @@ func (a *attempt) reportFailedEffects() {
 }
 
 // latestNames returns the names of the most recently failed effects, without duplicates, and at most
-// ledger.MaxMistakeNames of them. The caller reports the names to the instance one by one, and an instance of release
-// 0.12.0 keeps only the last of those reports. So the most recent name comes last.
+// ledger.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order,
+// and an instance of release 0.12.0 keeps only the last name that it receives.
 func latestNames(failed []*failedEffect) (names []string) {
 	for _, f := range slices.Backward(failed) {
 		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {

@@ -215,7 +215,7 @@ func TestRehearsalSaysWhyAnUndoHasFailed(t *testing.T) {
 		"charge": `the undo "charge" has failed: an effect or an earlier undo has the same name and id`,
 		"refund": `the undo "refund" has failed: ` + errClosed.Error(),
 	} {
-		// The handler may return the undo's error, or only the one that has led to the undo.
+		// The warning must appear whether the handler returns the undo's error or an error of its own.
 		for _, returnsUndoErr := range []bool{true, false} {
 			onStage(t, func(s *stage) {
 				s.deliverTwo(func(ctx context.Context) error {

@@ -7,18 +7,18 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
-// warnOfBareProducer warns during a rehearsal if s is a producer that begins outside any effect. Users of the Java
-// server Interlok may expect that a completed producer is not repeated. But in this package, a Producer step is only
-// reported, and never skipped. So outside an effect, it sends again in each run of the handler.
+// warnOfBareProducer warns during a rehearsal if the step s is a Producer that begins outside any effect. Such a step
+// sends its message again in each run of the handler, because completed effects are skipped, but completed Producer
+// steps are not. That may surprise users of the Java server Interlok.
 func (a *attempt) warnOfBareProducer(ctx context.Context, s *Step) {
 	if a.rehearsal == nil || s.kind != Producer || !delivery.HasProducerCheck(ctx) {
 		return
 	}
 
 	// ctx does not always show that the producer was called inside an effect, because the effect's function may pass on
-	// the handler's context instead of its own. So there is no warning while any effect is running. A producer that
-	// only happens to run beside an effect is still noticed in the rehearsal's last run, in which all effects are
-	// skipped.
+	// the handler's context instead of its own. So there is no warning while any effect is running. If that effect is
+	// unrelated and merely runs in parallel, the warning still comes in the rehearsal's last run, in which all effects
+	// are skipped.
 	around, _ := ctx.Value(effectKey{}).(*effect)
 	a.mu.Lock()
 	mayBeInEffect := (around != nil && around.attempt == a) || a.effects.hasPermitted()

@@ -46,8 +46,9 @@ func TestKeeperScansProcessesBeforeTheTakeover(t *testing.T) {
 
 	before := readCalls(t, keeper)
 
-	// The keeper must not scan again after it has started the command. Each call of answers renews the lease, and waits
-	// for the reply. A wrong scan would be over by the second reply, and so would show in the count of reads.
+	// The keeper must not scan again after it has started the command. The helper answers renews the lease, and waits
+	// for the keeper's reply. The test calls it twice before counting the reads, so that such a scan would have
+	// finished.
 	if !p.Begin(5, hour()) {
 		t.Fatal("the keeper has not accepted the order to begin")
 	}

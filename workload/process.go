@@ -156,8 +156,8 @@ func (p *Process) Pid() int { return int(p.pid.Load()) }
 // ended. By then the keeper has closed the [Config.HoldFiles] too.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Unkillable reports whether processes of COMMAND still exist about two seconds after they were killed. They usually
-// wait in the kernel for a file system. The instance calls this method for its status.
+// Unkillable reports whether processes of COMMAND still exist about two seconds after they were killed. Such processes
+// are usually blocked in the kernel, waiting for a file system. The instance calls this method for its status.
 func (p *Process) Unkillable() bool { return p.unkillable.Load() }
 
 // Result returns how the run of COMMAND ended. It is valid once the channel of Done is closed.

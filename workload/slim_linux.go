@@ -21,8 +21,8 @@ func Slim() {
 	mappings := reloadableMappings(smaps)
 	_ = smaps.Close()
 
-	// Release the pages last, because any code that runs afterwards is paged in again, together with neighbouring
-	// pages.
+	// Drop the pages only at the end of Slim. Any code that runs after this loop makes the kernel reload that code's
+	// pages and their neighbours.
 	for _, m := range mappings {
 		_, _, _ = unix.Syscall(unix.SYS_MADVISE, uintptr(m.start), uintptr(m.end-m.start), unix.MADV_DONTNEED)
 	}
@@ -31,9 +31,9 @@ func Slim() {
 // mapping is a range of addresses in this process.
 type mapping struct{ start, end uint64 }
 
-// reloadableMappings returns the read-only file mappings without modified pages. smaps has the format of
-// proc_pid_smaps(5). The text is read line by line, because the keeper runs without garbage collection, and would never
-// free a copy of the whole text.
+// reloadableMappings returns the read-only file mappings without modified pages. The parameter smaps supplies a text in
+// the format of proc_pid_smaps(5). The text is read line by line, because the keeper runs without garbage collection,
+// and would never free a copy of the whole text.
 func reloadableMappings(smaps io.Reader) (list []mapping) {
 	var m mapping // m is empty if the present mapping must stay in memory.
 	for lines := bufio.NewScanner(smaps); lines.Scan(); {
@@ -52,8 +52,9 @@ func reloadableMappings(smaps io.Reader) (list []mapping) {
 	return list
 }
 
-// readOnlyFileMapping parses the first line of a mapping, which has the addresses as "start-end", and then the details
-// "perms offset device inode path". It returns an empty mapping unless a file is mapped privately and read-only.
+// readOnlyFileMapping parses the first line of an entry in /proc/self/smaps. The caller splits that line into the
+// parameters addresses ("start-end") and details ("perms offset device inode path"). It returns an empty mapping unless
+// a file is mapped privately and read-only.
 func readOnlyFileMapping(addresses, details []byte) (m mapping) {
 	if !bytes.HasPrefix(details, []byte("r-xp ")) && !bytes.HasPrefix(details, []byte("r--p ")) {
 		return mapping{}

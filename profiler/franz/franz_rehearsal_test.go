@@ -22,7 +22,8 @@ func TestRehearsalDoesNotWarnOfProduceOrTheHook(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// A record without a topic fails after the hooks have run, so the client needs no broker.
+	// The client needs no broker, because the test produces a record without a topic. The client runs its hooks for
+	// that record, and then rejects it.
 	client, err := kgo.NewClient(kgo.WithHooks(hook))
 	if err != nil {
 		t.Fatal(err)

@@ -104,7 +104,7 @@ func TestRequestKeepsItsOrderOnceAnInnerDeliveryHasBegun(t *testing.T) {
 	s.p = s.takeover()
 	wantStatus(entryB2+entryA1, http.StatusUnprocessableEntity)
 
-	// Once the request is done, a repetition with the entries of its map in another order is accepted.
+	// Once the request is done, a repetition is accepted even if its body has the two map entries in another order.
 	shipment = nil
 	wantStatus(entryA1+entryB2, http.StatusCreated)
 	wantStatus(entryB2+entryA1, http.StatusCreated)

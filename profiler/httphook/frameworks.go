@@ -45,7 +45,7 @@ func (rec *recorder) responseHeader() http.Header {
 	return rec.header
 }
 
-// isBypassed reports whether the handler has written its body directly to Gin's writer.
+// isBypassed reports whether the handler has written its body to Gin's writer instead of the recorder.
 func (rec *recorder) isBypassed() bool {
 	return !rec.held && rec.gin != nil && rec.gin.Written() && rec.outcome() != http.StatusNoContent
 }

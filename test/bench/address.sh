@@ -6,8 +6,8 @@
 #
 # FAULTS="stop cut" selects faults, and TOOLS="interlok_ha keepalived_usual keepalived_tuned" selects tools.
 # SHORT_RUNS=15 is the number of runs for the faults stop and kill, whose times vary most. RUNS=9 is the number of runs
-# for each other fault. RELEASE=PROGRAM adds another build of interlok-ha. A run takes up to 7 s, so all runs together
-# take about twenty minutes.
+# for each other fault. RELEASE=PROGRAM also measures PROGRAM, another build of interlok-ha. A run takes up to 7 s, so
+# all runs together take about twenty minutes.
 # Needs root, keepalived, iproute2, ping and ps (Debian: keepalived iproute2 iputils-ping procps).
 set -euo pipefail
 export LC_ALL=C # times have a decimal point
@@ -116,7 +116,7 @@ lose() { # the master $1 by the fault $2
 	esac
 }
 
-# is_announced reports whether the failing machine notifies its peers of the fault $1, so that the address moves at
+# is_announced reports whether the fault $1 still lets the master's machine notify its peers. The address then moves at
 # once.
 is_announced() { [[ $1 = stop || $1 = kill ]]; }
 

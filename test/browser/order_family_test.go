@@ -14,8 +14,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// TestKeptTurn follows the link from a waiting run to the run that blocks it. The blocking run is the child of a
-// cancelled run, and belongs to another workflow.
+// TestKeptTurn starts two runs with one order key, and cancels the first. The first run's child, which belongs to
+// another workflow, still blocks the second run. The dashboard must link from the second run to that child.
 func TestKeptTurn(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")

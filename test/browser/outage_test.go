@@ -57,7 +57,8 @@ func lookAtFirstFailedChecks(t *testing.T, p *page) {
 	}
 }
 
-// lookAtCauses checks how the page shows an outage with its cause, a slave with a failed start, and a loading timeline.
+// lookAtCauses checks how the dashboard shows three things: an outage with its cause, a slave on which the service has
+// failed to start, and a timeline that is still loading.
 func lookAtCauses(t *testing.T, p *page) {
 	got := p.eval(`(() => {
 		const remedies = [{ text: "Resume." }];

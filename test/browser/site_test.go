@@ -135,7 +135,7 @@ func TestSiteGuidesANewcomer(t *testing.T) {
 	wantAnswersFirst(p)
 	wantGuidesBeforeTheReference(p)
 
-	// An earlier release of interlok-ha links to this section, which now contains only a link to the new place.
+	// This section's text has moved, but its anchor must still exist, because an earlier release links to it.
 	c.open(root + "docs/running.html#keys").awaitTrue(element("#keys:target"))
 
 	// On a phone, the last cell of each row is on the screen, and wide enough to read.

@@ -69,8 +69,9 @@ func TestOrderedRunsBesideRelease0110(t *testing.T) {
 	f.completeBoards(f.master(), "9", "8", "7", "6")
 }
 
-// Parent runs and their child runs are retried under release 0.12.0, and then executed under this build, or the other
-// way round. In both cases the runs must keep their order.
+// Under release 0.12.0, the test cancels and retries two runs that have one order key and a child run each. After an
+// upgrade to this build, the runs must execute in the order in which they were started. The test then does the same
+// with a rollback from this build to 0.12.0.
 func TestRetriedFamiliesBesideRelease0120(t *testing.T) {
 	old, now := programOf(t, release0120), lab.Binary()
 	t.Parallel()

@@ -35,8 +35,8 @@ func TestLongerTurnsAfterARollbackTo0120(t *testing.T) {
 	f.do("a", "messages", "retry", "--now", "paused")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpComplete})
 
-	// Cancel a run whose child has completed a step. The child still has to undo that step, and its record gets the
-	// field "keeps".
+	// Cancel a run whose child has completed a step. Until the child has undone that step, it blocks its parent's order
+	// key. The child's record stores that in the field "keeps".
 	startFamily("undone")
 	f.reportStep("a", flowapi.Report{Op: flowapi.OpComplete})
 	f.do("a", "messages", "cancel", "undone")
@@ -89,7 +89,7 @@ func (f *fleet) reportStep(name string, end flowapi.Report) {
 		end.Step = begin.Step
 		must(client.Report(f.t.Context(), end))
 
-		// After a failure, the program tries to begin the step again, and so learns of the pause.
+		// If the step has failed, the program tries to begin it again. The instance answers that the retry has to wait.
 		next := begin
 		if end.Op == flowapi.OpComplete {
 			next.Op = flowapi.OpSleep

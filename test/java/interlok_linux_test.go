@@ -25,8 +25,8 @@ const (
 	quietTime = 8 * orderTime
 )
 
-// tableOfStops has the rows of the table in docs/reference/interlok.md. It lists only the harm that a kill may do,
-// because a switchover or a stop by JMX must do no harm at all.
+// tableOfStops has the rows of the table in docs/reference/interlok.md. Each row says what may go wrong with orders
+// when the adapter is killed. After a switchover or a stop by JMX, nothing may go wrong.
 var tableOfStops = []struct {
 	consumer, workflow string
 	kill               string // These are the kinds of harm that a kill may do.
@@ -43,9 +43,10 @@ var tableOfStops = []struct {
 	{"jetty", "pooling", "repeated"},
 }
 
-// TestRealInterlok stops a busy real adapter in three ways, so that its successor takes over, and counts the orders
-// that reach the receiver. For each way, all selected rows of tableOfStops run side by side, as channels of one
-// adapter. To select one way and one row, use for example -run TestRealInterlok/kill/jms/pooling.
+// TestRealInterlok stops a real Interlok adapter under load in three ways: by a switchover, by JMX and by a kill. Each
+// time a successor takes over, and the test counts the orders that reach the receiver. For each way, all selected rows
+// of tableOfStops run side by side, as channels of one adapter. To select one way and one row, use for example -run
+// TestRealInterlok/kill/jms/pooling.
 func TestRealInterlok(t *testing.T) {
 	if interlok == "" {
 		t.Skip("a system test: INTERLOK=DIR runs it")
@@ -132,8 +133,8 @@ func moveAdapter(t *testing.T, s *shop, stop string) []admin.CacheEntry {
 
 	began := time.Now()
 	underLoad("the slave has taken over", func() bool {
-		// Measure from the last moment at which the service on a still works. A stop by JMX begins only once the JMX
-		// client has started, which takes a while.
+		// The JMX client needs a while to start, and that time must not count as part of the stop. So measure from the
+		// last moment at which the service still works on the instance "a".
 		if status, err := a.Status(); err == nil && works(status) {
 			began = time.Now()
 		}

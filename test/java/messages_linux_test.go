@@ -10,7 +10,8 @@ import (
 )
 
 // TestStopWaitsForOpenMessages stops pooling workflows, and all kinds of consumers except the folder consumer.
-// MessageStop.java has the cases. In those cases an FTP server has 20 files at first, and a pool has two workers.
+// MessageStop.java has the cases. The expected counts assume that an FTP server begins with 20 files, and that a
+// pooling workflow has two workers.
 func TestStopWaitsForOpenMessages(t *testing.T) {
 	want := map[string]string{
 		"ftp":            "1 finished, 0 stored, 19 left, first file-2",
@@ -65,9 +66,9 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 	}
 }
 
-// leftInDoubt returns the workflow of each message that has the mark "error-handler?" in the reports, but no report of
-// its end. The jar sets that mark on a message that fails during a stop, because the error handler may have stored the
-// message or sent it on.
+// leftInDoubt searches the jar's reports for messages that were left in doubt, and returns their workflows. Such a
+// message has a step named "error-handler?", but no report of its end. The jar reports that step if a message fails
+// during a stop, because Interlok's error handler may have stored the message or sent it on.
 func leftInDoubt(reports string) (workflows []string) {
 	doubt := regexp.MustCompile(`"id":"(([^/"]+)/[^"]*)","kind":"producer","step":"error-handler\?"`)
 	for _, match := range doubt.FindAllStringSubmatch(reports, -1) {

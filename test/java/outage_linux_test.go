@@ -47,7 +47,8 @@ func TestOutage(t *testing.T) {
 	}
 }
 
-// TestOutageWarnsOfFailoverURL opens connections with several URLs, with and without interlok.ha.outage.
+// TestOutageWarnsOfFailoverURL checks which broker URLs of the form "failover:..." cause a warning. No URL may cause
+// one if the property interlok.ha.outage is off.
 func TestOutageWarnsOfFailoverURL(t *testing.T) {
 	warning := regexp.MustCompile(`interlok\.ha\.outage .* connection (\w+) .* failover: .* maxReconnectAttempts`)
 	for limit, want := range map[string][]string{"5m": {"endless", "negative", "startup"}, "off": nil} {

@@ -20,7 +20,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// orderTime is how long the receiver delays its answer when an order begins, so that a stop finds open orders.
+// orderTime is how long the receiver delays its answer to the adapter's first call for an order. The delay ensures that
+// some orders are unfinished when the test stops the adapter.
 const orderTime = time.Second
 
 // shop is the environment of a real adapter: the servers that its orders come from, and the receiver that counts them.

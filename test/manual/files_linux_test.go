@@ -89,7 +89,8 @@ func TestLeasesInCache(t *testing.T) {
 }
 
 // feedReader imitates a program with one state file. It mails each article of a news feed that the state file does not
-// list yet, and records on which machine it has run. It then exits with an error, as if a second feed were broken.
+// list yet, and records on which machine it has run. It then exits with an error, like a program that fails after part
+// of its work.
 const feedReader = `cat >feed-reader <<'EOF'
 #!/bin/sh
 touch "$2"
@@ -99,8 +100,9 @@ exit 1
 EOF
 chmod +x feed-reader`
 
-// TestStateFileInCache follows the recipe for one state file. No article may be mailed twice, neither on a machine
-// whose file is out of date, nor on one that has no file.
+// TestStateFileInCache runs the script from the section "A program with one state file" of docs/files.md, with a
+// program that mails news articles. No article may be mailed twice, neither on a machine whose file is out of date, nor
+// on one that has no file.
 func TestStateFileInCache(t *testing.T) {
 	if system.Test(t); os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")

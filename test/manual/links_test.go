@@ -36,7 +36,7 @@ const released = `cache.md#memory cache.md#on-disk cache.md#what-a-put-promises 
 	operating.md#change-the-key recover.md#other-symptoms recover.md#tokens-went-back setup.md#network-and-firewall
 	setup.md#who-votes fencing.md#the-fence-command`
 
-// moved are the sections that the manual of an earlier release had, and to which readers may have kept links.
+// moved lists anchors from the manual of an earlier release. Readers may still have links to them.
 const moved = `setup.md#install setup.md#uninstall concepts.md#the-parts`
 
 // anchor is the name that GitHub gives to a heading.

@@ -135,7 +135,7 @@ if [ "$mode" != quick ]; then
 	check no-behind       log      S15 "-DNO_BEHIND"
 	check no-pull-seal    log      S16 "-DNO_PULL_SEAL"
 
-	# --- mutants: a successor does not pull its peers' records, S18 (no committed record is lost) must break ---
+	# --- mutants: each removes one rule for a new master's log, so S18 (no committed record is lost) must break ---
 	check any-epoch       sealed   S18 "-DONLY_S18 -DANY_EPOCH"
 	check unopened        sealed   S18 "-DONLY_S18 -DUNOPENED"
 	check short-log       sealed   S18 "-DONLY_S18 -DSHORT_LOG"

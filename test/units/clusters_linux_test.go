@@ -46,7 +46,8 @@ func TestSetupBesideAnotherCluster(t *testing.T) {
 	o.types(true, "interlok-ha unit remove --cluster orders web", "changed")
 }
 
-// The unit web belongs to a cluster that was set up as a trial, and init now sets up the real cluster with that unit.
+// An operator has tried out the systemd unit "web" in a cluster named "trial". The operator now runs init to set up the
+// real cluster with the same unit.
 func TestInitBesideATrialCluster(t *testing.T) {
 	_, m := alone(t)
 	m.Write("/run/template.sed", lab.Do(t, "../..", "cat", "packaging/template.sed"))

@@ -93,9 +93,8 @@ var successorStates = []successorState{
 		name:   startFails,
 		fates:  fates{returns, returns, returns, isDown, returns},
 		before: breakService,
-		// hasJobs makes the test run the service as systemd units, which this row needs. Otherwise the service is a
-		// plain command, whose health check passes even if the command is broken. The broken service would then count
-		// as working before it fails.
+		// This row sets hasJobs only so that the service runs as systemd units instead of a plain command. The plain
+		// command passes its health check even when it is broken, so it would briefly count as working.
 		hasJobs: true,
 	},
 }
@@ -230,7 +229,8 @@ func playHandover(t *testing.T, h handover, state successorState) (fate, time.Du
 	got, downtime := observeFate(s, sceneLease)
 	s.await("the answer", func() bool { return len(answer) > 0 })
 
-	// A switchover waits only for the new master, and not for its service.
+	// The command switchover returns as soon as there is a new master. So it reports no error if the service then fails
+	// to start.
 	isUnnoticed := h.name == "switchover" && state.name == startFails
 	mustFail := got == stays || (got == returns && !isUnnoticed)
 	if err := <-answer; (err != nil) != mustFail {

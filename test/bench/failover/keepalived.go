@@ -24,7 +24,7 @@ type keepalived struct {
 	tuned  bool // tuned selects tunedPriorities in place of usualPriorities.
 }
 
-// contender returns the contender for keepalived with these settings.
+// contender returns keepalived with the settings in p, as one of the tools that the benchmark compares.
 func (p keepalived) contender() contender {
 	priorities := "usual"
 	if p.tuned {
@@ -54,9 +54,9 @@ func (keepalived) version() string {
 	return v
 }
 
-// Before it takes over, a backup waits an extra (256 - priority) / 256 of an interval, even if the master has resigned.
-// The usual priorities are near keepalived's default of 100, and the tuned priorities nearly remove that wait. The
-// priorities of the two backups differ enough that they do not take over at the same moment.
+// Before it takes over, a backup waits an extra (256 - priority) / 256 of the heartbeat interval, even if the master
+// has resigned. The usual priorities are near keepalived's default of 100, and the tuned priorities nearly remove that
+// wait. The priorities of the two backups differ enough that they do not take over at the same moment.
 var (
 	usualPriorities = [nodes + 1]int{0, 101, 100, 90}
 	tunedPriorities = [nodes + 1]int{0, 254, 253, 240}

@@ -43,7 +43,8 @@ const (
 	aftermath = 1200 * time.Millisecond
 )
 
-// pauseContenders returns interlok-ha with each lease in the manual's table, and keepalived with its default timers.
+// pauseContenders returns the tools to compare: keepalived with its default timers, and interlok-ha with each lease in
+// the table of docs/setup.md#the-lease.
 func pauseContenders() (list []contender) {
 	const ms = time.Millisecond
 	for _, lease := range []interlok{

@@ -13,8 +13,9 @@ import (
 	"time"
 )
 
-// reportPauses prints the page, and writes it to pauses.md unless the measurement was partial. It fails if a series is
-// incomplete, or if a pause of at most promisedPause has restarted the service under the recommended lease.
+// reportPauses prints the page of results, and writes it to pauses.md unless the flag -only was set. It returns an
+// error if a series of pauses could not be completed. It also returns an error if a cluster with the recommended lease
+// has restarted its service after a pause of at most promisedPause.
 func (b *bench) reportPauses(page string, all []*series) error {
 	fmt.Println(page)
 	var faulty []error

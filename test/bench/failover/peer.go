@@ -96,7 +96,7 @@ func contenders() []contender {
 	return list
 }
 
-// releaseSlug is the slug of the contender that the flag -release adds.
+// releaseSlug identifies the other build of interlok-ha, which the flag -release adds to the comparison.
 const releaseSlug = "release-init"
 
 // releaseContender returns the contender for another build of interlok-ha, with the settings that init writes. Its

@@ -64,8 +64,8 @@ func (t *trial) row() []string {
 	}
 }
 
-// keptTrials reads earlier trials from a CSV file. It returns only the trials of those contenders that have no new
-// trial in the parameter measured.
+// keptTrials reads earlier trials from a CSV file. The parameter measured has the new trials. If a contender has a new
+// trial, its earlier trials are left out.
 func keptTrials(file string, measured []*trial) (kept []*trial, _ error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {

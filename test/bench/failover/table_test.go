@@ -33,8 +33,8 @@ func TestPartialMeasurementKeepsTheOtherContenders(t *testing.T) {
 	}
 }
 
-// A measurement with -only ends by reading the published results, which fails if a contender was renamed since. This
-// test finds that error without a measurement.
+// A benchmark with the flag -only merges its results with those in docs/results. The merge fails if the old results
+// name a contender that has since been renamed. This test finds that error without running the benchmark.
 func TestPublishedTableCanBeKept(t *testing.T) {
 	kept, err := keptTrials(filepath.Join("../../../docs/results", tableFile), nil)
 	if err != nil || len(kept) == 0 {

@@ -57,7 +57,8 @@ public class MessageStop {
     hook.finishDuring(new ShutdownHandler()).print(hook.files());
     FileStop.restartEmpty();
 
-    // The jar has no special support for this consumer, which confirms each input after its message has ended.
+    // This case uses a kind of consumer for which our jar has no special support. The consumer acknowledges each mail
+    // only after the workflow has processed it.
     Case mail = new Case("mail");
     mail.released.countDown();
     Case confirms = new Case("confirms").withTrigger(); // This case is used only for its method hold.
@@ -138,9 +139,8 @@ public class MessageStop {
   }
 
   /**
-   * While a pooling workflow processes a message from an HTTP request, its service stops the workflow's own channel.
-   * That stop must not wait for the HTTP request to end, because the request waits for the service, which would be a
-   * deadlock.
+   * A pooling workflow processes an HTTP request, and a service in that workflow stops the workflow's own channel. The
+   * request cannot end before the service returns. So the stop must not wait for the request, or it would deadlock.
    */
   static void requestThatStops() throws Exception {
     Case http = new Case("own-request", true) {

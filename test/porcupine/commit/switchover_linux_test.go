@@ -13,8 +13,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 )
 
-// skippedPull is part of the line that a successor logs if it already has all records of the old master, and so begins
-// its term without requesting (pulling) records from its peers.
+// skippedPull is part of a log line. A new master normally pulls missing records from its peers. If it already has all
+// records of the old master, it skips that pull and logs this line.
 const skippedPull = "has the whole sealed log"
 
 // mixedFrom is the least value of -switchovers at which the test also runs a mixed cluster, in which one machine has
@@ -69,7 +69,7 @@ func TestSwitchoversLoseNothing(t *testing.T) {
 	}
 }
 
-// handovers is a trial in which each round has one switchover.
+// handovers is the state of a test that makes one switchover after another in one cluster.
 type handovers struct {
 	*trial
 	rng      *rand.Rand
@@ -132,7 +132,7 @@ func (h *handovers) measure(_ *cluster, f fault, _ *machine) {
 	}
 }
 
-// disturb requests a switchover. While the switchover runs, it injects a fault into the machine target.
+// disturb requests a switchover. While the switchover runs, it injects a fault into the target machine.
 func (h *handovers) disturb(c *cluster, f fault, target *machine) {
 	master, successor := h.sides(f)
 	name := disturbances[h.rng.IntN(len(disturbances))]
@@ -159,8 +159,8 @@ func (h *handovers) version(m *machine) string {
 	return "current"
 }
 
-// reportOutcomes logs how the switchovers have ended. It fails the test if no undisturbed switchover has succeeded, or
-// if no successor has begun its term without requesting records from its peers.
+// reportOutcomes logs how the switchovers have ended. The test fails unless at least one undisturbed switchover has
+// succeeded, and at least one successor has skipped pulling records from its peers.
 func (h *handovers) reportOutcomes() {
 	skipped := 0
 	for _, m := range h.machines {

@@ -9,8 +9,9 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Delivers the messages of an endless queue, until the connection or its consumer is stopped. Interlok has a separate
- * object for the details of the broker's vendor, but here getVendorImplementation returns the connection itself.
+ * Delivers the messages of an endless queue, until the connection or its consumer is stopped. In Interlok,
+ * getVendorImplementation returns a separate object with the vendor-specific details of the broker. In this mock, it
+ * returns the connection itself.
  */
 public class JmsConnection extends Component {
   public final AtomicInteger delivered = new AtomicInteger();
