@@ -9,8 +9,8 @@ package ledger
 const DeclaredError = "the response describes a failure, according to Options.Failed"
 
 // leavesNoRecord is called when a delivery ends, and reports whether its record can be dropped. That is the case if
-// httphook.Options.Failed has declared the first attempt a failure, and the handler has begun no effect, no step and no
-// delivery of another message.
+// httphook.Options.Failed has declared the first attempt a failure, and the handler has left nothing worth keeping. It
+// has begun no effect, no producer and no delivery of another message, and none of its steps has failed.
 func (r *reservation) leavesNoRecord() bool {
 	if r.Error != DeclaredError || !r.isBareFailure() {
 		return false

@@ -70,7 +70,7 @@ func (s Shop) Place(ctx context.Context, order *structpb.Struct) (*text, error) 
 	return &text{Value: "receipt"}, nil
 }
 
-// reversedMap encodes an order with the entries of its map in the reverse of their sorted order.
+// reversedMap is a codec that writes the entries of a message's map in descending order of their keys.
 type reversedMap struct{}
 
 func (reversedMap) Name() string { return "proto" }

@@ -21,8 +21,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-// The files recipes_*_test.go have the recipes of "GraphQL, JSON-RPC and Connect" in the manual, and run each with the
-// real libraries. This file has what they share.
+// The files recipes_*_test.go test the code from the manual's section "GraphQL, JSON-RPC and Connect" against the real
+// libraries. This file has their shared helpers.
 
 // decodeJSON keeps each number as it is written, because float64 would round a large id.
 func decodeJSON(body []byte, into any) error {
