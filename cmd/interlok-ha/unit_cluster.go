@@ -63,8 +63,8 @@ type foreignUnitError struct {
 
 func (e foreignUnitError) Unwrap() error { return e.error }
 
-// forNewMachine rewords the error for init or join. The original error advises moving the unit to this cluster with a
-// flag, which only `unit setup` can do.
+// forNewMachine rewords the error for init or join. The original error suggests a flag that moves the unit to this
+// cluster, but only `unit setup` has that flag.
 func (e foreignUnitError) forNewMachine(subcommand string) error {
 	remove := shell.Plain(shell.Interlok("unit remove", shell.Operands(e.roots...)...))
 	return cli.UsageError(e.cause+"\nnothing was changed",

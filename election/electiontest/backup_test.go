@@ -11,10 +11,10 @@ import (
 // intact, the next master may warn of a loss, which the action wipe excuses. On a lossy network L2 does not apply, so
 // the others may wait for the only copy.
 //
-// The invariant L5 of PROTOCOL.md limits the time without a master, and that wait counts towards the limit. The wait
-// can last one lease beyond the restored machine's restart: another instance may win first, copy records for one lease,
-// and only then step down (rule T90). So the scenario restarts the restored machine early enough to leave room for that
-// lease.
+// The invariant L5 of PROTOCOL.md limits the time without a master, and that wait counts towards the limit. After the
+// restored machine has restarted, the cluster can stay without a working master for one more lease. That happens if
+// another instance wins the election, spends a lease on copying the records that it lacks, and then steps down in
+// favour of the restored machine (rule T90). So the scenario restarts that machine early enough to allow for this.
 func TestRestoredBackup(t *testing.T) {
 	const cluster = "delay 200ms\nalone 2s\nquorum 2\ncache sync\ndurable true\nsnapshot 1s\nbarrier 100ms\n" +
 		"node a setup=init\nnode b position=1 setup=%s\nnode c setup=%[1]s\n" +

@@ -22,7 +22,7 @@ source gets, or the folders to which the file moves. ''poison'' is a copy in Wat
 each message of a broker or folder that has failed.
 
 The status warns if a message has the id of a message that is already done, but different content. Only the process that
-has handled the first message can compare the two, so there is no warning if a switchover or a restart lies between them.`
+has handled the first message can compare the two, so there is no warning after a switchover or a restart.`
 
 func TestReferenceOfSituations(t *testing.T) {
 	// The manual has one line for each paragraph, and a raw string cannot contain a backquote.

@@ -320,13 +320,14 @@ const handoversIntroduction = "# Handovers compared\n\n" +
 
 const handoversLegend = "\nIf the master's machine dies, the service pauses for about one lease. " +
 	"In the bold cells, the pause can be longer than that.\n\n" +
-	"- A service that *stays* is never stopped, and one that **returns** restarts on the former master. " +
+	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, " +
+	"and then starts again on the former master. " +
 	"In both cases the command `drain` fails, and the instance does not stay drained.\n" +
 	"- `drain` succeeds as soon as the service counts as working on the successor. If the service fails after that, " +
 	"it returns to the drained machine only when you run `resume`. A command without a health check counts as " +
 	"working as soon as it has started, and so does the `Work` of package ha. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
-	"- A service that is **down** runs nowhere until the successor has recovered. " +
+	"- \"Down\" means that the service runs nowhere until the successor has recovered. " +
 	"To avoid that, run `drain` before you stop an instance. " +
 	"If the service is down because the successor's copy of the cache is minutes behind, you can also start the " +
 	"former master again, which soon takes the service back.\n" +

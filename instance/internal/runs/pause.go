@@ -15,7 +15,8 @@ const (
 	crowdWindow = time.Second
 	// exactBackoffs is how many of a step's first back-offs are never lengthened, because most errors pass by then.
 	exactBackoffs = 2
-	// maxSpread is the most that is added to a pause, so that a daily retry stays daily.
+	// maxSpread limits the random time that is added to the pause before a retry. Without this limit, a pause of one
+	// day could grow by hours.
 	maxSpread = time.Minute
 )
 

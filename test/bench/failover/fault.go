@@ -28,7 +28,8 @@ func tell(pids []int, sig syscall.Signal) {
 	}
 }
 
-// announcedHold is how long a cluster is watched for a second master after an announced fault.
+// announcedHold is how long a cluster is watched for a second master after a fault that the peers learn of at
+// once, such as a killed process.
 const announcedHold = 3 * lately
 
 var faults = []fault{
