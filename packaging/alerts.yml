@@ -78,7 +78,7 @@ groups:
             The instances differ in `failover.cluster.generation`. Each generation can elect its own master, so the service may run twice.
             Stop the instances with the lower generation, and give them the higher one. Do not use `promote --force`.
             {{- else if eq $labels.code "cache-unreachable" -}}
-            A slave cannot replicate the master's cache, because a port is closed, or the network is down or loses packets. Or the slave has been out of sync for 30 s without getting closer, and no other candidate is in sync. Or a successor is still copying the cache. The slave reports the problem until it is in sync. The master stops reporting it as soon as that slave is connected and another candidate is in sync.
+            A slave cannot replicate the master's cache, because a port is closed, or the network is down or loses packets. Or the slave has been out of sync for 30 s without getting closer, and no other candidate is in sync. Or a successor is still copying the cache. The affected slave reports the problem until its copy is in sync. The master stops reporting the problem earlier if that slave is connected again and a different candidate is in sync.
             Check the network's speed and MTU, and open the cache's port for TCP and UDP. You can choose that port with `failover.cache.bind`. If no slave reaches the master, run `interlok-ha switchover`, which can lose the writes that only the master has.
             {{- else if eq $labels.code "commit" -}}
             Writes cannot be committed, or are committed less safely than configured, for example only in memory. Or this instance does not take over, because another machine may have commits that it lacks.
@@ -135,7 +135,7 @@ groups:
             A Kafka or NATS consumer has been unable to read, commit or acknowledge messages for a minute. Or a polled folder is missing, full, read-only or unresponsive, or lacks a file that is still in flight. Only the master reports this problem.
             Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a host name, set `nats.PingInterval`, so that the client leaves a dead server sooner.
             {{- else if eq $labels.code "workflow" -}}
-            Runs of a durable workflow are stuck. For example, they were given up, they wait for each other's order keys, or no program defines their workflow. Or a candidate's release is too old to resume the runs.
+            Runs of a durable workflow are stuck. For example, they were given up, no program defines their workflow, or their order keys have caused a deadlock. Or a candidate's release is too old to resume the runs.
             Remove the cause that `interlok-ha messages show ID` names. If a run was given up, resume it with `interlok-ha messages retry ID`, or end it with `messages cancel ID`.
             {{- else if eq $labels.code "producer-waits" -}}
             The service cannot publish messages. Each publish first waits for a commit (the publish fence), and none of these commits has succeeded for a whole lease.

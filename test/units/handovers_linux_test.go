@@ -323,14 +323,15 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, " +
 	"and then starts again on the former master. " +
 	"In both cases the command `drain` fails, and the instance does not stay drained.\n" +
-	"- `drain` succeeds as soon as the service counts as working on the successor. If the service fails after that, " +
-	"it returns to the drained machine only when you run `resume`. A command without a health check counts as " +
-	"working as soon as it has started, and so does the `Work` of package ha. " +
+	"- `drain` succeeds as soon as the service counts as working on the successor. If the service fails later, " +
+	"it cannot move back to the drained machine until you run `resume`. If the service is a command without a " +
+	"health check, it counts as working as soon as it has started. " +
+	"The same holds for the function `Config.Work` of package ha. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
-	"- \"Down\" means that the service runs nowhere until the successor has recovered. " +
+	"- \"Down\" means that the service runs nowhere until the successor is able to run it. " +
 	"To avoid that, run `drain` before you stop an instance. " +
-	"If the service is down because the successor's copy of the cache is minutes behind, you can also start the " +
-	"former master again, which soon takes the service back.\n" +
+	"If the service is down because the successor's copy of the cache is minutes behind, you need not wait for " +
+	"that copy. Start the former master again, and it soon takes the service back.\n" +
 	"- A *silent* successor sends heartbeats, but cannot reach the master's cache.\n" +
 	"- In the last column, the master is [not ready](problems.md#why-an-instance-is-not-ready) because it has lost " +
 	"its floating address. Such a master moves the service without waiting for running jobs that systemd timers " +
