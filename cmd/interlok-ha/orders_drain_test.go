@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -26,6 +27,23 @@ func TestDrainWarnsOnlyIfAStopWouldLoseTheQuorum(t *testing.T) {
 		if got := warningsAfterDrain(s, true); (len(got) > 0) != want {
 			t.Errorf("with the votes %s the warnings are %q, want one: %v", votes, got, want)
 		}
+	}
+}
+
+// A drain succeeds at its time limit even if the service is still starting on the successor.
+func TestDrainWarnsIfTheServiceDoesNotWorkYet(t *testing.T) {
+	down := admin.Status{Service: &admin.Service{State: admin.ServiceDown, Why: "b is starting it"}}
+	want := []string{"the service does not work yet: b is starting it"}
+	if got := warningsAfterDrain(down, true); !slices.Equal(got, want) {
+		t.Errorf("while the service is down, the warnings are %q, want %q", got, want)
+	}
+	if got := warningsAfterDrain(down, false); len(got) > 0 {
+		t.Errorf("after a drain that has not waited, the warnings are %q, want none", got)
+	}
+
+	works := admin.Status{Service: &admin.Service{State: admin.ServiceWorks}}
+	if got := warningsAfterDrain(works, true); len(got) > 0 {
+		t.Errorf("while the service works, the warnings are %q, want none", got)
 	}
 }
 
