@@ -10,9 +10,9 @@ import (
 // the successor can therefore skip requesting cache records from its peers. See "The sealed log" in PROTOCOL.md §6.7,
 // and the model test/model/sealed.pml.
 
-// sealedLogEnd returns the position at which the previous master has sealed its log, if it is certain that no copy of
-// the cache can get a later record from before this new master's term. Only the named successor of a handover, in a
-// cluster with a quorum, can know that position. In all other cases the result is zero.
+// sealedLogEnd returns the position at which the previous master has closed its log to new records. It returns zero
+// unless this new master is certain that no earlier master can add a record after that position. Only the named
+// successor of a handover, in a cluster with a quorum, can be certain of that.
 func (m *eligibility) sealedLogEnd() heartbeat.LogPos {
 	isSuccessor := m.claim.kind == claimAfterHandover && m.term.lastMasterResigned
 	if !isSuccessor || !m.commitsByQuorum() {

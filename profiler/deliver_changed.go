@@ -11,8 +11,8 @@ import (
 // 422. If the first try has charged a card and then failed, that refusal leaves the order half done. This file reports
 // such refusals in the log and to the instance.
 
-// reportChangedRequest reports that an unfinished request, which has already begun effects, was repeated with other
-// content, as its fingerprint shows.
+// reportChangedRequest reports that a client has repeated a request with different content. It applies only if the
+// request is unfinished, and has already begun an effect.
 func (a *attempt) reportChangedRequest() {
 	if a.exchange == nil || !a.exchange.ReportsChange {
 		return
