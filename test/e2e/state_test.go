@@ -17,11 +17,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-// saved waits until an instance has its state on disk, the agreed voters too if it elects by votes.
-func saved(i *lab.Instance) {
-	i.WaitStatus("has saved its state", 2*soon, func(s admin.Status) bool { return s.Votes == nil || s.Votes.Agreed })
-}
-
 // spoil makes the state of an instance that has ended unreadable.
 func spoil(t *testing.T, c *lab.Cluster, name string) {
 	t.Helper()
@@ -73,9 +68,7 @@ func TestSpoiledVoter(t *testing.T) {
 	}
 	m := c.Settled(2 * soon)
 	others := c.Others(m)
-	for _, i := range append(others, m) {
-		saved(i)
-	}
+	c.WaitVotersStored(2*soon, append(others, m)...)
 	for _, i := range append(others, m) {
 		i.KillHard()
 	}
@@ -197,8 +190,7 @@ func TestSpoiledMajority(t *testing.T) {
 	two := lab.Run{Name: "a", Set: []string{"failover.votes=2"}}
 	a, b := c.Run(two), c.Start("b")
 	c.Settled(2 * soon)
-	saved(a)
-	saved(b)
+	c.WaitVotersStored(2*soon, a, b)
 	a.KillHard()
 	b.KillHard()
 	spoil(t, c, "a")

@@ -97,3 +97,21 @@ func (c *Cluster) Hears(who, whom *Instance) {
 		})
 	})
 }
+
+// WaitVotersStored waits until each of the instances has an agreed list of voters on its disk. The status cannot tell
+// that, because it shows a list while it is still being written. A packet carries only a list that is stored.
+func (c *Cluster) WaitVotersStored(within time.Duration, instances ...*Instance) {
+	c.t.Helper()
+	wire := c.Wire(c.keys...)
+	defer wire.Close()
+
+	for _, instance := range instances {
+		id := instance.MustStatus().Instance.ID
+		carriesList := func(heard Heard) bool {
+			return heard.Packet.Instance.String() == id && heard.Packet.Voters.Epoch > 0
+		}
+		Wait(c.t, instance.Name+" has stored the voters", within, func() bool {
+			return slices.ContainsFunc(wire.Heard(), carriesList)
+		})
+	}
+}
