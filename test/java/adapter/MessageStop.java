@@ -22,6 +22,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntSupplier;
 
 /**
  * The command "MessageStop FOLDER" runs an adapter. It stops the adapter's pooling workflows and its FTP, JMS and HTTP
@@ -37,6 +38,7 @@ public class MessageStop {
 
     polls();
     pools();
+    answers();
     requests();
     unansweredRequest();
     requestThatStops();
@@ -94,6 +96,28 @@ public class MessageStop {
 
     Case workflow = new Case("jms-workflow", true).withJms().startPool();
     workflow.finishDuring(workflow.workflow::requestStop).print("");
+  }
+
+  /** An open message may wait for the answer of a later channel that polls, so that channel has to go on polling. */
+  static void answers() throws Exception {
+    askDuring(new ShutdownHandler(), new Case("file-asks").withFtp().start(1));
+    askDuring(adapter::requestStop, new Case("jms-asks", true).withJms().startPool());
+    askDuring(adapter::requestStop, new Case("trigger-asks").withTrigger().start(1));
+  }
+
+  private static void askDuring(Runnable stop, Case asks) throws Exception {
+    Case answers = new Case("answers").withTrigger();
+    answers.released.countDown();
+    answers.start(1);
+    ((AdaptrisPollingConsumer) answers.workflow.consumer).awaitPoll();
+
+    Thread stopping = FileStop.untilItWaits(stop);
+    int answered = answers.poll.getAsInt();
+    asks.released.countDown();
+    stopping.join();
+
+    asks.print(answered + " answered");
+    FileStop.restartEmpty();
   }
 
   static void requests() throws Exception {
@@ -188,6 +212,7 @@ public class MessageStop {
     final AtomicInteger late = new AtomicInteger();
     final Channel channel = adapter.addChannel();
     final WorkflowImp workflow;
+    IntSupplier poll; // This makes a trigger poll once more, and returns the number of its messages.
 
     Case(String name) {
       this(name, false);
@@ -215,6 +240,10 @@ public class MessageStop {
 
     Case withTrigger() {
       new AdaptrisPollingConsumer(workflow) {
+        {
+          poll = this::processMessages;
+        }
+
         @Override
         protected int processMessages() {
           retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp("tick"));

@@ -155,8 +155,8 @@ public class ConsumerAspect {
     return Intake.of(consumer).isOpen() ? call.proceed() : false;
   }
 
-  /** Waits for a polling consumer's messages, because a connection can stop a consumer without its workflow. */
-  @Around("execution(void " + POLLER + ".stop()) && this(consumer)")
+  /** Waits for a polling consumer's messages, because Interlok's own stop interrupts the consumer's thread. */
+  @Around("execution(void " + POLLER + "+.stop()) && this(consumer)")
   public Object stopPolling(ProceedingJoinPoint call, Object consumer) throws Throwable {
     Intake.of(consumer).setStopped(true);
     return Stop.ofConsumer(consumer).afterPolls(call);

@@ -22,6 +22,8 @@ final class Intake {
    * a caller sends the inputs to the consumer.
    */
   final boolean polls;
+  /** This is true if the consumer polls for files in a folder, or on an FTP or SFTP server. */
+  final boolean readsFiles;
 
   // The fields below are guarded by this.
   private final List<Work> open = new ArrayList<>();
@@ -29,11 +31,20 @@ final class Intake {
   private final Map<String, Integer> restarts = new LinkedHashMap<>(); // The key is the version of a file.
   private int stops; // So many stops are under way.
   private long deadline; // At this System.nanoTime, the stops that are under way give up waiting.
-  private int refusals; // This counts the stops that make a non-polling consumer refuse new inputs.
+  private int refusals; // This counts the stops that make the consumer refuse new inputs.
   private boolean stopped; // The consumer has stopped, but its thread may still go through a listing of the folder.
 
   private Intake(Object consumer) {
     polls = Getters.value(consumer, "getPoller") != null;
+    readsFiles = isFileConsumer(consumer.getClass());
+  }
+
+  private static boolean isFileConsumer(Class<?> type) {
+    if (type == null) return false;
+
+    String name = type.getName();
+    if (name.startsWith("com.adaptris.core.fs.") || name.startsWith("com.adaptris.core.ftp.")) return true;
+    return isFileConsumer(type.getSuperclass());
   }
 
   static synchronized Intake of(Object consumer) {
@@ -46,7 +57,8 @@ final class Intake {
   }
 
   synchronized boolean isOpen() {
-    return polls ? stops == 0 && !stopped && !Lifecycle.ending : refusals == 0;
+    if (readsFiles && Lifecycle.ending) return false;
+    return refusals == 0 && !stopped;
   }
 
   /** Begins the work on a new input, unless the consumer has to refuse inputs. Reports whether the work has begun. */
