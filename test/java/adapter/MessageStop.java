@@ -5,6 +5,7 @@ import com.adaptris.core.Channel;
 import com.adaptris.core.ConnectionErrorHandler;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.NullMessageProducer;
+import com.adaptris.core.PollingTrigger;
 import com.adaptris.core.PoolingWorkflow;
 import com.adaptris.core.WorkflowImp;
 import com.adaptris.core.ftp.FtpConsumer;
@@ -22,7 +23,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.IntSupplier;
 
 /**
  * The command "MessageStop FOLDER" runs an adapter. It stops the adapter's pooling workflows and its FTP, JMS and HTTP
@@ -38,7 +38,7 @@ public class MessageStop {
 
     polls();
     pools();
-    answers();
+    laterPolls();
     requests();
     unansweredRequest();
     requestThatStops();
@@ -98,25 +98,30 @@ public class MessageStop {
     workflow.finishDuring(workflow.workflow::requestStop).print("");
   }
 
-  /** An open message may wait for the answer of a later channel that polls, so that channel has to go on polling. */
-  static void answers() throws Exception {
-    askDuring(new ShutdownHandler(), new Case("file-asks").withFtp().start(1));
-    askDuring(adapter::requestStop, new Case("jms-asks", true).withJms().startPool());
-    askDuring(adapter::requestStop, new Case("trigger-asks").withTrigger().start(1));
+  /**
+   * An open message may wait for the answer of a later channel that polls a queue, so that channel has to go on
+   * polling. A trigger in a later channel has to pause, because each of its messages would prolong the stop.
+   */
+  static void laterPolls() throws Exception {
+    pollDuring(new ShutdownHandler(), new Case("file-asks").withFtp().start(1), new Case("answers").withQueue());
+    pollDuring(adapter::requestStop, new Case("jms-asks", true).withJms().startPool(), new Case("answers").withQueue());
+    pollDuring(adapter::requestStop, new Case("queue-asks").withQueue().start(1), new Case("answers").withQueue());
+    pollDuring(adapter::requestStop, new Case("two-triggers").withTrigger().start(1), new Case("later").withTrigger());
   }
 
-  private static void askDuring(Runnable stop, Case asks) throws Exception {
-    Case answers = new Case("answers").withTrigger();
-    answers.released.countDown();
-    answers.start(1);
-    ((AdaptrisPollingConsumer) answers.workflow.consumer).awaitPoll();
+  /** Makes the later channel poll while the stop is waiting for the messages of the first one. */
+  private static void pollDuring(Runnable stop, Case first, Case later) throws Exception {
+    AdaptrisPollingConsumer consumer = (AdaptrisPollingConsumer) later.workflow.consumer;
+    later.released.countDown();
+    later.start(1);
+    consumer.awaitPoll();
 
     Thread stopping = FileStop.untilItWaits(stop);
-    int answered = answers.poll.getAsInt();
-    asks.released.countDown();
+    int polled = consumer.pollNow();
+    first.released.countDown();
     stopping.join();
 
-    asks.print(answered + " answered");
+    first.print(polled + " polled later");
     FileStop.restartEmpty();
   }
 
@@ -212,7 +217,6 @@ public class MessageStop {
     final AtomicInteger late = new AtomicInteger();
     final Channel channel = adapter.addChannel();
     final WorkflowImp workflow;
-    IntSupplier poll; // This makes a trigger poll once more, and returns the number of its messages.
 
     Case(String name) {
       this(name, false);
@@ -239,14 +243,16 @@ public class MessageStop {
     }
 
     Case withTrigger() {
-      new AdaptrisPollingConsumer(workflow) {
-        {
-          poll = this::processMessages;
-        }
+      new PollingTrigger(workflow);
+      return this;
+    }
 
+    /** Adds a consumer that polls a broker's queue, and always finds one message. */
+    Case withQueue() {
+      new AdaptrisPollingConsumer(workflow) {
         @Override
         protected int processMessages() {
-          retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp("tick"));
+          retrieveAdaptrisMessageListener().onAdaptrisMessage(new DefaultAdaptrisMessageImp("request"));
           return 1;
         }
       };

@@ -33,6 +33,11 @@ public abstract class AdaptrisPollingConsumer extends AdaptrisMessageConsumerImp
     awaitPoll();
   }
 
+  /** Polls once more on the caller's thread, and returns the number of messages. Interlok has no such method. */
+  public int pollNow() {
+    return processMessages();
+  }
+
   /** Returns when the poll has ended. Interlok has no such method. */
   public void awaitPoll() {
     try {

@@ -22,8 +22,8 @@ final class Intake {
    * a caller sends the inputs to the consumer.
    */
   final boolean polls;
-  /** This is true if the consumer polls for files in a folder, or on an FTP or SFTP server. */
-  final boolean readsFiles;
+  /** This is true if the consumer is a polling-trigger, or reads files from a folder, FTP or SFTP. */
+  final boolean isFileOrTrigger;
 
   // The fields below are guarded by this.
   private final List<Work> open = new ArrayList<>();
@@ -36,15 +36,15 @@ final class Intake {
 
   private Intake(Object consumer) {
     polls = Getters.value(consumer, "getPoller") != null;
-    readsFiles = isFileConsumer(consumer.getClass());
+    isFileOrTrigger = isFileOrTrigger(consumer.getClass());
   }
 
-  private static boolean isFileConsumer(Class<?> type) {
+  private static boolean isFileOrTrigger(Class<?> type) {
     if (type == null) return false;
 
     String name = type.getName();
-    if (name.startsWith("com.adaptris.core.fs.") || name.startsWith("com.adaptris.core.ftp.")) return true;
-    return isFileConsumer(type.getSuperclass());
+    boolean readsFiles = name.startsWith("com.adaptris.core.fs.") || name.startsWith("com.adaptris.core.ftp.");
+    return readsFiles || name.equals("com.adaptris.core.PollingTrigger") || isFileOrTrigger(type.getSuperclass());
   }
 
   static synchronized Intake of(Object consumer) {
@@ -57,7 +57,7 @@ final class Intake {
   }
 
   synchronized boolean isOpen() {
-    if (readsFiles && Lifecycle.ending) return false;
+    if (isFileOrTrigger && Lifecycle.ending) return false;
     return refusals == 0 && !stopped;
   }
 
