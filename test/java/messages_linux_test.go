@@ -26,6 +26,7 @@ func TestStopWaitsForOpenMessages(t *testing.T) {
 		"jms-asks":       "3 finished, 0 stored, 1 polled later",
 		"queue-asks":     "1 finished, 0 stored, 1 polled later",
 		"two-triggers":   "1 finished, 0 stored, 0 polled later",
+		"on-connection":  "1 finished, 0 stored, connection stops",
 		"jetty":          "2 finished, 0 stored, statuses 200 503 200",
 		"embedded":       "2 finished, 0 stored, statuses 200 503 200",
 		"async":          "1 finished, 0 stored, status 0",

@@ -39,6 +39,7 @@ public class MessageStop {
     polls();
     pools();
     laterPolls();
+    pollerOnConnection();
     requests();
     unansweredRequest();
     requestThatStops();
@@ -123,6 +124,16 @@ public class MessageStop {
 
     first.print(polled + " polled later");
     FileStop.restartEmpty();
+  }
+
+  /** The stop of a JMS connection leaves the wait for a polling consumer to that consumer's own stop. */
+  static void pollerOnConnection() throws Exception {
+    Case queue = new Case("on-connection").withQueue().start(1);
+    JmsConnection connection = new JmsConnection("broker", "tcp://broker");
+    connection.retrieveMessageConsumers().add(queue.workflow.consumer);
+
+    boolean waits = FileStop.untilItWaits(connection::stop).isAlive();
+    queue.finishDuring(queue.channel::requestStop).print(waits ? "connection waits" : "connection stops");
   }
 
   static void requests() throws Exception {
