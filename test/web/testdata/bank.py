@@ -3,6 +3,7 @@
 import os
 import pathlib
 import signal
+import threading
 
 import django
 import interlok_ha
@@ -29,6 +30,7 @@ def write(what, interruption=""):
     if interruption == "crash" and for_the_first_time():
         os.kill(os.getpid(), signal.SIGKILL)
     if interruption == "stop" and for_the_first_time():
+        launched.wait()
         os.kill(os.getpid(), signal.SIGTERM)
         worker.wait()
 
@@ -52,6 +54,9 @@ def hopeless():
 
 
 sql("CREATE TABLE IF NOT EXISTS entries (run text, what text)")
+# launch() can begin a step before it returns, so a step that uses worker waits for this event.
+launched = threading.Event()
 worker = interlok_ha.launch()
+launched.set()
 worker.wait()
 raise SystemExit(1)  # so that the instance starts it again

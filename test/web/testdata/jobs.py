@@ -5,6 +5,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import threading
 import time
 
 import interlok_ha
@@ -13,6 +14,7 @@ import interlok_ha
 @interlok_ha.step
 def outlast():
     """Go on until the process stops, and for long enough after that for a server to exit."""
+    launched.wait()
     with open("begun", "a") as file:
         file.write("x")
     worker.wait()
@@ -53,7 +55,10 @@ def impatient(_):
 
 
 interrupted = []
+# launch() can begin a step before it returns, so a step that uses worker waits for this event.
+launched = threading.Event()
 worker = interlok_ha.launch()
+launched.set()
 
 
 def wsgi(environ, respond):

@@ -2,6 +2,7 @@
 
 import multiprocessing
 import os
+import threading
 from concurrent.futures import ProcessPoolExecutor
 
 import interlok_ha
@@ -15,6 +16,7 @@ def runs_workflows():
 
 @interlok_ha.step
 def ask_child(method):
+    launched.wait()
     with ProcessPoolExecutor(1, multiprocessing.get_context(method)) as pool:
         return pool.submit(runs_workflows).result()
 
@@ -29,6 +31,9 @@ def greeting():
     pass
 
 
+# launch() can begin a step before it returns, so a step that uses worker waits for this event.
+launched = threading.Event()
 worker = interlok_ha.launch()
 greeting.start(f"from-{os.getpid()}")
+launched.set()
 worker.wait()
