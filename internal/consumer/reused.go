@@ -37,7 +37,8 @@ func sumOf(payload [][]byte) (sum uint64) {
 // Done remembers the payload of a message, and replaces that of an earlier attempt. Call it inside the delivery, so
 // that no duplicate can be skipped before the call. If the handler could change the payload, call Done before it.
 func (p *Payloads) Done(id string, payload ...[]byte) {
-	key, sum := maphash.String(payloadSeed, id), sumOf(payload)
+	key := maphash.String(payloadSeed, id)
+	sum := sumOf(payload)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,7 +47,8 @@ func (p *Payloads) Done(id string, payload ...[]byte) {
 
 // differs reports whether the id is known with another payload. An unknown id is remembered with this one.
 func (p *Payloads) differs(id string, payload ...[]byte) bool {
-	key, sum := maphash.String(payloadSeed, id), sumOf(payload)
+	key := maphash.String(payloadSeed, id)
+	sum := sumOf(payload)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -102,7 +102,8 @@ type field struct {
 func (f field) child(number protowire.Number) field {
 	c := field{path: f.path*1_000_003 + uint64(number), depth: f.depth + 1, isUnknown: f.isUnknown}
 	if f.schema == nil {
-		c.ignored, c.ignoredInside = f.ignoredInside, f.ignoredInside
+		c.ignored = f.ignoredInside
+		c.ignoredInside = f.ignoredInside
 		return c
 	}
 
@@ -115,7 +116,8 @@ func (f field) child(number protowire.Number) field {
 	c.schema = declared.Message()
 	switch {
 	case f.schema.FullName() == "google.protobuf.Any": // It contains an encoded message, which may have maps.
-		c.ignored, c.ignoredInside = fieldOrder, fieldOrder|pairOrder
+		c.ignored = fieldOrder
+		c.ignoredInside = fieldOrder | pairOrder
 	case declared.IsMap():
 		c.ignored = fieldOrder | pairOrder
 	case c.schema != nil:

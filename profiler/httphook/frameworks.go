@@ -47,7 +47,10 @@ func (rec *recorder) responseHeader() http.Header {
 
 // isBypassed reports whether the handler has written its body to Gin's writer instead of the recorder.
 func (rec *recorder) isBypassed() bool {
-	return !rec.held && rec.gin != nil && rec.gin.Written() && rec.outcome() != http.StatusNoContent
+	if rec.held || rec.gin == nil {
+		return false
+	}
+	return rec.gin.Written() && rec.outcome() != http.StatusNoContent
 }
 
 // abort panics, which is the only way for a handler to send no response.

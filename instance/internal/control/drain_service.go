@@ -128,7 +128,8 @@ func (w *serviceWatch) hasCandidate(v election.View, reports peerReports) bool {
 func (w *serviceWatch) canRun(v election.View, p election.PeerView, reports peerReports) bool {
 	isAlive := p.Age < w.cfg.Settings.Down() || p.ID == v.Follow.Instance
 	hasOnlyPaused := p.Why&heartbeat.Barring == heartbeat.ReasonLate
-	return isAlive && (p.Eligible || hasOnlyPaused) && w.newFailure(p, reports) == ""
+	mayTakeOver := p.Eligible || hasOnlyPaused
+	return isAlive && mayTakeOver && w.newFailure(p, reports) == ""
 }
 
 // newFailure returns the cause if the service has failed to start on the peer p since the drain was ordered, or "".

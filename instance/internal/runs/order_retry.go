@@ -96,7 +96,8 @@ func (t *term) turnsToAwait(rec *Record, inherited []string) (own, forChildren [
 		inherited = nil
 	}
 
-	if rec.OrderKey == "" || len(rec.Keeps) > 0 || (isInLane && !r.isBehind()) {
+	hasTurn := isInLane && !r.isBehind()
+	if rec.OrderKey == "" || len(rec.Keeps) > 0 || hasTurn {
 		return inherited, inherited
 	}
 	return inherited, append(slices.Clip(inherited), key)
@@ -178,6 +179,7 @@ func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 	for _, key := range slices.Backward(r.waitsFor) {
 		ancestor := t.runs[key]
 		kept := slices.IndexFunc(r.keeps, func(turn Turn) bool { return turn.Run == key })
+		isUnfinished := ancestor != nil && !ancestor.ended
 
 		switch {
 		case ancestor != nil && ancestor.lane != nil && ancestor.lane.holder == ancestor:
@@ -188,7 +190,7 @@ func (t *term) awaitedAncestor(r *run) (key string, _ *lane) {
 				return key, l
 			}
 			return "", nil
-		case ancestor != nil && !ancestor.ended && (ancestor.isBehind() || ancestor.isDeferred):
+		case isUnfinished && (ancestor.isBehind() || ancestor.isDeferred):
 			return key, ancestor.lane
 		case t.isLeftByRetry(r, key):
 			return key, nil

@@ -51,7 +51,8 @@ func errorPath(key, workflow string) string {
 		return ""
 	}
 
-	name, hash := match[1], match[2]
+	name := match[1]
+	hash := match[2]
 	isAltered := strings.Contains(name, "?") // The id has that for bytes that are not UTF-8.
 	if !isAltered && !strings.HasPrefix(hash, fmt.Sprintf("%.4x", sha256.Sum256([]byte(name)))) {
 		return ""
