@@ -11,7 +11,7 @@ refuse() {
 
 # version_of COMMIT prints the version that the program has at that commit.
 version_of() {
-	git show "$1:cmd/interlok-ha/version.go" | sed -n 's/^const version = "\(.*\)"$/\1/p'
+	git show "$1:internal/release/release.go" | sed -n 's/^const Version = "\(.*\)"$/\1/p'
 }
 
 uncommitted=$(git diff --name-only HEAD && git ls-files --others --exclude-standard -- '*.go' ':!vendor')
@@ -21,7 +21,7 @@ uncommitted=$(git diff --name-only HEAD && git ls-files --others --exclude-stand
 # A tag may have a suffix, as in v0.13.0-rc1.
 version=$(version_of HEAD)
 [ "${tag%%-*}" = "v$version" ] ||
-	refuse "the tag is $tag, but cmd/interlok-ha/version.go has $version; set the version, or begin the tag with v$version"
+	refuse "the tag is $tag, but internal/release/release.go has $version; set the version, or begin the tag with v$version"
 
 # The library is the core without its tests, documents and programs. The adapters have modules of their own.
 library=(. ':!*_test.go' ':!*.md' ':!*/testdata/*' ':!Makefile' ':!Dockerfile')

@@ -12,10 +12,10 @@ func TestNoUnitIsAddedToAMixedCluster(t *testing.T) {
 		own, peer, unit  string
 		witness, refused bool
 	}{
-		{own: version, peer: version, unit: "new.service"},
-		{own: version, peer: "0.2.0", unit: "new.service", refused: true},
-		{own: "0.2.0", peer: version, unit: "new.service", refused: true},
-		{own: version, peer: "0.2.0", unit: "new.service", witness: true},
+		{own: "0.13.0", peer: version, unit: "new.service"},
+		{own: "0.13.0", peer: "0.2.0", unit: "new.service", refused: true},
+		{own: "0.2.0", peer: "0.13.0", unit: "new.service", refused: true},
+		{own: "0.13.0", peer: "0.2.0", unit: "new.service", witness: true},
 		{own: "0.2.0", peer: "0.2.0", unit: "web.service"},
 	} {
 		err := refuseMixedReleases(admin.Status{

@@ -9,11 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
-
-// version is the release number, as in CHANGELOG.md. Development builds carry it too, and differ only in
-// their Git revision.
-const version = "0.13.0"
 
 // buildInfo describes how this binary was built.
 type buildInfo struct {
@@ -40,7 +37,7 @@ func (a *app) versionCmd() *cobra.Command {
 var pseudoVersion = regexp.MustCompile(`[-.][0-9]{14}-([0-9a-f]{12})(\+|$)`)
 
 func readBuild(info *debug.BuildInfo, ok bool) buildInfo {
-	v := buildInfo{Version: version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	v := buildInfo{Version: release.Version, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	if !ok {
 		return v
 	}

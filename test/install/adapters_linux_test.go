@@ -62,7 +62,7 @@ func TestAdapters(t *testing.T) {
 // this version, and the fixes that the changelog lists for it. The version alone may have been set before the fixes.
 func TestAdaptersRequireThisVersion(t *testing.T) {
 	system.Test(t)
-	const versionFile, versionLine = "cmd/interlok-ha/version.go", `(?m)^const version = "(.*)"`
+	const versionFile, versionLine = "internal/release/release.go", `(?m)^const Version = "(.*)"`
 	want := find(t, read(t, "../../"+versionFile), versionLine)
 	wantFixes := countFixes(read(t, "../../CHANGELOG.md"), want)
 

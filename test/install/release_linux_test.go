@@ -21,7 +21,7 @@ func newSmallRepository(t *testing.T) smallRepository {
 	command(t, r.dir, "git", "init", "-q")
 
 	r.commit("packaging/check-release.sh", read(t, "../../packaging/check-release.sh"))
-	r.commit("cmd/interlok-ha/version.go", "const version = \"0.8.0\"\n")
+	r.commit("internal/release/release.go", "const Version = \"0.8.0\"\n")
 	r.require(command(t, r.dir, "git", "rev-parse", "--short=12", "HEAD"))
 	return r
 }
@@ -59,7 +59,7 @@ func TestReleaseNeedsTheTagOfItsVersion(t *testing.T) {
 
 	r.wantRefusal("v0.8.0", "")
 	r.wantRefusal("v0.8.0-rc1", "")
-	r.wantRefusal("v0.9.0", "version.go has 0.8.0")
+	r.wantRefusal("v0.9.0", "release.go has 0.8.0")
 	r.wantRefusal("0.8.0", "begin the tag with v0.8.0")
 }
 
@@ -81,7 +81,7 @@ func TestReleaseNeedsAdaptersThatRequireItsLibrary(t *testing.T) {
 func TestReleaseNeedsAdaptersThatRequireItsVersion(t *testing.T) {
 	r := newSmallRepository(t)
 
-	r.commit("cmd/interlok-ha/version.go", "const version = \"0.9.0\"\n")
+	r.commit("internal/release/release.go", "const Version = \"0.9.0\"\n")
 	r.wantRefusal("v0.9.0", "requires a core of version 0.8.0")
 
 	r.require(command(t, r.dir, "git", "rev-parse", "--short=12", "HEAD"))
@@ -97,6 +97,6 @@ func TestReleaseNeedsItsChangesCommitted(t *testing.T) {
 	write(t, filepath.Join(r.dir, "new.go"), "package forgotten\n", 0o600)
 	r.wantRefusal("v0.8.0", "new.go has changes that the tag would lack")
 
-	write(t, filepath.Join(r.dir, "cmd/interlok-ha/version.go"), "const version = \"0.9.0\"\n", 0o600)
-	r.wantRefusal("v0.9.0", "version.go has changes that the tag would lack")
+	write(t, filepath.Join(r.dir, "internal/release/release.go"), "const Version = \"0.9.0\"\n", 0o600)
+	r.wantRefusal("v0.9.0", "release.go has changes that the tag would lack")
 }
