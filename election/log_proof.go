@@ -256,18 +256,28 @@ func (m *Machine) yieldsToLongerLog() bool {
 	return false
 }
 
-// missingRecordsText explains to the operator that this slave does not take over because it may lack committed records.
-// It returns "" if that is not the case.
-func (m *eligibility) missingRecordsText() string {
-	const remedy = "; if it is lost for good, promote --force goes on without them"
+// recordLack explains to the operator that a slave does not take over because it may lack committed records.
+type recordLack struct {
+	cause   string
+	remedy  string
+	forceIf string // forceIf is the value for Event.ForceIf.
+	clone   string // clone names the instance that has the records, but may be a clone. It is usually empty.
+}
+
+// explainMissingRecords returns why this slave may lack committed records, or the zero value if it lacks none.
+func (m *eligibility) explainMissingRecords() recordLack {
+	const lostForGood = "if it is lost for good, go on without its entries"
 	if !m.commitsByQuorum() || m.expectedCompleteness() != logMayLackCommits {
-		return ""
+		return recordLack{}
 	}
 
 	sole := m.missingBorrower(m.canCopyLogOf)
 	if sole == nil {
-		return "too few voters have an intact copy of the cache to show that no committed entries are missing: " +
-			"bring back the voter that is away" + remedy
+		return recordLack{
+			cause:   "too few voters have an intact copy of the cache to show that no committed entries are missing",
+			remedy:  "bring back the voter that is away",
+			forceIf: lostForGood,
+		}
 	}
 
 	// Find the name of the master that has committed alone. If a possible clone of it is running, the remedy differs.
@@ -278,14 +288,21 @@ func (m *eligibility) missingRecordsText() string {
 		}
 		name = p.Name
 		if m.mayBeClone(p) && m.isCurrentProcess(p) && m.canCopyLogOf(p) {
-			return name + " has the state of a machine that went on alone, under a new name or from a snapshot. " +
-				"If it is a clone, bring the original back. Otherwise run promote --force on it"
+			return recordLack{
+				cause:   name + " has the state of a machine that went on alone, under a new name or from a snapshot",
+				remedy:  "if it is a clone, bring the original back",
+				forceIf: "otherwise, run this on " + name,
+				clone:   name,
+			}
 		}
 	}
 
-	return cmp.Or(name, "an instance that is away") +
-		" went on alone, and may be the only one with committed entries of the cache: bring it back" + remedy +
-		"; if it runs under a new name, run promote --force there"
+	return recordLack{
+		cause: cmp.Or(name, "an instance that is away") +
+			" went on alone, and may be the only one with committed entries of the cache",
+		remedy:  "bring it back",
+		forceIf: "if it runs under a new name, run this there; " + lostForGood,
+	}
 }
 
 // showsClusterHistory reports whether the packet p shows that the cluster existed before this instance's state

@@ -390,7 +390,7 @@ func TestOperatorLearnsWhetherTheBorrowerIsAwayOrMayHaveBeenCloned(t *testing.T)
 			r.clone(r.b)
 			c.vary(r)
 
-			beginning, _, _ := strings.Cut(r.missingRecordsText(), ",")
+			beginning, _, _ := strings.Cut(r.explainMissingRecords().cause, ",")
 			c.check(t, "beginning of the explanation", beginning)
 		})
 	}

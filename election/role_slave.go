@@ -45,8 +45,15 @@ func (m *Machine) tickSlave() {
 	if m.now < base {
 		// This slave would wait for ever, and no peer has a better copy of the cache, so an operator has to act.
 		if base >= never && !m.betterCopyExists() {
-			const unsure = "no instance surely holds all that was acknowledged: bring one back, or promote --force"
-			m.reportNoCandidate(cmp.Or(m.missingRecordsText(), unsure))
+			lack := m.explainMissingRecords()
+			if lack == (recordLack{}) {
+				lack = recordLack{
+					cause:   "no instance surely holds all that was acknowledged",
+					remedy:  "bring one back",
+					forceIf: "if none can return",
+				}
+			}
+			m.reportNoCandidate(lack.cause+": "+lack.remedy, lack.forceIf)
 		}
 		return
 	}
@@ -98,12 +105,12 @@ func (m *Machine) explainMissingCandidate() {
 
 	switch {
 	case m.awaitsRestoredCache():
-		m.reportNoCandidate("this instance has no copy of the cache yet: start the machine that has one")
+		m.reportNoCandidate("this instance has no copy of the cache yet: start the machine that has one", "")
 	case m.disk.Drained && m.othersDrained():
-		m.reportNoCandidate("all instances are drained: resume one")
+		m.reportNoCandidate("all instances are drained: resume one", "")
 	default:
-		const remedy = "start or resume one, end maintenance, or promote --force"
-		m.reportNoCandidate("no instance may become master: " + remedy)
+		const why = "no instance may become master: start or resume one, or end maintenance"
+		m.reportNoCandidate(why, "if that is not possible")
 	}
 }
 
@@ -232,10 +239,10 @@ func (m *Machine) mayClaim() bool {
 
 // reportNoCandidate reports that no instance can become master. It does so once, when there has been no master
 // for two leases.
-func (m *Machine) reportNoCandidate(why string) {
+func (m *Machine) reportNoCandidate(why, forceIf string) {
 	if !m.reportedEvents.noCandidate && m.noMasterSince > 0 && m.now >= m.noMasterSince+2*m.timers.Down {
 		m.reportedEvents.noCandidate = true
-		m.emit(Event{Type: EventNoCandidate, Detail: why})
+		m.emit(Event{Type: EventNoCandidate, Detail: why, ForceIf: forceIf})
 	}
 }
 

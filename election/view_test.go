@@ -46,7 +46,7 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 			c.vary(r)
 
 			v := r.View(r.now).Commit
-			c.check(t, "weak voters", names{strings.Join(v.InMemory, " "), strings.Join(v.Earlier, " ")})
+			c.check(t, "weak voters", names{strings.Join(v.InMemory, " "), strings.Join(v.NoQuorum, " ")})
 		})
 	}
 }

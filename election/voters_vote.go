@@ -247,15 +247,25 @@ func (m *leadership) reachableVotes() int {
 // ByForce is the hint that is appended to View.NoMajority if a forced promotion may help.
 const ByForce = "; if the others are surely dead, and not just out of reach: promote --force"
 
-// missingVotesText returns a text for operators, which says why there are too few votes and what can be done.
-func (m *leadership) missingVotesText() string {
+// noMajorityEvent returns the event for a claim that has failed for lack of votes.
+func (m *leadership) noMajorityEvent() Event {
+	cause, forceHelps := m.explainMissingVotes()
+	e := Event{Type: EventNoMajority, Detail: cause}
+	if forceHelps {
+		e.ForceIf = "if the others are surely dead, and not just out of reach"
+	}
+	return e
+}
+
+// explainMissingVotes says for operators why there are too few votes, and whether a forced promotion may help.
+func (m *leadership) explainMissingVotes() (cause string, forceHelps bool) {
 	heard := m.reachableVotes()
 	text := votesPhrase(heard) + " heard, " + votesPhrase(m.votesNeeded()) + " needed"
 	switch {
 	case heard >= m.votesNeeded():
-		return text + ", but this claim did not get them: another was first, or a voter waits after its start"
+		return text + ", but this claim did not get them: another was first, or a voter waits after its start", false
 	case m.noCarrier:
-		return text + "; the network interface has no carrier"
+		return text + "; the network interface has no carrier", false
 	}
 
 	var waiting []string
@@ -269,7 +279,7 @@ func (m *leadership) missingVotesText() string {
 		text += "; only a master can give a vote to an instance that is new, renamed or restored, " +
 			"or whose seat went to a spare (" + strings.Join(waiting, ", ") + ")"
 	}
-	return text + ByForce
+	return text, true
 }
 
 // votesPhrase returns a phrase such as "1 vote is" or "2 votes are".

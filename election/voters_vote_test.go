@@ -145,6 +145,7 @@ func TestReachableVotesAreThoseOfTheLargerGroupInContact(t *testing.T) {
 func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 	const (
 		tooFew = "1 vote is heard, 2 votes are needed"
+		force  = " (force helps)"
 		awaits = "; only a master can give a vote to an instance that is new, renamed or restored, " +
 			"or whose seat went to a spare (d)"
 		enough = "2 votes are heard, 2 votes are needed, but this claim did not get them: " +
@@ -152,10 +153,10 @@ func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 	)
 
 	for _, c := range []rigCase[string]{
-		{"a newcomer is in contact", tooFew + awaits + ByForce, unchanged},
-		{"it is silent", tooFew + ByForce, func(r *rig) { r.silence(r.d) }},
-		{"it wants no vote", tooFew + ByForce, func(r *rig) { r.d.Wish = 0 }},
-		{"no list is agreed", tooFew + ByForce, (*rig).dropAgreedVoters},
+		{"a newcomer is in contact", tooFew + awaits + force, unchanged},
+		{"it is silent", tooFew + force, func(r *rig) { r.silence(r.d) }},
+		{"it wants no vote", tooFew + force, func(r *rig) { r.d.Wish = 0 }},
+		{"no list is agreed", tooFew + force, (*rig).dropAgreedVoters},
 		{"enough voters are heard", enough, func(r *rig) { r.add("b") }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -164,7 +165,11 @@ func TestTextAboutMissingVotesNamesTheInstancesThatAwaitASeat(t *testing.T) {
 			r.d = r.add("d")
 			c.vary(r)
 
-			c.check(t, "missing votes text", r.missingVotesText())
+			text, forceHelps := r.explainMissingVotes()
+			if forceHelps {
+				text += force
+			}
+			c.check(t, "missing votes text", text)
 		})
 	}
 }

@@ -661,15 +661,14 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	alone := newWorld(t)
 	n := alone.node(me, quorum(2))
 	alone.run(down + 2*delay)
-	want := "1 vote is heard, 2 votes are needed; " +
-		"if the others are surely dead, and not just out of reach: promote --force"
-	if got := n.m.View(alone.now).NoMajority; got != want {
-		t.Errorf("alone: %q, want %q", got, want)
+	want := "1 vote is heard, 2 votes are needed"
+	if v := n.m.View(alone.now); v.NoMajority != want || !v.ForceHelps {
+		t.Errorf("alone: %q, force helps: %v; want %q, true", v.NoMajority, v.ForceHelps, want)
 	}
 
 	n.step(election.Carrier{Up: false})
-	if got := n.m.View(alone.now).NoMajority; strings.Contains(got, "force") {
-		t.Errorf("cut off: %q, want no advice to force", got)
+	if v := n.m.View(alone.now); v.ForceHelps {
+		t.Errorf("cut off: %q, want no advice to force", v.NoMajority)
 	}
 
 	// It also does so beside a reinstalled voter, whose mark is not the listed one.
@@ -688,8 +687,8 @@ func TestForceIsAdvisedOnlyIfVotersAreMissing(t *testing.T) {
 	reinstalled.p.Traits, reinstalled.p.Mark, reinstalled.p.Wish = heartbeat.TraitTold|heartbeat.TraitVoters, 9, 1
 	w.run(4 * down)
 	const needsMaster = "1 vote is heard, 2 votes are needed; only a master can give a vote"
-	if got := n.m.View(w.now).NoMajority; !strings.HasPrefix(got, needsMaster) || !strings.Contains(got, "force") {
-		t.Errorf("beside a voter that was installed anew: %q", got)
+	if v := n.m.View(w.now); !strings.HasPrefix(v.NoMajority, needsMaster) || !v.ForceHelps {
+		t.Errorf("beside a voter that was installed anew: %q, force helps: %v", v.NoMajority, v.ForceHelps)
 	}
 
 	// If all voters are present but drained, the advice is to resume one.

@@ -30,7 +30,8 @@ import (
 //	expect lent N               the master that works counts so many lent votes
 //	expect voters A,B,C         the latest list of voters has exactly these nodes
 //	expect missing NODE N       the status of NODE names so many instances as gone without a goodbye
-//	expect no-majority NODE W   the status of NODE says that votes are missing, with W in the text
+//	expect no-majority NODE W   the status of NODE says that votes are missing, with W in the text;
+//	                            the word force means that a forced promotion may help
 //	expect strangers NODE N     the status of NODE names so many instances of another cluster
 //	expect first-record NODE BY the log of NODE begins with a record of the first run of BY
 //	expect gap NODE KIND [D D]  NODE has measured a gap of a length in that range: none, paused, peer or cut
@@ -154,7 +155,8 @@ func (s *sim) expect(a Action) error {
 			if verb == "missing" {
 				return count(len(v.Missing), "missing instances", equal)
 			}
-			if !strings.Contains(v.NoMajority, arg(1)) {
+			advisesForce := arg(1) == "force" && v.ForceHelps
+			if !advisesForce && !strings.Contains(v.NoMajority, arg(1)) {
 				s.violate("expect", "%s says %q, want %s in it", n.spec.Name, v.NoMajority, arg(1))
 			}
 		}
