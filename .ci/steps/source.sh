@@ -47,8 +47,8 @@ step_lint() {
 	return $failed
 }
 
-# The Go packages still export what the latest release exported, and its adapters still build.
-step_api() { go_test -timeout=30m ./test/compat -run=TestAPI $(day_night '' -all); }
+# The Go packages still export the names that the latest release's manual shows.
+step_api() { go_test -timeout=30m ./test/compat -run=TestAPI; }
 
 # The manifests for Kubernetes are rendered, and their settings checked.
 step_manifests() {

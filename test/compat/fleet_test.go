@@ -88,6 +88,15 @@ func (f *fleet) rollOut(program string, between func()) {
 
 func (f *fleet) master() string { return f.Settled(time.Minute).Name }
 
+func (f *fleet) moveMasterTo(name string) {
+	f.t.Helper()
+	f.awaitSync()
+	if master := f.master(); master != name {
+		f.do(master, "switchover", "--to", name)
+		f.awaitSync()
+	}
+}
+
 // do calls a subcommand with the program that the named instance runs.
 func (f *fleet) do(name string, args ...string) string {
 	f.t.Helper()

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOutcomesOfTheReadmeSample(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "readme", since: release050}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "readme"}, func(r *trial) {
 		r.await("shipping o-17", 1)
 		r.create("without-arguments")
 		r.restart(syscall.SIGKILL)
@@ -23,12 +23,13 @@ func TestOutcomesOfTheReadmeSample(t *testing.T) {
 }
 
 func TestOutcomesOfTheHTTPSample(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "http", since: release050}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "http"}, func(r *trial) {
 		order := func(key, item string) { r.post("/orders", item, "Account: ann", "Idempotency-Key: "+key) }
 		order("o-1", "kettle")
 		order("o-1", "kettle")
 		order("o-1", "spoon")
 		order("o-2", "")
+		order("o-5", "piano")
 		order("", "kettle")
 		r.post("/orders", "kettle", "Idempotency-Key: o-1")
 
@@ -48,7 +49,7 @@ func TestOutcomesOfTheHTTPSample(t *testing.T) {
 }
 
 func TestOutcomesOfTheKafkaSample(t *testing.T) {
-	consumer := userProgram{name: "kafka", since: release050, modules: []string{"profiler/franz"}}
+	consumer := userProgram{name: "kafka", modules: []string{"profiler/franz"}}
 	compareOutcomes(t, consumer, func(r *trial) {
 		r.post("/records", "kettle")
 		r.post("/records", "")
@@ -60,7 +61,7 @@ func TestOutcomesOfTheKafkaSample(t *testing.T) {
 }
 
 func TestOutcomesOfThePythonSample(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "workflow", since: release040}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "workflow"}, func(r *trial) {
 		r.do("messages", "start", "orders", "o-1", "1999")
 		r.await("packing", 1)
 		r.restart(syscall.SIGTERM)

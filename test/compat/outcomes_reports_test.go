@@ -19,7 +19,7 @@ func abandonAndRepeat(r *trial, path, id string) {
 }
 
 func TestOutcomesOfWovenSteps(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "woven", since: release040, woven: true}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "woven", woven: true}, func(r *trial) {
 		abandonAndRepeat(r, "/bookings", "b-1")
 		abandonAndRepeat(r, "/shipments", "s-1")
 		abandonAndRepeat(r, "/notices", "n-1")
@@ -31,7 +31,7 @@ func TestOutcomesOfWovenSteps(t *testing.T) {
 }
 
 func TestOutcomesOfWrappedSteps(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "wrapped", since: release040}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "wrapped"}, func(r *trial) {
 		abandonAndRepeat(r, "/bookings", "b-1")
 		abandonAndRepeat(r, "/confirmations", "c-1")
 

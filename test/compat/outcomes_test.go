@@ -10,72 +10,56 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
 const programsDir = "testdata/programs"
 
-// userProgram is a whole program, as a user has written it for a release.
+// userProgram is a whole program, as a user has written it from the manual of the latest release.
 type userProgram struct {
 	// name is its folder in programsDir, which has a main package or a file main.py.
 	name string
-	// since is the first release with which it works.
-	since string
 	// woven says that it is built with `interlok-ha weave`.
 	woven bool
-	// tags are its build tags.
-	tags string
 	// modules are the folders of further modules, such as "profiler/franz". The program may import their packages,
 	// and whatever they require.
 	modules []string
-	// packages are what pip installs for a Python program.
-	packages []string
-	// settings are passed to its instance, each as KEY=VALUE.
-	settings []string
-	// unordered says that the order of its outcomes depends on chance.
-	unordered bool
 }
 
-// compareOutcomes plays a scenario with today's code and with the releases. The outcomes have to differ exactly as the
-// program's file corrected.txt says.
+// compareOutcomes plays a scenario with each combination of the release's and today's instance and library. All
+// outcomes have to equal those of the release alone, apart from the differences in the program's file changed.txt.
 func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
-	system.Test(t)
-	python := p.interpreter(t)
-	command := func(source, binary string) []string {
-		if python == "" {
-			return []string{p.build(t, source, binary)}
-		}
-		script := must(filepath.Abs(filepath.Join(programsDir, p.name, "main.py")))
-		return []string{"env", "PYTHONPATH=" + filepath.Join(source, "clients/python/src"), python, "-uB", script}
-	}
 	// The builds take turns, because parallel ones would compile the same packages. The trials mostly wait.
-	rebuilt, released := command(must(filepath.Abs("../..")), lab.Binary()), map[string][]string{}
-	for _, release := range releasesSince(p.since) {
-		released[release] = command(sourceOf(t, release), programOf(t, release))
-	}
+	oldInstance, newInstance := releasedProgram(t), lab.Binary()
+	oldCommand := p.command(t, releasedSource(t), oldInstance)
+	newCommand := p.command(t, must(filepath.Abs("../..")), newInstance)
 	t.Parallel()
 
-	today := play(t, p, lab.Binary(), rebuilt, scenario)
-	t.Logf("today's outcomes:\n%s", strings.Join(today, "\n"))
-	for _, release := range releasesSince(p.since) {
-		t.Run(release, func(t *testing.T) {
-			was, corrected := play(t, p, programOf(t, release), released[release], scenario), p.corrected(t, release)
-			found := differences(was, today)
-			for _, line := range subtract(found, corrected) {
-				t.Errorf("an outcome has changed: %s %s", release, line)
-			}
-			for _, line := range subtract(corrected, found) {
-				t.Errorf("corrected.txt names a difference that does not occur: %s %s", release, line)
-			}
-			if !*all {
-				return
-			}
-			upgraded := play(t, p, lab.Binary(), released[release], scenario)
-			for _, line := range subtract(differences(was, upgraded), corrected) {
-				t.Errorf("an outcome changes if only the instance is upgraded: %s %s", release, line)
-			}
-		})
+	was := play(t, oldInstance, oldCommand, scenario)
+	t.Logf("the release's outcomes:\n%s", strings.Join(was, "\n"))
+	intended := p.intendedChanges(t)
+
+	expect := func(upgraded, instance string, command []string) (found []string) {
+		found = differences(was, play(t, instance, command, scenario))
+		for _, line := range subtract(found, intended) {
+			t.Errorf("an outcome changes with an upgrade of %s: %s", upgraded, line)
+		}
+		return found
 	}
+	expect("only the instance", newInstance, oldCommand)
+	expect("only the library", oldInstance, newCommand)
+	for _, line := range subtract(intended, expect("both", newInstance, newCommand)) {
+		t.Errorf("changed.txt names a difference that does not occur: %s", line)
+	}
+}
+
+// command returns the command line that runs the program with the library in the given source.
+func (p userProgram) command(t *testing.T, source, binary string) []string {
+	t.Helper()
+	script := must(filepath.Abs(filepath.Join(programsDir, p.name, "main.py")))
+	if _, err := os.Stat(script); err != nil {
+		return []string{p.build(t, source, binary)}
+	}
+	return []string{"env", "PYTHONPATH=" + filepath.Join(source, "clients/python/src"), "python3", "-uB", script}
 }
 
 // build compiles a Go program against the given source. It builds inside that tree, and not in a module with a replace
@@ -95,44 +79,20 @@ func (p userProgram) build(t testing.TB, source, binary string) string {
 	if p.woven {
 		args = append(args, binary, "weave")
 	}
-	args = append(args, "go", "build", "-trimpath", "-tags="+p.tags, "-o", built, ".")
+	args = append(args, "go", "build", "-trimpath", "-o", built, ".")
 	lab.Do(t, filepath.Join(source, "test/compat", programsDir, p.name), "env", args...)
 	return built
 }
 
-// interpreter returns a Python that has the program's packages, or "" for a Go program.
-func (p userProgram) interpreter(t *testing.T) string {
+// intendedChanges returns the differences from the release that the changelog announces.
+func (p userProgram) intendedChanges(t *testing.T) []string {
 	t.Helper()
-	if _, err := os.Stat(filepath.Join(programsDir, p.name, "main.py")); err != nil {
-		return ""
-	}
-	if len(p.packages) == 0 {
-		return "python3"
-	}
-	venv := lab.Binary() + "-venv-" + p.name // The tests share it, and lab removes it.
-	python := filepath.Join(venv, "bin", "python")
-	if _, err := os.Stat(python); err == nil {
-		return python
-	}
-	lab.Do(t, ".", "python3", "-m", "venv", venv)
-	lab.Do(t, ".", python, append([]string{"-m", "pip", "install", "-q", "--no-compile"}, p.packages...)...)
-	return python
-}
-
-// corrected returns the differences from a release that are corrected wrong results.
-func (p userProgram) corrected(t *testing.T, release string) (list []string) {
-	t.Helper()
-	text, _ := os.ReadFile(filepath.Join(programsDir, p.name, "corrected.txt")) // most programs have none
+	text, _ := os.ReadFile(filepath.Join(programsDir, p.name, "changed.txt")) // Most programs have none.
 	lines, fault := parseExceptions(string(text))
 	if fault != "" {
 		t.Fatal(fault)
 	}
-	for _, line := range lines {
-		if difference, ok := strings.CutPrefix(line, release+" "); ok {
-			list = append(list, difference)
-		}
-	}
-	return list
+	return lines
 }
 
 // differences returns the outcomes that are gone after "-", and the new ones after "+". If the others have changed

@@ -9,9 +9,29 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
+
+// TestProgram compares the subcommands, flags, settings and outputs of today's program with those of the release.
+func TestProgram(t *testing.T) {
+	facts := func(program string) []string {
+		return slices.Concat(verbs(t, program), settings(t, program), running(t, program))
+	}
+	was := facts(releasedProgram(t))
+	is := facts(lab.Binary())
+	if len(was) < 500 {
+		t.Errorf("the release has only %d facts, so this test sees nothing", len(was))
+	}
+
+	t.Logf("the release has %d facts, and this version %d", len(was), len(is))
+	for _, fact := range gone(was, is, exceptions(t)) {
+		t.Errorf("the release had, and this version has not: %s", fact)
+	}
+}
 
 // call runs a program with little more than a home, and returns what it printed
 // and its exit code.

@@ -14,19 +14,14 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // shopVerb is the argument that makes the test's program a shop.
 const shopVerb = "compat-shop"
 
-// rememberingWorkflow is the one workflow of the shop that has the option Remember.
-const rememberingWorkflow = "payments"
-
 // shop delivers one order, and prints its effects and its end. shipping says how the second effect ends: it "works",
-// "fails", is "refused" for good, or "crashes" the program. It can also work after it "cancels" the order, or after it
-// "mails" in an inner delivery and ignores the error. An id of the form OFFSET#STAMP is a record of Kafka.
+// "fails", is "refused" for good, or "crashes" the program. It can also work after it "cancels" the order.
 func shop(workflow, id, shipping string) {
 	p, err := profiler.Connect(context.Background())
 	if err != nil {
@@ -37,22 +32,8 @@ func shop(workflow, id, shipping string) {
 		fmt.Println("charge", key)
 		return rand.Text(), nil
 	}
-	var options []profiler.StepOption
-	if workflow == rememberingWorkflow {
-		options = append(options, profiler.Remember(72*time.Hour))
-	}
 
-	ctx := context.Background()
-	id, stamp, isRecord := strings.Cut(id, "#")
-	if isRecord {
-		ctx = delivery.WithExchange(ctx, &delivery.Exchange{Stamp: stamp, Ordered: true})
-	}
-	mail := func(ctx context.Context) error {
-		_, err := profiler.Effect(ctx, "mail", "", func(context.Context, string) (bool, error) { return true, nil })
-		return err
-	}
-
-	err = p.Workflow(workflow, options...).Deliver(ctx, id, func(ctx context.Context) error {
+	err = p.Workflow(workflow).Deliver(context.Background(), id, func(ctx context.Context) error {
 		receipt, err := profiler.Effect(ctx, "charge", "", charge)
 		if err != nil {
 			return err
@@ -70,8 +51,6 @@ func shop(workflow, id, shipping string) {
 			case "cancels":
 				operator := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
 				must(operator.CancelMessage(context.Background(), admin.MessageRef{ID: id}, time.Minute))
-			case "mails":
-				_ = p.Workflow("mails").Deliver(ctx, "mail-of-"+id, mail)
 			}
 			return true, nil
 		})

@@ -33,29 +33,26 @@ type trial struct {
 	notes []string
 }
 
-func newTrial(t testing.TB, p userProgram, binary string, command []string) *trial {
+func newTrial(t testing.TB, binary string, command []string) *trial {
 	// A busy machine keeps a lease of 5 s.
 	settings := []string{
 		"failover.quorum=1", "failover.cache.commit=disk", "failover.delay=250ms", "failover.retries=20",
 	}
-	r := &trial{t: t, cluster: lab.New(t, append(settings, p.settings...)...), binary: binary}
+	r := &trial{t: t, cluster: lab.New(t, settings...), binary: binary}
 	r.command = append([]string{"sh", "-c", `cd "$0" && exec "$@" >>printed`, r.cluster.Dir}, command...)
 	r.create("printed")
 	return r
 }
 
 // play runs a scenario, and returns its outcomes: what the program has printed, the notes, and the final states.
-func play(t *testing.T, p userProgram, binary string, command []string, scenario func(*trial)) []string {
-	r := newTrial(t, p, binary, command)
+func play(t *testing.T, binary string, command []string, scenario func(*trial)) []string {
+	r := newTrial(t, binary, command)
 	r.start()
 	scenario(r)
 	outcomes := slices.Concat(r.printed(), r.notes, r.finalStates())
 	r.instance.KillHard()
 	for i := range outcomes {
 		outcomes[i] = strings.TrimSpace(strings.ReplaceAll(outcomes[i], r.cluster.Name, "CLUSTER"))
-	}
-	if p.unordered {
-		slices.Sort(outcomes)
 	}
 	return outcomes
 }

@@ -1,4 +1,4 @@
-// This is the HTTP server from docs/hooks.md of 0.5.0.
+// This is the HTTP server from docs/hooks.md.
 package main
 
 import (
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
@@ -28,6 +29,7 @@ func main() {
 		}
 	})
 	account := func(r *http.Request) string { return r.Header.Get("Account") }
-	once := httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: account})
+	workflow := p.Workflow("orders", profiler.Graceful(), profiler.Remember(24*time.Hour))
+	once := httphook.Middleware(workflow, httphook.Options{Caller: account})
 	world.Serve(once(http.DefaultServeMux))
 }

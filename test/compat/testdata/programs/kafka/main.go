@@ -1,4 +1,4 @@
-// This is the Kafka consumer from docs/hooks.md of 0.5.0. It contains a broker, to which each request adds a record.
+// This is the Kafka consumer from docs/brokers.md. It contains a broker, to which each request adds a record.
 package main
 
 import (
@@ -25,7 +25,8 @@ func main() {
 		_, err := shop.Fulfil(ctx, r.Value)
 		return err
 	}
-	log.Fatal(franz.Consume(ctx, p.Workflow("orders"), franz.Options{}, handle,
+	orders := p.Workflow("orders", profiler.Graceful(), profiler.Remember(72*time.Hour))
+	log.Fatal(franz.Consume(ctx, orders, franz.Options{}, handle,
 		startBroker(), kgo.ConsumerGroup("shop"), kgo.ConsumeTopics("orders")))
 }
 

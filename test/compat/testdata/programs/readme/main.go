@@ -1,4 +1,4 @@
-// This is the sample in the README of release 0.5.0. It prints to standard output, and its receipt has no time.
+// This is the sample in the README of the latest release. It prints to standard output, and its receipt has no time.
 package main
 
 import (
@@ -12,13 +12,16 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
 )
 
+var check *profiler.Step
+
 func main() {
 	ctx := context.Background()
 	p, err := profiler.Connect(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}
-	orders := p.Workflow("orders")
+	orders := p.Workflow("orders", profiler.Graceful(), profiler.Remember(72*time.Hour))
+	check = p.Service("check")
 	fmt.Println("ready")
 	// Errors are no outcomes, because it depends on chance whether the program outlives its instance.
 	if !world.Has("without-arguments") && orders.Deliver(ctx, "o-17", handle) == nil {
@@ -28,6 +31,9 @@ func main() {
 }
 
 func handle(ctx context.Context) error {
+	if err := check.Do(ctx, "", func(context.Context) error { return nil }); err != nil {
+		return err
+	}
 	receipt, err := profiler.Effect(ctx, "charge", "", func(ctx context.Context, key string) (string, error) {
 		fmt.Println("charging", profiler.ID(ctx), "with the key", key)
 		return "receipt-" + profiler.ID(ctx), nil

@@ -1,4 +1,4 @@
-// Package shop has the handler from docs/hooks.md of 0.5.0, with a carrier that can fail or be slow.
+// Package shop has the handler from docs/hooks.md, with a carrier that can fail or be slow.
 package shop
 
 import (
@@ -23,7 +23,19 @@ func Fulfil(ctx context.Context, order []byte) (receipt string, err error) {
 	if err != nil {
 		return "", err
 	}
+	refund := func(_ context.Context, key string) error {
+		fmt.Printf("refunding %s with the key %s\n", order, key)
+		return nil
+	}
+	defer func() {
+		if profiler.IsPermanent(err) {
+			err = errors.Join(err, profiler.Undo(ctx, "refund", "", refund))
+		}
+	}()
 	_, err = profiler.Effect(ctx, "ship", "", func(ctx context.Context, key string) (any, error) {
+		if string(order) == "piano" {
+			return nil, profiler.Permanent(errors.New("the carrier takes no pianos"))
+		}
 		fmt.Printf("shipping %s for %s with the key %s\n", order, receipt, key)
 		if os.Remove("carrier-fails-once") == nil {
 			return nil, errors.New("the carrier is closed")

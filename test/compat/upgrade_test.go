@@ -5,32 +5,20 @@ package compat
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// withReleases runs a test for the latest release, and with -all for each one since 0.4.0.
-func withReleases(t *testing.T, test func(t *testing.T, release string)) {
-	system.Test(t)
-	for _, release := range releasesSince(release040) {
-		programOf(t, release) // parallel tests would build it several times
-	}
-	t.Parallel()
-	for _, release := range releasesSince(release040) {
-		t.Run(release, func(t *testing.T) { test(t, release) })
-	}
-}
-
 // A commit needs both instances, so each program has to store and acknowledge what the other sends as master.
-func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) { withReleases(t, commitUnderEitherMaster) }
+func TestMixedClusterCommitsUnderEitherMaster(t *testing.T) {
+	old, now := releasedProgram(t), lab.Binary()
+	t.Parallel()
 
-func commitUnderEitherMaster(t *testing.T, release string) {
-	old, now := programOf(t, release), lab.Binary()
 	f := newFleet(t, 2)
 	f.start(old, "a")
 	f.start(now, "b")
@@ -57,10 +45,10 @@ func commitUnderEitherMaster(t *testing.T, release string) {
 	}
 }
 
-func TestDeliveriesSurviveGoingBack(t *testing.T) { withReleases(t, goBackWithDeliveries) }
+func TestDeliveriesSurviveGoingBack(t *testing.T) {
+	old, now := releasedProgram(t), lab.Binary()
+	t.Parallel()
 
-func goBackWithDeliveries(t *testing.T, release string) {
-	old, now := programOf(t, release), lab.Binary()
 	f := newFleet(t, 2)
 	f.restart(now, "a", "b", "c")
 	orders := []struct {
@@ -95,18 +83,16 @@ func goBackWithDeliveries(t *testing.T, release string) {
 	if listed := f.do(master, "messages", "ls"); !strings.Contains(listed, "half-done (gifts)") {
 		t.Errorf("the release does not list the message of the second workflow:\n%s", listed)
 	}
-	if release == release040 {
-		expectAdviceToUpgrade(t, f.Socket(master))
-	} else {
-		// The release continues a message that today's code has begun, and writes its record again.
-		o := orders[1]
-		want := sale{ship: o.first.ship, receipt: o.first.receipt}
-		if got := deliver(t, f.Socket(master), o.workflow, o.id, "fails"); got.effects() != want {
-			t.Errorf("under the release %s gives %+v, want %+v", o.id, got, want)
-		}
-		f.verify(master)
-		stored = f.entries(master)
+
+	// The release continues a message that today's code has begun, and writes its record again.
+	halfDone := orders[1]
+	want := sale{ship: halfDone.first.ship, receipt: halfDone.first.receipt}
+	if got := deliver(t, f.Socket(master), halfDone.workflow, halfDone.id, "fails"); got.effects() != want {
+		t.Errorf("under the release %s gives %+v, want %+v", halfDone.id, got, want)
 	}
+	f.verify(master)
+	stored = f.entries(master)
+
 	f.rollOut(now, func() { f.expectEntries(stored) })
 
 	master = f.master()
@@ -121,55 +107,50 @@ func goBackWithDeliveries(t *testing.T, release string) {
 	}
 }
 
-func TestStateAndBackupOpenWhole(t *testing.T) { withReleases(t, openStateAndBackup) }
+// The fixtures show that today's code opens the backups of all releases. This test goes the other way.
+func TestReleaseRestoresTodaysBackup(t *testing.T) {
+	old := releasedProgram(t)
+	t.Parallel()
 
-func openStateAndBackup(t *testing.T, release string) {
-	old, now := programOf(t, release), lab.Binary()
 	f := newFleet(t, 1)
-	f.restart(old, "a")
+	f.restart(lab.Binary(), "a")
 	f.do("a", "cache", "put", "kept", "value")
-	f.do("a", "cache", "put", "removed", "value")
-	f.do("a", "cache", "rm", "removed")
-	_, err := admin.NewClient(f.Socket("a")).Report(t.Context(), time.Minute,
-		admin.Step{ID: "o-1", Kind: "workflow", Step: "orders", Phase: "started"},
-		admin.Step{ID: "o-1", Kind: "producer", Step: "ship", Phase: "started", Fence: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	entries, begun := 2, sale{}
-	if release != release040 {
-		entries, begun = 3, deliver(t, f.Socket("a"), "gifts", "g-1", "fails")
-	}
-	f.restart(old, "a") // the end of a term changes the open message
+	begun := deliver(t, f.Socket("a"), "gifts", "g-1", "fails")
 	backup := filepath.Join(f.Dir, "backup")
 	f.do("a", "backup", backup)
-	stored, epoch := f.entries("a"), f.running["a"].MustStatus().Master.Epoch
-	if len(stored) != entries {
-		t.Fatalf("the release has the entries %q, want %d", stored, entries)
-	}
-
-	f.restart(now, "a")
-	f.expectEntries(stored)
-	if got := f.running["a"].MustStatus().Master.Epoch; got <= epoch {
-		t.Errorf("the epoch is %d after %d", got, epoch)
-	}
-	shown := f.do("a", "messages", "show", "o-1")
-	if !strings.Contains(shown, "orders") || !strings.Contains(shown, "ship") {
-		t.Errorf("the message lacks its workflow or its producer:\n%s", shown)
-	}
 
 	restored := newFleet(t, 1)
-	restored.Do("restore", backup, "--cluster", restored.Name, "--name", "a",
+	lab.Do(t, restored.Dir, old, "restore", backup, "--cluster", restored.Name, "--name", "a",
 		"--set", "failover.quorum=1", "--set", "failover.state.dir="+restored.StateDir("a"))
-	restored.restart(now, "a")
-	restored.expectEntries(stored)
-	if release == release040 {
-		return
-	}
+	restored.restart(old, "a")
+	restored.expectEntries(f.entries("a"))
+
 	want := sale{ship: begun.ship, receipt: begun.receipt, end: "done"}
-	for from, socket := range map[string]string{"state": f.Socket("a"), "backup": restored.Socket("a")} {
-		if got := deliver(t, socket, "gifts", "g-1", "works"); got != want {
-			t.Errorf("the unfinished delivery of the %s gives %+v, want %+v", from, got, want)
-		}
+	if got := deliver(t, restored.Socket("a"), "gifts", "g-1", "works"); got != want {
+		t.Errorf("the unfinished delivery gives %+v, want %+v", got, want)
 	}
+}
+
+// The release stores an amendment as a slave, and reads it from the file of today's master.
+func TestAmendmentReachesTheRelease(t *testing.T) {
+	old := releasedProgram(t)
+	t.Parallel()
+
+	f := newFleet(t, 2)
+	f.start(lab.Binary(), "a")
+	f.start(old, "b")
+	f.moveMasterTo("a")
+
+	deliver(t, f.Socket("a"), "orders", "overruled", "cancels")
+	before := f.entries("a")
+	f.do("a", "acknowledge")
+	amended := f.entries("a")
+	if slices.Equal(amended, before) {
+		t.Fatalf("the entries are still %q, want the order amended", before)
+	}
+
+	f.verify("a")
+	f.expectEntries(amended)
+	f.restart(old, "a")
+	f.expectEntries(amended)
 }

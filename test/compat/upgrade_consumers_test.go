@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -17,21 +18,20 @@ import (
 // has to accept today's reports.
 func TestConsumersTakeOverAcrossReleases(t *testing.T) {
 	system.Test(t)
-	if !*all {
-		t.Skip("needs -all")
+	if !lab.Full() {
+		t.Skip("takes long to build its brokers, so it needs -full")
 	}
+
 	root := must(filepath.Abs("../.."))
 	brokers := userProgram{name: "brokers", modules: []string{"test/adapters"}}.build(t, root, "")
-	for adapter, since := range map[string]string{"franz": release050, "natshook": release060} {
-		p := userProgram{name: adapter, modules: []string{"profiler/" + adapter}}
-		today := p.build(t, root, "")
-		for _, release := range releasesSince(since) {
-			t.Run(adapter+"/"+release, func(t *testing.T) {
-				released := p.build(t, sourceOf(t, release), "")
-				command := append([]string{today}, startBrokers(t, brokers)...)
-				play(t, p, programOf(t, release), command, func(r *trial) { takeTurns(r, today, released) })
-			})
-		}
+	for _, adapter := range []string{"franz", "natshook"} {
+		t.Run(adapter, func(t *testing.T) {
+			p := userProgram{name: adapter, modules: []string{"profiler/" + adapter}}
+			today := p.build(t, root, "")
+			released := p.build(t, releasedSource(t), "")
+			command := append([]string{today}, startBrokers(t, brokers)...)
+			play(t, releasedProgram(t), command, func(r *trial) { takeTurns(r, today, released) })
+		})
 	}
 }
 

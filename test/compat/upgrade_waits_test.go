@@ -15,55 +15,11 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// changedWaits are the runs of the programs waits and pywaits that are in a wait when the second release comes.
+// changedWaits are the runs of the program waits that are in a wait when the second release comes.
 var changedWaits = []string{
 	"longer", "shorter", "computed", "renamed", "endless", "hurried", "widened", "many", "added",
-}
-
-func TestOutcomesOfChangedWaitsInGo(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "waits", since: release060, unordered: true}, func(r *trial) {
-		// Each of these runs receives a text where it reads a number.
-		mistyped := map[string][]string{"keyless": nil, "keyed": {"--key", "event-1"}, "mended": nil, "alone": nil}
-		for id, flags := range mistyped {
-			r.startRun("prices", id)
-			r.do(append([]string{"messages", "send", id, "cents", `"15"`}, flags...)...)
-			r.awaitEnd(id)
-			if id != "alone" {
-				r.do("messages", "send", id, "cents", "16")
-			}
-		}
-
-		r.changeWaits()
-
-		for id := range mistyped {
-			r.do("messages", "retry", id)
-			r.awaitEnd(id)
-		}
-	})
-}
-
-func TestOutcomesOfChangedWaitsInPython(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "pywaits", since: release060, unordered: true}, (*trial).changeWaits)
-}
-
-// changeWaits deploys the second release while the runs wait, and notes which of them keep their deadlines.
-func (r *trial) changeWaits() {
-	r.startRun("orders", "expired")
-	r.awaitEnd("expired")
-	before := r.startWaits()
-
-	r.create("second-release")
-	r.restart(syscall.SIGTERM)
-	for id, m := range r.wakeWaits(before) {
-		r.note("%s keeps its deadline: %t", id, deadlineOf(m).Equal(deadlineOf(before[id])))
-	}
-
-	r.endWaits()
-	r.do("messages", "retry", "expired")
-	r.awaitEnd("expired")
 }
 
 // startRun starts a run through the API, which is quicker than a subcommand.
@@ -133,16 +89,14 @@ func (r *trial) endWaits() {
 
 // The release begins the runs, and today's instance resumes them with changed code. Then either of them finishes.
 func TestWaitsGoOnAcrossReleases(t *testing.T) {
-	system.Test(t)
-	latest := strings.TrimSpace(latestRelease)
-	released := programOf(t, latest)
+	released := releasedProgram(t)
 	command := []string{userProgram{name: "waits"}.build(t, must(filepath.Abs("../..")), lab.Binary())}
 	t.Parallel()
 
 	for name, last := range map[string]string{"today finishes": lab.Binary(), "the release finishes": released} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := newTrial(t, userProgram{}, released, command)
+			r := newTrial(t, released, command)
 			r.start()
 			begun := r.startWaits()
 			r.startRun("prices", "held")
