@@ -111,12 +111,8 @@ func (l *life) changeSetting(first *host) {
 	l.awaitLoaded(first, "failover."+key)
 }
 
-// awaitLoaded waits until the status of one host confirms that all have loaded the same value of a setting. An earlier
-// release cannot confirm that.
+// awaitLoaded waits until the status of one host confirms that all have loaded the same value of a setting.
 func (l *life) awaitLoaded(h *host, setting string) {
-	if slices.ContainsFunc(l.hosts, func(h *host) bool { return h.program != l.program }) {
-		return
-	}
 	l.await("honest", func() string {
 		if h.status == nil {
 			return h.name + " does not answer"

@@ -44,7 +44,6 @@ type life struct {
 
 	// These are for a cluster that init has made.
 	token, tokenFor  string   // the latest output of init, and the tokenFacts of that time
-	id               string   // failover.cluster.id, once the operator has had to note it
 	rekeyed          int      // how often the key was changed
 	gone             []string // names of the machines that wait for members rm
 	restoreMulticast func()
@@ -155,7 +154,7 @@ func (l *life) setUp() {
 	l.awaitWhole()
 	if l.has("released") {
 		began := l.beginStep("the upgrade from the latest release")
-		l.leaveRelease(l.target(1))
+		l.rollOut(l.program, l.target(1))
 		l.awaitWhole()
 		l.judgeStep(began)
 	}

@@ -15,7 +15,7 @@
 //	        step runs again, and each due time of a schedule has one run. Runs with one order key work one at a
 //	        time, in the order of their starts, while some are cancelled and retried.
 //	gone    With a quorum and synchronous puts, a removed entry or an evicted run never returns, even if a deposed
-//	        master does. Steps that may lose entries are exempt, and so are lives with an earlier release.
+//	        master does. Steps that may lose entries are exempt.
 //	back    While a majority and a candidate live, the service works again within ten leases.
 //	calm    A procedure restarts the service only when it stops the master, and a slave's fault never does. A
 //	        planned hand-over repeats no step of a workflow.

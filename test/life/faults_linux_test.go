@@ -127,9 +127,7 @@ func (l *life) healDue() {
 
 // crashed notes that an instance has lost its memory. Together with a second event, that can lose commits in memory.
 func (l *life) crashed() {
-	onDisk := l.has("library") || l.has("disk") && !slices.ContainsFunc(l.hosts, func(h *host) bool {
-		return h.program == *oldest
-	})
+	onDisk := l.hasAny("library disk")
 	others := slices.ContainsFunc(l.made, func(h *host) bool { return h.shaky })
 	l.mayLose = l.mayLose || !onDisk && (others || l.procedure != "" || len(l.waiting) > 0)
 }

@@ -102,9 +102,8 @@ func (l *life) onMaster(request func(*admin.Client) error) {
 
 // judgeGone checks that no removed entry and no evicted run is among the keys that a master had at some time.
 func (l *life) judgeGone(has map[string]bool, at time.Duration) {
-	earlierRelease := l.runsLatestRelease() || l.plays("upgrade-oldest")
 	forgets := l.mayLose || l.discards || l.hasAny("async volatile")
-	promised := l.quorum > 0 && !forgets && !earlierRelease
+	promised := l.quorum > 0 && !forgets
 	if keys := l.journal.takeReturned(has, at); promised && len(keys) > 0 {
 		l.fail("gone", "these entries were removed, or finished and evicted, and have returned: %v", keys)
 	}

@@ -41,7 +41,7 @@ type job struct {
 	fired time.Time
 }
 
-// judgeJobs checks that no due time has two jobs. Earlier releases repeat jobs.
+// judgeJobs checks that no due time has two jobs.
 func (l *life) judgeJobs() {
 	for _, h := range l.hosts {
 		if h.machine == nil || h.thread == nil {
@@ -54,7 +54,7 @@ func (l *life) judgeJobs() {
 			if slices.Contains(l.jobs, j) {
 				continue
 			}
-			if l.quorum > 0 && h.program == l.program {
+			if l.quorum > 0 {
 				l.judgeJob(j)
 			}
 			l.jobs = append(l.jobs, j)

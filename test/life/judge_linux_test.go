@@ -283,7 +283,7 @@ func (l *life) judgeStep(began time.Duration) {
 		h := l.anyHost()
 		return unless(l.run(h, "status", "--exit-code") || h.flaps, "status --exit-code fails on %s", h.name)
 	})
-	if l.storesMembers() {
+	if l.has("init") {
 		l.judgeMembers()
 	}
 	l.tally.add(l.stalledSince(began), l.excused)

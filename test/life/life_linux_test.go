@@ -30,7 +30,7 @@ var (
 // fixed are the lives that each run of the CI plays.
 var fixed = []string{
 	"three disk health: cut-off; rekey; kill-instance; deaf/1; new-address",
-	"witness async: power-cut; upgrade-oldest/1; reject",
+	"witness async: power-cut; upgrade/1; reject",
 	"no-quorum async busy: kill-instance; power-cut; kill-both; freeze-instance",
 	"database library workflows: mute; replace; blackout",
 	"three init python: kill-instance; switchover; join-firewalled; reinstall-two; rename-at-boot",
@@ -99,7 +99,7 @@ func TestLife(t *testing.T) {
 		}
 	})
 	for _, name := range names(plans) {
-		buildReleases(t, plans[name])
+		buildRelease(t, plans[name])
 		if plans[name].has("readme") {
 			buildReadme(t)
 		}

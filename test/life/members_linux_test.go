@@ -19,9 +19,6 @@ type member struct {
 	Vote          bool
 }
 
-// storesMembers reports whether the cluster has an id. It has none if the program under test is release 0.2.0.
-func (l *life) storesMembers() bool { return l.has("init") && accepts(l.program, "cluster.id") }
-
 func (l *life) anyHost() *host { return l.hosts[l.rng.IntN(len(l.hosts))] }
 
 // members returns what members ls shows on a host.
@@ -37,7 +34,7 @@ func (l *life) members(h *host) (list []member, ok bool) {
 // dismiss runs members rm for the machines that are gone, each on any instance.
 func (l *life) dismiss() {
 	for _, name := range l.gone {
-		if !l.storesMembers() || slices.ContainsFunc(l.hosts, func(h *host) bool { return h.name == name }) {
+		if !l.has("init") || slices.ContainsFunc(l.hosts, func(h *host) bool { return h.name == name }) {
 			continue
 		}
 		l.move("remove the member %s", name)

@@ -17,15 +17,15 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 )
 
-// orderedMode precedes branchesMode in workflowsVariable if the service also starts runs with order keys.
+// orderedMode ends the value of workflowsVariable if the service also starts runs with order keys.
 const orderedMode = "+ordered"
 
 func hasOrderKeys() bool { return strings.Contains(os.Getenv(workflowsVariable), orderedMode) }
 
-// checksOrder reports whether a life has runs with order keys. Release 0.11.0 refuses them, and the lives that fill
-// the cache rely on the number of their runs.
+// checksOrder reports whether a life has runs with order keys. The lives that fill the cache have none, because
+// they rely on the number of their runs.
 func (p plan) checksOrder() bool {
-	return p.has("workflows") && !p.runsLatestRelease() && !p.has("evicts") && !p.plays("soak")
+	return p.has("workflows") && !p.has("evicts") && !p.plays("soak")
 }
 
 // orderKeyOf returns the order key of a run of the workflow board, which is the first letter of its id.

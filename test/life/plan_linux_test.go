@@ -225,7 +225,7 @@ func TestMostLivesAreMadeByInit(t *testing.T) {
 		}
 	}
 	for name := range procedures {
-		exempt := name == "soak" || name == "repair" || name == "upgrade-oldest" || procedures[name].needs == "guide"
+		exempt := name == "soak" || name == "repair" || procedures[name].needs == "guide"
 		if !exempt && !slices.ContainsFunc(made, func(p plan) bool { return p.plays(name) }) {
 			t.Errorf("none of them plays %s", name)
 		}

@@ -31,7 +31,7 @@ func (p procedure) fits(s plan) bool {
 // A script waits between two machines only for status --exit-code, and an orchestrator only for /readyz. A person reads
 // the status, because some changes raise a problem until they are complete. With a list of peers that init has not
 // written, the machines stay. A host with systemd boots slowly, and its disk cannot be copied.
-// The copy of a container's volume is the same member. The oldest release has no init, and runs no workflows.
+// The copy of a container's volume is the same member.
 var procedures = map[string]procedure{
 	"switchover":         {do: (*life).switchover},
 	"drain":              {do: (*life).drain},
@@ -43,8 +43,7 @@ var procedures = map[string]procedure{
 	"containers-booted":  {do: allAtOnce((*life).recreateAfterBoot), excludes: "readme unit"},
 	"stop-all":           {do: (*life).stopTogether},
 	"restart-empty":      {do: (*life).restartEmpty, needs: "init", excludes: "unit"},
-	"upgrade":            {do: upgrade(old), excludes: "library"},
-	"upgrade-oldest":     {do: upgrade(oldest), excludes: "init library unit workflows"},
+	"upgrade":            {do: (*life).upgrade, excludes: "library"},
 	"upgrade-in-place":   {do: (*life).upgradeInMaintenance, excludes: "library"},
 	"change-setting":     {do: (*life).changeSetting, excludes: "library"},
 	"add-unit":           {do: (*life).addUnit, needs: "unit", excludes: "guide"},
@@ -128,9 +127,6 @@ func (l *life) person(h *host) {
 		seated := s.Votes == nil || s.Votes.Heard >= min(2*s.Votes.Needed-1, len(l.hosts))
 		return unless(!waits && seated, "%s has no copy or no vote: %s", h.name, l.problems())
 	})
-	if h.program != l.program {
-		l.pause(3 * l.lease / 2) // earlier releases do not show when a restarted instance votes again
-	}
 }
 
 // script waits until status --exit-code succeeds, and goes on at once.
@@ -431,7 +427,7 @@ func (l *life) tidyUp() {
 			l.warned, l.alarmed = true, true
 			l.run(h, "acknowledge")
 		}
-		if h.status == nil || l.storesMembers() {
+		if h.status == nil || l.has("init") {
 			continue
 		}
 		for _, name := range l.retired {

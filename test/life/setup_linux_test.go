@@ -16,9 +16,6 @@ const settingsFile = "bootstrap.properties"
 func (l *life) configure(h *host) (environ []string) {
 	var file string
 	set := func(key string, value any) {
-		if !accepts(h.program, key) {
-			return
-		}
 		file += fmt.Sprintf("failover.%s = %v\n", key, value)
 		variable := strings.ToUpper(strings.ReplaceAll(key, ".", "_"))
 		environ = append(environ, fmt.Sprintf("INTERLOK_HA_FAILOVER_%s=%v", variable, value))
@@ -143,7 +140,6 @@ func (l *life) editSettings(h *host) {
 	} else {
 		h.set("slave.position", nil)
 	}
-	l.suitRelease(h)
 }
 
 func settingLine(key string) *regexp.Regexp {

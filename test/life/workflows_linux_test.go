@@ -21,17 +21,12 @@ import (
 // workflowsVariable makes the service run workflows. Its value is "go", or the folder with the program in Python.
 const workflowsVariable = "LIFE_WORKFLOWS"
 
-// branchesMode ends that value if the orders have branches, signals and children, which release 0.2.0 cannot run.
-const branchesMode = "+branches"
-
-func workflowsMode() (where string, branches bool) {
-	where, branches = strings.CutSuffix(os.Getenv(workflowsVariable), branchesMode)
-	return strings.TrimSuffix(where, orderedMode), branches
-}
+// workflowsPlace returns the value of workflowsVariable without its mode.
+func workflowsPlace() string { return strings.TrimSuffix(os.Getenv(workflowsVariable), orderedMode) }
 
 // workflowsSetting returns the assignment of workflowsVariable for this life.
 func (l *life) workflowsSetting() string {
-	mode := unless(!l.checksOrder(), orderedMode) + unless(l.runsLatestRelease(), branchesMode)
+	mode := unless(!l.checksOrder(), orderedMode)
 	if l.has("python") {
 		return workflowsVariable + "=" + l.dir + "/python" + mode
 	}
@@ -61,8 +56,7 @@ type workflows struct {
 // defineWorkflows returns an empty list of workflows unless this life has some in Go.
 func defineWorkflows() *workflows {
 	w := &workflows{}
-	where, branches := workflowsMode()
-	if where != "go" {
+	if workflowsPlace() != "go" {
 		return w
 	}
 	w.journal = must(net.Dial("unix", journalSocket))
@@ -88,7 +82,7 @@ func defineWorkflows() *workflows {
 	}
 	w.orders = flow.Define("orders", func(ctx context.Context, _ string) (bool, error) {
 		err := w.steps(ctx, "orders", "charge")
-		if err == nil && branches {
+		if err == nil {
 			err = flow.All(ctx, pack, label)
 		}
 		if err == nil {
@@ -152,7 +146,7 @@ func (w *workflows) start(ctx context.Context) {
 
 // serve runs the workflows of a command until it is stopped. Like a real program, the service ends if they fail.
 func (w *workflows) serve(ctx context.Context) {
-	switch where, _ := workflowsMode(); where {
+	switch where := workflowsPlace(); where {
 	case "":
 	case "go":
 		check(flow.Run(ctx, w.all...))

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,32 +17,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-var earlier = flag.String("earlier", "", "path of the program of 0.6.0; by default it is built from the history")
-
-// release060 returns the program of the last release whose slaves do not pull.
-func release060(t *testing.T) string {
-	if *earlier != "" {
-		return *earlier
-	}
-	program := filepath.Join(t.TempDir(), "interlok-ha")
-	lab.Do(t, lab.Source(t, "3df7741b"), "go", "build", "-trimpath", "-o", program, "./cmd/interlok-ha")
-	return program
-}
-
 // committing returns the settings of a cluster that commits each put on the disks of a quorum.
 func committing(quorum int) []string {
 	return append([]string{
 		fmt.Sprint("failover.quorum=", quorum), "failover.cache.bind=:2711", "failover.cache.commit=disk",
 		"failover.cache.replicate.asynchronously=false", "failover.cache.max.entries=1000000",
 	}, slow...)
-}
-
-// startProgram is start with another program than the one under test.
-func (w *network) startProgram(c *lab.Cluster, i int, program string) *lab.Instance {
-	return c.Run(lab.Run{
-		Name: fmt.Sprint("n", i), Program: []string{program, "run"}, Command: []string{"sleep", "3600"},
-		Interface: "eth0", Prefix: []string{"ip", "netns", "exec", w.space(i)},
-	})
 }
 
 // cutLink drops all packets between two nodes, until both are opened.
@@ -151,16 +130,15 @@ func TestClosedPortIsNamed(t *testing.T) {
 	t.Log(s.Instance.State, s.Problems)
 }
 
-// Two of five members run 0.6.0. In each round some links are cut under load, and then the master dies.
+// In each round some links among five members are cut under load, and then the master dies.
 func TestNoPutIsLostWithCutLinks(t *testing.T) {
 	if !lab.Full() {
 		t.Skip("takes some minutes, so it needs -full")
 	}
 	t.Parallel()
 	w, c := newNetwork(t, 5), lab.New(t, committing(3)...)
-	programs := []string{release060(t), lab.Binary()}
 	for i := 1; i <= 5; i++ {
-		w.startProgram(c, i, programs[i%2])
+		w.start(c, i)
 	}
 	var acked []string
 	pulls, master := 0, inSync(c)
@@ -171,10 +149,6 @@ func TestNoPutIsLostWithCutLinks(t *testing.T) {
 		pair := rand.Perm(len(slaves))
 		links := [][2]*lab.Instance{{master, slaves[0]}, {slaves[pair[0]], slaves[pair[1]]}, {master, slaves[1]}}
 		for _, l := range links[:1+rand.N(len(links))] {
-			bothOld := number(l[0])%2 == 0 && number(l[1])%2 == 0
-			if bothOld && l[0] != master {
-				continue // two candidates of 0.6.0 that cannot hear each other may split the votes for ever
-			}
 			t.Logf("round %d: the master is %s, and %s is cut from %s", round, master.Name, l[0].Name, l[1].Name)
 			w.cutLink(number(l[0]), number(l[1]))
 		}
@@ -197,7 +171,7 @@ func TestNoPutIsLostWithCutLinks(t *testing.T) {
 			w.in(w.space(i), "nft", "flush ruleset")
 		}
 		w.heal(number(master))
-		w.startProgram(c, number(master), programs[number(master)%2])
+		w.start(c, number(master))
 		master = inSync(c)
 		acked = append(acked, stop()...)
 	}

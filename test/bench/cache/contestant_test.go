@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -51,9 +50,9 @@ func diskDir(t *testing.T) string {
 	return dir
 }
 
-// startOurs starts three programs of package ha, and waits until they commit as requested. An empty program stands
-// for this test binary. The commit is empty for a release that lacks the setting.
-func startOurs(t *testing.T, name, program, commit string) *contestant {
+// startOurs starts three programs of package ha, and waits until they commit on disk.
+func startOurs(t *testing.T) *contestant {
+	const name = "interlok-ha"
 	cluster := fmt.Sprint("bench-", system.FreePort(t))
 	set := []string{
 		"failover.cluster=" + cluster,
@@ -61,29 +60,18 @@ func startOurs(t *testing.T, name, program, commit string) *contestant {
 		"failover.interface=lo",
 		fmt.Sprint("failover.port=", system.FreePort(t)),
 		fmt.Sprint("failover.cache.port=", system.FreePort(t)),
-	}
-	if commit != "" {
-		set = append(set, "failover.cache.commit="+commit)
+		"failover.cache.commit=disk",
 	}
 	sockets := diskDir(t)
-	c := startVoters(t, name, program, voterConfig{Set: set, Sockets: sockets})
+	c := startVoters(t, name, voterConfig{Set: set, Sockets: sockets})
 	lab.Wait(t, "a master of "+name+" with two slaves in sync", time.Minute, func() bool {
 		paths, _ := filepath.Glob(filepath.Join(sockets, "interlok-ha", cluster, "*.sock"))
 		return slices.ContainsFunc(paths, func(path string) bool {
 			s, err := admin.NewClient(path).Status(t.Context())
-			return err == nil && len(s.Cache.InSync) == voters-1 && commitOf(s) == commit
+			return err == nil && len(s.Cache.InSync) == voters-1 && s.Cache.Commit == "disk"
 		})
 	})
 	return c
-}
-
-// commitOf returns the commit that is in effect. It reads the JSON field, because this file has to compile against
-// the baseline too.
-func commitOf(s admin.Status) string {
-	var cache struct{ Commit string }
-	b, _ := json.Marshal(s.Cache)
-	_ = json.Unmarshal(b, &cache)
-	return cache.Commit
 }
 
 func startRaft(t *testing.T) *contestant {
@@ -91,15 +79,15 @@ func startRaft(t *testing.T) *contestant {
 	for range voters {
 		addrs = append(addrs, system.FreeAddr(t))
 	}
-	return startVoters(t, "raft-wal", "", voterConfig{Raft: addrs})
+	return startVoters(t, "raft-wal", voterConfig{Raft: addrs})
 }
 
-func startVoters(t *testing.T, name, program string, v voterConfig) *contestant {
+func startVoters(t *testing.T, name string, v voterConfig) *contestant {
 	c := &contestant{name: name}
 	var all []*instance
 	for v.Index = range voters {
 		v.Dir = diskDir(t)
-		i := spawn(t, config{Name: fmt.Sprint(name, "-", v.Index), Program: program, Voter: &v})
+		i := spawn(t, config{Name: fmt.Sprint(name, "-", v.Index), Voter: &v})
 		all = append(all, i)
 		c.pids = append(c.pids, i.cmd.Process.Pid)
 	}
@@ -180,22 +168,4 @@ func etcdLeader(t *testing.T, clients []*clientv3.Client) (leader *clientv3.Clie
 		return leader != nil
 	})
 	return leader
-}
-
-// buildAgainst builds this test binary with the product's code of another commit.
-func buildAgainst(t *testing.T, commit string) (program string) {
-	dir, source := t.TempDir(), t.TempDir()
-	tar, mod := filepath.Join(dir, "source.tar"), filepath.Join(dir, "go.mod")
-	program = filepath.Join(dir, "bench")
-	lab.Do(t, "../../..", "git", "archive", "--output="+tar, commit)
-	lab.Do(t, source, "tar", "-xf", tar)
-
-	// A release may lack today's helpers, and the package that they import.
-	lab.Do(t, "../../..", "cp", "-r", "--parents", "test/system", "internal/socketdir", source)
-
-	lab.Do(t, "..", "cp", "go.mod", "go.sum", dir)
-	lab.Do(t, ".", "go", "mod", "edit", "-replace=github.com/interlok-ha/interlok-ha="+source, mod)
-	cgo := "CGO_ENABLED=" + os.Getenv("CGO_ENABLED") // as for this binary; lab.Do would switch it off
-	lab.Do(t, ".", "env", cgo, "go", "test", "-c", "-mod=mod", "-modfile="+mod, "-o", program)
-	return program
 }

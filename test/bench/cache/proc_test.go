@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -48,8 +47,7 @@ type config struct {
 	Ring     int64
 	Events   bool // tell them on stderr
 
-	Program string       // test binary to run; empty: this one
-	Voter   *voterConfig // if set, the process is a voter instead of a bare cache
+	Voter *voterConfig // if set, the process is a voter instead of a bare cache
 }
 
 // answer is what it says.
@@ -109,7 +107,7 @@ func spawn(t testing.TB, cfg config) *instance {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := child(exec.Command(cmp.Or(cfg.Program, self), roleVerb))
+	cmd := child(exec.Command(self, roleVerb))
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -56,8 +56,7 @@ def label():
 @interlok_ha.workflow(backoff=0.05)
 def orders(_):
     step("orders", "charge")
-    if os.environ["LIFE_WORKFLOWS"].endswith("+branches"):
-        interlok_ha.parallel(lambda: parcels.call(interlok_ha.run_id()), label)
+    interlok_ha.parallel(lambda: parcels.call(interlok_ha.run_id()), label)
     interlok_ha.sleep(0.3)
     step("orders", "ship")
     step("orders", "mail")
