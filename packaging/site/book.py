@@ -12,9 +12,6 @@ from pathlib import Path
 import links
 
 INDEX = "docs/README.md"
-# These pages exist only because earlier releases of interlok-ha link to them, so neither the sidebar nor the search
-# shows them.
-FORWARDING_PAGES = ("docs/fencing.md", "docs/running.md")
 LINK_TO_PAGE = re.compile(r"\]\(([^):]+\.md)\)")
 CODE_OR_BRACED_HEADING = re.compile(r"^ *```(?s:.*?)^ *```|^(#+ .*)\}$", re.MULTILINE)
 
@@ -44,7 +41,7 @@ def sidebar(pages: list[str]) -> str:
     for page in pages:
         if page.startswith("examples/"):
             part_of.setdefault(page, "Examples")
-    for page in sorted(pages, key=lambda page: page in FORWARDING_PAGES):
+    for page in pages:
         part_of.setdefault(page, "Other pages")
 
     lines = ["# Summary"]
@@ -52,14 +49,6 @@ def sidebar(pages: list[str]) -> str:
         lines.append(f"\n# {part}\n")
         lines += [f"- [{title(page)}](<{page}>)" for page in part_of if part_of[page] == part and page in pages]
     return "\n".join(lines) + "\n"
-
-
-def hide_forwarding_pages(site: Path) -> None:
-    """Removes the forwarding pages from the sidebar, which mdBook builds both as a script and as a page."""
-    addresses = "|".join(re.escape(page.removesuffix(".md") + ".html") for page in FORWARDING_PAGES)
-    item = re.compile(rf'<li [^>]*><span [^>]*><a href="(?:{addresses})".*?</li>')
-    for file in site.glob("toc*"):
-        file.write_text(item.sub("", file.read_text("utf-8")), "utf-8")
 
 
 def keep_braces(markdown: str) -> str:
@@ -73,7 +62,6 @@ def render(work: Path, pages: list[str], repository: str) -> Path:
         shutil.copy(Path(__file__).with_name(name), work)
     with open(work / "book.toml", "a", encoding="utf-8") as settings:
         settings.write(f'git-repository-url = "{repository}"\n')
-        settings.writelines(f'search.chapter."{page}".enable = false\n' for page in FORWARDING_PAGES)
 
     for page in pages:
         copy = work / "src" / page
@@ -92,7 +80,6 @@ def main(out: str, repository: str, ref: str) -> None:
 
     with tempfile.TemporaryDirectory() as work:
         site = render(Path(work), pages, repository)
-        hide_forwarding_pages(site)
         errors = links.Linker(site, pages, files, repository, ref).link_all()
         if errors:
             sys.exit("\n".join([*errors, "site: correct these links, and run make site again"]))

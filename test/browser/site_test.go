@@ -124,19 +124,10 @@ func TestSiteGuidesANewcomer(t *testing.T) {
 	p := c.open(root + "index.html")
 	p.awaitTrue(element(`#mdbook-sidebar a[href$="questions.html"]`))
 
-	for _, name := range []string{"fencing", "running"} {
-		if p.eval("Boolean("+element(`#mdbook-sidebar a[href$="docs/`+name+`.html"]`)+")") != "false" {
-			t.Errorf("the sidebar has the forwarding page %s, want it hidden", name)
-		}
-	}
-
 	p.click("mdbook-search-toggle")
 	p.awaitTrue("document.activeElement.id == 'mdbook-searchbar'")
 	wantAnswersFirst(p)
 	wantGuidesBeforeTheReference(p)
-
-	// This section's text has moved, but its anchor must still exist, because an earlier release links to it.
-	c.open(root + "docs/running.html#keys").awaitTrue(element("#keys:target"))
 
 	// On a phone, the last cell of each row is on the screen, and wide enough to read.
 	for _, name := range []string{"README", "docs/settings", "docs/benchmarks", "docs/reference/problems"} {
@@ -219,7 +210,7 @@ func TestSiteHasTheLinksAndAnchorsOfGitHub(t *testing.T) {
 	repository := newCheckout(t)
 	repository.addPage("examples/new.md", "# New\n## 6.1 `run` --force, a_b & Go's\n## Twice\n## Twice\n"+
 		"## GET /{key}\n```\n# ${HOME}\n```\n"+
-		"[file](../go.mod#L3) [folder](../cache) [page](../docs/setup.md#install)\n")
+		"[file](../go.mod#L3) [folder](../cache) [page](../docs/setup.md#who-votes)\n")
 
 	built, err := os.ReadFile(filepath.Join(repository.mustMakeSite(), "examples", "new.html"))
 	if err != nil {
@@ -232,7 +223,7 @@ func TestSiteHasTheLinksAndAnchorsOfGitHub(t *testing.T) {
 		`# ${HOME}`,
 		`href="https://github.com/acme/ha/blob/v1.2.3/go.mod#L3"`,
 		`href="https://github.com/acme/ha/tree/v1.2.3/cache"`,
-		`href="../docs/setup.html#install"`,
+		`href="../docs/setup.html#who-votes"`,
 	} {
 		if !strings.Contains(string(built), want) {
 			t.Errorf("the page lacks %s", want)

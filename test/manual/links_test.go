@@ -21,23 +21,18 @@ var (
 	mention = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 )
 
-// released are the links that released programs and packages contain. A section that moves leaves an anchor behind.
-const released = `cache.md#memory cache.md#on-disk cache.md#what-a-put-promises hooks.md#the-fence
-	hooks.md#the-publish-fence hooks.md#what-a-new-master-knows
-	hooks.md#a-message-that-is-stuck hooks.md#a-source-that-cannot-be-read
-	reference/hooks.md#the-publish-fence upgrade.md
-	migrating-from-interlok.md operating.md#can-it-do-the-work
-	operating.md#fence-the-last-master operating.md#recover operating.md#see-the-state
-	operating.md#upgrade-or-change-settings running.md#keys running.md#network-and-firewall running.md#notifications
-	running.md#who-votes services.md#a-compose-project services.md#while-it-runs setup.md witness.md
-	workflows.md#when-a-run-fails addresses.md#when-an-address-does-not-answer command.md#how-it-ends
-	guarantees.md#the-fence-command guarantees.md#what-a-put-promises kubernetes.md#shards
-	messages.md#a-message-that-is-stuck messages.md#a-source-that-cannot-be-read monitor.md#notifications
-	operating.md#change-the-key recover.md#other-symptoms recover.md#tokens-went-back setup.md#network-and-firewall
-	setup.md#who-votes fencing.md#the-fence-command`
-
-// moved lists anchors from the manual of an earlier release. Readers may still have links to them.
-const moved = `setup.md#install setup.md#uninstall concepts.md#the-parts`
+// released are the links that the programs and packages of the latest release print. Its users follow them until they
+// have upgraded, so a section that moves leaves an anchor behind.
+const released = `addresses.md#when-an-address-does-not-answer cache.md#memory cache.md#on-disk
+	cache.md#remember-deliveries-for-days command.md#how-it-ends folder.md#run-it-on-servers
+	folder.md#sshfs-and-other-fuse-mounts guarantees.md#the-fence-command guarantees.md#what-a-put-promises
+	kubernetes.md#shards messages.md#a-message-in-doubt messages.md#a-message-that-is-stuck
+	messages.md#a-source-that-cannot-be-read migrating-from-interlok.md#run-an-adapter monitor.md#notifications
+	operating.md#change-a-setting operating.md#change-the-key operating.md#hand-over operating.md#prefer-one-machine
+	operating.md#see-the-state recover.md#other-symptoms recover.md#tokens-went-back
+	reference/hooks.md#the-publish-fence services.md#deployments-and-certbot services.md#timers
+	services.md#while-it-runs setup.md#network-and-firewall setup.md#the-lease setup.md#who-votes upgrade.md witness.md
+	workflows.md#when-a-run-fails`
 
 // anchor is the name that GitHub gives to a heading.
 func anchor(heading string) string {
@@ -115,9 +110,6 @@ func TestLinks(t *testing.T) {
 	}
 	for to := range strings.FieldsSeq(released) {
 		follow("a released program", "docs", to)
-	}
-	for to := range strings.FieldsSeq(moved) {
-		follow("an earlier manual", "docs", to)
 	}
 	for name := range pages {
 		if strings.HasPrefix(name, "docs/") && !reached[name] {
