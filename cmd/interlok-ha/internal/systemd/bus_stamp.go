@@ -56,7 +56,7 @@ func (b *Bus) deleteStamp(ctx context.Context, timer string) bool {
 	ctx, cancel := context.WithTimeout(ctx, stampTimeout)
 	defer cancel()
 	unit := stampUnitOf(timer)
-	// The request fails if the setup is from 0.4.0 or earlier, which has not written the service.
+	// The request fails if the service is missing, as it is beside the drop-ins of 0.4.0 and earlier.
 	if b.callManager(ctx, "StartUnit", unit, "replace").Err != nil {
 		return false
 	}

@@ -7,9 +7,10 @@ import (
 	"strings"
 )
 
-// The drop-ins of 0.3.0 and earlier lack the condition by which systemd skips a job. Until `unit setup` has run again,
-// such a start is made to fail instead, before its first command. The instance does that by its answer on the gate
-// socket, from which each starting service reads a credential.
+// This file handles the jobs of timers whose drop-ins lack the condition by which systemd skips a job. The condition is
+// missing if a service has got its timer after `unit setup`, and in all drop-ins that 0.3.0 and earlier wrote. Until
+// `unit setup` has run again, such a start is made to fail instead, before its first command. The instance does that by
+// its answer on the gate socket, from which each starting service reads a credential.
 
 // maxCredential is CREDENTIAL_SIZE_MAX in systemd. A starting service reads a credential from the instance's gate
 // socket, and a longer answer is the only way to fail that one start.
@@ -43,8 +44,8 @@ func (t *task) keepSkippable(slice string) bool {
 	return t.job.is(".service") || t.job.isSkippable(slice)
 }
 
-// forgetRefusal resets the failed state of a job whose drop-in is too old to let systemd skip it. [Refusal] has made
-// the starts of such a job fail instead.
+// forgetRefusal resets the failed state of a job whose drop-in does not let systemd skip it. [Refusal] has made the
+// starts of such a job fail instead.
 func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 	if !job.isSkippable(d.plan.Slice) {
 		_ = d.bus.callManager(ctx, "ResetFailedUnit", job.Name) // fails for a unit that systemd has unloaded
@@ -52,8 +53,7 @@ func (d *Driver) forgetRefusal(ctx context.Context, job Member) {
 }
 
 // Outdated returns the prepared jobs of timers for which `unit setup` has to run again, because the job or a unit that
-// it pulls in lacks the condition by which systemd skips it. Either an earlier release has prepared the job, or that
-// unit is new.
+// it pulls in lacks the condition by which systemd skips it.
 func (p *Plan) Outdated() (jobs []Member) {
 	for _, t := range p.tasks {
 		lacks := slices.ContainsFunc(t.units(), func(m Member) bool { return !m.isSkippable(p.Slice) })

@@ -7,8 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// jobsAreOutdated warns of the jobs of timers that need a new `unit setup`, for example because 0.3.0 or an earlier
-// release has prepared them. If the units cannot be read it returns nothing, because another check reports that.
+// jobsAreOutdated warns of the jobs of timers that need a new `unit setup`. If the units cannot be read it returns
+// nothing, because another check reports that.
 func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	if len(s.Settings.Units) == 0 || s.Service == nil {
 		return nil
@@ -23,7 +23,7 @@ func (s Site) jobsAreOutdated(ctx context.Context) (list []Finding) {
 	remedy := s.Target.Sprintf("as root: %s", shell.Interlok("unit setup", s.Settings.Units...))
 	for _, job := range driver.Plan().Outdated() {
 		list = append(list, finding(Risk, remedy,
-			"%s was prepared by an earlier release, or has changed since, so on a new master its start can fail, or "+
+			"the drop-ins of %s are outdated, so on a new master its start can fail, or "+
 				"repeat the units that it pulls in", job.Name)...)
 	}
 	return list
