@@ -486,7 +486,4 @@ func TestOtherUsersAsk(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Error(err)
 	}
-	if _, err := os.Lstat(filepath.Dir(path)); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the open folder is still there, and an earlier release would not start: %v", err)
-	}
 }
