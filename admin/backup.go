@@ -85,8 +85,7 @@ func (c *Client) Backup(ctx context.Context, read func(io.Reader) error) error {
 	return c.do(ctx, http.MethodGet, "/v1/backup", nil, read)
 }
 
-// CacheExportAll is like [Client.CacheExport] for all caches, at one position. 0.2.0 and earlier releases answer with
-// [KindUnknown].
+// CacheExportAll is like [Client.CacheExport] for all caches, at one position.
 func (c *Client) CacheExportAll(ctx context.Context, w io.Writer) error {
 	return c.do(ctx, http.MethodGet, "/v1/export", nil, func(r io.Reader) error {
 		_, err := io.Copy(w, r)

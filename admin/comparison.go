@@ -7,7 +7,7 @@ type Agreement struct {
 	Same bool `json:"same"`
 	// Compared names the instances that were compared, including this one.
 	Compared []string `json:"compared"`
-	// Unknown names the members that are absent, have not answered, or run a release before 0.6.0.
+	// Unknown names the members that are absent, or have not answered.
 	Unknown []string `json:"unknown,omitempty"`
 	// Differing names the settings that differ. The advice settings-differ has their values.
 	Differing []string `json:"differing,omitempty"`

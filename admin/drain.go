@@ -12,8 +12,7 @@ import (
 // comes first, the caller should still get a success and not a timeout, because the drain itself is done. So the client
 // sends its remaining time in the query parameter serviceWaitMs, and the instance answers within that time.
 //
-// A client of release 0.12.0 sends no such parameter, and would time out during the wait. So the instance does not wait
-// if the parameter is missing. An instance of release 0.12.0 ignores the parameter, and never waits.
+// Without that parameter the instance does not wait, because it cannot know when the caller times out.
 
 // longestServiceWait is the wait that a client requests if its context has no deadline. It is longer than any wait that
 // the instance itself permits.

@@ -27,7 +27,7 @@ func TestDrainPassesTheCallersDeadlineOn(t *testing.T) {
 		}
 	}
 
-	// A client of release 0.12.0 does not send the query parameter serviceWaitMs.
+	// Another client may leave out the query parameter serviceWaitMs.
 	if _, err := call[Status](ctx, NewClient(path), http.MethodPost, "/v1/drain", forceBody{}); err != nil {
 		t.Fatal(err)
 	}

@@ -28,8 +28,8 @@ func findBootstrap(name string) string {
 	return name
 }
 
-// warnOfUnreadEhcache warns of an ehcache.xml for failover in the other folder of the class path. Release 0.2.0 did not
-// read it, so applying it would evict stored entries at an upgrade, and could change the addresses of the caches.
+// warnOfUnreadEhcache warns of an ehcache.xml for failover in the other folder of the class path. The file is not
+// applied, because its limits could evict stored entries, and it could change the addresses of the caches.
 func (l *loader) warnOfUnreadEhcache() {
 	dir := filepath.Dir(l.src.File)
 	other := filepath.Join(dir, configFolder, ehcacheName)

@@ -301,7 +301,7 @@ function timeline(history) {
       (idle ? ". The service did not work for " + span(idle) : "") + (t.forced ? ". It began by promote --force" : "") + (t.over ? ". Why it ended: " + why + ". Then " + after : "") + ".";
     const key = t.id + " " + (t.epoch || t.from); // the times may still change a little
 
-    // Old terms, and those of releases up to 0.11.0, have only the sum of their outages.
+    // Old terms, and those that 0.11.0 and earlier have stored, have only the sum of their outages.
     const outages = outagesOf(t, key), undated = Math.max(0, idle - lengthAfter(t.from, outages));
     marks.push({ kind: undated >= 1000 ? "term partly" : "term", key, who: t.instance, from: t.from, to: t.to, words });
     marks.push(...outages.filter((m) => m.to - m.from >= Math.min(1000, range / 200)));
@@ -507,7 +507,7 @@ function limitOf(c) {
   return "keeps up to " + count(c.maxEntries, "plain entry", "plain entries") + " and " + count(c.maxMessages, "finished message");
 }
 
-// memoryOf returns the memory of all caches against the limit that they share. Releases up to 0.8.0 report neither.
+// memoryOf returns the memory of all caches against the limit that they share.
 function memoryOf({ memoryBytes = 0, maxMemoryBytes }) {
   if (!maxMemoryBytes) return "";
   const meter = Object.assign(make("meter", ""), { max: maxMemoryBytes, value: memoryBytes, ariaLabel: "Memory in use" });

@@ -55,11 +55,6 @@ It is not encrypted, and has neither the key nor the settings.`,
 				return err
 			})
 		})
-
-		if admin.KindOf(err) == admin.KindUnknown {
-			return &admin.Error{Kind: admin.KindRefused, Detail: "the instance runs a release without backups",
-				Mend: "restart it with this release"}
-		}
 		if err != nil {
 			return err
 		}

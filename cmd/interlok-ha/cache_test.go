@@ -162,8 +162,8 @@ func (f *fakeCache) Compare(_ context.Context, name string) (*cache.Comparison, 
 	all := &cache.Comparison{Cache: name, Epoch: 3, Seq: 1234, Equal: true, Differing: []cache.Difference{}, Copies: []cache.ComparedCopy{
 		{Instance: "a", Entries: 6, Digest: "55b1123fbdf6dd41"}, {Instance: "b", Entries: 6, Digest: "55b1123fbdf6dd41"}}}
 	switch f.stats.Role {
-	case "slave": // of another release is one
-		all.Copies = append(all.Copies, cache.ComparedCopy{Instance: "old", Fault: "it runs an older release, which cannot be asked"})
+	case "slave": // one peer does not answer
+		all.Copies = append(all.Copies, cache.ComparedCopy{Instance: "old", Fault: "it has not answered"})
 	case "differs":
 		all.Equal, all.Copies[1] = false, cache.ComparedCopy{Instance: "b", Entries: 5, Digest: "e0a964856f1fed49"}
 		all.Differing = []cache.Difference{
@@ -185,6 +185,10 @@ func (f *fakeCache) Export(name string, each func(*cache.Entry) bool) error {
 		}
 	}
 	return nil
+}
+
+func (f *fakeCache) ExportAll(each func(name string, e *cache.Entry) bool) error {
+	return f.Export(cache.DefaultName, func(e *cache.Entry) bool { return each(cache.DefaultName, e) })
 }
 
 func (f *fakeCache) Watch(_ context.Context, _ string, each func([]admin.CacheChange) bool) error {

@@ -26,13 +26,7 @@ Nested and parallel steps can add up to more than 100 %. To see the steps of one
 message, use messages show.`,
 	}, func(cmd *cobra.Command, c *admin.Client) error {
 		p, err := c.Profile(cmd.Context())
-		if admin.KindOf(err) == admin.KindUnknown {
-			return &admin.Error{
-				Kind:   admin.KindRefused,
-				Detail: "the instance keeps no profile, because it runs 0.4.0 or an earlier release",
-				Mend:   "restart it with this release",
-			}
-		} else if err != nil {
+		if err != nil {
 			return err
 		}
 

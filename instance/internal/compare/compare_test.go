@@ -139,7 +139,7 @@ func TestReportsFollowAPeer(t *testing.T) {
 			reply peerinfo.Answer
 			keys  int
 		}{
-			{"an answer without a report, as from 0.5.0", answerOf(peer, nil), 0},
+			{"an answer without a report", answerOf(peer, nil), 0},
 			{"an equal report", answerOf(peer, &own), 1},
 			{"a reload", answerOf(peer, new(reportOf(t, "", 1, 2))), 2},
 			{"only a stranger's answer", answerOf(stranger, &own), 0},

@@ -43,7 +43,6 @@ func (r *Roster) Remove(ctx context.Context, name string, confirmed bool) error 
 	if err := r.declareGone(v, gone, Removal{Final: true, List: v.List}); err != nil {
 		return err
 	}
-	r.cfg.Tell(election.Forget{Name: name}) // peers that run 0.2.0 understand only this
 	return r.awaitRemoval(ctx, name, gone)
 }
 
@@ -211,19 +210,19 @@ func (r *Roster) removalWaitsFor(v election.View, gone []Member) string {
 		return "these instances have not stored it yet: " + strings.Join(names, ", ")
 	}
 
-	master := election.PeerView{Member: v.Member, Digest: r.List().Digest()}
+	master := v.Member
 	if i := slices.IndexFunc(v.Peers, func(p election.PeerView) bool { return p.ID == v.Follow.Instance }); i >= 0 {
-		master = v.Peers[i]
+		master = v.Peers[i].Member
 	} else if !v.State.Reigns() {
 		return "there is no master yet"
 	}
 
 	isGone := func(s election.VoterView) bool { return includes(gone, s.Member) }
 	switch {
-	case includes(gone, master.Member):
+	case includes(gone, master):
 		return "it has not handed over yet"
-	case master.Digest == 0, v.Votes < v.Needed:
-		return "" // A master of 0.2.0, or a forced one, takes the vote only when a spare instance has joined.
+	case v.Votes < v.Needed:
+		return "" // A forced master takes the vote only when a spare instance has joined.
 	case slices.ContainsFunc(v.Voters, isGone):
 		return "the master has not taken its vote yet"
 	}

@@ -20,8 +20,8 @@ func OfMaster(master admin.Master, answers iter.Seq[peerinfo.Answer], target she
 
 		if a.Profile == nil {
 			return admin.Profile{}, apierror.New(admin.KindRefused,
-				"the master "+master.Name+" keeps no profile: it runs 0.4.0 or earlier, or has just stepped down",
-				target.Sprintf("look at its version with: %s", shell.Interlok("status")))
+				"the master "+master.Name+" keeps no profile, because it has just stepped down",
+				target.Sprintf("try again when %s shows a master", shell.Interlok("status")))
 		}
 		return *a.Profile, nil
 	}

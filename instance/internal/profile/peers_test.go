@@ -20,7 +20,9 @@ func TestOnlyTheAnswerOfTheMasterCounts(t *testing.T) {
 	if p, err := ofMaster(deposed, master); err != nil || p.Instance != "a" {
 		t.Errorf("the profile is %+v, %v", p, err)
 	}
-	for want, answer := range map[string]peerinfo.Answer{"0.4.0": {History: master.History}, "has not sent": {}} {
+
+	answers := map[string]peerinfo.Answer{"stepped down": {History: master.History}, "has not sent": {}}
+	for want, answer := range answers {
 		if _, err := ofMaster(deposed, answer); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want %q", err, want)
 		}

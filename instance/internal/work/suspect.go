@@ -61,7 +61,7 @@ func wasMasterOf(t admin.Term, p election.PeerView) bool {
 	switch {
 	case p.ID.String() == t.ID:
 		return true
-	case was == "" || p.Identity == "": // an earlier release has no identity, or has not recorded it
+	case was == "" || p.Identity == "": // there is no identity without a quorum, and a stored term may lack it
 		return p.Name == t.Instance
 	}
 

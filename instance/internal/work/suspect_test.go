@@ -32,17 +32,17 @@ func TestSuspect(t *testing.T) {
 		peer election.PeerView
 		want fenceDecision
 	}{
-		"it is back":                       {peer("a", a, there), back},
-		"it is back under another name":    {peer("x", a, there), back},
-		"it was booted and renamed":        {peer("x", newMark, here), back},
-		"it is back in an earlier release": {peer("a", "", here), back},
-		"it is still stopping":             {stopping, fenced},
-		"a clone of it runs":               {peer("x", newMark, there), fenced},
-		"its successor has its address":    {peer("n", other, here), byAddress},
-		"its successor has its name":       {peer("a", newMark, there), byName},
-		"its successor has both":           {peer("a", newMark, here), byName},
-		"a silent one had its address":     {silent, fenced},
-		"another one shares its machine":   {neighbour, fenced},
+		"it is back":                     {peer("a", a, there), back},
+		"it is back under another name":  {peer("x", a, there), back},
+		"it was booted and renamed":      {peer("x", newMark, here), back},
+		"it is back without an identity": {peer("a", "", here), back},
+		"it is still stopping":           {stopping, fenced},
+		"a clone of it runs":             {peer("x", newMark, there), fenced},
+		"its successor has its address":  {peer("n", other, here), byAddress},
+		"its successor has its name":     {peer("a", newMark, there), byName},
+		"its successor has both":         {peer("a", newMark, here), byName},
+		"a silent one had its address":   {silent, fenced},
+		"another one shares its machine": {neighbour, fenced},
 	} {
 		v := election.View{Peers: []election.PeerView{tt.peer}, Identity: "cccccccc-0001"}
 		if got := decideFence(old, liveInstances(v, "c", lease), lease); got != tt.want {

@@ -231,7 +231,7 @@ func (p Machine) checkInstance(cs *Checks) {
 		}
 	}
 
-	// Release 0.2.0 does not notice that its file was edited.
+	// The instance notices edits of its file only after a while, and changes of its flags or environment never.
 	if info, err := os.Stat(p.File); err == nil && p.runsWithOtherSettings() {
 		cs.add(Warning, "instance", "restart it", "it runs with other settings than %s has since %s", p.File,
 			info.ModTime().Format("2006-01-02 15:04"))

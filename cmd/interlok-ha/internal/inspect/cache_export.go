@@ -46,19 +46,10 @@ With --prefix, a selected run of a workflow is printed with its whole journal.`,
 }
 
 // export prints the given caches, which are either a single one or all. All caches are requested at once, so that they
-// show the same moment. An instance of release 0.2.0 does not know that request, and is then asked for one cache at a
-// time.
+// show the same moment.
 func export(ctx context.Context, c *admin.Client, caches []admin.NamedCache, out io.Writer) error {
-	if len(caches) > 1 {
-		if err := c.CacheExportAll(ctx, out); admin.KindOf(err) != admin.KindUnknown {
-			return err
-		}
+	if len(caches) == 1 {
+		return c.CacheExport(ctx, caches[0].Name, out)
 	}
-
-	for _, n := range caches {
-		if err := c.CacheExport(ctx, n.Name, out); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.CacheExportAll(ctx, out)
 }

@@ -16,8 +16,7 @@ import (
 // the key is that of the run, without mirror.RunPrefix.
 var journalPage = regexp.MustCompile(`^` + mirror.PartPrefix + `\d+/`)
 
-// prefixFilter is a writer that passes on the lines of an export whose keys begin with a prefix. The command filters
-// the export itself, so that --prefix has the same effect with an instance of any release.
+// prefixFilter is a writer that passes on the lines of an export whose keys begin with a prefix.
 type prefixFilter struct {
 	prefix string
 	out    io.Writer

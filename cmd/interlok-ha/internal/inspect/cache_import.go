@@ -170,10 +170,6 @@ func (i *importer) readExport(ctx context.Context, in io.Reader) error {
 // changes that the cluster has lost.
 func (i *importer) readAside(ctx context.Context, in io.Reader) error {
 	log, err := i.client.CacheTerms(ctx)
-	if admin.KindOf(err) == admin.KindUsage {
-		return errors.New("this instance runs an earlier release, and cannot tell which entries of the file " +
-			"are outdated; upgrade it, and import the file then")
-	}
 	if err != nil {
 		return err
 	}

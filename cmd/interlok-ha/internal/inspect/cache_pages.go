@@ -26,7 +26,7 @@ func fetchEntries(q admin.CacheQuery, limit int, request pageRequest) (admin.Cac
 	all.After = ""
 	all.Order = admin.AnyOrder
 	whole, err := fetchPages(all, limit, request)
-	// Unsorted pages are refused by an instance of an earlier release, or after a restart between two pages.
+	// Unsorted pages are refused after a restart of the instance between two pages.
 	if admin.KindOf(err) == admin.KindUsage {
 		return fetchPages(q, limit, request)
 	}

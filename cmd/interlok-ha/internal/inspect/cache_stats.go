@@ -123,7 +123,7 @@ other copies are equal. An instance that was stopped gracefully is not asked.`,
 		PreRun: in.ReserveExitCode1,
 	}, func(cmd *cobra.Command, c *admin.Client, name string, _ admin.CacheStats) error {
 		all, err := c.CacheVerify(cmd.Context(), name)
-		// An instance of an earlier release cannot compare copies, and returns a usage error. That exits with 3 too.
+		// Each error exits with 3, because 1 would mean that the copies differ.
 		if err != nil {
 			return cli.Exit{Code: cli.ExitNotReached, Err: err}
 		}

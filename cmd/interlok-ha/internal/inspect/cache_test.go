@@ -83,19 +83,3 @@ func TestGather(t *testing.T) {
 		}
 	}
 }
-
-func TestPrefixWorksWithAnInstanceThatLacksIt(t *testing.T) {
-	request := func(q admin.CacheQuery) (p admin.CachePage, _ error) {
-		if q.Prefix != "" {
-			t.Error("the prefix was sent")
-		}
-		for _, key := range []string{"b/3", "a", "b/1", "c", "b/2", "b/4"} {
-			p.Entries = append(p.Entries, admin.CacheEntry{Key: key})
-		}
-		return p, nil
-	}
-	p, err := fetchAndFilter(admin.CacheQuery{Prefix: "b/", After: "b/1"}, 2, request)
-	if err != nil || len(p.Entries) != 2 || p.Entries[0].Key != "b/2" || p.Next != "b/3" {
-		t.Errorf("page = %+v, error = %v, want 2 entries from b/2, and b/3 as Next", p, err)
-	}
-}

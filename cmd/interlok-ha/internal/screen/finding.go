@@ -17,8 +17,8 @@ func ForPerson(w io.Writer) bool { return columnsOf(w) > 0 }
 // ForPerson reports whether the page goes to a terminal.
 func (out *Page) ForPerson() bool { return out.Columns > 0 }
 
-// Finding prints the code and the parts of a problem or advice after a label, and paints the summary. A finding of
-// release 0.9.0 or earlier has no parts, so its text is printed.
+// Finding prints the code and the parts of a problem or advice after a label, and paints the summary. For a finding
+// without a summary, it prints the text.
 func (out *Page) Finding(label string, f admin.Finding, paint func(string) string) {
 	indent := strings.Repeat(" ", textWidth(label))
 	head := cmp.Or(f.Summary, f.Text)

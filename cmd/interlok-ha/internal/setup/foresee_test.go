@@ -43,7 +43,7 @@ func TestForesee(t *testing.T) {
 			RunChecks(t.Context(), "firewall") {
 			got = append(got, f.Check)
 			if f.Weight == Obstacle {
-				t.Errorf("%v is refused, but release 0.2.0 has accepted it", tt[1:])
+				t.Errorf("%v is refused, want only a warning", tt[1:])
 			}
 		}
 		if strings.Join(got, " ") != tt[0] {

@@ -183,7 +183,7 @@ func (l *Leave) handOverAndRemove(ctx context.Context) error {
 	if standingOf(ctx, l.Settings, l.Instance).isVoter() {
 		addSentence(&l.result.Done,
 			"%s has withdrawn, but stays a voter until another machine joins and gets its vote, "+
-				"because a master that runs 0.2.0, or was forced, cannot remove a voter", s.name)
+				"because a forced master cannot remove a voter", s.name)
 	} else {
 		addSentence(&l.result.Done, "%s is no longer a member of %s", s.name, l.Settings.Cluster)
 	}

@@ -41,7 +41,6 @@ func TestWhoMayLeave(t *testing.T) {
 		"b is drained":      {func(s *standing) { s.status.Peers[0].Barred = "drained" }, "no other machine", false},
 		"stopped":           {func(s *standing) { s.status, s.otherMembers = nil, 1 }, "does not answer", false},
 		"cut off":           {func(s *standing) { s.status.Master, s.status.Peers = nil, nil }, "no master", false},
-		"not restarted":     {func(s *standing) { s.runsOldRelease = true }, "earlier release", false},
 		"a wrong init":      {func(s *standing) { *s = standing{founder: true} }, "", true},
 		"a wrong join":      {func(s *standing) { *s = standing{} }, "", false},
 		"the others have left": {func(s *standing) {

@@ -24,10 +24,8 @@ type standing struct {
 	otherMembers   int           // otherMembers is the number of other members in the state directory.
 	machinesNeeded int           // machinesNeeded is the number of machines that it takes to elect a master.
 	status         *admin.Status // status is nil if the instance of this machine does not answer.
-	// runsOldRelease is true if the instance runs 0.2.0 or earlier, which cannot remove a member.
-	runsOldRelease bool
-	howToStart     string       // howToStart says how the user starts the instance.
-	target         shell.Target // target is the cluster on which advised commands act.
+	howToStart     string        // howToStart says how the user starts the instance.
+	target         shell.Target  // target is the cluster on which advised commands act.
 }
 
 // standingOf finds the role of this machine from its state directory, and from its instance, which may be nil.
@@ -46,8 +44,6 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 		if status, err := instance.Status(ctx); err == nil {
 			s.status = &status
 			s.name = status.Instance.Name
-			_, err = instance.Members(ctx)
-			s.runsOldRelease = admin.KindOf(err) == admin.KindUnknown
 		}
 	}
 
@@ -57,7 +53,7 @@ func standingOf(ctx context.Context, settings *config.Settings, instance *admin.
 	}
 
 	s.otherMembers = len(statedir.ReadList(dir).Members) - 1
-	if s.otherMembers < 0 { // 0.2.0 stores no members
+	if s.otherMembers < 0 { // without a stored list, assume that the others can elect a master
 		s.otherMembers = s.machinesNeeded
 	}
 
@@ -99,9 +95,6 @@ func (s standing) harmOfLeaving() (what, remedy string) {
 	switch status := s.status; {
 	case status == nil:
 		return "the instance of this machine does not answer" + needed, s.howToStart + ", and run this again"
-	case s.runsOldRelease && status.Votes != nil:
-		return "the instance of this machine still runs an earlier release, which cannot end its membership",
-			s.howToStart + ", and run this again"
 	case status.Master == nil:
 		return "this machine knows no master" + needed, s.statusCommand() + " says how to get one"
 	case s.surplusVotes() < 0:
