@@ -8,7 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 )
 
-func TestOnlyATerminalShowsTheIDsOfEffectsWithOneName(t *testing.T) {
+func TestTableShowsTheIDsOfEffectsWithOneName(t *testing.T) {
 	entry := admin.CacheEntry{
 		Key:          "o-17",
 		Doubt:        []string{"send"},
@@ -17,10 +17,8 @@ func TestOnlyATerminalShowsTheIDsOfEffectsWithOneName(t *testing.T) {
 		PublishedIDs: map[string][]string{"send": {"ann", "bob", "cem", "dan"}},
 	}
 
-	for columns, want := range map[int]string{
-		0:   "send charge, send",
-		200: "send (eve) charge, send (ann, bob, cem, …)",
-	} {
+	const want = "send (eve) charge, send (ann, bob, cem, …)"
+	for _, columns := range []int{0, 200} {
 		out := &screen.Page{Columns: columns}
 
 		printEntries(out, []admin.CacheEntry{entry})

@@ -38,12 +38,12 @@ func TestWords(t *testing.T) {
 }
 
 // More than one page comes in any order, and is sorted here; an instance that
-// knows no such order is asked by key.
+// refuses that order, as after a restart, is asked by key.
 func TestGather(t *testing.T) {
 	const many = 3 * pageSize
-	for _, old := range []bool{false, true} {
+	for _, refuses := range []bool{false, true} {
 		ask := func(q admin.CacheQuery) (p admin.CachePage, err error) {
-			if old && q.Order != "" {
+			if refuses && q.Order != "" {
 				return p, &admin.Error{Kind: admin.KindUsage}
 			}
 			key := func(i int) string { return fmt.Sprintf("k%05d", i) }
@@ -77,7 +77,7 @@ func TestGather(t *testing.T) {
 			})
 			if err != nil || len(p.Entries) != tt.want || !sorted || p.Entries[0].Key <= tt.after ||
 				p.Next != tt.next || p.Order != "" {
-				t.Errorf("old %v, %+v: %d entries, sorted %v, next %q, %v", old, tt, len(p.Entries), sorted, p.Next,
+				t.Errorf("refuses %v, %+v: %d entries, sorted %v, next %q, %v", refuses, tt, len(p.Entries), sorted, p.Next,
 					err)
 			}
 		}

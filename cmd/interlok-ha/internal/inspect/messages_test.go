@@ -34,9 +34,32 @@ func TestShortenedListRulesOutNoSignal(t *testing.T) {
 }
 
 func TestEmptyListKeepsItsHeadings(t *testing.T) {
-	const want = "ID  STATE  WORKFLOW  STEP  AGE  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  PARTS  ERROR\n"
+	const want = "ID  STATE  WORKFLOW  STEP  AGE  DOUBT  REPEATED  UNFINISHED  TO DO  PHASE  PARTS  BEHIND  ERROR\n"
 	if got, _ := runMessages(t, admin.MessagePage{}, "table", "ls"); got != want {
 		t.Errorf("an empty list is %q, want %q", got, want)
+	}
+}
+
+func TestPipeGetsTheFindingsOfAMessage(t *testing.T) {
+	remedy := admin.Remedy{Text: "Retry it.", On: "the master", Command: "interlok-ha messages retry o-17"}
+	m := admin.MessageDetail{Findings: []admin.Finding{{
+		Code:     "unfinished",
+		Summary:  "It has failed for good.",
+		Remedies: admin.ListOf([]admin.Remedy{remedy}),
+	}}}
+	instance := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/status" { // The findings are shown even if the status is not available.
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		_ = json.NewEncoder(w).Encode(m)
+	}
+
+	got, _ := runAgainst(t, instance, "table", "show", "o-17")
+	for _, want := range []string{"[unfinished] It has failed for good.", remedy.Command} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the output is %q, want %q in it", got, want)
+		}
 	}
 }
 
