@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // Timeouts of a Client. A call fails if the instance does not respond at all for answerTimeout. readTime is
@@ -30,15 +32,18 @@ const maxAnswer = 16 << 20
 // If ctx has no deadline, an operation such as a switchover may take as long as the instance needs. But if
 // the instance answers nothing at all for 5 s, the call fails with an [Error] of KindNotReached. A Client is
 // safe for concurrent use.
+//
+// If the instance is too old for this build, each call but Status fails with an error that names both versions.
 type Client struct {
 	path     string
 	http     *http.Client
+	greeting *report.Greeting
 	patience time.Duration // how long the instance may answer nothing at all while it carries out an operation
 }
 
 // NewClient returns a client for the socket at path. It does not connect yet.
 func NewClient(path string) *Client {
-	return &Client{path: path, patience: answerTimeout, http: &http.Client{
+	return &Client{path: path, patience: answerTimeout, greeting: new(report.Greeting), http: &http.Client{
 		Transport: &http.Transport{
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, "unix", path)
@@ -168,8 +173,11 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	req.Header.Set("Content-Type", kind)
 	waiting, answered := context.WithCancel(ctx)
 	go c.watch(waiting, cancel)
-	resp, err := c.http.Do(req)
+	resp, err := sendAnnounced(c.greeting, c.http, req)
 	answered()
+	if refusal := versionRefusal(err); refusal != nil {
+		return refusal
+	}
 	if err != nil {
 		return c.noResponseError(err) // if watch has cancelled the request, err wraps errSilent
 	}
@@ -181,7 +189,7 @@ func (c *Client) do(ctx context.Context, method, path string, body any, read fun
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&p); err != nil || p.Detail == "" {
 		return &Error{Kind: KindInternal, Detail: fmt.Sprintf("the instance answered %s to %s", resp.Status, path), Err: err}
 	}
-	e := &Error{Kind: p.Kind, Detail: p.Detail, Mend: p.Mend, State: p.State}
+	e := errorOf(p, resp.Header)
 	if p.Taken != nil {
 		e.Taken = *p.Taken
 	}

@@ -5,13 +5,6 @@ package admin
 // recorded in order, so each parcel would wait for a separate commit. To avoid that, the first fence also stores the
 // parcels whose fences are queued behind it. Those fences then only renew the step's permit to publish.
 
-// parcelStore is a [Steps] that supports parcels, which are items that a producer publishes under ids of their own.
-type parcelStore interface {
-	// StoresParcels declares that a fenced start of a producer stores the id that it publishes under, and the further
-	// ids in delivery.MoreParcels.
-	StoresParcels()
-}
-
 // beginsParcel reports whether st is the fenced start of a producer that publishes under another id than that of its
 // message. A line has that id in place of the stamp.
 func (st *streamItem) beginsParcel() bool {
@@ -36,7 +29,7 @@ type parcelGroup struct {
 // gatherParcels removes the ids from the queued publishes of the same producer as first, and returns them as a group,
 // so that one commit stores them all. It returns nil unless first publishes under an id of its own.
 func (s *stepStream) gatherParcels(first *streamItem) *parcelGroup {
-	if _, ok := s.api.Steps.(parcelStore); !ok || !first.beginsParcel() {
+	if !first.beginsParcel() {
 		return nil
 	}
 

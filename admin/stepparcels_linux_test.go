@@ -17,8 +17,6 @@ type parcelSteps struct {
 	commits []string
 }
 
-func (*parcelSteps) StoresParcels() {}
-
 func (p *parcelSteps) Report(ctx context.Context, steps []Step) (StepsAnswer, error) {
 	if st := steps[0]; st.Stamp != "" {
 		p.commits = append(p.commits, fmt.Sprint(st.Step, " ", st.Stamp, delivery.MoreParcels(ctx)))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/flow"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -21,6 +22,11 @@ func TestRunInWarmStandbyWaitsForMastershipFirst(t *testing.T) {
 	requests := make(chan string, 9)
 	ctx, stop := context.WithCancel(t.Context())
 	server := http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == report.GreetingPath {
+			w.Header().Set(report.LevelHeader, r.Header.Get(report.LevelHeader))
+			return
+		}
+
 		requests <- r.URL.Path + " " + os.Getenv("INTERLOK_HA_TOKEN")
 		if r.URL.Path != "/v1/wait" {
 			stop()

@@ -1,6 +1,7 @@
 package profiler
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -14,9 +15,9 @@ const needsInstance = "failover needs an instance; start this program with: inte
 	"or while you develop it: interlok-ha dev -- PROGRAM " +
 	"(in a program with package node or ha, use the methods of Master instead)"
 
-// maxConnections limits the HTTP connections that a program opens to an instance which offers no stream, such as one of
-// release 0.3.0. The request of a fenced step occupies its connection until the step's start is committed. So up to
-// this many messages are processed without waiting for each other.
+// maxConnections limits the HTTP connections that a program opens to an instance which has no room for its stream.
+// The request of a fenced step occupies its connection until the step's start is committed. So up to this many
+// messages are processed without waiting for each other.
 const maxConnections = 64
 
 // failover is the plugin of that name in a command of `interlok-ha run`. It reports steps to the instance, whose own
@@ -33,8 +34,14 @@ type failover struct {
 	tracker  report.Tracker
 }
 
+// openFailover fails if the instance does not work with this program. If the instance does not answer, the reports fail
+// instead.
 func openFailover(cfg PluginConfig) (Plugin, error) {
-	return newFailover(instanceOfCommand(), cfg), nil
+	instance := instanceOfCommand()
+	if err := report.Greet(context.Background(), instance.socket); errors.As(err, new(report.VersionError)) {
+		return nil, err
+	}
+	return newFailover(instance, cfg), nil
 }
 
 func newFailover(instance remoteInstance, cfg PluginConfig) *failover {

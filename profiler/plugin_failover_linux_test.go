@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -21,6 +22,11 @@ func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
 
 	var committed atomic.Bool
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == report.GreetingPath {
+			w.Header().Set(report.LevelHeader, r.Header.Get(report.LevelHeader))
+			return
+		}
+
 		switch id := path.Base(r.URL.Path); {
 		case r.Method == http.MethodPost:
 			committed.Store(true)

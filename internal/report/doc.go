@@ -6,5 +6,6 @@
 // inserts, and the plugin failover of package profiler. There, [Tracker] decides what is reported, and [Reporter] sends
 // it, on the same stream or by HTTP.
 //
-// Package weave copies this package into programs, so it imports only a small part of the standard library.
+// Package weave copies this package into programs, so it imports only package release and a small part of the
+// standard library.
 package report

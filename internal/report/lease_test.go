@@ -24,7 +24,7 @@ type leaseScene struct {
 const leastLeft = 2200 * time.Millisecond
 
 func newLeaseScene() *leaseScene {
-	s := &stream{open: map[int64]*sentEvent{}, features: features{FeatureLease}}
+	s := &stream{open: map[int64]*sentEvent{}}
 	s.writing = true // so the lines stay in s.lines
 	left := fmt.Sprint(leastLeft.Milliseconds())
 	return &leaseScene{Calls: Calls{s}, leaseAnswer: left, fenceAnswer: left}
@@ -164,24 +164,21 @@ func (s *leaseScene) fence(t *testing.T) *Permit {
 }
 
 func TestFencedStepEndsWithALeaseThatHasShrunk(t *testing.T) {
-	for _, instance := range []features{{FeatureLease}, nil} {
-		synctest.Test(t, func(t *testing.T) {
-			s := newLeaseScene()
-			s.s.features = instance
-			p := s.fence(t)
-			defer p.Stop()
+	synctest.Test(t, func(t *testing.T) {
+		s := newLeaseScene()
+		p := s.fence(t)
+		defer p.Stop()
 
-			s.leaseAnswer = "300"
-			s.fenceAnswer = "300"
-			s.serve(leastLeft / 2)
+		s.leaseAnswer = "300"
+		s.fenceAnswer = "300"
+		s.serve(leastLeft / 2)
 
-			time.Sleep(301 * time.Millisecond)
-			if why := context.Cause(p.Context); !errors.Is(why, ErrNoTime) {
-				t.Errorf("features %v: after the lease the context has the cause %v, want ErrNoTime", instance, why)
-			}
-			s.serve(time.Second)
-		})
-	}
+		time.Sleep(301 * time.Millisecond)
+		if why := context.Cause(p.Context); !errors.Is(why, ErrNoTime) {
+			t.Errorf("after the lease the context has the cause %v, want ErrNoTime", why)
+		}
+		s.serve(time.Second)
+	})
 }
 
 func TestAnswerAfterAPauseDoesNotShortenThePermission(t *testing.T) {

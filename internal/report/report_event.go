@@ -5,6 +5,9 @@ import "time"
 // MaxName is the largest length of a message's id and of a step's name, in bytes.
 const MaxName = 1 << 10
 
+// MaxTook is the longest duration of a step that a report can state. A longer one is reported as MaxTook.
+const MaxTook = 365 * 24 * time.Hour
+
 // These are the phases of a step, with their names in the API.
 const (
 	Started   = "started"
@@ -31,6 +34,12 @@ type Event struct {
 	fence  bool           // fence asks for the permission to run the step.
 	answer chan<- verdict // answer receives the instance's verdict, and has a buffer of 1. It is nil if nobody waits.
 }
+
+// hasParcel reports whether the event is that of a producer with an id of its own. Stamp then contains that id.
+func (e *Event) hasParcel() bool { return e.Kind == "producer" && e.Stamp != "" }
+
+// tookUs returns the duration of the event's step in microseconds, limited to MaxTook.
+func (e *Event) tookUs() int64 { return min(e.Took, MaxTook).Round(time.Microsecond).Microseconds() }
 
 // Extras are the fields of a workflow's report that only adapters use. PROTOCOL.md §12 describes them.
 type Extras struct {

@@ -3,12 +3,17 @@ package report
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"time"
 )
 
 // ErrNoTime means that the instance permitted a step, but the permission has expired.
 var ErrNoTime = errors.New("interlok-ha: the mastership ends too soon to run this step")
+
+// Interrupted reports whether the error of a workflow says that it has failed because a permit had expired. The
+// protocol expresses that by the beginning of the error's text; see PROTOCOL.md §12.3.
+func Interrupted(failure string) bool { return strings.HasPrefix(failure, ErrNoTime.Error()) }
 
 // fenceSlots is a semaphore that limits how many fences wait for their commit. An instance stops reading a stream on
 // which about 4,000 fences wait, and the renewals of running steps would then arrive too late.
@@ -127,7 +132,10 @@ func (p *Permit) renew(r *Reporter, e Event) {
 		mu.Unlock()
 
 		calls := Calls{s}
-		joined := accepted && s != nil && calls.JoinLease(p, 0, p.Until())
+		joined := accepted && s != nil
+		if joined {
+			calls.JoinLease(p, 0, p.Until())
+		}
 		p.sleep(time.Until(p.Until())/2 + batchDelay)
 		if joined {
 			calls.LeaveLease(p)

@@ -2,6 +2,7 @@ package report
 
 import (
 	"bufio"
+	"context"
 	"strconv"
 	"time"
 )
@@ -9,12 +10,10 @@ import (
 // post sends a batch of events to the instance and reads the answer. After an error the next call
 // connects anew.
 func (c *client) post(batch []Event) (response reply, err error) {
-	c.hasPosted = true
-	for i := range batch {
-		batch[i] = c.features.withoutUnsupported(batch[i])
-	}
-
 	if c.conn == nil {
+		if err := Greet(context.Background(), c.socket); err != nil {
+			return response, err
+		}
 		if c.conn, err = dial(c.socket); err != nil {
 			return response, err
 		}

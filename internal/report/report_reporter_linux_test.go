@@ -9,12 +9,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// serve returns the socket of a server that lasts as long as the test.
+// serve returns the socket of a server that answers the greeting like this build, and passes other requests to h.
 func serve(t *testing.T, h http.HandlerFunc) string {
+	return serveAll(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == GreetingPath {
+			w.Header().Set(LevelHeader, r.Header.Get(LevelHeader))
+			return
+		}
+		h(w, r)
+	})
+}
+
+// serveAll returns the socket of a server that lasts as long as the test.
+func serveAll(t *testing.T, h http.HandlerFunc) string {
 	l, err := net.Listen("unix", filepath.Join(system.SocketDir(t), "s"))
 	if err != nil {
 		t.Fatal(err)
@@ -102,5 +114,15 @@ func TestOverflow(t *testing.T) {
 	}
 	if n := len(r.nextBatch()); n != maxBatch {
 		t.Errorf("a batch of %d", n)
+	}
+}
+
+func TestFirstRequestHasTheTimeOfAStep(t *testing.T) {
+	socket, bodies := requests(t)
+	if err := New(socket).Send(Event{ID: "m", Phase: Completed, Took: 599700 * time.Nanosecond})(); err != nil {
+		t.Fatal(err)
+	}
+	if end := <-bodies; !strings.Contains(end, `"tookUs":600`) {
+		t.Errorf("the request is %s, want 600 as tookUs", end)
 	}
 }

@@ -120,15 +120,15 @@ func (sp *Span) Fence(ctx context.Context, alone bool) error {
 	turn := m.parcelTurn
 	trackMu.Unlock()
 
-	// Some instances need one commit for each producer with an id of its own. Such producers then request their fences
+	// Without a stream, each producer with an id of its own needs one commit. Such producers then request their fences
 	// one at a time. Otherwise the renewal of a running step's permission would wait behind all those commits.
-	if e.Stamp != "" && !m.Reporter.groupsParcels() {
+	if e.Stamp != "" && !m.Reporter.hasStream() {
 		select {
 		case turn <- struct{}{}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if m.Reporter.groupsParcels() { // the stream has opened meanwhile
+		if m.Reporter.hasStream() { // the stream has opened meanwhile
 			<-turn
 		} else {
 			defer func() { <-turn }()
@@ -162,14 +162,11 @@ const OnlyParcel = "(parcel)"
 
 // CompleteParcel is for a fenced step whose argument has an id of its own, called a parcel. It reports that id as a
 // message that is done. For a step that package weave has inserted, this counts only if the instance has stored the
-// parcel at the step's start. Release 0.4.0 stores no parcels, so it gets no report for such a step.
+// parcel at the step's start.
 func (sp *Span) CompleteParcel() {
 	e := sp.start
 	r := sp.Message.Reporter
 	if sp.parcel == "" || sp.Permit() == nil {
-		return
-	}
-	if sp.woven && !r.storesParcels() {
 		return
 	}
 

@@ -12,12 +12,9 @@ type flush struct {
 // add queues an event of r as a line. The marker of Flush is not sent, but answered after the events before it. The
 // caller holds mu.
 func (s *stream) add(r *Reporter, e Event) {
-	r.noExtras.Store(false) // another reporter may have found that the instance was upgraded
-
 	s.tag++
 	switch {
 	case e.Phase != "":
-		e = s.features.withoutUnsupported(e)
 		r.streamed++
 		s.open[s.tag] = &sentEvent{e, r}
 		s.lines = e.appendLine(s.lines, s.tag)

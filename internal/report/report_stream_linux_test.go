@@ -110,38 +110,6 @@ func TestFrozenInstance(t *testing.T) {
 	}
 }
 
-func TestInstanceOf030(t *testing.T) {
-	bodies := make(chan string, 100)
-	r := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
-		body, _ := io.ReadAll(r.Body)
-		if bodies <- string(body); strings.Contains(string(body), "commit") {
-			w.WriteHeader(400)
-			fmt.Fprint(w, `{"kind":"usage"}`)
-		} else {
-			ok(w)
-		}
-	}))
-	for _, phase := range []string{Started, Running, Completed} {
-		if err := r.Send(Event{ID: "m", Phase: phase, Extras: Extras{Commit: true}})(); err != nil {
-			t.Errorf("%s: %v", phase, err)
-		}
-	}
-	if len(bodies) != 3 || r.Commits() {
-		t.Errorf("%d requests, want one that is rejected, the start and the end", len(bodies))
-	}
-}
-
-// A program that has outlived an instance of 0.3.0 learns from the stream that the next one commits, even if another
-// reporter has opened that stream.
-func TestInstanceIsUpgraded(t *testing.T) {
-	r := New(t.Name())
-	r.noExtras.Store(true)
-	farEnd(t, t.Name(), time.Hour)
-	if r.Add(Event{ID: "m", Phase: Started}); !r.Commits() {
-		t.Error("the reporter still believes that the instance does not commit")
-	}
-}
-
 // No answer makes the reader panic, and only one with the tag of an event releases it.
 func FuzzAnswers(f *testing.F) {
 	for _, text := range []string{"1\t0\n", "1\t250\n1\t0\n", "\n\t\n2\t{", "1\t{\"kind\":1}\n", "-1\t-1\n"} {
@@ -154,4 +122,12 @@ func FuzzAnswers(f *testing.F) {
 			t.Errorf("%q is left, with %d answers and %d open events", rest, len(answer), len(s.open))
 		}
 	})
+}
+
+func TestLineHasTheTimeOfAStep(t *testing.T) {
+	_, lines := farEnd(t, t.Name(), time.Hour)
+	New(t.Name()).Send(Event{ID: "m", Phase: Completed, Took: 600 * time.Microsecond})
+	if line, err := lines.ReadString('\n'); !strings.HasPrefix(line, "1\twt600\t") {
+		t.Errorf("the line is %q, %v, want the flags wt600", line, err)
+	}
 }

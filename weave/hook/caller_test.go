@@ -35,7 +35,7 @@ func TestStepCountsForItsCaller(t *testing.T) {
 	second.End(nil)
 	first.End(nil)
 	run("late")
-	want := "o-1 started, o-1 completed, o-2 started, o-2 completed, late started, late completed"
+	want := "o-1 started, o-1 completed, parcel completed, o-2 started, o-2 completed, late started, late completed"
 	if got := s.sent("ship"); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
@@ -50,7 +50,7 @@ func TestOverlappingRunsOfAProducerEndTogether(t *testing.T) {
 	first.End(&failure)
 	second.End(nil)
 	order.End(nil)
-	if got, want := s.sent("ship"), "o-1 started, o-1 started, o-1 failed"; got != want {
+	if got, want := s.sent("ship"), "o-1 started, o-1 started, o-1 failed, p-2 completed"; got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

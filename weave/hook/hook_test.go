@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -27,6 +28,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// duration matches the time of a step in a report, which differs from run to run.
+var duration = regexp.MustCompile(`,"tookUs":\d+`)
+
 // server answers each request with what answer says; it writes down the bodies.
 type server struct {
 	mu     sync.Mutex // guards the rest
@@ -35,10 +39,15 @@ type server struct {
 }
 
 func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path == report.GreetingPath {
+		w.Header().Set(report.LevelHeader, r.Header.Get(report.LevelHeader))
+		return
+	}
+
 	b, err := io.ReadAll(r.Body)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.bodies = append(s.bodies, string(b))
+	s.bodies = append(s.bodies, duration.ReplaceAllString(string(b), ""))
 	if err != nil || r.Method != http.MethodPost || r.URL.Path != "/v1/steps" || s.answer == nil {
 		http.Error(w, `{"detail":"no"}`, http.StatusTeapot)
 		return
@@ -200,6 +209,12 @@ func TestHangup(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		if c, err := l.Accept(); err == nil {
+			_, _ = http.ReadRequest(bufio.NewReader(c)) // This is the greeting.
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n"+report.Announcement+"Content-Length: 0\r\n\r\n")
+			c.Close()
+		}
+
 		for _, answer := range []string{"", "HTTP/1.1 200 OK\r\nContent-Length: 12\r\nConnection: close\r\n\r\n{\"taken\":  1"} {
 			c, err := l.Accept()
 			if err != nil {

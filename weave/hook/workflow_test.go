@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // These tests pin down in what woven steps differ from wrapped ones, although one tracker serves both.
@@ -69,10 +67,7 @@ func TestCallerFailsItsMessageAlthoughTheCalleeGotNoContext(t *testing.T) {
 }
 
 func TestWovenProducerCompletesItsArgumentOnlyAsAParcel(t *testing.T) {
-	s := use(t, func(n int, w http.ResponseWriter) {
-		w.Header().Set(report.FeaturesHeader, report.FeatureParcel)
-		ok(n, w)
-	})
+	s := use(t, ok)
 	ctx, order := New(Workflow, "orders", false).Begin(t.Context(), id("o-1"))
 	_, parcel := New(Producer, "ship", true).Begin(ctx, id("p-1"))
 	parcel.End(nil)
