@@ -10,7 +10,7 @@ import threading
 import unittest
 from unittest import mock
 
-from interlok_ha import _socket
+from interlok_ha import _socket, _version
 
 
 class Plain(unittest.TestCase):
@@ -23,6 +23,7 @@ class Plain(unittest.TestCase):
         listener = socket.create_server(f"{folder.name}/s", family=socket.AF_UNIX)
         self.addCleanup(listener.close)
         environ = mock.patch.dict(os.environ, INTERLOK_HA_SOCKET=listener.getsockname())
+        _version.accepted.add(listener.getsockname())
         environ.start()
         self.addCleanup(environ.stop)
 

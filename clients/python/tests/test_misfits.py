@@ -35,7 +35,7 @@ class Misfits(unittest.TestCase):
             self.assertEqual(kind(value), reread(kind(value), kind))
         self.assertEqual(1, reread(record(("it", int))(1), record(("it", float | None))).it)
         self.assertIsNone(load("it", {"it": None}, record(("it", int, None)), GIVEN).it)
-        for value, hint in MISFITS:  # release 0.2.0 allows any annotation of a parameter
+        for value, hint in MISFITS:  # plain JSON may have any annotation as a parameter
             self.assertEqual(value, load("it", value, hint, GIVEN))
 
     def test_a_renamed_field(self) -> None:

@@ -46,7 +46,7 @@ class Replay(unittest.TestCase):
     def play(self, fn: Any, *args: object, **task: object) -> str:
         """Run an attempt, and return why it gives the run up, or else its last op."""
         self.begun: list[str] = []
-        attempt = Attempt({"attempt": "a", "level": 2, "steps": dict(self.steps), **task}, self.stopping)
+        attempt = Attempt({"attempt": "a", "steps": dict(self.steps), **task}, self.stopping)
 
         async def call() -> None:
             attempt.bind()

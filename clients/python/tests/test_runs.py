@@ -43,7 +43,7 @@ class Runs(unittest.TestCase):
     def play(self, fn: Any, given: object = None, code: str = "", **more: object) -> Any:
         """Run an attempt, and return its last report."""
         self.reports = []
-        task = {"attempt": "a", "id": "1", "workflow": "w", "level": 2, "input": given, "code": code, **more}
+        task = {"attempt": "a", "id": "1", "workflow": "w", "input": given, "code": code, **more}
         attempt = Attempt(task | {"steps": dict(self.steps)}, threading.Event(), "present")
         workflow = Workflow(fn, {"name": "w", "cron": ""})
         with mock.patch.multiple("interlok_ha._socket", post=self.post, post_async=mock.AsyncMock(wraps=self.post)):

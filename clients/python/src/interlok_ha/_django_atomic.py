@@ -2,7 +2,7 @@
 
 A step that writes within such a transaction is recorded with the transaction's id. The transaction itself is recorded
 like a step, which begins before its first step and completes with its end. So a hand-over waits for the commit, and a
-later attempt sees whether there was one. Both records use what release 0.3.0 already stores and skips: the id follows
+later attempt sees whether there was one. Both records use fields that the instance stores anyway: the id follows
 the field `process`, and the transaction has a number of a validated signal that no signal can have.
 """
 
@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 from . import _django_db
-from ._attempt import LEVEL, TRANSACTION, Attempt, current_key
+from ._attempt import TRANSACTION, Attempt, current_key
 from ._errors import Suspended, log
 from ._socket import Json
 
@@ -209,9 +209,8 @@ class Around:
                 if not savepoint:
                     continue
             _warn(str(attempt.task.get("workflow")), name)
-            if attempt.task.get("level", 1) >= LEVEL:
-                watch.transaction = watch.transaction or _Transaction(attempt, connection, savepoint)
-                self._transactions.append(watch.transaction)
+            watch.transaction = watch.transaction or _Transaction(attempt, connection, savepoint)
+            self._transactions.append(watch.transaction)
 
     def has_lost(self, outcome: Json) -> bool:
         """Return whether a completed step has to run again. If it was rolled back, that has to happen once more."""

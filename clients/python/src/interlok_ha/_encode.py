@@ -33,7 +33,7 @@ _UNLIKE_JSON = (tuple, set, frozenset, collections.deque, collections.defaultdic
 def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
     """Return the data for a value, which has a tag only where the annotation would not bring it back.
 
-    What the module json accepts needs no annotation, and then comes back as in release 0.2.0: a tuple is a list, and
+    What the module json accepts needs no annotation, and then comes back as plain JSON: a tuple is a list, and
     a key is a text. That does not hold for what is `hashed`, as the item of a set is.
     """
     own = type(value)

@@ -1,4 +1,4 @@
-"""Serves programs for release 0.2.0, which call steps from plain tasks and threads, as with asyncio.gather.
+"""Serves programs that call steps from plain tasks and threads, as with asyncio.gather.
 
 This module infers their structure, and gets no new rule. each() and parallel() declare theirs; see _scope.py.
 """

@@ -1,7 +1,7 @@
 """Keeps a relationship of a stored row from coming back silently empty.
 
 Only the fields of a row are stored. Reading a relationship that $unset lists is an error. Any other one reads as empty,
-as in release 0.4.0, and logs a warning unless $unset marks the row as one that was never in the database.
+and logs a warning unless $unset marks the row as one that was never in the database.
 """
 
 import functools
@@ -12,7 +12,7 @@ from typing import Any
 from . import _around, _hints, _sqlalchemy_writes
 from ._errors import log
 
-# In $unset, this marks a row that was never in the database. Earlier releases ignore it.
+# In $unset, this marks a row that was never in the database.
 _DRAFT = "$draft"
 
 # These are keys in InstanceState.info of a restored row. They have the names whose reading raises, and warns.
@@ -40,7 +40,7 @@ def unstored(row: object) -> list[str]:
     """Return what $unset has to say about the relationships of a row. This sends no query."""
     if not (relationships := _relationships(row)):
         return []
-    # A program with around_steps was written for 0.5.0 or later, and so does not rely on the empty value.
+    # A program without around_steps may rely on the empty value of a relationship that was never loaded.
     strict = _around.is_used()
     names = sorted(r.key for r in relationships if not _is_empty(row, r) and (strict or _has_rows(row, r)))
     return [*names, _DRAFT] if _is_draft(row) else names

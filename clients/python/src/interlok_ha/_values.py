@@ -21,10 +21,10 @@ _LOST = "lost"  # the tag that stands for the result of a step that has complete
 _PACKED = {"args", "kwargs"}
 REFIT_ADVICE = "; make the type accept it, and retry the run"
 
-# The form is stored beside a value. Without one the annotation is not read, as in release 0.2.0.
+# The form is stored beside a value. Without one the annotation is not read.
 GIVEN = "given"  # it comes from outside, and has to be validated
-TYPED = "typed"  # it was written by its annotation, and is what release 0.2.0 would have stored
-OBJECTS = "objects"  # it was written by its annotation, and release 0.2.0 could not have stored it
+TYPED = "typed"  # it was written by its annotation, and equals the plain JSON of the value
+OBJECTS = "objects"  # it was written by its annotation, and the module json could not have written it
 
 
 def dump(what: str, value: object, hint: Any) -> Any:
@@ -108,7 +108,7 @@ class Values:
         self.hint = functools.cache(functools.partial(_hints.of_function, fn))
 
     def check(self, parameters: Iterable[str] = (), scheduled: bool = False) -> None:
-        """Log each annotation that cannot be stored. It is no error, because release 0.2.0 has read none."""
+        """Log each annotation that cannot be stored. It is no error, because the values may be plain JSON."""
         for name in *parameters, "return":
             hint, code = _hints.of_function(self._fn, name), getattr(inspect.unwrap(self._fn), "__code__", None)
             what = "The result" if name == "return" else f"The parameter {name}"
@@ -121,10 +121,10 @@ class Values:
                 _warn(f"{what} receives the due time as text; annotate it with str, and use datetime.fromisoformat")
         _hints.forget()
 
-    def dump_step(self, slot: str, result: object, typed: bool) -> Json:
+    def dump_step(self, slot: str, result: object) -> Json:
         """Return what records that a step has completed. That never fails, or the next try would repeat the effect."""
         try:
-            return dump_result(f"the result of the step {slot}", result, self.hint("return") if typed else Any)
+            return dump_result(f"the result of the step {slot}", result, self.hint("return"))
         except ValueError as e:
             return {"result": {TAG: _LOST, "value": str(e)[:1000].encode(errors="replace").decode()}}
 

@@ -6,7 +6,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from .._attempt import LEVEL, TRANSACTION, VALIDATED
+from .._attempt import TRANSACTION, VALIDATED
 from .._errors import CANCELLED, log, log_given_up
 from .._order import check_key
 from .._socket import Json
@@ -100,7 +100,7 @@ class Engine:
             self._unreturned[run.attempt] = run
         for step in run.open.values():
             step.waits = False
-        task = {"type": "run", "level": LEVEL, "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
+        task = {"type": "run", "attempt": run.attempt, "workflow": run.workflow, "id": run.id}
         timeouts = {slot: step.wait() for slot, step in run.timeouts.items()}
         run.post(task | {"input": run.input, "form": run.form, "steps": dict(run.steps), "timeouts": timeouts})
 

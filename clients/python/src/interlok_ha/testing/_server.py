@@ -14,6 +14,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._socket import Json, encode
+from .._version import ANNOUNCEMENT, GREETING_PATH
 from . import _console
 from ._engine import Engine, Refusal
 from ._run import Post, Run
@@ -152,6 +153,12 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: Any
 
+    def do_GET(self) -> None:
+        if self.path == GREETING_PATH:
+            self._respond("200 OK", b"{}")
+        else:
+            self._respond("409 Conflict", encode({"kind": "usage", "detail": f"interlok_ha.testing lacks {self.path}"}))
+
     def do_POST(self) -> None:
         url = urllib.parse.urlsplit(self.path)
         route, query = url.path.removeprefix("/v1/flow/"), dict(urllib.parse.parse_qsl(url.query))
@@ -167,6 +174,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             )
         except Refusal as e:
             status, body = "409 Conflict", encode({"kind": e.args[0], "detail": e.args[1]})
+        self._respond(status, body)
+
+    def _respond(self, status: str, body: bytes) -> None:
         connection = "close" if self.close_connection else "keep-alive"
-        head = f"{self.request_version} {status}\r\nConnection: {connection}\r\nContent-Length: {len(body)}\r\n\r\n"
-        self.wfile.write(head.encode() + body)
+        head = f"{self.request_version} {status}\r\nConnection: {connection}\r\n{ANNOUNCEMENT}"
+        self.wfile.write(f"{head}Content-Length: {len(body)}\r\n\r\n".encode() + body)
