@@ -63,18 +63,6 @@ func TestProducerGoesOn(t *testing.T) {
 			}
 			return http.StatusOK, "{}"
 		}},
-		{"an earlier release", "publish", func(r *http.Request, body string) (int, string) {
-			if r.URL.Path == "/v1/service" {
-				return http.StatusForbidden, `{"kind":"forbidden"}`
-			}
-			if r.URL.Query().Has("lastMs") {
-				return http.StatusBadRequest, `{"kind":"usage"}`
-			}
-			if strings.Contains(body, `"digest"`) || strings.Contains(body, `"alone"`) {
-				return http.StatusConflict, `{"kind":"not-master"}` // so that the producer does not go on unfenced
-			}
-			return http.StatusOK, granted
-		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -87,6 +75,34 @@ func TestProducerGoesOn(t *testing.T) {
 			lab.Wait(t, "the producer has published", 2*soon, func() bool {
 				return count(journal(t, dir), "published") == 1
 			})
+		})
+	}
+}
+
+func TestAdapterDoesNotStartWithAnInstanceOfAnotherLevel(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		status         int
+		greeting, want string
+	}{
+		{"the instance is too old", http.StatusOK, `{"openapi":"3"}`, "has interlok-ha 0.12.0, but this program has"},
+		{"the jar is too old", http.StatusConflict, `{"kind":"refused","detail":"upgrade the jar"}`, "upgrade the jar"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			out, err := mockInstance(t, dir, "connected", func(r *http.Request, _ string) (int, string) {
+				if r.Header.Get("Interlok-Ha-Level") == "" {
+					t.Errorf("the request for %s announces no level", r.URL.Path)
+				}
+				if r.URL.Path == "/v1/openapi.json" {
+					return tt.status, tt.greeting
+				}
+				return http.StatusOK, `{"instance":{"version":"0.12.0"},"fence":{"token":"t","forMs":1000}}`
+			}).CombinedOutput()
+
+			if err == nil || !strings.Contains(string(out), tt.want) {
+				t.Errorf("the adapter has ended with %v, want a failure with %q\n%s", err, tt.want, out)
+			}
 		})
 	}
 }

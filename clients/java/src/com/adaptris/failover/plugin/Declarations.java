@@ -17,9 +17,8 @@ final class Declarations {
   private static final String PATH = "/v1/service";
   private static final int TIMEOUT_MS = 2000;
 
-  // The fields below are guarded by the class.
+  // The field below is guarded by the class.
   private static String accepted = ""; // the last declaration that the instance has accepted
-  private static boolean unsupported = Instance.ADDRESS == null;
 
   private Declarations() {}
 
@@ -27,15 +26,11 @@ final class Declarations {
   static synchronized void send(String state, String reason) {
     boolean prolongs = state.equals(STOPPING) && !Lifecycle.waitsAtFence();
     String body = "{\"state\":\"" + state + "\",\"reason\":" + Json.quote(Names.fit(reason, 600)) + "}";
-    if (unsupported || body.equals(accepted) && !prolongs) return;
+    if (Instance.ADDRESS == null || body.equals(accepted) && !prolongs) return;
     Instance.Answer a = Instance.request(PATH, body, TIMEOUT_MS);
     if (a.status == 200) {
       accepted = body;
       Payloads.limit = Integer.parseInt(a.body.getOrDefault("maxPayload", "0").toString());
-    } else if (a.status == 403) { // 0.2.0 and earlier
-      unsupported = true;
-      Log.line("this instance does not accept the adapter's state, so it keeps no payloads and prolongs no stop. "
-          + "Use the interlok-ha that this jar came with");
     }
   }
 
@@ -49,6 +44,8 @@ final class Declarations {
     String body = "{\"state\":\"" + STARTING + "\"}";
     String request = "POST " + PATH + " HTTP/1.0\r\nHost: " + instance.getAuthority()
         + "\r\nAuthorization: Bearer " + System.getenv("INTERLOK_HA_API_TOKEN")
+        + "\r\n" + Release.VERSION_HEADER + ": " + Release.VERSION
+        + "\r\n" + Release.LEVEL_HEADER + ": " + Release.LEVEL
         + "\r\nContent-Type: application/json\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
     try (Socket socket = new Socket(Proxy.NO_PROXY)) {
       socket.connect(new InetSocketAddress(instance.getHost(), instance.getPort()), TIMEOUT_MS);

@@ -65,7 +65,7 @@ final class Reports {
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
           + ",\"phase\":\"" + phase + '"' + (error == null ? "" : ",\"error\":" + Json.quote(error))
-          + (tookUs == UNTIMED || !Instance.acceptsTimes ? "" : ",\"tookUs\":" + tookUs)
+          + (tookUs == UNTIMED ? "" : ",\"tookUs\":" + tookUs)
           + (payload.isEmpty() ? "" : ",\"payloadEncoding\":\"base64\",\"payload\":\"" + payload + '"');
     }
   }
@@ -128,9 +128,8 @@ final class Reports {
    * cause a duplicate after a crash, whereas waiting would stop the adapter.
    */
   static void fence(Run r, Run.Publish p) {
-    String fence = new Report(r, "producer", p.step, "started", null).fields() + ",\"fence\":true";
-    if (Inheritance.supported) fence += ",\"alone\":true";
-    if (Inheritance.supported && p.digest != null) fence += ",\"digest\":" + Json.quote(p.digest);
+    String fence = new Report(r, "producer", p.step, "started", null).fields() + ",\"fence\":true,\"alone\":true";
+    if (p.digest != null) fence += ",\"digest\":" + Json.quote(p.digest);
     r.outbox.publishes = true;
     boolean restarted = false;
     String logged = "";
@@ -219,7 +218,7 @@ final class Reports {
       active = !request.reports.isEmpty();
       if (active) {
         if (request.send().status != 200 && !request.dropped) Instance.pause(100);
-      } else if (Inheritance.supported) {
+      } else {
         // A successor inherits what was finished just before the last report. This one shows that nothing was.
         Instance.post(IDLE);
       }
