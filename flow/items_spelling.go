@@ -12,7 +12,7 @@ import (
 
 // JSON has two spellings for each of these characters. An instance escapes them in the stored values that it sends to
 // a command, and a json.RawMessage keeps the escapes. So a replay can have another spelling than the first attempt.
-// Neither the values nor the digests may be normalised, because earlier releases resume the same runs.
+// Neither the values nor the digests may be normalised, because stored runs have the digests of either spelling.
 const escapedCharacters = "&<>\u2028\u2029"
 
 // maxGroups limits the search for the recorded spelling of an item to 2^maxGroups digests for each grouping.

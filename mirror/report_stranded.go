@@ -12,7 +12,7 @@ import (
 // A message is stranded if an earlier attempt has left it in flight, a reported workflow has then failed for it, and
 // its source does not deliver it again. It is no longer in flight, so only the memory of the program can bring it back.
 //
-// The released method Dropped returns such messages. They are not those that ledger.Ledger.Drop has ended.
+// The method Dropped returns such messages. They are not those that ledger.Ledger.Drop has ended.
 
 const (
 	strandedReportTime = 24 * time.Hour // for how long a stranded message is reported

@@ -154,8 +154,7 @@ func (a *attempt) reportFailedEffects() {
 }
 
 // latestNames returns the names of the most recently failed effects, without duplicates, and at most
-// ledger.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order,
-// and an instance of release 0.12.0 keeps only the last name that it receives.
+// ledger.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order.
 func latestNames(failed []*failedEffect) (names []string) {
 	for _, f := range slices.Backward(failed) {
 		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {

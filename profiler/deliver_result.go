@@ -19,8 +19,7 @@ import (
 // so that the first delivery sees the same value as later ones.
 //
 // The result stays unchanged after an error. It also stays unchanged if its MarshalJSON adds a field that the type
-// lacks, because programs written for 0.5.0 get the original in that case. The JSON is then returned without that
-// field.
+// lacks, because programs rely on the original in that case. The JSON is then returned without that field.
 func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {

@@ -66,8 +66,8 @@ func isHTTPURL(text string) bool {
 func (s settings) clientOptions() []kgo.Opt {
 	options := []kgo.Opt{kgo.SeedBrokers(s.brokers...), kgo.ConsumerGroup(s.group)}
 	if s.partitions == nil {
-		// Release 0.4.0 of this program used the same InstanceID. With another one, the first upgraded master would
-		// wait 45 s for its predecessor to leave the group.
+		// Every master uses the same InstanceID. With another one, a new master would wait 45 s
+		// for its predecessor to leave the group.
 		return append(options, kgo.ConsumeTopics(s.topic), kgo.InstanceID("master"))
 	}
 

@@ -8,7 +8,7 @@ import (
 )
 
 // ReportCircling reports a message that has failed for good, and has come back from a poison topic after the time lap.
-// An instance up to release 0.11.0 refuses the call, so the caller has to log that too.
+// The report can be lost, so the caller has to log that too.
 func (w *Workflow) ReportCircling(ctx context.Context, id, topic string, lap time.Duration) {
 	w.report(ctx, ledger.Call{Op: ledger.OpCircling, Message: id, Error: ledger.Cut(topic, ledger.MaxName), Took: lap})
 }

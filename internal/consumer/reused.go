@@ -76,8 +76,7 @@ func (p *Payloads) put(key, sum uint64) {
 }
 
 // CheckSkipped examines a message that was skipped because its id is done. If done has that id with another payload,
-// CheckSkipped reports it to the log and to the status. An instance up to release 0.10.0 refuses the call, and then
-// only the log has the report.
+// CheckSkipped reports it to the log and to the status.
 func (w *Workflow) CheckSkipped(ctx context.Context, done *Payloads, id string, payload ...[]byte) {
 	if !done.differs(id, payload...) {
 		return

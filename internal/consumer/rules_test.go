@@ -107,7 +107,7 @@ func TestWhatAReportLogsAndSends(t *testing.T) {
 func TestOnlyASourceThatIsReadHasAdvice(t *testing.T) {
 	w, m := open(t)
 	s := w.Source(nil)
-	s.Describe("raise it", time.Hour)
+	s.Describe(Advice{Cause: "raise it"}, time.Hour)
 	for err, want := range map[error]string{nil: "raise it", ErrAbsent: ""} {
 		s.Report(t.Context(), err)
 		if got := m.ledger.Sources()[0]; got.Advice != want || m.ledger.Redelivery("orders") != time.Hour {

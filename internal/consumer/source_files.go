@@ -7,9 +7,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// ListReported returns the ids of the workflow's messages that are in flight, or that the status reports. An instance
-// up to release 0.10.0 refuses that. Unlike the other methods, this one and ReportFailedFiles may be called by a second
-// goroutine.
+// ListReported returns the ids of the workflow's messages that are in flight, or that the status reports. Unlike the
+// other methods, this one and ReportFailedFiles may be called by a second goroutine.
 func (s *Source) ListReported(ctx context.Context) ([]string, error) {
 	answer, err := s.call(ctx, ledger.Call{Op: ledger.OpReported})
 	return answer.Reported, err

@@ -1,7 +1,7 @@
 package delivery
 
 // Rehearsal is the part of an [Exchange] that concerns a rehearsal, in which Deliver calls its function several times.
-// Released adapters leave it empty, and are not rehearsed.
+// An adapter that leaves it empty is not rehearsed.
 type Rehearsal struct {
 	// MayRestart says that the function passed to Deliver gives the handler a fresh input and response in each call.
 	MayRestart bool

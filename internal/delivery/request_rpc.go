@@ -6,7 +6,7 @@ import (
 )
 
 // RPCStatusHeader is the name under which the head of a stored HTTP response has the status of a gRPC call. It is the
-// first header there. The name is not Grpc-Status, because releases up to 0.10.0 replay it as an ordinary header.
+// first header there.
 //
 //	200\r\n
 //	Idempotent-Grpc-Status: 0\r\n

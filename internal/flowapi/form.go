@@ -1,10 +1,10 @@
 package flowapi
 
 // The form of a stored value says how a program in Python converts its JSON, with the help of the type annotation of
-// the parameter or result. A value without a form is plain JSON, as in release 0.2.0.
+// the parameter or result. A value without a form is plain JSON.
 const (
 	FormGiven   = "given"   // it comes from outside, and is validated once by its annotation
-	FormTyped   = "typed"   // it was written by its annotation, and is what release 0.2.0 would have stored
+	FormTyped   = "typed"   // it was written by its annotation, and equals the plain JSON of the value
 	FormObjects = "objects" // it was written by its annotation, and is of no use without its form
 )
 

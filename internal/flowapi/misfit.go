@@ -22,6 +22,17 @@ func MisfitReason(signal string, cause error) string {
 	return fmt.Sprintf("%s%s%s%v", misfitPrefix, signal, misfitSuffix, cause)
 }
 
+// MisfitIn returns the signal that a [MisfitReason] names, or "" for any other reason. A report and a stored run have
+// the signal only in that sentence, as docs/reference/workflows.md specifies.
+func MisfitIn(reason string) string {
+	rest, hasPrefix := strings.CutPrefix(reason, misfitPrefix)
+	signal, _, hasSuffix := strings.Cut(rest, misfitSuffix)
+	if !hasPrefix || !hasSuffix {
+		return ""
+	}
+	return signal
+}
+
 // SplitSignal returns the two parts of NAME#n. The number is 0 if the signal has another form.
 func SplitSignal(signal string) (name string, number int) {
 	i := strings.LastIndexByte(signal, '#')

@@ -8,7 +8,7 @@ import (
 )
 
 // OrderedHeader is the header by which a program says which of its workflows expect an order key. It lists their
-// positions in Work.Workflows from 0, as in "0,2". Release 0.11.0 ignores the header, but would refuse a field.
+// positions in Work.Workflows from 0, as in "0,2".
 const OrderedHeader = "Interlok-Ordered"
 
 var errOrderedSchedule = errors.New("a schedule gives its runs no order key; " +

@@ -12,7 +12,7 @@ import (
 )
 
 // CheckpointName is the name of the entry that stores a [Checkpoint]. Like the mark of an undo, that entry has the form
-// of a completed effect, because earlier releases keep those and drop unknown fields.
+// of a completed effect.
 const CheckpointName = "(each)"
 
 // Checkpoint is the progress of one call of profiler.Each. A part is done if its number is at most Last, and Open does

@@ -53,7 +53,7 @@ func (r *Record) HasOverruledCancel() bool { return r.OverruledCancel != 0 && !r
 // KeyOf returns the idempotency key of one of the message's effects.
 func (r *Record) KeyOf(e Effect) string { return Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) }
 
-// ConflictError is the error of a request that httphook.Middleware has answered with 409. Released programs declare
+// ConflictError is the error of a request that httphook.Middleware has answered with 409. The adapter declares
 // that status in no other way.
 const ConflictError = "status 409 Conflict"
 

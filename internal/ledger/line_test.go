@@ -29,6 +29,7 @@ func TestEachOperationKeepsItsFields(t *testing.T) {
 		`due|0||"orders"|""|""|""|0|`,
 		`source|2|failed|"orders"|"kafka:9092"|"no"|"0"|600|`,
 		`source|2|reading|"orders"|"kafka:9092"|"advice"|"30"|600|`,
+		`source|2|reading|"orders"|"file:///in"|"a; b"|"0"|600|{"remedy":"c; d"}`,
 		`source|2|withdrawn|"orders"|"kafka:9092"|""|""|0|`,
 		`exhausted|0||"orders"|` + quoted(700) + `|"no"|""|0|`,
 		`signal|0||""|""|""|""|0|`,

@@ -20,8 +20,8 @@ func (r *reservation) noteMistakes() {
 	}
 }
 
-// SilentError is the error of a request whose handler has written no status under httphook.Middleware. Released
-// programs declare that in no other way.
+// SilentError is the error of a request whose handler has written no status under httphook.Middleware. The
+// adapter declares that in no other way.
 const SilentError = "the handler wrote no status"
 
 // IsSilent reports whether the handler of an HTTP request has completed all the effects that it has begun, and has then

@@ -15,7 +15,7 @@ const (
 // String returns "program", "request" or "broker".
 func (o Origin) String() string { return [...]string{"program", "request", "broker"}[o] }
 
-// Origin returns where the message came from. Released adapters do not declare that, but only requests have a
+// Origin returns where the message came from. The adapters do not declare that, but only requests have a
 // fingerprint, and only adapters say that their source retries.
 func (s *Sender) Origin() Origin {
 	switch {

@@ -41,6 +41,8 @@ type Source struct {
 	Error string
 	// Advice says how the broker's settings differ from the program's. Only a consumer that can read has any.
 	Advice string
+	// Remedy belongs to Advice, and may be empty. It is a sentence for a folder, and a command for a broker.
+	Remedy string
 	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
 	Redelivery time.Duration
 	// FailedFiles is the latest report of OpFailedFiles.
@@ -83,6 +85,7 @@ func (s *Session) noteSource(c *Call) error {
 		Since:      time.Now().Add(-c.Lasted),
 		Error:      Cut(c.Error, MaxSourceError),
 		Advice:     Cut(c.Advice, MaxSourceError),
+		Remedy:     Cut(c.Remedy, MaxSourceError),
 		Redelivery: c.Redelivery.Truncate(time.Second),
 
 		FailedFiles: failedFiles,

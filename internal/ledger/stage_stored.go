@@ -1,7 +1,8 @@
 package ledger
 
-// A [Stage] is stored as a state and two flags, because every release reads those. This file converts between the two
-// forms.
+// A [Stage] is stored as a state and two flags. This file converts between the two forms.
+//
+// UPGRADE(0.13.0): That release reads no other form, so a master has to go on writing this one.
 
 // State is the part of a stage that a [Store] keeps outside the journal. All other code uses [Record.Stage].
 type State uint8

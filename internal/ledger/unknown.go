@@ -44,7 +44,7 @@ func (r *reservation) flagUnknown(end *Call) {
 			e.Unknown = false
 		case isLateStatus(end): // the flag of the delivery before stays
 		default:
-			e.Unknown = unreached && !r.mayBeNestedBy050(i)
+			e.Unknown = unreached && !r.mayBeNestedWithoutFlag(i)
 		}
 		if r.marks > 0 && e.State == EffectPermanent && !e.Nested {
 			followsRefusal = true
@@ -54,7 +54,7 @@ func (r *reservation) flagUnknown(end *Call) {
 
 // isLateStatus reports whether a delivery seems to have only stored an HTTP status. A web framework may write the
 // status after a delivery has ended, and package httphook then stores it with a second delivery. That one runs no
-// handler, so it calls no effect. Released programs do not label such a delivery, so it is recognised by its mode and
+// handler, so it calls no effect. The adapter does not label such a delivery, so it is recognised by its mode and
 // its cut reply.
 func isLateStatus(end *Call) bool { return end.Mode == Permanent && end.Reply.Cut }
 

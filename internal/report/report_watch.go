@@ -123,7 +123,7 @@ func (w *Watch) Value(key any) any {
 func (w *Watch) Note() { w.add(1) }
 
 // Used reports whether the holder of the context can have noticed its end, and so may have given up. That includes a
-// step without an error result that has noticed it, unless a producer of the request has completed. Programs of 0.5.0
+// step without an error result that has noticed it, unless a producer of the request has completed. Programs
 // rely on a request not running again once it has published.
 func (w *Watch) Used() bool {
 	if w == nil {

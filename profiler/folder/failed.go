@@ -10,6 +10,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 const (
@@ -52,7 +53,7 @@ type failedFile struct {
 
 func (f *failedFiles) run(ctx context.Context) {
 	// The first pause lets the consumer register with the instance.
-	for pause := pollInterval; consumer.Sleep(ctx, pause); pause = consumer.CheckInterval {
+	for pause := pollInterval; timing.Sleep(ctx, pause); pause = consumer.CheckInterval {
 		f.refresh(ctx)
 		f.report(ctx)
 	}

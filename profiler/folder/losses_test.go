@@ -97,14 +97,14 @@ func TestOrdinarySendersAndCleanersGetNoAdvice(t *testing.T) {
 func TestAdviceKeepsItsRemedyAndEndsAfterADay(t *testing.T) {
 	withRig(t, func(r *rig) {
 		l := &losses{log: slog.New(slog.DiscardHandler), tree: &tree{dir: strings.Repeat("deep/", 100)}}
-		l.report(place{folder: inFolder, name: strings.Repeat("x", maxName)}, uploadRemedy)
+		l.report(place{folder: inFolder, name: strings.Repeat("x", maxName)}, "has grown", uploadRemedy)
 
 		r.pass(adviceTime - time.Second)
-		if got := l.advice(); len(got) > consumer.MaxAdvice || !strings.HasSuffix(got, uploadRemedy) {
+		if got := l.advice(); len(got.Cause+got.Remedy) > consumer.MaxAdvice || got.Remedy != uploadRemedy {
 			r.Errorf("advice = %q, want the remedy within %d bytes", got, consumer.MaxAdvice)
 		}
 		r.pass(time.Second)
-		if got := l.advice(); got != "" {
+		if got := l.advice(); got.Cause != "" {
 			r.Errorf("advice after a day = %q, want none", got)
 		}
 	})

@@ -36,12 +36,12 @@ type lossesKey struct{}
 
 // reportOutput reports a file that was written after skipped work. Only under Consume does the status show it too.
 func reportOutput(ctx context.Context, path, skipped string) {
-	what := "was written after " + skipped + ", so it lacks anything that was collected there; " + outputRemedy
+	what := "was written after " + skipped + ", so it lacks anything that was collected there"
 	if l, ok := ctx.Value(lossesKey{}).(*losses); ok {
-		l.reportPath(path, what)
+		l.reportPath(path, what, outputRemedy)
 		return
 	}
-	slog.Warn("folder: a file "+what, "id", profiler.ID(ctx), "path", path)
+	slog.Warn("folder: a file "+what+"; "+outputRemedy, "id", profiler.ID(ctx), "path", path)
 }
 
 // watched returns a function that calls write, and has the profiler report a nested effect that uses its writer.

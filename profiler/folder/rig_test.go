@@ -200,8 +200,12 @@ func (r *rig) wantReport(text string) {
 func (r *rig) wantAdvice(text string) {
 	r.Helper()
 	for _, source := range r.sources() {
-		if !hasText(source.Advice, text) {
-			r.Errorf("advice = %q, want %q", source.Advice, text)
+		advice := source.Advice
+		if source.Remedy != "" {
+			advice += "; " + source.Remedy
+		}
+		if !hasText(advice, text) {
+			r.Errorf("advice = %q, want %q", advice, text)
 		}
 	}
 }

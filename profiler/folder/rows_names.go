@@ -67,8 +67,8 @@ func foldLetter(letter rune) rune {
 	return lowest
 }
 
-// trimName removes a byte order mark, and the spaces and quotes around a name. With release 0.9.0, a program had to
-// declare the quotes to read a header such as `price, "item"`.
+// trimName removes a byte order mark, and the spaces and quotes around a name. So a program can declare a name with
+// or without its quotes to read a header such as `price, "item"`.
 func trimName(name string) string {
 	name = strings.TrimSpace(strings.TrimPrefix(name, byteOrderMark))
 	if last := len(name) - 1; last > 1 && name[0] == '"' && name[last] == '"' {

@@ -93,7 +93,7 @@ func (s *recordReader) next() (record, error) {
 		return record{}, lineError(lines.first, "%v", err)
 	}
 
-	// Release 0.9.0 has given a position to a row such as `"", ""`, so skipping it would move the rows below.
+	// Stored checkpoints count a row such as `"", ""`, so skipping it would move the rows below.
 	fields := s.values()
 	isEmpty := !s.isLenient && areBlank(fields)
 	return record{line: lines.first, text: lines.text[:s.offset], fields: fields, isEmpty: isEmpty}, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // Kafka ends each transaction with a marker, which takes an offset but is not returned to the consumer. Neither are the
@@ -44,7 +45,7 @@ func (p *partition) hasTail() bool {
 }
 
 func (r *reader) passMarkersRegularly(ctx context.Context) {
-	for consumer.Sleep(ctx, commitInterval) {
+	for timing.Sleep(ctx, commitInterval) {
 		r.passMarkers(ctx, consumer.CheckTimeout)
 	}
 }

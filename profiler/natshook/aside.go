@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -107,7 +108,7 @@ func (r *reader) park(ctx context.Context, m message, id string, last outcome) o
 
 	for last.isSetAside || isRefusal(last.err, id) {
 		m.slot.release()
-		goesOn := consumer.Sleep(ctx, consumer.CheckInterval)
+		goesOn := timing.Sleep(ctx, consumer.CheckInterval)
 		if !r.parking.has(m.meta) {
 			return outcome{err: errSuperseded}
 		}

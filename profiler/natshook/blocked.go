@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 )
 
 // This file disconnects from a dead server to which the program goes on publishing. Once the socket's buffer is full,
@@ -49,7 +50,7 @@ func endBlockedWrites(
 			if hasSlowWriteSucceeded(time.Since(askedAt), interval, conn.Opts.FlusherTimeout) {
 				server.note()
 			}
-			consumer.Sleep(ctx, interval)
+			timing.Sleep(ctx, interval)
 		case <-time.After(interval):
 		}
 

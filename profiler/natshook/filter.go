@@ -60,10 +60,10 @@ func (f filter) coversStream(c *jetstream.StreamConfig) bool {
 
 // compareFilters logs that the filter on the server differs from the program's, if it does, and returns advice for the
 // status. A program without a filter gets no advice, because it may leave the consumer's settings to an operator.
-func (d *durable) compareFilters(actual filter) (advice string) {
+func (d *durable) compareFilters(actual filter) consumer.Advice {
 	wanted := filterOf(&d.config)
 	if slices.Equal(wanted, actual) {
-		return ""
+		return consumer.Advice{}
 	}
 
 	command := "nats consumer edit " + shellWord(d.stream) + " " + shellWord(d.config.Durable)
@@ -74,22 +74,22 @@ func (d *durable) compareFilters(actual filter) (advice string) {
 		"server", actual, "program", wanted, "command", command)
 
 	if d.config.FilterSubject == "" && len(d.config.FilterSubjects) == 0 {
-		return ""
+		return consumer.Advice{}
 	}
 
-	advice = fmt.Sprintf("%s has the filter %v, but the program has %v; correct the program, or run %s",
-		d, actual, wanted, command)
 	// The status cuts and quotes the advice, which must not change the command.
-	if len(advice) <= consumer.MaxAdvice && strconv.Quote(command) == `"`+command+`"` {
-		return advice
+	cause := fmt.Sprintf("%s has the filter %v, but the program has %v", d, actual, wanted)
+	fits := len(cause+"; correct the program, or run "+command) <= consumer.MaxAdvice
+	if fits && strconv.Quote(command) == `"`+command+`"` {
+		return consumer.Advice{Cause: cause, Remedy: command}
 	}
 
-	advice = d.String() + " has another filter than the program, whose log has both, and the command that edits the " +
+	cause = d.String() + " has another filter than the program, whose log has both, and the command that edits the " +
 		"consumer"
 	if unread := slices.DeleteFunc(slices.Clone(wanted), actual.covers); len(unread) > 0 {
-		advice += fmt.Sprintf("; it does not read %v", unread)
+		cause += fmt.Sprintf("; it does not read %v", unread)
 	}
-	return advice
+	return consumer.Advice{Cause: cause}
 }
 
 var plainWord = regexp.MustCompile(`^[\w.-]+$`)

@@ -37,7 +37,8 @@ func TestAdviceHasAWholeCommandOrNone(t *testing.T) {
 		var log strings.Builder
 		config := jetstream.ConsumerConfig{Durable: "shop", FilterSubjects: c.program}
 		d := durable{stream: "orders", config: config, log: slog.New(slog.NewTextHandler(&log, nil))}
-		advice := d.compareFilters(c.server)
+		got := d.compareFilters(c.server)
+		advice := got.Cause + got.Remedy
 		if !strings.HasSuffix(advice, c.ending) || (advice == "") != (c.ending == "") || log.Len() > 0 != c.isLogged {
 			t.Errorf("%v and %v: the advice is %q, and the log %q", c.program, c.server, advice, &log)
 		}

@@ -150,7 +150,6 @@ func (d *durable) logLosses(ctx context.Context) {
 	if err != nil {
 		d.log.Warn("natshook: messages may have been removed unread, but the stream's state is not available",
 			"first", gaps[0].first, "error", err)
-		d.logPlainGaps(gaps)
 		return
 	}
 
@@ -159,16 +158,6 @@ func (d *durable) logLosses(ctx context.Context) {
 		if lost, text := g.loss(stream, readsAll); text != "" {
 			d.log.Error(text, "first", lost.first, "last", lost.last)
 			d.progress.latest.Stream = max(d.progress.latest.Stream, lost.last) // The loss is then logged only once.
-		}
-	}
-}
-
-// logPlainGaps logs the gaps between two deliveries to a consumer without a filter, if the stream's state is not
-// available. Release 0.6.0 logged those gaps without that state, so an alert may rely on the line.
-func (d *durable) logPlainGaps(gaps []gap) {
-	for _, g := range gaps {
-		if !d.progress.expectsGaps && g.last != noEnd {
-			d.log.Error(lostToLimits, "first", g.first, "last", g.last)
 		}
 	}
 }

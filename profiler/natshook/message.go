@@ -11,6 +11,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/consumer"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/timing"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -63,7 +64,7 @@ func (m message) keepInProgress() (release func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var keeper sync.WaitGroup
 	keeper.Go(func() {
-		for consumer.Sleep(ctx, interval) {
+		for timing.Sleep(ctx, interval) {
 			_ = m.InProgress() // If this is lost, Deliver refuses the second delivery.
 		}
 	})
@@ -129,7 +130,7 @@ func (r *reader) deliver(ctx context.Context, m message, id string) outcome {
 	for tries := 1; goOn; tries++ {
 		last = r.try(ctx, m, id)
 		keepsMessage := consumer.IsHandover(last.err) || (isRefusal(last.err, id) && tries < maxRefusals)
-		goOn = keepsMessage && consumer.Sleep(ctx, consumer.Pause(tries))
+		goOn = keepsMessage && timing.Sleep(ctx, consumer.Pause(tries))
 	}
 
 	if last.isSetAside {

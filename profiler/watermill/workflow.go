@@ -98,8 +98,7 @@ func (w *workflow) isRevoked() bool { return isClosed(w.nacked) && w.done.Load()
 // which fails, so that profiler.Once accepts the next delivery, even in another process. It reports only once, and
 // concurrent callers wait for that report.
 //
-// This process still remembers the nack afterwards, because the report can be lost, and an instance of release 0.3.0
-// may ignore it.
+// This process still remembers the nack afterwards, because the report can be lost.
 func (w *workflow) recordLateNack() {
 	if !w.isRevoked() {
 		return
@@ -109,7 +108,7 @@ func (w *workflow) recordLateNack() {
 		payload := w.payload
 		// This frees memory, because w is kept for ever if the message is redelivered to another process.
 		w.payload = nil
-		if w.id == "" || !delivery.Once(w.step) {
+		if w.id == "" || !w.step.Once() {
 			return
 		}
 		if w.repeating.Load() {

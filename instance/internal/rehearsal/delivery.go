@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // Program follows the deliveries of one program. Its zero value is ready for use, and the Summary's mutex guards it.
@@ -20,7 +21,10 @@ type delivery struct {
 
 	// hasAskedForResults is set by the first ledger.OpResults. Each further one precedes a restart.
 	hasAskedForResults bool
-	// comparesRuns says that the program reports its warnings, which a library of release 0.11.0 does not.
+	// comparesRuns says that the program reports its warnings.
+	//
+	// UPGRADE(0.13.0): A library of that release announces no level. Only this report distinguishes it from the
+	// libraries whose rehearsal compares nothing, and would pass every program.
 	comparesRuns bool
 }
 
@@ -75,8 +79,7 @@ func (d *delivery) noteResults() {
 		d.workflow.restarted++
 	}
 	if !d.comparesRuns {
-		d.workflow.warn("its program was built with an earlier library, which does not compare the runs, and " +
-			"warns only in its own log; upgrade that library, and build the program again")
+		d.workflow.warn(report.OldProgram("").Error())
 	}
 }
 

@@ -16,7 +16,7 @@ var (
 	failed   = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed}
 )
 
-func report(mode ledger.Mode, text string) ledger.Call {
+func reportCall(mode ledger.Mode, text string) ledger.Call {
 	return ledger.Call{Op: ledger.OpRehearsal, Mode: mode, Workflow: "orders", Error: text}
 }
 
@@ -50,8 +50,8 @@ func TestSummaryCountsEachMessageOnce(t *testing.T) {
 	deliver(t, &s, "o-1", compares, restart, done)
 	wantText(t, &s, "orders: 1 message rehearsed\n")
 
-	deliver(t, &s, "o-2", compares, restart, report(ledger.Omitted, "overlap"), done)
-	deliver(t, &s, "o-3", compares, report(ledger.Warning, "failure"), report(ledger.Omitted, "failure"), done)
+	deliver(t, &s, "o-2", compares, restart, reportCall(ledger.Omitted, "overlap"), done)
+	deliver(t, &s, "o-3", compares, reportCall(ledger.Warning, "failure"), reportCall(ledger.Omitted, "failure"), done)
 	wantText(t, &s, `
   orders: 2 messages rehearsed (1 only in part), 1 not rehearsed
     warning: failure
@@ -63,7 +63,7 @@ func TestSummaryNamesAnEarlierLibraryAndALateEffect(t *testing.T) {
 	var s Summary
 	late := ledger.Call{Op: ledger.OpMistake, Mode: ledger.LateEffect, Workflow: "orders", Effect: "mail"}
 	deliver(t, &s, "o-1", restart, done, late)
-	wantText(t, &s, "1 message rehearsed\n    warning: its program was built with an earlier library")
+	wantText(t, &s, "1 message rehearsed\n    warning: the program has interlok-ha before 0.13.0")
 	wantText(t, &s, `warning: the effect "mail" never runs`)
 }
 

@@ -13,7 +13,7 @@ import (
 
 // The id of a child contains the id of its parent, so the ids in a chain of runs grow. Where an id would exceed the
 // limit, an alias replaces the part that names the parent. Such a child has its parent's key in the first event of its
-// journal, because release 0.3.0 preserves events but drops unknown fields of the header.
+// journal.
 
 // maxOrigin is how many bytes of the id of a chain's first run are kept in a shortened id, so that an operator
 // recognises the chain.
@@ -101,9 +101,9 @@ func (s store) parentByKey(child string) string {
 // ParentOf returns the key of the run that has started the child with this key.
 func (e *Engine) ParentOf(child string) string { return e.store.parentByKey(child) }
 
-// reportEndUnder030 sends the end of a child to its parent if the child's id was shortened with an alias. A master of
-// release 0.3.0 may have failed to do so, because it cannot find the parent from an alias.
-func (t *term) reportEndUnder030(parent, child string) {
+// reportEndOfAlias sends the end of a child to its parent if the child's id was shortened with an alias. In the runs
+// that release 0.3.0 has stored, such a child may have ended without that report.
+func (t *term) reportEndOfAlias(parent, child string) {
 	if aliasIn(child) == "" {
 		return
 	}

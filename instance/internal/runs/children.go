@@ -154,7 +154,7 @@ func (t *term) checkParents() {
 				continue
 			}
 			if t.store.has(c.key) {
-				t.reportEndUnder030(parent, c.key)
+				t.reportEndOfAlias(parent, c.key)
 			} else {
 				t.reportRemoved(parent, c.key)
 			}

@@ -72,9 +72,8 @@ func (e *Engine) WatchSteps() (unfinished func() bool) {
 	}
 }
 
-// needsSignal reports whether the attempt runs in a program whose library is of release 0.2.0, which sends no
-// fingerprint of its code. Such a program learns of a handover only by the stop signal, and then waits for its steps
-// itself.
+// needsSignal reports whether the attempt runs in a program that sends no fingerprint of its code, as a minimal client
+// does. Such a program may learn of a handover only by the stop signal, and then waits for its steps itself.
 func (a *attempt) needsSignal() bool { return a.run.rec != nil && a.run.rec.Code == "" }
 
 // hasSteps reports whether a handover has to wait for a step, including one that has outlived its run. It locks mu.

@@ -8,8 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// This file serves programs written for release 0.2.0, which run steps in parallel without declaring branches. It is
-// kept for compatibility only, so add no rules to it.
+// This file serves programs that run steps in parallel without declaring branches. It gets no further rules.
 //
 // When one of a group of parallel steps fails permanently, the group skips some of the others, and a refund may follow.
 // Which steps it skips is a matter of timing, so a later attempt could run one of them after the refund. A completed

@@ -13,7 +13,7 @@ import (
 var escapeStep = strings.NewReplacer("%", "%25", "/", "%2F")
 
 // stepKey returns the idempotency key of a step. A key that is no valid HTTP header is percent-encoded, and begins with
-// a slash, which no other key does. A run that release 0.2.0 has stored, or may take over, keeps that release's keys.
+// a slash, which no other key does. A run that is stored without ASCIIKeys keeps its plain keys.
 func (r *Record) stepKey(slot string) string {
 	key := r.Message.ID[len(mirror.RunPrefix):] + "/" + escapeStep.Replace(slot)
 	valid := key[0] != ' ' && !strings.ContainsFunc(key, func(c rune) bool { return c > unicode.MaxASCII })

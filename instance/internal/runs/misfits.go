@@ -81,7 +81,7 @@ func (t *term) skipSignal(a *attempt, r flowapi.Report) {
 
 // isKeyless reports whether a signal was sent without an idempotency key, so that the command line has generated one.
 func (e *Event) isKeyless() bool {
-	return strings.HasPrefix(e.Key, flowapi.KeylessPrefix) || (!e.Keyed && looksKeylessIn070(e.Key))
+	return strings.HasPrefix(e.Key, flowapi.KeylessPrefix) || (!e.Keyed && looksLikeUnmarkedKey(e.Key))
 }
 
 // The reasons for which a run ignores a signal.

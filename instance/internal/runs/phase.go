@@ -72,7 +72,7 @@ func truncateSignals(signals []string) []string {
 }
 
 // Awaited returns the names of the first few signals that the open waits of a journal wait for. A child appears as
-// (WORKFLOW). Release 0.2.0 did not record them.
+// (WORKFLOW). A stored wait may lack them.
 func Awaited(events []Event) (names []string) {
 	var open []string
 	ended := map[string]bool{}

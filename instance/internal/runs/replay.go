@@ -21,7 +21,7 @@ func (a *attempt) replay(events []Event) flowapi.Task {
 
 	for _, e := range events {
 		failed.note(&e)
-		// An earlier release may have run a step again after its permanent error, which then no longer counts.
+		// A stored journal may show that a step has run again after its permanent error, which then no longer counts.
 		if e.leavesOpen() && task.Steps[e.Step].State == flowapi.Failed {
 			delete(task.Steps, e.Step)
 		}

@@ -9,7 +9,7 @@ import (
 
 // EventRetriedNow says that an operator has cut short the pause before the next try of a run's failed steps. Unlike
 // EventRetried, this event does not repeat a step that has failed permanently, and does not reset the counts of
-// failures. Release 0.12.0 ignores the event.
+// failures.
 const EventRetriedNow = "retried-now"
 
 // RetryNow does what Retry does, and also makes each failed step that is waiting for its next try run at once. That

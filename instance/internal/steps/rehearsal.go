@@ -2,10 +2,11 @@ package steps
 
 import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// noteRehearsal passes a call to the summary, and warns of a program that ignores the request to rehearse. A library
-// that knows that request calls ledger.OpResults first in each delivery. The caller holds s.mu.
+// noteRehearsal passes a call to the summary, and warns of a program that ignores the request to rehearse. The caller
+// holds s.mu.
 func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
 	if summary := s.tracker.cfg.Rehearsal; summary != nil {
 		summary.Observe(&s.rehearsed, c)
@@ -16,10 +17,12 @@ func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
 		return
 	}
 
+	// UPGRADE(0.13.0): A library of that release announces no level, and calls OpResults first in each delivery. Only
+	// that call distinguishes it from the libraries that are too old to rehearse.
 	if c.Op == ledger.OpResults {
 		s.knowsRehearsal = true
 	} else if !s.knowsRehearsal {
-		warn(d.workflow, "its program was built with an earlier library; upgrade that, and build the program again")
+		warn(d.workflow, report.OldProgram("").Error())
 	}
 }
 

@@ -48,7 +48,7 @@ func TestOnlyAnEarlierLibraryIsLoggedAsNotRehearsed(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if strings.HasPrefix(logged, "orders: its program was built with an earlier library") != isEarlier {
+		if strings.HasPrefix(logged, "orders: the program has interlok-ha before 0.13.0") != isEarlier {
 			t.Errorf("with an earlier library = %t, the log has %q", isEarlier, logged)
 		}
 	}

@@ -2,7 +2,7 @@ package ledger
 
 import "testing"
 
-func TestOrderThatRelease070HasDeclinedHasNoLooseEnd(t *testing.T) {
+func TestStoredLooseEndOfADeclinedOrderIsIgnored(t *testing.T) {
 	track := Effect{Name: "track", State: EffectFailed, Unknown: true}
 	charge := Effect{Name: "charge", State: EffectPermanent}
 	mark := Effect{Name: markName, ID: MarkOf("refund", "").ID, State: EffectCompleted}

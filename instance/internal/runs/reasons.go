@@ -6,8 +6,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// Release 0.10.0 and its libraries store and send the reason why a run has ended only as a sentence. Only this file
-// reads those sentences.
+// The journal of a run stores the reason why the run has ended as a sentence, and docs/reference/workflows.md specifies
+// the parts of that sentence for clients in any language. This file reads those parts.
 
 // acceptAdvice switches off a check of the workflow's code for one run, when an operator retries it. A run that is
 // given up because its code has changed gets an error text whose end says that a retry accepts the change. That end
