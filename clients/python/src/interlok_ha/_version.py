@@ -80,7 +80,9 @@ def check_supported(head: bytes, state: str, detail: str) -> None:
         is_lacking = state == "unsupported" and int(level) < LEVEL
     else:
         # UPGRADE(0.13.0): That release does not send the state, so only the text distinguishes these errors.
-        is_lacking = bool(re.match("no such path|the parameter .* is not known here|the body .*: unknown field", detail))
+        is_lacking = bool(
+            re.match("no such path|the parameter .* is not known here|the body .*: unknown field", detail)
+        )
 
     if is_lacking:
         raise Error(
