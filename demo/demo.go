@@ -54,7 +54,7 @@ type Config struct {
 // demo could not run. All child processes have ended when Run returns.
 //
 // The children are started from the binary of this process. Its main function must call NodeMain if the first
-// argument is "demo-node", and workload.KeeperMain if it is "keeper".
+// argument is "demo-node".
 func Run(ctx context.Context, cfg Config) (*Report, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

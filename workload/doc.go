@@ -2,7 +2,7 @@
 // flow or profiler, and do not import this one.
 //
 // Start with [Start]. The node (this process) does not run COMMAND itself, but starts a keeper: a small
-// helper process of the same binary, whose whole code is [KeeperMain]. Over a socket the node sends the
+// helper process of the same binary, whose whole code is keeperMain. Over a socket the node sends the
 // keeper the time until which COMMAND may work ([Process.Feed]). The keeper kills COMMAND and all its
 // descendants when that time passes, when the socket closes because the node died, when the node orders
 // it, and when COMMAND's own process has ended. No descendant can escape, even if it starts a session
@@ -91,5 +91,5 @@
 // Whoever may read the memory of node or keeper can read the secret.
 //
 // All of this works on Linux 5.10 or later. On other systems the package compiles, but [Start] and
-// [NewHealth] return ErrUnsupported and [KeeperMain] returns 2.
+// [NewHealth] return ErrUnsupported.
 package workload

@@ -29,13 +29,11 @@ func init() {
 	}
 }
 
-// TestMain is also the main of every process the tests start: the keeper, a
+// TestMain is also the main of every process the tests start: a
 // node, and the members of a COMMAND's tree.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 {
 		switch os.Args[1] {
-		case verb:
-			os.Exit(KeeperMain(os.Args[2:], os.Environ()))
 		case "test-node":
 			testNode(os.Args[2])
 		case "test-mortal":

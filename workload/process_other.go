@@ -17,9 +17,6 @@ func newCheck(HealthConfig) (func(context.Context) error, error) { return nil, E
 // Runs returns false.
 func (*Process) Runs(int) bool { return false }
 
-// KeeperMain returns exit status 2, because there are no keepers on this system.
-func KeeperMain(_, _ []string) int { return 2 }
-
 // Slim does nothing.
 func Slim() {}
 

@@ -17,8 +17,6 @@ import (
 	"strconv"
 	"syscall"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/workload"
 )
 
 func init() {
@@ -39,9 +37,6 @@ const (
 )
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "keeper" { // of our library
-		os.Exit(workload.KeeperMain(os.Args[2:], os.Environ()))
-	}
 	run := benchmark
 	if len(os.Args) > 1 && os.Args[1] == roleVerb {
 		run = role
