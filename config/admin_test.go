@@ -99,7 +99,7 @@ func TestAdminRelations(t *testing.T) {
 		if err != nil {
 			faults = strings.Split(err.Error(), "\n")
 		} else {
-			warnings = s.Warnings
+			warnings = textsOf(s.Warnings)
 		}
 		if !match(faults, tt.want) || !match(warnings, tt.warn) {
 			t.Errorf("%s\n\tfaults %q, want %q\n\twarnings %q, want %q", tt.sets, faults, tt.want, warnings, tt.warn)

@@ -29,7 +29,7 @@ func TestFilesOnTheClassPath(t *testing.T) {
 			filepath.Join(dirs[1], "adp-profiler.properties"): plugins,
 		})
 		if dirs[0] != dirs[1] { // the files in the other folder are not read
-			warns := strings.Contains(strings.Join(s.Warnings, "\n"), cacheConfig+"=")
+			warns := strings.Contains(strings.Join(textsOf(s.Warnings), "\n"), cacheConfig+"=")
 			if !warns || s.Cache.MaxEntries != 100_000 || len(s.Profiler.Plugins) != 1 {
 				t.Errorf("in %q: %d entries, plugins %q, %q", dirs, s.Cache.MaxEntries, s.Profiler.Plugins, s.Warnings)
 			}

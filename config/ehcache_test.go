@@ -252,7 +252,7 @@ func TestEhcacheFiles(t *testing.T) {
 		if !match(lines(err), tt.want) {
 			t.Errorf("%s:\n\tfaults %q\n\twant %q", tt.name, lines(err), tt.want)
 		}
-		if err == nil && !match(s.Warnings, tt.warn) {
+		if err == nil && !match(textsOf(s.Warnings), tt.warn) {
 			t.Errorf("%s:\n\twarnings %q\n\twant %q", tt.name, s.Warnings, tt.warn)
 		}
 	}
@@ -280,7 +280,7 @@ func TestEhcacheMemory(t *testing.T) {
 		}
 		text += ">" + fmt.Sprintf(cache, failoverCache, tt.one) + "\n" + fmt.Sprintf(cache, "b", tt.other) + "</ehcache>"
 		s, err := loadEhcache(t, strings.ReplaceAll(text, " maxBytesLocalHeap=''", ""))
-		if err != nil || s.Cache.MaxBytes != tt.want || !match(s.Warnings, tt.warn) {
+		if err != nil || s.Cache.MaxBytes != tt.want || !match(textsOf(s.Warnings), tt.warn) {
 			t.Errorf("got the limit %d, the warnings %q and the error %v, want %+v",
 				s.Cache.MaxBytes, s.Warnings, err, tt)
 		}
@@ -484,7 +484,7 @@ func FuzzEhcache(f *testing.F) {
 		if len(names) > maxCaches || !names[failoverCache] || s.Cache.TTL < 0 || s.Cache.TTL > 255 || !s.Cache.Group.IsMulticast() || s.Cache.Port == 0 {
 			t.Fatalf("cache is %+v", s.Cache)
 		}
-		for _, w := range s.Warnings {
+		for _, w := range textsOf(s.Warnings) {
 			if escape.Text(w, "") != w || len(w) > 64<<10 {
 				t.Fatalf("the warning says %q", w)
 			}

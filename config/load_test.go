@@ -103,7 +103,12 @@ func TestOrderAndOrigin(t *testing.T) {
 	}
 	for _, row := range s.Show() {
 		if w, ok := want[row.Key]; ok {
-			if w.Key, row.Meaning = row.Key, ""; row != w {
+			w.Key = row.Key
+			w.Meaning = row.Meaning
+			if file, _, isLine := strings.Cut(w.Origin, ":"); isLine {
+				w.File = file
+			}
+			if row != w {
 				t.Errorf("got %+v, want %+v", row, w)
 			}
 		}
@@ -117,7 +122,7 @@ func TestOrderAndOrigin(t *testing.T) {
 	if len(s.Election.Voters) != 0 || s.Election.Position != 3 || len(s.Keys) != 1 || s.StateDir != "etc/state" || s.Cache.ConfigFile != "etc/ehcache.xml" {
 		t.Errorf("settings are %+v", s)
 	}
-	if w := "etc/bootstrap.properties:5: failover.ttl: this value is used, not that of etc/bootstrap.properties:4"; len(s.Warnings) == 0 || s.Warnings[0] != w {
+	if w := "etc/bootstrap.properties:5: failover.ttl: this value is used, not that of etc/bootstrap.properties:4"; len(s.Warnings) == 0 || s.Warnings[0].String() != w {
 		t.Errorf("warnings are %q", s.Warnings)
 	}
 }
@@ -276,7 +281,7 @@ func TestFaultsAreTame(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	s, err := Load(source("failover.cache.bind=0.0.0.0", "failover.state.dir=x\x1by"))
-	if err != nil || strings.Contains(strings.Join(s.Warnings, ""), "\x1b") {
+	if err != nil || strings.Contains(strings.Join(textsOf(s.Warnings), ""), "\x1b") {
 		t.Errorf("warnings of %+v, %v", s, err)
 	}
 }

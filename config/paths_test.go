@@ -51,7 +51,7 @@ func TestHome(t *testing.T) {
 			t.Errorf("home %q: %+v, %v", tt.home, s, err)
 			continue
 		}
-		if told := len(s.Warnings) == 1 && strings.Contains(s.Warnings[0], "failover.state.dir: there is no home directory"); told == lasts {
+		if told := len(s.Warnings) == 1 && strings.Contains(s.Warnings[0].String(), "failover.state.dir: there is no home directory"); told == lasts {
 			t.Errorf("home %q: warnings %q", tt.home, s.Warnings)
 		}
 	}

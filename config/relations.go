@@ -99,7 +99,7 @@ func (l *loader) crossCheckPings() {
 		if strings.Contains(strings.ToLower(written), "secondary") {
 			reads = "Interlok 4 and later read this name; Interlok 3 only failover.slave.position"
 		}
-		s.Notes = append(s.Notes, place+": "+written+": "+reads)
+		s.Notes = append(s.Notes, Warning{Place: place, Key: written, Text: reads})
 	}
 	if s.Ping.Timeout < 3*s.Ping.Interval {
 		l.warn("failover.instance.timeout.seconds", "one lost ping and one late one cause a takeover; write at least three times the %v between two pings. Below twice that time this instance sends more pings", s.Ping.Interval)
@@ -193,7 +193,7 @@ func (l *loader) crossCheckSecrets() {
 	switch g := l.given[key]; {
 	case g.place == setPlace:
 		l.warn(key, "other users can see it in the list of processes; write %s", file)
-	case g.inFile:
+	case g.file != "":
 		if mode, ok := openToOthers(l.src.File); ok {
 			l.warn(key, "others can read this file (mode %04o); write %s, or run chmod 600 %s", mode, file, l.src.File)
 		}

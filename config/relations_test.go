@@ -172,7 +172,7 @@ func TestRelations(t *testing.T) {
 		if err != nil {
 			faults = strings.Split(err.Error(), "\n")
 		} else {
-			warnings = s.Warnings
+			warnings = textsOf(s.Warnings)
 		}
 		if !match(faults, tt.want) {
 			t.Errorf("%s\n\tfaults %q\n\twant %q", tt.sets, faults, tt.want)
@@ -212,7 +212,7 @@ func TestKeyInOpenFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		s, err := Load(src)
-		if err != nil || !match(s.Warnings, tt.want) {
+		if err != nil || !match(textsOf(s.Warnings), tt.want) {
 			t.Errorf("mode %o: got %v, %v", tt.mode, s, err)
 		}
 	}
@@ -280,7 +280,7 @@ func TestStopBudget(t *testing.T) {
 func TestNameOfThePosition(t *testing.T) {
 	for key, other := range map[string]string{"failover.slave.position": "failover.secondary.position", "failover.secondary.position": "failover.slave.position"} {
 		s, err := Load(source("failover.multicast.group=230.0.0.9", "failover.multicast.port=4444", key+"=1"))
-		if err != nil || !match(s.Notes, "--set: "+key+": Interlok") || !strings.HasSuffix(s.Notes[0], "only "+other) {
+		if err != nil || !match(textsOf(s.Notes), "--set: "+key+": Interlok") || !strings.HasSuffix(s.Notes[0].String(), "only "+other) {
 			t.Errorf("%s: %+v, %v", key, s, err)
 		}
 	}

@@ -63,7 +63,7 @@ failover.jgroups.cluster.name=a
 	want := `b.properties:7: quorum: it has no effect; write failover.quorum if that is what you mean
 b.properties:8: sysprop.failover.name: it has no effect; write failover.name if that is what you mean
 b.properties:9: failover.jgroups.cluster.name: it has no effect: jgroups is not supported`
-	if got := strings.Join(s.Warnings, "\n"); got != want {
+	if got := strings.Join(textsOf(s.Warnings), "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -162,7 +162,7 @@ func TestSlips(t *testing.T) {
 			t.Errorf("%s is refused: %v", tt.line, err)
 			continue
 		}
-		got := strings.Join(s.Warnings, "\n")
+		got := strings.Join(textsOf(s.Warnings), "\n")
 		if (got == "") != (tt.warning == "") || !strings.Contains(got, tt.warning) {
 			t.Errorf("%s: warnings %q, want %q", tt.line, got, tt.warning)
 		}
@@ -217,7 +217,7 @@ func TestXMLInPlaceOfPropertiesGetsAWarning(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Contains(strings.Join(s.Warnings, "\n"), "file: it looks like XML"); got != want {
+		if got := strings.Contains(strings.Join(textsOf(s.Warnings), "\n"), "file: it looks like XML"); got != want {
 			t.Errorf("%q has the warnings %q; want one about XML: %v", text, s.Warnings, want)
 		}
 	}

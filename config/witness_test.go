@@ -1,6 +1,7 @@
 package config_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,7 +40,7 @@ func TestVerifyCAWithoutARootCertificateCausesAWarning(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		warnings := strings.Join(s.Warnings, "\n")
+		warnings := fmt.Sprint(s.Warnings)
 		if got := strings.Contains(warnings, "sslmode=verify-full"); got != want {
 			t.Errorf("%s: warned = %v, want %v", url, got, want)
 		}
@@ -74,7 +75,7 @@ func TestRootCertificateOutsideTheURLPreventsTheWarning(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if warned := strings.Contains(strings.Join(s.Warnings, "\n"), "verify-ca"); warned != c.warned {
+		if warned := strings.Contains(fmt.Sprint(s.Warnings), "verify-ca"); warned != c.warned {
 			t.Errorf("%+v: warned = %v", c, warned)
 		}
 	}

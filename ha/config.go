@@ -176,12 +176,14 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	}
 
 	for i, warning := range s.Warnings {
-		s.Warnings[i] = nameFieldIn(warning, cfg)
+		s.Warnings[i].Place, s.Warnings[i].Key = cfg.fieldOf(warning.Place, warning.Key)
 	}
 
 	if own, err := parseAddr(cfg.Addr); err == nil && own.Port() == "0" { // harmless for an instance that is alone
-		s.Warnings = append(s.Warnings, "Config.Addr: no request can be forwarded to port 0; listen first, and "+
-			"write the address of the listener")
+		s.Warnings = append(s.Warnings, config.Warning{
+			Place: "Config.Addr",
+			Text:  "no request can be forwarded to port 0; listen first, and write the address of the listener",
+		})
 	}
 
 	if commitsOnDisk(s) {
@@ -203,6 +205,21 @@ func commitsOnDisk(s *config.Settings) bool {
 	return possible && s.Shown("failover.cache.commit").Origin == "default"
 }
 
+// fieldOf returns the place and the key of a setting as the program knows them. A program has no flag --set, so that
+// place becomes the field of Config. The key is empty if the field has only that setting.
+func (cfg *Config) fieldOf(place, key string) (shownPlace, shownKey string) {
+	if place != "--set" {
+		return place, key
+	}
+
+	for _, f := range cfg.fields() {
+		if f.key == key {
+			return f.name, ""
+		}
+	}
+	return "Config.Set", key
+}
+
 // explain rewrites a configuration error so that it names the field of Config that the user has to fix.
 func (cfg *Config) explain(err error) error {
 	if errors.Is(err, ErrRunning) {
@@ -211,16 +228,7 @@ func (cfg *Config) explain(err error) error {
 
 	faults, _ := errors.AsType[config.Faults](err)
 	for i, fault := range faults {
-		if fault.Place != "--set" {
-			continue
-		}
-		faults[i].Place = "Config.Set"
-		for _, f := range cfg.fields() {
-			if f.key == fault.Key {
-				faults[i].Place = f.name
-				faults[i].Key = ""
-			}
-		}
+		faults[i].Place, faults[i].Key = cfg.fieldOf(fault.Place, fault.Key)
 	}
 	return fmt.Errorf("ha: %w", err)
 }

@@ -139,7 +139,7 @@ func Open(cfg Config, work func(ctx context.Context, m *Master) error) (_ *Node,
 	}
 
 	for _, warning := range cfg.Settings.Warnings {
-		cfg.Log.Warn().Msg(warning)
+		cfg.Log.Warn().Msg(warning.String())
 	}
 
 	cfg.Work = work
@@ -186,10 +186,11 @@ func withoutSecrets(environ []string) []string {
 // CheckHere returns warnings about valid settings that would fail on this machine. It also warns if this
 // instance has so many votes that a second one with the same settings could not vote. These are not errors,
 // because the settings may be meant for another machine.
-func CheckHere(s *config.Settings) (warnings []string) {
+func CheckHere(s *config.Settings) (warnings []config.Warning) {
 	warn := func(when bool, key, text string, args ...any) {
 		if when {
-			warnings = append(warnings, fmt.Sprintf("%s: %s: ", originOf(s, key), key)+fmt.Sprintf(text, args...))
+			warning := config.Warning{Place: originOf(s, key), Key: key, Text: fmt.Sprintf(text, args...)}
+			warnings = append(warnings, warning)
 		}
 	}
 

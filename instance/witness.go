@@ -73,7 +73,7 @@ func (n *Node) openWitness() error {
 	}
 
 	for _, warning := range schemes.Warnings(n.cfg.Witness) {
-		n.cfg.Log.Warn().Msg(warning)
+		n.cfg.Log.Warn().Msg("failover.witness: " + warning)
 	}
 
 	w := &witnessSender{

@@ -61,7 +61,7 @@ func ImportHint() string {
 func Warnings(store any) (warnings []string) {
 	if url, ok := store.(interface{ Ignored() []string }); ok {
 		for _, name := range url.Ignored() {
-			warnings = append(warnings, fmt.Sprintf("failover.witness: the option %q has no effect, except that it "+
+			warnings = append(warnings, fmt.Sprintf("the option %q has no effect, except that it "+
 				"can switch TLS on; replace it with tls, or with tls=preferred if TLS is optional", name))
 		}
 	}

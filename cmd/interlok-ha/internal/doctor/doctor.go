@@ -66,7 +66,7 @@ type Machine struct {
 	File     string            // path of the settings, or "" if they come from the environment
 	Target   shell.Target      // the cluster on which advised commands act
 	Version  string            // the version of this program
-	Warnings []string          // the warnings of `config check` about this machine
+	Warnings []config.Warning  // the warnings of `config check` about this machine
 	Witness  string            // what the witness database has answered
 	Service  map[string]string // properties of the service that reads File, or nil if there is none
 	Command  []string          // the command that this service passes to the instance
@@ -140,6 +140,11 @@ func (p Machine) checkSettings(cs *Checks) {
 	}
 }
 
+// checkOfSetting returns the name of the check for the setting with this key.
+func checkOfSetting(key string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(key, "failover."), "workload.")
+}
+
 // addConfigWarnings turns the warnings of `config check` about this machine into checks, each named after its setting.
 // Units and floating addresses that have caused no warning get a check too.
 func (p Machine) addConfigWarnings(cs *Checks) {
@@ -147,7 +152,7 @@ func (p Machine) addConfigWarnings(cs *Checks) {
 	warned := map[string]bool{}
 
 	for _, warning := range p.Warnings {
-		name := checkOfWarning(warning)
+		name := checkOfSetting(warning.Key)
 		result := Failed
 		if name == "votes" || name == "quorum" { // this is about the settings of other machines
 			result = Warning

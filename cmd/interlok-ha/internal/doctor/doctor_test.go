@@ -83,10 +83,10 @@ func TestQuorumAndKeyAreAdvisedWhereTheyHelp(t *testing.T) {
 func TestWarningsAreNamedAfterTheirSettings(t *testing.T) {
 	p := runningMachine(t)
 	p.Witness = "it answers"
-	p.Warnings = []string{"failover.votes: x", "failover.quorum: x", "failover.health.command: x", "x"}
+	p.Warnings = []config.Warning{{Key: "failover.votes"}, {Key: "failover.quorum"}, {Key: "failover.health.command"}}
 
 	wantChecks(t, checksOf(p.addConfigWarnings),
-		"warning votes", "warning quorum", "failed health.command", "failed settings", "ok witness: it answers")
+		"warning votes", "warning quorum", "failed health.command", "ok witness: it answers")
 }
 
 func TestUnitsAndAddressesAreConfirmedOnlyOnAFitCandidate(t *testing.T) {
@@ -95,7 +95,7 @@ func TestUnitsAndAddressesAreConfirmedOnlyOnAFitCandidate(t *testing.T) {
 	p.Settings.Network.Addresses = []vip.Address{{Prefix: netip.MustParsePrefix("192.0.2.10/24")}}
 	wantChecks(t, checksOf(p.addConfigWarnings), "ok unit: nginx.service", "ok address")
 
-	p.Warnings = []string{"failover.workload.unit: x", "failover.address: x"}
+	p.Warnings = []config.Warning{{Key: "failover.workload.unit"}, {Key: "failover.address"}}
 	wantChecks(t, checksOf(p.addConfigWarnings), "failed unit", "failed address")
 
 	p.Warnings = nil

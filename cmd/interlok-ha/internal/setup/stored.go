@@ -30,7 +30,7 @@ func storedSettings(dir string) (shared, own map[string]string, _ error) {
 	shared = map[string]string{keyFile: KeyFile}
 	own = map[string]string{}
 	for _, row := range s.Show() {
-		isFromFile := isLineOf(file, row.Origin) && row.Value != ""
+		isFromFile := row.File == file && row.Value != ""
 		isKey := row.Key == keyFile || row.Key == "failover.key" // the key travels apart from the settings
 		if !isFromFile || isKey {
 			continue

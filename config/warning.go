@@ -1,0 +1,22 @@
+package config
+
+import "github.com/interlok-ha/interlok-ha/internal/escape"
+
+// Warning is about a setting that is valid, but may not do what was meant.
+type Warning struct {
+	Place string // where the setting was made, as in [Fault] or in [Shown].Origin; it may be empty
+	Key   string // key or variable of the setting; empty if the warning is about a whole file
+	Text  string
+}
+
+// String returns "PLACE: KEY: TEXT" without the parts that are empty. It escapes control characters.
+func (w Warning) String() string {
+	text := w.Text
+	if w.Key != "" {
+		text = w.Key + ": " + text
+	}
+	if w.Place != "" {
+		text = w.Place + ": " + text
+	}
+	return escape.Text(text, "")
+}
