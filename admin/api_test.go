@@ -213,3 +213,22 @@ func TestAnswerHasDeadline(t *testing.T) {
 		t.Errorf("it is written until %v, want %v from now", d, writeTimeout)
 	}
 }
+
+func TestAPIAppliesTheRuleOfVersions(t *testing.T) {
+	api := newAPI(Config{Node: newFakeNode(), Messages: fakeMessages(0)}, nil)
+	for _, tt := range []struct{ method, path, body, level, want string }{
+		{"GET", "/v1/status", "", "12", "the program has interlok-ha"},
+		{"GET", "/v1/later", "", "", `"state":"unsupported"`},
+		{"GET", "/v1/messages?later=1", "", "", `"state":"unsupported"`},
+		{"POST", "/v1/promote", `{"later": 1}`, "", `"state":"unsupported"`},
+	} {
+		r := httptest.NewRequest(tt.method, tt.path, strings.NewReader(tt.body))
+		r.Header.Set("Interlok-Ha-Level", tt.level)
+		w := httptest.NewRecorder()
+		api.ServeHTTP(w, r)
+
+		if !strings.Contains(w.Body.String(), tt.want) || w.Header().Get("Interlok-Ha-Level") == "" {
+			t.Errorf("%s: the response is %v %s, want a level and %s", tt.path, w.Header(), w.Body, tt.want)
+		}
+	}
+}

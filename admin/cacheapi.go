@@ -380,7 +380,7 @@ func readQuery(r *http.Request, params *flag.FlagSet) error {
 
 	for name, given := range values {
 		if params.Lookup(name) == nil || len(given) > 1 {
-			return usage(fmt.Sprintf("the parameter %q is not known here, or is given twice", name),
+			return unsupported(fmt.Sprintf("the parameter %q is not known here, or is given twice", name),
 				"/v1/openapi.json has all parameters")
 		}
 		if err := params.Set(name, given[0]); err != nil {

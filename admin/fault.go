@@ -69,7 +69,8 @@ type Error struct {
 	Mend string
 	// Taken is how many of the steps or lines in the request were recorded before the error.
 	Taken int
-	// State is "in-flight" or "done", the state of the message. It is set only if Kind is "duplicate".
+	// State is "in-flight" or "done", the state of the message, if Kind is "duplicate". It is "unsupported" if the
+	// instance does not know a path, a parameter or a field of the request.
 	State string
 	// Err is the cause, if there is one.
 	Err error
@@ -120,7 +121,8 @@ type Problem struct {
 	Mend string `json:"mend,omitempty"`
 	// Taken is the number of steps or lines in the request that were accepted before the error.
 	Taken *int `json:"taken,omitempty"`
-	// State is "in-flight" or "done", the state of the message. It is set only if Kind is "duplicate".
+	// State is "in-flight" or "done", the state of the message, if Kind is "duplicate". It is "unsupported" if the
+	// instance does not know a path, a parameter or a field of the request.
 	State string `json:"state,omitempty"`
 }
 

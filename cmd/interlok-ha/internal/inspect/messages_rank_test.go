@@ -120,7 +120,7 @@ func TestChangeWithoutOrderKeysReadsOnlyOneMessage(t *testing.T) {
 	for _, command := range []string{"cancel", "retry"} {
 		reads := make(chan string, 10)
 		instance := func(w http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodGet {
+			if r.Method == http.MethodGet && r.URL.Path != "/v1/openapi.json" { // The client greets with that path.
 				reads <- r.URL.RawQuery
 			}
 			_ = json.NewEncoder(w).Encode(admin.Message{ID: "a", Key: "flow/w/" + r.FormValue("id"), Run: true})
