@@ -14,12 +14,14 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/test/manual"
 )
 
 // These limits keep a finding readable.
 const (
-	maxSummaryLength = 90
+	maxSummaryLength = 200
+	maxHeadingLength = 120 // This is the part of a summary before its cause, which follows a colon.
 	maxSentenceWords = 30
 )
 
@@ -66,12 +68,17 @@ func checkStyle(t *testing.T, f admin.Finding) {
 	if f.Summary == "" || len(f.Summary) > maxSummaryLength {
 		t.Errorf("%s has the summary %q, want 1 to %d bytes", f.Code, f.Summary, maxSummaryLength)
 	}
+	if heading, _, _ := strings.Cut(f.Summary, ": "); len(heading) > maxHeadingLength {
+		t.Errorf("%s has the summary %q, want up to %d bytes before a colon", f.Code, f.Summary, maxHeadingLength)
+	}
 	if len(remedies) == 0 || remedies[0].Risk != "" {
 		t.Errorf("%q has the remedies %s, want a safe one first", f.Summary, f.Remedies)
 	}
 
-	if strings.Contains(f.Text, "%!") {
-		t.Errorf("%q has the text %q, want a formatted one", f.Summary, f.Text)
+	rebuilt := f
+	finding.SetRemedies(&rebuilt, remedies)
+	if f.Text != rebuilt.Text {
+		t.Errorf("%s has the text %q, want its summary and first remedy %q", f.Code, f.Text, rebuilt.Text)
 	}
 
 	prose := f.Summary + " " + f.Detail
@@ -138,7 +145,7 @@ func Compare(t *testing.T, file, text string) {
 	}
 
 	if read(t, pathOf(t, file)) != text {
-		t.Errorf("%s differs from the code: run `make reference`, and check that no released text has changed", file)
+		t.Errorf("%s differs from the code: run `make reference`, and read the result", file)
 	}
 }
 

@@ -102,7 +102,7 @@ func withUnitAdvice(f *Facts) {
 	add(units.JobSkipped, job, job, "the job dump.service was due at 2030-01-01 03:00:00 UTC, "+
 		"and the change of master may have skipped it")
 	add(units.TimerDiffers, "dump.timer", job, "dump.timer does not fire, because it needs a first run of the job")
-	add(units.TimerDiffers, "dump.timer", "", "an earlier release has turned off the Persistent= of dump.timer")
+	add(units.TimerDiffers, "dump.timer", "", "an outdated drop-in turns off the Persistent= of dump.timer")
 	add(units.SystemdSlow, "", "", "at 2030-01-01 03:00:00 systemd left a request of this instance unanswered for 15s")
 	add(units.StoppedByHand, "nginx.service", "", "nginx.service was stopped by hand or by a script on m")
 }

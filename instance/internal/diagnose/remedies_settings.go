@@ -89,9 +89,9 @@ func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
 	}
 }
 
-// lengthenLease describes the worst gap in the heartbeats, and advises a lease that would have outlasted it.
+// lengthenLease advises a lease that would have outlasted the worst gap in the heartbeats.
 func (f *Facts) lengthenLease(d *finding.Draft) {
-	event, delay, needsRetries := splitGap(f.WorstGap)
+	_, delay, needsRetries := splitGap(f.WorstGap)
 	delay = cmp.Or(delay, 2*f.Settings.Every())
 
 	retries := f.Settings.Election.Retries
@@ -99,9 +99,8 @@ func (f *Facts) lengthenLease(d *finding.Draft) {
 		retries = 5
 	}
 
-	d.Explain("%s", f.plain(capital(event))).
-		Explain("A master is replaced after %v of silence. The change below makes that %v: %d heartbeats, %v apart.",
-			f.Settings.Down(), time.Duration(retries)*delay, retries, delay).
+	d.Explain("A master is replaced after %v of silence. The change below makes that %v: %d heartbeats, %v apart.",
+		f.Settings.Down(), time.Duration(retries)*delay, retries, delay).
 		Remedy("To outlast such a pause, set %v on each machine. A takeover then takes longer.",
 			f.Install.Delay(delay)).
 		If(needsRetries).

@@ -82,8 +82,8 @@ func (f *Facts) speedUp(name string) func(*finding.Draft) {
 // adviseHealth shows the last result of a slave's failing health check. The master decides whether that is a problem.
 func adviseHealth(f *Facts, l *findings) {
 	fails := !f.isMaster() && f.View.Why.Has(heartbeat.ReasonHealth) && f.HealthResult != ""
-	l.report(fails, adviceHealthFails, "", "%q cannot take over, because its health check fails.", f.here()).
-		Explain("The last result was: %s", f.HealthResult).
+	l.report(fails, adviceHealthFails, "",
+		"%q cannot take over, because its health check fails: %s.", f.here(), f.HealthResult).
 		Remedy("Fix that cause on %s, or correct %v.", f.here(), f.Install.Setting("failover.health.command")).
 		With(f.checkAgain).
 		If(f.Settings.Health.On != config.HealthOnMaster).

@@ -107,7 +107,7 @@ func (k *Keyring) Run(ctx context.Context) error {
 			}
 			if edits := k.ReadEdits().Settings; edits != nil {
 				advice := edits.Finding(k.cfg.Target).Text
-				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token; " + advice)
+				k.cfg.Log.Warn().Msg("A reload reads only the keys and the token. " + advice)
 			}
 			if err := k.Reload(); err != nil {
 				k.cfg.Log.Error().Err(err).Msg("Not reloaded; the old ones stay in use (cluster keys and API token)")

@@ -50,10 +50,10 @@ func (h holdup) offerCancel(d *finding.Draft) {
 
 // stuckKeyFinding replaces givenUpFinding if runs wait behind the given-up ones.
 func stuckKeyFinding(givenUp int, h holdup) *finding.Draft {
-	d := problem(h.workflow, "%s of the workflow %.64q %s given up.",
+	d := problem(h.workflow, "%s of the workflow %.64q %s given up, which blocks an order key.",
 		pluralize(givenUp, "1 run", "%d runs"), h.workflow, pluralize(givenUp, "was", "were")).
 		With(h.describe).
-		Remedy("Read its error.").
+		Remedy("Read the error of the run %.200q.", h.id).
 		Run(finding.Master, h.command("messages show")).
 		Remedy("Once you have fixed the cause, retry it. That keeps the order.").
 		Run(finding.Master, h.command("messages retry")).

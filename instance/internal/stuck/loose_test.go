@@ -45,7 +45,7 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 				t.Errorf("%q is no loose end", trouble.Case)
 			}
 		}
-		show, _ := Explain(m, verdict, first)
+		show := Situation(m, verdict)
 		saysAll := strings.Contains(status, tt.status) && strings.Contains(show, tt.show)
 		if !saysAll || strings.Contains(status+show, tt.never) {
 			t.Errorf("%+v: the status says %q, and show %q", tt, status, show)

@@ -40,6 +40,9 @@ func (s source) mayBeNATS() bool { return s.origin == ledger.FromBroker && !s.is
 // idOf returns the id of the message with this key.
 func idOf(key, workflow string) string { return (&ledger.Record{Key: key, Workflow: workflow}).ID() }
 
+// kafkaID matches the default id of a Kafka record, TOPIC/PARTITION/OFFSET.
+var kafkaID = regexp.MustCompile(`^([\w.-]+)/(\d+)/(\d+)$`)
+
 // fileID matches the id NAME@HASH that folder.Consume gives to a file.
 var fileID = regexp.MustCompile(`(?s)^([^/]+)@([0-9a-f]{24})$`)
 
@@ -58,16 +61,4 @@ func errorPath(key, workflow string) string {
 		return ""
 	}
 	return "error/" + hash + "/" + name
-}
-
-// precautionText returns the clause that an operator has to read before the retry of a failed message, or "".
-func precautionText(key, workflow string, s source) string {
-	if path := errorPath(key, workflow); path != "" {
-		return fmt.Sprintf("correct the file in place, as %q, because a new upload would send all its rows again", path)
-	}
-	if s.hidesInner {
-		return "save its payload first, because a NATS work queue deletes it if the retry skips the failed inner " +
-			"delivery"
-	}
-	return ""
 }

@@ -24,12 +24,17 @@ type target struct {
 // path returns where the message's file is kept after a failure, or "" if the message is not a file.
 func (t target) path() string { return errorPath(t.Key, t.Workflow) }
 
-// name returns the subject of a summary.
+// name returns the subject of a summary. It includes the workflow, unless the operator is looking at the message.
 func (t target) name() string {
+	name := fmt.Sprintf("The message %.200q", t.Key)
 	if path := t.path(); path != "" {
-		return fmt.Sprintf("The file %.200q", path[strings.LastIndex(path, "/")+1:])
+		name = fmt.Sprintf("The file %.200q", path[strings.LastIndex(path, "/")+1:])
 	}
-	return fmt.Sprintf("The message %.200q", t.Key)
+
+	if t.isShown {
+		return name
+	}
+	return fmt.Sprintf("%s of the workflow %.64q", name, t.Workflow)
 }
 
 // show adds the command that shows the message to the last remedy.

@@ -34,7 +34,6 @@ func TestAMessageOfASecondClusterNamesItInEachCommand(t *testing.T) {
 
 	for _, m := range []*Message{record, refused, messageAt("o-17", ledger.StageCancelled)} {
 		v := Classify(m, exampleTime)
-		now, _ := Explain(m, v, findings.SecondCluster)
-		findings.CheckAimed(t, append(m.findings(v, "", findings.SecondCluster), admin.Finding{Text: now}))
+		findings.CheckAimed(t, m.findings(v, "", findings.SecondCluster))
 	}
 }
