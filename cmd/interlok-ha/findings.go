@@ -14,7 +14,7 @@ import (
 
 // printFindings prints the alarms and the advice of a status. On a terminal, each finding is laid out with its
 // explanation and remedies, and the causes of an outage come first. In a pipe, each finding is one line and the order
-// is that of the status, because scripts search those lines.
+// is that of the status, which the manual promises to scripts.
 func printFindings(out *screen.Page, s admin.Status) {
 	show := func(label string, f admin.Finding, paint func(string) string) {
 		if out.Columns == 0 {

@@ -11,6 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/doctor"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
@@ -52,20 +53,17 @@ func TestEachAdvisedCommandIsAccepted(t *testing.T) {
 	}
 }
 
-func TestPipesAndEarlierInstancesKeepTheText(t *testing.T) {
-	for _, c := range []struct {
-		columns       int
-		summary, want string
-	}{
-		{0, "New words.", "alarm     b is master too\n"},
-		{80, "", "\nalarm     [two-masters] b is master too\n"},
-	} {
-		f := admin.Finding{Code: admin.ProblemTwoMasters, Text: "b is master too", Summary: c.summary}
-		out := &screen.Page{Columns: c.columns}
-		printFindings(out, admin.Status{Problems: []admin.Finding{f}, Alarms: []string{f.Text}})
-		if got := out.String(); got != c.want {
-			t.Errorf("with %d columns the alarm is %q, want %q", c.columns, got, c.want)
-		}
+func TestAPipeGetsOneLineForEachAlarm(t *testing.T) {
+	f := finding.Describe(admin.ProblemTwoMasters, "b", "%q is master too.", "b").
+		Explain("Work may run twice.").
+		Remedy("Repair the network.").
+		Remedy("Or stop one of them.").
+		Finding(shell.Target{})
+
+	out := &screen.Page{}
+	printFindings(out, admin.Status{Problems: []admin.Finding{f}, Alarms: []string{f.Text}})
+	if got, want := out.String(), "alarm     \"b\" is master too. Repair the network.\n"; got != want {
+		t.Errorf("the alarm is %q, want %q", got, want)
 	}
 }
 

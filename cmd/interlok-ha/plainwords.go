@@ -4,30 +4,21 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
 	"github.com/interlok-ha/interlok-ha/config"
 )
 
-// This file has the phrases that differ between a terminal and a pipe, whose words scripts search for.
+// This file has the phrases that stand for the codes of a status.
 
 // designText names the protocol between the instances.
-func designText(out *screen.Page, design string) string {
-	switch {
-	case !out.ForPerson():
-		return "design " + design
-	case design == string(config.Design33):
+func designText(design string) string {
+	if design == string(config.Design33) {
 		return "master by position (as in Interlok 3.3)"
 	}
 	return "master by election"
 }
 
 // maintenanceText says what a maintenance means.
-func maintenanceText(forPerson bool) string {
-	if forPerson {
-		return "no machine takes over"
-	}
-	return "nobody claims"
-}
+const maintenanceText = "no machine takes over"
 
 // dropReasons explains the causes for which packets are dropped.
 var dropReasons = map[string]string{
@@ -46,9 +37,6 @@ var dropReasons = map[string]string{
 }
 
 // droppedText says how many packets were dropped for a cause.
-func droppedText(out *screen.Page, n uint64, cause string) string {
-	if out.ForPerson() {
-		return fmt.Sprintf("%d ignored (%s)", n, cmp.Or(dropReasons[cause], cause))
-	}
-	return fmt.Sprintf("%d dropped (%s)", n, cause)
+func droppedText(n uint64, cause string) string {
+	return fmt.Sprintf("%d ignored (%s)", n, cmp.Or(dropReasons[cause], cause))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/listen"
 )
 
-func TestOnlyATerminalGetsPlainWords(t *testing.T) {
+func TestAPipeGetsTheWordsOfATerminal(t *testing.T) {
 	s := admin.Status{
 		Instance: admin.Instance{Name: "a", Role: "slave", State: "slave", Barred: "full", Position: 1},
 		Service:  &admin.Service{Successor: "b", Addresses: admin.ListOf([]string{"192.0.2.9"})},
@@ -23,27 +23,25 @@ func TestOnlyATerminalGetsPlainWords(t *testing.T) {
 		out := &screen.Page{Columns: columns}
 		printStatus(out, s)
 		printInstances(out, s)
-		out.Line("terms:")
-		printTerms(out, nil)
 		return strings.Join(strings.Fields(out.String()), " ")
 	}
 
 	pipe, terminal := printed(0), printed(screen.UsualColumns)
-	if strings.Contains(pipe, "192.0.2.9") || !strings.Contains(terminal, "address 192.0.2.9") {
-		t.Errorf("got %q and %q, want the floating address only on the terminal", pipe, terminal)
+	if pipe != terminal {
+		t.Errorf("a pipe gets %q, want %q as on a terminal", pipe, terminal)
 	}
 
-	for inPipe, onTerminal := range map[string]string{
-		"design 3.0.6":        "master by election",
-		"nobody claims":       "no machine takes over",
-		"3 dropped (cluster)": "3 ignored (from another cluster)",
-		"master b epoch 2":    "master none yet: b is taking over",
-		"b slave (claiming)":  "b taking over",
-		"slave (full) 1":      "slave (full) -",
-		"terms: MASTER":       "terms: none",
+	for _, want := range []string{
+		"address 192.0.2.9",
+		"master by election",
+		"no machine takes over",
+		"3 ignored (from another cluster)",
+		"master none yet: b is taking over",
+		"b taking over",
+		"slave (full) -",
 	} {
-		if !strings.Contains(pipe, inPipe) || !strings.Contains(terminal, onTerminal) {
-			t.Errorf("got %q and %q, want %q and %q", pipe, terminal, inPipe, onTerminal)
+		if !strings.Contains(pipe, want) {
+			t.Errorf("the status is %q, want %q in it", pipe, want)
 		}
 	}
 }
