@@ -3,13 +3,13 @@ package admin
 // Finding is a problem that exists now, or advice.
 type Finding struct {
 	Code string `json:"code"`
-	// Text is the whole finding on one line. Logs and pipes get it, and scripts may search it.
+	// Text is the summary and the first remedy on one line, which logs and pipes get. Scripts should match Code.
 	Text string `json:"text"`
 	// Of names what the problem is about, such as a peer. It distinguishes problems that have the same Code.
 	Of string `json:"-"`
 
 	// Summary says in one sentence what is wrong. It and the following fields are for people, so their wording may
-	// change. They are empty in a reason why an instance is not ready, and if the instance runs 0.9.0 or earlier.
+	// change. They are empty in a reason why an instance is not ready.
 	Summary string `json:"summary,omitempty"`
 	// Detail gives the cause or the consequences. It may be empty.
 	Detail string `json:"detail,omitempty"`
@@ -29,6 +29,10 @@ type Remedy struct {
 	Command string `json:"command,omitempty"`
 	// On says where to run Command. It is the name of an instance, or a phrase such as "the master".
 	On string `json:"on,omitempty"`
+	// Subcommand and Arguments are the parts of Command before and after the flags that choose an instance, so that a
+	// client can put its own flags between them. Both are empty if Command connects to no instance.
+	Subcommand string `json:"subcommand,omitempty"`
+	Arguments  string `json:"arguments,omitempty"`
 }
 
 // FindingLink names either one message, or a list of messages.

@@ -111,10 +111,19 @@ func ServiceLog(words Literal) Command {
 	return Command{head: "journalctl " + string(words), aim: byService}
 }
 
-// Short returns a subcommand without the name of our program, as some released sentences have it.
+// Short returns a subcommand without the name of our program, for a sentence in which that is plain.
 func (c Command) Short() Command {
 	c.head = strings.TrimPrefix(c.head, program+" ")
 	return c
+}
+
+// AroundInstance returns the words before and after the flags that choose an instance. Both are empty if the command
+// connects to no instance, or names its cluster itself.
+func (c Command) AroundInstance() (before, after string) {
+	if c.aim != byCluster || c.hasFlag("--cluster") {
+		return "", ""
+	}
+	return c.head, c.tail
 }
 
 // HasZeroByte reports whether an argument has a zero byte, at which a shell would cut it off.

@@ -36,8 +36,8 @@ func Quote(text string) string {
 // Words returns the texts as words of the shell, separated by spaces.
 func Words(texts ...string) string { return strings.TrimPrefix(Command{}.Then("", texts...).tail, " ") }
 
-// DoubleQuoted returns an operand in double quotes, as released texts have it. If a shell would change the text within
-// those quotes, it is quoted as usual.
+// DoubleQuoted returns an operand in double quotes, so that an id stands out in a sentence. If a shell would change the
+// text within those quotes, it is quoted as usual.
 func DoubleQuoted(text string) Literal {
 	word := `"` + text + `"`
 	if strings.ContainsAny(text, "\"$`!\\") || escape.Text(text, "") != text {

@@ -64,7 +64,7 @@ var furtherExamples = []func(*Facts){
 }
 
 func withPastEvents(f *Facts) {
-	f.WorstGap = "at 2030-01-01 03:00:00 a pause of 6s ended the term of m; failover.delay=2s would have outlasted it"
+	f.WorstGap = Gap{Event: "at 2030-01-01 03:00:00 a pause of 6s ended the term of m", Delay: 2 * time.Second}
 	f.FailbackWait = time.Hour
 	f.WitnessForgot = f.Now.Add(time.Hour)
 	f.WitnessWrites = 2
@@ -91,7 +91,7 @@ func withEdits(f *Facts) {
 func withUnitAdvice(f *Facts) {
 	const job = "dump.service"
 	add := func(kind units.AdviceKind, unit, toStart, fact string) {
-		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Job: toStart, Fact: fact, Text: fact})
+		f.UnitAdvice = append(f.UnitAdvice, units.Advice{Kind: kind, Unit: unit, Job: toStart, Fact: fact})
 	}
 
 	f.Settings.Units = []string{"nginx.service", "dump.timer"}
@@ -192,7 +192,7 @@ func fillIn(f *Facts) {
 			"bring it back",
 		&f.OpenLoss: "3 writes of m are missing here",
 		&f.StopTimeout: "at 2030-01-01 03:00:00 the service was killed because it had not stopped after " +
-			"10s; raise failover.workload.stop.timeout",
+			"10s",
 		&f.NotifyFailure:   "exit status 1",
 		&f.FenceError:      "exit status 1",
 		&f.DiskFault:       "no space left on device",

@@ -112,6 +112,23 @@ func (f *Facts) openCachePort(d *finding.Draft) {
 		Run(f.here(), shell.Interlok("switchover"))
 }
 
+// plain rewords another package's clause for an administrator. It names this instance, because a finding may be read
+// on any machine.
+func (f *Facts) plain(cause string) finding.Phrase {
+	return func() string {
+		return strings.NewReplacer(
+			"this instance", f.here(),
+			"this machine", f.here(),
+			"arrive here", "reach "+f.here(),
+			"missing here", "missing on "+f.here(),
+			"committed entries", "the latest entries",
+			"be committed", "be saved",
+			"stay in flight", "stay unfinished",
+			"ended the term of", "took the master's role from",
+		).Replace(cause)
+	}
+}
+
 // capital begins another package's clause with a capital letter. The clause must not begin with a name.
 func capital(clause string) string {
 	if clause == "" {

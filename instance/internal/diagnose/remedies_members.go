@@ -100,17 +100,18 @@ func (f *Facts) makeReady(d *finding.Draft) {
 	d.If(advised == 0).Explain("A witness only votes, and never runs the service.").With(f.startOn(f.absentPlace()))
 }
 
-// upgradeOthers advises bringing all instances to one release, and names those whose release differs or is unknown.
-func (f *Facts) upgradeOthers(d *finding.Draft) {
+// spreadQuorum advises this instance's quorum for the peers that have none.
+func (f *Facts) spreadQuorum(d *finding.Draft) {
 	var names []string
 	for _, p := range f.View.Peers {
-		if VersionIn(f.About[p.ID]) != f.Version {
+		if f.isLive(p) && p.Quorum == 0 {
 			names = append(names, p.Name)
 		}
 	}
 
-	on := cmp.Or(strings.Join(names, ", "), "the other machines")
-	d.Remedy("An earlier release cannot store that list, so install the current one on %s.", on).
+	on := cmp.Or(strings.Join(names, ", "), "each machine that lacks it")
+	d.Remedy("An instance without a quorum stores no such list, so set %v on %s.",
+		f.Install.Value("failover.quorum", f.Settings.Election.Quorum), on).
 		With(f.restartAll)
 }
 

@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/heartbeat"
@@ -91,9 +90,8 @@ func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
 
 // lengthenLease advises a lease that would have outlasted the worst gap in the heartbeats.
 func (f *Facts) lengthenLease(d *finding.Draft) {
-	_, delay, needsRetries := splitGap(f.WorstGap)
-	delay = cmp.Or(delay, 2*f.Settings.Every())
-
+	delay := f.WorstGap.Delay
+	needsRetries := f.WorstGap.NeedsRetries
 	retries := f.Settings.Election.Retries
 	if needsRetries {
 		retries = 5

@@ -48,7 +48,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 			when{asMaster, declaring(admin.DeclaredStarting, outageProperty), lasting(time.Hour)},
 			unless{together(withWorkingMaster, peerWhy("m", heartbeat.ReasonHealth))},
 		},
-		{"A pause.", when{func(f *Facts) { f.WorstGap = "a pause" }}, nil},
+		{"A pause.", when{func(f *Facts) { f.WorstGap.Event = "a pause" }}, nil},
 		{
 			"a is handing over",
 			when{asMaster, func(f *Facts) { f.View.State = heartbeat.StateDraining }},

@@ -87,5 +87,5 @@ func (f *Facts) stillUnsynced(reported []admin.Finding) []admin.Finding {
 			Explain("It was too slow or cut off. This clears once its copy of the cache is in sync.").
 			With(f.speedUp(name))
 	}
-	return l.finish(f.Target)
+	return f.finish(l)
 }

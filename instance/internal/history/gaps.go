@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/internal/pauses"
 )
 
@@ -26,12 +27,11 @@ func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pause
 	var retries string
 	if lease.Retries < pauses.MinRetries {
 		lease.Retries = 5
-		retries = " with failover.retries=5"
+		retries = gapNeedsRetries
 	}
 
 	g := storedGap{Time: time.Now(), Lease: h.cfg.Lease, Remedy: lease.DelayFor(gap.Length)}
-	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s; "+
-		"failover.delay=%dms%s would have outlasted it",
+	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s"+beforeGapRemedy+"%dms%s would have outlasted it",
 		gap.Length.Round(10*time.Millisecond), gap.Master, h.causeOf(gap, throttled), g.Remedy.Milliseconds(), retries)
 
 	h.mu.Lock()
@@ -67,13 +67,13 @@ func (h *History) needsAdvice(g storedGap) bool {
 	return time.Since(g.Time) < gapAdviceLasts && h.cfg.Lease <= g.Lease
 }
 
-// WorstGap returns a sentence about the longest gap of the last day. It returns "" if there was none, or if an operator
+// WorstGap describes the longest gap of the last day. It returns the zero value if there was none, or if an operator
 // has since acknowledged it or raised the lease.
-func (h *History) WorstGap() string {
+func (h *History) WorstGap() diagnose.Gap {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if i := slices.IndexFunc(h.Gaps, h.needsAdvice); i >= 0 {
-		return "at " + h.Gaps[i].Time.Local().Format(time.DateTime) + " " + h.Gaps[i].Text
+		return h.Gaps[i].parts()
 	}
-	return ""
+	return diagnose.Gap{}
 }

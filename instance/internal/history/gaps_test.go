@@ -31,10 +31,14 @@ func TestGapIsExplained(t *testing.T) {
 		tt.gap.Length = 1600 * time.Millisecond
 		h.RecordGap(tt.gap, tt.throttled, leaseOfInit)
 		h.Flush(time.Minute)
-		want := "a gap of 1.6s in the heartbeats ended the term of " + tt.want +
-			"; failover.delay=600ms would have outlasted it"
-		if got := h.View().Changes[0].What; got != want || !strings.HasSuffix(h.WorstGap(), want) {
-			t.Errorf("the history has %q, and the status %q; want %q", got, h.WorstGap(), want)
+		want := "a gap of 1.6s in the heartbeats ended the term of " + tt.want
+		if got := h.WorstGap(); !strings.HasSuffix(got.Event, want) || got.NeedsRetries {
+			t.Errorf("the status has %+v, want only the event %q and a delay", got, want)
+		}
+
+		want += "; failover.delay=600ms would have outlasted it"
+		if got := h.View().Changes[0].What; got != want {
+			t.Errorf("the history has %q, want %q", got, want)
 		}
 	}
 }
@@ -43,8 +47,8 @@ func TestTwoRetriesOutlastNoGap(t *testing.T) {
 	h := Open(Config{Dir: t.TempDir(), Name: "a"})
 	defer h.Flush(time.Minute)
 	h.RecordGap(pauses.Gap{Length: time.Second}, 0, pauses.Lease{Delay: 200 * time.Millisecond, Retries: 2})
-	if got := h.WorstGap(); !strings.Contains(got, "failover.delay=600ms with failover.retries=5 would") {
-		t.Error(got)
+	if got := h.WorstGap(); got.Delay != 600*time.Millisecond || !got.NeedsRetries {
+		t.Errorf("the gap is %+v, want a delay of 600ms and more retries", got)
 	}
 }
 
@@ -56,7 +60,7 @@ func TestAdviceAboutAGapEnds(t *testing.T) {
 		record := func(length time.Duration) { h.RecordGap(pauses.Gap{Master: "a", Length: length}, 0, leaseOfInit) }
 		expect := func(when, want string) {
 			t.Helper()
-			if got := h.WorstGap(); !strings.Contains(got, want) || want == "" && got != "" {
+			if got := h.WorstGap().Event; !strings.Contains(got, want) || want == "" && got != "" {
 				t.Errorf("%s: %q, want %q", when, got, want)
 			}
 		}
@@ -100,7 +104,7 @@ func TestStoredGapOpens(t *testing.T) {
 			t.Fatal(err)
 		}
 		h := Open(Config{Dir: dir, Name: "a", Lease: time.Second})
-		if !strings.HasSuffix(h.WorstGap(), " a gap") || h.Gaps[0].Remedy != 600*time.Millisecond {
+		if !strings.HasSuffix(h.WorstGap().Event, " a gap") || h.WorstGap().Delay != 600*time.Millisecond {
 			t.Errorf("the gaps are %+v", h.Gaps)
 		}
 	})

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -183,6 +184,10 @@ func TestNewStopTimeoutEndsItsReport(t *testing.T) {
 		}
 
 		h.RecordStopTimeout("killed", 10*time.Second)
+		if got, want := h.StopTimeout(), "had not stopped after 10s"; !strings.HasSuffix(got, want) {
+			t.Errorf("report = %q, want it to end with %q", got, want)
+		}
+
 		h.Close()
 		h.Started("1", []config.Shown{{Key: stopTimeoutKey, Value: "20s"}})
 		if got := h.StopTimeout(); got != "" {

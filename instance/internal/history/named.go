@@ -16,7 +16,7 @@ import (
 
 // maxSizeWithIDs is the size above which ids of messages are dropped from the history's file. It leaves a quarter of
 // the size limit free. That reserve is for the answer to a peer, which contains the history and has the same limit, and
-// for an earlier release that adds to the file after a downgrade.
+// for the other parts of the file.
 const maxSizeWithIDs = smallfile.Max * 3 / 4
 
 // cutOffMessage is a message whose last attempt has not ended.

@@ -37,7 +37,7 @@ func unfenced(terms []admin.Term, self string) (list []admin.Term) {
 
 // Unfenced returns the earlier terms whose service may still be running. It fetches the histories
 // of all instances, and retries while a live peer has not answered, because that peer may be the only one that
-// saw the last master. It gives up after one lease period, because earlier releases never answer.
+// saw the last master. It gives up after one lease period, because a peer may never answer.
 func (h *History) Unfenced(ctx context.Context) []admin.Term {
 	var all []admin.History
 	end := time.Now().Add(h.cfg.Lease)

@@ -8,22 +8,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
+// This file explains to an operator why an order cannot elect a master.
+
 // force is the forced promotion.
 var force = shell.Interlok("promote --force --yes")
-
-// UnnamedText returns the warning for a container without failover.name. The parameter is its host name, which it uses
-// instead.
-func UnnamedText(name string) string {
-	return "containers that are made anew cannot be told from those on cloned disks, which could elect a second " +
-		"master in a split; set failover.name = " + name + " for this container, and a name of its own for each other"
-}
-
-// UnreadFileText returns the sentence about a file of settings that was not read.
-func UnreadFileText(file string) shell.Text {
-	return shell.Textf("%s was not read, because run was given no FILE, so this instance may run the service beside "+
-		"the master of that file's cluster: to join it, start the instance again with %s, "+
-		"followed by its present arguments", file, shell.Interlok("run", file))
-}
 
 // VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough. The election's
 // text may end by advising promote --force. VotesMissing drops that advice if it could make a second master, and
