@@ -36,7 +36,7 @@ func TestAPipeGetsTheWordsOfATerminal(t *testing.T) {
 		"master by election",
 		"no machine takes over",
 		"3 ignored (from another cluster)",
-		"master none yet: b is taking over",
+		"master b epoch 2, taking over",
 		"b taking over",
 		"slave (full) -",
 	} {

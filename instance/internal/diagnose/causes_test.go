@@ -39,7 +39,7 @@ func twoAreDead(f *Facts) {
 	alone(f)
 	f.Settings.ClusterID = "id"
 	f.View.Votes = 1
-	f.View.NoMajority = tooFew
+	tooFewVotes(f)
 	f.View.Missing = []string{"b", "m"}
 }
 

@@ -51,7 +51,7 @@ var furtherExamples = []func(*Facts){
 	},
 	func(f *Facts) {
 		alone(f)
-		f.View.NoMajority = tooFew
+		tooFewVotes(f)
 		f.View.Why = heartbeat.ReasonWitness
 	},
 	func(f *Facts) {
@@ -186,17 +186,15 @@ func fillIn(f *Facts) {
 	}
 
 	for field, text := range map[*string]string{
-		&f.View.Fault: "the heartbeats cannot be sent",
-		&f.View.Pause: "its command has failed",
-		&f.View.Commit.Lacking: "m went on alone, and may be the only one with committed entries of the cache: " +
-			"bring it back",
-		&f.OpenLoss: "3 writes of m are missing here",
-		&f.StopTimeout: "at 2030-01-01 03:00:00 the service was killed because it had not stopped after " +
-			"10s",
-		&f.NotifyFailure:   "exit status 1",
-		&f.FenceError:      "exit status 1",
-		&f.DiskFault:       "no space left on device",
-		&f.Cache.DiskFault: "no space left on device",
+		&f.View.Fault:          "the heartbeats cannot be sent",
+		&f.View.Pause:          "its command has failed",
+		&f.View.Commit.Lacking: "m went on alone, and may be the only one with committed entries of the cache",
+		&f.OpenLoss:            "3 writes of m are missing here",
+		&f.StopTimeout:         "at 2030-01-01 03:00:00 the service was killed because it had not stopped after 10s",
+		&f.NotifyFailure:       "exit status 1",
+		&f.FenceError:          "exit status 1",
+		&f.DiskFault:           "no space left on device",
+		&f.Cache.DiskFault:     "no space left on device",
 	} {
 		if *field == "x" {
 			*field = text

@@ -44,7 +44,8 @@ func TestAdviceOnMembers(t *testing.T) {
 func TestForceIsAdvisedWhereTheLogIsLongest(t *testing.T) {
 	f := well()
 	withMembers(f)
-	f.View.NoMajority, f.View.Peers[1].Log.N = tooFew, 7
+	tooFewVotes(f)
+	f.View.Peers[1].Log.N = 7
 	if got := f.VotesMissing(); !strings.HasSuffix(got, "run this on b: interlok-ha promote --force --yes") {
 		t.Error(got)
 	}
@@ -86,11 +87,12 @@ func TestWitnessNamesTheWayOut(t *testing.T) {
 		"beside another witness": {change: unready(witness, witness), ends: section},
 		"beside a candidate":     {change: unready(witness, witness, 0), ends: "status on c says what to do"},
 		"beside another key":     {change: unready(witness), otherKey: true, ends: "2 votes are needed"},
-		"no witness":             {change: unready(0, witness), ends: election.ByForce},
+		"no witness":             {change: unready(0, witness), ends: "out of reach: promote --force"},
 	} {
 		f := well()
 		tt.change(f)
-		f.View.NoMajority, f.OtherKey = tooFew, tt.otherKey
+		tooFewVotes(f)
+		f.OtherKey = tt.otherKey
 		if got := f.VotesMissing(); !strings.HasSuffix(got, tt.ends) {
 			t.Errorf("%s: %q, want %q at the end", name, got, tt.ends)
 		}

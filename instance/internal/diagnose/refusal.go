@@ -13,17 +13,16 @@ import (
 // force is the forced promotion.
 var force = shell.Interlok("promote --force --yes")
 
-// VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough. The election's
-// text may end by advising promote --force. VotesMissing drops that advice if it could make a second master, and
-// replaces it if the command should be run on another instance.
+// VotesMissing says why there are too few votes to elect a master, or returns "" if there are enough. It advises
+// promote --force only if that may help, and could not make a second master.
 func (f *Facts) VotesMissing() string {
 	if f.View.Awaits {
 		return f.foundingWaitText()
 	}
 
-	text, forceHelps := causeOfMissingVotes(f.View.NoMajority)
+	text := f.View.NoMajority
 	switch {
-	case !forceHelps || f.mayMissMaster():
+	case !f.View.ForceHelps || f.mayMissMaster():
 		return text
 	case f.View.Why.Has(heartbeat.ReasonWitness):
 		return text + "; " + f.witnessAdvice()
@@ -31,7 +30,8 @@ func (f *Facts) VotesMissing() string {
 		return f.Target.Sprintf("%s; if the missing voters surely run nowhere else, run this on %s: %s",
 			text, f.furthestCandidate(), force)
 	}
-	return f.Target.AimForce(f.View.NoMajority)
+	return f.Target.Sprintf("%s; if the others are surely dead, and not just out of reach: %s",
+		text, shell.Interlok("promote --force").Short())
 }
 
 // witnessAdvice says what to do about missing votes if this instance is a witness, which cannot be forced.

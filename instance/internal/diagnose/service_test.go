@@ -32,7 +32,7 @@ func TestServiceDown(t *testing.T) {
 	for want, change := range map[string]func(*Facts){
 		"no master is known":                     alone,
 		"until interlok-ha maintenance off":      func(f *Facts) { alone(f); f.View.Maintenance = time.Hour },
-		"too few votes":                          func(f *Facts) { alone(f); f.View.NoMajority = tooFew },
+		"too few votes":                          func(f *Facts) { alone(f); tooFewVotes(f) },
 		"a is taking over":                       func(f *Facts) { alone(f); f.View.State = heartbeat.StateOpening },
 		"m is taking over":                       func(f *Facts) { f.View.Peers[0].State = heartbeat.StateOpening },
 		"m is handing over":                      func(f *Facts) { f.View.Peers[0].State = heartbeat.StateDraining },

@@ -73,7 +73,7 @@ func TestStatementsOnCommits(t *testing.T) {
 		{"Commit:memory", nil, unless{quorumOf(0), commitOnDisk}},
 		{
 			"an earlier release runs on b",
-			when{commitOnDisk, func(f *Facts) { f.View.Commit.Earlier = []string{"b"} }},
+			when{commitOnDisk, func(f *Facts) { f.View.Commit.NoQuorum = []string{"b"} }},
 			nil,
 		},
 		{"was just upgraded", when{commitOnDisk, inMemoryOn("a")}, nil},

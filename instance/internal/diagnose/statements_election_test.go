@@ -18,7 +18,7 @@ import (
 )
 
 func witnessDown(f *Facts)     { f.WitnessErr = errors.New("refused") }
-func forceIsUseless(f *Facts)  { f.View.NoMajority = "1 vote is heard" }
+func forceIsUseless(f *Facts)  { f.View.ForceHelps = false }
 func awaitingCluster(f *Facts) { f.View.Awaits = true }
 func selfRemoved(f *Facts)     { f.View.Removed = true }
 func withStranger(f *Facts)    { f.View.Strangers = []election.Stranger{{Name: "d", Addr: someAddress}} }

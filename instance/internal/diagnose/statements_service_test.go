@@ -338,7 +338,7 @@ func TestOnlyANewCleanExitExcusesARestart(t *testing.T) {
 	})
 }
 
-func TestSlaveOfAnEarlierReleaseCountsWhileItHasACommand(t *testing.T) {
+func TestUndescribedSlaveCountsWhileItHasACommand(t *testing.T) {
 	hasCommand := ofPeer("b", func(p *election.PeerView) { p.Flags = heartbeat.FlagCommand })
 	restartsWithout := ofPeer("b", func(p *election.PeerView) {
 		p.Flags = 0

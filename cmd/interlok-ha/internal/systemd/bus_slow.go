@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -17,9 +16,6 @@ const slowRequest = 5 * time.Second
 
 // requestTimer times the requests to start or stop a unit, which are sent one at a time.
 type requestTimer struct {
-	// target is the cluster on which the advised command acts.
-	target shell.Target
-
 	// mu guards the fields below.
 	mu sync.Mutex
 	// sent is when the pending request was sent. It is zero if there is none.
@@ -48,8 +44,6 @@ func (r *requestTimer) end() {
 		r.advice = []units.Advice{{
 			Kind: units.SystemdSlow,
 			Fact: fact,
-			Text: r.target.Sprintf("%s; see whether %s names a runaway script then; to clear this: %s",
-				fact, shell.Journalctl("-u polkit"), shell.Interlok("acknowledge")),
 		}}
 	}
 

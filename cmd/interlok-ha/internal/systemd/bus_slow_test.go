@@ -26,7 +26,7 @@ func TestSlowRequestStaysAsAdvice(t *testing.T) {
 		request(15100 * time.Millisecond)
 		request(time.Millisecond)
 		got := d.Advice()
-		if len(got) != 1 || got[0].Kind != units.SystemdSlow || !strings.Contains(got[0].Text, "for 15s") {
+		if len(got) != 1 || got[0].Kind != units.SystemdSlow || !strings.Contains(got[0].Fact, "for 15s") {
 			t.Errorf("got %v, want advice about the request of 15 s", got)
 		}
 	})
