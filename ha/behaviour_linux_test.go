@@ -209,7 +209,7 @@ func (l *logText) has(words string) bool {
 
 func TestFullMapSaysSo(t *testing.T) {
 	t.Parallel()
-	for words, noEviction := range map[string]bool{"entries were evicted": false, "puts were refused": true} {
+	for words, noEviction := range map[string]bool{"entries were deleted": false, "writes were refused": true} {
 		t.Run(words, func(t *testing.T) {
 			t.Parallel()
 			log := new(logText)

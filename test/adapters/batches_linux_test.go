@@ -140,7 +140,7 @@ func natsBatches(t *testing.T) batchBroker {
 		env:     "NATS_URL=" + servers.url,
 		publish: func(batch string) { must(js.Publish(t.Context(), "orders", []byte(batch))) },
 		follow: func(_ *lab.Cluster, advice string) {
-			if want := "natshook.Consume then runs it"; !strings.Contains(advice, want) {
+			if want := "If NATS does not redeliver it then"; !strings.Contains(advice, want) {
 				t.Errorf("the advice is %q, want %q in it", advice, want)
 			}
 		},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -196,7 +197,7 @@ func TestSpoiledMajority(t *testing.T) {
 	spoil(t, c, "a")
 	a, b = c.Run(two), c.Start("b")
 	a.WaitStatus("tells what is missing", soon, func(s admin.Status) bool {
-		return strings.Contains(strings.Join(s.Alarms, "\n"), "promote --force")
+		return strings.Contains(findings.Whole(s.Problems...), "promote --force")
 	})
 	lab.Never(t, "a voter that lost its memory elects", 2*time.Second, func() bool { return a.Promotions()+b.Promotions() > 0 })
 	c.Do("promote", "--force", "--yes", "--instance", "a")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 // foundingLeases is how long new instances are watched for founding a cluster. It is twice failover.alone.wait.
@@ -157,7 +158,7 @@ func (l *life) reinstallTwo(*host) {
 
 // forceAsAdvised waits for a master. If none comes, and the status of the host advises it, it forces that host.
 func (l *life) forceAsAdvised(h *host) {
-	advises := func(p admin.Finding) bool { return strings.Contains(p.Text, "promote --force") }
+	advises := func(p admin.Finding) bool { return strings.Contains(findings.Whole(p), "promote --force") }
 	since := fairNow()
 	l.await("back", func() string {
 		if len(l.active) > 0 || h.status == nil || !slices.ContainsFunc(h.status.Problems, advises) {

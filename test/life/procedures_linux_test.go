@@ -15,6 +15,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 // procedure is something that the manual tells an operator to do.
@@ -432,7 +433,7 @@ func (l *life) tidyUp() {
 		}
 		for _, name := range l.retired {
 			if slices.ContainsFunc(h.status.Problems, func(p admin.Finding) bool {
-				return p.Code == admin.ProblemMemberGone && slices.Contains(strings.Fields(p.Text), name)
+				return p.Code == admin.ProblemMemberGone && strings.Contains(p.Text, `"`+name+`" has`)
 			}) {
 				ctx, cancel := context.WithTimeout(context.Background(), l.lease)
 				_, err := h.api().Forget(ctx, name)
@@ -568,7 +569,9 @@ func (l *life) erase(h *host) {
 // of the previous master. The operator confirms only for the machine that this step has switched off.
 func (l *life) confirmFence(h *host) {
 	asks := func(p admin.Finding) bool {
-		return p.Code == admin.ProblemFence && strings.HasSuffix(p.Text, "fence confirm "+l.erased)
+		text := findings.Whole(p)
+		confirms := strings.Contains(text, "fence confirm ") && strings.HasSuffix(text, " "+l.erased)
+		return p.Code == admin.ProblemFence && confirms
 	}
 	if h.status != nil && slices.ContainsFunc(h.status.Problems, asks) {
 		ctx, cancel := context.WithTimeout(context.Background(), l.lease)

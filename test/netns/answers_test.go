@@ -15,6 +15,7 @@ import (
 	"github.com/vishvananda/netns"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -64,7 +65,7 @@ func (w *network) candidates(addresses string) (c *lab.Cluster, master, slave *l
 func says(code string, words ...string) func(admin.Status) bool {
 	return func(s admin.Status) bool {
 		return slices.ContainsFunc(slices.Concat(s.Problems, s.Advice), func(f admin.Finding) bool {
-			lacks := func(word string) bool { return !strings.Contains(f.Text, word) }
+			lacks := func(word string) bool { return !strings.Contains(findings.Whole(f), word) }
 			return f.Code == code && !slices.ContainsFunc(words, lacks)
 		})
 	}

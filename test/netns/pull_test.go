@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -42,7 +43,7 @@ func inSync(c *lab.Cluster) *lab.Instance {
 
 func finds(all []admin.Finding, code, text string) bool {
 	return slices.ContainsFunc(all, func(f admin.Finding) bool {
-		return f.Code == code && strings.Contains(f.Text, text)
+		return f.Code == code && strings.Contains(findings.Whole(f), text)
 	})
 }
 
@@ -83,7 +84,7 @@ func TestCutOffSlaveMirrorsThroughAPeer(t *testing.T) {
 	slave = w.start(c, number(slave)) // this process never receives a packet of the master
 	mirrors(t, c, master, slave, peer, "o-2")
 	slave.WaitStatus("reports the link", 3*soon, func(s admin.Status) bool {
-		return finds(s.Problems, admin.ProblemCacheUnreachable, "through "+peer.Name)
+		return finds(s.Problems, admin.ProblemCacheUnreachable, "copies from "+peer.Name)
 	})
 }
 
@@ -117,7 +118,7 @@ func TestClosedPortIsNamed(t *testing.T) {
 	w.firewall(2, "iifname eth0 tcp dport 2711 drop")
 	for _, i := range []*lab.Instance{old, witness} {
 		s := i.WaitStatus("names the port", 9*soon, func(s admin.Status) bool {
-			return finds(s.Advice, admin.AdvicePortClosed, "n2 at "+port)
+			return finds(s.Advice, admin.AdvicePortClosed, `"n2" at `+port)
 		})
 		if finds(s.Problems, admin.ProblemCacheUnreachable, "") {
 			t.Errorf("%s has the problems %v", i.Name, s.Problems)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
@@ -54,14 +55,6 @@ func (c *cluster) obey(m *machine.Machine, message, pattern string) {
 	m.Do("sh", "-ec", command)
 }
 
-// textsOf returns the texts of the findings, each on a line of its own.
-func textsOf(findings []admin.Finding) (texts string) {
-	for _, f := range findings {
-		texts += f.Text + "\n"
-	}
-	return texts
-}
-
 func list(m *machine.Machine, units string) {
 	m.Do("sh", "-ec", `sed -i /workload.unit/d $0; echo "failover.workload.unit=$1" >>$0`, settingsFile, units)
 }
@@ -103,11 +96,11 @@ func TestChangeUnits(t *testing.T) {
 	m.Do("sh", "-c", "echo failover.retries=many >>"+settingsFile)
 	status := statusOf(m)
 	m.Do("sed", "-i", "/=many/d", settingsFile)
-	c.obey(m, textsOf(status.Advice), `interlok-ha config check [\w/.-]+`)
+	c.obey(m, findings.Whole(status.Advice...), `interlok-ha config check [\w/.-]+`)
 	m.Do("sh", "-ec", "systemctl stop interlok-ha; test -e /run/web.saved; systemctl is-active store")
 
 	// What the instance's unit needs does not leave with the first unit.
-	c.obey(m, textsOf(status.Problems), `interlok-ha unit setup [\w. ]+`)
+	c.obey(m, findings.Whole(status.Problems...), `interlok-ha unit setup [\w. ]+`)
 	m.Do("interlok-ha", "unit", "remove", "web")
 	if got := m.Do("systemctl", "show", "-P", "TimeoutStopUSec", "interlok-ha"); !strings.HasPrefix(got, "2min") {
 		t.Errorf("the instance has %s to stop", got)
@@ -124,17 +117,17 @@ func TestPauses(t *testing.T) {
 	recoverFrom := func(reason string) {
 		c.awaitProblem(m, admin.ProblemNoMaster, "it pauses: "+reason)
 		m.Do("rm", "-f", "/run/store.wrong", "/run/sick")
-		c.obey(m, textsOf(statusOf(m).Problems), "interlok-ha resume")
+		c.obey(m, findings.Whole(statusOf(m).Problems...), "interlok-ha resume")
 		lab.Wait(t, "the service works", soon, func() bool {
 			s := statusOf(m).Service
 			return s != nil && s.State == admin.ServiceWorks
 		})
 	}
 	c.awaitProblem(m, admin.ProblemNoMaster, "journalctl")
-	c.obey(m, textsOf(statusOf(m).Problems), `journalctl -u store\S+`)
+	c.obey(m, findings.Whole(statusOf(m).Problems...), `journalctl -u store\.service`)
 	recoverFrom("store.service has failed")
 	m.Do("touch", "/run/sick")
-	c.awaitProblem(m, admin.ProblemStandby, "it pauses: the health check has failed")
+	c.awaitProblem(m, admin.ProblemStandby, "cannot take over: the health check has failed")
 	m.Do("rm", "/run/sick")
 	c.awaitWork(m, "running") // without a successor the pause is short
 }
@@ -169,8 +162,8 @@ func TestTimerJob(t *testing.T) {
 		}
 		interrupt(cut)
 		m.Do("touch", "/run/quick")
-		c.obey(m, textsOf(statusOf(m).Problems), `systemctl start [\w.]+`)
-		c.obey(m, textsOf(statusOf(m).Problems), "interlok-ha acknowledge")
+		c.obey(m, findings.Whole(statusOf(m).Problems...), `systemctl start [\w.]+`)
+		c.obey(m, findings.Whole(statusOf(m).Problems...), "interlok-ha acknowledge")
 	}
 	if hasProblem(m, admin.ProblemUnit, "cut off") {
 		t.Error("the problem outlasts its acknowledgement")

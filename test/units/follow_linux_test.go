@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/machine"
 )
@@ -25,15 +26,15 @@ func statusOf(m *machine.Machine) (s admin.Status) {
 
 func hasProblem(m *machine.Machine, code, text string) bool {
 	return slices.ContainsFunc(statusOf(m).Problems, func(p admin.Finding) bool {
-		return p.Code == code && strings.Contains(p.Text, text)
+		return p.Code == code && strings.Contains(findings.Whole(p), text)
 	})
 }
 
-// adviceOf returns the texts of a machine's advice with the given code, one on each line.
+// adviceOf returns all that a machine's advice with the given code says.
 func adviceOf(m *machine.Machine, code string) (lines string) {
 	for _, a := range statusOf(m).Advice {
 		if a.Code == code {
-			lines += a.Text + "\n"
+			lines += findings.Whole(a) + "\n"
 		}
 	}
 	return lines
