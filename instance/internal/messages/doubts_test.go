@@ -16,6 +16,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 var errDeclined = profiler.Permanent(errors.New("declined"))
@@ -34,7 +35,7 @@ func (m *master) advice() (text string) {
 	m.must(m.commitChange(m.t.Context()))
 	m.FindLooseEnds(m.t.Context())
 	for _, f := range slices.Concat(m.sweep().Advice, m.LooseEnds().Advice, m.DoubtAdvice()) {
-		text += f.Code + ": " + f.Text + "\n"
+		text += f.Code + ": " + strings.ReplaceAll(findings.Whole(f), "\n", " ") + "\n"
 	}
 	return text
 }
