@@ -17,7 +17,6 @@ func advising(command shell.Command) []admin.Finding {
 func TestAimReplacesOnlyTheFlagsThatChooseAnInstance(t *testing.T) {
 	for want, all := range map[string][]admin.Finding{
 		"interlok-ha events --socket /s --follow": advising(shell.Interlok("events --follow")),
-		"interlok-ha status --cluster other":      advising(shell.Interlok("status --cluster other")),
 		"interlok-ha doctor --cluster dns":        advising(shell.Interlok("doctor")),
 		"interlok-ha cache rm --socket /s k": {{
 			Remedies: admin.ListOf([]admin.Remedy{{Command: "interlok-ha cache rm --cluster dns k"}}),

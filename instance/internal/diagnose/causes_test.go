@@ -49,11 +49,11 @@ func TestTheFirstCauseHasTheRemedyThatEndsTheOutage(t *testing.T) {
 		summary, command string
 	}{
 		"both candidates are drained": {
-			[]func(*Facts){bothAreDrained}, "No instance may become master.", "a: interlok-ha resume",
+			[]func(*Facts){bothAreDrained}, "No instance may become master", "a: interlok-ha resume",
 		},
 		"one candidate is broken, and one drained": {
 			[]func(*Facts){unready(heartbeat.ReasonHealth, heartbeat.ReasonDrained)},
-			"No instance may become master.", "b: interlok-ha resume",
+			"No instance may become master", "b: interlok-ha resume",
 		},
 		"two machines are dead": {
 			[]func(*Facts){twoAreDead}, "Too few voters", "b, m: systemctl start",
@@ -63,7 +63,7 @@ func TestTheFirstCauseHasTheRemedyThatEndsTheOutage(t *testing.T) {
 		},
 		"a maintenance goes on beside an old alarm": {
 			[]func(*Facts){alone, func(f *Facts) { f.View.Maintenance = 100 * lease }, withOldAlarm},
-			"The service does not work.", "a: interlok-ha maintenance off",
+			"The service does not work:", "a: interlok-ha maintenance off",
 		},
 		"the health check has never passed": {
 			[]func(*Facts){asMaster, func(f *Facts) { f.HealthPending = true }, withOldAlarm},

@@ -38,7 +38,7 @@ func TestWitnessConfirmsOnlyWhatEveryMemberReports(t *testing.T) {
 		if c.Same != (name == "agrees") || (len(advice) > 0) != (name == "differs") {
 			t.Errorf("if b %s, the result is %+v with the advice %v", name, c, advice)
 		}
-		if len(advice) > 0 && !strings.Contains(advice[0].Text, "max.entries differs: 500 on a; 100 on b") {
+		if len(advice) > 0 && !strings.Contains(advice[0].Text, "max.entries: 500 on a; 100 on b") {
 			t.Errorf("the advice is %v", advice)
 		}
 	}

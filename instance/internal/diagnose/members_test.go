@@ -25,7 +25,7 @@ func TestAdviceOnMembers(t *testing.T) {
 		{"0a", "d", admin.AdviceQuorumLow, ""},
 		{"0a", "d e", admin.AdviceQuorumLow, "failover.quorum = 3"},
 		{"0a", "", admin.AdviceIDUnset, ""},
-		{"", "", admin.AdviceIDUnset, "set failover.cluster.id = "},
+		{"", "", admin.AdviceIDUnset, "Set failover.cluster.id = "},
 	} {
 		f, got := well(), ""
 		withMembers(f)

@@ -10,6 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/internal/vip"
+	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 // The function of a Go program is a service that a peer can lack, unless the program only uses the cache.
@@ -29,8 +30,8 @@ func TestAdviceForRemoval(t *testing.T) {
 	f := well()
 	f.View.Peers[0].Service = serviceOf("serve")
 	watch(f, 0)
-	for _, want := range []string{"restart m without it too", "restart this instance"} {
-		if l := f.find([]check{lacksWork}); len(l) != 1 || !strings.HasSuffix(l[0].Text, want) {
+	for _, want := range []string{"restart m without it too.", "restart a."} {
+		if l := f.find([]check{lacksWork}); len(l) != 1 || !strings.HasSuffix(examples.Whole(l[0]), want) {
 			t.Errorf("the problems are %v, want the advice %q", l, want)
 		}
 		f.View.Peers = nil

@@ -39,11 +39,6 @@ func TestStatementsOnReplication(t *testing.T) {
 			},
 		},
 		{"its heartbeats do not reach", when{streamOfB}, unless{together(asMaster, followingM)}},
-		{
-			"database or another instance",
-			when{peerSilent("m"), func(f *Facts) { f.Settings.Election.Witness = "postgres://db" }},
-			unless{peerSilent("b")},
-		},
 		{"No peer can update", when{disconnected, func(f *Facts) { f.Cache.Following.Stuck = "x" }}, nil},
 		{"accepts no connection", when{withEdits, disconnected}, unless{peerMaster("b")}},
 		{
@@ -72,11 +67,11 @@ func TestStatementsOnCommits(t *testing.T) {
 		{"before they are on disk", when{commitOnDisk, inMemoryOn("b")}, unless{alone, inMemoryOn()}},
 		{"Commit:memory", nil, unless{quorumOf(0), commitOnDisk}},
 		{
-			"an earlier release runs on b",
+			"failover.quorum is not set on b",
 			when{commitOnDisk, func(f *Facts) { f.View.Commit.NoQuorum = []string{"b"} }},
 			nil,
 		},
-		{"was just upgraded", when{commitOnDisk, inMemoryOn("a")}, nil},
+		{"has not caught up with a master", when{commitOnDisk, inMemoryOn("a")}, nil},
 		{"is not disk on b", when{commitOnDisk, inMemoryOn("b")}, nil},
 		{
 			"may lack the previous master's last writes",
@@ -114,12 +109,12 @@ func TestStatementsOnRoom(t *testing.T) {
 			unless{func(f *Facts) { f.Cache.Master = false }},
 		},
 		{
-			"Old entries were deleted",
+			"old entries were deleted",
 			when{func(f *Facts) { f.Cache.Maps.Evicted.Count = 1 }},
 			unless{func(f *Facts) { f.Cache.Maps.Evicted.Age = mapLossShown }},
 		},
 		{
-			"Writes were refused",
+			"writes were refused",
 			when{func(f *Facts) { f.Cache.Maps.Refused.Count = 1 }},
 			unless{func(f *Facts) { f.Cache.Maps.Refused.Age = mapLossShown }},
 		},

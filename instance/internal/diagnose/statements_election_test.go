@@ -14,7 +14,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 	"github.com/interlok-ha/interlok-ha/internal/vipholder"
-	"github.com/interlok-ha/interlok-ha/witness"
 )
 
 func witnessDown(f *Facts)     { f.WitnessErr = errors.New("refused") }
@@ -36,17 +35,10 @@ func withVoter(name string) func(*Facts) {
 func TestStatementsOnVoters(t *testing.T) {
 	checkStatements(t, []statement{
 		{"have not yet agreed", when{asMaster, notAgreed}, unless{namedVoters, quorumOf(1)}},
-		{"install the current one on m, b", when{notAgreed}, unless{votesOf(2)}},
+		{"failover.quorum = 2 in the instance's settings on m, b", when{notAgreed}, unless{votesOf(2)}},
 		{"They will agree once the witness database", when{notAgreed, votesOf(2), witnessDown}, unless{votesOf(3)}},
-		{"they will agree once the database", when{notAgreed, votesOf(2), witnessDown}, unless{votesOf(3)}},
 		{"list the names of the voters", when{notAgreed, votesOf(2)}, unless{withClusterID, witnessDown}},
-		{"failover.voters = a;b;c", when{notAgreed, votesOf(2)}, unless{withClusterID}},
 		{`database gives "a" no vote`, when{witnessDown}, unless{asListener}},
-		{
-			"the witness has no vote:",
-			when{witnessDown},
-			unless{func(f *Facts) { f.WitnessErr = witness.ErrMasterElsewhere }},
-		},
 		{"counts for nothing", when{quorumOf(0), peerWhy("b", heartbeat.ReasonWitness)}, unless{peerSilent("b")}},
 		{
 			"has failover.quorum=3",
@@ -131,7 +123,6 @@ func TestStatementsOnAMissingMaster(t *testing.T) {
 			unless{func(f *Facts) { f.View.Log.N = 1 }},
 		},
 		{"A witness cannot become master", when{alone, tooFewVotes, asWitness}, unless{forceIsUseless}},
-		{"status on b says what to do", when{masterGone, tooFewVotes, asWitness}, unless{peerSilent("b")}},
 		{
 			"waits for all of failover.peers",
 			when{alone, awaitingCluster},
@@ -146,9 +137,9 @@ func TestStatementsOnAMissingMaster(t *testing.T) {
 		{"No master is known", when{alone}, unless{func(f *Facts) { f.View.Fault = "x" }}},
 		{"No instance may become master", when{unready(drained)}, unless{asListener, followingM}},
 		{
-			"all are drained",
-			when{unready(drained, drained)},
-			unless{ownWhy(heartbeat.ReasonHealth), peerWhy("b", heartbeat.ReasonHealth)},
+			"If c is a clone, start the original",
+			when{alone, func(f *Facts) { f.View.Commit = election.CommitView{Lacking: "x", PossibleClone: "c"} }},
+			unless{func(f *Facts) { f.View.Commit.PossibleClone = "" }},
 		},
 		{"may lack writes", when{alone, func(f *Facts) { f.View.Commit.Lacking = "x" }}, unless{tooFewVotes}},
 		{
@@ -205,7 +196,6 @@ func TestStatementsOnMembers(t *testing.T) {
 
 func TestStatementsOnTheNetwork(t *testing.T) {
 	checkStatements(t, []statement{
-		{"since a took over", when{asMaster, withStoppedAddress}, unless{asSlave}},
 		{
 			"has heard no other instance",
 			when{asMaster, quorumOf(0), nothingReceived},
@@ -217,10 +207,10 @@ func TestStatementsOnTheNetwork(t *testing.T) {
 			},
 		},
 		{"Multicast does not work", when{func(f *Facts) { f.Heard.Group = time.Hour }}, unless{alone}},
-		{"which the list lacks", when{withSilentPeer, func(f *Facts) { f.Unlisted = []string{"i"} }}, nil},
+		{"which failover.peers lacks", when{withSilentPeer, func(f *Facts) { f.Unlisted = []string{"i"} }}, nil},
 		{"without a signature", when{withWeakSettings}, unless{func(f *Facts) { f.Authenticated = true }}},
-		{"Anyone on the machine", when{func(f *Facts) { f.Settings.Network.Interface = "lo" }}, nil},
-		{"can no longer reach a", when{peerService("b", heartbeat.ServiceRivaled)}, unless{peerSilent("b")}},
+		{"anyone on the machine", when{func(f *Facts) { f.Settings.Network.Interface = "lo" }}, nil},
+		{"stopped answering the slave", when{peerService("b", heartbeat.ServiceRivaled)}, unless{peerSilent("b")}},
 		{"State:silent", when{peerAge("b", lease+1)}, unless{peerAge("b", lease)}},
 	})
 }

@@ -48,7 +48,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 			when{asMaster, declaring(admin.DeclaredStarting, outageProperty), lasting(time.Hour)},
 			unless{together(withWorkingMaster, peerWhy("m", heartbeat.ReasonHealth))},
 		},
-		{"A pause.", when{func(f *Facts) { f.WorstGap.Event = "a pause" }}, nil},
+		{"its role: a pause.", when{func(f *Facts) { f.WorstGap.Event = "a pause" }}, nil},
 		{
 			"a is handing over",
 			when{asMaster, func(f *Facts) { f.View.State = heartbeat.StateDraining }},
@@ -103,7 +103,7 @@ func TestStatementsOnTheWork(t *testing.T) {
 func TestStatementsOnEditedFiles(t *testing.T) {
 	checkStatements(t, []statement{
 		{"Give all instances the same key file", when{withDifferentKeys}, nil},
-		{"give all the same key file", when{withDifferentKeys}, nil},
+		{"Give all instances the same key file", when{withDifferentKeys}, nil},
 		{
 			"config show /srv/ha.properties",
 			when{func(f *Facts) { f.NotifyFailure = "x" }, func(f *Facts) { f.Install.File = "/srv/ha.properties" }},

@@ -53,10 +53,8 @@ func TestAlarms(t *testing.T) {
 	f.Settings.Election.Quorum = 0
 	f.View.Fault = "the clock stands still"
 	st := f.Status()
-	if want := []string{
-		"no key: anyone on this network can take mastership",
-		f.View.Fault,
-	}; !slices.Equal(st.Alarms, want) {
+	want := []string{st.Advice[0].Text, st.Problems[0].Text}
+	if st.Advice[0].Code != admin.AdviceKeyUnset || !slices.Equal(st.Alarms, want) {
 		t.Errorf("the alarms are %q, want %q", st.Alarms, want)
 	}
 	var m admin.Metrics

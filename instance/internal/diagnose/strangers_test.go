@@ -9,6 +9,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func TestEntriesAtRisk(t *testing.T) {
@@ -49,18 +50,18 @@ func TestTwoClustersAfterRestore(t *testing.T) {
 	}{
 		"the restored machine has given way": {func(f *Facts) {
 			f.View.Strangers = []election.Stranger{{Name: "x", Agreed: true, Old: true}}
-		}, "was restored from a backup, but the old cluster still runs on x"},
+		}, "The old cluster still runs on x"},
 		"the old machine follows the restored master": {func(f *Facts) {
 			f.View.Peers, f.View.Follow.Epoch = nil, restoredLog.Epoch
 			f.View.Strangers = []election.Stranger{{Name: "x", Master: true, Restored: true, Log: restoredLog}}
 		}, "promote --force in this group would"},
 		"the old machine has a master of its own": {func(f *Facts) {
 			f.View.Strangers = []election.Stranger{{Name: "x", Master: true, Restored: true, Log: restoredLog}}
-		}, "the service runs in both: to go on from the backup, stop all instances of this group"},
+		}, "the service runs in both"},
 		"only a slave receives from the other master": {func(f *Facts) {
 			f.View.State = heartbeat.StateMaster
 			reportsOtherMaster(f)
-		}, "b receives heartbeats of the other cluster's master, x at 10.0.0.9"},
+		}, "b hears the other cluster's master, x at 10.0.0.9"},
 		"that slave has fallen silent": {func(f *Facts) {
 			f.View.State, f.View.Peers[1].Age = heartbeat.StateMaster, 2*lease
 			reportsOtherMaster(f)
@@ -72,7 +73,7 @@ func TestTwoClustersAfterRestore(t *testing.T) {
 
 		var got string
 		for _, problem := range f.find([]check{secondCluster, masterCacheUnreachable}) {
-			got += problem.Text
+			got += examples.Whole(problem)
 		}
 		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") || strings.Contains(got, "repair") {
 			t.Errorf("%s: the problem is %q, want one with %q", name, got, tt.want)

@@ -7,6 +7,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func withCopyingSuccessor(f *Facts) {
@@ -31,7 +32,7 @@ func TestOnlyAlarmAboutACopyingSuccessorHasItsProgress(t *testing.T) {
 		withCopyingSuccessor(f)
 		change(f)
 
-		if got := after(f, lease); len(got) != 1 || !strings.Contains(got[0].Text, want) {
+		if got := after(f, lease); len(got) != 1 || !strings.Contains(examples.Whole(got[0]), want) {
 			t.Errorf("the problems are %+v, want only one that says %q", got, want)
 		}
 		if f.Status().Service.Successor == "" {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
+	examples "github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func TestAdviceOnAClosedPort(t *testing.T) {
@@ -19,10 +20,10 @@ func TestAdviceOnAClosedPort(t *testing.T) {
 		change func(*Facts)
 		want   string
 	}{
-		{"a slave", idB, func(*Facts) {}, "b at 10.0.0.2:2711"},
+		{"a slave", idB, func(*Facts) {}, `"b" at 10.0.0.2:2711`},
 		{"a machine that is down", idB, func(f *Facts) { f.View.Peers[1].Age = lease }, ""},
 		{"a machine that receives nothing", idB, func(f *Facts) { f.View.Peers[1].Confirmed = false }, ""},
-		{"a master whose old stream works", idM, func(*Facts) {}, "m at 10.0.0.2:2711"},
+		{"a master whose old stream works", idM, func(*Facts) {}, `"m" at 10.0.0.2:2711`},
 		{"a master that is a problem already", idM, func(f *Facts) {
 			f.Lasting = []admin.Finding{{Code: admin.ProblemCacheUnreachable}}
 		}, ""},
@@ -39,7 +40,7 @@ func TestAdviceOnAClosedPort(t *testing.T) {
 
 func textOfCode(all []admin.Finding, code string) string {
 	if i := slices.IndexFunc(all, func(f admin.Finding) bool { return f.Code == code }); i >= 0 {
-		return all[i].Text
+		return examples.Whole(all[i])
 	}
 	return ""
 }
@@ -61,7 +62,7 @@ func TestStalledMasterNamesItsPort(t *testing.T) {
 
 func TestSlaveWithoutAStreamDescribesItsCopy(t *testing.T) {
 	for _, c := range []struct{ through, stuck, want string }{
-		{"b", "", "is mirrored through b"},
+		{"b", "", "copies from b"},
 		{"", "it needs a snapshot", "because it needs a snapshot"},
 	} {
 		f := well()
@@ -100,8 +101,9 @@ func TestUnreachableCacheNamesTheMTUAndSwitchover(t *testing.T) {
 		"master":         textOfCode(master.find(ElectionChecks.transient), admin.ProblemCacheUnreachable),
 		"stalled master": textOfCode(master.Problems(), admin.ProblemCommit),
 	} {
-		if !strings.Contains(got, "MTU") || !strings.Contains(got, "interlok-ha switchover") {
-			t.Errorf("the problem of the %s is %q, want it to name the MTU and switchover", where, got)
+		// Only the master knows that no slave reaches it.
+		if !strings.Contains(got, "MTU") || strings.Contains(got, "interlok-ha switchover") != (where != "slave") {
+			t.Errorf("the problem of the %s is %q, want the MTU in it, and on the master a switchover", where, got)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 func TestWhatIsSaidOfALooseEnd(t *testing.T) {
@@ -29,7 +30,7 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 		{ledger.Notes{Loose: ledger.Loose{Effect: "charge"}}, nil, `"charge"`, `"charge"`, "key"},
 		{
 			ledger.Notes{Loose: ledger.Loose{Incomplete: true}}, nil,
-			"inside its handler", "inside its handler", "effect",
+			"further messages", "inside its handler", "effect",
 		},
 		{ledger.Notes{Loose: ledger.Loose{Refused: true}, Unkept: 44}, nil, "44 further", "planned stop", "key"},
 		{ledger.Notes{Loose: ledger.Loose{Refused: true}}, nil, "planned stop", "planned stop", "further"},
@@ -41,7 +42,8 @@ func TestWhatIsSaidOfALooseEnd(t *testing.T) {
 		report, verdict, status := Report{}, Classify(m, time.Now()), ""
 		for _, trouble := range verdict.Troubles {
 			report.Add(trouble)
-			if status = report.Findings(first).Advice[0].Text; !trouble.Case.IsLooseEnd() {
+			status = findings.Whole(report.Findings(first).Advice[0])
+			if !trouble.Case.IsLooseEnd() {
 				t.Errorf("%q is no loose end", trouble.Case)
 			}
 		}
