@@ -216,7 +216,7 @@ func (r *rig) nextMaster() {
 	r.expect("broken", "given-up has failed 2 times", "a#1 b#1 b#1")
 	r.until("the status has the problem", func() bool {
 		for _, p := range r.node.Status().Problems {
-			if p.Code == "workflow" && strings.Contains(p.Text, "script were given up") {
+			if p.Code == "workflow" && strings.Contains(p.Text, `"script" were given up`) {
 				return true
 			}
 		}

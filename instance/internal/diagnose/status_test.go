@@ -53,9 +53,9 @@ func TestAlarms(t *testing.T) {
 	f.Settings.Election.Quorum = 0
 	f.View.Fault = "the clock stands still"
 	st := f.Status()
-	want := []string{st.Advice[0].Text, st.Problems[0].Text}
-	if st.Advice[0].Code != admin.AdviceKeyUnset || !slices.Equal(st.Alarms, want) {
-		t.Errorf("the alarms are %q, want %q", st.Alarms, want)
+	alarms := []string{st.Advice[0].Text, st.Problems[0].Text}
+	if st.Advice[0].Code != admin.AdviceKeyUnset || !slices.Equal(st.Alarms, alarms) {
+		t.Errorf("the alarms are %q, want %q", st.Alarms, alarms)
 	}
 	var m admin.Metrics
 	f.WriteMetrics(&m, Counters{})

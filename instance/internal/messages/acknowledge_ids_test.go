@@ -40,7 +40,7 @@ func TestAcknowledgeWithIDsLeavesTheOtherReports(t *testing.T) {
 	atOnce := fmt.Sprint(m.LooseEnds().Advice, m.DoubtAdvice())
 	m.takeOver(2)
 	for _, text := range []string{atOnce, m.advice()} {
-		wantOrder(t, text, `"new-loose"`, "acknowledge ID", `"new-`, "acknowledge ID", "1 more are in doubt")
+		wantOrder(t, text, `"new-loose"`, "acknowledge new-loose", `"new-`, "1 of 2 such", "acknowledge new-")
 		if strings.Contains(text, "checked-") {
 			t.Errorf("the advice is %s, want it without the checked messages", text)
 		}

@@ -85,5 +85,5 @@ func TestAdviceAboutADoubtCancelsBeforeItUndoes(t *testing.T) {
 	m.charge("o-1", io.EOF)
 	m.clockOffset = 2 * stuck.StallTime
 
-	wantOrder(t, m.advice(), "ask its receiver", "interlok-ha messages cancel ID", "undo", "interlok-ha acknowledge")
+	wantOrder(t, m.advice(), "ask the system", "interlok-ha messages cancel", "undo by hand", "interlok-ha acknowledge")
 }

@@ -56,7 +56,7 @@ func TestStatusCoversEveryLostAnswer(t *testing.T) {
 				continue
 			}
 			needed++
-			if !counted[o.id] && !strings.Contains(named[o.id], "may have happened") {
+			if !counted[o.id] && !strings.Contains(named[o.id], "ask the system") {
 				t.Errorf("round %d: the receivers of order %s have done %v, and the status says %q",
 					i, o.id, o.unanswered, named[o.id])
 			}
@@ -82,7 +82,7 @@ func (m *master) countedInDoubt(named map[string]string) map[string]bool {
 		}
 	}
 
-	want := "; " + strconv.Itoa(len(counted)-1) + " more are in doubt"
+	want := "(1 of " + strconv.Itoa(len(counted)) + " such messages)"
 	hasCount := func(f admin.Finding) bool { return f.Code == admin.AdviceInDoubt && strings.Contains(f.Text, want) }
 	if !slices.ContainsFunc(m.DoubtAdvice(), hasCount) {
 		m.t.Errorf("the advice is %v, want %q in it", m.DoubtAdvice(), want)

@@ -77,7 +77,7 @@ func TestLateAnswerIsReportedAfterAMinuteUntilTheOrderSucceeds(t *testing.T) {
 	m.expectListed(delivery.StateInDoubt)
 
 	m.clockOffset = 2 * stuck.StallTime
-	wantOrder(t, m.advice(), "in-doubt: ", `"o-1"`, keyOf("o-1", "charge"), "ask its receiver", "undo")
+	wantOrder(t, m.advice(), "in-doubt: ", `"o-1"`, "ask the system", keyOf("o-1", "charge"), "undo by hand")
 	m.expectListed(delivery.StateInDoubt, "o-1")
 	m.expectListed(delivery.StateUnfinished)
 
@@ -107,7 +107,7 @@ func TestDoubtsAreOneLineUntilTheyAreAcknowledged(t *testing.T) {
 	m.clockOffset = 2 * stuck.StallTime
 	for _, epoch := range []uint64{2, 3} {
 		advice := m.advice()
-		wantOrder(t, advice, "in-doubt: ", "2 more are in doubt")
+		wantOrder(t, advice, "in-doubt: ", "1 of 3 such messages")
 		if strings.Count(advice, "\n") != 1 {
 			t.Errorf("the advice is %s, want one line", advice)
 		}
@@ -151,7 +151,7 @@ func TestEachTextNamesTheKeyBeforeItAdvisesToUndo(t *testing.T) {
 
 	m.clockOffset = 2 * stuck.StallTime
 	advice := m.advice()
-	wantOrder(t, advice, "unfinished: ", key, "may have happened", "ask its receiver", "undo")
+	wantOrder(t, advice, "unfinished: ", "may have happened", "ask the system", key, "undo by hand")
 	if strings.Contains(advice, "in-doubt: ") {
 		t.Errorf("the advice names the order twice: %s", advice)
 	}
@@ -171,7 +171,7 @@ func TestCancelStaysInTheStoryOfAnOrderThatIsCompletedNevertheless(t *testing.T)
 		return err
 	})
 
-	wantOrder(t, m.advice(), "cancel-overruled: ", `"o-1"`, "completed nevertheless")
+	wantOrder(t, m.advice(), "cancel-overruled: ", `"o-1"`, "despite its cancel")
 	m.expectListed(delivery.StateUnfinished)
 	m.takeOver(2)
 	wantOrder(t, m.advice(), "cancel-overruled: ")
@@ -197,7 +197,7 @@ func TestAdviceNamesARefusedPartUntilThatIsDone(t *testing.T) {
 	wantOrder(t, m.show("o-1", true).Now, `"m-1"`, `"m-2"`)
 
 	for _, id := range []string{"m-1", "m-2"} {
-		wantOrder(t, m.advice(), `"o-1"`, fmt.Sprintf(`deliver the message %q of the workflow "mails"`, id))
+		wantOrder(t, m.advice(), `"o-1"`, fmt.Sprintf(`one is the message %q of the workflow "mails"`, id))
 		mail(t.Context(), id)
 	}
 	m.expectNoAdvice("when all parts are done")

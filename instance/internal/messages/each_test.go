@@ -15,6 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/test/findings"
 )
 
 // splitFile is a file of three rows. Reading the second one gives the error second.
@@ -66,7 +67,7 @@ func TestFailedFileKeepsItsCheckpointUntilARetryOrACancel(t *testing.T) {
 	m.Acknowledge()
 	m.clockOffset = 7 * stuck.LeftoverTime
 
-	wantOrder(t, m.advice(), "unfinished: ", "(and 1 more)", "kept for a retry", "up to 100", "messages retry")
+	wantOrder(t, m.advice(), "unfinished: ", "1 of 2 such", "keeps its progress", "messages retry")
 	m.expectListed(admin.MessageFailed, "a.csv", "b.csv")
 	m.expectListed(delivery.StateUnfinished, "a.csv", "b.csv")
 	if problems := m.sweep().Problems; len(problems) > 0 {
@@ -74,8 +75,8 @@ func TestFailedFileKeepsItsCheckpointUntilARetryOrACancel(t *testing.T) {
 	}
 
 	d := m.show("a.csv", false)
-	wantOrder(t, fmt.Sprintln(d.Todo, d.Parts, d.Effects, d.Now),
-		"retry 2 done, 0 open, 1 rejected, 0 repeated [{post 2 ", "declined}]", "keeps its checkpoint")
+	wantOrder(t, fmt.Sprintln(d.Todo, d.Parts, d.Effects, findings.Whole(d.Findings...)),
+		"retry 2 done, 0 open, 1 rejected, 0 repeated [{post 2 ", "declined}]", "keeps its progress")
 
 	m.expectCorrection("a.csv")
 	_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "b.csv"})
@@ -94,7 +95,7 @@ func TestFailedFileBeyondTheLimitIsReportedAndArchived(t *testing.T) {
 	m.takeOver(2)
 	_ = m.profiler.Workflow("orders", profiler.Remember(time.Hour)).Deliver(t.Context(), "late", file.handle)
 	m.takeOver(3)
-	wantOrder(t, m.advice(), "(and 99 more)", `"late"`, "can be evicted", "limit of 100")
+	wantOrder(t, m.advice(), "1 of 100 such", `"late"`, "may lose its progress")
 
 	m.evictEnded()
 	if d := m.show("late", false); !d.Archived || d.Parts == nil {
@@ -126,12 +127,14 @@ func TestGivenUpMessageStaysAProblemAndNamesItsWayBack(t *testing.T) {
 		"Resume": t.Context(),
 	} {
 		_ = orders.Deliver(ctx, source, func(context.Context) error { return io.EOF })
-		wantOrder(t, m.show(source, false).Now, "messages retry ID", source)
+		wayBack := map[string]string{"Kafka": "Kafka partition", "NATS": "NATS", "Resume": "with the same id"}
+		advice := findings.Whole(m.show(source, false).Findings...)
+		wantOrder(t, advice, "messages retry --workflow orders "+source, wayBack[source])
 	}
 
 	m.clockOffset = 7 * stuck.LeftoverTime
 	m.expectNoAdvice("beside the problem")
-	wantOrder(t, fmt.Sprint(m.sweep().Problems), "(and 2 more) was given up", "messages retry ID")
+	wantOrder(t, fmt.Sprint(m.sweep().Problems), "was given up (1 of 3 such", "messages retry")
 	m.expectListed(admin.MessageGivenUp, "Kafka", "NATS", "Resume")
 }
 

@@ -30,5 +30,5 @@ func TestNamesOfRefusedPartsTakeLittleMemoryTogether(t *testing.T) {
 	if stored == 0 || stored > most {
 		t.Errorf("the names of the refused take %d bytes, want some, and at most %d", stored, most)
 	}
-	wantOrder(t, m.advice(), fmt.Sprintf("(and %d more)", batches-1))
+	wantOrder(t, m.advice(), fmt.Sprintf("(1 of %d such messages)", batches))
 }

@@ -49,9 +49,9 @@ func TestPartlyDoneMessageGetsAdviceAndJoinsNoSelection(t *testing.T) {
 		m.expectNoAdvice("at once")
 
 		m.clockOffset = 2 * stuck.StallTime
-		wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "has completed some")
+		wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "is partly done")
 		m.takeOver(2)
-		wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "has completed some")
+		wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "is partly done")
 		m.expectListed(delivery.StateUnfinished)
 		m.expectListed(delivery.StateInDoubt)
 
@@ -91,7 +91,7 @@ func TestBatchThatIsCutOffGetsAdviceWhateverItsError(t *testing.T) {
 			}()
 
 			m.clockOffset = 2 * stuck.StallTime
-			wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "has completed some")
+			wantOrder(t, m.advice(), "unfinished: ", `"day.csv"`, "is partly done")
 		})
 	}
 }
@@ -119,7 +119,7 @@ func TestInterruptedRequestWithDoneRowsGetsAdvice(t *testing.T) {
 	})
 
 	m.clockOffset = 2 * stuck.StallTime
-	wantOrder(t, m.advice(), "unfinished: ", `"upload"`, "has completed some")
+	wantOrder(t, m.advice(), "unfinished: ", `"upload"`, "is partly done")
 	m.acknowledgeOnly("upload")
 	m.expectNoAdvice("after acknowledge")
 }

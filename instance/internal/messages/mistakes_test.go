@@ -57,7 +57,7 @@ func TestSecondFailureBeyondBothLimitsIsAProblem(t *testing.T) {
 	m.takeOver(2)
 	m.postRows("day.csv", ledger.MaxEffects+1, 64, nil)
 	wantOrder(t, fmt.Sprint(m.sweep().Problems),
-		"in-flight", `"day.csv"`, "1000 effects", "64 KiB", "being repeated", "messages cancel", "Each")
+		"in-flight", `"day.csv"`, "repeats its steps", "1000 effects", "64 KiB", "Each", "messages cancel")
 	m.expectListed(delivery.StateUnfinished)
 
 	m.postRows("day.csv", 0, 64, nil)

@@ -43,5 +43,5 @@ func TestFewReplacedRecordsTakeTheRoomOfDoneIDs(t *testing.T) {
 	if len(done) != 2*each {
 		t.Errorf("the cache has %d done ids, want all %d", len(done), 2*each)
 	}
-	wantOrder(t, m.advice(), "in-doubt: ", fmt.Sprint(each-1, " more"))
+	wantOrder(t, m.advice(), "in-doubt: ", fmt.Sprint("1 of ", each, " such"))
 }

@@ -44,7 +44,7 @@ func TestStatusNamesASourceThatCannotBeRead(t *testing.T) {
 			t.Fatalf("%s for %s: %v", c.mode, c.lasts, f)
 		}
 	}
-	for _, want := range []string{"orders", "k:9092", `no\n`} {
+	for _, want := range []string{"orders", "k:9092", `no\u000a`} {
 		if p := m.sweep().Problems[0]; p.Code != admin.ProblemSource || !strings.Contains(p.Text, want) {
 			t.Errorf("%v lacks %s", p, want)
 		}
@@ -151,7 +151,7 @@ func TestConsumerThatReadsCanHaveAdvice(t *testing.T) {
 	m := newMaster(t)
 	sent := ledger.Call{Op: ledger.OpSource, Mode: ledger.Reading, Workflow: "orders", Advice: "a\n"}
 	m.cfg.Ledger.NewSession().Post(sent)
-	if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != 1 || !strings.Contains(f.Advice[0].Text, `a\n`) {
+	if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != 1 || !strings.Contains(f.Advice[0].Text, `a\u000a`) {
 		t.Errorf("the findings are %v", f)
 	}
 }

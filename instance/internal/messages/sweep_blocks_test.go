@@ -105,7 +105,7 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 			t.Errorf("%s the search reads %d messages, want at most %d", when, reads, maxReads)
 		}
 
-		want := fmt.Sprintf("; %d more are in doubt", inDoubt-1)
+		want := fmt.Sprintf("(1 of %d such messages)", inDoubt)
 		if got := m.DoubtAdvice(); len(got) != 1 || !strings.Contains(got[0].Text, want) {
 			t.Errorf("%s the advice is %v, want %q in it", when, got, want)
 		}

@@ -35,14 +35,14 @@ func TestOwedUndoIsShownAndNeverDropped(t *testing.T) {
 
 	d, err := m.Show(t.Context(), admin.MessageRef{ID: "o-17"}, false)
 	m.must(err)
-	wantPart(t, d.Now, `owes the undo "refund"`)
+	wantPart(t, d.Now, `has the unfinished undo "refund"`)
 	wantPart(t, d.Effects, "State:completed Undo:true")
 	if text := fmt.Sprintf("%+v", d); strings.Contains(text, "(undo)") {
 		t.Errorf("a mark is shown in %s", text)
 	}
 
 	m.clockOffset = 2 * stuck.StallTime
-	wantPart(t, m.sweep().Problems, `owes the undo "refund"`)
+	wantPart(t, m.sweep().Problems, `has the unfinished undo "refund"`)
 }
 
 func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
@@ -66,9 +66,9 @@ func TestLooseEndsLastUntilTheyAreRetriedOrAcknowledged(t *testing.T) {
 			m.FindLooseEnds(t.Context())
 		}
 	}
-	inThisTermAndTheNext("(and 1 more)", "[o-1 o-2]")
+	inThisTermAndTheNext("(1 of 2 such messages)", "[o-1 o-2]")
 	m.must(m.cfg.Ledger.Retry("o-1"))
-	inThisTermAndTheNext(`"charge" of the message "o-2" of the workflow "orders", which`, "[o-2]")
+	inThisTermAndTheNext(`"o-2" of the workflow "orders" has ended, but its step "charge"`, "[o-2]")
 	m.Acknowledge()
 	inThisTermAndTheNext("[]", "[]")
 }

@@ -188,7 +188,7 @@ func TestScheduleThatTheMasterLacksIsAProblem(t *testing.T) {
 		term.mu.Unlock()
 		return fmt.Sprint(b.Problems())
 	}
-	for began := time.Now(); !strings.Contains(problems(), `cache rm "flow-part/schedule/report"`); {
+	for began := time.Now(); !strings.Contains(problems(), "cache rm flow-part/schedule/report"); {
 		if !timing.Sleep(t.Context(), time.Millisecond) || time.Since(began) > time.Minute {
 			t.Fatalf("the problems are %s", problems())
 		}

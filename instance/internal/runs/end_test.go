@@ -51,7 +51,7 @@ func TestCancelReachesAStepThatOutlivesItsRun(t *testing.T) {
 func TestProblemOfOneRunIsInTheSingular(t *testing.T) {
 	a, _ := pair(t, nil)
 	a.work(flowapi.Workflow{Name: "w"})
-	for i, want := range []string{"1 run of the workflow w was given up", "2 runs of the workflow w were given up"} {
+	for i, want := range []string{`1 run of the workflow "w" was`, `2 runs of the workflow "w" were`} {
 		a.start(strconv.Itoa(i))
 		a.report(<-a.tasks, flowapi.Report{Op: flowapi.OpGiveUp})
 		if p := a.Problems(); len(p) != 1 || !strings.HasPrefix(p[0].Text, want) {

@@ -150,7 +150,7 @@ func TestMemoryThatWaitingRunsHoldIsAProblem(t *testing.T) {
 			return err
 		}))
 		time.Sleep(50 * time.Second)
-		l.expectProblem("cannot be committed", true)
+		l.expectProblem("cannot save their progress", true)
 	})
 }
 
@@ -159,7 +159,7 @@ func TestProgramStopsWhileAResultCannotBeCommitted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := crowd(t, 1, 1, fetching(90, 0))
 		time.Sleep(20 * time.Second)
-		l.expectProblem("cannot be committed", true)
+		l.expectProblem("cannot save their progress", true)
 		old := l.master()
 		l.struck <- handsOver
 		if time.Sleep(5 * time.Second); l.master() == old {
