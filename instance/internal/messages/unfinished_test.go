@@ -35,7 +35,7 @@ func TestOwedUndoIsShownAndNeverDropped(t *testing.T) {
 
 	d, err := m.Show(t.Context(), admin.MessageRef{ID: "o-17"}, false)
 	m.must(err)
-	wantPart(t, d.Now, `has the unfinished undo "refund"`)
+	wantPart(t, d.Now, `owes the undo "refund"`)
 	wantPart(t, d.Effects, "State:completed Undo:true")
 	if text := fmt.Sprintf("%+v", d); strings.Contains(text, "(undo)") {
 		t.Errorf("a mark is shown in %s", text)
