@@ -135,7 +135,7 @@ groups:
             A Kafka or NATS consumer has been unable to read, commit or acknowledge messages for a minute. Or a polled folder is missing, full, read-only or unresponsive, or lacks a file that is still in flight. Only the master reports this problem.
             Remove the cause that `interlok-ha status` names, and the consumer continues by itself. If only the master is cut off from the broker, run `interlok-ha switchover`. If several NATS servers share a host name, set `nats.PingInterval`, so that the client leaves a dead server sooner.
             {{- else if eq $labels.code "workflow" -}}
-            Runs of a durable workflow are stuck. For example, they were given up, no program defines their workflow, or their order keys have caused a deadlock. Or a candidate's release is too old to resume the runs.
+            Runs of a durable workflow are stuck. For example, they were given up, no program defines their workflow, or their order keys have caused a deadlock.
             Remove the cause that `interlok-ha messages show ID` names. If a run was given up, resume it with `interlok-ha messages retry ID`, or end it with `messages cancel ID`.
             {{- else if eq $labels.code "producer-waits" -}}
             The service cannot publish messages. Each publish first waits for a commit (the publish fence), and none of these commits has succeeded for a whole lease.
