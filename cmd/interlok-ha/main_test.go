@@ -226,6 +226,7 @@ func newFake(root string, args []string) (*fake, string, error) {
 			n.status.Peers = []admin.Peer{w, {Name: "b", Role: "slave", Epoch: 3, Address: "192.0.2.7:2710", State: "slave", Barred: "its process was not run in time just now"}}
 			n.status.Instance.Role, n.status.Instance.State = "slave", "slave"
 			n.status.Instance.Candidate, n.status.Instance.Barred = &no, "it is a mirror (failover.voters)"
+			n.status.Instance.Unready = admin.ListOf([]admin.Finding{{Code: "mirror", Text: n.status.Instance.Barred}})
 			n.status.Workload = &admin.Workload{State: "stopped"}
 			n.status.Master, n.status.Packets = nil, nil
 		case "copying":

@@ -123,7 +123,7 @@ func TestPauses(t *testing.T) {
 			return s != nil && s.State == admin.ServiceWorks
 		})
 	}
-	c.awaitProblem(m, admin.ProblemNoMaster, "journalctl")
+	c.awaitProblem(m, admin.ProblemNoMaster, "journalctl -u store")
 	c.obey(m, findings.Whole(statusOf(m).Problems...), `journalctl -u store\.service`)
 	recoverFrom("store.service has failed")
 	m.Do("touch", "/run/sick")

@@ -40,7 +40,6 @@ func (d *Driver) adviseSetup() (list []units.Advice) {
 				Kind: units.TimerDiffers,
 				Unit: m.Name,
 				Fact: fact,
-				Text: fact + "; " + d.setupHint(),
 			})
 		}
 	}
