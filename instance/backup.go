@@ -16,8 +16,7 @@ func (a api) Backup(ctx context.Context, w io.Writer) error {
 	err := a.cache.Backup(ctx, w, a.settings.Generation)
 	if errors.Is(err, cache.ErrNotInSync) {
 		status := shell.Interlok("status")
-		remedy := shell.Textf("run it on the master, or on a slave that %s shows as in sync; "+
-			"a master that runs 0.2.0 has to be upgraded first", status)
+		remedy := shell.Textf("run it on the master, or on a slave that %s shows as in sync", status)
 		if a.cache.Status().Master {
 			remedy = shell.Textf("%s says why nothing is committed", status)
 		}

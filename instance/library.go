@@ -105,7 +105,7 @@ func (n *Node) ID() string { return n.id.String() }
 func (n *Node) CaughtUp() bool { return n.cache.CaughtUp() }
 
 // Greeting returns the Config.Greeting of the master with this id, which [Node.Status] has. It is empty until this
-// instance has connected to that master's cache, and if that master runs an earlier release.
+// instance has connected to that master's cache.
 func (n *Node) Greeting(id string) string {
 	var master cache.InstanceID
 	raw, _ := hex.DecodeString(id) // an invalid id matches no instance

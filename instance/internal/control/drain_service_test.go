@@ -30,8 +30,7 @@ type successorPhase struct {
 type drainedMaster struct {
 	Election
 	// phases lists the successor's states over time. The first element is its state before the drain.
-	phases    []successorPhase
-	isRelease bool // The successor runs 0.12.0.
+	phases []successorPhase
 
 	mu        sync.Mutex // It guards the following fields.
 	orderedAt time.Time
@@ -88,7 +87,7 @@ func (m *drainedMaster) reports() peerReports {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 
-	report := peerinfo.Report{AnnouncesStart: !m.isRelease}
+	var report peerinfo.Report
 	if at := m.phase().failure; at > 0 {
 		report.FailedStart = peerinfo.FailedStart{Time: time.Unix(at, 0), Cause: "a typo"}
 	}
@@ -139,10 +138,9 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 
 	type phases = []successorPhase
 	for name, c := range map[string]struct {
-		phases    phases
-		isRelease bool
-		takes     time.Duration
-		cause     string
+		phases phases
+		takes  time.Duration
+		cause  string
 	}{
 		"it works at once":      {phases: phases{ready, works(0)}},
 		"it starts slowly":      {phases: phases{ready, starts, works(8 * s)}, takes: 8 * s},
@@ -174,16 +172,10 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			cause:  "a typo",
 		},
 		"it was repaired": {phases: phases{hasFailed, {state: master, failure: 1}, works(11 * s)}, takes: 11 * s},
-		"0.12.0 reports its start late": {
-			phases:    phases{ready, works(0), {from: s, state: master, why: starts.why}, givesUp(7 * s)},
-			isRelease: true,
-			takes:     9 * s,
-			cause:     "a typo",
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &drainedMaster{phases: c.phases, isRelease: c.isRelease}
+				m := &drainedMaster{phases: c.phases}
 				began := time.Now()
 				m.wantOutcome(t, drainAndWait(t.Context(), m.control(), false), c.cause)
 				if took := time.Since(began); (took - c.takes).Abs() > 200*time.Millisecond {

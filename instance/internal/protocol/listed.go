@@ -51,7 +51,7 @@ func (p *elections) receivingConn() listen.Conn {
 // IsMember reports whether p comes from an instance of this cluster.
 func (c listedConn) IsMember(p *heartbeat.Packet) bool {
 	if c.idChecksum != 0 {
-		// A sender without a checksum may be a member that has no id yet, or that runs 0.3.0 or earlier.
+		// A sender without a checksum may be a member that has no id yet.
 		return p.Members == c.idChecksum || p.Members == 0
 	}
 	// The name alone does not identify a member, because a neighbouring cluster that was made from the same manifest

@@ -20,8 +20,8 @@ func (p *elections) Upkeep(election.View) {
 }
 
 // cacheLocator returns a function that corrects the cache address in a heartbeat if it cannot be the sender's.
-// Containers on different hosts often have one and the same address, and an earlier release announces 0.0.0.0 if
-// it listens there. The source address of the heartbeat then takes its place.
+// Containers on different hosts often have one and the same address, and a program may announce 0.0.0.0 if its
+// cache listens there. The source address of the heartbeat then takes its place.
 func (p *elections) cacheLocator() func(from netip.Addr, announced netip.AddrPort) netip.AddrPort {
 	var once sync.Once
 	return func(from netip.Addr, announced netip.AddrPort) netip.AddrPort {
