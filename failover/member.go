@@ -19,7 +19,7 @@ import (
 // §6.4.
 
 // homeFile says where a state directory belongs. Its first line has the cluster's id, and its second the hardware
-// addresses of the machine's network cards. 0.2.0 and earlier releases ignore it.
+// addresses of the machine's network cards.
 const homeFile = "home"
 
 // ownCards returns the hardware addresses of this machine's network cards. It is a variable, so that tests need no
@@ -92,7 +92,7 @@ func (d Named) openMember(wait time.Duration) (_ *Store, st election.State, o Or
 		was.place = "" // a clone is neither a recreated container nor the original instance
 	}
 
-	st, o.Node = d.identify(saved, was, o.From != "", s.earlier)
+	st, o.Node = d.identify(saved, was, o.From != "", s.lacksCommitsFlag)
 	if o.Node == "" {
 		o.Node = d.Name
 	}

@@ -78,7 +78,7 @@ func (s *Store) recordOwner(w owner, st, saved election.State) {
 	if st != saved {
 		_ = s.Save(st)
 	} else {
-		s.saveOwner(&st, !s.earlier)
+		s.saveOwner(&st, !s.lacksCommitsFlag)
 	}
 }
 
@@ -96,17 +96,21 @@ func (d Named) IsUnnamedContainer() bool { return d.ByHost && !d.Listed && isVol
 
 // identify returns the state and the id with which this instance continues in a directory whose last owner is was. The
 // id is empty if the instance has to take a new one. fresh says that the directory did not exist under this path
-// before, and earlier is [Store.Earlier].
-func (d Named) identify(st election.State, was owner, fresh, earlier bool) (_ election.State, id string) {
+// before, and lacksCommitsFlag is the field of [Store].
+func (d Named) identify(st election.State, was owner, fresh, lacksCommitsFlag bool) (_ election.State, id string) {
 	st.Served = was.served
 	st.Since = was.since
-	if was.current && earlier { // a release that knows neither this file nor the voters has run here since
-		st = st.Downgraded()
+
+	// A state without flagCommits beside a file with the seniority was saved last by a program that ignores the list of
+	// voters. Machines may have been replaced since, so the stored list is discarded.
+	if was.hasSeniority && lacksCommitsFlag {
+		st.Voters = heartbeat.Voters{}
+		st.Since = heartbeat.Version{}
 	}
 
 	switch {
 	case was == owner{} && !fresh:
-		// The first releases did not record the owner, so the state is assumed to be this instance's.
+		// The directory has no file that names its owner, so the state is assumed to be this instance's.
 		return st, ""
 	case was == owner{}, d.Listed && was.node != d.Name:
 		// The state cannot be tied to this instance, or the settings select the voters by their present names.

@@ -8,8 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// progressSlot is the on-disk format of the files progress.0 and progress.1, which are written in turn. Earlier
-// releases ignore them.
+// progressSlot is the on-disk format of the files progress.0 and progress.1, which are written in turn.
 type progressSlot struct {
 	Counter  uint64
 	Progress election.Progress

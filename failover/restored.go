@@ -10,7 +10,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// restoredFile contains election.State.Restored and a checksum. 0.2.0 and earlier releases ignore it.
+// restoredFile contains election.State.Restored and a checksum.
 const restoredFile = "restored"
 
 // SaveRestored writes the first election state of a directory into which a backup was restored. epoch is the epoch of
