@@ -265,17 +265,6 @@ func TestCallWithoutAMasterDialsNobody(t *testing.T) {
 	}
 }
 
-func TestCallToAMasterOfAnOldReleaseReturnsErrNoCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newScriptedCaller(t)
-		s.expectDial(scriptedMaster, peerSends(frame.New(frame.Refuse, []byte{refusalCode(errVersion)})))
-
-		if _, err := s.Call(t.Context(), nil); !errors.Is(err, ErrNoCalls) {
-			t.Errorf("Call = %v, want %v", err, ErrNoCalls)
-		}
-	})
-}
-
 func TestClosedPortWithoutAnAddressUsesThatFromGossip(t *testing.T) {
 	gossipBubble(t, func(t *testing.T, n *gossipNet) {
 		s := openCache(t, withID(1))

@@ -152,8 +152,8 @@ func (m *Machine) checkPeerProgress(sender *peer, p *heartbeat.Packet) {
 	if sender.Seq == 0 && i >= 0 && usesStateDirOf(p, known[i].Voter) {
 		before = known[i].Reached
 	}
-	// The log can be ahead of the published position, for example if it has grown under 0.1.0 or earlier, which stores
-	// none. Such a peer has lost nothing.
+	// The log can be ahead of the published position, for example if it has grown while the peer had no quorum,
+	// and so stored none. Such a peer has lost nothing.
 	sender.stateIsStale = sender.stateIsStale || (reached.Less(before) && p.Log.Less(before))
 
 	m.trackStaleClone(sender, p, seat)

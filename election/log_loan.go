@@ -21,8 +21,8 @@ type Loan struct {
 	To heartbeat.Machine
 }
 
-// keepsNoCopy reports whether the peer keeps no copy of the cache. Releases up to 0.1.0 have no flag for that, but such
-// an instance is no candidate and has an empty log.
+// keepsNoCopy reports whether the peer keeps no copy of the cache. An instance without a quorum sends no flag for
+// that, but it is then no candidate and has an empty log.
 func (p *peer) keepsNoCopy() bool {
 	if p.commitsByQuorum() {
 		return p.Copy.Flags.Has(heartbeat.CopyNone)
@@ -30,14 +30,14 @@ func (p *peer) keepsNoCopy() bool {
 	return !p.Flags.Has(heartbeat.FlagCandidate) && p.Log == heartbeat.LogPos{}
 }
 
-// commitsByQuorum reports whether the peer commits by a quorum of voters, as releases from 0.2.0 on do.
+// commitsByQuorum reports whether the peer commits by a quorum of voters. It does not without failover.quorum.
 func (p *peer) commitsByQuorum() bool { return p.Copy.Flags.Has(heartbeat.CopyCommits) }
 
 // hasLentVotes reports whether the votes of p, a voter without a copy of the cache, count for this master's own copy.
 // They do once p has answered the master's request, and has stored which master borrows them. Later masters learn from
 // that where the committed records are.
 //
-// A voter of 0.1.0 or earlier cannot store that, so its answer is enough. That is safe, because later masters do not
+// A voter without a quorum does not store that, so its answer is enough. That is safe, because later masters do not
 // rely on such a voter to name the borrower.
 func (m *eligibility) hasLentVotes(p *peer) bool {
 	asked := m.term.borrowRequestSeq
@@ -138,7 +138,7 @@ func (m *Machine) updateLoan(sender *peer) {
 	lender := m.copyFlags.Has(heartbeat.CopyNone)
 	switch {
 	case !sender.commitsByQuorum():
-		// A master of 0.1.0 or earlier knows no loans, so it would never return the votes.
+		// A master without a quorum knows no loans, so it would never return the votes.
 		m.setLoan(Loan{})
 	case sender.Copy.Flags.Has(heartbeat.CopyReturn):
 		m.setLoan(Loan{Known: lender})

@@ -18,7 +18,7 @@ func (r *rig) lagWithLender() {
 }
 
 // Releases up to 0.1.0 have no flag that says that an instance keeps no copy of the cache. The peer b runs one.
-func TestPeerOfAnOldReleaseKeepsNoCopyIfItIsNoCandidateAndHasNoRecords(t *testing.T) {
+func TestPeerWithoutAQuorumKeepsNoCopyIfItIsNoCandidateAndHasNoRecords(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"its log is empty", true, unchanged},
 		{"it has records", false, func(r *rig) { r.b.Log = r.log }},

@@ -26,18 +26,18 @@ const (
 // checkLogCompleteness decides whether a new master's log has every committed record. The function hasLogOf reports
 // whether that log contains all records of an instance.
 func (m *eligibility) checkLogCompleteness(hasLogOf func(*peer) bool) logCompleteness {
-	earlier := m.lastMasterMayBeOldRelease()
+	unproved := m.lastMasterMayLackQuorum()
 	vouching := m.sumVotes(func(p *peer) bool { return m.isListedVoter(p) && m.provesLogComplete(p, hasLogOf) })
 	switch {
-	case vouching >= int(m.voters.Quorum) && !earlier:
+	case vouching >= int(m.voters.Quorum) && !unproved:
 		// Any two majorities overlap, so one of these voters had each committed record.
 		return logProvedComplete
 	case m.missingBorrower(hasLogOf) != nil:
 		// A former master may have committed records alone, and its log cannot be copied.
 		return logMayLackCommits
-	case earlier || m.hasOldReleaseVoter() || !m.anyVoterCommitsToDisk():
-		// Waiting would probably not help. Releases up to 0.1.0 cannot contribute to a proof, and records that were
-		// only in memory do not survive a crash.
+	case unproved || m.hasVoterWithoutQuorum() || !m.anyVoterCommitsToDisk():
+		// Waiting would probably not help. An instance without a quorum cannot contribute to a proof, and records that
+		// were only in memory do not survive a crash.
 		return logUnprovable
 	}
 
@@ -141,17 +141,16 @@ func (m *eligibility) anyVoterCommitsToDisk() bool {
 	return m.sumVotes(func(p *peer) bool { return p.Copy.Flags.Has(heartbeat.CopyDurable) }) > 0
 }
 
-// hasOldReleaseVoter reports whether a voter runs 0.1.0 or earlier. Such a voter cannot help to prove that a log is
-// complete.
-func (m *eligibility) hasOldReleaseVoter() bool {
+// hasVoterWithoutQuorum reports whether a voter has no quorum configured. Such a voter cannot help to prove that a log
+// is complete.
+func (m *eligibility) hasVoterWithoutQuorum() bool {
 	return m.sumVotes(func(p *peer) bool { return !p.commitsByQuorum() }) > 0
 }
 
-// lastMasterMayBeOldRelease reports whether the last master may have run 0.1.0 or earlier, which acknowledges records
-// without a quorum.
-func (m *eligibility) lastMasterMayBeOldRelease() bool {
+// lastMasterMayLackQuorum reports whether the last master may have acknowledged records without a quorum.
+func (m *eligibility) lastMasterMayLackQuorum() bool {
 	if m.state == heartbeat.StateOpening {
-		return m.term.lastMasterOldRelease
+		return m.term.lastMasterHadNoQuorum
 	}
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
 		// A peer that left before the followed master's last heartbeat cannot have been the last master.

@@ -39,7 +39,7 @@ func TestLogIsProvedCompleteByAMajorityOfIntactCopies(t *testing.T) {
 			r.crash(r.b, r.c)
 			r.cfg.Off = RuleIntact
 		}},
-		{"the last master may run an old release", logUnprovable, func(r *rig) { r.runOldRelease(r.b) }},
+		{"the last master may lack a quorum", logUnprovable, func(r *rig) { r.dropQuorumCommits(r.b) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := logRig(t)
@@ -73,9 +73,9 @@ func TestAbsentVoterIsAwaitedOnlyIfItCanCompleteTheProof(t *testing.T) {
 	for _, c := range []rigCase[logCompleteness]{
 		{"it may have records on its disk", logMayLackCommits, unchanged},
 		{"it keeps no copy", logUnprovable, func(r *rig) { r.keepNoCopy(r.c) }},
-		{"a candidate runs an old release", logUnprovable, func(r *rig) { r.runOldRelease(r.add("d")) }},
-		{"a voter runs an old release", logUnprovable, func(r *rig) {
-			r.runOldRelease(r.b)
+		{"a candidate has no quorum", logUnprovable, func(r *rig) { r.dropQuorumCommits(r.add("d")) }},
+		{"a voter has no quorum", logUnprovable, func(r *rig) {
+			r.dropQuorumCommits(r.b)
 			r.b.Flags &^= heartbeat.FlagCandidate
 		}},
 	} {
@@ -204,7 +204,7 @@ func TestEarlierProcessOfAVoterDoesNotCountAsHeard(t *testing.T) {
 
 // This slave follows b. The peer c runs a release that commits without a quorum, so no log can be proved complete if c
 // may have been master last.
-func TestCandidateOfAnOldReleaseMayHaveBeenTheLastMaster(t *testing.T) {
+func TestCandidateWithoutAQuorumMayHaveBeenTheLastMaster(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"it is running", true, unchanged},
 		{"it fell silent before the master", true, func(r *rig) { r.silence(r.c) }},
@@ -225,10 +225,10 @@ func TestCandidateOfAnOldReleaseMayHaveBeenTheLastMaster(t *testing.T) {
 			r := logRig(t)
 			r.useCommits()
 			r.follow(r.b)
-			r.runOldRelease(r.c)
+			r.dropQuorumCommits(r.c)
 			c.vary(r)
 
-			c.check(t, "last master may be old release", r.lastMasterMayBeOldRelease())
+			c.check(t, "last master may lack a quorum", r.lastMasterMayLackQuorum())
 		})
 	}
 }
@@ -314,8 +314,8 @@ func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
 			r.keepNoCopy(r.c)
 			r.copyFlags |= heartbeat.CopyDurable
 		}},
-		{"commits are durable, but a voter runs an old release", true, func(r *rig) {
-			r.runOldRelease(r.b)
+		{"commits are durable, but a voter has no quorum", true, func(r *rig) {
+			r.dropQuorumCommits(r.b)
 			r.copyFlags |= heartbeat.CopyDurable
 		}},
 	} {

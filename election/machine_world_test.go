@@ -482,6 +482,7 @@ func TestGreatestEpochNeitherOverflowsNorIsGrantedTwice(t *testing.T) {
 	n.runUntil(master, 2*down)
 	w.run(3 * delay) // world fails on a packet that cannot be sent
 	rival := w.fake(low).masterOfEpoch(heartbeat.MaxEpoch)
+	rival.p.Traits = heartbeat.TraitLone // Both were elected alone, so their ids decide.
 	rival.send(heartbeat.KindHeartbeat)
 	rival.stepDown().send(heartbeat.KindHeartbeat)
 	w.run(3 * delay)

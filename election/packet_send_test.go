@@ -51,7 +51,7 @@ func TestHeartbeatIsUnicastUnlessTheRuleForItsStateIsOff(t *testing.T) {
 }
 
 func TestOnlyASlavesHeartbeatIsUnicastToPartOfALargeCluster(t *testing.T) {
-	const allPeers = 64
+	const allPeers = 2 * maxHeardEntries
 
 	for _, c := range []struct {
 		state heartbeat.State

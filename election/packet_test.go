@@ -104,22 +104,7 @@ func TestMasterThatCommitsByQuorumRequestsALoanInItsPackets(t *testing.T) {
 	}
 }
 
-// Sections are optional parts of a packet. The seniority says since when an instance has been a voter.
-func TestPacketHasSectionsForASeniorityOrAFormerID(t *testing.T) {
-	for _, c := range []rigCase[bool]{
-		{"neither", false, unchanged},
-		{"a voter, which has a seniority", true, (*rig).useQuorum},
-		{"a renamed instance", true, withFormerName},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := followingRig(t)
-			c.vary(r)
-			c.check(t, "has sections", r.nextHeartbeat().Traits.Has(heartbeat.TraitSections))
-		})
-	}
-}
-
-func TestPacketHasTheDigestOfTheMembersIfItFits(t *testing.T) {
+func TestPacketHasTheDigestOfTheMembers(t *testing.T) {
 	const digest, omitted = 42, 0
 
 	for _, c := range []rigCase[uint32]{
@@ -127,7 +112,7 @@ func TestPacketHasTheDigestOfTheMembersIfItFits(t *testing.T) {
 		{"a voter", digest, (*rig).useQuorum},
 		{"a renamed voter", digest, withAll((*rig).useQuorum, withFormerName)},
 		{"a voter with many peers", digest, withAll((*rig).useQuorum, withCrowd)},
-		{"a renamed voter with many peers", omitted, withAll((*rig).useQuorum, withFormerName, withCrowd)},
+		{"a renamed voter with many peers", digest, withAll((*rig).useQuorum, withFormerName, withCrowd)},
 		{"a quorum without a list of voters", omitted, withAll((*rig).useQuorum, withoutRule(RuleAgreed))},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -189,13 +189,10 @@ func TestMasterStopsIfTwoPeersFallSilentTogetherAndNoneIsLeft(t *testing.T) {
 }
 
 // This master has the epoch 7, but won it while it heard no peer. It then ranks below a master of the epoch 6.
-func TestElectionInIsolationLowersTheRankIfAllPeersKnowThatRule(t *testing.T) {
+func TestElectionInIsolationLowersTheRank(t *testing.T) {
 	for _, c := range []rigCase[bool]{
 		{"elected in isolation", true, unchanged},
 		{"elected in contact", false, func(r *rig) { r.term.wonInIsolation = false }},
-		{"a peer runs the first release", false, withFirstReleaseSlave},
-		{"that peer has left", true, withAll(withFirstReleaseSlave, withDepartedSlave)},
-		{"that peer is dead", true, withAll(withFirstReleaseSlave, withDeadSlave)},
 		{"the rule is off", false, withoutRule(RuleLone)},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -124,7 +124,6 @@ func TestUnansweredQueryShortensTheWaitForObjections(t *testing.T) {
 		{"a query for 1 s", 250 * time.Millisecond, unchanged},
 		{"a query for 0.5 s", time.Second, func(r *rig) { r.masterQuery.since += 500 * time.Millisecond }},
 		{"no query", time.Second, func(r *rig) { r.masterQuery.since = 0 }},
-		{"a peer cannot answer queries", time.Second, withFirstReleaseSlave},
 		{"the master is known only from reports", time.Second, func(r *rig) { r.followed.Instance[0]++ }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -145,7 +144,6 @@ func TestIsolatedMasterStopsEarlierIfItsSlavesUseQueries(t *testing.T) {
 		{"a master", 3 * time.Second, unchanged},
 		{"a slave", 4 * time.Second, withState(heartbeat.StateSlave)},
 		{"too few retries", 4 * time.Second, withTwoRetries},
-		{"a peer cannot answer queries", 4 * time.Second, withFirstReleaseSlave},
 		{"the rule is off", 4 * time.Second, withoutRule(RuleAsk)},
 	} {
 		t.Run(c.name, func(t *testing.T) {

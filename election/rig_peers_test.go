@@ -80,9 +80,9 @@ func (r *rig) restart(p *peer) *peer {
 	return later
 }
 
-// withCrowd raises the number of peers to 64, which is more than one packet can acknowledge.
+// withCrowd raises the number of peers to twice as many as one packet can acknowledge.
 func withCrowd(r *rig) {
-	for i := range 62 {
+	for i := range 2*maxHeardEntries - 2 {
 		r.add(fmt.Sprint("x", i))
 	}
 }
@@ -143,9 +143,6 @@ func withDeadSlave(r *rig) { r.b.provedDead = true }
 
 // withDepartedSlave marks the slave as one that has said goodbye.
 func withDepartedSlave(r *rig) { r.b.left = true }
-
-// withFirstReleaseSlave lets the slave run the first release, whose packets have no traits.
-func withFirstReleaseSlave(r *rig) { r.b.Traits = 0 }
 
 // rigRecord returns the position of a record of the last term.
 func rigRecord(n uint64) heartbeat.LogPos { return heartbeat.LogPos{Epoch: 5, N: n} }
@@ -226,8 +223,8 @@ func (*rig) lendVotes(p *peer, to heartbeat.Machine) {
 	p.Copy.Sole = to
 }
 
-// runOldRelease lets p run a release that reports nothing about its copy of the cache.
-func (*rig) runOldRelease(p *peer) { p.Copy.Flags = 0 }
+// dropQuorumCommits lets p run without a quorum, so that it reports nothing about its copy of the cache.
+func (*rig) dropQuorumCommits(p *peer) { p.Copy.Flags = 0 }
 
 // storeEverywhere makes v the list of voters that this instance and all peers have stored.
 func (r *rig) storeEverywhere(v heartbeat.Voters) {

@@ -57,7 +57,7 @@ func slaveRig(t *testing.T) *rig {
 }
 
 // logRig has no quorum, and has just lost its master. The last term had the epoch 5, and all logs end at its record 10.
-// This instance has the lowest id. The peers announce no traits, like the first release.
+// This instance has the lowest id.
 func logRig(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t, rigConfig(), State{MaxEpoch: 5, Reigned: 5, Mark: 1}, time.Minute)

@@ -519,7 +519,7 @@ func promoteWait(d time.Duration) option {
 	return func(c *election.Config, _ *election.State) { c.PromoteWait = d }
 }
 
-// withTraits makes a fake send the field Traits, as all but the first release do.
+// withTraits makes a fake send the field Traits.
 func withTraits(f *fake) *fake {
 	f.p.Traits = heartbeat.TraitTold
 	return f

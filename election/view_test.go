@@ -32,7 +32,7 @@ func TestViewNamesTheVotersThatDoNotCommitToDisk(t *testing.T) {
 	for _, c := range []rigCase[names]{
 		{"all commit to disk", names{}, unchanged},
 		{"one commits to memory", names{inMemory: "b"}, func(r *rig) { r.b.Copy.Flags = heartbeat.CopyCommits }},
-		{"one runs an early release", names{earlier: "b"}, func(r *rig) { r.runOldRelease(r.b) }},
+		{"one has no quorum", names{earlier: "b"}, func(r *rig) { r.dropQuorumCommits(r.b) }},
 		{"one keeps no copy", names{}, func(r *rig) {
 			r.b.Copy.Flags = heartbeat.CopyCommits | heartbeat.CopyNone
 		}},

@@ -36,7 +36,7 @@ func (m *Machine) updateVoters() {
 			m.voters = next
 		}
 
-		// Releases before 0.1.0 cannot store a list of voters.
+		// An instance without a quorum stores no list of voters.
 		storing := m.sumVotes(func(p *peer) bool { return m.inTwoWayContact(p) && p.Traits.Has(heartbeat.TraitVoters) })
 		next = m.voters
 		if !m.state.Reigns() || !m.ruleOn(RuleAgreed) || storing < firstMasterVotes(next.Quorum) {

@@ -116,8 +116,8 @@ func (m *Machine) forget(name string) {
 				Heard:    q.Heard[:0],
 			}
 
-			// Include the section Copy. Without it the peers would take the silent instance for release 0.1.0 or
-			// earlier, and a new master would not wait for its committed records.
+			// Include the section Copy. Without it the peers would take the silent instance for one without a
+			// quorum, and a new master would not wait for its committed records.
 			q.Copy.Flags = p.Copy.Flags & (heartbeat.CopyCommits | heartbeat.CopyDurable | heartbeat.CopyNone)
 			q.Traits.Set(p.commitsByQuorum(), heartbeat.TraitSections)
 			m.out.Send = append(m.out.Send, Message{Packet: q, Everyone: true, To: to})

@@ -93,7 +93,7 @@ func (m *leadership) isVoterCandidate(p *peer) bool {
 // mayBecomeVoter reports whether this master may add the peer p to the voters. Adding a voter raises the quorum for a
 // moment, so p must already send its vote with each heartbeat, and must have stored the present list.
 func (m *leadership) mayBecomeVoter(p *peer) bool {
-	// A peer of 0.1.0 or earlier, or the witness database, does not vote before it is listed.
+	// A peer without a quorum, or the witness database, does not vote before it is listed.
 	if !p.Seniority.Sent {
 		return m.sendsSteadily(p)
 	}
@@ -143,7 +143,7 @@ func (m *leadership) wantedQuorum(contenders []*peer) uint8 {
 
 // seniority returns the key by which instances are sorted when the voters are chosen; the lowest key wins. Those that
 // became voters earliest are preferred, so the key is the version of the list of voters that first included p. An
-// instance without such a version sorts last. A voter of 0.1.0 or earlier cannot send one and sorts first, as does a
+// instance without such a version sorts last. A voter without a quorum sends none and sorts first, as does a
 // witness database that votes for this master.
 func (m *leadership) seniority(p *peer) heartbeat.Version {
 	var first heartbeat.Version
@@ -158,8 +158,8 @@ func (m *leadership) seniority(p *peer) heartbeat.Version {
 	return p.Seniority.Since
 }
 
-// masterIgnoresSeniority reports whether this instance's master runs 0.1.0 or earlier. Later releases give a voter that
-// was away its place on the list of voters back when it returns, but such a master does not.
+// masterIgnoresSeniority reports whether this instance's master has no quorum configured. Only a master with a quorum
+// gives a voter that was away its place on the list of voters back when it returns.
 func (m *leadership) masterIgnoresSeniority() bool {
 	master := m.peer(m.followed.Instance)
 	return master != nil && !master.Seniority.Sent

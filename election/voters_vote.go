@@ -66,8 +66,8 @@ func (m *Machine) vote(sender *peer, p *heartbeat.Packet) {
 
 	// A voter that has just restarted may still be bound by an earlier vote, so it must not elect a new master yet. It
 	// may renew its vote for the current master, because the master checks that it had this vote before (see
-	// promisedBeforeRestart). The first release (276abd0), which sends no TraitTold, does not check.
-	sure := m.now >= m.noVotingUntil || (renewal && p.Traits.Has(heartbeat.TraitTold))
+	// promisedBeforeRestart).
+	sure := m.now >= m.noVotingUntil || renewal
 
 	unbound := free && loyal && sure
 	entitled := renewal || (greater && m.mayVoteFor(sender))

@@ -113,17 +113,14 @@ func TestEmbargoLastsAsLongAsTheLatestStoredVote(t *testing.T) {
 	}
 }
 
-// During its embargo a voter grants no claim, but votes for a master, which checks whether the vote counts. A master
-// of the first release gets no vote, because it would count every one.
+// During its embargo a voter grants no claim, but votes for a master, which checks whether the vote counts.
 func TestEmbargoedVoterRenews(t *testing.T) {
-	runLaterRelease := func(peer *fake) { peer.p.Traits = heartbeat.TraitTold }
 	for name, c := range map[string]struct {
 		change func(*fake)
 		want   bool
 	}{
-		"a reign":                      {func(peer *fake) { runLaterRelease(peer.masterOfEpoch(7)) }, true},
-		"a claim":                      {func(peer *fake) { runLaterRelease(peer.claimEpoch(7)) }, false},
-		"a reign of the first release": {func(peer *fake) { peer.masterOfEpoch(7) }, false},
+		"a reign": {func(peer *fake) { peer.masterOfEpoch(7) }, true},
+		"a claim": {func(peer *fake) { peer.claimEpoch(7) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)

@@ -42,7 +42,7 @@
 //	347   n  name, UTF-8
 //	      1  number of heard entries, 0 to 40
 //	     12  each: first 8 bytes of the instance, low 4 bytes of its sequence number
-//	      1  traits; missing in packets of the first release
+//	      1  traits; missing if there are none
 //	      3  with trait 4: mark of the sender 2, votes that it is to have 1
 //	     14  with trait 4: the voters: epoch 8, number 4, quorum 1, how many 1 (15 at most)
 //	      7  each: first bytes of the node id 4, mark 2, votes 1

@@ -62,8 +62,8 @@ func (r Reasons) First() Reasons { return r & -r }
 // Number returns the index of the bit that is set in r. Exactly one bit must be set.
 func (r Reasons) Number() int { return bits.TrailingZeros16(uint16(r)) }
 
-// Why returns the reasons that keep the packet's sender from working as master right now. Older releases do
-// not send the Reasons field, so it also derives reasons from the flags and the state.
+// Why returns the reasons that keep the packet's sender from working as master right now. The field Reasons lacks
+// those that follow from the flags and the state, so Why adds them.
 func (p *Packet) Why() Reasons {
 	r := p.Reasons
 	candidate := p.Flags.Has(FlagCandidate)

@@ -1,5 +1,7 @@
 package heartbeat
 
+import "github.com/interlok-ha/interlok-ha/internal/release"
+
 // With TraitSections the rest of a packet consists of sections, see PROTOCOL.md §1.5:
 //
 //	| kind 1 | length 1 | body | …
@@ -13,12 +15,18 @@ const (
 	sectionProgress  = 4
 	sectionFormer    = 5
 	sectionMembers   = 6
+	sectionLevels    = 7
 )
 
 const membersSize = 4
 
+// The section with the levels of the sender's release has these fields, see PROTOCOL.md §4.4:
+//
+//	| level 1 | oldest accepted level 1 |
+const levelsSize = 2
+
 // Copy says what the sender's copy of the cache proves about committed records, see PROTOCOL.md §6.9. It is zero in
-// the packets of releases that do not commit by a quorum. Its section has these fields:
+// the packets of an instance without a quorum. Its section has these fields:
 //
 //	| flags 1 | sole: node 4, mark 2 |
 type Copy struct {
@@ -68,8 +76,8 @@ func (c *Copy) fields(w *wire) {
 	number(w, &c.Sole.Mark)
 }
 
-// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of releases in
-// which no spare instance can stand in for a voter. Its section has these fields:
+// Seniority says since when the sender has been a voter, see PROTOCOL.md §6.4. It is zero in the packets of an
+// instance without a quorum, and of the witness database. Its section has these fields:
 //
 //	| served 1 | epoch 8 | n 4 |
 type Seniority struct {
@@ -101,8 +109,8 @@ func (s *Seniority) fields(w *wire) {
 	}
 }
 
-// Service has facts about the sender's service, see PROTOCOL.md §1.5. The election only carries them. They are zero in
-// the packets of earlier releases. Their section has these fields, of which the flags are the lowest byte of a Service:
+// Service has facts about the sender's service, see PROTOCOL.md §1.5. The election only carries them. Their section has
+// these fields, of which the flags are the lowest byte of a Service:
 //
 //	| flags 1 | addresses and units 1 | checksum 2 |
 //
@@ -156,7 +164,7 @@ func (s Service) Has(t Service) bool { return s&t == t }
 func (s *Service) Set(cond bool, t Service) { set(s, cond, t) }
 
 // Progress lets the peers notice a state directory that has gone back in time, see PROTOCOL.md §6.10. It is zero in
-// the packets of releases that do not look for that. Its section has these fields:
+// the packets of an instance without a quorum. Its section has these fields:
 //
 //	| reached: epoch 8, n 8 | stale 4 | stale 4 |
 type Progress struct {
@@ -215,6 +223,11 @@ func (p *Packet) sections(w *wire) {
 			w.buf = append(w.buf, sectionMembers, membersSize)
 			number(w, &p.Members)
 		}
+
+		if p.Levels != (release.Levels{}) {
+			w.buf = append(w.buf, sectionLevels, levelsSize)
+			number(w, &p.Levels.Level, &p.Levels.Oldest)
+		}
 		return
 	}
 
@@ -236,6 +249,8 @@ func (p *Packet) sections(w *wire) {
 			body.bytes(p.Former[:])
 		case kind == sectionMembers && length >= membersSize:
 			number(&body, &p.Members)
+		case kind == sectionLevels && length >= levelsSize:
+			number(&body, &p.Levels.Level, &p.Levels.Oldest)
 		}
 	}
 }

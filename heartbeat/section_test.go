@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 var someCopy = Copy{
@@ -169,5 +171,19 @@ func TestMembersSection(t *testing.T) {
 	var got Packet
 	if b, err := c.Seal(nil, p); err != nil || c.Open(b, &got) != nil || got.Members != p.Members {
 		t.Errorf("got %x, %v", got.Members, err)
+	}
+}
+
+func TestLevelsSection(t *testing.T) {
+	c, p := codec(t, "default", 0, key1), fullPacket()
+	p.Traits = TraitSections
+	p.Levels = release.Levels{Level: 14, Oldest: 13}
+	if b := p.append(nil); !strings.HasSuffix(string(b), "\x07\x02\x0e\x0d") {
+		t.Errorf("the packet ends with %x, want 07020e0d", b[len(b)-4:])
+	}
+
+	var got Packet
+	if b, err := c.Seal(nil, p); err != nil || c.Open(b, &got) != nil || got.Levels != p.Levels {
+		t.Errorf("levels = %+v, %v; want %+v", got.Levels, err, p.Levels)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // askPeers requests the history, members, settings and profile of all peers. It implements [peerinfo.Ask].
@@ -50,6 +51,7 @@ func (n *Node) ownReport(edits keyring.Edits) peerinfo.Report {
 	r.Jobs = n.jobs.OwnRuns()
 	r.ManualStop = n.jobs.ManualStop()
 	r.FailedStart = n.ownFailedStart()
+	r.Levels = release.Own()
 	r.AnnouncesStart = true
 	return r
 }

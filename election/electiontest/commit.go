@@ -37,7 +37,7 @@ type tally struct {
 
 // commits reports whether the node commits by a quorum.
 func (n *node) commits() bool {
-	return n.s.caches() && !n.spec.Old && n.s.sc.Quorum > 0 && n.spec.Quorum >= 0
+	return n.s.caches() && !n.spec.NoCommits && n.s.sc.Quorum > 0 && n.spec.Quorum >= 0
 }
 
 func (n *node) durable() bool { return n.commits() && n.s.sc.Durable && !n.spec.NoCopy }

@@ -9,9 +9,8 @@ import (
 
 // directory says whose a node's state directory is, as the file "node" of package failover does.
 type directory struct {
-	id         string
-	name       string // of the instance at its last start; "" = the directory is new
-	downgraded bool   // a release that does not know the voters was the last to save the state
+	id   string
+	name string // of the instance at its last start; "" = the directory is new
 }
 
 // name returns the name that the node has on the wire.
@@ -21,9 +20,6 @@ func (n *node) name() string { return cmp.Or(n.newName, n.spec.As, n.spec.Name) 
 // election.State.Former.
 func (n *node) openDirectory() (former string) {
 	d := &n.dir
-	if d.downgraded && !n.spec.Old {
-		n.disk, d.downgraded = n.disk.Downgraded(), false
-	}
 	keepsID := d.name != ""
 	if keepsID && d.name != n.name() {
 		n.disk, keepsID = n.disk.Renamed(n.container)

@@ -17,7 +17,6 @@ func (n *node) stored(it item) {
 	}
 	if it.n > n.diskSeq { // saves do not overtake each other
 		n.disk, n.diskSeq, n.diskAt = *it.state, it.n, n.s.now
-		n.dir.downgraded = n.spec.Old
 	}
 	n.run(func() { n.step(election.Saved{Seq: it.n}) })
 }

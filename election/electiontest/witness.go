@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -31,9 +30,8 @@ type store struct {
 	writeTime   time.Duration // how long a write locks the register
 	lockedUntil time.Duration // when the last of the waiting writes ends
 
-	holds      bool           // Writes that end a loan are held up.
-	held       []witness.Call // These writes have been held up.
-	release080 []*node        // These nodes write at each heartbeat of a loan, as release 0.8.0 does.
+	holds bool           // Writes that end a loan are held up.
+	held  []witness.Call // These writes have been held up.
 }
 
 // hasLoan reports whether a value of the register names a borrower.
@@ -91,7 +89,6 @@ func (st *store) Close() error { return nil }
 //	store keeps       it keeps each value that was ever written
 //	store hold        writes that end a loan are held up
 //	store release     those writes arrive
-//	store 0.8.0 NODE  that one renews a loan as release 0.8.0 does
 //	store stall       its standby gets nothing any more
 //	store failover    the standby takes over
 //	store back        it is as its standby, and does not tell that it was restored
@@ -142,8 +139,6 @@ func (st *store) act(verb string, nodes []*node) {
 		}
 		st.holds = false
 		st.held = nil
-	case "0.8.0":
-		st.release080 = append(st.release080, nodes...)
 	case "gone":
 		st.gone = true
 	case "stall":
@@ -235,9 +230,6 @@ func (a *asker) next() {
 			a.busy = false
 			if err != nil && s.now >= a.ready {
 				a.ready = s.now + st.connect
-			}
-			if hasLoan(at.Value) && slices.Contains(st.release080, n) {
-				at.Keeps = false
 			}
 			p := a.v.Answered(n.local(), c, at, err)
 			n.register = a.v.Register()

@@ -38,23 +38,19 @@ func TestLateReturnOfQuietLoan(t *testing.T) {
 	}, func(*Report) {})
 }
 
-// No committed record is lost when the writes of a loan arrive late, even beside release 0.8.0.
+// No committed record is lost when the writes of a loan arrive late.
 func TestQuietLoanChaos(t *testing.T) {
 	cluster := commitCluster{names: "a b", quorum: 2, store: true}
-	for name, setup := range map[string][]string{"one release": {"ok"}, "mixed": {"0.8.0", "b"}} {
-		t.Run(name, func(t *testing.T) {
-			sum := new(total)
-			inParallel(t, max(1, int(*storeHours*5)), func(seed uint64) *Scenario {
-				sc := cluster.chaos(seed, true, false)
-				sc.Actions = append(sc.Actions,
-					Action{Verb: "store", Args: []string{"keeps"}}, Action{Verb: "store", Args: setup})
-				return withStore(sc, "ok ok ok slow hang hold release release")
-			}, sum.add)
+	sum := new(total)
+	inParallel(t, max(1, int(*storeHours*5)), func(seed uint64) *Scenario {
+		sc := cluster.chaos(seed, true, false)
+		sc.Actions = append(sc.Actions,
+			Action{Verb: "store", Args: []string{"keeps"}}, Action{Verb: "store", Args: []string{"ok"}})
+		return withStore(sc, "ok ok ok slow hang hold release release")
+	}, sum.add)
 
-			if sum.acked == 0 {
-				t.Error("nothing was committed")
-			}
-			t.Logf("%v, %d commits, %d openings without some", sum, sum.acked, sum.lost)
-		})
+	if sum.acked == 0 {
+		t.Error("nothing was committed")
 	}
+	t.Logf("%v, %d commits, %d openings without some", sum, sum.acked, sum.lost)
 }

@@ -7,8 +7,8 @@ import (
 )
 
 // noPlace is the position in the last ping of an instance that leaves the order of takeover, because a ping has no
-// other field to say so. Java instances and earlier releases read it as a position far behind all others, which delays
-// nobody. It is not the greatest position, because an earlier release takes that one when it moves behind this one.
+// other field to say so. Java instances read it as a position far behind all others, which delays nobody. It is not
+// the greatest position, so that an instance which moves behind this one still finds a free position.
 const noPlace = math.MaxUint16 - 1
 
 // sayGoodbye sends the last ping of an instance that stops, or that may not become master any more.

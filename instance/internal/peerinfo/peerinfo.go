@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -15,12 +16,28 @@ import (
 type Answer struct {
 	// History also has the name and the id of the instance.
 	admin.History
-	// Members lists the cluster's members. It is empty in the answers of 0.2.0 and earlier releases.
+	// Members lists the cluster's members.
 	Members statedir.List `json:"members"`
-	// Report has the settings and keys of the instance. It is nil in the answers of 0.5.0 and earlier releases.
+	// Report has the settings and keys of the instance. It may be nil if the peer's release is refused.
 	Report *Report `json:"report"`
-	// Profile has the durations of workflows and steps. It is sent only by a master of 0.5.0 or a later release.
+	// Profile has the durations of workflows and steps. It is sent only by a master.
 	Profile *admin.Profile `json:"profile,omitempty"`
+}
+
+// Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an
+// instance, because a program that runs a cache by itself may answer anything.
+func (a Answer) Levels() release.Levels {
+	switch {
+	case a.ID == "":
+		return release.Levels{}
+	case a.Report != nil && a.Report.Levels.IsKnown():
+		return a.Report.Levels
+	case a.Report != nil && a.Report.AnnouncesStart:
+		// UPGRADE(0.13.0): 0.13.0 sends no level. Its version text would not do either, because a Go program has none,
+		// or has its own.
+		return release.Levels{Level: 13}
+	}
+	return release.Levels{Level: 12} // The release is 0.12.0, or one before it.
 }
 
 // maxAnswer is the size limit of an answer in bytes. cache.Config.Answer allows 1 MiB, of which 4 KiB are reserved for

@@ -3,6 +3,7 @@ package peerinfo
 import (
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -26,8 +27,12 @@ type Report struct {
 	OtherMasters []string `json:"otherMasters,omitempty"`
 	// FailedStart is set until the service has worked on that machine again, or an operator has acknowledged it.
 	FailedStart FailedStart `json:"failedStart,omitzero"`
-	// AnnouncesStart is true in releases after 0.12.0. In those releases, a new master's very first heartbeat says that
-	// its systemd units are still starting.
+	// Levels says with which releases the instance may share a cluster. Its heartbeats have the same.
+	Levels release.Levels `json:"levels,omitzero"`
+	// AnnouncesStart is always sent as true.
+	//
+	// UPGRADE(0.13.0): The field is all that tells 0.13.0 from 0.12.0 in a Go program, and a drain of 0.13.0 waits
+	// longer for a successor without it.
 	AnnouncesStart bool `json:"announcesStart,omitempty"`
 }
 

@@ -36,6 +36,14 @@ type peerProbe struct {
 	skew   time.Duration // by how much the peer's clock is at least ahead, or behind if negative
 }
 
+// cacheAddr returns the address of the cache of a peer that has sent a report.
+func (v *peerProbe) cacheAddr() netip.AddrPort {
+	if v.report.Chosen {
+		return v.report.Cache
+	}
+	return netip.AddrPortFrom(v.at.Addr(), v.report.Cache.Port())
+}
+
 // peers returns the machines to probe. These are normally the ones in failover.peers. But in a cluster with an id,
 // machines can join and leave without a change of that setting. So once such a cluster has agreed on its voters, the
 // members that the instance has stored are probed instead.
@@ -58,6 +66,7 @@ func (p Machine) checkPeers(ctx context.Context) (cs Checks) {
 	s := p.Settings
 	if s.Design == config.Design33 || len(s.Network.Peers) == 0 {
 		p.listStatusPeers(&cs)
+		p.checkReleases(ctx, &cs, nil)
 		return cs
 	}
 
@@ -108,6 +117,7 @@ func (p Machine) checkPeers(ctx context.Context) (cs Checks) {
 	if !slices.ContainsFunc(visits, func(v *peerProbe) bool { return v.report == nil }) {
 		p.checkUnlisted(&cs, names)
 	}
+	p.checkReleases(ctx, &cs, visits)
 	return cs
 }
 
@@ -139,18 +149,6 @@ func (p Machine) version() string {
 		return p.Version
 	}
 	return cmp.Or(p.Status.Instance.Version, p.Version)
-}
-
-// ignoresPings reports whether an instance with the given version fails to answer the probes only because its release
-// is older than the subcommand doctor. Such an instance is silent on its UDP ports, while its TCP port still shows that
-// the network path is open.
-func (p Machine) ignoresPings(version string, ports probe.Ports) bool {
-	if p.Status == nil || p.Status.Instance.Version == "" { // the instances of a Go program state no version
-		return false
-	}
-
-	silent := ports.Heartbeat == probe.Silent && ports.CacheUDP != probe.Answered && ports.CacheTCP != probe.Silent
-	return silent && slices.Contains([]string{"", "(devel)", "0.1.0"}, version)
 }
 
 func (p Machine) name() string {
@@ -241,11 +239,7 @@ func (p Machine) probeAt(ctx context.Context, v *peerProbe) {
 	// The peer has read its clock between the request and now. Only the distance from that interval is certainly skew.
 	v.skew = max(time.Until(r.Time), 0) + min(r.Time.Sub(asked), 0)
 
-	cache := netip.AddrPortFrom(v.at.Addr(), r.Cache.Port())
-	if r.Chosen {
-		cache = r.Cache
-	}
-	if cache != guess {
+	if cache := v.cacheAddr(); cache != guess {
 		v.cachePort = cache.Port()
 		v.ports = probe.Reach(ctx, v.from, v.at, cache)
 	}
@@ -269,29 +263,13 @@ func portsWith(p probe.Ports, port, cachePort uint16, outcomes ...probe.Outcome)
 	return strings.Join(names, ", ")
 }
 
-// livePeerAt returns the peer of the status whose heartbeats come from an address, if there is one.
-func (p Machine) livePeerAt(at netip.AddrPort) *admin.Peer {
-	if p.Status == nil {
-		return nil
-	}
-	for _, peer := range p.Status.Peers {
-		if peer.Address == at.String() && peer.State != "silent" {
-			return &peer
-		}
-	}
-	return nil
-}
-
 // checkProbe turns the results of probing a peer into checks.
 func (p Machine) checkProbe(cs *Checks, v *peerProbe) {
 	with := func(outcomes ...probe.Outcome) string {
 		return portsWith(v.ports, v.at.Port(), v.cachePort, outcomes...)
 	}
 
-	heard := p.livePeerAt(v.at)
 	switch {
-	case heard != nil && p.ignoresPings(heard.Version, v.ports):
-		cs.add(Warning, v.host, "upgrade it", "its heartbeats arrive, but its release does not answer doctor")
 	case with(probe.Silent) != "":
 		cs.add(Failed, v.host, "admit this machine in the firewall there and in the cloud's, and see that it is up",
 			"no answer at %s", with(probe.Silent))
@@ -327,9 +305,6 @@ func (p Machine) checkReturnPath(cs *Checks, v *peerProbe) {
 	}
 
 	switch {
-	case p.ignoresPings(p.version(), v.report.Back):
-		cs.add(Warning, v.host, "restart the instance here with the new release",
-			"it cannot check its way to this machine, whose instance does not answer doctor")
 	case with(probe.Silent) != "":
 		cs.add(Failed, v.host, "admit it in the firewall here and in the cloud's",
 			"it gets no answer from this machine at %s", with(probe.Silent))

@@ -37,19 +37,9 @@ func TestJudge(t *testing.T) {
 			"and no instance listens yet": func(p *Machine, v *peerProbe) {
 			p.Status, v.ports, v.report = nil, all(probe.Refused), nil
 		},
-		"warning: its heartbeats arrive, but its release does not answer doctor": func(p *Machine, v *peerProbe) {
-			p.Status.Instance.Version = "0.1.0" // the package is new, and no instance has been restarted yet
-			p.Status.Peers = []admin.Peer{{Address: at.String(), Version: "0.1.0"}}
-			v.ports.Heartbeat, v.ports.CacheUDP, v.report = probe.Silent, probe.Silent, nil
-		},
 		"failed: no answer at UDP 2710, UDP 2711": func(p *Machine, v *peerProbe) {
 			p.Status.Peers = []admin.Peer{{Address: at.String(), Version: "2"}}
 			v.ports.Heartbeat, v.ports.CacheUDP, v.report = probe.Silent, probe.Silent, nil
-		},
-		"warning: it cannot check its way to this machine, whose instance does not answer doctor\n" +
-			"warning: it runs version 1, and this is 0.1.0": func(p *Machine, v *peerProbe) {
-			p.Status.Instance.Version = "0.1.0"
-			v.report.Back.Heartbeat, v.report.Back.CacheUDP = probe.Silent, probe.Silent
 		},
 		"failed: it has another key": func(_ *Machine, v *peerProbe) { v.report, v.err = nil, probe.ErrOtherKey },
 		`failed: failover.quorum is "2" there and "0" here`: func(_ *Machine, v *peerProbe) {

@@ -1,0 +1,118 @@
+package election_test
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/election"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
+	"github.com/interlok-ha/interlok-ha/internal/release"
+)
+
+var (
+	tooOld = release.Levels{Level: release.OldestLevel - 1}
+	tooNew = release.Levels{Level: release.Level + 2, Oldest: release.Level + 1}
+)
+
+func asksLevels(c *election.Config, _ *election.State) { c.AsksLevels = true }
+
+// announce lets a fake send these levels.
+func (f *fake) announce(levels release.Levels) *fake {
+	f.p.Traits |= heartbeat.TraitSections
+	f.p.Levels = levels
+	return f
+}
+
+// wantRefusal fails the test unless the node has left because of a peer, and has only listened before.
+func (n *node) wantRefusal(t *testing.T) {
+	t.Helper()
+	if got := n.eventTypes(); !strings.HasSuffix(got, "peer.unsupported stopped") {
+		t.Errorf("events = %q, want a refusal at the end", got)
+	}
+	tookPart := func(p heartbeat.Packet) bool { return p.State != listening || !p.Promise.Instance.IsZero() }
+	if slices.ContainsFunc(n.sent, tookPart) {
+		t.Errorf("the node has sent %+v, want only packets of a listener", n.sent)
+	}
+}
+
+func TestStartingInstanceRefusesAnAnnouncedLevel(t *testing.T) {
+	for _, levels := range []release.Levels{tooOld, tooNew} {
+		w := newWorld(t)
+		n := w.node(me)
+		w.fake(high).masterOfEpoch(7).announce(levels).live = true
+		w.run(2 * down)
+		n.wantRefusal(t)
+	}
+}
+
+func TestStartBesideAnnouncedLevelsDoesNotWait(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, asksLevels)
+	w.fake(high).masterOfEpoch(7).announce(release.Own()).send(heartbeat.KindHeartbeat)
+	n.wantState(slave)
+
+	if got := n.lastSent(heartbeat.KindHeartbeat).Levels; got != release.Own() {
+		t.Errorf("announced levels = %+v, want %+v", got, release.Own())
+	}
+}
+
+func TestStartingInstanceWaitsForTheAnswerAboutAPeerWithoutALevel(t *testing.T) {
+	for name, answer := range map[string]release.Levels{"too old": tooOld, "0.13.0": {Level: 13}, "silence": {}} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			n := w.node(me, asksLevels)
+			peer := w.fake(high).masterOfEpoch(7)
+			peer.live = true
+
+			// The node ignores that master for longer than a lease, and yet does not claim.
+			w.run(3 * down)
+			if got := n.eventTypes(); got != "peer.ask-levels" || !n.m.View(w.now).AwaitsLevels {
+				t.Fatalf("events = %q, want one question, and a view that shows the wait", got)
+			}
+
+			n.step(election.PeerLevels{Peer: peer.id(), Levels: answer})
+			w.run(2 * down)
+			if answer == tooOld {
+				n.wantRefusal(t)
+			} else if v := n.m.View(w.now); v.Follow.Instance != peer.id() || strings.Contains(n.kinds(), "claim") {
+				t.Errorf("the node follows %v and has sent %s, want it to follow the master", v.Follow, n.kinds())
+			}
+		})
+	}
+}
+
+func TestWitnessDatabaseDoesNotEndTheStartBeforeTheMasterIsHeard(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, asksLevels, quorum(2))
+	old := w.fake(high).masterOfEpoch(7).announce(tooOld)
+	database := w.fake(low)
+	database.addr = netip.AddrPort{}
+
+	database.send(heartbeat.KindHeartbeat, sees(old, 1))
+	old.send(heartbeat.KindHeartbeat)
+	n.wantRefusal(t)
+	if got := n.eventTypes(); strings.Contains(got, "ask-levels") {
+		t.Errorf("events = %q, want no question about the database", got)
+	}
+}
+
+func TestRunningInstanceStaysBesideAnOldPeer(t *testing.T) {
+	w := newWorld(t)
+	n := w.node(me, asksLevels)
+	w.runUntilMaster(n)
+	peer := w.slave(high)
+
+	// The first question gets no answer, so it is repeated.
+	w.run(2 * delay)
+	n.step(election.PeerLevels{Peer: peer.id()})
+	w.run(2 * down)
+	n.step(election.PeerLevels{Peer: peer.id(), Levels: tooOld})
+	w.run(down)
+
+	n.wantState(master)
+	if peers := n.m.View(w.now).Peers; len(peers) != 1 || !peers[0].Confirmed || peers[0].Levels != tooOld {
+		t.Errorf("peers = %+v, want one that is in contact and too old", peers)
+	}
+}
