@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -55,9 +54,7 @@ func (j Jobs) CutOff() string {
 		return ""
 	}
 
-	// Releases have escaped the backslashes in the names of units, and have not quoted them.
-	names := shell.Literal(strings.ReplaceAll(strings.Join(j.Cut, " "), `\`, `\\`))
 	return "the job of a timer was cut off when the service stopped here (drain before a reboot; a handover waits " +
 		"for failover.workload.job.timeout); to repeat it, run on the master: " +
-		shell.Plain(shell.Systemctl("start").Then(names))
+		shell.Plain(shell.Systemctl("start", shell.Operands(j.Cut...)...))
 }

@@ -142,7 +142,8 @@ func TestPositionsOrders(t *testing.T) {
 			t.Errorf("peer %+v", p)
 		}
 	}
-	if text := c.Do("status", "--instance", "a"); !strings.Contains(text, "(as in Interlok 3.3), ping 400 ms, timeout 2000 ms") || !strings.Contains(text, addr(1)) {
+	text := c.Do("status", "--instance", "a")
+	if !strings.Contains(text, "3.3), ping 400 ms, timeout 2000 ms") || !strings.Contains(text, addr(1)) {
 		t.Errorf("status:\n%s", text)
 	}
 

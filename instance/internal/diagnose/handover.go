@@ -52,7 +52,7 @@ func adviseWaitingHandover(f *Facts, l *findings) {
 		Explain("The service stays on %.64q meanwhile.", f.Settings.Name).
 		Explain("The order is a %s, and has waited since %s.",
 			f.waitingOrder(), f.Handover.Began.Format(time.DateTime)).
-		Remedy("To keep the service there, call the handover off.").
+		Remedy("To keep the service on %s, call the handover off.", f.here()).
 		Run(f.here(), shell.Interlok("switchover --cancel"))
 }
 

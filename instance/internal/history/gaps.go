@@ -31,7 +31,8 @@ func (h *History) RecordGap(gap pauses.Gap, throttled time.Duration, lease pause
 	}
 
 	g := storedGap{Time: time.Now(), Lease: h.cfg.Lease, Remedy: lease.DelayFor(gap.Length)}
-	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s"+beforeGapRemedy+"%dms%s would have outlasted it",
+	g.Text = fmt.Sprintf("a gap of %v in the heartbeats ended the term of %s: %s"+
+		beforeGapRemedy+"%dms%s would have outlasted it",
 		gap.Length.Round(10*time.Millisecond), gap.Master, h.causeOf(gap, throttled), g.Remedy.Milliseconds(), retries)
 
 	h.mu.Lock()

@@ -11,9 +11,8 @@ import (
 // request's id, because the effect may be optional, and scripts treat an id in the status as unfinished work.
 func doneDespiteFailure(m ledger.Mistake) *finding.Draft {
 	d := finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
-		"The effect %.64q has failed, and will not be repeated.", m.Effect).
-		Explain("A request of the workflow %.64q is done, because the service answered with a status below "+
-			"400 at %s.", m.Workflow, timestamp(m.At)).
+		"The effect %.64q of the workflow %.64q has failed, and will not be repeated.", m.Effect, m.Workflow).
+		Explain("Its request is done, because the service answered with a status below 400 at %s.", timestamp(m.At)).
 		Explain("That may have happened to earlier requests too.")
 	if m.RetriesFailedEffects() {
 		d.Explain("RetryFailedEffects did not apply, because another effect ended later.")

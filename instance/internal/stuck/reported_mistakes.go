@@ -37,10 +37,9 @@ func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) 
 
 func lateEffect(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a late effect",
-		"The effect %.64q never runs, because it is called too late.", m.Effect).
+		"The effect %.64q never runs, because it is called too late in the workflow %.64q.", m.Effect, m.Workflow).
 		Explain("The service began this step in the background, after it had reported the work as done.").
-		Explain("That happened to the message %.200q of the workflow %.64q at %s, and perhaps to others.",
-			m.ID, m.Workflow, timestamp(m.At)).
+		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
 		Remedy("Ask the developer to make the handler wait for its goroutine, or to start a durable workflow.").
 		Remedy("Do the missing work by hand, because a message that is done does not run again.")
 }
@@ -59,9 +58,8 @@ func nestedWrite(m ledger.Mistake) *finding.Draft {
 
 func reusedID(m ledger.Mistake) *finding.Draft {
 	return finding.Describe(admin.AdviceSourceDiffers, m.Workflow+" has a reused id",
-		"The workflow %.64q has skipped a message with a reused id.", m.Workflow).
-		Explain("The id %.200q came again with another payload at %s, and counted as a duplicate.",
-			m.ID, timestamp(m.At)).
+		"The workflow %.64q has skipped a message with the reused id %.200q.", m.Workflow, m.ID).
+		Explain("That id came again with another payload at %s, and counted as a duplicate.", timestamp(m.At)).
 		Remedy("Find each such id in the service's log, and check with its sender whether work is missing.").
 		Remedy("Let the sender give each message its own id, or set Options.ID in the program.")
 }
