@@ -14,7 +14,7 @@ func TestFailedEffectsOfAWorkflowGetOneAdvice(t *testing.T) {
 
 	report.Message = "o-17"
 	program.Post(report)
-	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, "not be repeated", `"orders"`, "httphook.Options.Failed")
+	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, `"orders"`, "not be repeated", "httphook.Options.Failed")
 
 	report.Message = "o-18"
 	report.Error = ledger.RetriesMarker
