@@ -129,7 +129,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 				c.emit(Event{Type: EventMaybeLost, Peer: o.term.Instance, Detail: detail})
 			}
 			listed := *o
-			// As a finished entry it can be evicted, and no master of any release resumes its work.
+			// As a finished entry it can be evicted, and no master resumes its work.
 			listed.inFlight = false
 			o = &listed
 		}

@@ -354,17 +354,15 @@ func TestSenderSetsNoTimerUnlessItCollectsABatch(t *testing.T) {
 	}
 }
 
-func TestLargeValueInFlightIsSentAsADeltaOnlyIfTheSlaveCanReadThat(t *testing.T) {
-	for acceptsDeltas, want := range map[bool]frame.Kind{true: frame.Repeat, false: frame.Live} {
-		runInBubble(t, fmt.Sprint("acceptsDeltas=", acceptsDeltas), func(t *testing.T) {
-			m := newSteppedMaster(t)
-			f := m.connectSlave(1, func(h *hello) { h.acceptsDeltas = acceptsDeltas })
-			m.putSized("k", 8<<10, asInFlight)
+func TestLargeValueInFlightIsSentAsADelta(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedMaster(t)
+		f := m.connectSlave(1)
+		m.putSized("k", 8<<10, asInFlight)
 
-			m.startCall(f.send)
-			m.wantSent(f, "after the write", want)
-		})
-	}
+		m.startCall(f.send)
+		m.wantSent(f, "after the write", frame.Repeat)
+	})
 }
 
 func TestSnapshotFramesAlternateWithLogFrames(t *testing.T) {

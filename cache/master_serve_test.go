@@ -49,21 +49,14 @@ func TestPullEndsIfItsHandshakeFails(t *testing.T) {
 	}
 }
 
-// A slave says that it is a witness by a memory limit of 0 in its hello. The first release sends no limit, so its 0
-// does not count.
+// A slave says that it is a witness by a memory limit of 0 in its hello.
 func TestOnlyASlaveThatDeclaresNoRoomIsAWitness(t *testing.T) {
-	firstRelease := func(h *hello) {
-		h.acceptsDeltas = false
-		h.memoryLimit = 0
-	}
-
 	for name, c := range map[string]struct {
 		hello func(*hello)
 		want  bool
 	}{
-		"no room":                 {asNonCandidate, true},
-		"some room":               {nil, false},
-		"too old to declare room": {firstRelease, false},
+		"no room":   {asNonCandidate, true},
+		"some room": {nil, false},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			if got := newSteppedMaster(t).connectSlave(1, c.hello).isWitness; got != c.want {

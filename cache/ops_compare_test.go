@@ -218,8 +218,8 @@ func compareUnderLoad(t *testing.T) {
 	}
 }
 
-// Only a hello that compares has a newer version. Compare explains a refusal of that version as an older release.
-func TestCompareOlder(t *testing.T) {
+// Only a hello that compares has a newer version. Compare reports a peer that refuses it, or sends no digest.
+func TestComparisonNamesThePeersFault(t *testing.T) {
 	for m := modeFollow; m <= modeCompare; m++ {
 		if v := (hello{mode: m}).marshal()[0]; (v == protocolVersion) != (m != modeCompare) {
 			t.Errorf("mode %d has version %d, want %d in all modes but modeCompare", m, v, protocolVersion)
@@ -236,7 +236,7 @@ func TestCompareOlder(t *testing.T) {
 		frame []byte
 		fault string
 	}{
-		{frame.New(frame.Refuse, []byte{refusalCode(errVersion)}), "older release"},
+		{frame.New(frame.Refuse, []byte{refusalCode(errVersion)}), "another version"},
 		{frame.New(frame.Welcome, welcome{}.marshal()), "malformed"}, // without any digest
 	}
 

@@ -82,18 +82,15 @@ func (i *instance) syncDisk() {
 	})
 }
 
-// helloOf returns the hello of a peer of this release that has the whole log.
+// helloOf returns the hello of a peer that has the whole log.
 func (i *instance) helloOf(id byte, changes ...func(*hello)) *hello {
 	h := &hello{
-		cluster:        clusterTag(i.cfg.Cluster),
-		instance:       InstanceID{id},
-		name:           "peer",
-		lastRecord:     i.Pos().N,
-		history:        i.local.terms,
-		canResume:      true,
-		memoryLimit:    i.cfg.entryMemoryLimit(),
-		acceptsDeltas:  true,
-		shrinksEntries: true,
+		cluster:     clusterTag(i.cfg.Cluster),
+		instance:    InstanceID{id},
+		name:        "peer",
+		lastRecord:  i.Pos().N,
+		history:     i.local.terms,
+		memoryLimit: i.cfg.entryMemoryLimit(),
 	}
 	for _, change := range changes {
 		if change != nil {

@@ -15,9 +15,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
-// scriptedPing returns a ping after the record last, with a digest in the format of the first release.
-func scriptedPing(epoch, last uint64, d digest) []byte {
-	fields := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, d.Count), d.Hash)
+// scriptedPing returns a ping after the record last, with the two results of replica.digest and no commit point.
+func scriptedPing(epoch, last uint64, d digest, contents uint64) []byte {
+	fields, _ := binary.Append(nil, binary.BigEndian, []uint64{d.Count, d.Hash, contents, 0})
 	return scriptedBatch(frame.Ping, oplog.BatchHeader{Epoch: epoch, First: last, Last: last}, fields)
 }
 
@@ -170,7 +170,7 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 		{"records of an older epoch", other, frameOfRecords(7, 7), errOldMaster},
 		{"entries, which name no epoch", other, frameOfEntries(3, 4, 5), errOldMaster},
 		{"records of a newer epoch", other, live, nil},
-		{"a ping of a newer epoch", other, scriptedPing(3, 6, digest{}), nil},
+		{"a ping of a newer epoch", other, scriptedPing(3, 6, digest{}, 0), nil},
 		{"older records of the promised master", Reign{2, followedTerm.Instance}, frameOfRecords(7, 7), nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -188,7 +188,7 @@ func TestFrameIsAcceptedUnlessAnotherInstanceHasANewerPromise(t *testing.T) {
 func TestFrameOfAReplacedStreamDoesNotRaiseTheEpochOfTheNewOne(t *testing.T) {
 	const laterEpoch = 5
 	s := openCache(t, withID(1))
-	ping := scriptedPing(laterEpoch, 0, digest{})
+	ping := scriptedPing(laterEpoch, 0, digest{}, 0)
 	replaced, _ := s.welcomedBy(modeFollow, welcomeWithLogUpTo(peer2, 3), peerSends(ping))
 	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
 
@@ -210,7 +210,7 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 		"records with a short header":  frame.New(frame.Live, make([]byte, 8)),
 		"records after a gap":          scriptedBatch(frame.Live, gap, scriptedRecords(5, 5)),
 		"too few records":              scriptedBatch(frame.Live, next, scriptedRecords(4, 4)),
-		"a ping without a digest":      scriptedBatch(frame.Ping, next, make([]byte, 8)),
+		"a ping with a short header":   frame.New(frame.Ping, make([]byte, 8)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openCache(t, withID(1))
@@ -225,6 +225,17 @@ func TestMalformedFrameEndsTheStreamAndMarksTheCopyAsDamaged(t *testing.T) {
 				t.Errorf("following = %+v, want a disconnected slave that is 6 records behind", got)
 			}
 		})
+	}
+}
+
+func TestPingWithoutACommitPointEndsTheStreamButDamagesNothing(t *testing.T) {
+	s := openCache(t, withID(1))
+	s.copyUpTo(3)
+	s.openStream(modeFollow, welcomeWithLogUpTo(scriptedMaster, 3))
+
+	ping := scriptedBatch(frame.Ping, oplog.BatchHeader{Epoch: 1, First: 3, Last: 3}, make([]byte, 24))
+	if _, err := s.handle(ping); !errors.Is(err, errVersion) || s.copyState >= copyDamaged {
+		t.Errorf("got %v and the state %d, want %v and a usable copy", err, s.copyState, errVersion)
 	}
 }
 
@@ -250,9 +261,9 @@ func TestPingCausesAResyncOnlyIfTheLocalCopyDiffersAtTheSameRecord(t *testing.T)
 			s.copyUpTo(3)
 			s.openStream(modeFollow, tt.welcome)
 
-			d, _ := s.local.digest()
+			d, contents := s.local.digest()
 			tt.change(&d)
-			if _, err := s.handle(scriptedPing(1, tt.last, d)); !errors.Is(err, tt.want) {
+			if _, err := s.handle(scriptedPing(1, tt.last, d, contents)); !errors.Is(err, tt.want) {
 				t.Errorf("a ping with %s: got %v, want %v", tt.name, err, tt.want)
 			}
 		})

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -200,33 +199,24 @@ func TestWelcomeWithTooManyCachesEndsTheStream(t *testing.T) {
 	}
 }
 
-// A master up to release 0.1.0 offers a snapshot to such an instance too, and waits for its request.
-func TestInstanceWithoutACopyAnswersTheOfferOfASnapshotAndIgnoresItsFrames(t *testing.T) {
-	s := openCache(t, withID(1), func(cfg *Config) { cfg.NoCopy = true })
-	frames := peerSends(frameOfEntries(3), scriptedSnapshotEnd(3), frame.New(frame.End, nil))
-	link, master := s.welcomedBy(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 3), frames)
+func TestSnapshotThatCannotBeResumedIsRefused(t *testing.T) {
+	s := openCache(t, withID(1))
+	w := welcomeWithSnapshotAt(scriptedMaster, 3)
+	w.resumesSnapshot = false
+	link, _ := s.welcomedBy(modeFollow, w)
 
-	if err := s.copyFrom(t.Context(), link); !errors.Is(err, io.EOF) {
-		t.Errorf("copyFrom = %v, want the stream to last until the master hangs up", err)
-	}
-	if got := len(master.received(frame.Go)); got != 1 || s.Pos() != (Pos{}) {
-		t.Errorf("got %d requests and the position %v, want 1 request and an empty copy", got, s.Pos())
+	if err := s.copyFrom(t.Context(), link); !errors.Is(err, errVersion) {
+		t.Errorf("copyFrom = %v, want %v", err, errVersion)
 	}
 }
 
 // The slave had received three entries of a snapshot when its stream broke.
-func TestInterruptedSnapshotIsContinuedOnlyIfTheSenderCanResume(t *testing.T) {
-	for resumes, want := range map[bool]int{true: 3, false: 0} {
-		t.Run(fmt.Sprint("resumes=", resumes), func(t *testing.T) {
-			s := newInterruptedSlave(t)
-			w := welcomeWithSnapshotAt(scriptedMaster, 6)
-			w.resumesSnapshot = resumes
-			s.openStream(modeFollow, w)
+func TestInterruptedSnapshotIsContinued(t *testing.T) {
+	s := newInterruptedSlave(t)
+	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 6))
 
-			if got := s.stream.incomingSnapshot.totals().entries; got != want {
-				t.Errorf("entries kept if the sender can resume is %v = %d, want %d", resumes, got, want)
-			}
-		})
+	if got := s.stream.incomingSnapshot.totals().entries; got != 3 {
+		t.Errorf("entries kept = %d, want 3", got)
 	}
 }
 

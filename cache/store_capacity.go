@@ -7,8 +7,7 @@ package cache
 
 // shrinkWhile frees the unused capacity of one entry after another, for as long as isTooLarge returns true.
 //
-// It frees no more than that, because a master would fill the room with new entries. Releases up to 0.9.0 free nothing,
-// so their copies of that log would be too large.
+// It frees no more than that, because it has to copy each entry that it shrinks.
 func (r *replica) shrinkWhile(isTooLarge func() bool) {
 	if !isTooLarge() {
 		return

@@ -66,7 +66,7 @@ func TestShrinkingFreesNoMoreThanItHasTo(t *testing.T) {
 	}
 }
 
-// A slave of 0.9.0 frees unused capacity only if it receives a record.
+// A running slave frees unused capacity only if it receives a record.
 func TestReclaimedCapacityIsLoggedOnce(t *testing.T) {
 	m := openMaster(t)
 	m.named().Amender(amend.Config{Strip: func(value []byte, _ func(string) bool) []byte { return value }})
@@ -131,4 +131,21 @@ func BenchmarkShrink(b *testing.B) {
 			}
 		})
 	}
+}
+
+func TestFinishedMessageGivesUpTheMemoryThatItTookInFlight(t *testing.T) {
+	m := start(t, "a", func(cfg *Config) {
+		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}}
+		cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
+	})
+	m.promote(1)
+
+	m.write(string(make([]byte, 400)), asInFlight, "o-17")
+	m.write(string(make([]byte, 100)), asFinished, "o-17")
+
+	m.withReplica(func(r *replica) {
+		if got := r.tableNamed(DefaultName).peek("o-17").capacity; got != 100 {
+			t.Errorf("the finished message has room for %d bytes, want 100", got)
+		}
+	})
 }

@@ -48,8 +48,7 @@ func parseDigest(b []byte) (id InstanceID, d digest, err error) {
 }
 
 // digest returns two hashes of this copy, for comparison with other copies. d.Hash covers only the entries' record
-// numbers, while contents also covers their data. They are separate because the first release (276abd0) computes only
-// d.
+// numbers, while contents also covers their data. Gossip carries only d, and a ping carries both.
 func (r *replica) digest() (d digest, contents uint64) {
 	d.Pos = r.pos()
 	for i, t := range r.tablesByIndex {

@@ -18,7 +18,7 @@ const (
 )
 
 // Dialer opens the connections to other caches, and remembers the addresses that it cannot connect to. It sends no
-// probes of its own, and its results do not depend on the peer's release, because the kernel accepts the connections.
+// probes of its own, and its results do not depend on the peer's process, because the kernel accepts the connections.
 // It is safe for concurrent use.
 type Dialer struct {
 	dial func(context.Context, netip.AddrPort) (net.Conn, error)
