@@ -101,8 +101,8 @@ func (c *divergedAdopter) writeForDiverged(t *table, key string, value []byte, w
 }
 
 // reviveAllDiverged calls reviveDiverged for the newest diverged entry of each key, so that unfinished work is resumed.
-// A master normally does that when it logs a diverged entry, but the previous master may have run a release before
-// 0.1.0, which did not. It releases the lock periodically.
+// A master normally does that when it logs a diverged entry, but a copy that was stored before release 0.1.0 has
+// diverged entries that were never revived. It releases the lock periodically.
 func (c *divergedAdopter) reviveAllDiverged() {
 	term := c.local.lastTerm()
 	visited := uint32(0)

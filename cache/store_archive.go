@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
@@ -130,4 +131,17 @@ func (r *replica) trimArchive(limit int64) int64 {
 		}
 	}
 	return limit
+}
+
+// noteUnarchivedRemoval notes a loss if rec evicts or expires e without oplog.FlagKnowsArchive, although the workflow
+// of e has declared that its ids are to be remembered. A stored log has such records if a master of release 0.5.0 or
+// earlier has written a part of it. A declaration that is newer than rec, as one from a snapshot can be, does not
+// count.
+func (r *replica) noteUnarchivedRemoval(t *table, e *entry, rec *oplog.Record) {
+	if r.archive == nil || rec.Op == oplog.OpRemove || rec.Flags&oplog.FlagKnowsArchive != 0 {
+		return
+	}
+	if r.archive.archived.PromisedBefore(t.workflowOf(e), rec.WrittenAt) {
+		r.noteDropped(t, e, archive.EarlierRelease, "")
+	}
 }

@@ -18,7 +18,7 @@ type divergedHeader struct {
 	Flags uint8
 }
 
-// flagCommitted is the bit in divergedHeader.Flags that stores divergedEntry.committed. Releases up to 0.2.0 ignore it.
+// flagCommitted is the bit in divergedHeader.Flags that stores divergedEntry.committed.
 const flagCommitted = 2
 
 const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
@@ -39,8 +39,8 @@ type divergedID struct {
 	term       Reign
 }
 
-// divergedEntry is an entry that a former master wrote, and its successor never received. Released names call it an
-// orphan.
+// divergedEntry is an entry that a former master wrote, and its successor never received. The exported names call it
+// an orphan.
 type divergedEntry struct {
 	divergedID
 	value          []byte

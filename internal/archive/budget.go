@@ -40,9 +40,8 @@ const defaultLogBytes, defaultRecordBytes = 64 << 20, 64 << 20
 func (b *Budget) Room() int64 {
 	room := max(b.Limit-b.Records-b.Others, min(b.Archive+b.Records, b.Limit)/2)
 	if b.MapLimit > 0 {
-		// Release 0.5.0 counts the archive as one of the replicated maps. It refuses writes or evicts entries when the
-		// archive and the maps together reach the maps' limit. So the archive takes only half of what the maps leave
-		// free, or half of the reserve for messages, which even full maps leave.
+		// The maps may grow to their limit at any time. So the archive takes only half of what they leave free, or half
+		// of the reserve for messages, which even full maps leave.
 		room = min(room, max(b.MapLimit-b.Maps, b.Reserve)/2)
 	}
 	return room

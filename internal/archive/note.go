@@ -95,7 +95,8 @@ type Cause string
 const (
 	NoMemory        Cause = "memory"
 	TooManySegments Cause = "segments"
-	EarlierRelease  Cause = "release"
+	// EarlierRelease is the cause for a stored eviction by a master of release 0.5.0 or earlier, which had no archive.
+	EarlierRelease Cause = "release"
 )
 
 // Loss says that deliveries were dropped before their promised time. The zero value means that none were.

@@ -49,8 +49,7 @@ func (h Hash) SameID(o Hash) bool { return bytes.Equal(h[:idSize], o[:idSize]) }
 // Segment lists deliveries of one workflow that have the same outcome. Its entry has the time of the newest delivery.
 type Segment struct {
 	// Keep is for how long, in ms after its newest delivery, the segment stays if the archive has no entry with its
-	// workflow's retention time. That entry can be missing, because an import can bring the segment first, and a master
-	// of 0.5.0 can evict the entry.
+	// workflow's retention time. That entry can be missing, because an import can bring the segment first.
 	Keep     int64
 	Workflow []byte
 	Outcome  []byte

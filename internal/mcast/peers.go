@@ -11,7 +11,7 @@ import (
 
 // This file is about the link to the configured peers. A machine in a cloud often has its default route on a
 // public interface, and its peers on a private one. The Conn then opens one more unicast socket there. The
-// sockets on the interface of the group stay open, because instances of earlier releases use only that one.
+// sockets on the interface of the group stay open, because a peer may use only that one.
 
 // towards returns the interface and address at which the peers expect this machine. That is its own address in
 // the list, or else the source address of the route to them. It returns false if the list gives no hint, or if

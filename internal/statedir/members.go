@@ -15,7 +15,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
-// membersFile is the file in the state directory that has a List as JSON. 0.2.0 and earlier releases ignore it.
+// membersFile is the file in the state directory that has a List as JSON.
 const membersFile = "members"
 
 // maxEntries limits both the members and the removals. Beyond it the oldest are dropped.

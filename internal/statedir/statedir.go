@@ -33,9 +33,9 @@ func Labels(dir string) (names []string) {
 	return names
 }
 
-// Label makes name the only symbolic link beside dir that leads to it. 0.2.0 and earlier releases, and the scripts that
-// were written for them, look for the state under the instance's name. This release needs no link, so Label ignores
-// errors, and never replaces a directory.
+// Label makes name the only symbolic link beside dir that leads to it, so that operators, their scripts and `join` find
+// the state under the instance's name. The instance needs no link, so Label ignores errors, and never replaces a
+// directory.
 func Label(dir, name string) {
 	for _, old := range Labels(dir) {
 		if old != name {

@@ -186,7 +186,7 @@ func (r route) add(from netip.Addr) error {
 }
 
 // remove removes floating addresses from this machine. It tries both the host prefix (/32 or /128) and the
-// network's prefix, which earlier releases used.
+// network's prefix, which an IPv6 address has if it needs a route, and which an operator may have used.
 func (host) remove(list []vip.Address) (err error) {
 	var requests []*request
 	for _, c := range interfacesOf(list) {
