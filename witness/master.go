@@ -8,7 +8,7 @@ import (
 )
 
 // Master returns the other instance that has the witness's vote as master, and the epoch of its term. The epoch is 0
-// if there is none, or if its release has not stored its name.
+// if there is none, or if the register lacks its name.
 func (v *Voter) Master() (id heartbeat.InstanceID, name string, epoch uint64) {
 	r := &v.reg
 	hasValidName := r.Name != "" && len(r.Name) <= heartbeat.MaxName

@@ -115,7 +115,7 @@ func (v *Voter) voteRegister(now time.Duration) (r register, ok bool) {
 
 	// Under a long lease a read renews the vote, so a changed loan or list of voters has to be stored first.
 	sameLoan := slices.Equal(r.Sole, v.reg.Sole) && r.SoleEpoch == v.reg.SoleEpoch
-	if sameLoan && !known.Older(&s.voters) && v.mayRenewByReading(now) {
+	if sameLoan && !known.Older(&s.voters) && v.mayRenewByReading() {
 		r = r.withLongLease()
 	}
 	return r, s.asks > 0 && free && v.mayGrant()

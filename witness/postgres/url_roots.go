@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 )
 
-// trustSystemRoots keeps the meaning that sslmode=verify-ca without a root certificate has in releases up to 0.10.0:
-// the certificate must come from one of the system's authorities, and may name any host. Package config warns of that.
+// trustSystemRoots gives sslmode=verify-ca without a root certificate its documented meaning: the certificate must come
+// from one of the system's authorities, and may name any host. Package config warns of that.
 //
 // From version 5.14 on, pgx also checks the host name in this case, unless the authorities are given explicitly. A
-// cluster that reaches its witness by an address or an alias would lose that vote at the upgrade.
+// cluster that reaches its witness by an address or an alias would lose that vote.
 func trustSystemRoots(cfg *tls.Config) {
 	// Of all modes, only verify-ca has a function of its own that checks the certificate.
 	isVerifyCA := cfg != nil && cfg.VerifyPeerCertificate != nil
