@@ -168,7 +168,7 @@ func TestHandlerSeesTheSameRequest(t *testing.T) {
 	}
 }
 
-// An instance that joins has the entries and knows the master, whatever has happened to the entry for earlier releases.
+// An instance that joins has the entries and knows the master.
 func TestJoinFindsEntriesAndMaster(t *testing.T) {
 	t.Parallel()
 	c := cluster(t, 1, ha.Config{}, nil)
@@ -176,17 +176,10 @@ func TestJoinFindsEntriesAndMaster(t *testing.T) {
 	for n := range 100 {
 		must(t, a.Put(t.Context(), fmt.Sprint(n), make([]byte, 64<<10)))
 	}
-	internal, err := a.Map("ha")
-	must(t, err)
-	must(t, internal.Put(t.Context(), "master", []byte("imported")))
 	b := c.Start("b")
 	if m, _ := b.Map(""); m.Len() != 100 || b.Who() != (ha.Master{Name: "a", Addr: a.URL}) {
 		t.Errorf("after Join there are %d entries, and the master is %+v", m.Len(), b.Who())
 	}
-	lab.Wait(t, "the entry for earlier releases is repaired", time.Minute, func() bool {
-		e, _ := internal.Get("master")
-		return strings.HasSuffix(string(e.Value), " "+a.URL)
-	})
 }
 
 // logText is a log that a test can read.

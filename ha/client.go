@@ -26,8 +26,8 @@ const (
 // proxyHeaders are the headers that httputil.ReverseProxy removes.
 var proxyHeaders = []string{"Forwarded", forHeader, hostHeader, protoHeader}
 
-// describeClient sets the headers of a forwarded request that say where it came from. secret is empty if the master
-// runs an earlier release.
+// describeClient sets the headers of a forwarded request that say where it came from. It signs them with the
+// master's secret.
 func describeClient(p *httputil.ProxyRequest, secret string) {
 	in := p.In.Header
 	out := p.Out.Header
@@ -47,10 +47,8 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 		original.Set("tls", "")
 	}
 
-	if secret != "" {
-		text := original.Encode()
-		out.Set(clientHeader, sign(secret, text)+" "+text)
-	}
+	text := original.Encode()
+	out.Set(clientHeader, sign(secret, text)+" "+text)
 }
 
 // asReceived returns a forwarded request with the RemoteAddr and proxy headers that it had when the first instance

@@ -78,9 +78,12 @@ const (
 	maxLease   = leaseBeats * time.Hour
 )
 
+// internalCache names the cache that counts the entries which the maps have evicted. No map may have that name.
+const internalCache = "ha"
+
 // These constants limit the number of Config.Maps, and the length of their names.
 const (
-	maxMaps    = cache.MaxCaches - 2 // the default map and the addresses are caches too
+	maxMaps    = cache.MaxCaches - 2 // the default map and internalCache are caches too
 	maxMapName = 255
 )
 
@@ -124,7 +127,7 @@ func (cfg *Config) validate() error {
 	}
 
 	for i, name := range cfg.Maps {
-		isReserved := name == addressCache || name == cache.DefaultName
+		isReserved := name == internalCache || name == cache.DefaultName
 		refuse(name == "" || isReserved || slices.Contains(cfg.Maps[:i], name),
 			"Config.Maps: the name %q is empty, reserved or there twice; choose another", name)
 		refuse(len(name) > maxMapName, "Config.Maps: the name %.20q... has more than %d bytes; choose a shorter one",
@@ -191,7 +194,7 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 	}
 
 	like := s.Cache.Caches[0] // the default cache; all maps get its settings
-	for _, name := range append([]string{addressCache}, cfg.Maps...) {
+	for _, name := range append([]string{internalCache}, cfg.Maps...) {
 		like.Name = name
 		s.Cache.Caches = append(s.Cache.Caches, like)
 	}
