@@ -59,7 +59,7 @@ type Config struct {
 	// Log receives the log of this instance. Nil means slog.Default().
 	Log *slog.Logger
 	// Set lists any other settings, each as KEY=VALUE, such as failover.state.dir=/data. Settings can also be
-	// environment variables, such as INTERLOK_HA_FAILOVER_STATE_DIR=/data.
+	// environment variables, such as INTERLOK_HA_FAILOVER_STATE_DIR=/data. Join fails if Set contradicts a field.
 	Set []string
 }
 
@@ -89,6 +89,12 @@ const (
 
 // field pairs a field of Config with a setting that the field stands for.
 type field struct{ name, key, value string }
+
+// isContradictedBy reports whether an element of Config.Set gives the field's setting another value.
+func (f field) isContradictedBy(set string) bool {
+	key, value, _ := strings.Cut(set, "=")
+	return strings.TrimSpace(key) == f.key && strings.TrimSpace(value) != f.value
+}
 
 // fields returns the settings of the fields that are set.
 func (cfg *Config) fields() (all []field) {
@@ -146,15 +152,9 @@ func (cfg *Config) validate() error {
 			"Config.Peers: %q has the port of the HTTP server; write the host alone", peer)
 	}
 
-	// A setting must not be given both as a field and in Config.Set. Cluster and Name are exempt, because earlier
-	// releases let these two fields override Config.Set.
 	for _, f := range cfg.fields() {
-		overrides := f.name == "Config.Cluster" || f.name == "Config.Name"
-		inSet := slices.ContainsFunc(cfg.Set, func(s string) bool {
-			key, _, _ := strings.Cut(s, "=")
-			return strings.TrimSpace(key) == f.key
-		})
-		refuse(inSet && !overrides, "Config.Set: %s is also set by %s; keep one of the two", f.key, f.name)
+		refuse(slices.ContainsFunc(cfg.Set, f.isContradictedBy),
+			"Config.Set: %s is also set by %s; keep one of the two", f.key, f.name)
 	}
 	return errors.Join(errs...)
 }

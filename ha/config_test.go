@@ -27,3 +27,17 @@ func TestMistakesInConfigAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestSetMayRepeatAFieldButNotContradictIt(t *testing.T) {
+	for set, wantRefusal := range map[string]bool{
+		"failover.cluster=orders": false,
+		"failover.name = a":       false,
+		"failover.cluster=other":  true,
+		"failover.name=b":         true,
+	} {
+		cfg := Config{Cluster: "orders", Name: "a", Set: []string{set}}
+		if err := cfg.validate(); (err != nil) != wantRefusal {
+			t.Errorf("%s: error = %v, want a refusal: %v", set, err, wantRefusal)
+		}
+	}
+}

@@ -15,9 +15,6 @@ import (
 // that keeps no copy (failover.cache.copy=false) finds nothing. One that is cut off from
 // the master, has too little memory or has left the cluster answers with what it had, however old.
 func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
-	if ctx == nil { // earlier releases did not use it
-		ctx = context.Background()
-	}
 	e, ok, _ := c.data.Read(ctx, key) // after an error the answer is as good as a slave's
 	return e.Value, ok
 }

@@ -71,6 +71,7 @@ func New(t testing.TB, n int, cfg ha.Config, setUp func(*Instance)) *Cluster {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	cfg.Cluster, cfg.Peers, cfg.KeyFile = "test-"+rand.Text()[:8], nil, ""
 	cfg.Set = slices.DeleteFunc(slices.Clone(cfg.Set), reachesOutside)
+	cfg.Set = slices.DeleteFunc(cfg.Set, isChosenByNew)
 	if cfg.Log == nil {
 		out := &testLog{out: t.Output()}
 		t.Cleanup(out.close)
@@ -102,6 +103,13 @@ func reachesOutside(set string) bool {
 	return slices.ContainsFunc(outside, func(o string) bool {
 		return strings.HasPrefix(strings.TrimSpace(key)+".", "failover."+o+".")
 	})
+}
+
+// isChosenByNew reports whether an element of Config.Set names the cluster or the instance.
+func isChosenByNew(set string) bool {
+	key, _, _ := strings.Cut(set, "=")
+	key = strings.TrimSpace(key)
+	return key == "failover.cluster" || key == "failover.name"
 }
 
 // testLog writes to the log of a test until the test ends. A later write to that log would panic.

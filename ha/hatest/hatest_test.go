@@ -73,6 +73,7 @@ func TestOwnConfigStaysInsideTheTest(t *testing.T) {
 	dir := t.TempDir()
 	c := hatest.New(t, 1, ha.Config{Set: []string{
 		"failover.state.dir=" + dir, "failover.interface = none", "failover.key.file=/no/such/key",
+		"failover.cluster=orders", "failover.name=orders-1",
 	}}, nil)
 	put(t, c, "k")
 	if files, err := os.ReadDir(dir); len(files) > 0 || err != nil {
