@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/instance"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness/etcd"
 )
@@ -49,7 +50,7 @@ func TestOptionsArrive(t *testing.T) {
 // A program that imports only this package has every driver.
 func TestDrivers(t *testing.T) {
 	for _, url := range []string{"postgres://u@localhost/d", "mysql://u@localhost/d", "etcd://localhost:2379"} {
-		store, err := OpenWitness(settings(t, "failover.quorum=2", "failover.witness="+url))
+		store, err := instance.OpenWitness(settings(t, "failover.quorum=2", "failover.witness="+url))
 		if err != nil {
 			t.Fatalf("%s: %v", url, err)
 		}
