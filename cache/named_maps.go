@@ -23,12 +23,7 @@ func (n *Named) ReserveForMessages() {
 }
 
 // ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
-var ErrMapFull error = mapFullError{}
-
-type mapFullError struct{}
-
-func (e mapFullError) Error() string { return "cache: the map is full" }
-func (e mapFullError) Unwrap() error { return ErrFull }
+var ErrMapFull = detailedf(ErrFull, "the map is full")
 
 // MapStatus says how many entries the maps have lost to their limits. Refused counts the writes on this instance.
 // Evicted counts for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.

@@ -25,8 +25,8 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 // With a quorum, Put returns when the entry is committed: voters with a quorum have it on disk,
 // and every later master has it, even after a power cut of all machines. If there are two copies and a
 // third vote, the survivor commits alone, and the other copy does not take over without it. The entry
-// is committed in memory only if failover.cache.commit or failover.cache.persist says so on a voter;
-// the status shows which applies.
+// is committed in memory only while a voter has no quorum in its settings, or if failover.cache.commit
+// or failover.cache.persist says so; the status shows which applies.
 //
 // Without a quorum, Put returns when all slaves in sync have the entry in memory. A master without
 // slaves then accepts writes that can be lost, unless failover.cache.when.alone is "block".
