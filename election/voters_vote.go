@@ -244,9 +244,6 @@ func (m *leadership) reachableVotes() int {
 	return max(sure, others)
 }
 
-// ByForce is the hint that is appended to View.NoMajority if a forced promotion may help.
-const ByForce = "; if the others are surely dead, and not just out of reach: promote --force"
-
 // noMajorityEvent returns the event for a claim that has failed for lack of votes.
 func (m *leadership) noMajorityEvent() Event {
 	cause, forceHelps := m.explainMissingVotes()

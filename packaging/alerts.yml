@@ -144,6 +144,6 @@ groups:
             The certificate of the HTTP API expires within two weeks.
             Replace the file that `failover.admin.tls.cert` names.
             {{- else if eq $labels.code "version" -}}
-            The instances have been running different versions for a day.
+            A peer runs a release that may not share a cluster with this one, or the instances have been running different versions for a day.
             Upgrade all instances.
             {{- end }}
