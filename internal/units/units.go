@@ -110,8 +110,7 @@ type Observer struct {
 type Advice struct {
 	Kind AdviceKind
 	Unit string
-	Text string
-	// Fact says what has happened, without the remedy that Text includes.
+	// Fact says what has happened, without the remedy.
 	Fact string
 	// Job is the service that an operator may have to start, or empty.
 	Job string

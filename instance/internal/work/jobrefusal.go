@@ -56,8 +56,6 @@ func (j *Jobs) adviseRefusals(target shell.Target) (list []units.Advice) {
 			Unit: job,
 			Job:  job,
 			Fact: target.Sprintf("%s; %s ends this advice", fact, acknowledge),
-			Text: target.Sprintf("%s; to repeat it, run on the master: %s %s; to end this advice: %s",
-				fact, shell.Systemctl("start"), strings.ReplaceAll(job, `\`, `\\`), acknowledge),
 		})
 	}
 	return list

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -64,7 +63,7 @@ func (j *Jobs) MergeManualStop(stop units.ManualStop) {
 }
 
 // adviseManualStop returns the advice about a recent `systemctl stop` that has ended a term, or nil.
-func (j *Jobs) adviseManualStop(target shell.Target) []units.Advice {
+func (j *Jobs) adviseManualStop() []units.Advice {
 	stop := j.ManualStop()
 	if stop.Unit == "" {
 		return nil
@@ -76,9 +75,5 @@ func (j *Jobs) adviseManualStop(target shell.Target) []units.Advice {
 		Kind: units.StoppedByHand,
 		Unit: stop.Unit,
 		Fact: fact,
-		Text: target.Sprintf("deployments and certbot's hooks need %s before they stop the service, "+
-			"and %s after its start: %s; to end this advice: %s",
-			shell.Interlok("maintenance on"), shell.Interlok("maintenance off").Short(), fact,
-			shell.Interlok("acknowledge")),
 	}}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/config"
-	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/units"
 )
 
@@ -36,8 +35,8 @@ func TestAdviceAboutAStopByHand(t *testing.T) {
 		expect := func(when string, want bool) {
 			t.Helper()
 			start(dirB).MergeManualStop(start(dirA).ManualStop())
-			got := start(dirB).adviseManualStop(shell.Target{})
-			if len(got) > 0 != want || want && !strings.Contains(got[0].Text, "web.service was stopped by hand") {
+			got := start(dirB).adviseManualStop()
+			if len(got) > 0 != want || want && !strings.Contains(got[0].Fact, "web.service was stopped by hand") {
 				t.Errorf("%s, the peer advises %v", when, got)
 			}
 		}
