@@ -122,7 +122,8 @@ func TestOrderAndOrigin(t *testing.T) {
 	if len(s.Election.Voters) != 0 || s.Election.Position != 3 || len(s.Keys) != 1 || s.StateDir != "etc/state" || s.Cache.ConfigFile != "etc/ehcache.xml" {
 		t.Errorf("settings are %+v", s)
 	}
-	if w := "etc/bootstrap.properties:5: failover.ttl: this value is used, not that of etc/bootstrap.properties:4"; len(s.Warnings) == 0 || s.Warnings[0].String() != w {
+	w := "etc/bootstrap.properties:5: failover.ttl: this value is used, not that of etc/bootstrap.properties:4"
+	if len(s.Warnings) == 0 || s.Warnings[0].String() != w {
 		t.Errorf("warnings are %q", s.Warnings)
 	}
 }

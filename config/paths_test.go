@@ -51,7 +51,8 @@ func TestHome(t *testing.T) {
 			t.Errorf("home %q: %+v, %v", tt.home, s, err)
 			continue
 		}
-		if told := len(s.Warnings) == 1 && strings.Contains(s.Warnings[0].String(), "failover.state.dir: there is no home directory"); told == lasts {
+		told := match(textsOf(s.Warnings), "failover.state.dir: there is no home directory")
+		if told == lasts {
 			t.Errorf("home %q: warnings %q", tt.home, s.Warnings)
 		}
 	}

@@ -280,7 +280,8 @@ func TestStopBudget(t *testing.T) {
 func TestNameOfThePosition(t *testing.T) {
 	for key, other := range map[string]string{"failover.slave.position": "failover.secondary.position", "failover.secondary.position": "failover.slave.position"} {
 		s, err := Load(source("failover.multicast.group=230.0.0.9", "failover.multicast.port=4444", key+"=1"))
-		if err != nil || !match(textsOf(s.Notes), "--set: "+key+": Interlok") || !strings.HasSuffix(s.Notes[0].String(), "only "+other) {
+		if err != nil || !match(textsOf(s.Notes), "--set: "+key+": Interlok") ||
+			!strings.HasSuffix(s.Notes[0].String(), "only "+other) {
 			t.Errorf("%s: %+v, %v", key, s, err)
 		}
 	}

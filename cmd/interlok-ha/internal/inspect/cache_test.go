@@ -77,8 +77,8 @@ func TestGather(t *testing.T) {
 			})
 			if err != nil || len(p.Entries) != tt.want || !sorted || p.Entries[0].Key <= tt.after ||
 				p.Next != tt.next || p.Order != "" {
-				t.Errorf("refuses %v, %+v: %d entries, sorted %v, next %q, %v", refuses, tt, len(p.Entries), sorted, p.Next,
-					err)
+				t.Errorf("refuses %v, %+v: %d entries, sorted %v, next %q, %v", refuses, tt, len(p.Entries),
+					sorted, p.Next, err)
 			}
 		}
 	}
