@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/ha"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -54,6 +55,9 @@ func TestJoinRefuses(t *testing.T) {
 		t.Errorf("the same name again: %v", err)
 	} else {
 		t.Log(err)
+	}
+	if got := c.Version(); got != release.Version {
+		t.Errorf("the instance announces the version %q, want %q", got, release.Version)
 	}
 	if _, err := c.Map("colors"); err == nil || !strings.Contains(err.Error(), "Config.Maps") {
 		t.Errorf("an unknown map: %v", err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/instance"
+	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/test/system"
 	"github.com/interlok-ha/interlok-ha/witness/etcd"
 )
@@ -74,6 +75,36 @@ func TestExitError(t *testing.T) {
 	err = n.Run(ctx)
 	if e, ok := errors.AsType[*ExitError](err); !ok || e.Code != 7 || !strings.Contains(e.Error(), "7") {
 		t.Errorf("Run returns %v, want an ExitError with the code 7", err)
+	}
+}
+
+func TestStatusHasTheProgramsVersionOrElseTheModules(t *testing.T) {
+	work := func(ctx context.Context, _ *Master) error {
+		<-ctx.Done()
+		return nil
+	}
+
+	for own, want := range map[string]string{"": release.Version, "7.1": "7.1"} {
+		s := settings(t)
+		n, err := Open(Config{Settings: s, Version: own, SocketPath: s.StateDir + "/a.sock"}, work)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- n.Run(ctx) }()
+		select {
+		case <-n.Ready():
+		case err := <-ended:
+			t.Fatalf("the instance has ended before it was ready: %v", err)
+		}
+
+		if got := n.Status().Instance.Version; got != want {
+			t.Errorf("version = %q, want %q", got, want)
+		}
+		stop()
+		<-ended
 	}
 }
 
