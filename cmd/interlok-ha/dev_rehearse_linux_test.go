@@ -16,7 +16,7 @@ func TestDevRehearsesOnlyWithItsFlag(t *testing.T) {
 			"it is a durable workflow":      2, // The summary repeats each warning.
 			"its hooks only report":         2,
 			"orders: 1 message rehearsed\n": 1,
-			"earlier library":               0,
+			"before 0.13.0":                 0,
 			"embeds an instance":            1,
 		},
 		"--rehearse=false": {"the handler runs": 1, "rehears": 0, "Rehearsal": 0},
