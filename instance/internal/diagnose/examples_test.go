@@ -25,6 +25,7 @@ var furtherExamples = []func(*Facts){
 	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
 	withWaitingHandover, withCopyingSuccessor, withUnkillableService, withUnsyncedPreferred,
+	withUnsupportedPeers,
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true

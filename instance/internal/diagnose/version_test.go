@@ -37,3 +37,9 @@ func TestPeerOfTheOldestAcceptedLevelIsNoProblemAtFirst(t *testing.T) {
 		t.Errorf("problems = %+v, want none", got)
 	}
 }
+
+// withUnsupportedPeers makes the master too new for this instance, and the other slave too old.
+func withUnsupportedPeers(f *Facts) {
+	f.View.Peers[0].Levels = release.Levels{Level: release.Level + 2, Oldest: release.Level + 1}
+	f.View.Peers[1].Levels = release.Levels{Level: release.OldestLevel - 1}
+}
