@@ -1,6 +1,7 @@
 package profiler_test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -52,5 +53,12 @@ func TestFailoverHasSeenOnlyWhatIsDone(t *testing.T) {
 		if got := plugins[0].(interface{ Seen(string) bool }).Seen(id); got != (id == "done") {
 			t.Errorf("Seen is %v for a message that is %s", got, id)
 		}
+	}
+}
+
+func TestFailoverDoesNotOpenIfTheInstanceRefusesTheProgram(t *testing.T) {
+	t.Setenv("INTERLOK_HA_SOCKET", socketThatAnswers(t, http.StatusConflict))
+	if _, err := profiler.Open("failover", profiler.PluginConfig{}); !errors.As(err, new(report.VersionError)) {
+		t.Errorf("Open returns %v, want the refusal of the greeting", err)
 	}
 }

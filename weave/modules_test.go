@@ -41,7 +41,7 @@ func TestMain(t *testing.T) { main() }
 
 var shipped = []string{
 	"17 workflow orders started", "17 producer ship started fenced", "17 producer ship completed",
-	"17 workflow orders completed",
+	"p-1 workflow ship completed", "17 workflow orders completed",
 }
 
 func TestModulesOfAnOldGo(t *testing.T) {

@@ -89,7 +89,7 @@ func TestRemovedChildWithAnAliasFailsItsParent(t *testing.T) {
 	})
 }
 
-func TestParentReceivesAnEndThatRelease030CouldNotReport(t *testing.T) {
+func TestParentReceivesTheUnreportedEndOfAChildWithAnAlias(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, parent, child := withAliasedChild(t, "", nil)
 		time.Sleep(time.Second)

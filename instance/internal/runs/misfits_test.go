@@ -123,7 +123,7 @@ func TestSignalThatAStepHasFollowedIsNotSkipped(t *testing.T) {
 	})
 }
 
-func TestKeylessSignalOfRelease070(t *testing.T) {
+func TestStoredSignalWithAnUnmarkedKeyIsKeyless(t *testing.T) {
 	for key, want := range map[string]bool{
 		"MZXW6YTBOIQGC3TEEBRGC6RAON": true,
 		"01ARZ3NDEKTSV4RRFFQ69G5FAV": false,

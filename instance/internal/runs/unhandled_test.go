@@ -57,7 +57,7 @@ func TestRetryGoesOnWithARefundThatMayHaveTakenEffect(t *testing.T) {
 }
 
 // Earlier releases ran the failed step again after such a refund. Once they have begun that, it has to be finished.
-func TestStepThatAnEarlierReleaseHasRetriedGoesOn(t *testing.T) {
+func TestStoredStepThatRanAgainAfterItsPermanentErrorGoesOn(t *testing.T) {
 	for _, again := range []string{EventError, EventInDoubt} {
 		a := &attempt{run: &run{key: "flow/w/1", queue: &queue{name: "w"}}, steps: map[string]*step{}}
 		task := a.replay([]Event{
