@@ -145,7 +145,7 @@ func (n *Node) runWitness(ctx context.Context) error {
 		for _, p := range view.Peers {
 			// Leave out silent peers, and the witness, which has no address.
 			if p.Addr.IsValid() && p.Age < n.settings.Down() {
-				w.voter.Hears(now()-p.Age, p.ID, p.Name, p.Traits)
+				w.voter.Hears(now()-p.Age, p.ID, p.Name)
 			}
 		}
 		call, at := w.voter.Next(now())

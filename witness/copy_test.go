@@ -118,7 +118,7 @@ func TestRegisterWithoutServer(t *testing.T) {
 func TestStateLost(t *testing.T) {
 	at := &State{}
 	a := newMachine(t, 'a', at, "")
-	a.v.Hears(a.now, [16]byte{'b'}, "orders-2", 0)
+	a.v.Hears(a.now, [16]byte{'b'}, "orders-2")
 	a.reigns(1, 5)
 	b := newMachine(t, 'b', at, "")
 	b.sends(0, false)

@@ -209,7 +209,7 @@ func (a *asker) next() {
 	n, s := a.n, a.n.s
 	for _, p := range n.machine.View(n.local()).Peers {
 		if p.Addr.IsValid() && p.Age < n.down() {
-			a.v.Hears(n.local()-p.Age, p.ID, p.Name, p.Traits)
+			a.v.Hears(n.local()-p.Age, p.ID, p.Name)
 		}
 	}
 	c, at := a.v.Next(n.local())
