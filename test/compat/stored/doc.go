@@ -1,0 +1,29 @@
+// Package stored checks that whatever a release has stored opens whole, and that its open work goes on with the same
+// idempotency keys. It builds no release, because testdata has a recording of each one:
+//
+//	VERSION/NAME.tar.gz    the state directories of one cluster, and perhaps its backup and its export
+//	VERSION/NAME.txt       the settings of that cluster, what the release listed, and which calls its programs made
+//	VERSION/register.json  the register of a witness
+//	VERSION/token          a join token
+//	VERSION/units          the files that `unit setup` has written for a timer
+//
+// The cluster "voters" has a quorum, and the work of the programs in testdata/shop. The cluster "pair" has no quorum,
+// and has had some accidents. A cluster "after-VERSION" has gone back from that later release, which leaves forms that
+// neither release writes alone. The two recordings from before 0.1.0 are named by their commits.
+//
+// Run the tests with
+//
+//	SYSTEM_TESTS=1 go test ./test/compat/stored
+//
+// To record a release, run record.sh as root with its commit, and commit the new folder. If the release stores
+// something new, first add that to testdata/shop and to record_test.go. Never edit a recording or make it again,
+// because users have exactly such files.
+//
+// The recordings grow old, so the tests must not depend on their age. The id of a message says what is expected of it:
+//
+//	done…      has ended before the recording.
+//	retried…   has failed permanently, and is finished by `messages retry`.
+//	misfit…    has received a signal of the wrong type, which `messages retry` skips.
+//	sleeping…  sleeps for decades.
+//	leftover…  has failed, and a master drops it from flight after a day. Its state is therefore not compared.
+package stored
