@@ -38,33 +38,31 @@ func TestHandOverFinishesTheMessageInHand(t *testing.T) {
 	expect(t, "the end of a's context", first.Context().Done())
 }
 
-// The directories in testdata/state were written by the programs of those commits. Each was master twice,
-// and put and removed entries. The first release kept no entries on disk.
-func TestStateOfEarlierReleases(t *testing.T) {
+// The directory in testdata/state was written by the program of a commit between two releases. It was master twice, and
+// put and removed entries. Package test/compat/stored has the directories of the releases.
+func TestStateFromBetweenReleases(t *testing.T) {
 	t.Parallel()
-	kept := []string{"done-1=new false", "order-17=begun true", "order-18=begun true"}
-	for commit, want := range map[string][]string{"276abd0": nil, "80da04b": kept, "f237660": kept} {
-		t.Run(commit, func(t *testing.T) {
-			t.Parallel()
-			c := newCluster(t)
-			if err := errors.Join(os.Mkdir(c.dir+"/a", 0o700), os.CopyFS(c.dir+"/a", os.DirFS("testdata/state/"+commit))); err != nil {
-				t.Fatal(err)
-			}
-			cfg := c.config("a")
-			cfg.Set[1] = "failover.cluster=released"
-			m := expect(t, "a's mastership", c.run(cfg, idle).masters)
-			named, err := m.Cache("")
-			if err != nil {
-				t.Fatal(err)
-			}
-			var got []string
-			for _, e := range named.List("", 0, nil) {
-				got = append(got, fmt.Sprintf("%s=%s %v", e.Key, e.Value, e.InFlight))
-			}
-			if !slices.Equal(got, want) || m.Epoch() < 3 || len(m.node.cache.SetAside()) > 0 {
-				t.Errorf("the entries are %q in epoch %d, and %q are set aside; want %q in epoch 3",
-					got, m.Epoch(), m.node.cache.SetAside(), want)
-			}
-		})
+	c := newCluster(t)
+	recorded := os.DirFS("testdata/state/80da04b")
+	if err := errors.Join(os.Mkdir(c.dir+"/a", 0o700), os.CopyFS(c.dir+"/a", recorded)); err != nil {
+		t.Fatal(err)
+	}
+
+	cfg := c.config("a")
+	cfg.Set[1] = "failover.cluster=released"
+	m := expect(t, "a's mastership", c.run(cfg, idle).masters)
+	named, err := m.Cache("")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var got []string
+	for _, e := range named.List("", 0, nil) {
+		got = append(got, fmt.Sprintf("%s=%s %v", e.Key, e.Value, e.InFlight))
+	}
+	want := []string{"done-1=new false", "order-17=begun true", "order-18=begun true"}
+	if !slices.Equal(got, want) || m.Epoch() < 3 || len(m.node.cache.SetAside()) > 0 {
+		t.Errorf("the entries are %q in epoch %d, and %q are set aside; want %q in epoch 3",
+			got, m.Epoch(), m.node.cache.SetAside(), want)
 	}
 }
