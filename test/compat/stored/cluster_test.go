@@ -4,6 +4,8 @@ package stored
 
 import (
 	"bufio"
+	"crypto/rand"
+	"encoding/base64"
 	"io"
 	"os"
 	"os/exec"
@@ -35,12 +37,19 @@ type cluster struct {
 	programs
 	t        *testing.T
 	settings []string
+	key      string // the setting with the cluster key
 	running  map[string]*lab.Instance
 }
 
 func newCluster(t *testing.T, p programs, settings ...string) *cluster {
 	c := &cluster{Cluster: lab.New(t), programs: p, t: t, settings: settings, running: map[string]*lab.Instance{}}
-	c.Name = "shop" // The cache's file belongs to this name.
+
+	// The stored files belong to one name. Its own key keeps this cluster apart from the others with that name. In the
+	// end lab kills the processes of a cluster by its name, so it gets its unique one back before that.
+	unique := c.Name
+	c.Name = "shop"
+	c.key = "failover.key=" + base64.StdEncoding.EncodeToString([]byte(rand.Text() + rand.Text())[:32])
+	t.Cleanup(func() { c.Name = unique })
 	return c
 }
 
@@ -55,7 +64,7 @@ func (c *cluster) startCommand(name string, command []string, settings ...string
 	c.running[name] = c.Run(lab.Run{
 		Name:    name,
 		Program: []string{c.instance, "run"},
-		Set:     slices.Concat(c.settings, settings),
+		Set:     slices.Concat(c.settings, settings, []string{c.key}),
 		Command: command,
 	})
 	return c.running[name]

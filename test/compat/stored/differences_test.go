@@ -28,7 +28,7 @@ var differences = map[string]difference{
 	},
 
 	// That release evicts a done message that the workflow is to remember, and does not notice the loss.
-	"0.5.0/after-0.6.0": {added: listing{"finding retention-short"}},
+	"0.5.0/after-0.6.0": {added: listing{"finding retention-short payments"}},
 
 	// That release marks a declined message as half done.
 	"0.7.0/voters": {outdated: "loose-end declines/"},
