@@ -182,6 +182,31 @@ func TestJoinFindsEntriesAndMaster(t *testing.T) {
 	}
 }
 
+// A slave that cannot reach the master's cache port gets the master's entries from a peer, but no greeting. Here a
+// slave has those entries from its disk instead. They have the master's address, even after an import has changed it.
+func TestCopyHasAddressOfMaster(t *testing.T) {
+	t.Parallel()
+	c := cluster(t, 3, ha.Config{}, nil)
+	master, slaves := c.Master(), c.Slaves()
+	internal, err := master.Map("ha")
+	must(t, err)
+	must(t, internal.Put(t.Context(), "master", []byte("imported")))
+	lab.Wait(t, "the master repairs its address", 20*time.Second, func() bool {
+		e, _ := internal.Get("master")
+		return strings.HasSuffix(string(e.Value), " "+master.URL)
+	})
+
+	// Without the other slave, this write commits only when the first one has the whole log on its disk.
+	slaves[1].Stop()
+	must(t, master.Put(t.Context(), "k", nil))
+	slaves[0].Stop()
+	master.Crash()
+
+	if addr := c.Start(slaves[0].Name).AddrOf(master.ID()); addr != master.URL {
+		t.Errorf("without a greeting the master's address is %q, want %q", addr, master.URL)
+	}
+}
+
 // logText is a log that a test can read.
 type logText struct {
 	mu   sync.Mutex // guards text

@@ -27,7 +27,7 @@ const (
 var proxyHeaders = []string{"Forwarded", forHeader, hostHeader, protoHeader}
 
 // describeClient sets the headers of a forwarded request that say where it came from. It signs them with the
-// master's secret.
+// master's secret, which is empty if this instance has not received the master's greeting.
 func describeClient(p *httputil.ProxyRequest, secret string) {
 	in := p.In.Header
 	out := p.Out.Header
@@ -47,8 +47,10 @@ func describeClient(p *httputil.ProxyRequest, secret string) {
 		original.Set("tls", "")
 	}
 
-	text := original.Encode()
-	out.Set(clientHeader, sign(secret, text)+" "+text)
+	if secret != "" {
+		text := original.Encode()
+		out.Set(clientHeader, sign(secret, text)+" "+text)
+	}
 }
 
 // asReceived returns a forwarded request with the RemoteAddr and proxy headers that it had when the first instance

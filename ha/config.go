@@ -78,7 +78,8 @@ const (
 	maxLease   = leaseBeats * time.Hour
 )
 
-// internalCache names the cache that counts the entries which the maps have evicted. No map may have that name.
+// internalCache names the cache that has the master's address, and counts the entries which the maps have evicted. No
+// map may have that name.
 const internalCache = "ha"
 
 // These constants limit the number of Config.Maps, and the length of their names.
