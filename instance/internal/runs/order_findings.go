@@ -115,7 +115,7 @@ func interruptedRetryFinding(ancestor flowapi.Run, others int) *finding.Draft {
 		Explain("It has resumed descendants, which wait for the turn of that run.")
 	d.If(others > 0).Explain("The same is true of %s.", pluralize(others, "1 more run", "%d more runs"))
 
-	return d.Remedy("To let them go on, repeat the retry.").
+	return d.Remedy("To let the resumed descendants of that run go on, repeat the retry.").
 		Run(finding.Master, h.command("messages retry")).
 		Remedy("To end them instead, cancel that run.").
 		Risk("Their remaining steps do not run.").
