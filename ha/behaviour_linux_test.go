@@ -207,6 +207,20 @@ func TestCopyHasAddressOfMaster(t *testing.T) {
 	}
 }
 
+// A missing context shows at the first call, and not only when a new master has to wait.
+func TestGetRefusesNilContext(t *testing.T) {
+	t.Parallel()
+	master := cluster(t, 1, ha.Config{}, nil).Master()
+	defer func() {
+		if recover() == nil {
+			t.Error("Get has accepted a nil context")
+		}
+	}()
+
+	var missing context.Context
+	master.Get(missing, "k")
+}
+
 // logText is a log that a test can read.
 type logText struct {
 	mu   sync.Mutex // guards text

@@ -15,6 +15,10 @@ import (
 // that keeps no copy (failover.cache.copy=false) finds nothing. One that is cut off from
 // the master, has too little memory or has left the cluster answers with what it had, however old.
 func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
+	if ctx == nil { // otherwise only a takeover would panic, because only a new master waits
+		panic("ha: Cluster.Get needs a context that is not nil")
+	}
+
 	e, ok, _ := c.data.Read(ctx, key) // after an error the answer is as good as a slave's
 	return e.Value, ok
 }
