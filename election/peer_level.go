@@ -105,9 +105,11 @@ func (m *Machine) askLevels(p *heartbeat.Packet) {
 		}
 	}
 
-	// Within two heartbeats all other peers are heard too, even if one packet is lost.
+	// Each running peer is heard within one heartbeat of the start. The wait must not be longer, because the master may
+	// need the vote of this instance again before its lease ends.
 	if m.mayRefusePeers() && c.waitUntil == 0 {
-		c.waitUntil = m.now + 2*max(m.timers.Delay, p.Delay)
+		interval := max(m.timers.Delay, p.Delay)
+		c.waitUntil = max(m.now, m.startedAt+interval) + interval/10
 	}
 
 	// A question that came after that time could prolong the wait for ever, so it is asked when the wait is over.

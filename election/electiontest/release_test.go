@@ -92,3 +92,29 @@ node c2 position=3 as=c
 		}
 	}
 }
+
+// The master has only the vote of b, whose restart takes half a second. It must get that vote again within its lease.
+func TestRestartOfANeededVoterKeepsAMasterWithoutALevel(t *testing.T) {
+	const story = `
+quorum 2
+node a position=1 release=13
+node b position=2
+node c position=3 release=13
+0s start all
+20s stop c
+%dms crash b
+%dms start b
+60s expect master a
+60s expect promotions 1`
+
+	for seed := range 20 {
+		stoppedAt := 30000 + 50*seed
+		sc, err := Parse(fmt.Sprintf("seed %d"+story, seed+1, stoppedAt, stoppedAt+500))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if r := mustRun(t, sc); len(r.Violations) > 0 {
+			t.Errorf("seed %d: violations %v, want none", seed+1, r.Violations)
+		}
+	}
+}
