@@ -8,13 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // finishWork lets today's shops finish the recorded work, and checks the calls that they make.
 func finishWork(c *cluster, master string, r recording) {
 	before := c.messages(master, "")
-	knownLooseEnds := looseEnds(c, master)
 	for _, m := range before {
 		if m.is("retried") {
 			c.do(master, "messages", "retry", "--workflow", m.Workflow, m.ID)
@@ -33,8 +33,10 @@ func finishWork(c *cluster, master string, r recording) {
 	after := awaitEnds(c, master, before)
 	expectCalls(c, r)
 
-	if added := without(looseEnds(c, master), knownLooseEnds); len(added) > 0 {
-		c.t.Errorf("the finished messages %q have loose ends, want none", added)
+	// The recorded loose ends stay, and finishing the work adds none.
+	want := slices.DeleteFunc(r.of("loose-end"), func(name string) bool { return strings.Contains(name, "/retried") })
+	if got := looseEnds(c, master); !slices.Equal(got, want) {
+		c.t.Errorf("the loose ends are %q, want %q", got, want)
 	}
 
 	// A message of the reporting hooks has no journal, so only its steps show that the effect may have happened before.
@@ -135,10 +137,18 @@ func expectCalls(c *cluster, r recording) {
 	}
 }
 
-// looseEnds returns the deliveries that have ended, and that an operator should look at.
+// looseEnds returns the deliveries that have ended, and that an operator should look at. An instance reports those only
+// for a day, so this function decodes their records, and takes them for new.
 func looseEnds(c *cluster, master string) (names []string) {
 	for _, m := range c.messages(master, "") {
-		if m.Unfinished != "" && m.State != "in-flight" && !m.Run && !m.is("leftover") {
+		if m.Run || m.State == "in-flight" || m.is("leftover") || m.is("retried") {
+			continue
+		}
+
+		decoded := must(mirror.Unmarshal([]byte(c.do(master, "cache", "get", m.ID))))
+		record := decoded.Record()
+		record.Age = 0
+		if record.HasLooseEnd() {
 			names = append(names, m.name())
 		}
 	}

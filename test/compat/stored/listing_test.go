@@ -4,6 +4,7 @@ package stored
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -179,10 +180,18 @@ func (c *cluster) listMessage(name string, m message) (l listing) {
 	}
 	for _, e := range detail.Timeline {
 		if m.Run && e.Value != nil {
-			l.add("event %s %s %s %s", m.name(), e.Type, e.Step, e.Value)
+			l.add("event %s %s %s %s", m.name(), e.Type, e.Step, abridged(e.Value))
 		}
 	}
 	return l
+}
+
+// abridged returns a value, or the hash of a long one.
+func abridged(value []byte) string {
+	if len(value) > 1000 {
+		return fmt.Sprintf("sha256:%x", sha256.Sum256(value))
+	}
+	return string(value)
 }
 
 // term is a term in the history.

@@ -46,7 +46,7 @@ var (
 		"orders/done-order", "orders/open-order", "orders/cancelled-order", "refusals/done-refusal",
 		"failures/leftover-failure", "doubts/done-doubt", "declines/done-decline", "gifts/open-gift",
 		"returns/done-return", "returns/open-return", "lists/open-list", "corrections/retried-list",
-		"sales/done", "sales/open", "sales/open-café", "rebates/retried", "reminders/sleeping",
+		"sales/done", "sales/open", "sales/open-café", "rebates/retried", "reminders/sleeping", "catalogues/open",
 		"baskets/open", "bundles/open", "invoices/open", "invoices/misfit", "queue/open-1", "queue/open-2",
 	}
 	pythonWork = []string{"py_sales/done", "py_sales/open", "py_baskets/open", "py_bundles/open", "py_late/open"}
@@ -227,8 +227,10 @@ func (c *cluster) listAll(master string) (l listing) {
 	l.add("master %s", master)
 	l.add("epoch %d", c.running[master].MustStatus().Master.Epoch)
 
-	for _, name := range looseEnds(c, master) {
-		l.add("loose-end %s", name)
+	for _, m := range c.messages(master, "") {
+		if m.Unfinished != "" && m.State != "in-flight" && !m.Run && !m.is("leftover") {
+			l.add("loose-end %s", m.name())
+		}
 	}
 
 	status := c.running[master].MustStatus()

@@ -157,11 +157,6 @@ func openExport(c *cluster, r recording) {
 	c.start(master)
 	c.awaitSync()
 	expectData(c, master, r)
-
-	// Loose ends are reported only for a day, which an import begins anew.
-	if got, want := looseEnds(c, master), r.of("loose-end"); !slices.Equal(got, want) {
-		c.t.Errorf("the loose ends are %q, want %q", got, want)
-	}
 	finishWork(c, master, r)
 }
 

@@ -5,6 +5,7 @@ package stored
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/failover"
@@ -16,8 +17,9 @@ var withoutCommits = []string{"276abd0", "f237660", "0.1.0"}
 
 // A cluster without faults elects a master even if its voters have forgotten their votes. So this test reads the state.
 func TestVotersRememberTheirVotes(t *testing.T) {
+	isQuorum := func(setting string) bool { return strings.HasPrefix(setting, "failover.quorum=") }
 	for _, r := range clusters(t) {
-		if r.name == "pair" {
+		if !slices.ContainsFunc(r.of("setting"), isQuorum) {
 			continue
 		}
 

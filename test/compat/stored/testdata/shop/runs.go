@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
@@ -57,6 +59,17 @@ var _ = define("rebates", func(r run, item string) (string, error) {
 	return r.step("credit", receipt, func(c call) (string, error) {
 		return c.failAtFirst(flow.Permanent(errors.New("the account is locked")))
 	})
+})
+
+// A run of catalogues has so large a result that its journal continues in a further entry.
+var _ = define("catalogues", func(r run, _ string) (string, error) {
+	text, err := flow.Step(r.ctx, "print", func(context.Context) (string, error) {
+		return strings.Repeat("kettle ", 5000), nil
+	})
+	if err != nil {
+		return "", err
+	}
+	return r.sell(strconv.Itoa(len(text)))
 })
 
 var _ = define("reminders", func(r run, item string) (string, error) {
