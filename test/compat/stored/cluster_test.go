@@ -161,10 +161,15 @@ func (c *cluster) callsFile() string { return filepath.Join(c.Dir, "calls") }
 // calls returns the calls that the shops have made, in their order. They have the kinds "ended" and "open".
 func (c *cluster) calls() listing {
 	c.t.Helper()
-	if _, err := os.Stat(c.callsFile()); err != nil {
+	if !exists(c.callsFile()) {
 		return nil
 	}
 	return readListing(c.t, c.callsFile())
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 func must[T any](value T, err error) T {

@@ -76,7 +76,7 @@ func openStateDirectories(c *cluster, r recording) {
 
 	for name := range c.running {
 		expectData(c, name, r)
-		if _, err := os.Stat(filepath.Join(c.StateDir(name), "cache.aside")); err == nil {
+		if exists(filepath.Join(c.StateDir(name), "cache.aside")) {
 			c.t.Errorf("%s has set its cache aside", name)
 		}
 	}
@@ -91,14 +91,17 @@ func startRecorded(c *cluster, r recording) string {
 	}
 
 	// The last master a has crashed. Its successor has to recognise it among the slaves, and so must not fence it.
-	fence := "failover.fence.command=touch " + filepath.Join(c.Dir, "fenced")
+	fenced := filepath.Join(c.Dir, "fenced")
+	fence := "failover.fence.command=touch " + fenced
 	c.start("a", "failover.candidate=false", fence)
-	c.start("b", fence)
-	c.t.Cleanup(func() {
-		if _, err := os.Stat(filepath.Join(c.Dir, "fenced")); err == nil {
-			c.t.Error("the last master was fenced, although it is back as a slave")
-		}
-	})
+
+	// The service starts after any fence command has ended.
+	started := filepath.Join(c.Dir, "started")
+	c.startCommand("b", []string{"sh", "-c", `touch "$0"; exec sleep 1000`, started}, fence)
+	lab.Wait(c.t, "the start of the service on b", patience, func() bool { return exists(started) })
+	if exists(fenced) {
+		c.t.Error("the last master was fenced, although it is back as a slave")
+	}
 	return c.awaitSync()
 }
 
