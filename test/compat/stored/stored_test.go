@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -58,11 +59,9 @@ func openStateDirectories(c *cluster, r recording) {
 	renewGaps(c)
 	master := startRecorded(c, r)
 
-	if epoch := c.running[master].MustStatus().Master.Epoch; epoch <= r.epoch() {
+	status := c.running[master].WaitStatus("a master", patience, func(s admin.Status) bool { return s.Master != nil })
+	if epoch := status.Master.Epoch; epoch <= r.epoch() {
 		c.t.Errorf("the epoch is %d, want more than the recorded %d", epoch, r.epoch())
-	}
-	if missing := without(r.only("voters"), c.listPast(master)); len(missing) > 0 {
-		c.t.Errorf("the cluster has %d voters, want %q", c.agreedVoters(master), missing)
 	}
 	expectAccidents(c, master, r)
 
@@ -83,25 +82,28 @@ func openStateDirectories(c *cluster, r recording) {
 	finishWork(c, master, r)
 }
 
-// startRecorded starts as few instances as can elect a master, and returns its name.
+// startRecorded starts the instances that elect the first master, and returns its name.
 func startRecorded(c *cluster, r recording) string {
 	if r.name != "voters" {
 		c.start(r.master())
 		return c.awaitSync()
 	}
 
-	// The last master a has crashed. Its successor has to recognise it among the slaves, and so must not fence it.
-	fenced := filepath.Join(c.Dir, "fenced")
-	fence := "failover.fence.command=touch " + fenced
-	c.start("a", "failover.candidate=false", fence)
-
-	// The service starts after any fence command has ended.
+	// The last master a has crashed, and cannot be fenced. So b starts its service only if it recognises a, which
+	// returns as a slave. The releases without a history leave nobody to fence.
+	fence := filepath.Join(c.Dir, "fence")
+	check(os.WriteFile(fence, []byte("#!/bin/sh\ntouch \"$0.tried\"\nexit 1\n"), 0o700))
 	started := filepath.Join(c.Dir, "started")
-	c.startCommand("b", []string{"sh", "-c", `touch "$0"; exec sleep 1000`, started}, fence)
-	lab.Wait(c.t, "the start of the service on b", patience, func() bool { return exists(started) })
-	if exists(fenced) {
-		c.t.Error("the last master was fenced, although it is back as a slave")
+
+	c.start("c", "failover.candidate=false")
+	c.startCommand("b", []string{"sh", "-c", `touch "$0"; exec sleep 1000`, started}, "failover.fence.command="+fence)
+	lab.Wait(c.t, "a master among b and c", patience, func() bool { return exists(fence+".tried") || exists(started) })
+	if missing := without(r.only("voters"), c.listPast("b")); len(missing) > 0 {
+		c.t.Errorf("the cluster has %d voters, want %q", c.agreedVoters("b"), missing)
 	}
+
+	c.start("a", "failover.candidate=false")
+	lab.Wait(c.t, "the start of the service on b", patience, func() bool { return exists(started) })
 	return c.awaitSync()
 }
 
