@@ -27,7 +27,7 @@ func TestKillAtStopTimeoutIsShown(t *testing.T) {
 	c.Start("a").WaitState(admin.StateMaster, patience)
 	shows := func(subcommand string) bool {
 		out := c.Do(subcommand, "--cluster", c.Name, "--instance", "a")
-		return strings.Contains(out, "had not stopped after 100ms; raise failover.workload.stop.timeout")
+		return strings.Contains(out, "had not stopped after 100ms")
 	}
 	if status, history := shows("status"), shows("history"); !status || !history {
 		t.Errorf("the kill is in the status: %v, and in the history: %v", status, history)

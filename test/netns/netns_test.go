@@ -82,7 +82,9 @@ func carried(t *testing.T, c *lab.Cluster, key string) {
 	for _, i := range c.Others(nil) {
 		lab.Wait(t, i.Name+" holds "+key, 2*soon, func() bool { return c.CLI("cache", "get", key, "--instance", i.Name).Code == 0 })
 		i.WaitStatus("has no alarm about its address", soon, func(s admin.Status) bool {
-			return !slices.ContainsFunc(s.Alarms, func(a string) bool { return strings.Contains(a, "address") })
+			return !slices.ContainsFunc(s.Problems, func(p admin.Finding) bool {
+				return strings.Contains(p.Summary, "address")
+			})
 		})
 	}
 }
