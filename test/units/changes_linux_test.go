@@ -71,7 +71,7 @@ func TestChangeUnits(t *testing.T) {
 	list(m, "web;store")
 	for _, subcommand := range []string{"status", "doctor"} {
 		out, _ := m.Run("interlok-ha", subcommand)
-		if !strings.Contains(strings.Join(strings.Fields(out), " "), "to apply failover.workload.unit") {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), "it differs in failover.workload.unit") {
 			t.Errorf("%s does not name the edit:\n%s", subcommand, out)
 		}
 	}

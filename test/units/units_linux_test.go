@@ -329,7 +329,7 @@ func TestOddUnits(t *testing.T) {
 	m.Do("systemd-run", "-u", "hand", "sh", "-c", "echo $$$$ >/run/late.pid; exec sleep 1000")
 	m.Do("sh", "-c", "systemctl mask --now polkit; systemctl reset-failed; systemctl start interlok-ha")
 	c.awaitProblem(m, admin.ProblemUnit, "in the PID file of late.service")
-	c.awaitProblem(m, admin.ProblemUnit, "polkit does not let this instance start late.service")
+	c.awaitProblem(m, admin.ProblemUnit, "polkit does not let m1 start late.service")
 }
 
 // TestUnit has each fault happen to a master that runs a unit which systemd always restarts,
