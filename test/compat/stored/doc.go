@@ -10,6 +10,7 @@
 // The cluster "voters" has a quorum, and the work of the programs in testdata/shop. The cluster "pair" has no quorum,
 // and has had some accidents. A cluster "after-VERSION" has gone back from that later release, which leaves forms that
 // neither release writes alone. In "beside-VERSION" a slave has stored what a master of that release has written.
+// The archive 0.1.0/maps.tar.gz is from a program with package ha, and has no listing.
 // The two recordings from before 0.1.0 are named by their commits.
 //
 // Run the tests with

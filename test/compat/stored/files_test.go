@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -39,8 +40,8 @@ func (*database) Close() error { return nil }
 
 // register has the fields of a witness's register that must never get lost.
 type register struct {
-	ID, Holder, Life, Server string
-	Epoch, Reign             uint64
+	ID, Holder, Name, Life, Server string
+	Epoch, Reign                   uint64
 }
 
 func parseRegister(t *testing.T, value string) (r register) {
@@ -70,6 +71,27 @@ func TestRegistersKeepTheirVotes(t *testing.T) {
 			_, err = witness.Init(t.Context(), db)
 			if got := parseRegister(t, db.Value); err != nil || got != want {
 				t.Errorf("Init leaves %+v and the error %v, want %+v", got, err, want)
+			}
+		})
+	}
+}
+
+// The next master runs the fence command for the master that the register names. Up to 0.1.0 a register has no name,
+// and so leaves nobody to fence.
+func TestRegistersNameTheirMaster(t *testing.T) {
+	for _, path := range recordings(t, "register.json") {
+		t.Run(releaseOf(path), func(t *testing.T) {
+			value := string(must(os.ReadFile(path)))
+			r := parseRegister(t, value)
+			wantEpoch := r.Reign
+			if r.Name == "" {
+				wantEpoch = 0
+			}
+
+			voter := witness.NewVoter(witness.Config{Delay: time.Second, Retries: 3, Quorum: 2, Register: r.ID})
+			voter.Answered(0, witness.Call{}, witness.State{Value: value, Life: r.Life, Server: r.Server}, nil)
+			if _, name, epoch := voter.Master(); name != r.Name || epoch != wantEpoch {
+				t.Errorf("the master is %q in the epoch %d, want %q in %d", name, epoch, r.Name, wantEpoch)
 			}
 		})
 	}
