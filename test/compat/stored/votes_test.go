@@ -45,3 +45,27 @@ func TestVotersRememberTheirVotes(t *testing.T) {
 		})
 	}
 }
+
+// A state directory is named after its instance until the settings get a cluster id, and then has to be found again.
+func TestVotesAreFoundWhenTheClusterGetsAnID(t *testing.T) {
+	for _, r := range clusters(t) {
+		if r.name != "voters" {
+			continue
+		}
+
+		t.Run(r.release, func(t *testing.T) {
+			dir := t.TempDir()
+			r.unpack(t, dir)
+			named := failover.Named{Dir: filepath.Join(dir, "state", "id"), Name: "a", ClusterID: "id"}
+			store, state, _, err := named.Open(0)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer store.Close()
+
+			if state.Granted < r.epoch() {
+				t.Errorf("the last vote is in the epoch %d, want at least %d", state.Granted, r.epoch())
+			}
+		})
+	}
+}
