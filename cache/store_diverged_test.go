@@ -26,6 +26,17 @@ func TestSnapshotCarriesADroppedDivergedEntryAsATombstone(t *testing.T) {
 	}
 }
 
+// A stored diverged entry may lack the flag 2, and is then not known to be committed.
+func TestDivergedEntryIsCommittedOnlyWithItsFlag(t *testing.T) {
+	for flags, want := range map[byte]bool{0: false, 1: false, 2: true, 3: true} {
+		header := append(make([]byte, divergedHeaderSize-1), flags)
+		o, err := parseDiverged(DefaultName, &oplog.Record{Op: oplog.OpDiverged, Key: []byte("k"), Value: header})
+		if err != nil || o.committed != want {
+			t.Errorf("the flags %d give %+v and the error %v, want committed = %v", flags, o, err, want)
+		}
+	}
+}
+
 func TestDivergedRecordWithoutAWholeHeaderIsMalformed(t *testing.T) {
 	rec := oplog.Record{Op: oplog.OpDiverged, Key: []byte("k"), Value: make([]byte, divergedHeaderSize-1)}
 	if err := newStoreCopy(t).applyRecords(rec.Append(nil), 1); !errors.Is(err, errMalformed) {
