@@ -79,6 +79,35 @@ func TestProducerGoesOn(t *testing.T) {
 	}
 }
 
+// The jar of 0.1.0 has stored a message under its name alone, without a hash and a number.
+func TestMessageStoredUnderItsNameIsInherited(t *testing.T) {
+	const id = "small/small"
+	reports := make(chan string, 1)
+	cmd := mockInstance(t, t.TempDir(), "publish", func(r *http.Request, body string) (int, string) {
+		if r.URL.Path == "/v1/in-flight" {
+			return http.StatusOK, `{"entries":[{"key":"` + id + `"}]}`
+		}
+		if strings.Contains(body, id) {
+			select {
+			case reports <- body:
+			default: // The first report is enough.
+			}
+		}
+		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	})
+
+	cmd.Stderr = t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+
+	lab.Wait(t, "a report of the message", 2*soon, func() bool { return len(reports) > 0 })
+	if got := <-reports; !strings.Contains(got, `"id":"`+id+`"`) {
+		t.Errorf("the jar reports %s, want the id %s", got, id)
+	}
+}
+
 func TestAdapterDoesNotStartWithAnInstanceOfAnotherLevel(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
