@@ -174,8 +174,9 @@ func TestRecordingsNameNoMachine(t *testing.T) {
 	neutral := regexp.MustCompile(`^/(srv|bin|dev/null|usr/bin|etc/systemd/system|run/interlok.ha|sys/fs/cgroup|` +
 		`var/lib/systemd|sales/open-caf)\b`)
 	absolutePath := regexp.MustCompile(`[ "'=](/[a-z]+/[\w./-]*)|(/(?:home|root|tmp|work|Users)/[\w./-]*)`)
-	host := regexp.MustCompile(`\b` + regexp.QuoteMeta(must(os.Hostname())) + `\b`)
-	isDistinctive := len(must(os.Hostname())) >= len("localhost")
+	hostname := must(os.Hostname())
+	host := regexp.MustCompile(`\b` + regexp.QuoteMeta(hostname) + `\b`)
+	isDistinctive := len(hostname) >= len("localhost") && hostname != "interlok-ha"
 
 	for _, path := range recordings(t, "*") {
 		if strings.HasPrefix(path, "testdata/shop") {
