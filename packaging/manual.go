@@ -12,6 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 func init() {
@@ -25,7 +27,7 @@ func init() {
 	written, err := time.Parse(time.DateOnly, os.Getenv("MANUAL_DATE"))
 	if err == nil {
 		err = doc.GenManTree(root, &doc.GenManHeader{
-			Section: "1", Source: "interlok-ha " + version, Manual: "interlok-ha", Date: &written,
+			Section: "1", Source: "interlok-ha " + release.Version, Manual: "interlok-ha", Date: &written,
 		}, dir)
 	}
 	if err != nil {
