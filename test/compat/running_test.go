@@ -42,7 +42,7 @@ func running(t *testing.T, program string) (facts []string) {
 			return ready && len(s.Peers) == 1 && len(s.Peers[0].Unready) == 0
 		})
 		i.WaitStatus("the settings are compared", time.Minute, func(s admin.Status) bool {
-			return s.Comparison == nil || len(s.Comparison.Unknown) == 0 // releases before 0.6.0 compare nothing
+			return s.Comparison != nil && len(s.Comparison.Unknown) == 0
 		})
 	}
 
