@@ -3,7 +3,6 @@ package adapters
 import (
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -43,7 +42,7 @@ func releaseChangesFilter(s *trial) {
 	s.start()
 	s.ship("goes on")
 	command := "nats consumer edit " + s.name + " shop --filter " + s.name + " --filter " + added
-	s.awaitSource("the advice", func(r ledger.Source) bool { return strings.HasSuffix(r.Advice, command) })
+	s.awaitSource("the advice", func(r ledger.Source) bool { return r.Remedy == command })
 	if n.info().Config.FilterSubject != s.name {
 		s.t.Error("the consumer was changed")
 	}

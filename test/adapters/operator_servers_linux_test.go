@@ -132,13 +132,13 @@ func (n *stream) tryLogin(context.Context) error {
 	return err
 }
 
-// Release 0.6.0 has worked without this permission.
+// Without this permission the consumer goes on, and warns of a gap that it cannot explain.
 func streamStateIsDenied(s *trial) {
 	ownNATS(s, 1, "$JS.API.STREAM.INFO")
 	purgeBehindSlowOrder(s)
 	s.awaitLog("$JS.API.STREAM.INFO")
 	s.ship("next")
-	s.awaitLog("were never read")
+	s.awaitLog("messages may have been removed unread")
 }
 
 // A denied request would reach the program, through its error handler and the connection's LastError.
