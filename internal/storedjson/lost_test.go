@@ -69,6 +69,23 @@ func TestLostField(t *testing.T) {
 	}
 }
 
+func TestCheckLossNamesTheFieldButNotItsValue(t *testing.T) {
+	type payment struct{ cents int }
+
+	err := CheckLoss(payment{1999})
+	if text := fmt.Sprint(err); !strings.Contains(text, "value.cents") || strings.Contains(text, "1999") {
+		t.Errorf("the error = %v, want one that names value.cents, and not its value", err)
+	}
+
+	const large = int64(1<<53 + 1)
+	if err := CheckLoss(large); err != nil {
+		t.Errorf("the error for an int64 = %v, want none", err)
+	}
+	if CheckLoss[any](large) == nil {
+		t.Error("a large integer in an any passes, want an error")
+	}
+}
+
 // The search has to follow exactly the fields that encoding/json writes.
 func TestLostFieldIsSoughtWhereJSONGoes(t *testing.T) {
 	type Lossy struct{ Data any }
