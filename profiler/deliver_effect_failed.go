@@ -6,74 +6,89 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// An HTTP handler returns no error, and its status can hide a failure: GraphQL and event streams answer 200 in any
-// case. So the attempt remembers which effects have failed with an ordinary error or a panic. It reports them if the
-// request is done, or keeps the request from being done; see delivery.OnFailedEffect.
+// The response of a handler can hide a failure: GraphQL answers 200 in any case, and some handlers answer each error
+// with 400. So the attempt of a request remembers which effects are left with an ordinary error or a panic. They keep
+// the request from ending, unless other work has succeeded after the first of them. That work may be a fallback, such
+// as a charge at a second bank, and a repetition would then charge at the first bank too.
 
-// failedEffect is the last try of an effect, which has failed.
+// failedEffect is the last try of an effect or an inner delivery, which has failed.
 type failedEffect struct {
-	name string
-	err  error
-	// order is the number of tries in the attempt that have failed before this one.
-	order int
+	subtask
+	err error
+	// at is the value of failedEffects.clock at the failure.
+	at int
 }
 
-// failedEffects has the effects of an attempt whose last try has failed. The attempt's mutex guards it.
+// failedEffects has the effects and inner deliveries of a request whose last try has failed. The attempt's mutex guards
+// it.
 type failedEffects struct {
-	// byName has at most ledger.MaxEffects entries, although the parts of Each can have any number of effects.
-	byName map[effectName]*failedEffect
-	// last is the effect that has ended last, or nil if that one has not failed.
-	last *failedEffect
-	// count is the number of tries that have failed.
-	count int
+	// left has at most ledger.MaxEffects entries, although the parts of Each can have any number of effects.
+	left map[subtask]failedEffect
+	// clock counts the calls that have ended.
+	clock int
+	// lastEffect and lastInner are the values of clock at the latest success of an effect and of an inner delivery.
+	lastEffect, lastInner int
 }
 
-// note records the end of a call. err is nil unless the effect needs another try. An effect that is skipped ends too,
-// so that a fallback from an earlier delivery still counts.
-func (f *failedEffects) note(n effectName, err error) {
-	f.last = nil
-	delete(f.byName, n)
-	if err == nil {
-		return
-	}
+// note records the end of a call. failed.err is nil unless the call needs another try. An effect that is skipped
+// succeeds too, so that a fallback from an earlier delivery still counts.
+func (f *failedEffects) note(failed failedEffect, succeeded bool) {
+	f.clock++
+	delete(f.left, failed.subtask)
 
-	f.last = &failedEffect{name: n.name, err: err, order: f.count}
-	f.count++
-
-	if len(f.byName) < ledger.MaxEffects {
-		f.byName[n] = f.last
+	switch {
+	case succeeded && failed.isMessage:
+		f.lastInner = f.clock
+	case succeeded:
+		f.lastEffect = f.clock
+	case failed.err != nil && len(f.left) < ledger.MaxEffects:
+		if f.left == nil {
+			f.left = map[subtask]failedEffect{}
+		}
+		f.left[failed.subtask] = failed
 	}
 }
 
-// list returns the effects in the order of their failures.
-func (f *failedEffects) list() []*failedEffect {
-	if f == nil {
-		return nil
+// list returns the effects, or else the inner deliveries, in the order of their failures.
+func (f *failedEffects) list(inner bool) (list []failedEffect) {
+	for _, failed := range f.left {
+		if failed.isMessage == inner {
+			list = append(list, failed)
+		}
 	}
-	return slices.SortedFunc(maps.Values(f.byName), func(a, b *failedEffect) int { return a.order - b.order })
+
+	slices.SortFunc(list, func(a, b failedEffect) int { return a.at - b.at })
+	return list
 }
 
-// onFailedEffect returns what the adapter of the message has declared.
-func (a *attempt) onFailedEffect() delivery.OnFailedEffect {
-	if a.exchange == nil {
-		return delivery.TrustHandler
+// unanswered returns the failure that keeps the request from ending, if there is one. Inner deliveries are considered
+// only for a request that would fail permanently. They are usually the independent items of a list, so the success of
+// one is no fallback for another.
+func (f *failedEffects) unanswered(isPermanent bool) (_ failedEffect, ok bool) {
+	if effects := f.list(false); len(effects) > 0 {
+		return effects[0], effects[0].at >= max(f.lastEffect, f.lastInner)
 	}
-	return a.exchange.OnFailedEffect
+	if inner := f.list(true); len(inner) > 0 && isPermanent {
+		return inner[0], inner[0].at >= f.lastEffect
+	}
+	return failedEffect{}, false
 }
 
-// noteFailure records that the call has not succeeded. err is its error, or nil during a panic.
-func (e *effect) noteFailure(err error) {
+// infersOutcome reports whether the adapter of the message judges the handler by its response.
+func (a *attempt) infersOutcome() bool { return a.exchange != nil && a.exchange.InfersOutcome }
+
+// noteFailure records that the call with ctx has not succeeded. err is its error, or nil during a panic.
+func (e *effect) noteFailure(ctx context.Context, err error) {
 	if !IsPermanent(err) {
 		e.failure = cmp.Or(err, errNoReturn)
+		e.isCalledOff = e.attempt.cancelledByHandler(ctx)
 	}
 }
 
@@ -82,51 +97,78 @@ func (e *effect) noteFailure(err error) {
 func noteInvalidCall(ctx context.Context, n effectName, err error) {
 	a, _ := ctx.Value(attemptKey{}).(*attempt)
 	isLate := errors.Is(err, errHandlerReturned) || errors.Is(err, errPartReturned)
-	if a == nil || isLate {
+	if a == nil || isLate || !a.infersOutcome() {
 		return
 	}
 
-	n.name = ledger.Cut(n.name, ledger.MaxName)
+	p := subtask{name: ledger.Cut(n.name, ledger.MaxName), id: n.id}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.noteCallEnd(n, err)
+	a.failedEffects.note(failedEffect{p, err, a.failedEffects.clock + 1}, false)
 }
 
-// noteCallEnd records the end of Effect, Undo or Each, if the adapter needs that. The caller holds a.mu.
-func (a *attempt) noteCallEnd(n effectName, err error) {
-	if err != nil && a.failedEffects == nil && a.onFailedEffect() != delivery.TrustHandler {
-		a.failedEffects = &failedEffects{byName: map[effectName]*failedEffect{}}
+// noteEffectEnd records the end of Effect, Undo or Each, if the adapter needs that. The caller holds a.mu.
+func (a *attempt) noteEffectEnd(e *effect, succeeded bool) {
+	if !a.infersOutcome() {
+		return
 	}
-	if a.failedEffects != nil {
-		a.failedEffects.note(n, err)
+
+	// A handler may race two receivers, and cancel the slower one. The winner is then the fallback, although it has
+	// ended first.
+	at := a.failedEffects.clock + 1
+	if e.isCalledOff {
+		at = e.enteredAt
 	}
+
+	failed := failedEffect{subtask{name: e.name, id: e.id}, e.failure, at}
+	a.failedEffects.note(failed, succeeded && e.failure == nil) // Each leaves as a success in any case.
 }
 
-// lastEffectError returns the error with which a request ends although its response says that it has succeeded, or nil.
-func (a *attempt) lastEffectError() error {
-	if a.onFailedEffect() != delivery.RetryFailedEffect {
-		return nil
+// noteInnerEnd records that an inner delivery with ctx has returned err, if the adapter needs that.
+func (a *attempt) noteInnerEnd(ctx context.Context, p subtask, err error) {
+	if !a.infersOutcome() {
+		return
 	}
 
-	var last *failedEffect
+	succeeded := err == nil
+	if IsPermanent(err) || a.cancelledByHandler(ctx) {
+		err = nil
+	}
+
 	a.mu.Lock()
-	if a.failedEffects != nil {
-		last = a.failedEffects.last
+	defer a.mu.Unlock()
+	a.failedEffects.note(failedEffect{p, err, a.failedEffects.clock + 1}, succeeded)
+}
+
+// unlessEffectFailed returns the error with which a request ends, given the one that its response stands for. A failed
+// effect turns a success or a permanent error into an ordinary error.
+func (a *attempt) unlessEffectFailed(err error) error {
+	if !a.infersOutcome() {
+		return err
 	}
+
+	// After an ordinary error too, the adapter needs the verdict, because a framework may still write a final status.
+	a.mu.Lock()
+	failed, hasFailed := a.failedEffects.unanswered(err != nil)
 	a.mu.Unlock()
 
-	if last == nil {
-		return nil
+	a.exchange.HasFailedEffect = hasFailed
+	if !hasFailed || modeOf(err) == ledger.Failed {
+		return err
 	}
 
 	// The error is not wrapped, because the adapter would take that of an inner delivery for the request's own.
-	return fmt.Errorf("the effect %.64q has failed: %s", last.name, textOf(last.err))
+	if failed.isMessage {
+		return fmt.Errorf("the message %.64q of %.64q has failed: %s", failed.id, failed.name, textOf(failed.err))
+	}
+	return fmt.Errorf("the effect %.64q has failed: %s; repeat the request, "+
+		"or let an optional effect return profiler.Permanent", failed.name, textOf(failed.err))
 }
 
 // reportFailedEffects reports the failed effects of a request that is done to the log and to the instance.
 func (a *attempt) reportFailedEffects() {
 	a.mu.Lock()
-	failed := a.failedEffects.list()
+	failed := a.failedEffects.list(false)
 	a.mu.Unlock()
 	if len(failed) == 0 {
 		return
@@ -135,27 +177,22 @@ func (a *attempt) reportFailedEffects() {
 	s := a.workflow
 	for _, f := range failed {
 		if omitted, isDue := s.profiler.deliveries.failureLog.admit(s.name, f.name); isDue {
-			slog.Warn("httphook: an effect has failed and will not be repeated, because its request is done; "+
-				"unless the effect is optional, answer with a status from 500, "+
+			slog.Warn("profiler: an effect has failed and will not be repeated, because its request is done; "+
+				"unless the effect is optional, answer with a status from 500 or an error of gRPC, "+
 				"or let httphook.Options.Failed return true for the response",
 				"workflow", s.name, "id", a.id, "effect", f.name, "error", failureText(f.err), "omitted", omitted)
 		}
 	}
 
-	marker := ""
-	if a.onFailedEffect() == delivery.RetryFailedEffect {
-		marker = ledger.RetriesMarker
-	}
-
 	// The instance gets each request, because an operator may just have cleared the advice.
 	for _, name := range latestNames(failed) {
-		a.reportMistake(ledger.FailedEffect, name, marker)
+		a.reportMistake(ledger.FailedEffect, name, "")
 	}
 }
 
 // latestNames returns the names of the most recently failed effects, without duplicates, and at most
 // ledger.MaxMistakeNames of them. The most recent name comes last, because the caller reports the names in this order.
-func latestNames(failed []*failedEffect) (names []string) {
+func latestNames(failed []failedEffect) (names []string) {
 	for _, f := range slices.Backward(failed) {
 		if len(names) < ledger.MaxMistakeNames && !slices.Contains(names, f.name) {
 			names = append(names, f.name)

@@ -12,6 +12,10 @@ import (
 // MaxKey is the greatest length of a request's idempotency key, in bytes.
 const MaxKey = 255
 
+// IsKey reports whether a text is a valid idempotency key. The draft on the header Idempotency-Key puts a key in
+// quotes, so two quotes are an empty key. The quotes of any other key stay, because they are a part of stored ids.
+func IsKey(key string) bool { return key != "" && key != `""` && len(key) <= MaxKey }
+
 // RequestID returns the id of a request's message, KEY@HASH. The key stays readable, so that an operator can search for
 // it. The caller is hashed, because it may be a secret.
 func RequestID(caller, key string) string {

@@ -17,5 +17,5 @@ func (r *reservation) leavesNoRecord() bool {
 	}
 
 	hasHistory := r.Attempts > 1 || r.Diverged
-	return !hasHistory && !r.HasInner && len(r.Steps) == 0
+	return !hasHistory && len(r.Steps) == 0
 }

@@ -9,7 +9,7 @@ import (
 
 func TestDeclaredFailureLeavesARecordOnlyAfterWork(t *testing.T) {
 	begin := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Repeats, Workflow: "orders", Message: "o-17"}
-	begin.Fingerprint, begin.Orderless = "ab", 7
+	begin.Fingerprint = "ab"
 
 	declared := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: ledger.DeclaredError}
 	badRequest := ledger.Call{Op: ledger.OpEnd, Mode: ledger.Failed, Error: "status 400 Bad Request"}

@@ -35,7 +35,7 @@ import (
 //	advanced     with the flag 65536: number, ms since 1970 UTC
 //	failed inner with the flag 131072: the workflow and the id as texts
 //	overflows    with the flag 262144: number. The flag 524288 says that an HTTP handler wrote no status.
-//	orderless    with the flag 1048576: number, the second fingerprint. The flag 2097152 says that the request
+//	orderless    with the flag 1048576: number, which readers skip. The flag 2097152 says that the request
 //	             has made an inner delivery.
 //
 // Readers skip further bytes and flags, because later versions may add some.
@@ -145,7 +145,7 @@ func (j *Journal) Append(b []byte) []byte {
 	flags |= flagIf(j.Failures > 0, flagFailures) | flagIf(j.flags.setAside, flagSetAside)
 	flags |= flagIf(j.Advanced != 0, flagAdvanced) | flagIf(j.FailedInner != Inner{}, flagFailedInner)
 	flags |= flagIf(j.Overflows > 0, flagOverflows) | flagIf(j.Silent, flagSilent)
-	flags |= flagIf(j.Orderless != 0, flagOrderless) | flagIf(j.HasInner, flagHasInner)
+	flags |= flagIf(j.HasInner, flagHasInner)
 
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
@@ -213,9 +213,6 @@ func (j *Journal) appendOptional(b []byte) []byte {
 	}
 	if j.Overflows > 0 {
 		b = binary.AppendUvarint(b, uint64(j.Overflows))
-	}
-	if j.Orderless != 0 {
-		b = binary.AppendUvarint(b, j.Orderless)
 	}
 	return b
 }
@@ -331,7 +328,7 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 	}
 	j.Silent = flags&flagSilent != 0
 	if flags&flagOrderless != 0 {
-		j.Orderless = r.number()
+		r.number()
 	}
 	j.HasInner = flags&flagHasInner != 0
 }

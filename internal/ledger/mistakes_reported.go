@@ -12,13 +12,9 @@ import (
 // OpMistake reports a mistake of the handler of Call.Message in Call.Workflow, which concerns Call.Effect.
 const OpMistake Op = "mistake"
 
-// RetriesMarker says in a FailedEffect that the program has set httphook.Options.RetryFailedEffects.
-const RetriesMarker = "retries"
-
 // These are the modes of OpMistake.
 const (
-	// FailedEffect says that an HTTP request is done, although the last try of the effect has failed. Call.Error is
-	// RetriesMarker or empty.
+	// FailedEffect says that a request is done, although the last try of the effect has failed.
 	FailedEffect Mode = "failed-effect"
 	// LateEffect says that the effect was called after its handler or part had succeeded, so that it never runs.
 	LateEffect Mode = "late-effect"
@@ -30,9 +26,6 @@ const (
 	// ChangedRequest says that an unfinished HTTP request, which has begun effects, was repeated with another
 	// fingerprint. The mistake names no particular effect.
 	ChangedRequest Mode = "changed-request"
-	// ChangedAfterInner says that a request has run again with another fingerprint, after it had made an inner
-	// delivery. The ledger notices that itself, so no program sends this mode.
-	ChangedAfterInner Mode = "changed-after-inner"
 )
 
 const (
@@ -47,14 +40,11 @@ const (
 
 // Mistake describes the latest mistake for one combination of a workflow, a kind of mistake and an effect name.
 type Mistake struct {
-	// Kind is one of the modes of OpMistake, or ChangedAfterInner.
+	// Kind is one of the modes of OpMistake.
 	Kind                       Mode
 	Workflow, ID, Effect, Path string
 	At                         time.Time
 }
-
-// RetriesFailedEffects reports whether a FailedEffect came with RetriesMarker.
-func (m Mistake) RetriesFailedEffects() bool { return m.Path == RetriesMarker }
 
 type mistakeKey struct {
 	kind     Mode

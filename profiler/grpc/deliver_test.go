@@ -157,6 +157,26 @@ func TestDeliverAnswersAcrossTakeovers(t *testing.T) {
 	}
 }
 
+func TestAnswerThatHidesAFailedEffectIsSentAndNotStored(t *testing.T) {
+	for _, code := range []codes.Code{codes.OK, codes.FailedPrecondition} {
+		s := new(till)
+		s.after = func(ctx context.Context) error {
+			_, _ = profiler.Effect(ctx, "ship", "", func(context.Context, string) (int, error) {
+				return 0, context.DeadlineExceeded
+			})
+			return status.Error(code, "the method hides its error")
+		}
+
+		s.open(t)
+		for range 2 {
+			_, err := s.order(t.Context())
+			wantCode(t, err, code)
+		}
+		wantEqual(t, "calls", s.calls.Load(), 2)
+		wantEqual(t, "charges", s.charges.Load(), 1)
+	}
+}
+
 func TestDeliverWithAnEmptyReply(t *testing.T) {
 	s := new(till).open(t)
 	for _, key := range []string{"", "", "o-17", "o-17"} {

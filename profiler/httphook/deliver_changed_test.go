@@ -1,7 +1,6 @@
 package httphook
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -69,43 +68,37 @@ func TestEachFailedEffectOfARequestIsReported(t *testing.T) {
 	recordLog(t)
 	ship := effectCall{name: "ship", err: errCarrierDown}
 	mail := effectCall{name: "mail", err: errCarrierDown}
-	s := newShop(t, Options{}, alwaysAccepts(ship, mail))
+	s := newShop(t, Options{}, alwaysAccepts(ship, mail, effectCall{name: "archive"}))
 	mistakes := s.watchMistakes()
 
 	s.post("o-17", "")
 	equal(t, mistakes(), "failed-effect mail", "failed-effect ship")
 }
 
-func TestRequestKeepsItsOrderOnceAnInnerDeliveryHasBegun(t *testing.T) {
+func TestRequestKeepsItsBytesOnceAnInnerDeliveryHasBegun(t *testing.T) {
 	recordLog(t)
-	shipment := errCarrierDown
 	s := newShop(t, Options{}, nil)
-	s.handle = func(w http.ResponseWriter, r *http.Request) {
-		pay := func(context.Context, string) (string, error) { return "receipt", nil }
-		_, _ = profiler.Effect(r.Context(), "charge", "", pay)
+	s.handle = s.answersAfter(http.StatusBadGateway, effectCall{name: "o-17/0", isInner: true})
 
-		ship := func(context.Context) error { return shipment }
-		if s.p.Workflow("parcels").Deliver(r.Context(), "o-17/0", ship) != nil {
-			w.WriteHeader(http.StatusBadGateway)
-			return
-		}
-		created(w, r)
-	}
 	wantStatus := func(body string, want int) {
 		t.Helper()
 		r := s.request("o-17", body)
 		r.Header.Set("Content-Type", "application/proto")
-		if got := s.send(r).Code; got != want {
-			t.Errorf("the request gets %d, want %d", got, want)
+
+		w := s.send(r)
+		namesRemedy := strings.Contains(w.Body.String(), "Options.Fingerprint")
+		if w.Code != want || namesRemedy != (want == http.StatusUnprocessableEntity) {
+			t.Errorf("the request gets %d %q, want %d", w.Code, w.Body, want)
 		}
 	}
 
-	wantStatus(entryA1+entryB2, http.StatusBadGateway)
+	// These are the entries of a map in Protocol Buffers, or the items of a list.
+	const a, b = "\x0a\x05\x0a\x01a\x10\x01", "\x0a\x05\x0a\x01b\x10\x02"
+	wantStatus(a+b, http.StatusBadGateway)
 	s.p = s.takeover()
-	wantStatus(entryB2+entryA1, http.StatusUnprocessableEntity)
+	wantStatus(b+a, http.StatusUnprocessableEntity)
 
-	// Once the request is done, a repetition is accepted even if its body has the two map entries in another order.
-	shipment = nil
-	wantStatus(entryA1+entryB2, http.StatusCreated)
-	wantStatus(entryB2+entryA1, http.StatusCreated)
+	s.handle = created
+	wantStatus(a+b, http.StatusCreated)
+	wantStatus(b+a, http.StatusUnprocessableEntity)
 }

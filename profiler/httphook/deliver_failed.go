@@ -1,15 +1,10 @@
 package httphook
 
 import (
-	"bytes"
-	"compress/gzip"
-	"compress/zlib"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
-	"strings"
 	"sync"
 	"time"
 
@@ -18,38 +13,36 @@ import (
 
 // This file passes a response to Options.Failed. The middleware knows nothing about the format of that response.
 
-const (
-	// maxJudgedBody is the size of the largest body that is passed to Options.Failed, measured after decompression.
-	maxJudgedBody = 16 << 20
-	// unjudgedInterval is the least time between two warnings that a response could not be passed to Options.Failed.
-	unjudgedInterval = time.Minute
-)
+// unjudgedInterval is the least time between two lines in the log about a response that Options.Failed cannot judge.
+const unjudgedInterval = time.Minute
 
 var (
 	errDeclaredFailure = errors.New(ledger.DeclaredError)
 
-	errBodyTooLarge = fmt.Errorf("its body exceeds %d MiB; send less", maxJudgedBody>>20)
 	errBodyBypassed = errors.New("the handler has written it directly to Gin's writer; " +
 		"put the middleware around the engine")
 )
 
-// isDeclaredFailure reports whether Options.Failed classifies the response as a failure. It is called for a response
-// that would otherwise mark its request as done.
-func (m *middleware) isDeclaredFailure(req *request, rec *recorder) bool {
+// judge returns an error if Options.Failed classifies the response as a failure, or cannot get it. It is called for a
+// response that would otherwise mark its request as done.
+func (m *middleware) judge(req *request, rec *recorder) error {
 	if m.Failed == nil {
-		return false
+		return nil
 	}
 
 	header, body, err := rec.plainResponse()
-	if err == nil {
-		return m.Failed(header, body)
+	if err != nil {
+		if omitted, isDue := m.unjudged.admit(); isDue {
+			slog.Error("httphook: a request is not done, because Options.Failed cannot get its response",
+				"workflow", m.step.Name(), "id", req.id, "reason", err, "omitted", omitted)
+		}
+		return fmt.Errorf("pass the response to Options.Failed: %w", err)
 	}
 
-	if omitted, isDue := m.unjudged.admit(); isDue {
-		slog.Warn("httphook: Options.Failed cannot get a response, so only its status counts",
-			"workflow", m.step.Name(), "id", req.id, "reason", err, "omitted", omitted)
+	if m.Failed(header, body) {
+		return errDeclaredFailure
 	}
-	return false
+	return nil
 }
 
 // plainResponse returns a copy of the response's header, and its body without compression.
@@ -60,43 +53,13 @@ func (rec *recorder) plainResponse() (http.Header, []byte, error) {
 
 	body, err := inflateBody(rec.body, rec.bodyEncoding())
 	if err != nil {
-		return nil, nil, err
-	}
-	if len(body) > maxJudgedBody {
-		return nil, nil, errBodyTooLarge
+		return nil, nil, fmt.Errorf("%w; compress outside the middleware", err)
 	}
 
 	header := rec.responseHeader().Clone()
 	header.Del("Content-Encoding")
 	header.Del("Content-Length")
 	return header, body, nil
-}
-
-// inflateBody decompresses a body according to its Content-Encoding. It returns at most maxJudgedBody+1 bytes, which is
-// enough for the caller to see that the body is too large.
-func inflateBody(body []byte, encoding string) ([]byte, error) {
-	if !isEncoded(encoding) || len(body) == 0 {
-		return body, nil
-	}
-
-	var plain io.Reader
-	var err error
-	switch strings.ToLower(encoding) {
-	case "gzip", "x-gzip":
-		plain, err = gzip.NewReader(bytes.NewReader(body))
-	case "deflate":
-		plain, err = zlib.NewReader(bytes.NewReader(body))
-	default:
-		err = errors.ErrUnsupported
-	}
-
-	if err == nil {
-		body, err = io.ReadAll(io.LimitReader(plain, maxJudgedBody+1))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("decode its body as %.32q: %w; compress outside the middleware", encoding, err)
-	}
-	return body, nil
 }
 
 // logRate limits a log message to once in each unjudgedInterval.

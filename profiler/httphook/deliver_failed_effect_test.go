@@ -22,6 +22,8 @@ type effectCall struct {
 	name           string
 	err            error
 	panics, isLate bool
+	// isInner makes shop.answersAfter deliver a message with the name as its id.
+	isInner bool
 }
 
 func (c effectCall) run(ctx context.Context) {
@@ -69,42 +71,46 @@ func recordFailureLines(t *testing.T) *failureLines {
 	return lines
 }
 
-func TestFailedEffectBehindA200(t *testing.T) {
+func TestFailedEffectBehindAFinalStatus(t *testing.T) {
+	pays := effectCall{name: "pay"}
 	ships := effectCall{name: "ship"}
 	fails := effectCall{name: "ship", err: errCarrierDown}
 	declines := effectCall{name: "pay", err: profiler.Permanent(errCarrierDown)}
+	mailFails := effectCall{name: "mail", err: errCarrierDown}
+	parcel := effectCall{name: "parcel", isInner: true}
 
 	for name, c := range map[string]struct {
 		calls                []effectCall
-		hasFailed, failsLast bool
+		isFinal, hasFallback bool
 	}{
-		"no effect":           {},
-		"a second try":        {calls: []effectCall{fails, ships}},
-		"a permanent error":   {calls: []effectCall{declines}},
-		"a fallback":          {calls: []effectCall{fails, {name: "post"}}, hasFailed: true},
-		"a declined fallback": {calls: []effectCall{fails, declines}, hasFailed: true},
-		"an error":            {calls: []effectCall{{name: "pay"}, fails}, hasFailed: true, failsLast: true},
-		"a panic":             {calls: []effectCall{{name: "ship", panics: true}}, hasFailed: true, failsLast: true},
-		"a past deadline":     {calls: []effectCall{{name: "ship", isLate: true}}, hasFailed: true, failsLast: true},
-		"a missing id":        {calls: []effectCall{ships, ships}, hasFailed: true, failsLast: true},
+		"a second try":            {calls: []effectCall{fails, ships}, isFinal: true},
+		"a permanent error":       {calls: []effectCall{declines}, isFinal: true},
+		"an inner delivery":       {calls: []effectCall{parcel}, isFinal: true},
+		"a fallback":              {calls: []effectCall{fails, pays}, isFinal: true, hasFallback: true},
+		"an inner fallback":       {calls: []effectCall{fails, parcel}, isFinal: true, hasFallback: true},
+		"an error after fallback": {calls: []effectCall{fails, pays, mailFails}, isFinal: true, hasFallback: true},
+		"a declined fallback":     {calls: []effectCall{fails, declines}},
+		"an error":                {calls: []effectCall{pays, fails}},
+		"a panic":                 {calls: []effectCall{{name: "ship", panics: true}}},
+		"a past deadline":         {calls: []effectCall{pays, {name: "ship", isLate: true}}},
 	} {
-		for _, retries := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, ", option ", retries), func(t *testing.T) {
+		for _, status := range []int{http.StatusOK, http.StatusBadRequest} {
+			t.Run(fmt.Sprint(name, ", status ", status), func(t *testing.T) {
 				lines := recordFailureLines(t)
-				s := newShop(t, Options{RetryFailedEffects: retries}, alwaysAccepts(c.calls...))
+				s := newShop(t, Options{}, nil)
+				s.handle = s.answersAfter(status, c.calls...)
 				for range 2 {
-					if w := s.post("o-17", ""); w.Code != http.StatusOK || w.Body.String() != "accepted" {
+					if w := s.post("o-17", ""); w.Code != status || w.Body.String() != "accepted" {
 						t.Errorf("the response is %d %q, want the handler's", w.Code, w.Body)
 					}
 				}
 
-				wantDone := !retries || !c.failsLast
-				if isDone := s.calls == 1; isDone != wantDone {
-					t.Errorf("done = %v, want %v", isDone, wantDone)
+				if isFinal := s.calls == 1; isFinal != c.isFinal {
+					t.Errorf("final = %v, want %v", isFinal, c.isFinal)
 				}
 
 				text := strings.Join(*lines, "")
-				wantLine := wantDone && c.hasFailed
+				wantLine := c.hasFallback && status == http.StatusOK
 				namesBoth := strings.Contains(text, "effect=ship") && strings.Contains(text, "id=o-17@")
 				if (text != "") != wantLine || namesBoth != wantLine {
 					t.Errorf("the log is %q; want a line with the effect and the request: %v", text, wantLine)
@@ -114,10 +120,60 @@ func TestFailedEffectBehindA200(t *testing.T) {
 	}
 }
 
+// answersAfter returns a handler that makes the calls, and then answers with the status whatever their outcome is.
+func (s *shop) answersAfter(status int, calls ...effectCall) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		for _, c := range calls {
+			if c.isInner {
+				_ = s.p.Workflow("parcels").Deliver(r.Context(), c.name, func(context.Context) error { return c.err })
+			} else {
+				c.run(r.Context())
+			}
+		}
+
+		w.WriteHeader(status)
+		_, _ = io.WriteString(w, "accepted")
+	}
+}
+
+func TestFailedInnerDeliveryBehindA400CanBeRepeated(t *testing.T) {
+	cup := effectCall{name: "cup", isInner: true, err: errCarrierDown}
+	piano := effectCall{name: "piano", isInner: true}
+	s := newShop(t, Options{}, nil)
+	s.handle = s.answersAfter(http.StatusBadRequest, cup, piano)
+	s.post("o-17", "")
+
+	s.handle = created
+	if got := s.post("o-17", "").Code; got != http.StatusCreated {
+		t.Errorf("the repetition gets %d, want 201", got)
+	}
+}
+
+func TestWinnerOfARaceIsAFallback(t *testing.T) {
+	recordLog(t)
+	s := newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+		race, callOff := context.WithCancel(r.Context())
+		defer callOff()
+
+		_, _ = profiler.Effect(race, "slow-bank", "", func(context.Context, string) (int, error) {
+			effectCall{name: "fast-bank"}.run(r.Context())
+			callOff()
+			return 0, race.Err()
+		})
+		created(w, r)
+	})
+
+	s.post("o-17", "")
+	s.post("o-17", "")
+	if s.calls != 1 {
+		t.Errorf("calls = %d, want 1", s.calls)
+	}
+}
+
 func TestFallbackOfAnEarlierDeliveryLetsARequestBeDone(t *testing.T) {
 	first := effectCall{name: "ship", err: errCarrierDown}
 	fallback := effectCall{name: "post"}
-	s := newShop(t, Options{RetryFailedEffects: true}, func(w http.ResponseWriter, r *http.Request) {
+	s := newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadGateway)
 		alwaysAccepts(first, fallback)(w, r)
 	})
@@ -137,7 +193,7 @@ func TestOptionalEffectNeitherFloodsTheLogNorHidesAnother(t *testing.T) {
 		lines := recordFailureLines(t)
 		s := newShop(t, Options{}, nil)
 		fail := func(name string) {
-			s.handle = alwaysAccepts(effectCall{name: name, err: errCarrierDown})
+			s.handle = alwaysAccepts(effectCall{name: name, err: errCarrierDown}, effectCall{name: "archive"})
 			s.post(fmt.Sprint("o-", s.calls), "")
 		}
 

@@ -52,7 +52,7 @@ func deflated(text string) string {
 }
 
 func TestDeclaredFailureIsSentAndNotDone(t *testing.T) {
-	largest := strings.Repeat(" ", maxJudgedBody-len(withErrors)) + withErrors
+	largest := strings.Repeat(" ", maxInflated-len(withErrors)) + withErrors
 	for name, c := range map[string]struct {
 		encoding, body string
 		wantDone       bool
@@ -62,13 +62,15 @@ func TestDeclaredFailureIsSentAndNotDone(t *testing.T) {
 		"a failure":                {body: withErrors},
 		"gzip":                     {encoding: "gzip", body: gzipped(withErrors)},
 		"deflate":                  {encoding: "deflate", body: deflated(withErrors)},
-		"the largest body":         {body: largest},
 		"the largest body in gzip": {encoding: "gzip", body: gzipped(largest)},
 
-		"a larger body":         {body: " " + largest, wantDone: true, wantLog: "16 MiB"},
-		"a larger body in gzip": {encoding: "gzip", body: gzipped(" " + largest), wantDone: true, wantLog: "16 MiB"},
-		"another compression":   {encoding: "br", body: withErrors, wantDone: true, wantLog: "compress outside"},
-		"damaged gzip":          {encoding: "gzip", body: withErrors, wantDone: true, wantLog: "invalid header"},
+		"a larger success":     {body: " " + largest + withoutErrors, wantDone: true},
+		"a success in gzip":    {encoding: "gzip", body: gzipped(withoutErrors), wantDone: true},
+		"deflate without zlib": {encoding: "deflate", body: deflated(withoutErrors)[2:], wantDone: true},
+
+		"a larger body in gzip": {encoding: "gzip", body: gzipped(largest + withoutErrors), wantLog: "16 MiB"},
+		"another compression":   {encoding: "br", body: withoutErrors, wantLog: "compress outside"},
+		"unclosed gzip":         {encoding: "gzip", body: gzipped(withoutErrors)[:20], wantLog: "unexpected EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			logged := recordLog(t)
@@ -89,6 +91,17 @@ func TestDeclaredFailureIsSentAndNotDone(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCompressorInsideRestsForFailed(t *testing.T) {
+	s := newShop(t, Options{Failed: endsWithErrors}, compressing(saying(withoutErrors)).ServeHTTP)
+	r := s.request("o-17", "")
+	r.Header.Set("Accept-Encoding", "gzip, br")
+
+	if got := s.send(r).Body.String(); got != withoutErrors {
+		t.Errorf("the client gets %q, want %q", got, withoutErrors)
+	}
+	equal(t, r.Header["Accept-Encoding"], "gzip, br") // Outer middleware still needs the header.
 }
 
 func TestFailedGetsTheHeaderOfThePlainBody(t *testing.T) {

@@ -2,6 +2,7 @@ package httphook
 
 import (
 	"log/slog"
+	"net/http"
 	"runtime"
 	"strings"
 	"sync"
@@ -18,9 +19,9 @@ type callSite [8]uintptr
 // request.
 var fiberSites sync.Map
 
-// logIfAppliedByFiber logs once that the middleware protects nothing, if adaptor.HTTPMiddleware is applying it.
-func (m *middleware) logIfAppliedByFiber() {
-	const ownFrames = 3 // These are Callers, this method, and the result of Middleware.
+// isAppliedByFiber reports whether adaptor.HTTPMiddleware is applying the middleware.
+func isAppliedByFiber() bool {
+	const ownFrames = 3 // These are Callers, this function, and the result of Middleware.
 	var site callSite
 	runtime.Callers(ownFrames, site[:])
 
@@ -29,15 +30,16 @@ func (m *middleware) logIfAppliedByFiber() {
 		isFiber = site.isInFiberAdaptor()
 		fiberSites.Store(site, isFiber)
 	}
-	if !isFiber.(bool) {
-		return
-	}
+	return isFiber.(bool)
+}
 
-	m.warnOfFiber.Do(func() {
-		slog.Warn("httphook: Fiber's adaptor.HTTPMiddleware calls the handler after the middleware has returned, "+
-			"which cannot protect it; register an http.Handler as adaptor.HTTPHandler(middleware(handler))",
-			"workflow", m.step.Name())
-	})
+// refuseUnderFiber answers a request whose handler the middleware cannot protect.
+func (m *middleware) refuseUnderFiber(w http.ResponseWriter, r *http.Request) {
+	const text = "Fiber's adaptor.HTTPMiddleware calls the handler after the middleware has returned, " +
+		"which cannot protect it; register an http.Handler as adaptor.HTTPHandler(middleware(handler))"
+
+	m.warnOfFiber.Do(func() { slog.Error("httphook: "+text, "workflow", m.step.Name()) })
+	m.writeError(w, r, &refusal{http.StatusInternalServerError, text})
 }
 
 // isInFiberAdaptor reports whether the innermost function of Fiber belongs to adaptor.HTTPMiddleware. An outer one may

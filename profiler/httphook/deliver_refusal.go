@@ -32,11 +32,14 @@ func (m *middleware) refusalOf(err error, exchange *delivery.Exchange, handled b
 	case errors.Is(err, delivery.ErrUnrecorded):
 		return m.unavailable(err)
 	case errors.Is(err, delivery.ErrDiffers):
-		return &refusal{http.StatusUnprocessableEntity, "the idempotency key was used for a different request"}
+		return &refusal{http.StatusUnprocessableEntity, "the idempotency key was used for a different request; " +
+			"if only the encoding differs, the service has to set httphook.Options.Fingerprint"}
 	case errors.Is(err, delivery.ErrCancelled):
 		return &refusal{http.StatusUnprocessableEntity, "an operator has cancelled the request with this key"}
 	case busy:
 		return inProgress
+	case exchange.Replayed && exchange.SetAside && len(exchange.Reply.Head) == 0:
+		return &refusal{http.StatusServiceUnavailable, "the request waits for an operator; send it again later"}
 	case exchange.Replayed && len(exchange.Reply.Head) == 0:
 		return &refusal{http.StatusUnprocessableEntity, "the request with this idempotency key has failed for good"}
 	case exchange.Replayed, handled:

@@ -2,6 +2,7 @@ package httphook
 
 import (
 	"encoding/base64"
+	"encoding/binary"
 	"io"
 	"net/http"
 	"runtime"
@@ -40,4 +41,8 @@ func TestChunksMayArriveInPieces(t *testing.T) {
 	if string(got) != "abcdefg" || err != nil {
 		t.Errorf("the chunks are %q, %v, want abcdefg", got, err)
 	}
+}
+
+func inFrame(flags byte, content string) string {
+	return string(binary.BigEndian.AppendUint32([]byte{flags}, uint32(len(content)))) + content
 }

@@ -48,7 +48,6 @@ func TestReplayOfACall(t *testing.T) {
 	}{
 		"done and archived":     {stored: archived("0"), wantStatus: "6"},
 		"rejected and archived": {stored: archived("5"), wantStatus: "5"},
-		"archived by 0.10.0":    {stored: delivery.Reply{Head: []byte("200\r\n\r\n"), Cut: true}},
 		"stored by 0.10.0": {
 			stored:   delivery.Reply{Head: []byte("200\r\n" + grpcType), Body: []byte(messageFrame)},
 			wantBody: messageFrame,

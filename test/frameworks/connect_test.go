@@ -291,28 +291,3 @@ func TestConnectCallThatWasCanceledRunsAgain(t *testing.T) {
 		s.wantCalls(2)
 	})
 }
-
-func TestConnectCallWithAMapCanBeRepeated(t *testing.T) {
-	for _, compression := range []connect.ClientOption{connect.WithClientOptions(), connect.WithSendGzip()} {
-		inEachProtocol(t, func(s *connectShop, _ bool) {
-			s.order, _ = structpb.NewStruct(map[string]any{ // These values are all valid.
-				"items":   []any{"kettle", "cup"},
-				"address": map[string]any{"town": "Bath", "street": "Quay", "floor": 0},
-				"gift":    false,
-			})
-
-			for range 5 {
-				_ = s.wantCode(plan{err: failure(connect.CodeUnavailable)}, connect.CodeUnavailable, compression)
-			}
-			for range 5 {
-				s.wantReply(succeeds, "receipt", compression)
-			}
-			s.wantCalls(6)
-
-			slices.Reverse(s.order.Fields["items"].GetListValue().Values)
-			if _, err := s.call(succeeds, compression); err == nil || !strings.Contains(err.Error(), "422") {
-				s.t.Errorf("a list in another order gets %v, want 422", err)
-			}
-		})
-	}
-}

@@ -3,6 +3,7 @@
 package frameworks
 
 import (
+	"io"
 	"log"
 	"net/http"
 	"net/http/httptest"
@@ -11,13 +12,12 @@ import (
 
 	"github.com/gofiber/fiber/v2"
 	"github.com/gofiber/fiber/v2/middleware/adaptor"
-	recovery "github.com/gofiber/fiber/v2/middleware/recover"
 
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-func TestFiberProtectsAHandlerOrIsLogged(t *testing.T) {
+func TestFiberProtectsAHandlerOrIsRefused(t *testing.T) {
 	other := func(next http.Handler) http.Handler { return http.MaxBytesHandler(next, 100) }
 	for name, c := range map[string]struct {
 		mount                func(app *fiber.App, once hook, h http.Handler)
@@ -48,7 +48,6 @@ func TestFiberProtectsAHandlerOrIsLogged(t *testing.T) {
 
 			calls := 0
 			app := fiber.New()
-			app.Use(recovery.New()) // In Fiber 2, HTTPMiddleware panics at a context from context.WithoutCancel.
 			c.mount(app, once, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				calls++
 				w.WriteHeader(http.StatusCreated)
@@ -57,8 +56,14 @@ func TestFiberProtectsAHandlerOrIsLogged(t *testing.T) {
 			for range 3 {
 				r := httptest.NewRequest(http.MethodPost, "/", nil)
 				r.Header.Set("Idempotency-Key", "o-17")
-				if _, err := app.Test(r, -1); err != nil {
+				response, err := app.Test(r, -1)
+				if err != nil {
 					t.Fatal(err)
+				}
+
+				body, _ := io.ReadAll(response.Body)
+				if strings.Contains(string(body), "adaptor.HTTPHandler") != (c.wantLines > 0) {
+					t.Errorf("the response is %d %q", response.StatusCode, body)
 				}
 				if strings.Count(logged.String(), "adaptor.HTTPHandler") != c.wantLines {
 					t.Errorf("the log is %q, want %d lines about Fiber", &logged, c.wantLines)

@@ -17,7 +17,6 @@ func TestFailedEffectsOfAWorkflowGetOneAdvice(t *testing.T) {
 	wantOrder(t, m.advice(), "unfinished: ", `"ship"`, `"orders"`, "not be repeated", "httphook.Options.Failed")
 
 	report.Message = "o-18"
-	report.Error = ledger.RetriesMarker
 	program.Post(report)
 	wantOrder(t, m.advice(), "a status from 500")
 	if advice := m.advice(); strings.Count(advice, "unfinished: ") != 1 || strings.Contains(advice, "o-18") {

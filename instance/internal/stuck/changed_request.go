@@ -26,18 +26,3 @@ func changedRequest(m ledger.Mistake) *finding.Draft {
 			"without the id of JSON-RPC.").
 		Risk("Requests that began before that change get 422 when they are repeated.")
 }
-
-// changedAfterInner describes a request that was repeated with other content, after its handler had made an inner
-// delivery. An inner delivery processes one item of the request as a message of its own.
-func changedAfterInner(m ledger.Mistake) *finding.Draft {
-	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" may mix up items",
-		"A half-done request of %.64q ran again with other content.", m.Workflow).
-		Explain("In an earlier try, the service had processed items of that request as messages of their own.").
-		Explain("If their ids are positions in a list, one item may have been processed twice and another never.").
-		Explain("Nothing is wrong if each id comes from its item, or if only the order of a map has changed.").
-		Explain("That happened to the request %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
-		Remedy("Ask the developer to derive the id of each inner message from its item.").
-		Remedy("If the ids were positions, compare the items of such requests with what their receivers have got.").
-		Remedy("If clients only encode each try anew, let httphook.Options.Fingerprint return the decoded request.").
-		Risk("Requests that began before that change may get 422 when they are repeated.")
-}

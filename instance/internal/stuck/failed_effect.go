@@ -7,21 +7,19 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// doneDespiteFailure describes an HTTP request that is done although an effect has failed. It leaves out the
+// doneDespiteFailure describes a request that is done although an effect has failed. It leaves out the
 // request's id, because the effect may be optional, and scripts treat an id in the status as unfinished work.
 func doneDespiteFailure(m ledger.Mistake) *finding.Draft {
 	d := finding.Describe(admin.AdviceUnfinished, m.Workflow+" has a failed effect",
 		"The effect %.64q of the workflow %.64q has failed, and will not be repeated.", m.Effect, m.Workflow).
-		Explain("Its request is done, because the service answered with a status below 400 at %s.", timestamp(m.At)).
+		Explain("Its request is done, because later work succeeded, and the service reported a success at %s.",
+			timestamp(m.At)).
 		Explain("That may have happened to earlier requests too.")
-	if m.RetriesFailedEffects() {
-		d.Explain("RetryFailedEffects did not apply, because another effect ended later.")
-	}
 
 	return d.Remedy("Find the requests in the service's log, which names one a minute and counts the others.").
 		Run(finding.Master, shell.Journalctl("--grep", "will not be repeated")).
 		Remedy("Check the effect with its receiver, and do the missing work by hand.").
-		Remedy("If the effect is required, answer its error with a status from 500. " +
+		Remedy("If the effect is required, answer its error with a status from 500, or over gRPC with an error. " +
 			"Or let httphook.Options.Failed in the program return true for such a response.").
 		Remedy("If it is optional, let its function return profiler.Permanent(err), which is not reported.")
 }

@@ -11,12 +11,11 @@ import (
 
 // mistakeFindings describes each kind of mistake.
 var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
-	ledger.FailedEffect:      doneDespiteFailure,
-	ledger.LateEffect:        lateEffect,
-	ledger.NestedWrite:       nestedWrite,
-	ledger.ReusedID:          reusedID,
-	ledger.ChangedRequest:    changedRequest,
-	ledger.ChangedAfterInner: changedAfterInner,
+	ledger.FailedEffect:   doneDespiteFailure,
+	ledger.LateEffect:     lateEffect,
+	ledger.NestedWrite:    nestedWrite,
+	ledger.ReusedID:       reusedID,
+	ledger.ChangedRequest: changedRequest,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.
