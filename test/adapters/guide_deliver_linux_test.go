@@ -1,9 +1,7 @@
 package adapters
 
 import (
-	"bytes"
 	"fmt"
-	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -90,7 +88,7 @@ func TestDeliverGuideToRabbitMQ(t *testing.T) {
 	onlyAtNight(t)
 	program := buildProgram(t, goFiles(t, "hooks.md", 5)[0], goFiles(t, "brokers.md", 3)[2])
 	url := startRabbitMQ(t)
-	checkWarningsOfOptions(t, url)
+	checkLossyOptions(t, url)
 
 	conn, err := rabbit.Dial(url)
 	check(t, err)
@@ -138,15 +136,14 @@ func depth(t *testing.T, conn *rabbit.Connection, name string) int {
 // ownMarshaler stands for a marshaler that accepts the headers of a quorum queue.
 type ownMarshaler struct{ amqp.DefaultMarshaler }
 
-// checkWarningsOfOptions checks that Deliver warns of each option of watermill-amqp that loses messages.
-func checkWarningsOfOptions(t *testing.T, url string) {
+// checkLossyOptions checks that Deliver refuses each option of watermill-amqp that loses messages.
+func checkLossyOptions(t *testing.T, url string) {
 	p, _ := profilertest.New(t)
-	defer log.SetOutput(log.Writer())
 
 	quorum := rabbit.Table{"x-queue-type": "quorum"}
 	for _, c := range []struct {
 		change func(*amqp.Config)
-		// want is a part of the only warning, or empty if there is none.
+		// want is a part of the panic, or empty if there is none.
 		want string
 	}{
 		{func(*amqp.Config) {}, ""},
@@ -161,13 +158,13 @@ func checkWarningsOfOptions(t *testing.T, url string) {
 		publisher, err := amqp.NewPublisher(config, wm.NopLogger{})
 		check(t, err)
 
-		var logged bytes.Buffer
-		log.SetOutput(&logged)
-		watermill.Deliver(p.Workflow("orders"), watermill.Options{Publisher: publisher, PoisonTopic: "poison"})
-
-		wantLines := min(len(c.want), 1)
-		if got := logged.String(); !strings.Contains(got, c.want) || strings.Count(got, "\n") != wantLines {
-			t.Errorf("log = %q, want %d lines with %q", got, wantLines, c.want)
+		refusal := func() (text string) {
+			defer func() { text, _ = recover().(string) }()
+			watermill.Deliver(p.Workflow("orders"), watermill.Options{Publisher: publisher, PoisonTopic: "poison"})
+			return ""
+		}()
+		if !strings.Contains(refusal, c.want) || (refusal == "") != (c.want == "") {
+			t.Errorf("the panic is %q, want one with %q", refusal, c.want)
 		}
 		check(t, publisher.Close())
 	}
