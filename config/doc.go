@@ -20,7 +20,8 @@
 //
 // The package takes the environment, the host name and the user as arguments, so the same input
 // gives the same settings anywhere. It opens the files that the settings name (the bootstrap file,
-// ehcache.xml, secrets) and reads no others. It never logs or exits.
+// ehcache.xml, secrets) and reads no others. For the words of a refusal it looks whether the state
+// directory is empty. It never logs or exits.
 //
 // The package does not check that a network interface exists, that an address is free, that a
 // directory can be written, or that a plugin is built in. The packages that use the settings do.

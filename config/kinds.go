@@ -229,13 +229,15 @@ func promoteWait(c *Cache) kind {
 	return k
 }
 
+const keySeparators = ";, \t\r\n\f"
+
 // parseKeys parses shared keys in base64, with ; , or white space between them. The word none stands for
 // packets without a signature, and becomes a key of 32 zero bytes.
 func parseKeys(text string) ([]Secret, *Fault) {
 	const instead = "write what `interlok-ha keygen` prints"
 	var list []Secret
-	for i, w := range splitList(text, ";, \t\r\n\f") {
-		if strings.EqualFold(w, "none") {
+	for i, w := range splitList(text, keySeparators) {
+		if strings.EqualFold(w, noKey) {
 			list = append(list, Secret{})
 			continue
 		}

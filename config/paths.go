@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/user"
@@ -42,7 +43,15 @@ func (l *loader) stateHome() string {
 		return ""
 	}
 	dir, lasts := l.src.Home()
-	if !lasts {
+	switch {
+	case lasts:
+	case l.s.Election.Quorum > 0:
+		l.fault("default", "failover.state.dir", complain(
+			"write failover.state.dir = FOLDER, with a folder that outlives a restart of the machine; if this "+
+				"instance has run before, first move its state there",
+			"there is no home directory, and a quorum is not safe with votes in the temporary folder %s",
+			filepath.Join(dir, "interlok-ha", l.s.Cluster, cmp.Or(l.s.ClusterID, l.s.Name))))
+	default:
 		l.warn("failover.state.dir", "there is no home directory; the state in %s may not outlive a restart of the machine", dir)
 	}
 	return dir

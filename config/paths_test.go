@@ -129,3 +129,16 @@ func TestCanCreate(t *testing.T) {
 		t.Error("a folder without write permission can be written")
 	}
 }
+
+func TestQuorumRefusesATemporaryStateDirectory(t *testing.T) {
+	src := Source{Hostname: "h", Home: func() (string, bool) { return "/tmp/interlok-ha-7", false }}
+	for sets, want := range map[string]string{
+		"key=none":                               "",
+		"key=none quorum=2":                      "failover.state.dir: there is no home directory",
+		"key=none quorum=2 state.dir=/tmp/votes": "",
+	} {
+		if got := faultsOf(src, sets); !match(got, want) {
+			t.Errorf("%q has the faults %q, want %q", sets, got, want)
+		}
+	}
+}

@@ -19,6 +19,7 @@ func (l *loader) crossCheck() {
 	} else {
 		l.crossCheckTimers()
 		l.crossCheckQuorum()
+		l.requireSafeguards()
 		l.warnOfUnverifiedWitness()
 	}
 	l.crossCheckTakeover()
@@ -187,16 +188,8 @@ func (l *loader) crossCheckSecrets() {
 		place, _ := l.where(key)
 		l.conflict(file, "keep one of the two", "%s (%s) is given too", key, place)
 	}
-	if !l.has(key) {
-		return
-	}
-	switch g := l.given[key]; {
-	case g.place == setPlace:
+	if g := l.given[key]; g.place == setPlace && isSecret(key, g.value) {
 		l.warn(key, "other users can see it in the list of processes; write %s", file)
-	case g.file != "":
-		if mode, ok := openToOthers(l.src.File); ok {
-			l.warn(key, "others can read this file (mode %04o); write %s, or run chmod 600 %s", mode, file, l.src.File)
-		}
 	}
 }
 

@@ -105,7 +105,7 @@ func TestSlips(t *testing.T) {
 		{"failover.cluster=orders;", "a ; or a , is part of a name", ""},
 		{"failover.cluster=orders ; site 1", "a ; or a , is part of a name", ""},
 		{"failover.cluster=orders,", "a ; or a , is part of a name", ""},
-		{"failover.voters=a,b;c;\nfailover.name=a\nfailover.quorum=2", "", ""},
+		{"failover.voters=a,b;c;\nfailover.name=a\nfailover.quorum=2\nfailover.key=none", "", ""},
 		{"failover.cluster=“orders”", "quotes are part of a value", ""},
 		{"failover.cluster=„orders“", "quotes are part of a value", ""},
 		{"failover.cluster==orders", "write one =", ""},

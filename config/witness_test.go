@@ -11,7 +11,7 @@ import (
 )
 
 func loadWitness(url string) error {
-	sets := []string{"failover.quorum=2", "failover.witness=" + url}
+	sets := []string{"failover.quorum=2", "failover.key=none", "failover.witness=" + url}
 	_, err := config.Load(config.Source{Sets: sets, Hostname: "a", Root: true, Check: true})
 	return err
 }
@@ -34,7 +34,7 @@ func TestVerifyCAWithoutARootCertificateCausesAWarning(t *testing.T) {
 		"postgres://app@db/orders":                                       false,
 		"mysql://app@db/orders?sslmode=verify-ca":                        false,
 	} {
-		sets := []string{"failover.quorum=2", "failover.witness=" + url}
+		sets := []string{"failover.quorum=2", "failover.key=none", "failover.witness=" + url}
 		s, err := config.Load(config.Source{Sets: sets, Hostname: "a", Root: true, Check: true})
 		if err != nil {
 			t.Fatal(err)
@@ -69,6 +69,7 @@ func TestRootCertificateOutsideTheURLPreventsTheWarning(t *testing.T) {
 		{variable: "PGSSLROOTCERT=/ca.pem", warned: false},
 	} {
 		sets := []string{"failover.quorum=2", "failover.witness=postgres://db/orders?sslmode=verify-ca" + c.options}
+		sets = append(sets, "failover.key=none")
 		source := config.Source{Sets: sets, Environ: []string{c.variable}, Hostname: "a", Root: true, Check: true}
 		s, err := config.Load(source)
 		if err != nil {

@@ -1,34 +1,20 @@
 package demo
 
 import (
-	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"strings"
 )
 
 // network describes how the instances exchange heartbeats over loopback. On Linux they share a multicast
 // group. Elsewhere loopback multicast is unreliable, so they use unicast, with one port each.
 type network struct {
-	loopback string // name of the interface
-	group    string
-	ports    []int // one for all instances, or one for each of names
+	group string
+	ports []int // one for all instances, or one for each of names
 }
 
 func newNetwork(group string, unicast bool) (*network, error) {
-	all, err := net.Interfaces()
-	if err != nil {
-		return nil, fmt.Errorf("cannot list network interfaces: %w", err)
-	}
-
-	// Find the loopback interface by its flag, because its name differs between operating systems.
-	i := slices.IndexFunc(all, func(i net.Interface) bool { return i.Flags&net.FlagLoopback != 0 })
-	if i < 0 {
-		return nil, errors.New("this machine has no loopback interface")
-	}
-
-	n := &network{loopback: all[i].Name, group: group}
+	n := &network{group: group}
 	for range names {
 		c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 		if err != nil {
@@ -45,7 +31,7 @@ func newNetwork(group string, unicast bool) (*network, error) {
 
 // settings returns the network settings of an instance.
 func (n *network) settings(name string) []string {
-	list := []string{"failover.interface=" + n.loopback, "failover.group=" + n.group}
+	list := []string{"failover.interface=lo", "failover.group=" + n.group}
 	if len(n.ports) == 1 {
 		return append(list, fmt.Sprintf("failover.port=%d", n.ports[0]))
 	}

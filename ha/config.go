@@ -27,14 +27,15 @@ type Config struct {
 	Addr string
 
 	// Quorum is how many instances a master needs, itself included: 2 of three, 3 of five. It has to be the same
-	// on all instances. With 0, each side of a split network has a master. With a quorum, writes are committed on
-	// disk, unless failover.cache.commit or another setting rules that out.
+	// on all instances. With 0, each side of a split network has a master. Peers need a quorum, unless Set declines
+	// it with "failover.quorum=0".
 	Quorum int
 	// Peers are the hosts of the other instances, for networks without multicast. The list may include this one.
 	// Leave the port out: it is that of the heartbeats (failover.port), not that of Addr.
 	Peers []string
 	// KeyFile is a file with the key that all instances share: 32 random bytes in base64, which only the owner can
-	// read. Without a key, anyone on the network can take part.
+	// read. Without a key, anyone on the network can take part. So Quorum and Peers need one, unless the cluster
+	// stays on loopback, or Set declines it with "failover.key=none".
 	KeyFile string
 	// Lease is how long a silent master keeps its role; 0 means five seconds. A shorter lease gives a faster
 	// takeover, but a master whose process pauses for that long is replaced too. It has to be the same on all
@@ -63,10 +64,9 @@ type Config struct {
 	Set []string
 }
 
-// defaults turns on synchronous replication and removes the limit on the number of entries. These variables
-// are put before the real environment, so that the user's own settings override them.
+// defaults removes the limit on the number of entries. It is put before the real environment, so that the user's own
+// settings override it.
 var defaults = []string{
-	"INTERLOK_HA_FAILOVER_CACHE_REPLICATE_ASYNCHRONOUSLY=false",
 	"INTERLOK_HA_FAILOVER_CACHE_MAX_ENTRIES=0",
 }
 
@@ -190,23 +190,12 @@ func (cfg *Config) load(environ []string) (*config.Settings, error) {
 		})
 	}
 
-	if commitsOnDisk(s) {
-		s.Cache.Commit = config.CommitDisk
-	}
-
 	like := s.Cache.Caches[0] // the default cache; all maps get its settings
 	for _, name := range append([]string{internalCache}, cfg.Maps...) {
 		like.Name = name
 		s.Cache.Caches = append(s.Cache.Caches, like)
 	}
 	return s, nil
-}
-
-// commitsOnDisk reports whether failover.cache.commit should default to "disk": the user has not set it, and the other
-// settings allow that value.
-func commitsOnDisk(s *config.Settings) bool {
-	possible := s.Commits() && s.Cache.Persist && s.Cache.Caches[0].Synchronous
-	return possible && s.Shown("failover.cache.commit").Origin == "default"
 }
 
 // fieldOf returns the place and the key of a setting as the program knows them. A program has no flag --set, so that

@@ -44,7 +44,7 @@ func Example() {
 // Any instance can follow a map without missing a change.
 func ExampleCluster_Map_watch() {
 	ctx := context.Background()
-	c, err := ha.Join(ctx, ha.Config{Cluster: "shop", Quorum: 2, Lease: time.Second, Maps: []string{"prices"}})
+	c, err := ha.Join(ctx, ha.Config{Cluster: "shop", Quorum: 2, KeyFile: "key", Maps: []string{"prices"}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -32,8 +32,8 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 // is committed in memory only while a voter has no quorum in its settings, or if failover.cache.commit
 // or failover.cache.persist says so; the status shows which applies.
 //
-// Without a quorum, Put returns when all slaves in sync have the entry in memory. A master without
-// slaves then accepts writes that can be lost, unless failover.cache.when.alone is "block".
+// Without a quorum, Put returns when the master has the entry on disk, and all slaves in sync have received it. A
+// master without slaves accepts writes that a takeover can lose, unless failover.cache.when.alone is "block".
 //
 // If the maps are full, Put evicts the entries that the master has not read or written for longest. The log and the
 // status report that. With [Config.NoEviction] it returns [ErrFull] instead.

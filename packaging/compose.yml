@@ -13,7 +13,6 @@ x-instance: &instance
     INTERLOK_HA_FAILOVER_QUORUM: 2
     INTERLOK_HA_FAILOVER_DELAY: 200ms
     INTERLOK_HA_FAILOVER_CACHE_BIND: ":2711"
-    INTERLOK_HA_FAILOVER_CACHE_COMMIT: disk
 
 services:
   a: {<<: *instance, hostname: a, command: run --name a, volumes: ["a:/state"]}

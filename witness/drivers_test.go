@@ -30,7 +30,7 @@ func TestOpen(t *testing.T) {
 // The settings accept the scheme of a registered driver, and name it when they refuse another one.
 func TestRegisteredSchemeIsAccepted(t *testing.T) {
 	load := func(url string) error {
-		sets := []string{"failover.quorum=2", "failover.witness=" + url}
+		sets := []string{"failover.quorum=2", "failover.key=none", "failover.witness=" + url}
 		_, err := config.Load(config.Source{Sets: sets, Hostname: "a", Root: true, Check: true})
 		return err
 	}

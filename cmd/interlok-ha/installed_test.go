@@ -17,7 +17,7 @@ func installTwoClusters(t *testing.T) (orders, billing string) {
 	install := func(dir, cluster string) string {
 		file := filepath.Join(machineRoot, dir, "bootstrap.properties")
 		text := "# Written by interlok-ha init or join.\nfailover.cluster = " + cluster + "\n" +
-			"failover.quorum = 2\nfailover.witness = etcd://127.0.0.1:1/" + cluster + "\n"
+			"failover.quorum = 2\nfailover.key = none\nfailover.witness = etcd://127.0.0.1:1/" + cluster + "\n"
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			t.Fatal(err)
 		}

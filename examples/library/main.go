@@ -6,7 +6,7 @@
 //
 //	printf '%s\n' o-1 o-1 o-2-sold-out | library failover.name=a failover.interface=lo
 //
-// On three machines, pass failover.quorum=2 instead.
+// On three machines, pass failover.quorum=2 and failover.key.file=FILE instead.
 package main
 
 import (

@@ -23,10 +23,10 @@ func Risk(s *config.Settings) string {
 	return s.StateDir + " is on no volume, so the votes and the committed entries are lost with this container"
 }
 
-// IsMissing reports whether the settings promise commits on disk, and the state directory is in the container's own
-// file system. The directory need not exist yet.
+// IsMissing reports whether the settings promise commits on the disks of a quorum, and the state directory is in the
+// container's own file system. The directory need not exist yet.
 func IsMissing(s *config.Settings) bool {
-	if s.Cache.Commit != config.CommitDisk || isScratch(s) {
+	if !s.Commits() || s.Cache.Commit != config.CommitDisk || isScratch(s) {
 		return false
 	}
 	return isOverlay(nearestExisting(s.StateDir)) && !hasSystemd()

@@ -44,7 +44,7 @@ func TestIsMissing(t *testing.T) {
 			refusal <- err
 			return
 		}
-		const disk = "quorum=2 cache.commit=disk "
+		const disk = "quorum=2 key=none "
 		for _, tt := range []struct {
 			first, sets string
 			want        bool
@@ -53,7 +53,8 @@ func TestIsMissing(t *testing.T) {
 			{"python", disk + "state.dir=/state", true},
 			{"python", disk + "state.dir=/root/.interlok-ha/state", true},
 			{"python", disk + "state.dir=/data/state", false},
-			{"python", "quorum=2", false},
+			{"python", disk + "cache.commit=memory", false},
+			{"python", "", false},
 			{"systemd", disk, false},
 			{"go", disk + "state.dir=/scratch/ha123/n1", false},
 			{"go", disk + "state.dir=/tmp/demo/n1", false},

@@ -23,6 +23,5 @@ configMapGenerator:
     literals:
       - APP=orders # the name of the StatefulSet, which an overlay with a namePrefix has to change
       - INTERLOK_HA_FAILOVER_QUORUM=2
-      - INTERLOK_HA_FAILOVER_CACHE_COMMIT=disk
       - INTERLOK_HA_FAILOVER_WORKLOAD_STANDBY=warm # every pod runs the service, so a broken release is noticed at once
       - PARTNER_URL=http://partner:8001

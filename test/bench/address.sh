@@ -74,7 +74,7 @@ instance() { # runs the program $2 on the machine $1; the third is a witness
 	mkdir -p "$dir/run$1"
 	XDG_RUNTIME_DIR=$dir/run$1 space $1 "$2" run --name n$1 --set failover.state.dir="$(mktemp -d -p "$dir")" \
 		--set failover.delay=200 --set failover.retries=5 --set failover.cache.commit=disk \
-		--set failover.quorum=2 --set failover.candidate=$candidate \
+		--set failover.quorum=2 --set failover.key=none --set failover.candidate=$candidate \
 		--set failover.address=$address/24@eth0 -- sleep infinity
 }
 

@@ -197,7 +197,7 @@ func (c *Cluster) Run(r Run) *Instance {
 		args = append(args, "--log-level", "trace")
 	}
 	own := append(c.network(), "failover.interface="+r.Interface, "failover.state.dir="+c.StateDir(r.Name))
-	for _, kv := range slices.Concat(own, c.set, r.Set) {
+	for _, kv := range c.withDeclines(slices.Concat(own, c.set, r.Set), r) {
 		args = append(args, "--set", kv)
 	}
 	if len(r.Command) > 0 {
@@ -209,6 +209,24 @@ func (c *Cluster) Run(r Run) *Instance {
 	}
 	c.instances = append(c.instances, i)
 	return i
+}
+
+// withDeclines declines the quorum and the key for an instance that leaves loopback, unless the test has chosen them.
+func (c *Cluster) withDeclines(set []string, r Run) []string {
+	if r.Interface == "lo" || c.pings || c.tcp {
+		return set
+	}
+
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(set, func(kv string) bool { return strings.HasPrefix(kv, prefix) })
+	}
+	if !has("failover.quorum=") {
+		set = append(set, "failover.quorum=0")
+	}
+	if !has("failover.key") {
+		set = append(set, "failover.key=none")
+	}
+	return set
 }
 
 // network is the settings that say where the instances meet.

@@ -24,7 +24,7 @@ import (
 // reportOf returns the report for settings that lack the prefix "failover.". Each key is given by its first byte.
 func reportOf(t testing.TB, settings string, keys ...byte) peerinfo.Report {
 	t.Helper()
-	src := config.Source{Hostname: "host", Root: true}
+	src := config.Source{Hostname: "host", Root: true, Sets: []string{"failover.quorum=0", "failover.key=none"}}
 	for setting := range strings.FieldsSeq(settings) {
 		src.Sets = append(src.Sets, "failover."+setting)
 	}

@@ -66,6 +66,7 @@ func newCluster(t *testing.T, s setUp) *cluster {
 	c.network = newNetwork(t, hosts)
 	set := []string{
 		"failover.interface=eth0",
+		"failover.key=none",
 		"failover.retries=8",
 		fmt.Sprint("failover.delay=", lease.Milliseconds()/8),
 		fmt.Sprint("failover.quorum=", s.quorum),

@@ -206,9 +206,8 @@ master finds it with cache in-flight. When its work is finished, put it again
 without --in-flight, or remove it. Do not use the key of a message that hooks
 report, because the entry would lose the record of its steps.
 
-With failover.cache.commit=disk, which init sets, or with
-failover.cache.replicate.asynchronously=false, this waits until the entry is
-committed. Otherwise it does not wait until the slaves have the entry.`,
+This waits until the entry is committed, unless the cache is set to replicate
+asynchronously.`,
 		Example: `  interlok-ha cache put --in-flight order-17 step-1
   interlok-ha cache put order-17 done
   date | interlok-ha cache put last-run`,

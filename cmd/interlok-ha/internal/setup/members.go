@@ -183,7 +183,7 @@ func (m *Machine) separateState() {
 	}
 
 	src := m.userSource()
-	src.Sets = []string{keyCluster + "=" + m.settings[keyCluster], keyID + "=" + m.settings[keyID]}
+	src.Sets = []string{keyCluster + "=" + m.settings[keyCluster], keyID + "=" + m.settings[keyID], keyDeclined}
 	s, err := config.Load(src)
 	if err != nil {
 		return
