@@ -34,7 +34,6 @@ func TestOpenNamesTheInvalidSetting(t *testing.T) {
 		{"negative TimeToLive", caches(Spec{Name: "x", TimeToLive: -1}), "must not be negative"},
 		{"MaxMessages alone", func(cfg *Config) { cfg.MaxMessages = 1 }, "MaxMessages needs WorkflowOf"},
 		{"empty Maps", func(cfg *Config) { cfg.Maps = &Maps{} }, "Maps needs MessageID"},
-		{"durable without a quorum", func(cfg *Config) { cfg.Durable = true }, "Durable needs Quorum"},
 		{"durable without a directory", durableIn(""), "Durable needs Dir"},
 		{"durable and unkept", unkept, "excludes Unkept"},
 	} {

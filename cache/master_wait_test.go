@@ -946,3 +946,75 @@ func TestPutWaitsUntilTheSlavesHaveTheNewListOfThoseInSync(t *testing.T) {
 	}
 	c.mu.Unlock()
 }
+
+// durableWithoutQuorum is a synchronous cache that commits on a disk which the test plays.
+func durableWithoutQuorum(cfg *Config) {
+	steppedDurable(cfg)
+	cfg.Quorum = false
+}
+
+// failDisk reports that the master's disk cannot be written.
+func (i *instance) failDisk() {
+	i.withReplica(func(*replica) {
+		i.disk.lastError = errBrokenDisk.Error()
+		i.releaseCommitted()
+	})
+}
+
+func TestDurableWriteWithoutQuorum(t *testing.T) {
+	for name, write := range map[string]func(context.Context, *instance) error{
+		"put":   func(ctx context.Context, m *instance) error { return m.named().Put(ctx, "k", nil) },
+		"fence": func(ctx context.Context, m *instance) error { return m.HeldOrAlone(ctx, m.writeRecord()) },
+	} {
+		begin := func(m *instance) steppedCall {
+			return m.startCall(func(ctx context.Context) error { return write(ctx, m) })
+		}
+
+		runInBubble(t, name+" waits for the disk of a survivor", func(t *testing.T) {
+			m := newSteppedMaster(t, durableWithoutQuorum)
+			call := begin(m)
+			call.wantBlocked()
+
+			m.syncDisk()
+			call.wantResult(nil)
+		})
+
+		runInBubble(t, name+" waits for the disk and for the slave", func(t *testing.T) {
+			m := newSteppedMaster(t, durableWithoutQuorum)
+			slave := m.slaveInSync(1)
+			first := begin(m)
+			m.ackAll(slave)
+			first.wantBlocked()
+			m.syncDisk()
+			first.wantResult(nil)
+
+			second := begin(m)
+			m.syncDisk()
+			second.wantBlocked()
+			m.ackAll(slave)
+			second.wantResult(nil)
+		})
+
+		runInBubble(t, name+" uses the slave's disk if the master's has failed", func(t *testing.T) {
+			m := newSteppedMaster(t, durableWithoutQuorum)
+			slave := m.slaveInSync(1)
+			m.failDisk()
+			call := begin(m)
+			m.markSent(slave)
+			slave.handleAck(m.Pos().N, 1, m.Pos().N-1)
+			call.wantBlocked()
+
+			m.ackAll(slave)
+			call.wantResult(nil)
+		})
+
+		runInBubble(t, name+" fails without any disk", func(t *testing.T) {
+			m := newSteppedMaster(t, durableWithoutQuorum)
+			waiting := begin(m)
+			m.failDisk()
+
+			waiting.wantResult(ErrNoReplica)
+			begin(m).wantResult(ErrNoReplica)
+		})
+	}
+}
