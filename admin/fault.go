@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // Kind is the kind of an error. It determines the HTTP status and the exit code of the command line.
@@ -58,6 +60,8 @@ var kinds = map[Kind]struct {
 	KindNoReplica:    {http.StatusServiceUnavailable, "no slave confirms it"},
 	KindUnavailable:  {http.StatusServiceUnavailable, "the instance is stopping"},
 	KindInternal:     {http.StatusInternalServerError, "internal error"},
+
+	flowapi.KindDiffers: {http.StatusConflict, "the run has another input"},
 }
 
 // Error is an API error with a kind, a description and optional advice on how to fix it.
@@ -70,7 +74,8 @@ type Error struct {
 	// Taken is how many of the steps or lines in the request were recorded before the error.
 	Taken int
 	// State is "in-flight" or "done", the state of the message, if Kind is "duplicate". It is "unsupported" if the
-	// instance does not know a path, a parameter or a field of the request.
+	// instance does not know a path, a parameter or a field of the request. If Kind is "unknown" because a run is
+	// archived, it is the state in which that run has ended.
 	State string
 	// Err is the cause, if there is one.
 	Err error

@@ -65,7 +65,7 @@ func TestOutcomesOfThePythonSample(t *testing.T) {
 		r.do("messages", "start", "orders", "o-1", "1999")
 		r.await("packing", 1)
 		r.restart(syscall.SIGTERM)
-		r.do("messages", "start", "orders", "o-1", "5")
+		r.do("messages", "start", "orders", "o-1", "1999")
 		r.do("messages", "send", "o-1", "packed")
 		r.awaitEnd("o-1")
 	})

@@ -10,26 +10,28 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// startChild starts a run, and records it in the journal of its parent.
+// startChild lists a run in the journal of its parent, and then starts it. In the opposite order, a takeover between
+// the two writes would leave a child that a cancel of the parent does not find.
 func (t *term) startChild(n flowapi.Run) error {
 	key := keyOf(n)
 	parent := t.starterOf(key)
 	rec, err := t.newestRecord(parent)
 	if rec == nil {
-		return cmp.Or(err, unknownRunError(parent))
+		return cmp.Or(err, t.store.unknownRunError(parent))
 	} else if !rec.pinned() || rec.Cancelling {
 		return refuse(parent, rec, "a run that has ended or is being cancelled starts no child")
 	}
 
 	if old, _ := t.newestRecord(key); old != nil && t.isObsoleteChild(old, rec, n) {
-		err = t.replaceChild(old, n, parent)
-	} else {
-		err = t.create(n, parent)
+		if err := t.replaceChild(old, n, parent); err != nil {
+			return err
+		}
 	}
-	if err != nil {
+
+	if err := t.expectChildEnd(parent, Event{Type: EventChild, Step: signalOf(key), Key: key}); err != nil {
 		return err
 	}
-	return t.expectChildEnd(parent, Event{Type: EventChild, Step: signalOf(key), Key: key})
+	return t.create(n, parent)
 }
 
 // isObsoleteChild reports whether the existing run old has to be replaced by the new child n. If a run is removed and
@@ -49,7 +51,8 @@ func (t *term) isObsoleteChild(old, parent *Record, n flowapi.Run) bool {
 
 	// The two creation times may come from masters whose clocks differ. If the parent's journal lists the child, the
 	// child is its own, although it looks older.
-	return !slices.ContainsFunc(t.store.children(parent), func(c *child) bool { return c.key == old.Message.ID })
+	isOwn := func(c *child) bool { return c.key == old.Message.ID && !c.mayBeObsolete }
+	return !slices.ContainsFunc(t.store.children(parent), isOwn)
 }
 
 // replaceChild cancels an obsolete child, and starts n in its place. It fails until the old child has finished its
@@ -68,11 +71,13 @@ func (t *term) replaceChild(old *Record, n flowapi.Run, parent string) error {
 	signal := signalOf(key)
 	r, err := t.openRun(parent)
 	if r == nil {
-		return cmp.Or(err, unknownRunError(parent))
+		return cmp.Or(err, t.store.unknownRunError(parent))
 	}
 
+	// The end of the old child may have reached the new parent. The event also lists the key for a cancel.
 	r.rec.Format = formatScopes
-	t.record(r, Event{Type: EventRecalled, Step: signal, Key: key}) // its end may have reached the new parent
+	r.rec.Parent = true
+	t.record(r, Event{Type: EventRecalled, Step: signal, Key: key})
 	if r.attempt != nil {
 		r.attempt.inbox.recall(signal)
 	}
@@ -155,7 +160,7 @@ func (t *term) checkParents() {
 			}
 			if t.store.has(c.key) {
 				t.reportEndOfAlias(parent, c.key)
-			} else {
+			} else if c.isStarted { // Otherwise the parent repeats the step that starts it.
 				t.reportRemoved(parent, c.key)
 			}
 		}
@@ -168,6 +173,10 @@ type child struct {
 	ended, failed bool
 	waits         []string // the parent's waits that have received the child's error
 	handled       bool     // the parent has gone on after the failure, so that a retry must not undo it
+
+	// A child is listed before it is stored. isStarted says that the step which starts it has completed. mayBeObsolete
+	// says that the key may still belong to the child of a removed run; see replaceChild.
+	isStarted, mayBeObsolete bool
 }
 
 // children returns the children of a run in the order of their starts. rec may be nil.
@@ -185,10 +194,18 @@ func (s store) children(rec *Record) (all []*child) {
 	failures := unhandledErrors{}
 	var cancels []string // the steps and waits that have received a cancel
 	for _, e := range events {
+		if e.Type == EventCompleted {
+			if c := bySignal[signalOf(rec.stepKey(e.Step))]; c != nil {
+				c.isStarted = true
+			}
+		}
+
 		switch c := bySignal[cmp.Or(nameOf(e.Signal), e.Step)]; {
-		case c == nil && e.Type == EventChild:
-			bySignal[e.Step] = &child{key: e.Key, signal: e.Step}
+		case c == nil && (e.Type == EventChild || e.Type == EventRecalled):
+			bySignal[e.Step] = &child{key: e.Key, signal: e.Step, mayBeObsolete: e.Type == EventRecalled}
 			all = append(all, bySignal[e.Step])
+		case e.Type == EventChild:
+			c.mayBeObsolete = false
 		case e.Type == EventError && e.Error == flowapi.CancelledText:
 			cancels = append(cancels, e.Step)
 		case c == nil: // the event concerns no child
@@ -213,18 +230,42 @@ func (s store) children(rec *Record) (all []*child) {
 
 	// The parent may never have waited for a child that failed. A retry leaves such a child alone if the parent has
 	// failed, or has already reacted to a cancel by compensating.
-	needless := rec.State == flowapi.Failed || slices.ContainsFunc(cancels, handled)
+	hasCompensated := slices.ContainsFunc(cancels, handled)
+	needless := rec.State == flowapi.Failed || hasCompensated
 	for _, c := range all {
 		c.handled = slices.ContainsFunc(c.waits, handled) || (needless && len(c.waits) == 0)
 	}
+
+	// A parent that has failed at the error of one child may not have reached its waits for the others. Those with
+	// order keys are retried together with that child, because a later retry would put them behind newer runs.
+	hasStoppedParent := func(c *child) bool { return len(c.waits) > 0 && c.failed && !c.handled }
+	if needless && !hasCompensated && slices.ContainsFunc(all, hasStoppedParent) {
+		for _, c := range all {
+			if c.failed && len(c.waits) == 0 && s.hasFailedInOrder(c.key) {
+				c.handled = false
+			}
+		}
+	}
 	return all
+}
+
+// hasFailedInOrder reports whether the run with this key has failed, and a retry of it would resume a run with an order
+// key.
+func (s store) hasFailedInOrder(key string) bool {
+	rec, _ := s.load(key)
+	if rec == nil || rec.State != flowapi.Failed {
+		return false
+	}
+
+	isOrdered := func(rec *Record) bool { return rec.OrderKey != "" }
+	return isOrdered(rec) || s.findNeeded(rec, isOrdered) != ""
 }
 
 // needsNoRetry reports whether a retry of the parent leaves the child as it is. That is so for a child that has ended,
 // unless it has failed, and the parent has stopped without handling that failure.
 func (c *child) needsNoRetry(parent *Record) bool {
 	needsRetry := c.failed && !c.handled && parent.State != flowapi.Running
-	return c.ended && !needsRetry
+	return c.mayBeObsolete || (c.ended && !needsRetry)
 }
 
 // GivenUpChild returns the id of a descendant that a run still needs and that is given up, or "".

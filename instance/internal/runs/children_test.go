@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -145,4 +146,87 @@ func TestCompensationFollowsAGrandchildThatEndsInAHandover(t *testing.T) {
 		l.struck <- handsOver
 		got.expectAfter(t, time.Minute, "inner outer")
 	})
+}
+
+// A cancel finds the children in the journal of their parent, and a master can die after any write.
+func TestChildIsListedBeforeItIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		child := define("child", nap)
+		l := newLab(t, 1, nil, child, flow.Define("w", child.Call))
+		l.start("0")
+		time.Sleep(time.Second)
+
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		listed := slices.IndexFunc(l.log, func(w written) bool {
+			return strings.Contains(string(w.value), `"type":"child"`)
+		})
+		stored := slices.IndexFunc(l.log, func(w written) bool { return IsChild(w.key) })
+		if listed < 0 || stored < listed {
+			t.Errorf("write %d lists the child, and write %d stores it, want them in that order", listed, stored)
+		}
+	})
+}
+
+func TestListedChildThatWasNeverStoredDoesNotCountAsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		child := define("child", func(context.Context) error { return nil })
+		l := newLab(t, 1, nil, child, define("w", func(ctx context.Context) error {
+			if err := flow.Sleep(ctx, 2*importWait); err != nil {
+				return err
+			}
+			_, err := child.Call(ctx, 0)
+			return err
+		}))
+		l.start("0")
+		time.Sleep(time.Second)
+
+		// The start is refused after the parent has listed the child.
+		refused := runOf("flow/child/w/1/(child)#1")
+		refused.Child = true
+		refused.Input = nested(200)
+		if l.master().Start(t.Context(), refused) == nil {
+			t.Fatal("the deep input is accepted, want a refusal")
+		}
+
+		l.struck <- handsOver
+		if got := l.outcome(); got != "done 0" {
+			t.Errorf("the parent has ended with %q, want done 0", got)
+		}
+	})
+}
+
+func TestRetryResumesOrderedChildrenThatWereNotYetAwaited(t *testing.T) {
+	for refunds, want := range map[bool]string{false: "1 2 3 4", true: "4"} {
+		synctest.Test(t, func(t *testing.T) {
+			var got receiver
+			child := flow.Define("child", got.put, oneKey)
+			batch := flow.Define("w", func(ctx context.Context, numbers []int) (n int, err error) {
+				children := make([]flow.Child[int], len(numbers))
+				for i := 0; i < len(numbers) && err == nil; i++ {
+					children[i], err = child.Spawn(ctx, numbers[i])
+				}
+				for i := 0; i < len(numbers) && err == nil; i++ {
+					_, err = flow.Select(ctx, flow.Forever, children[i].Into(&n))
+				}
+				if refunds && len(numbers) > 1 && errors.Is(err, flow.ErrFailed) {
+					err = errors.Join(err, do("refund", func(context.Context) error { return nil })(ctx))
+				}
+				return n, err
+			})
+
+			l := newLab(t, 1, nil, child, batch)
+			l.must(batch.Start(t.Context(), "monday", []int{1, 2, 3}))
+			time.Sleep(time.Second)
+			l.must(batch.Start(t.Context(), "tuesday", []int{4}))
+			time.Sleep(time.Second)
+
+			got.isMended.Store(true)
+			l.master().GatherRetries()
+			l.must(l.master().Retry(t.Context(), named("tuesday")))
+			l.must(l.master().Retry(t.Context(), named("monday")))
+			l.must(l.master().AdmitRetries(t.Context()))
+			got.expectAfter(t, time.Minute, want)
+		})
+	}
 }

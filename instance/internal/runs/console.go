@@ -35,7 +35,7 @@ func (e *Engine) State(ctx context.Context, r flowapi.Run) (s flowapi.RunState, 
 	m, _ := e.store.get(key)
 	_, h, ok := HeaderOf(&m)
 	if !ok {
-		return s, unknownRunError(key)
+		return s, e.store.unknownRunError(key)
 	}
 
 	s = e.stateOf(r.ID, &m, &h)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/escape"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // Printer writes results in the format that --output has selected.
@@ -63,11 +64,25 @@ func (p *Printer) encode(v any, indent, yamlPrefix string, show func(*Page)) (er
 	return s.err
 }
 
+// maxIndented is the deepest nesting that is printed with indentation, whose size grows with the square of the depth.
+// Only a run of release 0.13.0 or an earlier one can have a value that exceeds it.
+const maxIndented = flowapi.MaxDepth + 10
+
 func writeJSON(w io.Writer, v any, indent string) error {
-	enc := json.NewEncoder(ControlEscaper{w})
+	var compact bytes.Buffer
+	enc := json.NewEncoder(&compact)
 	enc.SetEscapeHTML(false)
-	enc.SetIndent("", indent)
-	return enc.Encode(v)
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+
+	out := &compact
+	if indent != "" && flowapi.Depth(compact.Bytes()) <= maxIndented {
+		out = new(bytes.Buffer)
+		_ = json.Indent(out, compact.Bytes(), "", indent) // The encoder has written valid JSON.
+	}
+	_, err := ControlEscaper{w}.Write(out.Bytes())
+	return err
 }
 
 // flushBytes is how much output is collected before it is written.

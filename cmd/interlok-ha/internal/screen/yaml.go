@@ -11,6 +11,8 @@ import (
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
 // writeYAML writes v as YAML. It converts the JSON of v, so that the fields have the same names and the same order in
@@ -26,6 +28,10 @@ func writeYAML(w io.Writer, v any) error {
 	doc, err := readNode(in)
 	if err != nil {
 		return err
+	}
+
+	if flowapi.Depth(b) > maxIndented {
+		doc.Style = yaml.FlowStyle
 	}
 
 	enc := yaml.NewEncoder(w)

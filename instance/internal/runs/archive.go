@@ -1,0 +1,71 @@
+package runs
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/mirror"
+)
+
+// When the cache evicts a finished run, the archive keeps its key and its state, so that a repeated start begins
+// nothing. Package mirror decides what remains of a run. A child is not archived, because only its parent starts it.
+
+// archivedState returns the state in which an evicted run has ended, or "" if the archive does not have the run.
+func (s store) archivedState(key string) string {
+	for _, item := range s.archive.Find(key) {
+		var h Header
+		rest, _ := mirror.Unmarshal(item.Outcome) // The outcome of anything but a run has no header.
+		if json.Unmarshal(rest.Payload, &h) == nil {
+			return h.State
+		}
+	}
+	return ""
+}
+
+// archivedRunError returns the API error for a run that only the archive has.
+func archivedRunError(key, state string) error {
+	why := fmt.Sprintf("the run %q has ended with the state %s, and was evicted, so its result is gone", key, state)
+	return &admin.Error{Kind: admin.KindUnknown, Detail: why, State: state}
+}
+
+// unknownRunError returns the API error for a run that the cache does not have.
+func (s store) unknownRunError(key string) error {
+	if state := s.archivedState(key); state != "" {
+		return archivedRunError(key, state)
+	}
+	return &admin.Error{
+		Kind:   admin.KindUnknown,
+		Detail: fmt.Sprintf("the run %q is not known: it was never started, or has ended and is forgotten", key),
+	}
+}
+
+// archivedOutcome returns the answer to a wait for a run that only the archive has. A run that is done causes an error,
+// because the caller would mistake the missing result for an empty one.
+func archivedOutcome(key, state string) (flowapi.Outcome, error) {
+	if state == flowapi.Done {
+		return flowapi.Outcome{}, archivedRunError(key, state)
+	}
+
+	why := fmt.Sprintf("it has ended with the state %s, and was evicted, so its error is gone", state)
+	return flowapi.Outcome{State: state, Error: why}, nil
+}
+
+// CheckNotArchived returns an error that says how a run has ended, if the archive has one with this id or key. An empty
+// workflow stands for all workflows.
+func (e *Engine) CheckNotArchived(workflow, id string) error {
+	for _, w := range e.store.archive.Status() {
+		if workflow != "" && workflow != w.Workflow {
+			continue
+		}
+
+		prefix := keyOf(flowapi.Run{Workflow: w.Workflow})
+		key := prefix + strings.TrimPrefix(id, prefix)
+		if state := e.store.archivedState(key); state != "" {
+			return archivedRunError(key, state)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package runs
+
+import (
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+)
+
+func TestSameInput(t *testing.T) {
+	for _, tt := range []struct {
+		a, b string
+		same bool
+	}{
+		{`{"a":1,"b":"<"}`, `{ "b": "\u003c", "a": 1.0 }`, true},
+		{`[{"a":1}]`, `[{"a":1,"n":0,"s":"","ok":false,"p":null,"l":[],"o":{"at":"0001-01-01T00:00:00Z"}}]`, true},
+		{`{"a":1}`, `{"a":1,"$unset":["note"]}`, true},
+		{``, `null`, true},
+		{`"kettle"`, `"piano"`, false},
+		{`{"a":1}`, `{"a":1,"b":2}`, false},
+		{`{"a":1}`, `{"a":0}`, false},
+		{`{"a":[1]}`, `{"a":{"b":1}}`, false},
+		{`[1,2]`, `[2,1]`, false},
+		{`[1]`, `[1,0]`, false},
+		{`1`, `"1"`, false},
+		{`9007199254740992`, `9007199254740993`, false},
+	} {
+		if got := isSameInput([]byte(tt.a), []byte(tt.b)); got != tt.same {
+			t.Errorf("%s and %s count as the same: %t, want %t", tt.a, tt.b, got, tt.same)
+		}
+	}
+}
+
+func TestInputIsComparedOnlyOnRequest(t *testing.T) {
+	a, _ := pair(t, nil)
+	a.start("parent")
+
+	// The long input moves to a page of the journal.
+	for id, input := range map[string]string{"short": `"kettle"`, "long": text(10_000)} {
+		run := flowapi.Run{Workflow: "w", ID: id, Input: []byte(input), Compare: true}
+		a.must(a.Start(t.Context(), run))
+		a.must(a.Start(t.Context(), run))
+
+		run.Input = []byte(`"piano"`)
+		if err := a.Start(t.Context(), run); !isDiffers(err) {
+			t.Errorf("another input for the run %s gives the error %v, want the kind differs", id, err)
+		}
+		if answer := a.Serve(t.Context(), appendLine(nil, request{Start: &run, Compare: true})); len(answer) == 0 {
+			t.Errorf("a forwarded start of the run %s with another input succeeds, want an error", id)
+		}
+
+		run.Compare = false
+		a.must(a.Start(t.Context(), run))
+	}
+
+	for _, input := range []string{"1", "2"} {
+		child := flowapi.Run{Workflow: "c", ID: "w/parent/(c)#1", Input: []byte(input), Child: true, Compare: true}
+		a.must(a.Start(t.Context(), child))
+	}
+}
