@@ -16,12 +16,15 @@ var (
 	ErrNotMaster = cache.ErrNotMaster
 	// ErrFull is returned by Start if the cache has no room for another run, or for one with that order key.
 	ErrFull = cache.ErrFull
+	// ErrDiffers is returned by Start and Submit if the run exists with another input. That run is committed, and
+	// nothing else was started.
+	ErrDiffers = errors.New("the run exists with another input")
 
 	// ErrFailed is returned by Wait for a run that has ended with a permanent error, or was cancelled.
 	ErrFailed = errors.New("the run has failed")
 	// ErrGivenUp is returned by Wait for a run that cannot go on without an operator.
 	ErrGivenUp = errors.New("the run was given up")
-	// ErrUnknown is returned by Wait for a run that was never started, or has ended and is no longer kept.
+	// ErrUnknown is returned by Wait for a run that was never started, or whose result is no longer kept.
 	ErrUnknown = errors.New("the run is not known")
 
 	// ErrCancelled is returned by the steps and waits of a cancelled run; see [ReturnCancelled].
@@ -51,6 +54,7 @@ func (e apiError) Unwrap() []error {
 		admin.KindNotMaster: ErrNotMaster,
 		admin.KindFull:      ErrFull,
 		admin.KindUnknown:   ErrUnknown,
+		flowapi.KindDiffers: ErrDiffers,
 	}
 	if s := sentinels[e.cause.Kind]; s != nil {
 		return []error{e.cause, s}
@@ -59,7 +63,7 @@ func (e apiError) Unwrap() []error {
 }
 
 // wrapEngineError wraps an error of the engine, so that its text has the remedy, and errors.Is finds ErrNotMaster,
-// ErrFull or ErrUnknown.
+// ErrFull, ErrUnknown or ErrDiffers.
 func wrapEngineError(err error) error {
 	if e, ok := errors.AsType[*admin.Error](err); ok {
 		return apiError{e}

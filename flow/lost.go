@@ -14,7 +14,7 @@ const lostPrefix = flowapi.LostInGo + `"value":`
 
 // encodeStep returns the result of a step as JSON. If the result cannot be stored, it returns a placeholder with the
 // reason. It never fails, because a failure would repeat the step's effect, which only an operator may decide.
-func encodeStep(slot string, v any) json.RawMessage {
+func encodeStep[T any](slot string, v T) json.RawMessage {
 	b, err := encode("the result of the step "+slot, v)
 	if err != nil {
 		why, _ := json.Marshal(fmt.Sprintf("%.1000s", err)) // a string always has a form in JSON

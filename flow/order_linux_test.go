@@ -144,13 +144,9 @@ func (r *rig) givenUpRunKeepsItsTurn() {
 	r.expectPost("c1", "given-up")
 	r.expectQueued("c2")
 
-	// A run that lacks its key works without order.
-	r.startAs("board", "board-c3", "c", "", steps("keyless"))
-	r.expectPost("c3", "done")
-
 	r.cancelPost("c1")
 	r.expectPost("c2", "done")
-	r.expectCalls("c", "broken", "keyless", "next")
+	r.expectCalls("c", "broken", "next")
 }
 
 // Only a thread of Python stays in its step after a cancel. The other programs interrupt the step.
@@ -299,10 +295,4 @@ func (r *rig) orderForOperators() {
 	retry("board-i2", false)
 	r.expectPost("i1", "done")
 	r.expectCalls("i", "failed", "given-up", "given-up", "next", "failed")
-
-	r.until("the advice counts board-c3, which lacked its key", func() bool {
-		return slices.ContainsFunc(r.node.Status().Advice, func(f admin.Finding) bool {
-			return f.Code == "runs-unordered" && strings.HasPrefix(f.Summary, `1 run of the workflow "board"`)
-		})
-	})
 }

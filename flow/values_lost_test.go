@@ -2,7 +2,7 @@ package flow_test
 
 import (
 	"context"
-	"log"
+	"errors"
 	"strings"
 	"testing"
 
@@ -10,39 +10,36 @@ import (
 	"github.com/interlok-ha/interlok-ha/flow/flowtest"
 )
 
-func TestRoundedIntegerIsLoggedOnceForEachType(t *testing.T) {
-	const id int64 = 1234567890123456789
-	type (
-		event   map[string]any
-		account int64
-		receipt struct{ Account any }
-	)
-	flow.ForgetLossyTypes()
+type payment struct{ cents int }
 
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-
-	events := flow.Define("events", func(ctx context.Context, _ event) (receipt, error) {
-		_, _ = flow.Step(ctx, "typed", func(context.Context) (int64, error) { return id, nil })
-		_, err := flow.Step(ctx, "untyped", func(context.Context) (any, error) { return account(id), nil })
-		return receipt{id}, err
-	})
-	for range 2 {
-		if _, err := flowtest.Run(t, events, event{"account": id}); err != nil {
-			t.Fatal(err)
-		}
+func wantLostCents(t *testing.T, what string, err error) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), "value.cents") || strings.Contains(err.Error(), "1999") {
+		t.Errorf("%s gives the error %v, want one with the field but without its value", what, err)
 	}
+}
 
-	for part, want := range map[string]int{
-		"rounds large integers": 3,
-		`of="the input of a workflow" type=flow_test.event field=value[]`:          1,
-		`of="the result of a step" type=flow_test.account field=value`:             1,
-		`of="the result of a workflow" type=flow_test.receipt field=value.Account`: 1,
-		"123456789": 0,
+func TestValueThatJSONWouldChangeIsAnError(t *testing.T) {
+	pay := func(context.Context) (payment, error) { return payment{1999}, nil }
+	child := flow.Define("child", func(context.Context, payment) (int, error) { return 0, nil })
+
+	for what, body := range map[string]func(context.Context) (payment, error){
+		"the result of a workflow": pay,
+		"the result of a step":     func(ctx context.Context) (payment, error) { return flow.Step(ctx, "pay", pay) },
+		"the input of a child": func(ctx context.Context) (payment, error) {
+			_, err := child.Call(ctx, payment{1999})
+			return payment{}, err
+		},
 	} {
-		if got := strings.Count(logged.String(), part); got != want {
-			t.Errorf("the log has %q %d times, want %d:\n%s", part, got, want, &logged)
+		w := flow.Define("w", func(ctx context.Context, _ int) (payment, error) { return body(ctx) })
+		_, err := flowtest.Run(t, w, 0, flowtest.With(child))
+		wantLostCents(t, what, err)
+		if !errors.Is(err, flow.ErrGivenUp) {
+			t.Errorf("%s gives the error %v, want ErrGivenUp", what, err)
 		}
 	}
+
+	ctx := flowtest.New(t, flowtest.With(child)).Context()
+	wantLostCents(t, "an input", child.Start(ctx, "1", payment{1999}))
+	wantLostCents(t, "a signal", flow.Signal[payment]("paid").Send(ctx, child, "1", "bank", payment{1999}))
 }

@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"net/http"
@@ -30,11 +31,15 @@ func receive(w http.ResponseWriter, r *http.Request) {
 	var event json.RawMessage // A body above 256 KiB is refused. To keep it, store it elsewhere, and pass its location.
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, 256<<10)).Decode(&event); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
-	} else if err := events.Start(r.Context(), id, event); err != nil {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	} else {
-		w.WriteHeader(http.StatusAccepted)
+		return
 	}
+
+	// The sender's id identifies the event, so a redelivery counts as a duplicate even if its body has changed.
+	if err := events.Start(r.Context(), id, event); err != nil && !errors.Is(err, flow.ErrDiffers) {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	w.WriteHeader(http.StatusAccepted)
 }
 
 func main() {

@@ -87,6 +87,7 @@ func TestSuccessorFinishesAnAcceptedEventOnce(t *testing.T) {
 
 	const second = `{"account":1234567890123456789}`
 	call(t, addr, "e-1", largest, http.StatusAccepted)
+	call(t, addr, "e-1", second, http.StatusAccepted)
 	call(t, addr, "e-2", second, http.StatusAccepted)
 	lab.Wait(t, "the second event", time.Minute, func() bool { return strings.Contains(deployed(), second+"\n") })
 
