@@ -89,7 +89,10 @@ app = FastAPI(lifespan=lifespan)
 @app.put("/orders/{id}", status_code=202)
 async def place(id: str, order: Order) -> None:
     """Place an order, on any instance. A client that has received no answer repeats the request with the same id."""
-    await checkout.submit_async(id, order)
+    try:
+        await checkout.submit_async(id, order)
+    except interlok_ha.Differs:
+        raise HTTPException(409, "another order has this id") from None
 
 
 @app.get("/orders/{id}")

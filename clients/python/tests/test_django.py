@@ -363,18 +363,24 @@ class Views(Case):
         for id in "12":
             self.workflow.send(id, "paid", id, key="bank")
 
-    def test_each_call_before_the_commit_warns_once_and_takes_effect(self):
-        with testing.Instance(), transaction.atomic(), self.assertLogs("interlok_ha", "WARNING") as logs:
-            self.order()
-            self.order()
-            self.assertEqual(["1", "2"], [self.workflow.wait(id) for id in "12"])
-        for call, line in zip(("start", "submit", "send"), logs.output, strict=True):
-            self.assertRegex(line, rf"{call}\(\) of the workflow {self.id()} .*on_commit")
+    def test_each_call_before_the_commit_raises_and_has_no_effect(self):
+        with testing.Instance():
+            self.workflow.start("waits")
+            for name, call in {
+                "start": lambda: self.workflow.start("1"),
+                "submit": lambda: self.workflow.submit("2"),
+                "send": lambda: self.workflow.send("waits", "paid", "early", key="bank"),
+            }.items():
+                with transaction.atomic(), self.assertRaisesRegex(RuntimeError, rf"{name}\(\) of .*on_commit"):
+                    call()
+
+            self.workflow.send("waits", "paid", "committed", key="bank")
+            self.assertEqual("committed", self.workflow.wait("waits"))
+            self.assertEqual(["waits"], [run.id for run in self.workflow.list()])
 
     def test_on_commit_of_a_database_without_a_transaction_defers_nothing(self):
-        with testing.Instance(), transaction.atomic("other"), self.assertLogs("interlok_ha", "WARNING") as logs:
+        with testing.Instance(), transaction.atomic("other"), self.assertRaisesRegex(RuntimeError, 'using="other"'):
             transaction.on_commit(self.order)
-        self.assertIn('using="other"', logs.output[0])
 
     def test_calls_after_the_commit_are_quiet(self):
         with testing.Instance(), self.assertNoLogs("interlok_ha"):

@@ -16,11 +16,12 @@ import django.db, interlok_ha as ha
 def query(): ha.step(lambda: django.db.connection.ensure_connection(), name="connect")()
 """
 DJANGO = """
-import sys, django.core.wsgi, django.db.transaction, interlok_ha.testing
+import sys, django.core.wsgi, django.test, interlok_ha.testing
 database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"}
 django.conf.settings.configure(ROOT_URLCONF="views", DATABASES={"default": database})
 django.setup()
-with django.db.transaction.atomic(), interlok_ha.testing.Instance():
+django.test.TestCase._enter_atomics()
+with interlok_ha.testing.Instance():
     interlok_ha.launch()
     sys.modules["views"].query.start("1")
     sys.modules["views"].query.wait("1")

@@ -2,8 +2,8 @@
 
 import contextlib
 import copy
-import logging
 import pickle
+import re
 import tempfile
 import threading
 import unittest
@@ -11,7 +11,7 @@ from typing import Any
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import _around, _sqlalchemy_rows, _sqlalchemy_writes, _values, testing
+from interlok_ha import _around, _sqlalchemy_rows, _values, testing
 
 try:
     from pydantic import BaseModel
@@ -74,14 +74,16 @@ class WithDatabase(unittest.TestCase):
         self.session.close()
 
 
-class Warnings(WithDatabase):
-    def warned(self, target):
-        """Run a step or a function with steps, and return the names of the steps that a warning is logged for."""
-        with mock.patch.object(_sqlalchemy_writes, "_warned", {}), self.assertLogs("interlok_ha") as logs:
-            logging.getLogger("interlok_ha").info("assertLogs needs a record")
+class UncommittedWrites(WithDatabase):
+    def refused(self, target):
+        """Run a step or a function with steps, and return the name of the step for which it is given up, or ""."""
+        try:
             testing.run(target)
-        self.session.close()
-        return [r.args[0] for r in logs.records if "around_steps" in r.getMessage()]
+        except ha.GivenUp as e:
+            return re.search(r"the step (.*)#.* has ended with uncommitted writes", str(e))[1]
+        finally:
+            self.session.close()
+        return ""
 
     def write_in_savepoint(self, end):
         savepoint = self.session.begin_nested()
@@ -89,7 +91,7 @@ class Warnings(WithDatabase):
         self.session.flush()
         getattr(savepoint, end)()
 
-    def test_each_kind_of_uncommitted_write_is_reported(self):
+    def test_each_kind_of_uncommitted_write_is_refused(self):
         s = self.session
         for name, write in {
             "add": lambda: s.add(Order()),
@@ -101,9 +103,9 @@ class Warnings(WithDatabase):
             "savepoint": lambda: self.write_in_savepoint("commit"),
         }.items():
             with self.subTest(name):
-                self.assertEqual(self.warned(ha.step(write, name=name)), [name])
+                self.assertEqual(self.refused(ha.step(write, name=name)), name)
 
-    def test_step_without_uncommitted_writes_is_not_reported(self):
+    def test_step_without_uncommitted_writes_is_recorded(self):
         s = self.session
         at_once = self.stack.enter_context(Session(self.engine.execution_options(isolation_level="AUTOCOMMIT")))
         for name, work in {
@@ -115,24 +117,31 @@ class Warnings(WithDatabase):
             "autocommit": lambda: (at_once.add(Order()), at_once.flush()),
         }.items():
             with self.subTest(name):
-                self.assertEqual(self.warned(ha.step(work, name=name)), [])
+                self.assertEqual(self.refused(ha.step(work, name=name)), "")
 
-    def test_only_the_step_that_writes_is_reported_and_only_once(self):
+    def test_no_step_follows_the_one_that_has_written(self):
+        mail = mock.Mock(return_value=None)
         move, idle = ha.step(lambda o: setattr(o, "city", "Oslo"), name="move"), ha.step(lambda: None, name="idle")
 
         def flow():
-            for order in self.session.exec(select(Order)).all():
+            order = self.session.get(Order, 1)
+            idle()
+            with contextlib.suppress(Exception):
                 move(order)
-                idle()
+            ha.step(lambda: mail(), name="mail")()
             self.session.commit()
 
-        self.assertEqual(self.warned(flow), ["move"])
-        self.assertEqual(self.session.exec(select(Order.city)).all(), ["Oslo", "Oslo"])
+        self.assertEqual(self.refused(flow), "move")
+        mail.assert_not_called()
 
-    def test_failed_try_is_reported(self):
+    def test_manager_that_commits_nothing_hides_no_write(self):
+        with mock.patch.object(_around, "_factories", [contextlib.nullcontext]):
+            self.assertEqual(self.refused(ha.step(lambda: self.session.add(Order()), name="book")), "book")
+
+    def test_failed_try_is_refused(self):
         bank = mock.Mock(side_effect=[OSError(), None])
         step = ha.step(lambda: (self.session.add(Order()), bank(), self.session.commit()), name="charge", attempts=2)
-        self.assertEqual(self.warned(step), ["charge"])
+        self.assertEqual(self.refused(step), "charge")
 
     def test_session_of_another_branch_does_not_count(self):
         begun, added, ended = threading.Event(), threading.Event(), threading.Event()
@@ -146,9 +155,9 @@ class Warnings(WithDatabase):
             self.session.commit()
 
         idle = ha.step(lambda: (begun.set(), added.wait(60)), name="idle")
-        self.assertEqual(self.warned(lambda: ha.parallel(write, lambda: (idle(), ended.set()))), [])
+        self.assertEqual(self.refused(lambda: ha.parallel(write, lambda: (idle(), ended.set()))), "")
 
-    def test_async_session_is_reported(self):
+    def test_async_session_is_refused(self):
         session = AsyncSession(engine := create_async_engine(f"sqlite+aiosqlite:///{self.path}"))
 
         @ha.step
@@ -157,11 +166,13 @@ class Warnings(WithDatabase):
             await session.flush()
 
         async def flow():
-            await write()
-            await session.close()
-            await engine.dispose()
+            try:
+                await write()
+            finally:
+                await session.close()
+                await engine.dispose()
 
-        self.assertEqual(self.warned(flow), ["write"])
+        self.assertEqual(self.refused(flow), "write")
 
     def test_unit_of_work_commits_only_the_try_that_succeeds(self):
         @contextlib.contextmanager
@@ -174,7 +185,7 @@ class Warnings(WithDatabase):
         step = ha.step(lambda: (self.session.add(Order(city="Oslo")), bank()), name="charge", attempts=2)
         with mock.patch.object(_around, "_factories", []):
             ha.around_steps(unit_of_work)
-            self.assertEqual(self.warned(step), [])
+            self.assertEqual(self.refused(step), "")
         self.assertEqual(self.session.exec(select(Order.city)).all(), ["Rome", "Rome", "Oslo"])
 
 
@@ -183,12 +194,6 @@ def stored(row, hint=Any):
 
 
 class Relationships(WithDatabase):
-    """The program uses around_steps."""
-
-    def setUp(self) -> None:
-        super().setUp()
-        self.stack.enter_context(mock.patch.object(_around, "_factories", [contextlib.nullcontext]))
-
     def loaded(self, id):
         return self.session.get(Order, id, options=[selectinload(Order.lines)])
 
@@ -404,36 +409,23 @@ class Relationships(WithDatabase):
         self.assertEqual(_values.load("it", {"$unset": ["id", "city"], "id": 1, "city": "Rome"}, Order).lines, [])
 
 
-class RelationshipsWithoutAroundSteps(WithDatabase):
+class RelationshipsThatWereEmpty(WithDatabase):
     def assert_warns_once(self, row: object, name: str, value: object) -> None:
         with mock.patch.object(_sqlalchemy_rows, "_warned", {}), self.assertLogs("interlok_ha") as logs:
             self.assertEqual([getattr(row, name), getattr(row, name)], [value, value])
         self.assertEqual(len(logs.output), 1)
         self.assertRegex(logs.output[0], rf"{type(row).__name__}\.{name} .*test_sqlalchemy.py.*pass ids between steps")
 
-    def test_one_that_may_be_empty_warns(self) -> None:
-        order = stored(self.session.get(Order, 1))
-        for row in stored(order), copy.deepcopy(order), Order.model_validate(order), order:
-            self.assert_warns_once(row, "lines", [])
-
     def test_one_that_was_empty_warns_because_a_later_step_may_fill_it(self) -> None:
-        for factories in [], [contextlib.nullcontext]:
-            with mock.patch.object(_around, "_factories", factories):
-                loaded = self.session.get(Order, 2, options=[selectinload(Order.lines)])
-                self.assert_warns_once(stored(loaded), "lines", [])
-                self.assert_warns_once(stored(self.session.get(Line, 2)), "order", None)
-                self.session.add(new := Order())
-                self.assert_warns_once(stored(new), "lines", [])
+        loaded = self.session.get(Order, 2, options=[selectinload(Order.lines)])
+        self.assert_warns_once(stored(loaded), "lines", [])
+        self.assert_warns_once(stored(self.session.get(Line, 2)), "order", None)
+        self.session.add(new := Order())
+        self.assert_warns_once(stored(new), "lines", [])
 
     def test_one_of_a_merged_row_warns(self) -> None:
         self.session.merge(order := Order(id=1))  # the session gets a copy
         self.assert_warns_once(stored(order), "lines", [])
-
-    def test_one_that_has_rows_raises(self) -> None:
-        line = stored(self.session.get(Line, 1))
-        order = stored(self.session.get(Order, 1, options=[selectinload(Order.lines)]))
-        for row, name in (line, "order"), (order, "lines"), (stored(order), "lines"):
-            self.assertRaisesRegex(ValueError, "not stored", getattr, row, name)
 
     def test_draft_and_assigned_one_are_read_in_silence(self) -> None:
         with mock.patch.object(_sqlalchemy_rows, "_warned", {}), self.assertNoLogs("interlok_ha"):
@@ -444,7 +436,7 @@ class RelationshipsWithoutAroundSteps(WithDatabase):
             self.assertEqual(order.lines, [])
 
     def test_appended_row_is_copied_and_merged(self) -> None:
-        order = stored(self.session.get(Order, 2))
+        order = stored(self.session.get(Order, 2, options=[selectinload(Order.lines)]))
         order.lines.append(Line(id=3))
         self.session.merge(Order.model_validate(order))
         self.session.commit()

@@ -194,6 +194,6 @@ class Conversion(unittest.TestCase):
             self.returns(kind(it=value), kind)
             self.returns(kind(it=value), Any)
         past = model(pydantic.FutureDate).model_construct(it=date(2000, 1, 1))
-        for value in model(pydantic.SecretStr)(it="a"), model(bool, default=True)(), past:
+        for value in model(pydantic.SecretStr)(it=""), model(bool, default=True)(), past:
             back = load("it", dump("it", value, type(value)), type(value))
             self.assertEqual((value, value.model_fields_set), (back, back.model_fields_set))

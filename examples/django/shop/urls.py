@@ -16,6 +16,8 @@ def place(request: HttpRequest, id: str) -> JsonResponse:
         return JsonResponse({"error": "the id and the field item must have 1 to 200 characters"}, status=400)
     try:
         checkout.submit(id, item)
+    except interlok_ha.Differs:
+        return JsonResponse({"error": "another order has this id"}, status=409)
     except interlok_ha.Error as e:
         return JsonResponse({"error": str(e)}, status=503)
     return JsonResponse({"order": id}, status=202)

@@ -40,11 +40,6 @@ def around_steps(factory: F) -> F:
     return factory
 
 
-def is_used() -> bool:
-    """Return whether the program has called around_steps."""
-    return bool(_factories)
-
-
 def _name(factory: object) -> str:
     return getattr(factory, "__qualname__", type(factory).__name__)
 
@@ -56,28 +51,27 @@ def _make(factory: Factory) -> Any:
     return manager
 
 
-def call(step: _sqlalchemy_writes.Step, body: Callable[[], Json]) -> Json:
+def call(slot: str, body: Callable[[], Json]) -> Json:
     """Call the body of a plain step within the plain managers."""
-    with contextlib.ExitStack() as stack:
-        surrounded = False
+    with _sqlalchemy_writes.watching(slot) as watched, contextlib.ExitStack() as stack:
         for manager in map(_make, tuple(_factories)):
             if hasattr(manager, "__enter__"):
                 stack.enter_context(_Unsuppressed(manager))
-                surrounded = True
-        stack.enter_context(_sqlalchemy_writes.watching(step, surrounded))
+                watched.is_surrounded = True
         return body()
 
 
-async def call_async(step: _sqlalchemy_writes.Step, body: Callable[[], Awaitable[Json]]) -> Json:
+async def call_async(slot: str, body: Callable[[], Awaitable[Json]]) -> Json:
     """Await the body of an async step within all managers."""
-    async with contextlib.AsyncExitStack() as stack:
-        for manager in map(_make, tuple(_factories)):
-            if hasattr(manager, "__aenter__"):
-                await stack.enter_async_context(_Unsuppressed(manager))
-            else:
-                stack.enter_context(_Unsuppressed(manager))
-        stack.enter_context(_sqlalchemy_writes.watching(step, surrounded=bool(_factories)))
-        return await body()
+    with _sqlalchemy_writes.watching(slot) as watched:
+        async with contextlib.AsyncExitStack() as stack:
+            for manager in map(_make, tuple(_factories)):
+                if hasattr(manager, "__aenter__"):
+                    await stack.enter_async_context(_Unsuppressed(manager))
+                else:
+                    stack.enter_context(_Unsuppressed(manager))
+                watched.is_surrounded = True
+            return await body()
 
 
 class _Unsuppressed:

@@ -8,7 +8,7 @@ import math
 import types
 from typing import Any, Literal
 
-from . import _hints, _records, _sqlalchemy_rows
+from . import _hints, _records, _secrets, _sqlalchemy_rows
 from ._decode import (
     AS_IT_IS,
     COLLECTIONS,
@@ -49,7 +49,7 @@ def encode(value: Any, hint: Any, hashed: bool = False) -> Any:
     if _records.is_record(own):
         return _record(value, args if own is kind else (), hashed, tagged=own is not kind)
     if _hints.is_secret(own):
-        return _wrapped(own, encode(value.get_secret_value(), Any), tagged=own is not kind)
+        return _wrapped(own, encode(_secrets.reveal(value), Any), tagged=own is not kind)
     if _declares(kind, value) and (kind is not collections.defaultdict or _has_default(value, entries(kind, args)[2])):
         return _write(value, kind, args, hashed)
     if not isinstance(value, (*PLAIN, list, tuple, dict)) or hashed and isinstance(value, tuple | enum.Enum):
@@ -143,7 +143,7 @@ def _record(value: Any, args: tuple[Any, ...], hashed: bool, tagged: bool) -> An
         if private := _records.private_of(value):
             if _records.is_root(kind):
                 raise ValueError(f"a {kind.__qualname__} has private attributes")
-            data[_records.PRIVATE] = encode(private, Any)
+            data[_records.PRIVATE] = {name: _field(name, item, Any) for name, item in private.items()}
     except (ValueError, RecursionError):
         data = _own_json(value) if _hints.is_model(kind) else _fields(value, (), hashed)
         if data is None:
@@ -163,12 +163,21 @@ def _fields(record: Any, args: tuple[Any, ...], hashed: bool) -> dict[str, Any]:
             data.setdefault(_records.UNSET, []).append(name)
             if field is None and kind.model_fields[name].default is None:
                 continue
-        written = encode(field, hint := hints.get(name, Any), hashed)
+        written = _field(name, field, hint := hints.get(name, Any), hashed)
         fitting = field_fits(kind, name, written, hint)
         data[_records.key_of(kind, name)] = written if fitting else {TAG: UNCHECKED, "value": written}
     if absent := [name for name in hints if not hasattr(record, name)] + _unstored(record):
         data.setdefault(_records.UNSET, []).extend(absent)
     return data
+
+
+def _field(name: str, value: Any, hint: Any, hashed: bool = False) -> Any:
+    """Encode a field of a record, and add its name to the error for a secret."""
+    try:
+        return encode(value, hint, hashed)
+    except _secrets.Refused as e:
+        e.fields.insert(0, name)
+        raise
 
 
 def _unstored(record: Any) -> list[str]:

@@ -9,7 +9,7 @@ import sys
 import threading
 from typing import Any
 
-from . import _around, _hints, _sqlalchemy_writes
+from . import _hints, _sqlalchemy_writes
 from ._errors import log
 
 # In $unset, this marks a row that was never in the database.
@@ -40,9 +40,7 @@ def unstored(row: object) -> list[str]:
     """Return what $unset has to say about the relationships of a row. This sends no query."""
     if not (relationships := _relationships(row)):
         return []
-    # A program without around_steps may rely on the empty value of a relationship that was never loaded.
-    strict = _around.is_used()
-    names = sorted(r.key for r in relationships if not _is_empty(row, r) and (strict or _has_rows(row, r)))
+    names = sorted(r.key for r in relationships if not _is_empty(row, r))
     return [*names, _DRAFT] if _is_draft(row) else names
 
 
@@ -50,16 +48,6 @@ def _is_draft(row: object) -> bool:
     """Return whether a row was never in the database. One with a primary key may be there, as after a merge."""
     state = _state(row)
     return state.transient and _UNSURE not in state.info and None in state.mapper.primary_key_from_instance(row)
-
-
-def _has_rows(row: object, relationship: Any) -> bool:
-    """Return whether the empty value is certainly wrong for a relationship that is not known to be empty."""
-    key = relationship.key
-    if _is_marked(row, key, _UNSTORED):
-        return True
-    if relationship.lazy in ("dynamic", "write_only"):
-        return bool(_state(row).attrs[key].history.added)
-    return key in vars(row) or relationship.direction.name == "MANYTOONE"
 
 
 def _is_empty(row: object, relationship: Any) -> bool:

@@ -1,4 +1,4 @@
-"""Notes what a step writes through SQLAlchemy, and warns if one without a unit of work leaves writes uncommitted.
+"""Notes what a step writes through SQLAlchemy, and gives its run up if the step leaves writes uncommitted.
 
 It only observes, through public events. The package never imports SQLAlchemy unless the program has.
 """
@@ -12,12 +12,22 @@ import sys
 import threading
 import weakref
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import Any
 
-from ._attempt import Attempt, current
-from ._errors import log
+from ._attempt import Attempt, current, enclosing
+from ._errors import Suspended
 
-MAX_WARNINGS = 1024  # the name of a step may contain data
+_UNCOMMITTED = (
+    "has ended with uncommitted writes in a session of SQLAlchemy. A crash can lose them after the step has completed, "
+    "and a retry can write them twice; commit and close the session in the step, or give each step its own unit of "
+    "work, and then retry the run:\n"
+    "    @interlok_ha.around_steps\n"
+    "    @contextlib.contextmanager\n"
+    "    def unit_of_work():\n"
+    "        with app.app_context():  # or whatever opens and closes your session\n"
+    "            yield\n"
+    "            db.session.commit()"
+)
 
 _WRITE = re.compile(
     r"\s*(?:--[^\n]*\n\s*|/\*[^*]*\*/\s*)*(?:WITH\b.*[()]\s*)?(?:INSERT|UPDATE|DELETE|MERGE|REPLACE(?!\s*\())\b",
@@ -26,16 +36,12 @@ _WRITE = re.compile(
 _WORD = re.compile(r"\b[^\W\d]\w*")
 
 
-class Step(NamedTuple):
-    name: str
-    function: str
-
-
 class _Try:
     """What one try of a step does in sessions."""
 
     def __init__(self) -> None:
         self.ended = False
+        self.is_surrounded = False  # whether a manager of around_steps surrounds it
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
@@ -55,7 +61,6 @@ _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
 # a step changes a row which was loaded earlier.
 _in_use = weakref.WeakKeyDictionary[Attempt, weakref.WeakKeyDictionary[Any, _Try | None]]()
 _session_of = weakref.WeakKeyDictionary[Any, weakref.ref[Any]]()  # by connection
-_warned: dict[Step, object] = {}
 _listening = threading.Lock()  # the first caller of listen() acquires it for good
 
 
@@ -158,30 +163,31 @@ def is_new_without(state: Any, relationship: Any) -> bool:
 
 
 @contextlib.contextmanager
-def watching(step: Step, surrounded: bool) -> Iterator[None]:
-    """Surround a try. A failed one counts too, because the next try would commit its rows a second time."""
+def watching(slot: str) -> Iterator[_Try]:
+    """Surround a try together with its managers, and give the run up if it leaves writes uncommitted.
+
+    A failed try counts too, because the next one would commit its rows a second time. It is exempt if it has a manager,
+    which may simply drop its session.
+    """
+    it = _Try()
     if not listen():
-        yield
+        yield it
         return
-    token = _try.set(it := _Try())
-    may_warn = not surrounded and step not in _warned and len(_warned) < MAX_WARNINGS
-    before = it.unflushed() if may_warn else set()
+
+    attempt, token, before = enclosing("a step"), _try.set(it), it.unflushed()
+
+    def check(how: str) -> None:
+        if it.unflushed() - before or any(t.is_active for t in it.written.copy()):
+            attempt.give_up(f"the step {slot}{how} {_UNCOMMITTED}")
+
     try:
-        yield
+        yield it
+    except BaseException as e:
+        if not (it.is_surrounded or attempt.abandoned or isinstance(e, Suspended)):
+            check(f", which has raised {type(e).__name__},")
+        raise
+    else:
+        check("")
     finally:
         _try.reset(token)
         it.ended = True
-        has_writes = may_warn and (it.unflushed() - before or any(t.is_active for t in it.written.copy()))
-        if has_writes and _warned.setdefault(step, mark := object()) is mark:
-            log.warning(
-                "The step %s has ended with uncommitted writes in a session of SQLAlchemy. A crash can lose them after "
-                "the step has completed, and a retry can write them twice; commit and close the session in the step, "
-                "or give each step its own unit of work, as in:\n"
-                "    @interlok_ha.around_steps\n"
-                "    @contextlib.contextmanager\n"
-                "    def unit_of_work():\n"
-                "        with app.app_context():  # or whatever opens and closes your session\n"
-                "            yield\n"
-                "            db.session.commit()",
-                step.name,
-            )

@@ -116,7 +116,7 @@ class Values:
             if kind := unstorable(hint, []):
                 _warn(f"{what} cannot be stored, because it has a {kind}; use a dataclass, a model or an id")
             elif any(map(_hints.is_secret, classes(hint, []))):
-                _warn(f"{what} has a secret, which the run's journal shows; read it in the step that needs it")
+                _warn(f"{what} has a secret, which must not be stored; read it in the step that needs it")
             elif scheduled and name != "return" and _hints.split(hint)[0] is datetime.datetime:
                 _warn(f"{what} receives the due time as text; annotate it with str, and use datetime.fromisoformat")
         _hints.forget()

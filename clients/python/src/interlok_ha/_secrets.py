@@ -1,0 +1,42 @@
+"""Keeps secrets, such as a SecretStr of pydantic, out of the journal, which operators read and each machine stores."""
+
+import contextlib
+import contextvars
+from collections.abc import Iterator
+from typing import Any
+
+_allowed = contextvars.ContextVar("interlok_ha.secrets_allowed", default=False)
+
+
+class Refused(Exception):
+    """A value has a secret. This is no ValueError, after which the encoder would try another form of the value."""
+
+    def __init__(self, kind: type) -> None:
+        super().__init__()
+        self._kind = kind
+        self.fields: list[str] = []  # the names that lead to the secret, the outermost first
+
+    def __str__(self) -> str:
+        place = f"the field {'.'.join(self.fields)}" if self.fields else "it"
+        return (
+            f"{place} has a {self._kind.__name__}, which the run's journal would show in clear text; "
+            "pass the name of the secret, and read it in the step that needs it"
+        )
+
+
+def reveal(secret: Any) -> Any:
+    """Return the content of a secret, or raise Refused. An empty secret discloses nothing."""
+    content = secret.get_secret_value()
+    if content not in ("", b"", None) and not _allowed.get():
+        raise Refused(type(secret))
+    return content
+
+
+@contextlib.contextmanager
+def allowed() -> Iterator[None]:
+    """Permit secrets in a value that the journal has already, or that is not going to be stored."""
+    token = _allowed.set(True)
+    try:
+        yield
+    finally:
+        _allowed.reset(token)
