@@ -33,13 +33,14 @@ func OpenWitness(s *config.Settings) (store witness.Store, err error) {
 	}
 
 	if store, err = witness.Open(s.Election.Witness, name); err != nil {
-		instead := "write " + schemes.URLs()
+		wrong, instead := err.Error(), "write "+schemes.URLs()
 		if errors.Is(err, witness.ErrNoDriver) {
 			instead = schemes.ImportHint()
 		}
-		return nil, config.Faults{
-			{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: err.Error(), Instead: instead},
+		if unsafe, ok := errors.AsType[schemes.UnsafeError](err); ok {
+			wrong, instead = unsafe.Wrong, unsafe.Instead
 		}
+		return nil, config.Faults{{Place: originOf(s, witnessKey), Key: witnessKey, Wrong: wrong, Instead: instead}}
 	}
 	return store, nil
 }
