@@ -76,9 +76,13 @@ func (p *CommandPort) restrict(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case p.token.authorize(r) != nil:
+			detail := "this request needs the API token that the instance passed to its current command"
+			if r.Header.Get("Authorization") != "" {
+				detail = "the API token is wrong: the instance has passed another one to its current command"
+			}
 			writeProblem(w, &Error{
 				Kind:   KindUnauthorized,
-				Detail: "this request needs the API token that the instance passed to its current command",
+				Detail: detail,
 				Mend:   "send the header Authorization: Bearer $INTERLOK_HA_API_TOKEN",
 			})
 		case !isReadOnly(r.Method) && !changesOnlyData(r.URL.Path) && r.URL.Path != declarePath:

@@ -13,20 +13,23 @@ import (
 // The dashboard is there for whoever reaches the port, and its policy lets it
 // load and ask nothing but this server.
 func TestDashboard(t *testing.T) {
-	for _, remote := range []bool{false, true} {
-		s := serveTCP(t, Config{}, TCP{Token: token, Insecure: true}, remote, nil)
-		for path, kind := range dashboardTypes {
-			resp, body := s.do("GET", path, "")
-			if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != kind || body == "" {
-				t.Errorf("remote %v: %s: %d, %s, %d bytes", remote, path, resp.StatusCode, resp.Header.Get("Content-Type"), len(body))
-			}
-			if got := resp.Header.Values("Content-Security-Policy"); !slices.Equal(got, []string{dashboardPolicy}) {
-				t.Errorf("%s: Content-Security-Policy = %q, want %q", path, got, dashboardPolicy)
-			}
-			for name, want := range map[string]string{"X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "X-Frame-Options": "DENY", "Cache-Control": "no-store"} {
-				if got := resp.Header.Get(name); got != want {
-					t.Errorf("%s: %s is %q", path, name, got)
-				}
+	s := serveTCP(t, Config{}, TCP{Token: token}, nil)
+	for path, kind := range dashboardTypes {
+		resp, body := s.do("GET", path, "")
+		if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != kind || body == "" {
+			t.Errorf("%s: %d, %s, %d bytes", path, resp.StatusCode, resp.Header.Get("Content-Type"), len(body))
+		}
+		if got := resp.Header.Values("Content-Security-Policy"); !slices.Equal(got, []string{dashboardPolicy}) {
+			t.Errorf("%s: Content-Security-Policy = %q, want %q", path, got, dashboardPolicy)
+		}
+		for name, want := range map[string]string{
+			"X-Content-Type-Options": "nosniff",
+			"Referrer-Policy":        "no-referrer",
+			"X-Frame-Options":        "DENY",
+			"Cache-Control":          "no-store",
+		} {
+			if got := resp.Header.Get(name); got != want {
+				t.Errorf("%s: %s is %q", path, name, got)
 			}
 		}
 	}

@@ -26,11 +26,11 @@
 // the whole API. If the socket is under /run/interlok-ha, as for services, other users may read the
 // public paths.
 //
-// Over TCP ([TCP]) everybody may read the answers that contain no messages: status, history,
-// metrics, the probes and the OpenAPI file. Changes need a bearer token. On an address that is not loopback, all other
-// reads need it too. A request without the token is rejected if it uses a host name that is not this
-// instance's, unless it is a probe. Requests from pages of other web sites are always rejected.
-// SECURITY.md has the details.
+// Over TCP ([TCP]) everybody may read the public paths: status, history, members, metrics, the probes and the OpenAPI
+// file. All other requests need a bearer token, also on loopback. Without the token, and for other users of the socket,
+// the public paths have codes, counts and names, but no free text; see [Status].Redacted. A request without the token
+// is rejected if it uses a host name that is not this instance's, unless it is a probe. Requests from pages of other
+// web sites are always rejected. SECURITY.md has the details.
 //
 // If the cache changes while a client reads page after page, the pages may not fit together. The
 // instance closes a stream whose reader is too slow, so a reader can miss events. If possible, the last

@@ -9,7 +9,7 @@ import (
 // A page of another site reads nothing: plain HTTP on a network is no place
 // where a browser sends more than the origin.
 func TestReadsOfOtherSites(t *testing.T) {
-	s := serveTCP(t, Config{Node: newFakeNode()}, TCP{}, false, nil)
+	s := serveTCP(t, Config{Node: newFakeNode()}, TCP{}, nil)
 	for _, tt := range []struct {
 		headers []string
 		want    int

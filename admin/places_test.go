@@ -45,7 +45,7 @@ func (c *caller) answer() (*http.Response, error) {
 func bothDoors(t *testing.T, cfg Config, do func(t *testing.T, s *tcpServer, dial func() *caller)) {
 	for _, door := range []string{"unix", "tcp"} {
 		t.Run(door, func(t *testing.T) {
-			s := serveTCP(t, cfg, TCP{Token: token}, false, nil)
+			s := serveTCP(t, cfg, TCP{Token: token}, nil)
 			do(t, s, func() *caller {
 				address := map[string]string{"unix": s.cfg.SocketPath, "tcp": s.addr}[door]
 				c, err := net.Dial(door, address)

@@ -39,8 +39,8 @@ type probeAnswer struct {
 
 // probe returns the handler for a health probe. It responds with 200 if the check passes, and 503 otherwise.
 func (a *api) probe(check func(Status) (answer probeAnswer, yes bool)) handler {
-	return func(w http.ResponseWriter, _ *http.Request) (any, error) {
-		s := a.Node.Status()
+	return func(w http.ResponseWriter, r *http.Request) (any, error) {
+		s := a.statusFor(r)
 		answer, yes := check(s)
 		answer.State = s.Instance.State
 

@@ -26,8 +26,8 @@ import (
 type TCP struct {
 	// Listen is the address, host:port. With port 0 the system chooses a free port.
 	Listen string
-	// Token is required in requests that change something. If it is empty, all such requests over TCP
-	// are rejected.
+	// Token is required for everything but reading the public paths, also on loopback. If it is empty, all such
+	// requests over TCP are rejected.
 	Token string
 	// CertFile and KeyFile are the paths of PEM files. The files are read again when they change.
 	// Without them there is no TLS.
@@ -42,9 +42,8 @@ type TCP struct {
 // tcpListener accepts the TCP connections to the HTTP API.
 type tcpListener struct {
 	net.Listener
-	url      string       // URL of the API on this listener
-	loopback bool         // whether only this machine can reach the address
-	cert     *certificate // certificate for TLS, or nil without TLS
+	url  string       // URL of the API on this listener
+	cert *certificate // certificate for TLS, or nil without TLS
 }
 
 // listenTCP loads the certificate, and opens the listener of the HTTP API. Unless cfg.Insecure is set, it refuses
@@ -80,10 +79,9 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 
 	addr := l.Addr().(*net.TCPAddr).AddrPort()
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
-	loopback := addr.Addr().IsLoopback()
 
 	// Package config checks only IP addresses, so the address of a host name is checked here.
-	tokenInClearText := cfg.Token != "" && cert == nil && !loopback
+	tokenInClearText := cfg.Token != "" && cert == nil && !addr.Addr().IsLoopback()
 	if tokenInClearText && !cfg.Insecure {
 		_ = l.Close()
 		return nil, &Error{
@@ -94,7 +92,7 @@ func listenTCP(cfg TCP, log zerolog.Logger) (*tcpListener, error) {
 		}
 	}
 
-	return &tcpListener{netutil.LimitListener(l, maxConns), scheme + addr.String(), loopback, cert}, nil
+	return &tcpListener{netutil.LimitListener(l, maxConns), scheme + addr.String(), cert}, nil
 }
 
 // connKey is the context key under which a request finds its connection.

@@ -45,7 +45,7 @@ func TestRebinding(t *testing.T) {
 	}
 
 	node := newFakeNode()
-	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, false, nil)
+	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, nil)
 	for _, method := range []string{"GET", "HEAD", "OPTIONS", "POST"} {
 		for _, path := range []string{"/v1/status", "/master", "/v1/drain", "/v1/events", "/nowhere", "/healthz"} {
 			want := http.StatusMisdirectedRequest
@@ -81,7 +81,7 @@ func TestRebinding(t *testing.T) {
 
 // HTTP/1.0 may have no Host: some load balancers ask so, and no browser.
 func TestProbeWithoutHost(t *testing.T) {
-	s := serveTCP(t, Config{}, TCP{}, false, nil)
+	s := serveTCP(t, Config{}, TCP{}, nil)
 	c := s.dial()
 	fmt.Fprint(c, "OPTIONS /master HTTP/1.0\r\n\r\n")
 	if resp, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || resp.StatusCode != 200 {
@@ -91,8 +91,8 @@ func TestProbeWithoutHost(t *testing.T) {
 
 // OPTIONS * is judged as any other request.
 func TestGeneralOptions(t *testing.T) {
-	s := serveTCP(t, Config{}, TCP{}, false, nil)
-	for host, want := range map[string]int{"localhost": 400, "evil.example": 421} {
+	s := serveTCP(t, Config{}, TCP{}, nil)
+	for host, want := range map[string]int{"localhost": 403, "evil.example": 421} {
 		if resp, _ := s.do("OPTIONS", "*", "", "Host: "+host); resp.StatusCode != want || resp.Header.Get("X-Content-Type-Options") == "" {
 			t.Errorf("Host %s: %d, want %d", host, resp.StatusCode, want)
 		}
@@ -102,7 +102,7 @@ func TestGeneralOptions(t *testing.T) {
 // What a browser sends for a page of another site.
 func TestCrossSite(t *testing.T) {
 	node := newFakeNode()
-	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, false, nil)
+	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, nil)
 	rejected := 0
 	for _, tt := range []struct {
 		method, path string
@@ -160,7 +160,7 @@ func heap() uint64 {
 // A body of 1 GiB is refused after little of it, and kept nowhere.
 func TestHugeBody(t *testing.T) {
 	node := newFakeNode()
-	s := serveTCP(t, Config{Node: node, Caches: newFakeCaches(), Steps: &fakeSteps{}}, TCP{Token: token}, false, nil)
+	s := serveTCP(t, Config{Node: node, Caches: newFakeCaches(), Steps: &fakeSteps{}}, TCP{Token: token}, nil)
 	block := bytes.Repeat([]byte("x"), 64<<10)
 	before := heap()
 	var all sync.WaitGroup
@@ -227,7 +227,7 @@ func TestHugeBody(t *testing.T) {
 // Headers that never end, bodies that drip: each ends by a deadline, and is seen.
 func TestSlowLoris(t *testing.T) {
 	node := newFakeNode()
-	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, false, func(srv *http.Server) {
+	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, func(srv *http.Server) {
 		if srv.ReadHeaderTimeout != 5*time.Second || srv.ReadTimeout != 10*time.Second || srv.IdleTimeout != 10*time.Second || srv.MaxHeaderBytes != 16<<10 {
 			t.Errorf("limits: %v %v %v %d", srv.ReadHeaderTimeout, srv.ReadTimeout, srv.IdleTimeout, srv.MaxHeaderBytes)
 		}

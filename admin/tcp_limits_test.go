@@ -13,7 +13,7 @@ import (
 
 func TestTCPHeaderLimit(t *testing.T) {
 	system.MostlyWaits(t)
-	s := serveTCP(t, Config{}, TCP{}, false, nil)
+	s := serveTCP(t, Config{}, TCP{}, nil)
 	for _, header := range []string{"X-Long: " + strings.Repeat("x", maxHeaders+4096), strings.Repeat("X-Many: x\r\n", 4000) + "X: x"} {
 		c := s.dial()
 		go fmt.Fprintf(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n", header)
@@ -42,12 +42,14 @@ func awaitMetric(t *testing.T, s *tcpServer, sample string, want float64) {
 // Of those who walk through a cache two are at work at once.
 func TestWalkersAreFew(t *testing.T) {
 	caches := &slowCaches{fakeCaches: newFakeCaches(), let: make(chan struct{}), entered: make(chan struct{}, 16)}
-	s := serveTCP(t, Config{Caches: caches}, TCP{}, false, nil)
+	s := serveTCP(t, Config{Caches: caches}, TCP{Token: token}, nil)
 	paths := []string{"/v1/cache/FAILOVER_CACHE", "/v1/in-flight", "/v1/cache/FAILOVER_CACHE?watch=0"}
 	codes := make(chan int, len(paths))
 	for _, path := range paths {
 		go func() {
-			resp, err := http.Get("http://" + s.addr + path)
+			r, _ := http.NewRequest("GET", "http://"+s.addr+path, nil) // The URL is valid.
+			r.Header.Set("Authorization", "Bearer "+token)
+			resp, err := http.DefaultClient.Do(r)
 			if err != nil {
 				codes <- 0
 				return
@@ -60,7 +62,7 @@ func TestWalkersAreFew(t *testing.T) {
 		<-caches.entered
 	}
 	for path, want := range map[string]int{"/v1/cache": 200, "/v1/cache/FAILOVER_CACHE/k": 404, "/v1/status": 200} {
-		if resp, _ := s.do("GET", path, ""); resp.StatusCode != want {
+		if resp, _ := s.do("GET", path, "", bearer); resp.StatusCode != want {
 			t.Errorf("%s, which does not walk: %d", path, resp.StatusCode)
 		}
 	}

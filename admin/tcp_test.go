@@ -34,9 +34,8 @@ type tcpServer struct {
 	listener *tcpListener
 }
 
-// serveTCP runs one until the test ends. remote: as if the door were on an
-// address that other machines reach.
-func serveTCP(t *testing.T, cfg Config, tcp TCP, remote bool, change func(*http.Server)) *tcpServer {
+// serveTCP runs one until the test ends.
+func serveTCP(t *testing.T, cfg Config, tcp TCP, change func(*http.Server)) *tcpServer {
 	t.Helper()
 	if cfg.Node == nil {
 		cfg.Node = newFakeNode()
@@ -59,7 +58,6 @@ func serveTCP(t *testing.T, cfg Config, tcp TCP, remote bool, change func(*http.
 		if change != nil {
 			change(srv)
 		}
-		l.loopback = l.loopback && !remote
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
@@ -145,34 +143,31 @@ func TestWhoMayWhat(t *testing.T) {
 	system.MostlyWaits(t)
 	caches := newFakeCaches()
 	for _, tt := range []struct {
-		name          string
-		token, remote bool
-		headers       []string
-		open          int // GET /v1/status, /metrics, probes, the document
-		inner         int // GET /v1/cache…, /v1/in-flight
-		change        int // POST
-		put           int // PUT /v1/cache/…
+		name    string
+		token   bool
+		headers []string
+		open    int // GET /v1/status, /metrics, probes, the document
+		inner   int // GET /v1/cache…, /v1/in-flight
+		change  int // POST
+		put     int // PUT /v1/cache/…
 	}{
-		{"loopback, none configured", false, false, []string{jsonType}, 200, 200, 403, 403},
-		{"loopback, none configured, one given", false, false, []string{jsonType, bearer}, 200, 200, 403, 403},
-		{"loopback, none given", true, false, []string{jsonType}, 200, 200, 401, 401},
-		{"loopback, wrong", true, false, []string{jsonType, bearer + "0"}, 200, 200, 401, 401},
-		{"loopback, right", true, false, []string{jsonType, bearer}, 200, 200, 200, 200},
-		{"loopback, right, no type", true, false, []string{bearer}, 200, 200, 200, 200},
-		{"loopback, none given, no type", true, false, nil, 200, 200, 401, 401},
-		{"loopback, right, form", true, false, []string{bearer, "Content-Type: application/x-www-form-urlencoded"}, 200, 200, 200, 200},
-		{"remote, none configured", false, true, []string{jsonType}, 200, 403, 403, 403},
-		{"remote, none given", true, true, []string{jsonType}, 200, 401, 401, 401},
-		{"remote, right", true, true, []string{jsonType, bearer}, 200, 200, 200, 200},
-		{"remote, right, other letters", true, true, []string{jsonType, "authorization: bearer " + token}, 200, 200, 200, 200},
+		{"none configured", false, []string{jsonType}, 200, 403, 403, 403},
+		{"none configured, one given", false, []string{jsonType, bearer}, 200, 403, 403, 403},
+		{"none given", true, []string{jsonType}, 200, 401, 401, 401},
+		{"wrong", true, []string{jsonType, bearer + "0"}, 200, 401, 401, 401},
+		{"right", true, []string{jsonType, bearer}, 200, 200, 200, 200},
+		{"right, no type", true, []string{bearer}, 200, 200, 200, 200},
+		{"none given, no type", true, nil, 200, 401, 401, 401},
+		{"right, form", true, []string{bearer, "Content-Type: application/x-www-form-urlencoded"}, 200, 200, 200, 200},
+		{"right, other letters", true, []string{jsonType, "authorization: bearer " + token}, 200, 200, 200, 200},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			node := newFakeNode()
-			tcp := TCP{Insecure: true}
+			var tcp TCP
 			if tt.token {
 				tcp.Token = token
 			}
-			s := serveTCP(t, Config{Node: node, Caches: caches, Steps: &fakeSteps{}}, tcp, tt.remote, nil)
+			s := serveTCP(t, Config{Node: node, Caches: caches, Steps: &fakeSteps{}}, tcp, nil)
 			check := func(method, path string, want int) {
 				t.Helper()
 				body := ""
@@ -230,13 +225,12 @@ func TestWhoMayWhat(t *testing.T) {
 }
 
 // The stream of events is read as the cache is.
-func TestEventsNeedTokenFromOutside(t *testing.T) {
+func TestEventsNeedTheToken(t *testing.T) {
 	for _, tt := range []struct {
-		remote bool
 		header string
 		want   int
-	}{{false, "", 200}, {true, "", 401}, {true, bearer, 200}} {
-		s := serveTCP(t, Config{}, TCP{Token: token, Insecure: true}, tt.remote, nil)
+	}{{"", 401}, {bearer, 200}} {
+		s := serveTCP(t, Config{}, TCP{Token: token}, nil)
 		c := s.dial()
 		fmt.Fprintf(c, "GET /v1/events HTTP/1.1\r\nHost: localhost\r\n%s\r\n", strings.TrimSuffix(tt.header+"\r\n", "\r\n\r\n"))
 		if tt.header == "" {
@@ -246,7 +240,7 @@ func TestEventsNeedTokenFromOutside(t *testing.T) {
 		}
 		resp, err := http.ReadResponse(bufio.NewReader(c), nil)
 		if err != nil || resp.StatusCode != tt.want {
-			t.Fatalf("remote %v, %q: %v, %v, want %d", tt.remote, tt.header, resp, err, tt.want)
+			t.Fatalf("%q: %v, %v, want %d", tt.header, resp, err, tt.want)
 		}
 		if tt.want == 200 {
 			line, err := bufio.NewReader(resp.Body).ReadString('\n')
@@ -262,10 +256,9 @@ func TestEventsNeedTokenFromOutside(t *testing.T) {
 // is of one length whatever was sent.
 func TestWrongTokens(t *testing.T) {
 	node := newFakeNode()
-	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, false, nil)
+	s := serveTCP(t, Config{Node: node}, TCP{Token: token}, nil)
 	var first string
 	for _, headers := range [][]string{
-		{},
 		{"Authorization:"},
 		{"Authorization: Bearer"},
 		{"Authorization: Bearer "},
@@ -280,7 +273,6 @@ func TestWrongTokens(t *testing.T) {
 		{"Authorization: Bearer " + strings.Repeat("x", 10_000)},
 		{bearer, "Authorization: Bearer x"},
 		{"Authorization: Bearer x", bearer},
-		{"X-Token: " + token, "Cookie: token=" + token},
 	} {
 		resp, body := s.do("POST", "/v1/drain?token="+token, "", append(headers, jsonType)...)
 		resp.Header.Del("Date")
@@ -292,11 +284,18 @@ func TestWrongTokens(t *testing.T) {
 			t.Errorf("%.80q: got %s, want 401 without the token, as in %s", headers, got, first)
 		}
 	}
+
+	// A token in another place counts as missing, which gets other words.
+	resp, missing := s.do("POST", "/v1/drain?token="+token, "", "X-Token: "+token, "Cookie: token="+token)
+	if resp.StatusCode != 401 || !strings.Contains(missing, "needs the token") || !strings.Contains(first, "is wrong") {
+		t.Errorf("a missing token gets %d %s, and a wrong one %s", resp.StatusCode, missing, first)
+	}
+
 	if got := node.ordered(); got != nil {
 		t.Errorf("the node was told %q", got)
 	}
-	if got := s.metric(`interlok_ha_admin_rejected_total{cause="token"}`); got != 16 {
-		t.Errorf("%v wrong tokens were counted, want 16", got)
+	if got := s.metric(`interlok_ha_admin_rejected_total{cause="token"}`); got != 15 {
+		t.Errorf("%v wrong tokens were counted, want 15", got)
 	}
 	// The compiler holds that both are 32 bytes; that nothing else compares:
 	text, err := os.ReadFile("auth.go")
@@ -308,10 +307,10 @@ func TestWrongTokens(t *testing.T) {
 	}
 }
 
-// The dashboard of a remote browser requests what only the token shows before anybody has
+// The dashboard requests what only the token shows before anybody has
 // typed it. That is no wrong token.
 func TestNoTokenIsNotAWrongOne(t *testing.T) {
-	s := serveTCP(t, Config{Caches: newFakeCaches()}, TCP{Token: token, Insecure: true}, true, nil)
+	s := serveTCP(t, Config{Caches: newFakeCaches()}, TCP{Token: token}, nil)
 	for _, tt := range []struct {
 		method string
 		header string
@@ -329,7 +328,7 @@ func TestNoTokenIsNotAWrongOne(t *testing.T) {
 // From the moment that it is set only the new token counts.
 func TestSetToken(t *testing.T) {
 	const other = "fedcba9876543210fedcba9876543210"
-	s := serveTCP(t, Config{Node: newFakeNode()}, TCP{Token: token}, false, nil)
+	s := serveTCP(t, Config{Node: newFakeNode()}, TCP{Token: token}, nil)
 	for _, tt := range []struct {
 		set, given string
 		want       int

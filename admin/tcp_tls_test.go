@@ -60,7 +60,7 @@ func writeCert(t *testing.T, names ...string) (certFile, keyFile string, pool *x
 
 func TestTLS(t *testing.T) {
 	cert, key, pool := writeCert(t)
-	s := serveTCP(t, Config{}, TCP{Token: token, CertFile: cert, KeyFile: key}, true, nil)
+	s := serveTCP(t, Config{}, TCP{Token: token, CertFile: cert, KeyFile: key}, nil)
 	if !strings.HasPrefix(s.URL(), "https://127.0.0.1:") {
 		t.Errorf("URL %s", s.URL())
 	}
@@ -199,18 +199,15 @@ func TestDoorErrors(t *testing.T) {
 			t.Errorf("%+v: error = %v, want none", tcp, err)
 			continue
 		}
-		if d.loopback != (tcp.Listen == "localhost:0") {
-			t.Errorf("%+v: loopback %v", tcp, d.loopback)
-		}
 		d.Close()
 	}
 }
 
 // A stream that is open over TCP does not keep Run from ending.
 func TestStopWithOpenStream(t *testing.T) {
-	s := serveTCP(t, Config{}, TCP{}, false, nil)
+	s := serveTCP(t, Config{}, TCP{Token: token}, nil)
 	c := s.dial()
-	fmt.Fprint(c, "GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	fmt.Fprint(c, "GET /v1/events HTTP/1.1\r\nHost: localhost\r\n"+bearer+"\r\n\r\n")
 	if _, err := c.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +226,8 @@ func TestStopWithOpenStream(t *testing.T) {
 // ordered each time.
 func TestLogOfStrangers(t *testing.T) {
 	var lines lockedBuffer
-	s := serveTCP(t, Config{Steps: &fakeSteps{}, Log: zerolog.New(&lines).Level(zerolog.InfoLevel)}, TCP{Token: token}, false, nil)
+	log := zerolog.New(&lines).Level(zerolog.InfoLevel)
+	s := serveTCP(t, Config{Steps: &fakeSteps{}, Log: log}, TCP{Token: token}, nil)
 	for range 5 {
 		s.do("GET", "/v1/status", "", "Host: evil.example"+strings.Repeat("x", 5000))
 		s.do("POST", "/v1/drain", "", jsonType, bearer)

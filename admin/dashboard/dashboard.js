@@ -108,6 +108,8 @@ function show(status) {
   text("role", roleOf(me));
   text("master", says + ((master || successor) && down ? ", service down" : ""), "pill " + (master && !down ? "good" : "bad"));
   text("version", "interlok-ha " + (me.version || ""));
+  at("locked").hidden = !status.redacted;
+  text("locked-why", at("token").value ? "The instance does not accept this token." : "Without the token, this page shows only codes and counts.");
   drawFindings("problems", problemsOf(status));
   drawFindings("advice", status.advice || []);
   instances(status);
@@ -169,7 +171,7 @@ function drawFindings(id, findings) {
 const isWitness = (i) => i.candidate === false;
 const isAway = (i) => i.role === "gone" || i.state === "silent";
 const isSuccessor = (i) => !isAway(i) && i.name === known.service?.successor;
-const roleOf = (i) => isSuccessor(i) ? "taking over" : i.role === "master" ? "master" : !isWitness(i) ? i.state === "silent" ? "silent" : i.role : (i.barred || "").startsWith("it is a mirror") ? "mirror" : "witness";
+const roleOf = (i) => isSuccessor(i) ? "taking over" : i.role === "master" ? "master" : !isWitness(i) ? i.state === "silent" ? "silent" : i.role : i.unready?.some((r) => r.code === "mirror") ? "mirror" : "witness";
 
 // readinessOf returns the sentence on the card of an instance, and its colour.
 function readinessOf(i, status) {
@@ -417,7 +419,7 @@ at("range").addEventListener("change", () => {
 let reached = Date.now();
 async function look() {
   try {
-    show(await ask("v1/status"));
+    show(await ask("v1/status", { headers: headers() }));
     reached = Date.now();
     document.body.classList.remove("stale");
     at("lost").hidden = true;
@@ -632,12 +634,20 @@ at("token").addEventListener("input", () => {
   for (const id of ["switchover", "drain", "resume"]) at(id).disabled = !at("token").value;
 });
 
+at("unlock").addEventListener("click", () => {
+  at("orders-box").open = true;
+  at("token").focus();
+});
+
 // The link that `interlok-ha dev` prints has the token, which must not stay in the address bar.
-if (location.hash.startsWith("#token=")) {
+function takeTokenFromAddress() {
+  if (!location.hash.startsWith("#token=")) return;
   at("token").value = new URLSearchParams(location.hash.slice(1)).get("token");
   at("token").dispatchEvent(new Event("input"));
   window.history.replaceState(null, "", location.pathname);
 }
+takeTokenFromAddress();
+addEventListener("hashchange", takeTokenFromAddress); // The link does not load a page again that is already open.
 
 // round looks again and again, but not at a page that nobody sees.
 async function round(look, pause) {

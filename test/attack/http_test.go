@@ -224,7 +224,7 @@ func together(t *testing.T, v *victim) int {
 	strikes := []func(){
 		again("GET /metrics HTTP/1.1\r\nHost: localhost\r\n", 0, 0),
 		again("GET /v1/status HTTP/1.1\r\nHost: localhost\r\n", 0, 0),
-		again("GET /v1/in-flight HTTP/1.1\r\nHost: localhost\r\n", 0, 0),
+		again("GET /v1/in-flight HTTP/1.1\r\nHost: localhost\r\n"+bearer, 0, 0),
 		again("POST /v1/drain HTTP/1.1\r\nHost: evil.example\r\n"+order, 0, 421),
 		again("POST /v1/drain HTTP/1.1\r\nHost: localhost\r\nOrigin: http://evil.example\r\n"+bearer+order, 0, 403),
 		again("POST /v1/drain HTTP/1.1\r\nHost: localhost\r\n"+order, 0, 401),

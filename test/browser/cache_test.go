@@ -21,19 +21,4 @@ func lookAtCache(t *testing.T, master, slave *page) {
 			t.Errorf("the share of the memory in use is %v, want a little more than 0", used)
 		}
 	}
-
-	// On loopback everybody may read, so the test stands in for the answer to a remote visitor without the token.
-	for _, p := range []*page{master, slave} {
-		p.eval(`const realFetch = fetch;
-			window.fetch = async (to, options) => to === "v1/cache" ?
-				Response.json({ detail: "this request needs the token" }, { status: 401 }) : realFetch(to, options)`)
-		p.see("cache-note", "needs the token")
-		if got := p.text("caches"); !strings.Contains(got, "FAILOVER_CACHE") || strings.Contains(got, "Memory") {
-			t.Errorf("without the token the section is %q, want only what the status says", got)
-		}
-
-		p.see("caches", "Copy on b")
-		p.see("caches", "in sync")
-		p.eval("window.fetch = realFetch")
-	}
 }

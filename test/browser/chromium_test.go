@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,6 +47,12 @@ type event struct {
 // startChromium starts one, until the test ends.
 func startChromium(t *testing.T) *chromium {
 	t.Helper()
+	return startChromiumIn(t, nil)
+}
+
+// startChromiumIn is like startChromium, with words before the program, such as ip netns exec X, and further flags.
+func startChromiumIn(t *testing.T, prefix []string, flags ...string) *chromium {
+	t.Helper()
 	program, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Fatalf("the test needs chromium: %v", err)
@@ -58,9 +65,13 @@ func startChromium(t *testing.T) *chromium {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-		"--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-		"--user-data-dir="+t.TempDir(), "--remote-debugging-pipe", "about:blank")
+	words := slices.Concat(prefix, []string{
+		program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--no-proxy-server",
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage",
+		"--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE " + remoteAddress,
+		"--user-data-dir=" + t.TempDir(), "--remote-debugging-pipe",
+	}, flags, []string{"about:blank"})
+	cmd := exec.Command(words[0], words[1:]...)
 	cmd.ExtraFiles = []*os.File{toIt, fromIt} // its descriptors 3 and 4
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	var said bytes.Buffer

@@ -19,8 +19,8 @@ func TestConsole(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0",
-		"failover.key=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15",
+		"failover.key=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")...)
 	chrome := startChromium(t)
 	here, _ := os.Getwd()
 	python := []string{
@@ -68,7 +68,7 @@ func TestConsole(t *testing.T) {
 		`orders +- +1 +- +1 +2 .*\nreports[ -]+20\d\d-.*\nstock +- +- +1 .*\nty\\u202epo +1 `)
 	expect("a", "workflows", 0, "no program defines the workflow ty")
 
-	p := chrome.open(url(t, b))
+	p := chrome.openUnlocked(url(t, b))
 	p.see("workflows", "30 2 1 1 *, UTC")
 	p.see("workflows", `ty\u202epo`)
 	p.see("found", `ty\u202epo`)

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,7 +36,7 @@ const (
 func TestMain(m *testing.M) {
 	lab.Command()
 	flag.Parse()
-	os.Exit(lab.Main(m, *browser))
+	os.Exit(lab.Main(m, *browser, lab.SweepNamespaces))
 }
 
 // TestDashboard has two instances, looks at both, and hands over by the button.
@@ -49,12 +50,8 @@ func TestDashboard(t *testing.T) {
 			if design == "3.3" {
 				c = lab.NewPings(t, false, "failover.ping.interval.seconds=1", "failover.instance.timeout.seconds=4")
 			}
-			file := filepath.Join(c.Dir, "token")
-			if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
-				t.Fatal(err)
-			}
 			start := func(name string) *lab.Instance {
-				return c.Run(lab.Run{Name: name, Command: c.Worker(), Set: []string{"failover.admin.listen=127.0.0.1:0", "failover.admin.token.file=" + file}})
+				return c.Run(lab.Run{Name: name, Command: c.Worker(), Set: withAPI(t)})
 			}
 			a := start("a")
 			a.WaitState(admin.StateMaster, soon)
@@ -70,7 +67,7 @@ func TestDashboard(t *testing.T) {
 // look is what a user does with the two pages.
 func look(t *testing.T, design, urlA, urlB string) {
 	chrome := startChromium(t)
-	pageA, pageB := chrome.open(urlA), chrome.open(urlB)
+	pageA, pageB := chrome.openUnlocked(urlA), chrome.openUnlocked(urlB)
 	see := (*page).see
 	see(pageA, "role", "master")
 	see(pageB, "role", "slave")
@@ -84,6 +81,16 @@ func look(t *testing.T, design, urlA, urlB string) {
 	lookAtCache(t, pageA, pageB)
 	pageA.fits()
 	pageA.picture(design + " master")
+	if got := pageA.faults(urlA); len(got) != 0 {
+		t.Errorf("page a: %q", got)
+	}
+
+	// Without the token the section about the cache has only what the status says.
+	pageA.write("token", "")
+	see(pageA, "cache-note", "needs the token")
+	if got := pageA.text("caches"); !strings.Contains(got, "Copy on b") || strings.Contains(got, "Memory") {
+		t.Errorf("without the token the section is %q, want only what the status says", got)
+	}
 	if got := pageA.eval("document.getElementById('switchover').disabled"); got != "true" {
 		t.Errorf("without a token the button is disabled: %s", got)
 	}
@@ -92,13 +99,9 @@ func look(t *testing.T, design, urlA, urlB string) {
 	pageA.click("switchover")
 	see(pageA, "switchover", "Really switchover?")
 	pageA.confirm("switchover")
-	see(pageA, "answer", "this request needs the token")
+	see(pageA, "answer", "the token is wrong")
 	if got := pageA.text("role"); got != "master" {
 		t.Errorf("after a wrong token it is %s", got)
-	}
-	refused := pageA.faults(urlA) // the browser tells of the 401
-	if len(refused) != 1 || !strings.Contains(refused[0], "401") {
-		t.Errorf("page a: %q", refused)
 	}
 
 	pageA.write("token", token)
@@ -112,7 +115,8 @@ func look(t *testing.T, design, urlA, urlB string) {
 	lab.Wait(t, "the title names the master", soon, func() bool {
 		return strings.HasSuffix(pageA.eval("document.title"), " is master")
 	})
-	if got := pageA.faults(urlA); len(got) != len(refused) {
+	isRefusal := func(fault string) bool { return strings.Contains(fault, "status of 401") }
+	if got := slices.DeleteFunc(pageA.faults(urlA), isRefusal); len(got) != 0 {
 		t.Errorf("page a: %q", got)
 	}
 	if got := pageB.faults(urlB); len(got) != 0 {
@@ -121,12 +125,12 @@ func look(t *testing.T, design, urlA, urlB string) {
 }
 
 // TestDashboardOfACluster looks at three instances from the page of the witness, while all live, after
-// a slave died and after the master died too. It needs no token.
+// a slave died and after the master died too.
 func TestDashboardOfACluster(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.quorum=2", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15", "failover.quorum=2")...)
 	chrome := startChromium(t) // before the instances, which need the processor now and then
 	// What a saw before its start: terms of a and b, and a minute without a master.
 	noon := time.Now().Add(-12 * time.Hour)
@@ -154,7 +158,7 @@ func TestDashboardOfACluster(t *testing.T) {
 		return len(s.Peers) == 2 && s.Peers[0].URL != "" && s.Peers[1].URL != "" && s.Votes.Agreed
 	})
 
-	p := chrome.open(url(t, w))
+	p := chrome.openUnlocked(url(t, w))
 	p.see("master", master.Name+" is master")
 	p.see("votes", "3 of 3 votes heard, 2 needed")
 	p.see("voters", "w (witness)")

@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -20,17 +19,13 @@ func shipping(t *testing.T) (*lab.Cluster, *lab.Instance) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
-	file, program := filepath.Join(c.Dir, "token"), filepath.Join(t.TempDir(), "delivered")
-	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
+	program := filepath.Join(t.TempDir(), "delivered")
 	build := exec.Command("go", "build", "-o", program, "../../examples/delivered")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	set := []string{"failover.admin.token.file=" + file}
-	a := c.Run(lab.Run{Name: "a", Set: set, Command: []string{program, "o-17"}})
+	a := c.Run(lab.Run{Name: "a", Command: []string{program, "o-17"}})
 	a.WaitState(admin.StateMaster, soon)
 	a.WaitLog("shipping o-17", 1, soon)
 	return c, a
@@ -43,7 +38,7 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 	chromium := startChromium(t)
 	var p *page
 	for _, i := range []*lab.Instance{a, b} {
-		p = chromium.open(url(t, i))
+		p = chromium.openUnlocked(url(t, i))
 		p.see("flying", "1 in flight")
 		p.see("found", "ship")
 		if p.eval("lookAtFlights().then(() => at('flights-title').checkVisibility())") != "false" {
@@ -75,7 +70,7 @@ func TestEffectIsInDoubtOnlyOnceItsMasterIsGone(t *testing.T) {
 func TestPageOfADeliveryListsItsEffectsAndRetriesIt(t *testing.T) {
 	_, a := shipping(t)
 	p := startChromium(t).open(url(t, a) + "/#id=o-17")
-	p.see("message-note", "need the token")
+	p.see("message-note", "needs the token")
 	p.write("token", token)
 	for _, text := range []string{"charge", "completed", "ship", "in-progress"} {
 		p.see("effects", text)

@@ -17,7 +17,7 @@ func TestRequestInDoubtFitsADesktopAndSaysWhatMayHaveHappened(t *testing.T) {
 		t.Skip("needs -browser, and chromium")
 	}
 
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	t.Setenv("INTERLOK_HA_SOCKET", c.Socket("a"))
@@ -33,7 +33,7 @@ func TestRequestInDoubtFitsADesktopAndSaysWhatMayHaveHappened(t *testing.T) {
 		return errors.New("status 502")
 	})
 
-	p := startChromium(t).open(url(t, a))
+	p := startChromium(t).openUnlocked(url(t, a))
 	p.see("found", "awaits next delivery")
 	p.picture("in doubt")
 	p.size(1280, "light")

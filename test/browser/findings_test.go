@@ -29,7 +29,7 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 		t.Skip("needs -browser, and chromium")
 	}
 
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	t.Setenv("INTERLOK_HA_SOCKET", c.Socket("a"))
@@ -47,7 +47,7 @@ func TestProblemLinksToItsMessageWhichShowsItsParts(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := startChromium(t).open(url(t, a))
+	p := startChromium(t).openUnlocked(url(t, a))
 	p.see("problems", "list unfinished")
 	p.see("found", "2 done")
 	p.fits()

@@ -3,8 +3,6 @@
 package browser
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -51,16 +49,11 @@ func TestMessages(t *testing.T) {
 		t.Skip("needs -browser, and chromium")
 	}
 	const id = "../注文 &#+%" + hostile
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
-	file := filepath.Join(c.Dir, "token")
-	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	chrome := startChromium(t)
-	set := []string{"failover.admin.token.file=" + file}
-	a := c.Run(lab.Run{Name: "a", Set: set})
+	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
-	b := c.Run(lab.Run{Name: "b", Set: set})
+	b := c.Run(lab.Run{Name: "b"})
 	c.Settled(soon, a, b)
 	giveUp(t, c.Socket("a"), id)
 	lab.Wait(t, "the slave lists the run", soon, func() bool {
@@ -74,7 +67,7 @@ func TestMessages(t *testing.T) {
 		t.Errorf("retry on the slave: %+v", got)
 	}
 
-	p := chrome.open(url(t, b))
+	p := chrome.openUnlocked(url(t, b))
 	p.see("found", id)
 	p.write("search", "nothing")
 	p.see("found-note", "No message was found.")
@@ -96,10 +89,10 @@ func TestMessages(t *testing.T) {
 		t.Errorf("the last bar ends %v pixels from the end of the timeline", beyond)
 	}
 
-	master := chrome.open(url(t, a) + "/" + p.eval("location.hash"))
-	master.see("message-note", "need the token")
+	master := chrome.openUnlocked(url(t, a))
 	master.see("problems", "list given-up")
-	master.write("token", token)
+	master.eval("location.hash = " + quote(p.eval("location.hash")))
+	master.see("message-state", "given-up")
 	lab.Wait(t, "the button works", soon, func() bool {
 		return master.eval("document.getElementById('retry').disabled") == "false"
 	})

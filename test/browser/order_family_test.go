@@ -20,7 +20,7 @@ func TestKeptTurn(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	chrome := startChromium(t)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
@@ -37,7 +37,7 @@ func TestKeptTurn(t *testing.T) {
 	}
 	c.Do("messages", "cancel", cancelled, "--instance", "a")
 
-	p := chrome.open(url(t, a))
+	p := chrome.openUnlocked(url(t, a))
 	p.see("found", "behind provision/")
 	p.picture("kept-list")
 

@@ -14,7 +14,7 @@ func TestOrderKey(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	chrome := startChromium(t)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
@@ -26,7 +26,7 @@ func TestOrderKey(t *testing.T) {
 	giveUp(t, c.Socket("a"), holder)
 	c.Do("messages", "start", "orders", "unrelated", "--order-key", "other", "--instance", "a")
 
-	p := chrome.open(url(t, a))
+	p := chrome.openUnlocked(url(t, a))
 	p.see("found", "behind "+holder+", order key "+hostile)
 	p.see("found", "unrelated")
 	p.write("search-order-key", hostile)

@@ -17,7 +17,7 @@ func TestGivenUpFileShowsItsPartsAndOffersARetry(t *testing.T) {
 		t.Skip("needs -browser, and chromium")
 	}
 
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	t.Setenv("INTERLOK_HA_SOCKET", c.Socket("a"))
@@ -34,7 +34,7 @@ func TestGivenUpFileShowsItsPartsAndOffersARetry(t *testing.T) {
 	})
 
 	const parts = "1 done, 0 open, 1 rejected, 0 repeated"
-	p := startChromium(t).open(url(t, a))
+	p := startChromium(t).openUnlocked(url(t, a))
 	p.see("found", parts)
 
 	p.eval("document.querySelector('#found a').click()")

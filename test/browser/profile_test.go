@@ -17,7 +17,7 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 		workflow = "internationalorderfulfilment"
 		markup   = `<img src=x onerror="alert(1)">`
 	)
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	b := c.Run(lab.Run{Name: "b"})
@@ -36,7 +36,7 @@ func TestSlaveShowsTheSlowStepOnTopAndNamesAsText(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p := startChromium(t).open(url(t, b))
+	p := startChromium(t).openUnlocked(url(t, b))
 	p.size(760, "light")
 	p.see("profile", "200 ms")
 	p.see("profile-note", "Measured on a since")

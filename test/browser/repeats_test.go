@@ -4,8 +4,6 @@ package browser
 
 import (
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,12 +16,8 @@ func TestRepeats(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
-	file := filepath.Join(c.Dir, "token")
-	if err := os.WriteFile(file, []byte(token), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a := c.Run(lab.Run{Name: "a", Set: []string{"failover.admin.token.file=" + file}})
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
+	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	const attempt = `{"id":"ID","kind":"workflow","step":"orders","phase":"started"},
 		{"id":"ID","kind":"producer","step":"ship","phase":"PHASE"},
@@ -39,7 +33,7 @@ func TestRepeats(t *testing.T) {
 		}
 	}
 
-	p := startChromium(t).open(url(t, a))
+	p := startChromium(t).openUnlocked(url(t, a))
 	p.see("workflows", "orders")
 	p.see("found", "in doubt: ship")
 	p.fits()

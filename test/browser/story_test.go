@@ -17,7 +17,7 @@ func TestSearchAndStoryWith200MessagesInFlight(t *testing.T) {
 	if !*browser {
 		t.Skip("needs -browser, and chromium")
 	}
-	c := lab.New(t, "failover.delay=200", "failover.retries=15", "failover.admin.listen=127.0.0.1:0")
+	c := lab.New(t, withAPI(t, "failover.delay=200", "failover.retries=15")...)
 	a := c.Run(lab.Run{Name: "a"})
 	a.WaitState(admin.StateMaster, soon)
 	t.Setenv("INTERLOK_HA_SOCKET", c.Socket("a"))
@@ -37,7 +37,7 @@ func TestSearchAndStoryWith200MessagesInFlight(t *testing.T) {
 		})
 	}
 
-	p := startChromium(t).open(url(t, a))
+	p := startChromium(t).openUnlocked(url(t, a))
 	expectNone := func(what, count string) {
 		t.Helper()
 		if got := p.eval(count); got != "0" {

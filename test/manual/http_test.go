@@ -94,8 +94,8 @@ const introduction = "# HTTP API\n\n" +
 	"Each route has an access level, which says who may call it over TCP. " +
 	"[SECURITY.md](../../SECURITY.md) has the details, and the rules for the Unix socket.\n\n" +
 	"| access | who may call |\n|---|---|\n" +
-	"| open | anybody |\n" +
-	"| local | anybody if the API listens on a loopback address, and otherwise a caller with the API token |\n" +
+	"| open | anybody, but a caller without the API token gets " +
+	"[only codes, counts and names](../../SECURITY.md#what-a-stranger-reads) |\n" +
 	"| token | a caller with the API token, which is in `failover.admin.token.file` |\n"
 
 // TestReference describes the HTTP API by admin/openapi.json, and the fields of two types by their comments in Go.
@@ -142,11 +142,8 @@ func isAsset(path string) bool { return slices.Contains([]string{".js", ".css"},
 
 // access returns the word of the introduction's table for the callers that the operation admits.
 func (op operation) access() string {
-	switch {
-	case len(op.Security) == 0:
+	if len(op.Security) == 0 {
 		return "open"
-	case slices.ContainsFunc(op.Security, func(schemes map[string]any) bool { return len(schemes) == 0 }):
-		return "local"
 	}
 	return "token"
 }
