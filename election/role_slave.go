@@ -20,7 +20,7 @@ type claimTurn struct {
 // tickSlave makes this slave try to become master when there is no master and its turn has come.
 func (m *Machine) tickSlave() {
 	// An instance that has just started first waits for a master's heartbeat.
-	if m.state == heartbeat.StateListening && m.now >= m.listenUntil {
+	if m.state == heartbeat.StateListening && m.hasListened() {
 		m.setState(heartbeat.StateSlave, "no master is heard")
 	}
 	if m.state != heartbeat.StateSlave {
@@ -145,7 +145,8 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	// An instance that is still listening for a master waits until that is over, unless it has heard the master
 	// meanwhile and knows that it has died.
 	base = max(base, m.backoffUntil, m.pauseUntil)
-	if !m.masterProvedDead() || !m.heardSinceListening(m.followed.Instance) {
+	mustListen := !m.masterProvedDead() || !m.heardSinceListening(m.followed.Instance)
+	if mustListen {
 		base = max(base, m.listenUntil)
 	}
 
@@ -179,6 +180,11 @@ func (m *Machine) claimSchedule() (base, slot time.Duration) {
 	}
 
 	base += m.delayForBetterCopy()
+
+	// This comes last, because otherwise each stall would begin the wait for a better copy again.
+	if mustListen {
+		base = max(base, m.catchUpUntil)
+	}
 	return base, slot
 }
 
@@ -189,7 +195,11 @@ func (m *eligibility) listenForMaster(d time.Duration) {
 	m.listenUntil = max(m.listenUntil, m.now+d)
 }
 
-// heardSinceListening reports whether a packet from the given peer has arrived since the last call of listenForMaster.
+// hasListened reports whether this instance has listened for long enough to know that there is no master.
+func (m *eligibility) hasListened() bool { return m.now >= max(m.listenUntil, m.catchUpUntil) }
+
+// heardSinceListening reports whether a packet from the given peer has arrived since this instance last began to
+// listen for a master, or last stalled.
 func (m *eligibility) heardSinceListening(id heartbeat.InstanceID) bool {
 	p := m.peer(id)
 	return p != nil && p.heardAt > m.listeningSince
