@@ -16,9 +16,13 @@ const (
 	sectionFormer    = 5
 	sectionMembers   = 6
 	sectionLevels    = 7
+	sectionProgram   = 8
 )
 
-const membersSize = 4
+const (
+	membersSize = 4
+	programSize = 4
+)
 
 // The section with the levels of the sender's release has these fields, see PROTOCOL.md §4.4:
 //
@@ -228,6 +232,11 @@ func (p *Packet) sections(w *wire) {
 			w.buf = append(w.buf, sectionLevels, levelsSize)
 			number(w, &p.Levels.Level, &p.Levels.Oldest)
 		}
+
+		if p.Program != 0 {
+			w.buf = append(w.buf, sectionProgram, programSize)
+			number(w, &p.Program)
+		}
 		return
 	}
 
@@ -251,6 +260,8 @@ func (p *Packet) sections(w *wire) {
 			number(&body, &p.Members)
 		case kind == sectionLevels && length >= levelsSize:
 			number(&body, &p.Levels.Level, &p.Levels.Oldest)
+		case kind == sectionProgram && length >= programSize:
+			number(&body, &p.Program)
 		}
 	}
 }

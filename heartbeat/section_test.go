@@ -187,3 +187,17 @@ func TestLevelsSection(t *testing.T) {
 		t.Errorf("levels = %+v, %v; want %+v", got.Levels, err, p.Levels)
 	}
 }
+
+func TestProgramSection(t *testing.T) {
+	c, p := codec(t, "default", 0), fullPacket()
+	p.Traits = TraitSections
+	p.Program = 0x01020304
+	if b := p.append(nil); !strings.HasSuffix(string(b), "\x08\x04\x01\x02\x03\x04") {
+		t.Errorf("the packet ends with %x, want 080401020304", b[len(b)-6:])
+	}
+
+	var got Packet
+	if b, err := c.Seal(nil, p); err != nil || c.Open(b, &got) != nil || got.Program != p.Program {
+		t.Errorf("program = %x, %v; want %x", got.Program, err, p.Program)
+	}
+}
