@@ -27,12 +27,14 @@ func TestDrainPassesTheCallersDeadlineOn(t *testing.T) {
 		}
 	}
 
-	// Another client may leave out the query parameter serviceWaitMs.
-	if _, err := call[Status](ctx, NewClient(path), http.MethodPost, "/v1/drain", forceBody{}); err != nil {
-		t.Fatal(err)
+	// Another client may leave out the query parameter serviceWaitMs, or decline the wait.
+	for _, route := range []string{"/v1/drain", "/v1/drain?serviceWaitMs=0"} {
+		if _, err := call[Status](ctx, NewClient(path), http.MethodPost, route, forceBody{}); err != nil {
+			t.Fatal(err)
+		}
 	}
 
-	want := []string{"drain for 5m0s", "drain for 24h0m0s", "drain"}
+	want := []string{"drain for 5m0s", "drain for 24h0m0s", "drain for 24h0m0s", "drain"}
 	if got := node.ordered(); !slices.Equal(got, want) {
 		t.Errorf("the orders are %q, want %q", got, want)
 	}

@@ -2,26 +2,20 @@ package instance
 
 import (
 	"context"
-	"encoding/json"
 	"net/netip"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/heartbeat"
 	"github.com/interlok-ha/interlok-ha/instance/internal/async"
-	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
 // UPGRADE(0.13.0): The heartbeats of 0.13.0 have no level, so this file asks a peer without one which release it runs.
 // See PROTOCOL.md §4.4.
 
-const (
-	// levelsTimeout limits the request for a peer's report.
-	levelsTimeout = 3 * time.Second
-	// gossipTimeout limits the wait for the gossip of a peer that has sent no report.
-	gossipTimeout = time.Second
-)
+// gossipTimeout limits the wait for the gossip of a peer that has sent no report.
+const gossipTimeout = time.Second
 
 // askLevels returns the levels of the peer whose cache has the address. They are zero if that peer stays silent.
 func (n *Node) askLevels(peer heartbeat.InstanceID, at netip.AddrPort) release.Levels {
@@ -41,18 +35,6 @@ func (n *Node) askLevels(peer heartbeat.InstanceID, at netip.AddrPort) release.L
 		return release.Levels{Level: 1}
 	}
 	return release.Levels{}
-}
-
-// askPeerAt requests the report of the peer whose cache has the address. The result is zero if none arrives.
-func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.Answer {
-	ctx, cancel := context.WithTimeout(ctx, levelsTimeout)
-	defer cancel()
-
-	var a peerinfo.Answer
-	if b, err := c.AskAt(ctx, at); err != nil || json.Unmarshal(b, &a) != nil {
-		return peerinfo.Answer{}
-	}
-	return a
 }
 
 // MayRefusePeers is for package ha. It reports whether the start is undecided or has failed, because this instance is

@@ -2,14 +2,22 @@ package instance
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
+	"net/netip"
+	"time"
 
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/compare"
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
+
+// answerTimeout limits the request for the report of one peer.
+const answerTimeout = 3 * time.Second
 
 // askPeers requests the history, members, settings and profile of all peers. It implements [peerinfo.Ask].
 func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
@@ -25,10 +33,33 @@ func (n *Node) answerPeer() []byte {
 		Report:  new(n.ownReport(n.keyring.ReadEdits())),
 	}
 	a.Report.OtherMasters = diagnose.OtherMasters(n.view())
+	a.WorksForMs = new(int64)
 	if n.manager.Guard().Open() {
 		a.Profile = new(n.counter.Profile())
+		a.WorksForMs = new(n.history.WorksFor().Milliseconds())
 	}
 	return a.Encode()
+}
+
+// askPeerAt requests the report of the peer whose cache has the address. The result is zero if none arrives.
+func askPeerAt(ctx context.Context, c *cache.Cache, at netip.AddrPort) peerinfo.Answer {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+
+	var a peerinfo.Answer
+	if b, err := c.AskAt(ctx, at); err != nil || json.Unmarshal(b, &a) != nil {
+		return peerinfo.Answer{}
+	}
+	return a
+}
+
+// askWorksFor requests from a master for how long its service has worked without a restart.
+func (n *Node) askWorksFor(ctx context.Context, master election.PeerView) (_ time.Duration, isKnown bool) {
+	a := askPeerAt(ctx, n.cache, master.Cache)
+	if a.ID != master.ID.String() || a.WorksForMs == nil {
+		return 0, false
+	}
+	return time.Duration(*a.WorksForMs) * time.Millisecond, true
 }
 
 // newPeerReports returns the part that requests the peers' settings, and the runs of their jobs.

@@ -22,9 +22,10 @@ become master until resume, not even after a restart. The last instance that
 could be master refuses, since the work would stop. So does a master whose
 successor stays far behind.
 
-After a master has handed over, the command waits until the service works on the
-successor. If no instance is left that can run the service, the drain is undone,
-and the command fails. --force skips both the checks and the wait.`,
+The drain of a master succeeds only when the service has worked on another
+machine for five seconds, for which it waits up to ten minutes. If no instance
+is left that can run the service, the drain is undone. A repeated drain makes
+the same check, but undoes nothing. --force skips the checks and the wait.`,
 	}, func(cmd *cobra.Command, c *admin.Client) (admin.Status, string, error) {
 		return a.drain(cmd, c, force)
 	})
@@ -39,10 +40,12 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 	a.warnOfJavaNext(before)
 
 	goesOn := func() string { return "the drain goes on" }
-	awaitsService := before.Instance.Role == admin.RoleMaster && !force
-	if awaitsService {
+	awaitsService := before.Instance.Role == admin.RoleMaster || before.Instance.State == admin.StateDrained
+	if awaitsService && !force {
 		goesOn = func() string { return interruptedDrainText(cmd, c, before) }
-		a.warnOfFailedStarts(before)
+		if screen.ForPerson(a.stderr) {
+			defer a.showProgress(cmd.Context(), c, describeServiceWait)()
+		}
 	}
 	defer a.explainInterrupt(goesOn)()
 	defer a.explainWait(cmd.Context(), c)()
@@ -53,10 +56,9 @@ func (a *app) drain(cmd *cobra.Command, c *admin.Client, force bool) (admin.Stat
 		return s, "was resumed meanwhile, and takes part as " + s.Instance.Role, err
 	}
 
-	if err == nil && screen.ForPerson(a.stderr) {
-		for _, warning := range warningsAfterDrain(s, awaitsService) {
-			screen.PrintLine(a.stderr, "interlok-ha: warning: "+warning)
-		}
+	if err == nil && screen.ForPerson(a.stderr) && quorumNeedsOwnVote(s) {
+		screen.PrintLine(a.stderr, "interlok-ha: warning: do not stop "+s.Instance.Name+" now: "+
+			"without its vote the others have no quorum, and the service would stop")
 	}
 	return s, orderTarget(cmd, s).Sprintf("stays out until `%s`", shell.Interlok("resume")), err
 }
@@ -84,27 +86,16 @@ func isTooLateToCallOff(s admin.Status) bool {
 	return s.Instance.State == admin.StateDrained || (s.Instance.State == admin.StateDraining && !waits)
 }
 
-// warnOfFailedStarts warns that a drain may move the service to a slave on which the service has failed to start
-// before. s is the status of the master.
-func (a *app) warnOfFailedStarts(s admin.Status) {
-	for _, f := range s.Advice {
-		if f.Code == "start-failed" {
-			screen.PrintLine(a.stderr, "interlok-ha: warning: "+f.Summary+
-				" If it moves there, drain waits until it has worked for 10 s or has failed again.")
-		}
+// describeServiceWait says how far the service is on the successor of the drained instance with the status s. It
+// returns "" before that instance has handed over.
+func describeServiceWait(s admin.Status) string {
+	switch {
+	case s.Instance.State != admin.StateDrained || s.Service == nil:
+		return ""
+	case s.Service.State == admin.ServiceWorks:
+		return "the service works on " + s.Service.Instance + "; checking that it keeps working"
 	}
-}
-
-// warningsAfterDrain returns what an operator should know before stopping the drained machine, whose status is s.
-func warningsAfterDrain(s admin.Status, awaitedService bool) (warnings []string) {
-	if awaitedService && s.Service != nil && s.Service.State == admin.ServiceDown {
-		warnings = append(warnings, "the service does not work yet: "+s.Service.Why)
-	}
-	if quorumNeedsOwnVote(s) {
-		warnings = append(warnings, "do not stop "+s.Instance.Name+" now: "+
-			"without its vote the others have no quorum, and the service would stop")
-	}
-	return warnings
+	return "waiting for the service: " + s.Service.Why
 }
 
 // quorumNeedsOwnVote reports whether the cluster would lose its quorum if the instance with the status s were stopped.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"slices"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -24,26 +23,29 @@ func TestDrainWarnsOnlyIfAStopWouldLoseTheQuorum(t *testing.T) {
 		if err := json.Unmarshal([]byte(`{"instance":{"name":"a"},"votes":`+votes+`}`), &s); err != nil {
 			t.Fatal(err)
 		}
-		if got := warningsAfterDrain(s, true); (len(got) > 0) != want {
-			t.Errorf("with the votes %s the warnings are %q, want one: %v", votes, got, want)
+		if got := quorumNeedsOwnVote(s); got != want {
+			t.Errorf("with the votes %s the quorum needs the own vote: %v, want %v", votes, got, want)
 		}
 	}
 }
 
-// A drain succeeds at its time limit even if the service is still starting on the successor.
-func TestDrainWarnsIfTheServiceDoesNotWorkYet(t *testing.T) {
-	down := admin.Status{Service: &admin.Service{State: admin.ServiceDown, Why: "b is starting it"}}
-	want := []string{"the service does not work yet: b is starting it"}
-	if got := warningsAfterDrain(down, true); !slices.Equal(got, want) {
-		t.Errorf("while the service is down, the warnings are %q, want %q", got, want)
-	}
-	if got := warningsAfterDrain(down, false); len(got) > 0 {
-		t.Errorf("after a drain that has not waited, the warnings are %q, want none", got)
-	}
-
-	works := admin.Status{Service: &admin.Service{State: admin.ServiceWorks}}
-	if got := warningsAfterDrain(works, true); len(got) > 0 {
-		t.Errorf("while the service works, the warnings are %q, want none", got)
+func TestDrainShowsHowFarTheServiceIs(t *testing.T) {
+	starts := &admin.Service{State: admin.ServiceDown, Why: "b is starting it"}
+	works := &admin.Service{State: admin.ServiceWorks, Instance: "b"}
+	for _, c := range []struct {
+		state   string
+		service *admin.Service
+		want    string
+	}{
+		{admin.StateMaster, works, ""},
+		{admin.StateDrained, starts, "waiting for the service: b is starting it"},
+		{admin.StateDrained, works, "the service works on b; checking that it keeps working"},
+	} {
+		s := admin.Status{Service: c.service}
+		s.Instance.State = c.state
+		if got := describeServiceWait(s); got != c.want {
+			t.Errorf("the progress of %s with %+v is %q, want %q", c.state, c.service, got, c.want)
+		}
 	}
 }
 

@@ -43,10 +43,25 @@ func describeWait(s admin.Status) string {
 // explainWait watches the status until stop is called, and prints one line if the master waits for the job of a timer
 // or for a successor. c may be nil.
 func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
+	isExplained := false
+	return a.showProgress(ctx, c, func(s admin.Status) string {
+		if isExplained {
+			return ""
+		}
+
+		text := describeWait(s)
+		isExplained = text != ""
+		return text
+	})
+}
+
+// showProgress watches the status until stop is called, and prints the text of describe whenever it is new and not
+// empty. c may be nil.
+func (a *app) showProgress(ctx context.Context, c *admin.Client, describe func(admin.Status) string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		for c != nil {
+		for shown := ""; c != nil; {
 			select {
 			case <-ctx.Done():
 				return
@@ -54,9 +69,9 @@ func (a *app) explainWait(ctx context.Context, c *admin.Client) (stop func()) {
 			}
 
 			s, _ := c.Status(ctx) // the subcommand's own request reports an instance that does not answer
-			if text := describeWait(s); text != "" {
+			if text := describe(s); text != "" && text != shown {
 				screen.PrintLine(a.stderr, "interlok-ha: "+text)
-				return
+				shown = text
 			}
 		}
 	})

@@ -24,6 +24,8 @@ type successorPhase struct {
 	why      heartbeat.Reasons
 	isSilent bool
 	failure  int64 // This is the time of the failed start that b reports, or 0.
+	// crashesEvery is the time between two crashes of the service, which no heartbeat shows. It is 0 without crashes.
+	crashesEvery time.Duration
 }
 
 // drainedMaster is a fake election with a lease of 5 s. Its master's term ends as soon as the master is drained.
@@ -31,6 +33,8 @@ type drainedMaster struct {
 	Election
 	// phases lists the successor's states over time. The first element is its state before the drain.
 	phases []successorPhase
+	// hasPositions selects protocol 3.3, in whose view a master is not eligible.
+	hasPositions bool
 
 	mu        sync.Mutex // It guards the following fields.
 	orderedAt time.Time
@@ -68,7 +72,7 @@ func (m *drainedMaster) View() (election.View, error) {
 
 	phase := m.phase()
 	p := election.PeerView{ID: successorID, Name: "b", State: phase.state, Why: phase.why, Confirmed: true}
-	p.Eligible = !p.Why.Has(heartbeat.Barring)
+	p.Eligible = !p.Why.Has(heartbeat.Barring) && (!m.hasPositions || !p.State.Reigns())
 	if phase.isSilent {
 		p.Age = time.Since(m.orderedAt) - phase.from
 	}
@@ -77,7 +81,7 @@ func (m *drainedMaster) View() (election.View, error) {
 	if m.orderedAt.IsZero() {
 		v.State = heartbeat.StateMaster
 	}
-	if p.State.Reigns() {
+	if p.State.Reigns() && p.Age < 5*time.Second {
 		v.Follow.Instance = p.ID
 	}
 	return v, nil
@@ -94,8 +98,26 @@ func (m *drainedMaster) reports() peerReports {
 	return peerReports{successorID: report}
 }
 
+// worksFor answers as the successor does. A silent one does not answer.
+func (m *drainedMaster) worksFor(context.Context, election.PeerView) (time.Duration, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	phase := m.phase()
+	worked := time.Since(m.orderedAt) - phase.from
+	if phase.crashesEvery > 0 {
+		worked %= phase.crashesEvery
+	}
+	return worked, !phase.isSilent
+}
+
 func (m *drainedMaster) control() *Control {
 	s := &config.Settings{Units: []string{"web.service"}, Election: config.Election{Delay: time.Second, Retries: 5}}
+	if m.hasPositions {
+		s.Design = config.Design33
+		s.Ping.Interval, s.Ping.Timeout = time.Second, 5*time.Second
+	}
+
 	return New(Config{
 		Settings: s,
 		ID:       heartbeat.InstanceID{1},
@@ -103,6 +125,7 @@ func (m *drainedMaster) control() *Control {
 		Election: m,
 		Events:   func(context.Context) <-chan admin.Event { return nil },
 		Reports:  m.reports,
+		WorksFor: m.worksFor,
 	})
 }
 
@@ -142,19 +165,32 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 		takes  time.Duration
 		cause  string
 	}{
-		"it works at once":      {phases: phases{ready, works(0)}},
-		"it starts slowly":      {phases: phases{ready, starts, works(8 * s)}, takes: 8 * s},
-		"it is still starting":  {phases: phases{ready, starts}, takes: 15 * s},
-		"the successor dies":    {phases: phases{ready, silent}, takes: 7 * s, cause: "b has stopped or fallen silent"},
-		"the start fails":       {phases: phases{ready, starts, givesUp(7 * s)}, takes: 9 * s, cause: "on b (a typo)"},
-		"it fails at the limit": {phases: phases{ready, starts, givesUp(14 * s)}, takes: 16 * s, cause: "a typo"},
-		"it waits for a restart at the limit, and then works": {
-			phases: phases{ready, starts, {from: 12 * s, state: master, why: heartbeat.ReasonCommand}, works(17 * s)},
-			takes:  15 * s,
+		"it works at once":   {phases: phases{ready, works(0)}, takes: 5 * s},
+		"it starts slowly":   {phases: phases{ready, starts, works(590 * s)}, takes: 595 * s},
+		"the successor dies": {phases: phases{ready, silent}, takes: 7 * s, cause: "b has stopped or fallen silent"},
+		"the start fails":    {phases: phases{ready, starts, givesUp(7 * s)}, takes: 9 * s, cause: "on b (a typo)"},
+		"it fails after 4 s": {phases: phases{ready, works(0), givesUp(4 * s)}, takes: 6 * s, cause: "a typo"},
+		"the successor dies while the service works": {
+			phases: phases{ready, works(0), {from: 4 * s, state: master, isSilent: true}},
+			takes:  11 * s,
+			cause:  "fallen silent",
+		},
+		"it waits for a restart, and then works": {
+			phases: phases{ready, works(0), {from: 3 * s, state: master, why: heartbeat.ReasonCommand}, works(4 * s)},
+			takes:  9 * s,
+		},
+		"it crashes between the heartbeats": {
+			phases: phases{ready, {state: master, crashesEvery: 2 * s}, givesUp(30 * s)},
+			takes:  32 * s,
+			cause:  "a typo",
 		},
 		"the successor pauses": {
 			phases: phases{ready, silent, {from: 5 * s, state: slave, why: heartbeat.ReasonLate}, works(8 * s)},
-			takes:  8 * s,
+			takes:  13 * s,
+		},
+		"the successor is late as master": {
+			phases: phases{ready, {state: master, why: heartbeat.ReasonLate}},
+			takes:  5 * s,
 		},
 		"its instance restarts after the failure": {
 			phases: phases{ready, starts, {from: 3 * s, state: slave, failure: 2}},
@@ -166,19 +202,14 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 			takes:  2 * s,
 			cause:  "all instances were drained",
 		},
-		"it fails again after running for a while": {
-			phases: phases{hasFailed, {state: master, failure: 1}, givesUp(60 * s)},
-			takes:  62 * s,
-			cause:  "a typo",
-		},
-		"it was repaired": {phases: phases{hasFailed, {state: master, failure: 1}, works(11 * s)}, takes: 11 * s},
+		"it was repaired": {phases: phases{hasFailed, {state: master, failure: 1}}, takes: 5 * s},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := &drainedMaster{phases: c.phases}
 				began := time.Now()
 				m.wantOutcome(t, drainAndWait(t.Context(), m.control(), false), c.cause)
-				if took := time.Since(began); (took - c.takes).Abs() > 200*time.Millisecond {
+				if took := time.Since(began); (took - c.takes).Abs() > 300*time.Millisecond {
 					t.Errorf("the drain took %v, want %v", took, c.takes)
 				}
 			})
@@ -186,8 +217,67 @@ func TestDrainSucceedsOnlyIfTheServiceCanGoOn(t *testing.T) {
 	}
 }
 
-// In release 0.12.0 a drain did not wait for the service. So a script for that release may call the API with a short
-// timeout, which would expire if the drain waited.
+func TestDrainUnderProtocol33WaitsForASuccessorThatStaysMaster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		phases := []successorPhase{{state: heartbeat.StateSlave}, {from: 8 * time.Second, state: heartbeat.StateMaster}}
+		m := &drainedMaster{phases: phases, hasPositions: true}
+
+		began := time.Now()
+		m.wantOutcome(t, drainAndWait(t.Context(), m.control(), false), "")
+		if took := time.Since(began).Round(time.Second); took != 13*time.Second {
+			t.Errorf("the drain took %v, want 13s", took)
+		}
+	})
+}
+
+func TestDrainFailsAtItsTimeLimitAndStays(t *testing.T) {
+	for deadline, want := range map[time.Duration]time.Duration{time.Minute: time.Minute, time.Hour: 10 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
+			m := &drainedMaster{phases: []successorPhase{{state: heartbeat.StateSlave}, starts}}
+
+			began := time.Now()
+			err := m.control().DrainBy(t.Context(), false, began.Add(deadline))
+			if admin.KindOf(err) != admin.KindTimeout || !strings.Contains(err.Error(), "b is master, but") {
+				t.Errorf("the drain returns %v, want a timeout with its reason", err)
+			}
+			if took := time.Since(began); (took - want).Abs() > time.Second {
+				t.Errorf("the drain took %v, want %v", took, want)
+			}
+			m.wantOutcome(t, nil, "")
+		})
+	}
+}
+
+func TestRepeatedDrainMakesTheSameCheckAndUndoesNothing(t *testing.T) {
+	const slave = heartbeat.StateSlave
+	for successor, mustFail := range map[successorPhase]bool{
+		{state: heartbeat.StateMaster}:              false,
+		{state: slave, why: heartbeat.ReasonPaused}: true,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &drainedMaster{phases: []successorPhase{{state: slave}, successor}}
+			c := m.control()
+			interrupted, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second, cancel)
+			_ = drainAndWait(interrupted, c, false) // Its caller has left.
+
+			if err := drainAndWait(t.Context(), c, false); (err != nil) != mustFail {
+				t.Errorf("with the successor %+v the repetition returns %v, want an error: %v", successor, err, mustFail)
+			}
+			m.wantOutcome(t, nil, "")
+		})
+	}
+}
+
+func TestDrainFailsIfTheInstanceIsResumedDuringTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &drainedMaster{phases: []successorPhase{{state: heartbeat.StateSlave}, {state: heartbeat.StateMaster}}}
+		time.AfterFunc(time.Second, func() { _ = m.Tell(election.Resume{}) })
+		m.wantOutcome(t, drainAndWait(t.Context(), m.control(), false), "resumed meanwhile")
+	})
+}
+
 func TestDrainWithoutADeadlineDoesNotWaitForTheService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		starts := successorPhase{state: heartbeat.StateMaster, why: heartbeat.ReasonStarting}
@@ -212,28 +302,22 @@ func withDyingSuccessor(t *testing.T, name string, test func(*testing.T, *draine
 	})
 }
 
-func TestNoDrainIsUndoneAfterACommandHasSucceeded(t *testing.T) {
-	withDyingSuccessor(t, "a local deadline", func(t *testing.T, m *drainedMaster, c *Control) {
-		ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
-		defer cancel()
-		err := drainAndWait(ctx, c, false)
-		time.Sleep(time.Minute)
-		m.wantOutcome(t, err, "")
-	})
-
-	withDyingSuccessor(t, "a remote deadline", func(t *testing.T, m *drainedMaster, c *Control) {
-		m.wantOutcome(t, c.DrainBy(t.Context(), false, time.Now().Add(6*time.Second)), "")
-	})
-
-	for name, cause := range map[string]string{"a forced repetition": "", "a plain repetition": "fallen silent"} {
+func TestRepetitionBesideAWaitingDrain(t *testing.T) {
+	for name, force := range map[string]bool{"a forced one prevents the undo": true, "a plain one fails too": false} {
 		withDyingSuccessor(t, name, func(t *testing.T, m *drainedMaster, c *Control) {
-			first := make(chan error)
+			first := make(chan error, 1)
 			go func() { first <- drainAndWait(t.Context(), c, false) }()
 			synctest.Wait()
 
-			second := drainAndWait(t.Context(), c, cause == "")
-			m.wantOutcome(t, <-first, cause)
-			m.wantOutcome(t, second, cause)
+			if err := drainAndWait(t.Context(), c, force); (err == nil) != force {
+				t.Errorf("the repetition returns %v, want a success: %v", err, force)
+			}
+			if err := <-first; admin.KindOf(err) != admin.KindRefused {
+				t.Errorf("the first drain returns %v, want a refusal", err)
+			}
+			if v, _ := m.View(); v.Drained != force {
+				t.Errorf("the instance is drained: %v, want %v", v.Drained, force)
+			}
 		})
 	}
 }

@@ -50,6 +50,19 @@ func (h *History) RecordOwnService(works bool) {
 	}
 }
 
+// WorksFor returns how long the service has worked on this master without a restart, or 0 if it does not work.
+func (h *History) WorksFor() time.Duration {
+	restarts := h.work().Restarts
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if h.service.worksSince.IsZero() || restarts != h.service.restarts {
+		return 0
+	}
+	return time.Since(h.service.worksSince)
+}
+
 // judgeStart records whether the service had started, when the event e makes this master stop it.
 func (h *History) judgeStart(e election.Event) {
 	s := h.service

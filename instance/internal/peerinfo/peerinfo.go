@@ -22,6 +22,10 @@ type Answer struct {
 	Report *Report `json:"report"`
 	// Profile has the durations of workflows and steps. It is sent only by a master.
 	Profile *admin.Profile `json:"profile,omitempty"`
+	// WorksForMs is how long the service has worked on the instance without a restart, or 0 if it does not work there.
+	//
+	// UPGRADE(0.13.0): The field is a pointer, because 0.13.0 does not send it.
+	WorksForMs *int64 `json:"worksForMs,omitempty"`
 }
 
 // Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an
