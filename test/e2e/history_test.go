@@ -49,7 +49,7 @@ func TestHistory(t *testing.T) {
 				return slices.ContainsFunc(s.Advice, isAboutLease)
 			})
 		}},
-		{"drain", func() { c.Do("drain", "--instance", m.Name) }, func() { c.Do("resume", "--instance", m.Name) }},
+		{"drain", func() { m.Drain() }, func() { c.Do("resume", "--instance", m.Name) }},
 		{"health", func() {
 			if err := os.WriteFile(sick(m.Name), nil, 0o600); err != nil {
 				t.Fatal(err)

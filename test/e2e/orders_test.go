@@ -84,7 +84,7 @@ func TestPlannedChanges(t *testing.T) {
 		c.Do("switchover", "--instance", m.Name, "--to", other.Name)
 		c.Do("drain", "--instance", m.Name)
 		c.Do("resume", "--instance", m.Name)
-		c.Do("drain", "--instance", other.Name)
+		other.Drain()
 		c.Do("resume", "--instance", other.Name)
 	}
 	for _, i := range []*lab.Instance{m, other} {

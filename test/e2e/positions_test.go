@@ -194,7 +194,7 @@ func TestPositionsOrders(t *testing.T) {
 	lab.Wait(t, "the line has two", soon, func() bool { return len(second.MustStatus().PromotionOrder) == 2 })
 
 	// Drained, it is neither in the line nor heard.
-	c.Do("drain", "--instance", second.Name)
+	second.Drain()
 	second.WaitState(admin.StateDrained, soon)
 	var third *lab.Instance
 	lab.Wait(t, "another reigns", 2*soon, func() bool {

@@ -26,7 +26,7 @@ var growth = map[string]struct{ factor, extra float64 }{
 func (l *life) soak(stayer *host) {
 	restart := func(h *host) { l.stop(h); l.start(h) }
 	crash := func(h *host) { l.allowed++; kill(instance)(l, h)() }
-	drain := func(h *host) { l.allowed++; l.order(h, "drain"); l.order(h, "resume") }
+	drain := func(h *host) { l.allowed++; l.order(h, "drain", "--force"); l.order(h, "resume") }
 	ways := []func(*host){l.switchover, drain, restart, crash}
 	samples := map[string][]float64{}
 	for range *soakRounds {

@@ -323,10 +323,8 @@ const handoversLegend = "\nIf the master's machine dies, the service pauses for 
 	"- In the table, \"stays\" means that the service is never stopped. \"Returns\" means that it is stopped, " +
 	"and then starts again on the former master. " +
 	"In both cases the command `drain` fails, and the instance does not stay drained.\n" +
-	"- `drain` succeeds as soon as the service counts as working on the successor. If the service fails later, " +
-	"it cannot move back to the drained machine until you run `resume`. If the service is a command without a " +
-	"health check, it counts as working as soon as it has started. " +
-	"The same holds for the function `Config.Work` of package ha. " +
+	"- `drain` succeeds when the service has worked on the successor for five seconds. If the service fails later, " +
+	"it cannot move back to the drained machine until you run `resume`. " +
 	"`switchover` does not wait for the service, so it succeeds even if the start fails.\n" +
 	"- \"Down\" means that the service runs nowhere until the successor is able to run it. " +
 	"To avoid that, run `drain` before you stop an instance. " +

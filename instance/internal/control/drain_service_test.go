@@ -263,7 +263,7 @@ func TestRepeatedDrainMakesTheSameCheckAndUndoesNothing(t *testing.T) {
 			_ = drainAndWait(interrupted, c, false) // Its caller has left.
 
 			if err := drainAndWait(t.Context(), c, false); (err != nil) != mustFail {
-				t.Errorf("with the successor %+v the repetition returns %v, want an error: %v", successor, err, mustFail)
+				t.Errorf("with %+v the repetition returns %v, want an error: %v", successor, err, mustFail)
 			}
 			m.wantOutcome(t, nil, "")
 		})

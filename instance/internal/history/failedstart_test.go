@@ -83,6 +83,24 @@ func TestFailedStart(t *testing.T) {
 	}
 }
 
+func TestWorksForEndsWithARestartThatWasNotObservedYet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		work := &admin.Workload{}
+		h := Open(Config{Dir: t.TempDir(), Name: "a", Work: func() *admin.Workload { return work }})
+		defer h.Close()
+
+		ownTerm{worksFor: 6}.play(h)
+		if got := h.WorksFor(); got != 6*time.Second {
+			t.Errorf("the service has worked for %v, want 6s", got)
+		}
+
+		work.Restarts++
+		if got := h.WorksFor(); got != 0 {
+			t.Errorf("after a restart the service has worked for %v, want 0", got)
+		}
+	})
+}
+
 func TestStoredFailedStartLastsUntilItIsAcknowledged(t *testing.T) {
 	for stored, want := range map[string]string{
 		`{"name":"a","won":7}`: "", // 0.11.0 has written this one.
