@@ -45,7 +45,7 @@ func (b *storyBudget) refund(story []byte) {
 
 // spend pays for storing a history of attempts, and reports whether the credit was enough. Credit beyond the size of
 // the cache expires, because the messages that have earned it are gone.
-func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
+func (b *storyBudget) spend(story []byte, fill fillLevel) bool {
 	b.credit = min(b.credit, fill.MaxBytes)
 
 	cost := storyShare * int64(len(story))
@@ -57,8 +57,15 @@ func (b *storyBudget) spend(story []byte, fill ledger.Fill) bool {
 	return true
 }
 
+// fillLevel says how full the cache is.
+type fillLevel struct {
+	// Records counts the finished records. MaxRecords is 0 if only the memory limits them.
+	Records, MaxRecords int
+	Bytes, MaxBytes     int64
+}
+
 // cacheFill returns how near the cache is to evicting messages.
-func (m *Mirror) cacheFill() (f ledger.Fill) {
+func (m *Mirror) cacheFill() (f fillLevel) {
 	f.MaxRecords, _ = m.named.MessageLimits()
 	f.Records, f.Bytes, f.MaxBytes = m.named.MessageFill()
 	return f
@@ -87,7 +94,7 @@ func (m *Mirror) hasRoomForStory(msg *Message, size int64) bool {
 
 // isLimitedByCount reports whether the cache will reach its number of finished messages within half of its memory, even
 // if all further messages take size bytes. The other half is what the bodies of replies may take.
-func (m *Mirror) isLimitedByCount(fill ledger.Fill, size int64) bool {
+func (m *Mirror) isLimitedByCount(fill fillLevel, size int64) bool {
 	if fill.MaxRecords == 0 {
 		return false
 	}

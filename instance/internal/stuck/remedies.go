@@ -169,7 +169,7 @@ func republish(d *finding.Draft, _ target) {
 }
 
 func passToResume(d *finding.Draft, t target) {
-	d.Remedy("Retry it, so that the service resumes it. The developer can automate that with profiler.Graceful.").
+	d.Remedy("Retry it, so that the service resumes it.").
 		RunFor("messages retry", t.Key, t.Workflow)
 }
 
