@@ -53,10 +53,12 @@ func (c *core) mergedArchiveEntry(a *table, o *divergedEntry) []byte {
 
 // wouldArchive reports whether the archive would remember a diverged entry of the default cache after its eviction.
 func (c *core) wouldArchive(o *divergedEntry) bool {
-	a := c.local.archive
-	if a == nil || c.summarize == nil {
+	if c.summarize == nil {
 		return false
 	}
+
 	item, ok := c.summarize(o.value)
-	return ok && a.archived.PromisedUntil(bytesOf(item.Workflow), o.writtenAt) > c.now()
+	expiry := c.local.tableNamed(DefaultName).expiresAt(&entry{writtenAt: o.writtenAt, usedAt: o.writtenAt})
+	retention, hasRoom := c.local.catalog().RetentionOf(bytesOf(item.Workflow), o.writtenAt, expiry)
+	return ok && hasRoom && retention.Until > c.now()
 }

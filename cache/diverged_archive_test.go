@@ -108,7 +108,7 @@ func TestMessageOlderThanAnEvictedOneIsMergedOnlyIfTheArchiveWouldKeepIt(t *test
 		{"the promised time is over", 101, true, summarizer(true), 2 * time.Hour, "missing"},
 		{"such a value is never archived", 101, true, summarizer(false), 0, "missing"},
 		{"there is no summarizer", 101, true, nil, 0, "missing"},
-		{"there is no archive", 101, false, summarizer(true), 0, "missing"},
+		{"the default time covers it", 101, false, summarizer(true), 0, "done"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newAdoptingMaster(t, withWorkflowPrefixes, doneWins)

@@ -49,7 +49,7 @@ func TestArchivingOfNeighboursEndsAfterItsLimitOfBytes(t *testing.T) {
 
 	// The limit does not count the first entry, and the last one exceeds it.
 	const want = 1 + maxArchiveBytes/largeMessageSize + 1
-	if got := len(a.collectSegments(messages, oldest, item)); got != want {
+	if got := len(a.collectSegments(messages, oldest, item, false)); got != want {
 		t.Errorf("%d messages are archived together, want %d", got, want)
 	}
 }
@@ -112,10 +112,10 @@ func (i *instance) loggedLoss() string {
 	return string(e.Value)
 }
 
-// The master has promised to remember the ids of "orders" for an hour. Before an eviction it archives such a message,
-// if that is younger and has an outcome. The flags of the eviction say whether the workflow has a promise at all.
-func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
-	const undeclared, declared = oplog.FlagKnowsArchive, oplog.FlagKnowsArchive | oplog.FlagDeclared
+// The master has promised to remember the ids of "orders" for an hour, and other workflows get seven days. Before an
+// eviction it archives a message, if that is younger and has an outcome.
+func TestMessageIsArchivedOnlyWhileItsIDIsNeeded(t *testing.T) {
+	const declared = oplog.FlagKnowsArchive | oplog.FlagDeclared
 
 	for name, c := range map[string]struct {
 		workflow, outcome string
@@ -124,7 +124,8 @@ func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
 		archived          bool
 	}{
 		"promised":         {workflow: "orders", outcome: "ok", flags: declared, archived: true},
-		"another workflow": {workflow: "mails", outcome: "ok", flags: undeclared},
+		"by default":       {workflow: "mails", outcome: "ok", age: 167 * time.Hour, flags: declared, archived: true},
+		"after seven days": {workflow: "mails", outcome: "ok", age: 168 * time.Hour, flags: declared},
 		"the time is over": {workflow: "orders", outcome: "ok", age: time.Hour, flags: declared},
 		"nothing to keep":  {workflow: "orders", flags: declared},
 		"rewritten long after the promise": {
@@ -145,9 +146,69 @@ func TestMessageIsArchivedOnlyWhileAPromiseNeedsIt(t *testing.T) {
 	}
 }
 
-func TestArchivingNeedsAnArchiveASummarizerAndAMasterThatWrites(t *testing.T) {
+func TestFirstEvictionCreatesTheArchive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.local.discardTable(m.local.archive)
+		m.finishMessage("mails", "id", "ok")
+
+		m.archiveMessage("id")
+		if !m.isArchived("id") {
+			t.Error("the message is not archived")
+		}
+	})
+}
+
+// A segment must not prolong an id by sharing its time with a later message, nor the other way round.
+func TestExpiryFreesAnIDThatIsRememberedByDefault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		m.defaultTable().spec.Eternal = false
+		m.defaultTable().spec.TimeToLive = 10 * time.Minute
+
+		m.finishMessage("orders", "promised", "ok")
+		m.finishMessage("mails", "early", "ok")
+		time.Sleep(5 * time.Minute)
+		m.finishMessage("mails", "late", "ok")
+
+		for id, want := range map[string]time.Duration{
+			"promised": 55 * time.Minute,
+			"early":    5 * time.Minute,
+			"late":     10 * time.Minute,
+		} {
+			m.evict(m.defaultTable(), m.defaultTable().peek(id))
+			segment := m.local.archive.segmentsWith(archive.HashOf(id, ""))[0]
+			if got := age(m.now(), m.local.archive.expiresAt(segment)); got != want {
+				t.Errorf("%s is remembered for another %v, want %v", id, got, want)
+			}
+		}
+	})
+}
+
+func TestIDsWithoutAPromiseAreEvictedFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newSteppedArchiver(t)
+		for _, message := range [][2]string{{"orders", "a"}, {"mails", "b"}, {"orders", "c"}, {"mails", "d"}} {
+			m.finishMessage(message[0], message[1], "ok")
+			m.evict(m.defaultTable(), m.defaultTable().peek(message[1]))
+		}
+
+		for _, want := range []string{"b", "d", "a"} {
+			m.evict(m.local.archive, m.local.archive.segmentToEvict())
+			if m.isArchived(want) {
+				t.Fatalf("the archive has evicted another id than %q", want)
+			}
+		}
+
+		mails := m.Archive().Status()[0]
+		if advice := mails.Advice(); !strings.Contains(advice, "168h0m0s, but memory ran out") {
+			t.Errorf("the advice about %s = %q, want one that says that the default was cut short", mails.Workflow, advice)
+		}
+	})
+}
+
+func TestArchivingNeedsASummarizerAndAMasterThatWrites(t *testing.T) {
 	for name, change := range map[string]func(*instance){
-		"no archive":    func(m *instance) { m.local.discardTable(m.local.archive) },
 		"no summarizer": func(m *instance) { m.Archive().SetSummarizer(nil) },
 		"sealed":        func(m *instance) { m.Seal() },
 	} {

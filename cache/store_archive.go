@@ -20,6 +20,11 @@ type archiveState struct {
 	// When a declared time is shortened, entries of the archive may expire earlier than the timing wheel expects. Those
 	// in the slots below slotsToReschedule have yet to be scheduled anew.
 	slotsToReschedule uint32
+	// lastSpared is the newest segment that segmentToEvict has passed over. Its next search begins there.
+	lastSpared struct {
+		slot   uint32
+		record uint64
+	}
 }
 
 // archivedEntry says which segment has an entry's hash. It is valid while the entry and the segment still have these
@@ -35,6 +40,39 @@ func (r *replica) useAsArchive(t *table) {
 	t.maps = nil
 	t.workflowShares = workflowShares{archive.WorkflowOf, map[string]*uint32{}}
 	r.archive = t
+}
+
+// catalog returns the catalog of the archive, or nil if there is no archive.
+func (r *replica) catalog() *archive.Catalog {
+	if r.archive == nil {
+		return nil
+	}
+	return r.archive.archived.Catalog
+}
+
+// segmentToEvict returns the segment of the archive t to evict next, or nil. Ids that are remembered only by default go
+// first, so that they never displace those of a workflow with Remember.
+func (t *table) segmentToEvict() *entry {
+	if !t.archived.IsMixed() {
+		return t.entryToEvict()
+	}
+
+	spared := &t.archived.lastSpared
+	e := t.slots.at(spared.slot).entry
+	if e == nil || e.recordNumber != spared.record {
+		e = t.slots.oldest()
+	}
+
+	// The search may have to wrap around, because a read or a new promise can change what it has passed over.
+	for _, from := range []*entry{e, t.slots.oldest()} {
+		for e := from; e != nil; e = t.slots.at(t.slots.at(e.slot).newer).entry {
+			if !t.archived.HasPromise(t.workflowOf(e)) {
+				return e
+			}
+			spared.slot, spared.record = e.slot, e.recordNumber
+		}
+	}
+	return t.entryToEvict()
 }
 
 // forCatalog returns e as the catalog needs it. The result shares the memory of e.
@@ -79,15 +117,6 @@ func (t *table) rescheduleBatch() (done bool) {
 		}
 	}
 	return t.archived.slotsToReschedule == 0
-}
-
-// beforeArchivePut is called before a key is added to the archive. The status advises a program to declare Remember if
-// messages were evicted without such a declaration (hasEvictedUndeclared). If the key is a workflow's first
-// declaration, beforeArchivePut clears that flag. The next eviction that no declaration covers sets it again.
-func (r *replica) beforeArchivePut(key string) {
-	if t := r.tableNamed(DefaultName); t != nil && r.archive.archived.IsFirstPromise(key) {
-		t.hasEvictedUndeclared = false
-	}
 }
 
 // workflowOf returns the workflow of a message or a segment in t, and nil for any other entry.

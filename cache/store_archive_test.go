@@ -92,28 +92,6 @@ func TestSegmentExpiresEarlierAfterTheLongerPromiseIsRemoved(t *testing.T) {
 	}
 }
 
-// hasEvictedUndeclared says that messages were evicted whose workflow has no promise to remember their ids. Only the
-// promise of a new workflow clears it. The workflow "orders" has one already.
-func TestOnlyTheFirstPromiseOfAWorkflowEndsTheAdviceToDeclareOne(t *testing.T) {
-	for key, wantAdvice := range map[string]bool{
-		"remember/1h0m0s/invoices": false,
-		"remember/2h0m0s/orders":   true,
-		storePromiseKey:            true,
-		"segment":                  true,
-	} {
-		t.Run(key, func(t *testing.T) {
-			c := newStoreCopy(t)
-			a := c.addArchive()
-			c.defaultTable().hasEvictedUndeclared = true
-
-			c.logWrite(a, key, "0 0", 0, asFinished)
-			if got := c.defaultTable().hasEvictedUndeclared; got != wantAdvice {
-				t.Errorf("advice after a put of %s = %v, want %v", key, got, wantAdvice)
-			}
-		})
-	}
-}
-
 func TestCopyWithoutADefaultCacheStoresAPromise(t *testing.T) {
 	c := newStoreCopy(t, func(cfg *Config) { cfg.Caches = []Spec{{Name: "other"}} })
 	if got := storeKeys(c.addArchive()); got != storePromiseKey {

@@ -6,9 +6,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
 
-// Remember makes [Step.Deliver] recognise a message of this workflow for at least d after it has ended, even if the
-// cache has evicted its record or let it expire. Each such message takes about 23 bytes, which are freed after d. If
-// failover.cache.max.bytes leaves no room, the oldest are forgotten early, and the status warns of that.
+// Remember makes [Step.Deliver] recognise a message of this workflow for at least d after it has ended, in place of
+// seven days. Unlike that default, it also outlasts an expiry of the cache. Each message whose record is gone takes
+// about 23 bytes, which are freed after d. If failover.cache.max.bytes leaves no room, the oldest are forgotten early,
+// and the status warns of that.
 //
 // The cluster learns d with the workflow's first delivery, and applies it to all messages of the workflow that it still
 // knows. If a later release of the program shortens or removes the time, that takes effect when d has passed since the

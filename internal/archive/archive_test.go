@@ -107,7 +107,8 @@ func TestNotesAreLimited(t *testing.T) {
 	for i := range int64(200) { // a program computes its time
 		d, now := time.Duration(1+i*37%101)*time.Minute, i*50*second
 		err := m.promise("orders", d, now)
-		if err != nil || m.PromisedUntil([]byte("orders"), now) < now+d.Milliseconds() {
+		retention, _ := m.RetentionOf([]byte("orders"), now, now)
+		if err != nil || retention.Until < now+d.Milliseconds() {
 			t.Fatalf("%v is not promised: %v", d, err)
 		}
 	}

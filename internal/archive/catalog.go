@@ -13,6 +13,7 @@ import (
 // promise. These constants limit the number of promises, and of the entries that record losses, because neither kind is
 // ever evicted.
 const (
+	// maxWorkflows also limits those that get DefaultTime, because a program may use a new name for each message.
 	maxWorkflows = 1024
 	// maxPromises is how many different times for remembering its deliveries a workflow can have at once.
 	maxPromises = 8
@@ -133,31 +134,76 @@ func (w *workflow) promisedUntil(writtenAt int64) int64 {
 	return until
 }
 
-// PromisedUntil returns the time until which a record of the workflow that was written at writtenAt has to be
-// remembered. It returns math.MinInt64 if the workflow has declared no retention time.
-func (c *Catalog) PromisedUntil(workflow []byte, writtenAt int64) int64 {
-	return c.workflows[string(workflow)].promisedUntil(writtenAt)
+// covers reports whether a promise of w applies to a record that was written at writtenAt. Its time may be over by now.
+func (w *workflow) covers(writtenAt int64) bool {
+	return slices.ContainsFunc(w.allPromises(), func(p promise) bool { return writtenAt <= p.lastCoveredEnd() })
 }
 
-// Declares reports whether a retention time (profiler.Remember) of the workflow covers a record that was written at
-// writtenAt. That time may be over by now.
-func (c *Catalog) Declares(workflow []byte, writtenAt int64) bool {
-	reaches := func(p promise) bool { return writtenAt <= p.lastCoveredEnd() }
-	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), reaches)
+// neededUntil is like promisedUntil, but keeps a record that no promise covers for at least otherwise ms.
+func (w *workflow) neededUntil(writtenAt, otherwise int64) int64 {
+	until := w.promisedUntil(writtenAt)
+	if !w.covers(writtenAt) {
+		until = max(until, writtenAt+otherwise)
+	}
+	return until
 }
+
+// Retention says until when the id of a record has to be remembered.
+type Retention struct {
+	Until int64
+	// IsDefault says that no promise needs the id for that long.
+	IsDefault bool
+}
+
+// RetentionOf returns the retention of a workflow's record that was written at writtenAt. Unless a promise covers the
+// record, its id is free at expiresAt. ok is false if the catalog has no room for the workflow. c may be nil, which
+// stands for an empty archive.
+func (c *Catalog) RetentionOf(name []byte, writtenAt, expiresAt int64) (_ Retention, ok bool) {
+	var w *workflow
+	if c != nil {
+		w = c.workflows[string(name)]
+		if w == nil && len(c.workflows) >= maxWorkflows {
+			return Retention{}, false
+		}
+	}
+
+	until := w.neededUntil(writtenAt, min(DefaultTime.Milliseconds(), expiresAt-writtenAt))
+	return Retention{Until: until, IsDefault: until > w.promisedUntil(writtenAt)}, true
+}
+
+// HasPromise reports whether a workflow has declared a retention time (profiler.Remember).
+func (c *Catalog) HasPromise(workflow []byte) bool {
+	return len(c.workflows[string(workflow)].allPromises()) > 0
+}
+
+// countPromising returns how many workflows have a promise.
+func (c *Catalog) countPromising() (n int) {
+	for _, w := range c.workflows {
+		if len(w.promises) > 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// spareMemory returns the memory of the workflows without a promise, which they have to yield to the others.
+func (c *Catalog) spareMemory() (memory int64) {
+	for _, w := range c.workflows {
+		if len(w.promises) == 0 {
+			memory += w.memory
+		}
+	}
+	return memory
+}
+
+// IsMixed reports whether the ids of workflows without a promise compete for memory with a workflow that has one.
+func (c *Catalog) IsMixed() bool { return c.spareMemory() > 0 && c.countPromising() > 0 }
 
 // PromisedBefore reports whether the workflow has a retention time (profiler.Remember) that was last declared or
 // renewed before the time at.
 func (c *Catalog) PromisedBefore(workflow []byte, at int64) bool {
 	earlier := func(p promise) bool { return p.declaredAt < at }
 	return slices.ContainsFunc(c.workflows[string(workflow)].allPromises(), earlier)
-}
-
-// IsFirstPromise reports whether an entry with this key would declare a retention time (profiler.Remember) for a
-// workflow that has none yet.
-func (c *Catalog) IsFirstPromise(key string) bool {
-	name, _, ok := parsePromise(Entry{Key: key})
-	return ok && len(c.workflows[name].allPromises()) == 0
 }
 
 // ExpiresAt returns when an entry expires. An entry of an unknown format never expires, because a later release may
@@ -169,18 +215,15 @@ func (c *Catalog) ExpiresAt(e Entry) int64 {
 	// The entry about deliveries that were dropped too early stays for at least promiseGraceTime, because an import may
 	// bring it before the entry with the workflow's retention time.
 	if name, _, ok := parseLoss(e); ok {
-		return max(e.WrittenAt+promiseGraceTime, c.workflows[name].promisedUntil(e.WrittenAt))
+		needed := c.workflows[name].neededUntil(e.WrittenAt, DefaultTime.Milliseconds())
+		return max(e.WrittenAt+promiseGraceTime, needed)
 	}
 
 	s := Parse(e.Value)
 	if s.Workflow == nil {
 		return math.MaxInt64
 	}
-	if w := c.workflows[string(s.Workflow)]; len(w.allPromises()) > 0 {
-		return w.promisedUntil(e.WrittenAt)
-	}
-
-	return e.WrittenAt + s.Keep
+	return c.workflows[string(s.Workflow)].neededUntil(e.WrittenAt, s.Keep)
 }
 
 // Renewal is what a master has to write to declare or renew the time for which a workflow's deliveries are remembered.
@@ -210,7 +253,7 @@ func (c *Catalog) Renew(name string, d time.Duration, now, recorded int64) (r Re
 		return r, nil
 	case d == 0:
 		p = slices.MaxFunc(made, func(a, b promise) int { return cmp.Compare(a.declaredAt, b.declaredAt) })
-	case w == nil && len(c.workflows) >= maxWorkflows:
+	case len(made) == 0 && c.countPromising() >= maxWorkflows:
 		return r, fmt.Errorf("%d other workflows have it, which is the limit", maxWorkflows)
 	// The workflow has all the promises that it may have, so the longest one is renewed instead, or is replaced if d is
 	// longer still.
@@ -274,9 +317,9 @@ func (c *Catalog) TakeLosses(now int64, self string) (notes []Entry) {
 func (w *workflow) newestLoss() Loss { return cmp.Or(w.unloggedLoss, w.loss) }
 
 // breaksPromise reports whether the loss l has dropped deliveries that the workflow still needs, because their
-// retention time (profiler.Remember) is not over.
+// retention time is not over.
 func (w *workflow) breaksPromise(l Loss, now int64) bool {
-	return l.Cause != "" && w.promisedUntil(l.EndedAt) > now
+	return l.Cause != "" && w.neededUntil(l.EndedAt, DefaultTime.Milliseconds()) > now
 }
 
 // keptFor returns the time, back from now, for which all deliveries of w are still remembered. w may be nil.
@@ -287,6 +330,11 @@ func (w *workflow) keptFor(now int64) (kept int64) {
 		}
 	}
 
+	return w.limitByLoss(kept, now)
+}
+
+// limitByLoss shortens the time kept, back from now, so that it ends at the newest loss. w may be nil.
+func (w *workflow) limitByLoss(kept, now int64) int64 {
 	if w != nil && w.newestLoss().Cause != "" {
 		kept = min(kept, now-w.newestLoss().EndedAt)
 	}

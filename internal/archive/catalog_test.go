@@ -29,16 +29,15 @@ func catalogOf(entries ...Entry) *Catalog {
 }
 
 func TestWhichKeysArePromises(t *testing.T) {
-	c := catalogOf(promiseAt("1h", 0, 0))
-	for key, want := range map[string]struct{ malformed, first bool }{
-		"remember/2h/orders":  {},
-		"remember/1s/mail":    {first: true},
-		"remember/999ms/mail": {malformed: true},
-		"remember/3d/mail":    {malformed: true},
-		"1h/mail":             {},
+	for key, want := range map[string]bool{
+		"remember/2h/orders":  false,
+		"remember/1s/mail":    false,
+		"remember/999ms/mail": true,
+		"remember/3d/mail":    true,
+		"1h/mail":             false,
 	} {
-		if IsMalformedPromise(key) != want.malformed || c.IsFirstPromise(key) != want.first {
-			t.Errorf("%s: want %+v", key, want)
+		if got := IsMalformedPromise(key); got != want {
+			t.Errorf("%s is malformed = %v, want %v", key, got, want)
 		}
 	}
 	if !IsMalformedPromise("remember/1h") {
@@ -57,7 +56,7 @@ func TestWhenEntriesExpire(t *testing.T) {
 		"a late segment ends with the promise":         {segmentAt(hour), promised, 10*hour + 2*minute},
 		"a segment without a promise has its own time": {segmentAt(5), Entry{}, 5 + second},
 		"a loss stays for the promised time":           {lossAt(5), promised, 5 + 10*hour},
-		"a loss waits an hour for its promise":         {lossAt(5), Entry{}, 5 + hour},
+		"a loss without a promise stays seven days":    {lossAt(5), Entry{}, 5 + 168*hour},
 		"an unknown format stays":                      {Entry{Value: []byte{2}}, promised, math.MaxInt64},
 	} {
 		if got := catalogOf(tt.beside, tt.entry).ExpiresAt(tt.entry); got != tt.want {
@@ -115,7 +114,7 @@ func TestStatusAfterTwoHours(t *testing.T) {
 		"earlier records count as kept":  {[]Entry{promiseAt("10h", 0, hour)}, "10h0m0s 3h0m0s 0"},
 		"an operator's promise inherits": {[]Entry{promiseAt("1h", 0, 0), promiseAt("9h", hour, 0)}, "9h0m0s 2h0m0s 0"},
 		"an expired promise is hidden":   {[]Entry{promiseAt("1h", 0, 0)}, ""},
-		"its remaining ids are shown":    {[]Entry{promiseAt("1h", 0, 0), segmentAt(0)}, "0s 0s 1"},
+		"its remaining ids are shown":    {[]Entry{promiseAt("1h", 0, 0), segmentAt(0)}, "168h0m0s 168h0m0s 1"},
 	} {
 		got := ""
 		for _, s := range catalogOf(tt.has...).Status(2*hour, nil) {

@@ -71,6 +71,10 @@ type Shortage struct {
 // demand returns how many bytes a second the workflow adds at the rate that windows[window] has measured, and the most
 // memory that it will then take.
 func (w *workflow) demand(window int, now int64) (growth, peak float64) {
+	if len(w.promises) == 0 { // Such a workflow takes only the memory that the others leave.
+		return 0, 0
+	}
+
 	// The average includes one usual segment, so that the first few ids do not decide it.
 	idMemory := float64(w.memory+SegmentHashes*usualIDMemory) / float64(w.ids+SegmentHashes)
 	growth = w.throughput.rate(window, now) * idMemory
@@ -83,14 +87,15 @@ func (w *workflow) demand(window int, now int64) (growth, peak float64) {
 	return growth, peak
 }
 
-// forecast returns the workflows that will lose deliveries for lack of memory, if their rates continue. The shortest
-// window that predicts a loss decides.
+// forecast returns the workflows with a promise that will lose deliveries for lack of memory, if their rates continue.
+// The shortest window that predicts a loss decides.
 func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 	if b == nil {
 		return nil
 	}
 
 	room := float64(b.Room())
+	share := room / float64(2*max(1, c.countPromising()))
 	for i, window := range windows {
 		var growth, peak float64
 		for _, w := range c.workflows {
@@ -99,7 +104,7 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 			peak += itsPeak
 		}
 
-		free := max(0, room-float64(b.Archive))
+		free := max(0, room-float64(b.Archive-c.spareMemory()))
 		if peak <= room || free >= growth*window.horizon.Seconds() {
 			continue
 		}
@@ -118,7 +123,6 @@ func (c *Catalog) forecast(now int64, b *Budget) map[*workflow]*Shortage {
 			// workflow that has stopped growing can lose its deliveries to a small one.
 			rate := w.throughput.rate(i, now)
 			_, itsPeak := w.demand(i, now)
-			share := room / float64(2*len(c.workflows))
 			if rate > 0 && itsPeak > share {
 				short[w] = new(all)
 				short[w].Rate = rate

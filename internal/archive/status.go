@@ -12,7 +12,7 @@ import (
 type Status struct {
 	Workflow string
 	// Promised is the longest retention time (profiler.Remember) that is in force, and Key is the key of the archive's
-	// entry that declares it. Both are empty if the workflow has none.
+	// entry that declares it. Without one, they are DefaultTime and "".
 	Promised time.Duration
 	Key      string
 
@@ -40,12 +40,17 @@ func (c *Catalog) Status(now int64, budget *Budget) (all []Status) {
 			}
 		}
 
+		if s.Key == "" {
+			s.Promised = DefaultTime
+			s.Kept = msToDuration(w.limitByLoss(DefaultTime.Milliseconds(), now))
+		}
+
 		s.Shortage = shortages[w]
 		if w.breaksPromise(w.newestLoss(), now) {
 			s.Loss = w.newestLoss()
 		}
 
-		if s.Promised > 0 || s.IDs > 0 {
+		if s.Key != "" || s.IDs > 0 || s.Loss.Cause != "" {
 			all = append(all, s)
 		}
 	}

@@ -84,6 +84,7 @@ func (f *Facts) rememberLonger(s archive.Status, other string) finding.Part {
 				With(f.restartAll)
 		default:
 			f.Install.DoubleCache(d)
+			d.If(s.Key == "").Remedy("If a shorter time is enough, ask the developer to set it with profiler.Remember.")
 		}
 	}
 }

@@ -93,7 +93,7 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 	out.ExtraTable(rows)
 }
 
-// printRemembered prints the workflows that have called profiler.Remember, if there are any.
+// printRemembered prints the workflows whose ids the archive keeps, if there are any.
 func printRemembered(out *screen.Page, all []admin.Remembered) {
 	rows := [][]string{{"WORKFLOW", ">PROMISED", ">REMEMBERS", ">ARCHIVED", ">SIZE", "KEY OF THE PROMISE"}}
 	for _, r := range all {
