@@ -63,7 +63,7 @@ func TestAdminRelations(t *testing.T) {
 	write(t, at("grouppem"), string(both), 0o640)
 	for _, tt := range []struct{ sets, want, warn string }{
 		{"listen=127.0.0.1:1", "", ""},
-		{"listen=10.0.0.1:1", "", "failover.admin.listen: anyone who reaches 10.0.0.1:1 can read the status"},
+		{"listen=10.0.0.1:1", "", ""},
 		{"listen=127.0.0.1:1 token.file=token", "", ""},
 		{"listen=127.0.0.1:1 token.file=readonly", "", ""},
 		{"listen=[::1]:1 token.file=token", "", ""},

@@ -20,7 +20,6 @@ func (l *loader) crossCheck() {
 		l.crossCheckTimers()
 		l.crossCheckQuorum()
 		l.requireSafeguards()
-		l.warnOfUnverifiedWitness()
 	}
 	l.crossCheckTakeover()
 	l.crossCheckSecrets()
@@ -210,8 +209,6 @@ func (l *loader) crossCheckAdmin() {
 			"without TLS the token would be sent to %s in clear text", a.Listen)
 	case l.has(token) && !l.has(cert) && !l.has(key):
 		l.warn(insecure, "anyone who can read the traffic to %s learns the token, and can then control the cluster", a.Listen)
-	case !l.has(token):
-		l.warn(listen, "anyone who reaches %s can read the status and the metrics; without %s nobody can read the cache there or give an order", a.Listen, token)
 	}
 }
 

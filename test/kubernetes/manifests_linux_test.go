@@ -107,9 +107,7 @@ func (m manifests) checkCluster(t *testing.T, name string) map[string]string {
 		t.Fatalf("the settings of %s: %v", name, err)
 	}
 	for _, warning := range settings.Warnings {
-		if !strings.Contains(fmt.Sprint(warning), "ADMIN_LISTEN") { // the probes need that port without a token
-			t.Errorf("the settings of %s: %v", name, warning)
-		}
+		t.Errorf("the settings of %s: %v", name, warning)
 	}
 	if got, want := settings.Election.Quorum, set.Spec.Replicas/2+1; got != want {
 		t.Errorf("%s has %d pods and a quorum of %d, want %d", name, set.Spec.Replicas, got, want)
