@@ -1,71 +1,100 @@
 package folder
 
 import (
+	"bytes"
+	"errors"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 )
 
-// severalPositions is the position of a name that a record has more than once.
-const severalPositions = -1
+// This file compares the names of columns, and finds the header of a further table among the rows.
 
-// nameSet has names of columns, as [foldName] returns them.
-type nameSet struct {
-	names map[string]bool
-	// longest is the size of the longest name in bytes.
-	longest int
+var (
+	errSameHeader  = errors.New("the row repeats the header")
+	errOtherHeader = errors.New("a second header begins another table, so the rest of the file was not read; " +
+		"delete this line, and remove the rows below it or give them the columns of the first header")
+)
+
+// checkNotRepeated returns an error if a record is a header, and not a row.
+func (h *header) checkNotRepeated(r *record) error {
+	count, hasWord := h.known.countIn(r.fields)
+	if count > 0 && h.isSameAs(r) {
+		return errSameHeader
+	}
+
+	// The header of another file may have other separators, or lack the line end before its byte order mark.
+	isUnsplit := len(r.fields) <= 1 && len(h.names) > 1
+	isAppended := len(r.fields) > len(h.names) && bytes.Contains(r.text, []byte(byteOrderMark))
+	if isUnsplit || isAppended {
+		count, hasWord = h.known.countIn(cellsOf(r.text))
+	}
+
+	// Columns may be named by numbers, which are ordinary values too.
+	if count >= 2 && hasWord {
+		return errOtherHeader
+	}
+	return nil
 }
 
-func newNameSet(names []string) nameSet {
-	set := nameSet{names: make(map[string]bool, len(names))}
+// cellsOf splits the beginning of a text at all separators and at byte order marks, and ignores its quotes.
+func cellsOf(text []byte) []string {
+	endsCell := func(char rune) bool { return strings.ContainsRune(separators+byteOrderMark, char) }
+	return strings.FieldsFunc(string(text[:min(len(text), maxFields)]), endsCell)
+}
+
+// isSameAs reports whether a record has the names of the header in their places. A single name could as well be a
+// value, so it needs a byte order mark before it.
+func (h *header) isSameAs(r *record) bool {
+	for i := range max(len(h.names), len(r.fields)) {
+		if foldName(fieldAt(r.fields, i)) != fieldAt(h.names, i) {
+			return false
+		}
+	}
+	return len(h.names) > 1 || bytes.HasPrefix(r.text, []byte(byteOrderMark))
+}
+
+// nameSet has the names of a header, as [foldName] returns them.
+type nameSet struct {
+	names map[string]bool
+	// lengths has a bit for the length of each name, under its first byte in both letter cases. It spares nearly all
+	// values the search in names.
+	lengths [256]uint64
+}
+
+func newNameSet(names []string) *nameSet {
+	set := &nameSet{names: map[string]bool{}}
 	for _, name := range names {
-		name = foldName(name)
+		if name == "" {
+			continue
+		}
+
 		set.names[name] = true
-		set.longest = max(set.longest, len(name))
+		upper := strings.ToUpper(name)
+		lengths := lengthBit(name) | lengthBit(upper)
+		set.lengths[name[0]] |= lengths
+		set.lengths[upper[0]] |= lengths
 	}
 	return set
 }
 
-// positionsIn returns the index among the fields for each name of the set that they have.
-func (s nameSet) positionsIn(fields []string) map[string]int {
-	positions := make(map[string]int, min(len(fields), len(s.names)))
-	for i, field := range fields {
-		if len(trimName(field)) > utf8.UTFMax*s.longest {
-			continue // Folding would copy a field that cannot match.
-		}
+func lengthBit(name string) uint64 { return 1 << (uint(len(name)) % 64) }
 
-		name := foldName(field)
-		if _, isRepeated := positions[name]; isRepeated {
-			positions[name] = severalPositions
-		} else if s.names[name] {
-			positions[name] = i
+// countIn returns how many of the cells are names of the set, and whether one of those has a letter.
+func (s *nameSet) countIn(cells []string) (count int, hasWord bool) {
+	for _, cell := range cells {
+		name := trimName(cell)
+		mayBeName := name != "" && s.lengths[name[0]]&lengthBit(name) != 0
+		if mayBeName && s.names[foldName(name)] {
+			count++
+			hasWord = hasWord || strings.ContainsFunc(name, unicode.IsLetter)
 		}
 	}
-	return positions
+	return count, hasWord
 }
 
-// isIn reports whether the fields have all names of the set.
-func (s nameSet) isIn(fields []string) bool { return len(s.positionsIn(fields)) == len(s.names) }
-
-// isSameName compares two names without their letter case, and without what [trimName] removes.
-func isSameName(a, b string) bool { return strings.EqualFold(trimName(a), trimName(b)) }
-
-// foldName returns the same text for two names exactly if [isSameName] is true of them.
-func foldName(name string) string { return strings.Map(foldLetter, trimName(name)) }
-
-// foldLetter returns the lowest code point among the cases of a letter.
-func foldLetter(letter rune) rune {
-	// An invalid byte would grow to three bytes. No other letter folds to one of lower-case ASCII.
-	if letter == utf8.RuneError {
-		return 'x'
-	}
-
-	lowest := letter
-	for other := unicode.SimpleFold(letter); other != letter; other = unicode.SimpleFold(other) {
-		lowest = min(lowest, other)
-	}
-	return lowest
-}
+// foldName returns the same text for names that differ only in their letter case, or in what [trimName] removes. Some
+// letters, such as the Greek sigma, have two forms in lower case.
+func foldName(name string) string { return strings.ToLower(strings.ToUpper(trimName(name))) }
 
 // trimName removes a byte order mark, and the spaces and quotes around a name. So a program can declare a name with
 // or without its quotes to read a header such as `price, "item"`.

@@ -35,7 +35,7 @@ func (e exporter) record(values []string) string {
 		if e.quotesAll || strings.ContainsAny(value, "\"\n"+e.separator) {
 			before := e.padding
 			if strings.HasPrefix(strings.TrimLeft(value, strings.Trim(" \t", e.separator)), e.separator) {
-				before = "" // Behind a blank, this quote could be a ditto mark.
+				before = "" // Behind a blank, this quote could be a field of its own.
 			}
 			value = before + `"` + strings.ReplaceAll(value, `"`, `""`) + `"` + oneOf(e.random, "", e.padding)
 		}
@@ -49,8 +49,8 @@ func (e exporter) record(values []string) string {
 	return line + "\n"
 }
 
-// table returns a random table, and its rows as readRows gives them. It has more columns than a value has separators,
-// so the lines of a padded value cannot both look like complete rows.
+// table returns a random table, and its rows as readRows gives them. Only a table without padding has line ends in
+// its values.
 func (e exporter) table() (text string, rows []string) {
 	names := []string{"Item", "PRICE", "number", "coût", "net\nweight", "note"}
 	e.random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
@@ -58,10 +58,15 @@ func (e exporter) table() (text string, rows []string) {
 	even.ragged = false
 	text = oneOf(e.random, "", "Report, March\n\n") + even.record(names)
 
+	pieces := []string{"a", "07", "è", " ", ",", ";", "\t", `"`}
+	if e.padding == "" {
+		pieces = append(pieces, "\n")
+	}
+
 	for number := range e.random.IntN(6) {
 		values := make([]string, len(names))
 		for i := range values {
-			values[i] = randomText(e.random, 4, "a", "07", "è", " ", ",", ";", "\t", `"`, "\n")
+			values[i] = randomText(e.random, 4, pieces...)
 		}
 		values[slices.Index(names, "number")] = strconv.Itoa(number)
 
@@ -92,32 +97,33 @@ func TestRandomTablesAreReadBack(t *testing.T) {
 		text, want := e.table()
 		text = strings.TrimSuffix(text, oneOf(random, "", "\n"))
 		text = strings.ReplaceAll(text, "\n", oneOf(random, "\n", "\r\n", "\r", "\r\r\n"))
-		file, err := oneOf(random, encodings...).NewEncoder().String(text)
+		format := Format{Encoding: oneOf(random, encodings...), Ragged: e.ragged}
+		file, err := format.Encoding.NewEncoder().String(text)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		got := readRowsAs(t, Format{Fallback: charmap.Windows1252, Ragged: e.ragged}, file)
+		got := readRowsAs(t, format, file)
 		if !slices.Equal(got, want) {
 			t.Fatalf("seed %d: rows of %q = %q, want %q", seed, text, got, want)
 		}
 	}
 }
 
-func TestDeclaringAFormatMovesNoRow(t *testing.T) {
+func TestDeclaringRaggedMovesNoRow(t *testing.T) {
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		rows := randomText(random, 30, "a", "item", "price", "\xe9", "é", " ", ",", ",", `"`, "\n", "\n", "\n\xa0\n")
-		checkFormatKeepsRows(t, "item,price\n"+rows)
+		checkRaggedKeepsRows(t, "item,price\n"+rows)
 	}
 }
 
-// checkFormatKeepsRows checks that each accepted row of a file has the same values and position with a format.
-func checkFormatKeepsRows(t *testing.T, file string) {
-	declared := readRowsAs(t, Format{Fallback: charmap.Windows1252, Ragged: true}, file)
+// checkRaggedKeepsRows checks that each accepted row of a file has the same values and position with Ragged.
+func checkRaggedKeepsRows(t *testing.T, file string) {
+	declared := readRowsAs(t, Format{Ragged: true}, file)
 	for i, row := range readRows(t, file) {
 		if !strings.HasPrefix(row, "line ") && fieldAt(declared, i) != row {
-			t.Fatalf("rows of %q with a format = %q, want %q at index %d", file, declared, row, i)
+			t.Fatalf("rows of %q with Ragged = %q, want %q at index %d", file, declared, row, i)
 		}
 	}
 }

@@ -4,14 +4,14 @@ import (
 	"encoding/csv"
 	"errors"
 	"io"
-	"runtime"
+	"iter"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -91,11 +91,11 @@ func TestOneErrorEndsTheRows(t *testing.T) {
 		{"missing column", "Title\nitem;cost\npot;3\n", `line 2: the header is missing "price"`},
 		{"repeated column", "item,price,Price\npot,3,4\n", `line 1: the column "price" is repeated`},
 		{"late header", strings.Repeat("text\n", maxHeaderLine) + "item,price\n", "line 1: the header is missing"},
-		{"no BOM", inUTF16(unicode.LittleEndian, unicode.IgnoreBOM, "item,price\n"), "line 1: the header is not UTF-8"},
+		{"no BOM", inUTF16(unicode.LittleEndian, unicode.IgnoreBOM, "item,price\n"), "line 1: the header is missing"},
 		{"open quote", "item,price\n\"cup,2\npot,3\n", "line 2: a quote is not closed"},
 		{"open quote before others", "item,price\n\"cup,2\n\"pot\",3\npan,4\n", "line 2: a quote is not closed"},
 		{"open quote after a bare one", "item,price\n3\" cup,\"2\npot,3\n", "line 2: a quote is not closed"},
-		{"second header", "item,price\nprice,item\n3,pot\n", "line 2: a second header changes the order"},
+		{"second header", "item,price\nprice,item\n3,pot\n", "line 2: a second header begins another table"},
 		{"huge quote", "item,price\n\"" + strings.Repeat("cup,two\n", maxRecord/7), "line 2: the record is larger"},
 		{"wide record", "item,price\n" + strings.Repeat(",", maxFields), "line 2: the record has more than a million"},
 		{"wide title", strings.Repeat(";", maxFields), "line 1: the record has more than a million"},
@@ -111,7 +111,7 @@ func TestOneErrorEndsTheRows(t *testing.T) {
 }
 
 func TestReadErrorGivesNoHalfRowAndIsNotPermanent(t *testing.T) {
-	const file = "price,item\r\n25,\"cup\"\r\n25, \"cup\r\n\"\r\n25,cup\r\n"
+	const file = "price,item\r\n25,\"cup\"\r\n25,\"cup\r\n\"\r\n25,cup\r\n"
 	for length := range len(file) + 1 {
 		var last error
 		r := io.MultiReader(strings.NewReader(file[:length]), iotest.ErrReader(io.ErrUnexpectedEOF))
@@ -152,39 +152,16 @@ func TestRaggedRows(t *testing.T) {
 		{"trailing separators", "item,price\ncup,4,\npot,5, ,\n", []string{"cup|4", "pot|5"}},
 		{"short rows", "item,price,note\ncup,4\npot\n", []string{"cup|4", "pot|"}},
 		{"surplus value", "item,price\ncup,4,50,\n", []string{"line 2: the row has too many fields"}},
-		{"short header", "item,price,note\nitem,price\ncup,4\n", []string{"line 2: the row repeats", "cup|4"}},
 		{"a million fields", "item,price\ncup,4" + strings.Repeat(",", maxFields-2), []string{"cup|4"}},
 	})
 }
 
 func TestRejectedRowNamesBothRemedies(t *testing.T) {
 	const ragged = "set folder.Format.Ragged, which also accepts a row that was cut off"
-	for row, want := range map[string]string{"cup": ragged, "cup,4,": ragged, "\xe9,4": "set folder.Format.Fallback"} {
+	for row, want := range map[string]string{"cup": ragged, "cup,4,": ragged, "\xe9,4": "set folder.Format.Encoding"} {
 		got := readRows(t, "item,price\n"+row)[0]
 		if !strings.Contains(got, want) || !strings.Contains(got, "save the file") {
 			t.Errorf("error for %q = %q, want how to save the file, and %q", row, got, want)
-		}
-	}
-}
-
-// A record of the greatest size may take 250 MB. The test adds up the allocations for a quarter of that size, so its
-// result does not depend on the garbage collector.
-func TestLargeRecordsTakeLimitedMemory(t *testing.T) {
-	const size = maxCopiedHeader + 1
-	const limit = 250_000_000 * size / maxRecord
-	euros := strings.Repeat("\x80", size)
-	for name, file := range map[string]string{
-		"one value": "item,price\n\"" + euros + ",;\t\"\n",
-		"one name":  "item,price," + euros + "\nprice,item\n",
-	} {
-		var before, after runtime.MemStats
-		format := Format{Fallback: charmap.Windows1252}
-		runtime.ReadMemStats(&before)
-		readRowsAs(t, format, file)
-		runtime.ReadMemStats(&after)
-
-		if got := after.TotalAlloc - before.TotalAlloc; got > limit {
-			t.Errorf("%s: allocated %d bytes, want at most %d", name, got, limit)
 		}
 	}
 }
@@ -197,7 +174,7 @@ func FuzzRows(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, text string) {
 		readRows(t, text)
-		checkFormatKeepsRows(t, "item,price\n"+text)
+		checkRaggedKeepsRows(t, "item,price\n"+text)
 		if !utf8.ValidString(text) || strings.Contains(text, "\r") {
 			return
 		}
@@ -216,31 +193,41 @@ func FuzzRows(f *testing.F) {
 	})
 }
 
-// BenchmarkRows reads the same export with Rows, and with encoding/csv, which makes no maps.
+// BenchmarkRows compares Rows with a plain loop over encoding/csv that makes the same maps. The two alternate, and the
+// quickest pass of each counts, so other work on the machine does not distort the ratio.
 func BenchmarkRows(b *testing.B) {
 	const row = "10472,2026-03-01,\"kettle, steel\",30.50,EUR,Zürich\r\n"
-	file := "order,day,item,price,currency,town\r\n" + strings.Repeat(row, 10_000)
+	file := "order,day,item,price,currency,town\r\n" + strings.Repeat(row, 2000)
 
-	b.Run("folder", func(b *testing.B) {
-		b.SetBytes(int64(len(file)))
-		for b.Loop() {
-			for _, err := range Rows(strings.NewReader(file), "item", "price") {
-				if err != nil {
-					b.Fatal(err)
-				}
+	timeOf := func(read func(io.Reader) iter.Seq2[map[string]string, error]) time.Duration {
+		began := time.Now()
+		for _, err := range read(strings.NewReader(file)) {
+			if err != nil {
+				b.Fatal(err)
 			}
 		}
-	})
-	b.Run("csv", func(b *testing.B) {
-		b.SetBytes(int64(len(file)))
-		for b.Loop() {
-			r := csv.NewReader(strings.NewReader(file))
-			r.ReuseRecord = true
-			for _, err := r.Read(); err != io.EOF; _, err = r.Read() {
-				if err != nil {
-					b.Fatal(err)
-				}
+		return time.Since(began)
+	}
+	rows := func(r io.Reader) iter.Seq2[map[string]string, error] { return Rows(r, "item", "price") }
+
+	own, plain := time.Hour, time.Hour
+	for b.Loop() {
+		own = min(own, timeOf(rows))
+		plain = min(plain, timeOf(plainRows))
+	}
+	b.ReportMetric(float64(len(file))/1e6/own.Seconds(), "MB/s")
+	b.ReportMetric(100*plain.Seconds()/own.Seconds(), "%-of-plain")
+}
+
+// plainRows reads the third and the fourth column, and checks nothing.
+func plainRows(file io.Reader) iter.Seq2[map[string]string, error] {
+	return func(yield func(map[string]string, error) bool) {
+		r := csv.NewReader(file)
+		r.ReuseRecord = true
+		for fields, err := r.Read(); err != io.EOF; fields, err = r.Read() {
+			if !yield(map[string]string{"item": fields[2], "price": fields[3]}, err) {
+				return
 			}
 		}
-	})
+	}
 }

@@ -1,0 +1,64 @@
+package folder
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/japanese"
+	"golang.org/x/text/encoding/unicode"
+)
+
+func TestRowsAreReadInTheDeclaredEncodingOrRejected(t *testing.T) {
+	const (
+		head        = "item,price\n"
+		isUTF8      = "line 2: the row is UTF-8, but folder.Format.Encoding"
+		notDeclared = "line 2: the row is not in the encoding that folder.Format.Encoding declares"
+	)
+	marked := inUTF16(unicode.BigEndian, unicode.UseBOM, head+"Müller,4\n")
+	checkRowsCases(t, Format{Encoding: charmap.Windows1252}, []rowsCase{
+		{"as declared", head + "cr\xe8me,4 \x80\n", []string{"crème|4 €"}},
+		{"UTF-8", head + "Müller,4\npot,5\n", []string{isUTF8, "pot|5"}},
+		{"UTF-8 with a mark", "\ufeff" + head + "Müller,Ã¼\n", []string{"Müller|Ã¼"}},
+		{"UTF-16 with a mark", marked, []string{"Müller|4"}},
+		{"one field looks like UTF-8", head + "\xc9\xbb,\x80\n", []string{"É»|€"}},
+		{"unknown byte", head + "\x81,4\npot,5\n", []string{notDeclared, "pot|5"}},
+	})
+	checkRowsCases(t, Format{Encoding: japanese.ShiftJIS}, []rowsCase{
+		{"Shift JIS", head + "\x92\x83,4\n", []string{"茶|4"}},
+		{"UTF-8 as Shift JIS", head + "Müller,4\n", []string{isUTF8}},
+	})
+	checkRowsCases(t, Format{Encoding: unicode.UTF8}, []rowsCase{
+		{"declared UTF-8", head + "Müller,4\n\xfc,5\n", []string{"Müller|4", "line 3: the row is not UTF-8"}},
+	})
+	checkRowsCases(t, Format{Encoding: unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)}, []rowsCase{
+		{"UTF-16 without a mark", marked[2:], []string{"Müller|4"}},
+	})
+}
+
+func TestHeaderInAnotherEncoding(t *testing.T) {
+	for format, want := range map[Format]string{
+		{}:                              "set folder.Format.Encoding",
+		{Encoding: charmap.Windows1251}: "check that folder.Format.Encoding",
+		{Encoding: charmap.Windows1252}: "map[coût:4]",
+	} {
+		got := ""
+		for row, err := range format.Rows(strings.NewReader("Report\nitem;co\xfbt\ncup;4\n"), "coût") {
+			got += fmt.Sprint(row, err)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("result with %v = %q, want %q in it", format.Encoding, got, want)
+		}
+	}
+}
+
+func TestLineEndMayArriveInPieces(t *testing.T) {
+	file := iotest.OneByteReader(strings.NewReader("one\r\ntwo\r\r\nthree\r\rfour\r"))
+	got, err := io.ReadAll(newFileText(file, nil))
+	if want := "one\ntwo\nthree\n\nfour\n"; string(got) != want || err != nil {
+		t.Errorf("text = %q with the error %v, want %q", got, err, want)
+	}
+}
