@@ -28,7 +28,7 @@ func main() {
 	}
 
 	files := p.Workflow("files", profiler.Attempts(20))
-	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv"},
+	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true},
 		func(ctx context.Context, f *os.File) error {
 			return profiler.Each(ctx, "post", folder.Rows(f, "item", "price"), 16, post)
 		}))

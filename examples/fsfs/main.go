@@ -26,7 +26,7 @@ func main() {
 	}
 
 	files := p.Workflow("files", profiler.Attempts(20))
-	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv"}, convert))
+	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true}, convert))
 }
 
 // convert writes one file. If a crash interrupts it, the next master writes all rows again, so the loop is a plain one.

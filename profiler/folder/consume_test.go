@@ -17,6 +17,7 @@ import (
 func TestInvalidOptionIsNamed(t *testing.T) {
 	for want, options := range map[string]Options{
 		"Dir is empty":          {},
+		"how an upload ends":    {Dir: "feeds", Pattern: "*.csv"},
 		`Pattern is "a*["`:      {Dir: "feeds", Pattern: "a*["},
 		`Pattern is "in/*.csv"`: {Dir: "feeds", Pattern: "in/*.csv"},
 		"Quiet is 10ns":         {Dir: "feeds", Quiet: 10},

@@ -8,11 +8,13 @@ import (
 	"syscall"
 )
 
-// disk has the calls whose order decides what a power cut leaves. Tests interrupt them.
+// disk has the calls whose order decides what a power cut leaves. Tests interrupt them, and pretend mounts.
 type disk interface {
 	mkdir(path string) error
 	rename(from, to string) error
 	sync(path string) error
+	// fuseType returns the type of a folder's file system if that is FUSE, and otherwise "".
+	fuseType(dir string) string
 }
 
 // localDisk is the file system of this machine.

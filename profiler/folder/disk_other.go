@@ -10,5 +10,5 @@ func (localDisk) rename(from, to string) error { return os.Rename(from, to) }
 // checkWritable finds nothing on this system, where only a failed move reveals a full or read-only folder.
 func checkWritable(string) error { return nil }
 
-// cachingMount always returns "", because mounts that cache file sizes are detected only on Linux.
-func cachingMount(string) string { return "" }
+// fuseType always returns "", because FUSE is detected only on Linux.
+func (localDisk) fuseType(string) string { return "" }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestOnlyFUSEOtherThanSSHFSMayCacheSizes(t *testing.T) {
+func TestTypeOfFUSEIsFoundByTheDevice(t *testing.T) {
 	const table = `21 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 40 21 0:41 / /mnt/a\040-\040b rw,nosuid - fuse.rclone :sftp:/share rw,user_id=0
 41 21 0:4 / /mnt/fuse rw,nosuid shared:7 master:2 - fuse.sshfs nas:/share rw,user_id=0
@@ -18,13 +18,13 @@ func TestOnlyFUSEOtherThanSSHFSMayCacheSizes(t *testing.T) {
 	for device, want := range map[string]string{
 		"8:1":  "",
 		"0:41": "fuse.rclone",
-		"0:4":  "",
+		"0:4":  "fuse.sshfs",
 		"0:43": "fuse",
 		"0:44": "",
 		"0:99": "",
 	} {
-		if got := cachingType(strings.NewReader(table), device); got != want {
-			t.Errorf("the caching type of %s = %q, want %q", device, got, want)
+		if got := fuseTypeIn(strings.NewReader(table), device); got != want {
+			t.Errorf("the type of %s = %q, want %q", device, got, want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestFileIsMissingOnlyIfAllFoldersOfItsWorkflowLackIt(t *testing.T) {
 		r.upload("long", "item\nkettle\n", 2)
 		r.promote()
 
-		south := Options{Dir: r.TempDir()}
+		south := Options{Dir: r.TempDir(), Quiet: rigQuiet}
 		r.must(os.Mkdir(filepath.Join(south.Dir, "in"), 0o777))
 		r.start(south, r.handle)
 		r.pass(15 * time.Second)

@@ -21,7 +21,8 @@ func (r *rig) leaveClaimed(name string, isHashed bool) {
 
 // startSales runs a second call of Consume on the rig's folder, whose posts begin with "sold".
 func (r *rig) startSales() (stop func()) {
-	return r.start(Options{Dir: r.options.Dir, Pattern: "sale*"}, func(_ context.Context, f *os.File) error {
+	options := Options{Dir: r.options.Dir, Pattern: "sale*", Quiet: rigQuiet}
+	return r.start(options, func(_ context.Context, f *os.File) error {
 		r.post("sold " + filepath.Base(f.Name()))
 		return nil
 	})

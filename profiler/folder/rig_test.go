@@ -21,6 +21,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
+// rigQuiet is the option Quiet of a rig.
+const rigQuiet = 10 * time.Second
+
 // rig is a real folder and a cluster in memory, under the clock of package synctest.
 type rig struct {
 	*testing.T
@@ -40,7 +43,8 @@ type rig struct {
 
 func withRig(t *testing.T, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{T: t, options: Options{Dir: t.TempDir()}, cluster: new(memory.Cluster), disk: new(hookedDisk)}
+		r := &rig{T: t, cluster: new(memory.Cluster), disk: new(hookedDisk)}
+		r.options = Options{Dir: t.TempDir(), Quiet: rigQuiet}
 		r.handle = r.postContent
 		r.must(os.Mkdir(r.path("in"), 0o777))
 		test(r)
@@ -255,8 +259,10 @@ func logOf(t *testing.T, test func(r *rig)) string {
 
 // hookedDisk calls a test's function in place of each of its calls. It leaves the syncs out, which only cost time.
 type hookedDisk struct {
-	mu   sync.Mutex // guards hook
+	mu   sync.Mutex // guards the fields below
 	hook diskHook
+	// fuse is the type of FUSE that the disk pretends to be, or "".
+	fuse string
 }
 
 // diskHook gets the name of an operation, and the path that it creates or syncs. The function do carries it out.
@@ -266,6 +272,18 @@ func (d *hookedDisk) intercept(hook diskHook) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.hook = hook
+}
+
+func (d *hookedDisk) mount(fuse string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.fuse = fuse
+}
+
+func (d *hookedDisk) fuseType(string) string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.fuse
 }
 
 func (d *hookedDisk) call(op, path string, do func() error) error {

@@ -28,6 +28,35 @@ func TestFilesRunOldestFirstOnceTheyAreQuiet(t *testing.T) {
 	})
 }
 
+func TestRenamedFileIsReadAtOnce(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.options = Options{Dir: r.options.Dir, Pattern: "*.csv", Renamed: true}
+		r.upload("a.csv", "first", 1)
+		r.upload("b.part", "second", 2)
+		r.promote()
+		r.wantPosts("first")
+
+		r.pass(time.Minute)
+		r.must(os.Rename(r.path("in/b.part"), r.path("in/b.csv")))
+		r.pass(pollInterval)
+		r.wantPosts("first", "second")
+	})
+}
+
+func TestMarkerAloneWaitsForTenQuietSeconds(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.options = Options{Dir: r.options.Dir, Marker: "*.ok"}
+		r.upload("a", "content", 1)
+		r.upload("a.ok", "", 1)
+		r.promote()
+
+		r.pass(9 * time.Second)
+		r.wantPosts()
+		r.pass(2 * time.Second)
+		r.wantPosts("content")
+	})
+}
+
 func TestOtherEntriesAreLeftAloneAndLoggedOnce(t *testing.T) {
 	var logged strings.Builder
 	defer log.SetOutput(log.Writer())

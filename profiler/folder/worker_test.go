@@ -88,7 +88,7 @@ func TestEqualFileOfAnotherDayIsNew(t *testing.T) {
 	})
 }
 
-func TestFileThatGrowsWhileItIsReadIsReadAgain(t *testing.T) {
+func TestFileThatGrowsWhileItIsReadWaitsForAnOperator(t *testing.T) {
 	withRig(t, func(r *rig) {
 		hasGrown := false
 		r.handle = func(ctx context.Context, f *os.File) error {
@@ -101,7 +101,11 @@ func TestFileThatGrowsWhileItIsReadIsReadAgain(t *testing.T) {
 		r.upload("a", "item\nkettle\n", 1)
 		r.promote()
 
-		r.pass(time.Minute)
+		r.wantGivenUp("has changed during its delivery")
+		r.wantPosts("kettle")
+
+		r.retry("a")
+		r.pass(3 * time.Second)
 		r.wantPosts("kettle", "cup")
 		r.wantFiles("done/HASH/a")
 	})
