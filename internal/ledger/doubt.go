@@ -96,7 +96,7 @@ func (r *Record) Doubt(at time.Time) Doubt {
 		d.At = advanced // a completed inner delivery does not count as a change
 	}
 
-	effects := r.EffectsInDoubt()
+	effects := withoutEnclosingParts(r.EffectsInDoubt())
 	if len(effects) > 0 {
 		interrupted := slices.IndexFunc(effects, func(e Effect) bool { return e.State == EffectBegun })
 		first := effects[max(0, interrupted)]
@@ -104,6 +104,20 @@ func (r *Record) Doubt(at time.Time) Doubt {
 		d.EffectKey = r.KeyOf(first)
 	}
 	return d
+}
+
+// withoutEnclosingParts removes the parts inside which another of the effects has run. The receiver has got the key of
+// that effect, and not the part's.
+func withoutEnclosingParts(effects []Effect) []Effect {
+	enclosing := map[string]bool{}
+	for _, e := range effects {
+		for i := range len(e.ID) {
+			if e.ID[i] == '/' {
+				enclosing[e.ID[:i+1]] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(effects, func(e Effect) bool { return enclosing[InnerPrefix(e.Name, e.ID)] })
 }
 
 // doubtList contains the messages that are not in flight, and that an operator should check. It is reset with each
