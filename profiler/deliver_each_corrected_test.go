@@ -7,11 +7,12 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-func TestCorrectedRetryFreesOnlyOpenPartsWithoutCompletedEffects(t *testing.T) {
+func TestCorrectedRetryRepeatsOnlyTheEffectsOfChangedItems(t *testing.T) {
 	for _, tt := range []struct{ first, second, calls, end string }{
 		{"a down", "a b", "b", "done"},
 		{"a down", "x b", "", "permanent among the first 2 has changed"},
-		{"a paid-down", "a paid-b", "", "permanent an effect inside its part has completed"},
+		{"a paid-down", "a paid-b", "charge paid-b", "done"},
+		{"paid-bad paid-bad paid-down", "paid-bad paid-b paid-c", "paid-bad charge paid-b charge paid-c", "permanent"},
 	} {
 		withFileJob(t, func(j *fileJob) {
 			j.wantEnd(j.deliver(tt.first, 1), "permanent given up")
@@ -54,4 +55,19 @@ func TestCorrectedRowIsRepeatedOnlyIfItHadRun(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPlainRetryOfARowWithACompletedEffectNamesTheCorrectedOne(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		j.wantEnd(j.deliver("paid-bad b", 4), "permanent")
+		j.retry("f")
+		j.wantEnd(j.deliver("paid-a b", 4), "ordinary messages retry --corrected ID")
+		j.calls = nil
+
+		if err := j.ledger.RetryCorrected("f"); err != nil {
+			j.Fatal(err)
+		}
+		j.wantEnd(j.deliver("paid-a b", 4), "done")
+		j.wantCalls("charge paid-a")
+	})
 }

@@ -104,11 +104,11 @@ func (a *attempt) forgetTry(try *partTry, isDone bool) {
 	}
 }
 
-// hasCompletedEffect reports whether an effect inside the item's part has completed.
-func (a *attempt) hasCompletedEffect(it *item) bool {
+// forgetEffects drops the outcomes of the effects inside the part of a corrected item, so that they run again.
+func (a *attempt) forgetEffects(it *item) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.effects.hasResultUnder(it.innerPrefix())
+	a.effects.forgetUnder(it.innerPrefix())
 }
 
 // roomOf implements partOwner.

@@ -59,3 +59,9 @@ func TestEachFailsIfAStopRefusesItsLastPart(t *testing.T) {
 		j.wantParts("1 done, 0 open, 0 rejected, 0 repeated")
 	})
 }
+
+func TestErrorOfEachNamesTheFirstRejectedPartWhicheverEndsFirst(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		j.wantEnd(j.deliver("bad garbled", 2), "permanent such as part 1")
+	})
+}

@@ -40,7 +40,7 @@ func TestEachAdvisesAPointerToSharedData(t *testing.T) {
 				yield(itemOf(&totals), nil)
 			}
 			err = j.handle(func(ctx context.Context) error {
-				return profiler.Each(ctx, "post", items, 1, ignoreItem[any])
+				return profiler.Each(ctx, "post", items, 2, ignoreItem[any])
 			})
 		})
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// postOverwritten delivers two items. The input reuses their slice, which wrap puts into an item.
+// postOverwritten delivers an item, into which wrap puts a slice. The input then reuses that slice.
 func postOverwritten[E any](t *testing.T, first, second E, wrap func([]E) any) {
 	t.Helper()
 	withFileJob(t, func(j *fileJob) {
@@ -24,10 +24,9 @@ func postOverwritten[E any](t *testing.T, first, second E, wrap func([]E) any) {
 			yield(wrap(reused), nil)
 			reused[0] = second
 			close(overwritten)
-			yield(wrap(reused), nil)
 		}
 		err := j.handle(func(ctx context.Context) error {
-			return profiler.Each(ctx, "post", items, 1, func(context.Context, string, any) error {
+			return profiler.Each(ctx, "post", items, 2, func(context.Context, string, any) error {
 				j.note("post")
 				return nil
 			})
@@ -129,7 +128,7 @@ func TestItemWithAMutexMayChangeBeforeItsPartBegins(t *testing.T) {
 			close(used)
 		}
 		err := j.handle(func(ctx context.Context) error {
-			return profiler.Each(ctx, "post", pools, 1, func(context.Context, string, *pool) error { return nil })
+			return profiler.Each(ctx, "post", pools, 2, func(context.Context, string, *pool) error { return nil })
 		})
 		j.wantEnd(err, "done")
 	})
@@ -156,7 +155,7 @@ func TestEachDoesNotReadTheSlicesOfAnItemWithItsOwnText(t *testing.T) {
 			yield(rowRef{table, 1}, nil)
 		}
 		err := j.handle(func(ctx context.Context) error {
-			return profiler.Each(ctx, "post", rows, 1, func(context.Context, string, rowRef) error { return nil })
+			return profiler.Each(ctx, "post", rows, 2, func(context.Context, string, rowRef) error { return nil })
 		})
 		j.wantEnd(err, "done")
 	})

@@ -114,18 +114,8 @@ func (t *effectTable) unread() (name string) {
 	return name
 }
 
-// hasResultUnder reports whether an effect whose id begins with prefix has completed. The ids of the effects inside one
-// part of Each have a common prefix.
-func (t *effectTable) hasResultUnder(prefix string) bool {
-	for n, r := range t.results {
-		if r.Value != nil && strings.HasPrefix(n.id, prefix) {
-			return true
-		}
-	}
-	return false
-}
-
-// sizeUnder returns the number and the size of the outcomes whose ids begin with prefix.
+// sizeUnder returns the number and the size of the outcomes whose ids begin with prefix. The ids of the effects inside
+// one part of Each have a common prefix.
 func (t *effectTable) sizeUnder(prefix string) (entries, bytes int) {
 	for n, r := range t.results {
 		if strings.HasPrefix(n.id, prefix) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
@@ -35,6 +36,8 @@ type postponedCall struct {
 type runEnd struct {
 	err   error
 	reply delivery.Reply
+	// eachText is the text of the error that Each has returned, if it has returned one.
+	eachText string
 	// place is the run's last new work, as in rehearsal.place.
 	place string
 }
@@ -89,6 +92,9 @@ func (a *attempt) endOfRun(result error) *runEnd {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	end.place = a.rehearsal.place
+	if err := a.eaches.failure(); err != nil {
+		end.eachText = textOf(err)
+	}
 	return end
 }
 
@@ -145,12 +151,20 @@ func differenceOfEnds(before, after *runEnd) (_ difference, differs bool) {
 	}
 
 	// Parallel effects may join their errors in any order.
-	oldText := []byte(failureText(before.err))
-	text := []byte(failureText(after.err))
+	oldText := before.handlerText()
+	text := after.handlerText()
 	if isPermutation(oldText, text) {
 		return difference{}, false
 	}
 	return differenceOfBytes("the permanent error", oldText, text)
+}
+
+// handlerText returns the text of the run's error without what Each has worded, which depends on the timing of parts.
+func (e *runEnd) handlerText() []byte {
+	if e.err == nil || e.eachText == "" {
+		return []byte(failureText(e.err))
+	}
+	return []byte(ledger.Cut(strings.ReplaceAll(textOf(e.err), e.eachText, "the error of Each"), ledger.MaxError))
 }
 
 func describeOutcome(err error) string {

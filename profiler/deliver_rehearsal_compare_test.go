@@ -234,3 +234,22 @@ func TestRehearsalSaysWhyAnUndoHasFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestRehearsalComparesOnlyTheHandlersShareOfAnErrorOfEach(t *testing.T) {
+	for _, variesItself := range []bool{false, true} {
+		onStage(t, func(s *stage) {
+			runs := 0
+			_ = s.profiler.Workflow("files").Deliver(s.Context(), "f", func(ctx context.Context) error {
+				runs++
+				rows := func(yield func(int, error) bool) { yield(1, nil) }
+				reject := func(context.Context, string, int) error { return errRejected }
+				err := profiler.Each(ctx, "rows", rows, 1, reject)
+				if variesItself {
+					return fmt.Errorf("run %d: %w", runs, err)
+				}
+				return err
+			})
+			s.wantLog("the permanent error differs", map[bool]int{true: 1}[variesItself])
+		})
+	}
+}

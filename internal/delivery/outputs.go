@@ -12,8 +12,6 @@ import (
 // Outputs has the facts from which folder.Produce concludes that a file may be incomplete. Each attempt has one, and so
 // has each try of a part, because the files of different parts are independent.
 type Outputs struct {
-	// SkippedParts counts the parts that the calls of Each have found done by earlier deliveries.
-	SkippedParts atomic.Uint64
 	// SkippedFile says that a call of Produce has not run its function, because an earlier try had written the file.
 	SkippedFile atomic.Bool
 	// IsRehearsed says that a rehearsal has caused that skipping. A report would then concern each correct receipt too.
@@ -34,6 +32,15 @@ func OutputsOf(ctx context.Context) *Outputs {
 		return o
 	}
 	return new(Outputs)
+}
+
+// FollowsEachKey is the key under which the context of a handler or a part has the result of [FollowsEach].
+type FollowsEachKey struct{}
+
+// FollowsEach reports whether the handler in ctx, or one around it, has called Each. It is false inside a part.
+func FollowsEach(ctx context.Context) bool {
+	follows, _ := ctx.Value(FollowsEachKey{}).(bool)
+	return follows
 }
 
 // draft is a file that is being written. Only the goroutine that writes it uses size and isReported.

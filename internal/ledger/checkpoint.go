@@ -31,8 +31,9 @@ type Checkpoint struct {
 	Ended bool `json:"ended,omitempty"`
 }
 
-// OpenPart has the number and the digest of a part that is not done. It is an array to keep its JSON short.
-type OpenPart [2]uint64
+// OpenPart has the number and the digest of a part that is not done, and the digest that it had when its item was
+// released for a correction. It is an array to keep its JSON short, which omits a last element of 0.
+type OpenPart [3]uint64
 
 // AnyItem is the digest of a part whose item may still change. No item has that digest.
 const AnyItem = 0
@@ -42,6 +43,12 @@ func (o OpenPart) Number() uint64 { return o[0] }
 
 // Digest returns the digest of the part's item, or AnyItem.
 func (o OpenPart) Digest() uint64 { return o[1] }
+
+// LastDigest returns the digest of the item with which the part has last begun, or AnyItem if that is unknown.
+func (o OpenPart) LastDigest() uint64 { return cmp.Or(o[1], o[2]) }
+
+// MayChange reports whether the part may begin with another item.
+func (o OpenPart) MayChange() bool { return o[1] == AnyItem || o[2] != 0 }
 
 // CheckpointID returns the id of the entry that stores the checkpoint with this name.
 func CheckpointID(name string) string { return Key("", "", "", CheckpointName, name) }
@@ -71,7 +78,8 @@ func ParseCheckpoint(stored []byte) (*Checkpoint, error) {
 	return p, nil
 }
 
-// encode returns what json.Marshal would, at a fraction of the cost. Each write of a message with parts calls it.
+// encode returns the checkpoint's JSON, at a fraction of the cost of json.Marshal. Each write of a message with parts
+// calls it.
 func (p *Checkpoint) encode() []byte {
 	name, _ := json.Marshal(p.Name) // A string can always be encoded.
 	b := make([]byte, 0, 100+len(name)+32*len(p.Open))
@@ -86,6 +94,9 @@ func (p *Checkpoint) encode() []byte {
 		}
 		b = strconv.AppendUint(append(b, '['), part.Number(), 10)
 		b = strconv.AppendUint(append(b, ','), part.Digest(), 10)
+		if released := part[2]; released != 0 {
+			b = strconv.AppendUint(append(b, ','), released, 10)
+		}
 		b = append(b, ']')
 	}
 

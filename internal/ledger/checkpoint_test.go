@@ -1,19 +1,18 @@
 package ledger
 
 import (
-	"encoding/json"
 	"math"
+	"reflect"
 	"testing"
 )
 
-func TestCheckpointIsEncodedAsByPackageJSON(t *testing.T) {
+func TestCheckpointIsDecodedAsItWasEncoded(t *testing.T) {
 	for _, p := range []Checkpoint{
 		{Name: "post", Last: 1, Open: []OpenPart{}},
-		{Name: "<\"é\n", Last: 9, Sum: 5, Open: []OpenPart{{2, 0}, {9, math.MaxUint64}}, Repeated: 3, Ended: true},
+		{Name: "<\"é\n", Last: 9, Sum: 5, Open: []OpenPart{{2, 0, 7}, {9, math.MaxUint64}}, Repeated: 3, Ended: true},
 	} {
-		want, _ := json.Marshal(p)
-		if got := p.encode(); string(got) != string(want) {
-			t.Errorf("got %s, want %s", got, want)
+		if got, err := ParseCheckpoint(p.encode()); err != nil || !reflect.DeepEqual(*got, p) {
+			t.Errorf("%s is decoded as %+v with the error %v, want %+v", p.encode(), got, err, p)
 		}
 	}
 }
