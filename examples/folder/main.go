@@ -27,11 +27,12 @@ func main() {
 		log.Fatal(err)
 	}
 
+	// Each sender uploads under a name such as day.part, and then renames the file to day.csv.
+	options := folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true}
 	files := p.Workflow("files", profiler.Attempts(20))
-	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true},
-		func(ctx context.Context, f *os.File) error {
-			return profiler.Each(ctx, "post", folder.Rows(f, "item", "price"), 16, post)
-		}))
+	log.Fatal(folder.Consume(ctx, files, options, func(ctx context.Context, f *os.File) error {
+		return profiler.Each(ctx, "post", folder.Rows(f, "item", "price"), 16, post)
+	}))
 }
 
 // post sends one row. If a crash interrupts it, the next master sends the row again with the same key.

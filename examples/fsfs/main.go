@@ -25,8 +25,10 @@ func main() {
 		log.Fatal(err)
 	}
 
+	// Each sender uploads under a name such as day.part, and then renames the file to day.csv.
+	options := folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true}
 	files := p.Workflow("files", profiler.Attempts(20))
-	log.Fatal(folder.Consume(ctx, files, folder.Options{Dir: os.Args[1], Pattern: "*.csv", Renamed: true}, convert))
+	log.Fatal(folder.Consume(ctx, files, options, convert))
 }
 
 // convert writes one file. If a crash interrupts it, the next master writes all rows again, so the loop is a plain one.

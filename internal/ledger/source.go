@@ -45,6 +45,8 @@ type Source struct {
 	Remedy string
 	// Redelivery is how long an unfinished message may wait until the broker delivers it again.
 	Redelivery time.Duration
+	// WaitingFiles counts the files of a folder that wait behind one that keeps failing.
+	WaitingFiles int
 	// FailedFiles is the latest report of OpFailedFiles.
 	FailedFiles FailedFiles
 }
@@ -88,7 +90,8 @@ func (s *Session) noteSource(c *Call) error {
 		Remedy:     Cut(c.Remedy, MaxSourceError),
 		Redelivery: c.Redelivery.Truncate(time.Second),
 
-		FailedFiles: failedFiles,
+		WaitingFiles: c.Count,
+		FailedFiles:  failedFiles,
 	}
 	return nil
 }

@@ -145,7 +145,8 @@ func TestProduceReplacesNoFileThatAppearsBeforeItsRename(t *testing.T) {
 	for appearsAt := 0; stepsOfADraft[appearsAt] != "rename out/a"; appearsAt++ {
 		withProducer(t, func(r *rig) {
 			r.handle = func(ctx context.Context, f *os.File) error {
-				_, err := production{"copy", r.path("out/a"), copyOf(f), replacingDisk{r.disk}}.run(ctx)
+				p := production{name: "copy", path: r.path("out/a"), write: copyOf(f), disk: replacingDisk{r.disk}}
+				_, err := p.run(ctx)
 				if err != nil && !errors.Is(err, os.ErrExist) {
 					r.Errorf("Produce = %v, want an error that wraps os.ErrExist", err)
 				}

@@ -3,6 +3,7 @@ package folder
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
@@ -11,32 +12,32 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// A file is incomplete if its content is collected by work that a later delivery skips. That cannot be an error,
-// because such a file looks like a receipt that needs nothing from that work. So it is only reported.
+// A file is incomplete if its content is collected by work that a later delivery skips. After Each, Produce therefore
+// fails unless the program declares the file independent. After a skipped Produce, the file is only reported.
 
-// outputRemedy is the advice about such a file. A new upload of the input would repeat all its effects.
+var errFollowsEach = errors.New("the handler has called profiler.Each, which skips its done parts after a takeover, " +
+	"so the file would lack what they have collected; compute the content in a plain loop, or call Produce inside " +
+	"each part, with the context of the part; if the file needs nothing from the parts, pass folder.Independent()")
+
+// outputRemedy is the advice about an incomplete file. A new upload of the input would repeat all its effects.
 const outputRemedy = "if it lacks rows, send its receiver only those, " +
 	"and let the function of its own folder.Produce compute its content"
 
-// skippedWork describes the work that this attempt or part has skipped so far, or returns "".
-func skippedWork(outputs *delivery.Outputs) string {
-	switch {
-	case outputs.IsRehearsed:
-		return ""
-	case outputs.SkippedParts.Load() > 0:
-		return "Each had skipped done parts"
-	case outputs.SkippedFile.Load():
-		return "an earlier Produce was skipped"
-	}
-	return ""
+// produceOption is an option of [Produce].
+type produceOption func(*production)
+
+// Independent is an option of [Produce]. It declares that the file needs nothing that the parts of an earlier call of
+// [profiler.Each] have collected, not even their count. A receipt with a fixed text is such a file.
+func Independent() produceOption { //nolint:revive // Programs only pass the option on.
+	return func(p *production) { p.isIndependent = true }
 }
 
 // lossesKey is the key under which the context of a handler of Consume has the *losses of that call.
 type lossesKey struct{}
 
-// reportOutput reports a file that was written after skipped work. Only under Consume does the status show it too.
-func reportOutput(ctx context.Context, path, skipped string) {
-	what := "was written after " + skipped + ", so it lacks anything that was collected there"
+// reportOutput reports a file that was written after a skipped one. Only under Consume does the status show it too.
+func reportOutput(ctx context.Context, path string) {
+	const what = "was written after an earlier Produce was skipped, so it lacks anything that was collected there"
 	if l, ok := ctx.Value(lossesKey{}).(*losses); ok {
 		l.reportPath(path, what, outputRemedy)
 		return

@@ -42,6 +42,57 @@ func (r *rig) wantNestedWrite(effect string) {
 	}
 }
 
+// deliverInner runs a handler for an inner message.
+func (r *rig) deliverInner(ctx context.Context, handle func(context.Context) error) error {
+	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
+	r.must(err)
+	return p.Workflow("rows").Deliver(ctx, "r-1", handle)
+}
+
+func TestProduceAfterEachFailsInTheFirstDelivery(t *testing.T) {
+	for _, rows := range []string{"", "cup\n"} {
+		for _, isInner := range []bool{false, true} {
+			withProducer(t, func(r *rig) {
+				r.upload("a", "item\n"+rows, 1)
+				produce := func(ctx context.Context) error { return r.produce(ctx, "a", writeNothing) }
+				r.handle = func(ctx context.Context, f *os.File) error {
+					r.must(r.postRows(ctx, f))
+					if isInner {
+						return r.deliverInner(ctx, produce)
+					}
+					return produce(ctx)
+				}
+
+				r.promote()
+				r.wantGivenUp("pass folder.Independent()")
+				r.wantFiles("error/HASH/a")
+			})
+		}
+	}
+}
+
+func TestInnerMessageOfAPartAndAnIndependentReceiptAreProduced(t *testing.T) {
+	withProducer(t, func(r *rig) {
+		r.upload("a", "item\ncup\n", 1)
+		fail := failOnce()
+		label := func(ctx context.Context, _ string, row map[string]string) error {
+			return r.deliverInner(ctx, func(ctx context.Context) error {
+				return r.produce(ctx, "label", writeText(row["item"]))
+			})
+		}
+		r.handle = func(ctx context.Context, f *os.File) error {
+			if err := errors.Join(profiler.Each(ctx, "label", Rows(f, "item"), 1, label), fail()); err != nil {
+				return err
+			}
+			return errorOf(Produce(ctx, "receipt", r.path("out/receipt"), writeText("ok"), Independent()))
+		}
+
+		r.promote()
+		r.wantReceived("cup", "ok")
+		r.wantAdvice("")
+	})
+}
+
 func TestFileThatIsWrittenAfterASkippedProduceIsReported(t *testing.T) {
 	for _, failing := range []string{"handler", "rename"} {
 		withProducer(t, func(r *rig) {
@@ -135,11 +186,9 @@ func TestWriteFromANestedProduceIsReportedAtTheFirstRun(t *testing.T) {
 func TestWriteFromAnEffectOfAnInnerDeliveryIsReported(t *testing.T) {
 	withProducer(t, func(r *rig) {
 		r.handle = func(ctx context.Context, _ *os.File) error {
-			p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{plugin{r.ledger}}})
-			r.must(err)
 			return r.produceAs(ctx, "most", func(ctx context.Context, w io.Writer) error {
 				fetch := func(context.Context, string) (int, error) { return io.WriteString(w, "cup") }
-				return p.Workflow("rows").Deliver(ctx, "r-1", func(ctx context.Context) error {
+				return r.deliverInner(ctx, func(ctx context.Context) error {
 					return errorOf(profiler.Effect(ctx, "fetch", "", fetch))
 				})
 			})

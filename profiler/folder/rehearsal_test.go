@@ -85,11 +85,11 @@ func TestRehearsalGivesNoAdviceAboutAReceipt(t *testing.T) {
 			if err := r.postRows(ctx, f); err != nil {
 				return err
 			}
-			_, err := Produce(ctx, "receipt", r.path("receipt"), func(context.Context, io.Writer) error { return nil })
-			return err
+			_, err := Produce(ctx, "log", r.path("log"), writeNothing, Independent())
+			return errors.Join(err, errorOf(Produce(ctx, "receipt", r.path("receipt"), writeNothing, Independent())))
 		})
 
-		r.wantFiles("done/HASH/day.csv", "receipt")
+		r.wantFiles("done/HASH/day.csv", "log", "receipt")
 		r.wantAdvice("")
 	})
 }

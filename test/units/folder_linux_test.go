@@ -110,7 +110,8 @@ func (j *folderJob) roles() (master, slave *machine.Machine) {
 func (j *folderJob) upload(name string, rows ...string) {
 	j.t.Helper()
 	text := "item,price\n" + strings.Join(rows, "\n")
-	j.uploader.Do("runuser", "-u", "uploader", "--", "sh", "-c", `echo "$1" >/mnt/nas/feeds/in/$0`, name, text)
+	const script = `cd /mnt/nas/feeds/in; echo "$1" >$0.part; mv $0.part $0`
+	j.uploader.Do("runuser", "-u", "uploader", "--", "sh", "-ec", script, name, text)
 }
 
 // awaitFile waits until the job has moved a file to the folder done or error.

@@ -1,0 +1,20 @@
+package folder
+
+import "sync/atomic"
+
+// backlog counts the files that a failing one holds up, for the status.
+type backlog struct {
+	// offered counts the files in the folder "in" that may be read, and unfinished those that precede them.
+	offered, unfinished atomic.Int64
+	// isBlocked says that the first unfinished file has failed, and will be tried again.
+	isBlocked atomic.Bool
+}
+
+// heldUp returns how many files wait behind a failing one.
+func (b *backlog) heldUp() int {
+	unfinished := b.unfinished.Load()
+	if unfinished == 0 || !b.isBlocked.Load() {
+		return 0
+	}
+	return int(b.offered.Load() + unfinished - 1)
+}
