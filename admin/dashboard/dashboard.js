@@ -613,7 +613,8 @@ function order(id, path, body, what, to = "answer") {
     try {
       const answer = await ask(path, {
         method: "POST", headers: { ...headers(), "Content-Type": "application/json" }, body: JSON.stringify(body()),
-        signal: AbortSignal.timeout(60000), // a hand-over lets the work end in its own time
+        // A handover lets the work end in its own time. A drain also gives the service ten minutes for its start.
+        signal: AbortSignal.timeout(id === "drain" ? 15 * 60000 : 60000),
       });
       text(to, what(answer, before), "");
     } catch (failed) {
@@ -625,9 +626,7 @@ function order(id, path, body, what, to = "answer") {
 
 order("switchover", "v1/switchover", () => at("to").value ? { to: at("to").value } : {},
   ({ master }, before) => master === before ? master + " is master, as before." : "Handed over.");
-// The instance answers a drain request only once the service works on the successor. The parameter serviceWaitMs limits
-// that wait, so that the request does not time out.
-order("drain", "v1/drain?serviceWaitMs=55000", () => ({}), () => "Drained: it stays out until Resume.");
+order("drain", "v1/drain", () => ({}), () => "Drained: it stays out until Resume.");
 order("resume", "v1/resume", () => ({}), () => "Resumed.");
 at("orders").addEventListener("submit", (event) => event.preventDefault());
 at("token").addEventListener("input", () => {
