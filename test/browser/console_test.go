@@ -60,7 +60,7 @@ func TestConsole(t *testing.T) {
 	await("show o-4", `It waits for: approved\.`)
 	expect("b", "send o-4 approve", 0, "but it waits for: approved")
 	await("show o-4", `(?s)wait for approved.* a +approve +- +signal`)
-	expect("b", "start orders o-1", 0, "exists already")
+	expect("b", `start orders o-1 ["kettle","mug"]`, 0, "exists already")
 	expect("b", "send o-1 approved", 0, "approved is sent to o-1\n")
 	expect("b", `send o-2 approved "express"`, 0, "is sent")
 	expect("b", `send o-3 approved "express" --workflow orders`, 0, "is sent")
