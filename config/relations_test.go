@@ -60,7 +60,7 @@ func TestRelations(t *testing.T) {
 		{"failover.quorum=2 failover.voters=a;b;c failover.name=d", "", "failover.voters: d, the name of this instance, is not among them"},
 		{"failover.votes=2 failover.voters=a", "", "failover.voters: it has no effect without failover.quorum|failover.votes: it has no effect"},
 		{"failover.quorum=0 failover.votes=2", "", "failover.votes: it has no effect without failover.quorum"},
-		{"failover.witness=etcd://h:1 failover.key=none", "failover.witness: it has a vote, and failover.quorum is 0; write failover.quorum=2", ""},
+		{"failover.witness=etcd://h:1", "failover.witness: it has a vote, and failover.quorum is 0; write failover.quorum=2", ""},
 		{"failover.quorum=2 failover.witness=etcd://h:1 failover.voters=a;b failover.name=a", "", ""},
 		{"failover.quorum=3 failover.witness=etcd://h:1 failover.voters=a;b;c failover.name=a", "", ""},
 		{"failover.quorum=2 failover.witness=etcd://h:1 failover.votes=3", "failover.votes: 3 votes are more than the 2 that failover.quorum=2 leaves to instances", ""},
@@ -163,7 +163,8 @@ func TestRelations(t *testing.T) {
 		{pluginFactory + "=log", "", ""},
 	} {
 		sets := strings.Fields(tt.sets)
-		if !strings.Contains(tt.sets, pair) && strings.Contains(tt.sets, "failover.quorum=") {
+		votes := strings.Contains(tt.sets, "failover.quorum=") || strings.Contains(tt.sets, "failover.witness=")
+		if votes && !strings.Contains(tt.sets, pair) {
 			sets = append(sets, "failover.key=none")
 		}
 

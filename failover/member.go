@@ -24,7 +24,7 @@ const homeFile = "home"
 
 // ownCards returns the hardware addresses of this machine's network cards. It is a variable, so that tests need no
 // hardware.
-var ownCards = networkCards
+var ownCards = statedir.NetworkCards
 
 // home is the content of homeFile. It is zero if the directory was never used with an id.
 type home struct{ cluster, cards string }

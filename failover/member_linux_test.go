@@ -17,8 +17,9 @@ func (l lodging) member(id, name string) Named {
 // boot starts and stops an instance on a machine with these network cards, and makes it a voter if it is new.
 func (l lodging) boot(d Named, cards string) (election.State, Origin) {
 	l.t.Helper()
+	before := ownCards
 	ownCards = func() []string { return strings.Fields(cards) }
-	defer func() { ownCards = networkCards }()
+	defer func() { ownCards = before }()
 	s, st, o := l.open(d)
 	if st == (election.State{}) {
 		l.save(s, seated())

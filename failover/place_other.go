@@ -7,5 +7,3 @@ func fingerprint(string) string { return "" }
 func isLocal(string) bool { return false }
 
 func isContainerVolume(string) bool { return false }
-
-func networkCards() []string { return nil }

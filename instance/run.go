@@ -83,9 +83,6 @@ type Config struct {
 	Cgroup workload.Cgroup
 	// Units runs units of systemd while Command runs. Only the program interlok-ha sets it.
 	Units units.Driver
-	// UnreadFiles are files of settings that the user may have meant, and that were not read. The log and the status
-	// name them. Only the program interlok-ha sets it.
-	UnreadFiles []string
 	// Rehearse lets each handler begin again after its effects, as in a takeover. That is not for production, so only
 	// the subcommand dev sets it.
 	Rehearse bool

@@ -1,13 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"syscall"
 	"time"
 
@@ -17,6 +17,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 )
 
 // backupResult is the output of `backup` and `restore`.
@@ -89,8 +90,7 @@ func (a *app) readBackup(
 	}, nil
 }
 
-// replaceFile replaces a file with the content that fill writes. After an error the file is unchanged. Only the owner
-// can read the new file.
+// replaceFile replaces a file with the content that fill writes. Only the owner can read the new file.
 func replaceFile(name string, fill func(io.Writer) error) error {
 	info, err := os.Lstat(name)
 	isSpecial := err == nil && !info.Mode().IsRegular()
@@ -98,19 +98,9 @@ func replaceFile(name string, fill func(io.Writer) error) error {
 		return cli.UsageError(fmt.Sprintf("%q is not a regular file", name), "name a file, such as orders.backup")
 	}
 
-	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
-	if err != nil {
+	err = smallfile.ReplaceWith(name, func(file *os.File) error { return fill(&syncingFile{file: file}) })
+	if _, isOfFile := errors.AsType[*fs.PathError](err); isOfFile { // The error may name only a temporary file.
 		return fmt.Errorf("cannot write %s: %w", name, err)
-	}
-	if err = cmp.Or(fill(&syncingFile{file: file}), file.Sync(), file.Close()); err == nil {
-		err = os.Rename(file.Name(), name)
-	}
-
-	if err != nil {
-		_ = os.Remove(file.Name())
-	} else if dir, failed := os.Open(filepath.Dir(name)); failed == nil {
-		_ = dir.Sync() // some systems cannot sync a directory
-		_ = dir.Close()
 	}
 	return err
 }

@@ -2,36 +2,77 @@ package smallfile
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
+	"syscall"
 )
 
-// Replace gives a file new content, which only its owner may read. After a crash the file has either the old content
-// or the new, and once Replace has returned nil it has the new. Two calls for one file must not overlap.
+// ReplaceWith gives a file the content that fill writes. After a crash the file has either the old content or the new,
+// and once ReplaceWith has returned nil it has the new. Only its owner may read the file, unless fill changes its mode.
+func ReplaceWith(name string, fill func(*os.File) error) error {
+	dir := filepath.Dir(name)
+	part, err := os.CreateTemp(dir, "."+filepath.Base(name)+".*.new")
+	if err != nil {
+		return err
+	}
+
+	if err = cmp.Or(fill(part), part.Sync(), part.Close()); err == nil {
+		err = os.Rename(part.Name(), name)
+	}
+	if err != nil {
+		_ = os.Remove(part.Name())
+		return err
+	}
+	return SyncDir(dir)
+}
+
+// Replace is [ReplaceWith] for a file that only its owner may read.
 func Replace(name string, content []byte) error {
-	part := name + ".new"
-	_ = os.Remove(part) // a crash may have left it
-	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
+	return ReplaceWith(name, func(f *os.File) error {
+		_, err := f.Write(content)
+		return err
+	})
+}
+
+// ReplacePublic is [ReplaceWith] for a file that all users may read, whatever the umask is.
+func ReplacePublic(name, text string) error {
+	return ReplaceWith(name, func(f *os.File) error {
+		_, err := f.WriteString(text)
+		return cmp.Or(err, f.Chmod(0o644))
+	})
+}
+
+// MakePublicDir creates a directory and its missing parents, so that all users may enter them, and they survive a power
+// cut. It does not change a directory that exists.
+func MakePublicDir(dir string) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 		return err
 	}
 
-	_, err = f.Write(content)
-	if err = cmp.Or(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(part, name)
-	}
-	if err != nil {
-		_ = os.Remove(part)
+	parent := filepath.Dir(dir)
+	if err := MakePublicDir(parent); err != nil {
 		return err
 	}
+	return cmp.Or(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), SyncDir(parent))
+}
 
-	if runtime.GOOS == "windows" { // it refuses to sync a directory
+// SyncDir makes the names in a directory survive a power cut. It does nothing where a directory cannot be synced.
+func SyncDir(name string) error {
+	if runtime.GOOS == "windows" {
 		return nil
 	}
-	dir, err := os.Open(filepath.Dir(name))
+
+	dir, err := os.Open(name)
 	if err != nil {
 		return err
 	}
-	return cmp.Or(dir.Sync(), dir.Close())
+
+	err = dir.Sync()
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return cmp.Or(err, dir.Close())
 }

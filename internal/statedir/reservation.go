@@ -1,7 +1,6 @@
 package statedir
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -25,12 +24,7 @@ func Reserve(dir, name string, founds bool) error {
 	if founds {
 		text += founderWord
 	}
-	return WritePublic(reservation(dir), text)
-}
-
-// WritePublic writes a file that the user of the instance can read, whoever that is.
-func WritePublic(path, text string) error {
-	return errors.Join(smallfile.Replace(path, []byte(text)), os.Chmod(path, 0o644)) //nolint:gosec // it has no secret
+	return smallfile.ReplacePublic(reservation(dir), text)
 }
 
 // Reserved returns the arguments of [Reserve]. The name is empty if dir is not reserved.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A floating address beside keepalived's: for how long a client that pings it gets no answer, and for how long it is
-# on two machines, when the master is lost in several ways. Both have the timers that `init` writes, 0.2 s × 5, and run
+# on two machines, when the master is lost in several ways. Both have the timers of `init --lease 1s`, 0.2 s × 5, and run
 # in network namespaces. The script fails only after an error, if an address does not move, or if interlok-ha has it on
 # two machines although its instance or its keeper could act.
 #

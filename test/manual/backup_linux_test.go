@@ -42,12 +42,12 @@ func TestBackup(t *testing.T) {
 	runtime.LockOSThread() // the shell dies with the thread that started it
 	defer runtime.UnlockOSThread()
 	const peers = "192.0.2.1,192.0.2.2,192.0.2.3"
-	const initialize = "interlok-ha init --cluster orders --peers " + peers
+	const initialize = "interlok-ha init --cluster orders --lease 1s --peers " + peers
 	sh := newShell(t)
 	sh.must(fiveMachines)
 	step := func(title string, n int) {
-		here := strings.NewReplacer("10.0.0.", "192.0.2.", "/usr/local/bin/orders", "/bin/sleep 600",
-			" --lease 3s", "") // the shorter lease saves time
+		here := strings.NewReplacer("10.0.0.", "192.0.2.",
+			"-- /usr/local/bin/orders", "--lease 1s -- /bin/sleep 600") // the shorter lease saves time
 		sh.console(here.Replace(blocks(t, "backup.md", title)[n].text))
 	}
 	refused := func(command, why string) {

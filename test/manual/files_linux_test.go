@@ -122,7 +122,7 @@ func TestStateFileInCache(t *testing.T) {
 	}
 
 	// The program has mailed the article "old" before there was a cluster.
-	sh.must("SITE= M=a; interlok-ha init --cluster feeds --peers 192.0.2.1,192.0.2.2,192.0.2.3")
+	sh.must("SITE= M=a; interlok-ha init --cluster feeds --lease 1s --peers 192.0.2.1,192.0.2.2,192.0.2.3")
 	sh.must("for M in b c; do interlok-ha join; done; echo old | tee feed {a,b,c}/feeds.state")
 	sh.must("for M in a b c; do start; done")
 	publish := func(article string) {

@@ -71,7 +71,8 @@ func TestRecover(t *testing.T) {
 	const healthy = "a,b,c# interlok-ha status --exit-code\nservice works on … 3 of 3 votes …\n"
 	const complete = "a,b,c# interlok-ha status --exit-code\n… 1 entry …\n"
 
-	sh.must("SITE= M=a; interlok-ha init --cluster orders --peers 192.0.2.1,192.0.2.2,192.0.2.3 && systemctl start")
+	const peers = "192.0.2.1,192.0.2.2,192.0.2.3"
+	sh.must("SITE= M=a; interlok-ha init --cluster orders --lease 1s --peers " + peers + " && systemctl start")
 	sh.onMachines("b,c# interlok-ha join\n" + healthy)
 	sh.must("for M in a b c; do interlok-ha is-master -q && break; done; interlok-ha cache put o-17 paid")
 

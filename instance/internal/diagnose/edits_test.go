@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -17,19 +16,6 @@ func TestFailedReloadIsAdvice(t *testing.T) {
 		}
 		if hasKey(well().Status().Advice, want) {
 			t.Errorf("%q: advice without a failure", of)
-		}
-	}
-}
-
-func TestUnreadFileIsAdvice(t *testing.T) {
-	for _, checks := range []*Checks{ElectionChecks, PositionChecks} {
-		f := well()
-		f.Protocol.Checks = checks
-		f.UnreadFiles = []string{"/etc/a.properties"}
-
-		got := textOfCode(f.Status().Advice, admin.AdviceSettingsUnread)
-		if want := "interlok-ha run /etc/a.properties"; !strings.Contains(got, want) {
-			t.Errorf("the advice is %q, want it to contain %q", got, want)
 		}
 	}
 }

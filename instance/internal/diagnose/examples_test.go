@@ -80,7 +80,6 @@ func withPastEvents(f *Facts) {
 
 func withEdits(f *Facts) {
 	f.CertificateFailed = true
-	f.UnreadFiles = []string{"/etc/interlok-ha/bootstrap.properties"}
 	f.View.Spares = []string{"d", "e"}
 	f.ClosedPorts = map[heartbeat.InstanceID]netip.AddrPort{idB: netip.MustParseAddrPort("192.0.2.2:2711")}
 	f.Reports = map[heartbeat.InstanceID]peerinfo.Report{

@@ -189,20 +189,21 @@ func TestHistoryOnAFullDisk(t *testing.T) {
 	h.Observe(election.Event{Type: election.EventOpened, Epoch: 1})
 	h.Close()
 
-	// A directory with content stands in for the full disk, because not even root can write a file in its place.
-	obstacle := filepath.Join(dir, "history.new")
-	if err := os.MkdirAll(filepath.Join(obstacle, "content"), 0o700); err != nil {
+	// A missing directory stands in for the full disk, because not even root can write a file there.
+	away := filepath.Join(t.TempDir(), "away")
+	if err := os.Rename(dir, away); err != nil {
 		t.Fatal(err)
 	}
 	h.Observe(election.Event{Type: election.EventEpoch, Epoch: 2})
 	<-h.disk.Post(func() {})
+
+	if err := os.Rename(away, dir); err != nil {
+		t.Fatal(err)
+	}
 	if n := kept(); n != 1 {
 		t.Errorf("%d terms are on the full disk, want the old one", n)
 	}
 
-	if err := os.RemoveAll(obstacle); err != nil {
-		t.Fatal(err)
-	}
 	h.Close()
 	if n := kept(); n != 2 {
 		t.Errorf("%d terms are on the disk that has room again, want 2", n)

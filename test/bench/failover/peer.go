@@ -53,7 +53,7 @@ func contenders() []contender {
 			settings: "0.1 s × 5",
 			peer:     interlok{delay: 100 * time.Millisecond, retries: 5}},
 		{name: "interlok-ha", slug: "interlok-ha-init", interval: 200 * time.Millisecond, ours: true,
-			settings: "0.2 s × 5, as init writes",
+			settings: "0.2 s × 5, init --lease 1s",
 			peer:     interlok{delay: 200 * time.Millisecond, retries: 5, asInit: true}},
 		{name: "interlok-ha as a library", slug: "library-1s-5", interval: time.Second, ours: true,
 			settings: "1 s × 5, the defaults",
@@ -106,7 +106,7 @@ func releaseContender(program string) contender {
 	return contender{
 		name:     "the release",
 		slug:     releaseSlug,
-		settings: "0.2 s × 5, as init writes",
+		settings: "0.2 s × 5, init --lease 1s",
 		interval: lease.delay,
 		ours:     true,
 		peer:     lease,

@@ -10,14 +10,15 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/internal/clone"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
 // stateFile matches the names that an instance writes in its state directory. The user may keep other files there.
-var stateFile = regexp.MustCompile(`^((state|later|progress)\.[01]|cache\.(copy|lock|next|aside(\.\d+)?)|` +
+var stateFile = regexp.MustCompile(`^\.?((state|later|progress)\.[01]|cache\.(copy|lock|next|aside(\.\d+)?)|` +
 	`committed|founder|history|home|intact|jobs|left|left\.last|loan|lock|lost|members|node|relied|restored|` +
-	`restoring|token|try|witness)(\.new)?$`)
+	`restoring|token|try|witness)((\.\d+)?\.new)?$`)
 
 // purge deletes the state, the command line, the key and the settings that init or join has made for this cluster. The
 // settings go last, because a second run after an error needs them to find the rest. Without --purge it only tells the
@@ -49,6 +50,8 @@ func (l *Leave) purge(context.Context) error {
 	if key := l.Settings.KeyFile(); key != paths[0] {
 		paths = paths[1:]
 		addSentence(&l.result.Notes, "the key stays, because it is not in the file that init or join wrote")
+	} else if record := clone.RecordFile(key); exists(record) {
+		paths = append([]string{record}, paths...)
 	}
 
 	for _, path := range paths {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/failover"
+	"github.com/interlok-ha/interlok-ha/internal/smallfile"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
 
@@ -138,10 +140,5 @@ func moveToParent(dir string, uid, gid int) error {
 		err = os.Remove(dir)
 	}
 
-	if parent, failed := os.Open(filepath.Dir(dir)); failed == nil {
-		// Some systems cannot sync a directory. If a power cut brings dir back, the instance refuses to start.
-		_ = parent.Sync()
-		_ = parent.Close()
-	}
-	return err
+	return cmp.Or(err, smallfile.SyncDir(filepath.Dir(dir)))
 }

@@ -116,7 +116,7 @@ func (m *Machine) prepareState(s *config.Settings, founds bool) error {
 		statedir.Label(dir, s.Name)
 	}
 	if err == nil && founds {
-		err = statedir.WritePublic(statedir.Founder(dir), "")
+		err = smallfile.ReplacePublic(statedir.Founder(dir), "")
 	}
 	return err
 }
@@ -156,7 +156,7 @@ func makeOwnDir(dir string, uid, gid int) error {
 	if err := makeOwnDir(filepath.Dir(dir), uid, gid); err != nil {
 		return err
 	}
-	if err := os.Mkdir(dir, 0o700); err != nil {
+	if err := cmp.Or(os.Mkdir(dir, 0o700), smallfile.SyncDir(filepath.Dir(dir))); err != nil {
 		return err
 	}
 	if dir == "/var/lib/interlok-ha" {

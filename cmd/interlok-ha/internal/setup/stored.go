@@ -109,6 +109,11 @@ func (p *Plan) Complete(dir string) {
 		return
 	}
 
+	if p.hasUsualLease && shared[keyDelay] != "" && shared[keyRetries] != "" {
+		delete(p.Settings, keyDelay)
+		delete(p.Settings, keyRetries)
+	}
+
 	maps.Copy(shared, p.Settings)
 	p.Settings = shared
 	if len(p.Command)+len(shared[keyUnit]) == 0 && dir == "" {

@@ -51,7 +51,7 @@ func ReadToken(r io.Reader, prompt func(text string), target shell.Target) (Plan
 	}
 
 	var found []string
-	for question := "Token that init printed: "; found == nil; question = "Paste the token, or press Enter: " {
+	for question := "Token of init (hidden): "; found == nil; question = "Paste the token, or press Enter: " {
 		line, more := next(question)
 		if !more {
 			return Plan{}, refuse(hint, "standard input has no token, which is a word that begins with %s", tokenPrefix)

@@ -1,0 +1,8 @@
+//go:build darwin || freebsd || netbsd || openbsd || dragonfly
+
+package screen
+
+import "golang.org/x/sys/unix"
+
+// These requests read and change the modes of a terminal.
+const getTermios, setTermios = unix.TIOCGETA, unix.TIOCSETA
