@@ -23,8 +23,6 @@ func TestConformance(t *testing.T) {
 		"Go as command":       {os.Args[0]},
 		"Python":              {"python3", "testdata/program.py"},
 		"Python with asyncio": {"python3", "testdata/program.py", "async"},
-		"Python in a test":    {"python3", "testdata/program.py", "testing"},
-		"asyncio in a test":   {"python3", "testdata/program.py", "testing", "async"},
 	}
 	var all sync.WaitGroup // they mostly wait, so the limit of t.Parallel would only cost time
 	for name, command := range programs {
@@ -42,9 +40,6 @@ func (r *rig) conform() {
 	r.compensations()
 	r.states()
 	r.order()
-	if r.standsIn() { // the rest needs an operator, or a program that can die alone
-		return
-	}
 	r.cancelAndRetry()
 	r.orderForOperators()
 	r.plannedStop()

@@ -49,9 +49,6 @@ func (r *rig) children() {
 	r.start("parent", []op{{Child: true}, {Child: true, Else: "release"}})
 	r.expect("parent", "done >+arelease", "release#1")
 
-	if r.standsIn() { // it does not save attempts
-		return
-	}
 	r.start("loop", slices.Repeat([]op{{Child: true}}, 100))
 	r.expect("loop", "done >"+strings.Repeat("+", 100), "")
 	if attempts := r.show("script", "loop").Attempts; attempts > 60 {

@@ -14,7 +14,7 @@ import (
 
 // The workflow "board" uses its input as the order key. The id of each of its runs here contains "board-KEY".
 
-// The test kit of Go passes the same cases as the instance and the test kit of Python.
+// The test kit passes the same cases as the instance.
 func TestOrderInTheTestKit(t *testing.T) {
 	r := newReceiver(t, nil)
 	kit := flowtest.New(t, flowtest.With(program(r.url)...))

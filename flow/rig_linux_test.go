@@ -56,12 +56,8 @@ func newReceiver(t *testing.T, command []string) *rig {
 func newRig(t *testing.T, command []string) *rig {
 	t.Helper()
 	r := newReceiver(t, command)
-	if r.standsIn() {
-		r.startStandIn()
-	} else {
-		r.startInstance()
-		r.startProgram()
-	}
+	r.startInstance()
+	r.startProgram()
 	t.Cleanup(func() {
 		r.stopProgram(syscall.SIGKILL)
 		r.stopInstance()

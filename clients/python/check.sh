@@ -10,6 +10,7 @@ cp -r "$(dirname "$0")" "$work/package"
 cd "$work/package"
 python3 -m venv "$work/venv"
 PATH=$work/venv/bin:$PATH
+go -C "$root" build -o "$work/venv/bin/interlok-ha" ./cmd/interlok-ha # interlok_ha.testing needs it.
 # The tests start dozens of servers, and without cached byte code each would compile its framework again.
 unset PYTHONDONTWRITEBYTECODE
 export MYPY_CACHE_DIR=$work/mypy

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/flow"
-	"github.com/interlok-ha/interlok-ha/instance/enginetest"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
+	"github.com/interlok-ha/interlok-ha/internal/testkit"
 )
 
 // Option is a setting for [Run] or [New].
@@ -60,7 +60,7 @@ func Replay() Option { return func(s *settings) { s.replay = true } }
 // returns an error if the run could never end, as without a signal that it needs. Parallel tests may call Run.
 func Run[In, Out any](t testing.TB, w *flow.Workflow[In, Out], in In, options ...Option) (out Out, _ error) {
 	t.Helper()
-	i := open(t, append([]Option{With(w)}, options...))
+	i := open(t, 0, append([]Option{With(w)}, options...))
 	defer i.close()
 	i.host.Close() // only the context leads to this engine, so a parallel test with New is not disturbed
 
@@ -80,7 +80,7 @@ func Run[In, Out any](t testing.TB, w *flow.Workflow[In, Out], in In, options ..
 // Instance stands in for an instance in one test.
 type Instance struct {
 	settings
-	engine *engine
+	engine *testkit.Engine
 	host   *flow.Host
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -90,12 +90,11 @@ type Instance struct {
 // New runs the workflows that [With] names until the test ends. Their methods then work as on a master.
 func New(t testing.TB, options ...Option) *Instance {
 	t.Helper()
-	i := open(t, options)
+	i := open(t, 10*time.Second, options)
 	t.Cleanup(i.close)
 	if len(i.signals) > 0 {
 		t.Fatal("flowtest: the option Signal is for Run; after New, call the signal's method Send")
 	}
-	i.engine.deadlockTimeout = 10 * time.Second
 	i.serve()
 	return i
 }
@@ -111,31 +110,27 @@ func (i *Instance) Advance(d time.Duration) {
 		if d < time.Millisecond && !busy {
 			return
 		}
-		time.Sleep(pollEvery)
+		time.Sleep(testkit.PollEvery)
 	}
 }
 
 // open creates an engine and a host for the workflows, but does not run them yet.
-func open(t testing.TB, options []Option) *Instance {
+func open(t testing.TB, deadlockTimeout time.Duration, options []Option) *Instance {
 	t.Helper()
 	i := &Instance{}
 	for _, o := range options {
 		o(&i.settings)
 	}
 
-	inner, err := enginetest.Open()
+	engine, err := testkit.Open(testkit.Config{Replay: i.replay, DeadlockTimeout: deadlockTimeout})
 	if err != nil {
 		t.Fatalf("flowtest: %v", err)
 	}
 
-	i.engine = &engine{Engine: inner}
-	if i.replay {
-		i.engine.replays = newReplays()
-	}
-
-	cfg := flow.HostConfig{Workflows: i.workflows, Cluster: fmt.Sprintf("%p", i), Engine: i.engine, Leads: inner.Leads}
+	i.engine = engine
+	cfg := flow.HostConfig{Workflows: i.workflows, Cluster: fmt.Sprintf("%p", i), Engine: engine, Leads: engine.Leads}
 	if i.host, err = flow.NewHost(cfg); err != nil {
-		_ = inner.Close()
+		_ = engine.Close()
 		t.Fatal(err)
 	}
 	i.ctx, i.cancel = context.WithCancel(context.WithValue(t.Context(), flowapi.EngineKey{}, i.engine))
@@ -147,7 +142,7 @@ func (i *Instance) serve() {
 	i.served = make(chan error, 1)
 	go func() { i.served <- i.host.Serve(i.ctx, i.ctx) }()
 	for !i.engine.Serving() && len(i.served) == 0 {
-		time.Sleep(pollEvery)
+		time.Sleep(testkit.PollEvery)
 	}
 }
 

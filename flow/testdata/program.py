@@ -10,11 +10,9 @@ import json
 import os
 import signal
 import sys
-import tempfile
 import urllib.request
 
 import interlok_ha as ha
-from interlok_ha import testing
 
 ha._deadline.LATE_WAIT = 0.1  # the step that hangs in these tests never returns
 http = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -184,14 +182,7 @@ async def main():
     await asyncio.Event().wait()
 
 
-if "testing" in sys.argv:
-    expected = os.environ["INTERLOK_HA_SOCKET"]
-    tempfile.tempdir = os.path.dirname(expected)  # the test kills this program, and removes that folder
-    with testing.Instance():
-        os.symlink(os.environ["INTERLOK_HA_SOCKET"], expected)
-        while True:
-            signal.pause()
-elif "async" in sys.argv:
+if "async" in sys.argv:
     asyncio.run(main())
 else:
     ha.launch().wait()

@@ -1,4 +1,4 @@
-// Package enginetest opens the engine of workflows in memory. It is for package flowtest, which cannot import the parts
+// Package enginetest opens the engine of workflows in memory. It is for the test kits, which cannot import the parts
 // of an instance, and may change in any release.
 package enginetest
 
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/cache"
-	"github.com/interlok-ha/interlok-ha/cache/cachetest"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
@@ -21,12 +20,12 @@ type Engine struct {
 
 // Open returns an engine whose term has begun.
 func Open() (*Engine, error) {
-	host, began := cachetest.NewFabric(1).Host("test"), time.Now()
+	began := time.Now()
 	c, err := cache.Open(cache.Config{
 		Cluster:     "test",
 		Name:        "test",
-		Network:     host,
-		Bind:        netip.AddrPortFrom(host.Addr(), 0),
+		Network:     noNetwork{},
+		Bind:        netip.MustParseAddrPort("127.0.0.1:0"),
 		MaxBytes:    1 << 30,
 		MaxInFlight: 100_000,
 		RingBytes:   1 << 20,

@@ -1,8 +1,7 @@
-"""The test kit treats a wait whose code has changed as an instance does."""
+"""Tests the waits of a run whose code has changed."""
 
 import asyncio
 import contextlib
-import logging
 import sys
 import unittest
 from collections.abc import Callable
@@ -78,8 +77,7 @@ class ChangedWaits(unittest.TestCase):
         """Deploy other code a minute after the start of a run, and return the effects so many seconds later."""
         effects.clear()
         release[:] = before
-        with testing.Instance() as instance, self.assertLogs("interlok_ha", logging.INFO) as self.logged:
-            logging.getLogger("interlok_ha").info("the test begins")
+        with testing.Instance() as instance:
             account.start("ann")
             instance.advance(60)
             release[:] = after
@@ -90,7 +88,6 @@ class ChangedWaits(unittest.TestCase):
         trial = wait(HOUR, "plan", step("charge"))
         added = [step("ask"), wait(5 * HOUR, "verified", step("close")), trial]
         self.assertEqual(self.effects_after([trial], added, 5.5 * HOUR), ["ask"])
-        self.assertEqual(sum("begins anew" in line for line in self.logged.output), 1)
         self.assertEqual(self.effects_after([trial], added, 6.5 * HOUR), ["ask", "close"])
 
     def test_other_changes_keep_the_deadline(self) -> None:

@@ -168,7 +168,7 @@ class Connections(Case):
 
 class Transactions(Case):
     def start(self, fn):
-        """Start a run, and return a function that waits for it, with `retry` after an operator's retry."""
+        """Start a run, and return a function that waits for it, with `retry` after a signal and a retry."""
         workflow = ha.workflow(fn, name=self.id())
         instance = testing.Instance().__enter__()
         self.addCleanup(instance.__exit__)
@@ -176,9 +176,8 @@ class Transactions(Case):
 
         def wait(retry=False):
             if retry:
-                with instance._engine.changed:
-                    run = instance._engine.runs[workflow.name, "1"]
-                    run.outcome, instance._engine._running[run] = {"state": "running"}, None
+                workflow.send("1", "go", key="k")
+                instance._command("retry", workflow=workflow.name, id="1")
             return workflow.wait("1")
 
         return wait
@@ -203,7 +202,7 @@ class Transactions(Case):
             with transaction.atomic():
                 write("debit")
                 ha.step(lambda: keys.append("mail"), name="mail")()
-                ha.sleep(60)
+                ha.receive("go")
                 write("credit")
 
         wait = self.start(transfer)

@@ -45,7 +45,7 @@ class Keys(Case):
             instance.advance()
 
             self.assertEqual(["d", "c", "b"], [run.id for run in accounts.list(phase="queued")])
-            self.assertIn("the run b of accounts waits behind the run a,", instance._engine.deadlock())
+            self.assertIn("accounts/b waits behind flow/accounts/a,", instance._command("skip")["stuck"])
 
     def test_a_bad_key_is_refused_at_the_start(self) -> None:
         board = ha.workflow(name="board", order_by=operator.itemgetter("key"))(lambda update: "done")

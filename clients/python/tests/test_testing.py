@@ -1,14 +1,18 @@
-"""Tests of interlok_ha.testing. TestConformance of package flow compares its engine with the real one."""
+"""Tests of interlok_ha.testing."""
 
 import asyncio
 import itertools
 import logging
 import os
+import pathlib
+import tempfile
 import threading
 import unittest
+from unittest import mock
 
 import interlok_ha as ha
 from interlok_ha import testing
+from interlok_ha.testing._program import program
 
 DAY = 86400
 effects = []
@@ -99,8 +103,44 @@ class Testing(unittest.TestCase):
         testing.run(lambda: (effects.append("attempt"), [ha.sleep(DAY) for _ in range(200)]))
         self.assertLess(len(effects), 60)
 
+    def test_time_passes_for_other_runs_during_a_long_loop(self) -> None:
+        def watch() -> int:
+            child = nap.spawn(100.5)
+            return next(day for day in itertools.count(1) if ha.sleep(DAY) or has_ended(child.id))
+
+        has_ended = ha.step(lambda id: nap.state(id).state == "done", name="has_ended")
+        self.assertEqual(101, testing.run(watch))
+
+    def test_a_second_start_with_another_input_differs(self) -> None:
+        with testing.Instance():
+            invoice.start("1", DAY)
+            invoice.start("1", DAY)
+            self.assertRaises(ha.Differs, invoice.start, "1", 2 * DAY)
+
+    def test_a_child_may_be_defined_while_its_parent_runs(self) -> None:
+        children = []
+
+        def parent() -> object:
+            if not children:
+                children.append(ha.workflow(name="late")(lambda: threading.get_ident()))
+            return children[0].call()
+
+        self.assertEqual(threading.get_ident(), testing.run(parent))
+
+    def test_a_missing_or_old_program_is_named_with_its_remedy(self) -> None:
+        program.stop()
+        with tempfile.TemporaryDirectory() as folder, mock.patch.dict(os.environ, PATH=folder):
+            self.assertRaisesRegex(ha.Error, "not in PATH; install it with: go install", testing.run, note, "a")
+
+            old = pathlib.Path(folder, "interlok-ha")
+            old.write_text("#!/bin/sh\necho no such subcommand >&2")
+            old.chmod(0o700)
+            self.assertRaisesRegex(ha.Error, "no such subcommand.*go install", testing.run, note, "a")
+
+        self.assertEqual("a", testing.run(note, "a"))
+
     def test_replay_shows_what_varies(self):
-        for what, says in {"arguments": "note#1 with other", "result": "another result", "calls": "not call"}.items():
+        for what, says in {"arguments": "note#1 with other", "result": "it returns", "calls": "not call"}.items():
             testing.run(unsteady, what)
             effects.clear()
             with self.assertRaisesRegex(ha.GivenUp, says):

@@ -59,4 +59,4 @@ class KeptTurns(unittest.TestCase):
         instance, calls = self.cancel_first_of_two(attempts=1)
         instance.advance(7200)
         self.assertEqual(["drop"], calls)
-        self.assertIn("of database, which keeps the turn of the cancelled run 1", instance._engine.deadlock())
+        self.assertRegex(instance._command("skip")["stuck"], "behind flow/database/.*keeps the turn of a cancelled run")

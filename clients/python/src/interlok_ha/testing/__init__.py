@@ -1,4 +1,4 @@
-"""Runs workflows in unit tests, without an instance.
+"""Runs workflows in unit tests, without a cluster. The program interlok-ha has to be in PATH, and runs the engine.
 
 `run` calls one workflow or step::
 
@@ -16,26 +16,21 @@ timeout. Schedules start no runs.
 """
 
 import asyncio
-import collections
 import contextlib
-import contextvars
-import copy
 import datetime
 import inspect
-import json
 import os
-import threading
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+import time
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, TypeVar, overload
 
-from .. import _django, _worker
-from .._attempt import Attempt
+from .. import _django
 from .._branch import caller
-from .._errors import Error, Suspended
-from .._socket import Json, encode
-from .._workflow import Workflow, defined
-from ._run import Post, Run
-from ._server import Server, spawn
+from .._errors import Error
+from .._socket import Json
+from .._workflow import Workflow
+from ._program import program
+from ._runner import POLL, Runner
 
 __all__ = ["Instance", "run", "run_async"]
 
@@ -43,6 +38,8 @@ R = TypeVar("R")
 Signals = Mapping[str, object] | Iterable[tuple[str, object]]
 
 _SOCKET = "INTERLOK_HA_SOCKET"
+_PATIENCE_MS = 10_000  # For this long, another thread may still end a deadlock.
+_MAX_ADVANCE = 200 * 365 * 86400  # These seconds outlast any sleep.
 
 
 class Instance:
@@ -54,31 +51,27 @@ class Instance:
 
     def __init__(self, *, replay: bool = False) -> None:
         self._replay = replay
-        self._workflows = collections.ChainMap[str, Workflow[..., Any]]({}, defined)
-        self._attempts: dict[str, Attempt] = {}
-        self._root = ("", "")  # the run that `run` has started
-        self._inline = collections.deque[Attempt]()  # of that run and its children, for the thread of the test
+        self._target: Workflow[..., Any] | None = None  # `run` sets it.
         self._loop: asyncio.AbstractEventLoop | None = None
 
     def __enter__(self) -> "Instance":
-        self._server = Server(self._place, self._replay)
-        self._engine, self._cleanup = self._server.engine, contextlib.ExitStack()
-        self._previous, os.environ[_SOCKET] = os.environ.get(_SOCKET), self._server.path
-        self._cleanup.enter_context(_django.guard_transactions())
-        self._earlier = _worker._latest
+        loop, self._loop = self._loop, None
+        patience = 0 if self._target else _PATIENCE_MS
+        self._socket = program.call("open", replay=self._replay, deadlockMs=patience)["socket"]
+
+        with contextlib.ExitStack() as cleanup:
+            cleanup.callback(_set_socket, os.environ.get(_SOCKET))
+            _set_socket(self._socket)
+            cleanup.enter_context(_django.guard_transactions())
+
+            self._runner = Runner(self._command, self._target, loop)
+            cleanup.callback(self._runner.close)
+            self._runner.start()
+            self._cleanup = cleanup.pop_all()
         return self
 
     def __exit__(self, *error: object) -> None:
-        if _worker._latest and _worker._latest is not self._earlier:  # it would serve the next test too
-            _worker._latest._retire()
-        self._server.close()
-        for attempt in list(self._attempts.values()):
-            attempt.abandoned = True
         self._cleanup.close()
-        self._loop = None
-        os.environ.pop(_SOCKET, None)
-        if self._previous is not None:
-            os.environ[_SOCKET] = self._previous
 
     async def __aenter__(self) -> "Instance":
         """Do the same as `with`, and run async workflows in the event loop of the test."""
@@ -92,119 +85,53 @@ class Instance:
         """Let this much time pass for the runs, and return once each has ended or waits."""
         if isinstance(caller(), asyncio.Task):
             raise Error("advance() would block the event loop; await advance_async() instead")
-        engine = self._engine
-        with engine.changed:
-            left = (seconds.total_seconds() if isinstance(seconds, datetime.timedelta) else seconds) * 1000
-            while engine.changed.wait_for(lambda: not engine.is_busy()) and left > 0:
-                jump = max(0, min(left, engine.next_due() - engine.now()))
-                engine.skip_to(engine.now() + jump)
-                engine.dispatch()
-                left -= jump
+
+        seconds = seconds.total_seconds() if isinstance(seconds, datetime.timedelta) else seconds
+        left = round(min(seconds, _MAX_ADVANCE) * 1000)
+        self._runner.serve_new_workflows()
+        while True:
+            skip = self._command("skip", ms=max(0, left))
+            left -= skip["skippedMs"]
+            if skip["busy"]:
+                time.sleep(POLL)
+            elif left <= 0:
+                return
 
     async def advance_async(self, seconds: float | datetime.timedelta = 0) -> None:
         """Do the same as advance without blocking the event loop."""
         await asyncio.to_thread(self.advance, seconds)
 
-    def _place(self, run: Run) -> tuple[Json, Post] | None:
-        workflow = self._workflows.get(run.workflow)
-        return (workflow._settings, self._post) if workflow else None
+    def _command(self, op: str, **fields: object) -> Json:
+        return program.call(op, socket=self._socket, **fields)
 
-    def _post(self, task: Json) -> None:
-        if task["type"] == "run":  # the copy keeps a workflow from changing its journal
-            self._begin(Attempt(json.loads(encode(task)), threading.Event()))
-        elif attempt := self._attempts.get(task["attempt"]):
-            if task["type"] == "wake":
-                attempt.scheduler.wake(task["step"])
-            else:
-                attempt.abandoned = True
-                attempt.scheduler.drain()
 
-    def _begin(self, attempt: Attempt) -> None:
-        self._attempts[attempt.task["attempt"]] = attempt
-        if self._engine.attempts[attempt.task["attempt"]].root == self._root:
-            self._inline.append(attempt)
-        else:
-            spawn(self._execute, attempt)
+def _set_socket(path: str | None) -> None:
+    os.environ.pop(_SOCKET, None)
+    if path is not None:
+        os.environ[_SOCKET] = path
 
-    def _execute(self, attempt: Attempt) -> None:
-        workflow = self._workflows[attempt.task["workflow"]]
-        if inspect.iscoroutinefunction(workflow._fn):
-            future = asyncio.run_coroutine_threadsafe(workflow._run_async(attempt), self._event_loop())
-            attempt.future = future
-            future.add_done_callback(lambda _: self._attempts.pop(attempt.task["attempt"]))
-        else:
-            contextvars.copy_context().run(_run_plain, workflow, attempt)
-            del self._attempts[attempt.task["attempt"]]
 
-    def _event_loop(self) -> asyncio.AbstractEventLoop:
-        with self._engine.changed:
-            self._loop = self._loop or self._cleanup.enter_context(self._own_loop())
-            return self._loop
+class _Single(Instance):
+    """The instance of one call of `run`."""
 
-    @contextlib.contextmanager
-    def _own_loop(self) -> Iterator[asyncio.AbstractEventLoop]:
-        async def until_closed() -> None:
-            await closed.wait()
-            tasks = asyncio.all_tasks() - {asyncio.current_task()}
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
-
-        with contextlib.closing(asyncio.new_event_loop()) as loop:
-            closed = asyncio.Event()
-            thread = spawn(loop.run_until_complete, until_closed())
-            yield loop
-            loop.call_soon_threadsafe(closed.set)
-            thread.join()
-
-    def _run(self, target: Any, args: tuple[Any, ...], kwargs: Json, id: str, signals: Signals) -> Any:
+    def __init__(self, target: Any, args: tuple[Any, ...], kwargs: Json, replay: bool) -> None:
+        super().__init__(replay=replay)
+        self._results: list[object] = []  # A target that is no workflow returns its result here.
         if not isinstance(target, Workflow):
-            results: list[object] = []
-            self._run(_around(target, args, kwargs, results), (), {}, id, signals)
-            return results[-1]
-        engine, self._workflows[target.name], self._root = self._engine, target, (target.name, id)
-        try:
-            target._start(id, args, kwargs)
-            for n, (name, value) in enumerate(signals.items() if isinstance(signals, Mapping) else signals):
-                target._send(id, name, value, f"test-{n}")
-            engine.awaited.append(root := engine.runs[self._root])
-            while attempt := self._next_attempt(root):
-                self._execute(attempt)
-        finally:
-            with engine.changed:
-                engine.closed = True
-                for unrun in self._inline:
-                    engine.report({"attempt": unrun.task["attempt"], "op": "suspend"})
-        return target.wait(id)
+            target, args, kwargs = _around(target, args, kwargs, self._results), (), {}
+        self._target, self._args, self._kwargs = target, args, kwargs
 
-    def _next_attempt(self, root: Run) -> Attempt | None:
-        engine = self._engine
-        with engine.changed:
-            while not self._inline and (root.running or engine.attempts) and not engine.closed:
-                if why := engine.deadlock():
-                    raise Error(why)
-                engine.changed.wait()
-            return self._inline.popleft() if self._inline else None
+    def run(self, id: str, signals: Signals) -> Any:
+        target = self._target
+        assert target
+        self._runner.keep_for_test(target.name, id)
+        target._start(id, self._args, self._kwargs)
+        for n, (name, value) in enumerate(signals.items() if isinstance(signals, Mapping) else signals):
+            target._send(id, name, value, f"test-{n}")
 
-
-def _run_plain(workflow: Workflow[..., Any], attempt: Attempt) -> None:
-    """Run an attempt. Ctrl-C and the outcomes of pytest end the test, whereas a worker would try again."""
-    interrupts = []
-
-    def call(*args: Any, **kwargs: Any) -> Any:
-        try:
-            return workflow._fn(*args, **kwargs)
-        except (Exception, Suspended, SystemExit):
-            raise
-        except BaseException as e:
-            interrupts.append(e)
-            raise
-
-    watched = copy.copy(workflow)
-    watched._fn = call
-    watched._run(attempt)
-    if interrupts:
-        raise interrupts[0]
+        self._runner.run_kept()
+        result = target.wait(id)
+        return self._results[-1] if self._results else result
 
 
 def _around(fn: Callable[..., Any], args: tuple[Any, ...], kwargs: Json, results: list[object]) -> Workflow[..., Any]:
@@ -238,13 +165,15 @@ def run(
     `signals` are there from the start, as a dict or as pairs of name and value. A plain function runs in the calling
     thread, so it shares the test's connection to a database. A step alone is tried once, unless it has `attempts`.
     """
-    with Instance(replay=replay) as instance:
-        return instance._run(target, args, kwargs, run_id, signals)
+    single = _Single(target, args, kwargs, replay)
+    with single:
+        return single.run(run_id, signals)
 
 
 async def run_async(
     target: Any, /, *args: Any, run_id: str = "test", signals: Signals = (), replay: bool = False, **kwargs: Any
 ) -> Any:
     """Do the same as run in the event loop of the test."""
-    async with Instance(replay=replay) as instance:
-        return await asyncio.to_thread(instance._run, target, args, kwargs, run_id, signals)
+    single = _Single(target, args, kwargs, replay)
+    async with single:
+        return await asyncio.to_thread(single.run, run_id, signals)

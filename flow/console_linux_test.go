@@ -2,22 +2,9 @@ package flow_test
 
 import (
 	"fmt"
-	"os"
-	"slices"
 
-	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
-
-// standsIn reports whether the program brings its own engine, that of interlok_ha.testing.
-func (r *rig) standsIn() bool { return slices.Contains(r.command, "testing") }
-
-func (r *rig) startStandIn() {
-	client := admin.NewFlowClient(r.socket())
-	r.engine, r.stopInstance = client, client.CloseIdleConnections
-	r.startProgram()
-	r.until("the stand-in listens", func() bool { _, err := os.Stat(r.socket()); return err == nil })
-}
 
 func (r *rig) state(workflow, id string) flowapi.RunState {
 	s, err := r.engine.(flowapi.Console).State(r.t.Context(), flowapi.Run{Workflow: workflow, ID: id})
@@ -25,7 +12,7 @@ func (r *rig) state(workflow, id string) flowapi.RunState {
 	return s
 }
 
-// Both engines describe a run alike.
+// states checks how the engine describes the runs of a program.
 func (r *rig) states() {
 	r.start("seen", []op{{Each: steps("a")}, {SleepMs: 1}, {Child: true}, {Step: "b"}, {Receive: "x", SleepMs: 1}})
 	r.expect("seen", "failed nothing has come", "")

@@ -1,0 +1,29 @@
+package enginetest
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+)
+
+// noNetwork is the network of a cache that is opened and never runs. Such a cache only reads the address of its
+// sockets, and closes them.
+type noNetwork struct{}
+
+func (noNetwork) Listen(netip.AddrPort) (net.Listener, net.PacketConn, error) {
+	return noListener{}, noPackets{}, nil
+}
+
+func (noNetwork) Dial(context.Context, netip.AddrPort) (net.Conn, error) {
+	return nil, errors.ErrUnsupported
+}
+
+type noListener struct{ net.Listener }
+
+func (noListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+func (noListener) Close() error   { return nil }
+
+type noPackets struct{ net.PacketConn }
+
+func (noPackets) Close() error { return nil }
