@@ -157,6 +157,24 @@ class UncommittedWrites(WithDatabase):
         idle = ha.step(lambda: (begun.set(), added.wait(60)), name="idle")
         self.assertEqual(self.refused(lambda: ha.parallel(write, lambda: (idle(), ended.set()))), "")
 
+    def test_session_that_a_manager_has_dropped_does_not_count(self):
+        begun, failed = threading.Event(), threading.Event()
+
+        @ha.step
+        def write():
+            begun.wait(60)
+            self.session.add(Order())
+            raise ha.Permanent("declined")
+
+        def decline():
+            with contextlib.suppress(ha.Permanent):
+                write()
+            failed.set()
+
+        idle = ha.step(lambda: (begun.set(), failed.wait(60)), name="idle")
+        with mock.patch.object(_around, "_factories", [contextlib.nullcontext]):
+            self.assertEqual(self.refused(lambda: ha.parallel(decline, idle)), "")
+
     def test_async_session_is_refused(self):
         session = AsyncSession(engine := create_async_engine(f"sqlite+aiosqlite:///{self.path}"))
 

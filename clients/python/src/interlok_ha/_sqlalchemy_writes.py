@@ -40,18 +40,18 @@ class _Try:
     """What one try of a step does in sessions."""
 
     def __init__(self) -> None:
-        self.ended = False
+        self.completed = False
         self.is_surrounded = False  # whether a manager of around_steps surrounds it
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
 
     def unflushed(self) -> set[int]:
-        """Return the ids of the changed rows in the attempt's sessions, except in those of a parallel try."""
+        """Return the ids of the changed rows in the attempt's sessions, except those of a parallel or failed try."""
         rows = set[int]()
         with contextlib.suppress(Exception):  # another branch may change a shared session meanwhile
             for session, user in list(_sessions().items()):
-                if user is None or user is self or user.ended:
+                if user is None or user is self or user.completed:
                     rows.update(map(id, [*session.new, *session.deleted, *filter(session.is_modified, session.dirty)]))
         return rows
 
@@ -188,6 +188,6 @@ def watching(slot: str) -> Iterator[_Try]:
         raise
     else:
         check("")
+        it.completed = True
     finally:
         _try.reset(token)
-        it.ended = True
