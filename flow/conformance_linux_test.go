@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
@@ -57,6 +58,12 @@ func (r *rig) results() {
 	r.start("plain", steps("a", "b", "a", "x/y"))
 	r.expect("plain", "done >abax/y", "a#1 b#1 a#2 x%2Fy#1")
 	r.start("plain", steps("c"))
+
+	other := flowapi.Run{Workflow: "script", ID: "plain", Input: []byte(`"other"`), Compare: true}
+	if err := r.engine.Start(r.t.Context(), other); admin.KindOf(err) != flowapi.KindDiffers && !r.standsIn() {
+		r.t.Errorf("a start with another input gives the error %v, want the kind differs", err)
+	}
+
 	r.expect("plain", "done >abax/y", "a#1 b#1 a#2 x%2Fy#1")
 
 	r.setScript("relayed", steps("a"))

@@ -1,6 +1,7 @@
 package screen
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 )
@@ -24,6 +25,18 @@ func TestSafe(t *testing.T) {
 	} {
 		if got := renderLine(in); got != want {
 			t.Errorf("%q became %q, want %q", in, got, want)
+		}
+	}
+}
+
+func TestDeepValueIsNotIndented(t *testing.T) {
+	deep := json.RawMessage(strings.Repeat(`{"a":`, 1000) + "1" + strings.Repeat("}", 1000))
+	for _, format := range []string{"json", "yaml"} {
+		var out strings.Builder
+		p := Printer{Out: &out, Format: format, Getenv: func(string) string { return "" }}
+		if err := p.Print(deep, nil); err != nil || out.Len() > 2*len(deep) {
+			t.Errorf("%d bytes are printed as %d bytes of %s with the error %v, want at most twice as many",
+				len(deep), out.Len(), format, err)
 		}
 	}
 }
