@@ -142,7 +142,8 @@ func isAsset(path string) bool { return slices.Contains([]string{".js", ".css"},
 
 // access returns the word of the introduction's table for the callers that the operation admits.
 func (op operation) access() string {
-	if len(op.Security) == 0 {
+	needsNothing := func(schemes map[string]any) bool { return len(schemes) == 0 }
+	if len(op.Security) == 0 || slices.ContainsFunc(op.Security, needsNothing) {
 		return "open"
 	}
 	return "token"
