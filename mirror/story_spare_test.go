@@ -47,7 +47,7 @@ func TestLastErrorsStayUntilTheirMemoryIsNeeded(t *testing.T) {
 		}
 
 		// The first orders have stories within the share that all stories have, or have made room for the archive.
-		for i := 60; i < orders; i++ {
+		for i := orders / 2; i < orders; i++ {
 			r := a.peek(fmt.Sprint(i))
 			if len(r.EncodedStory) > 0 || r.Age < time.Since(began)+time.Second || r.Acknowledged != (i%2 == 1) {
 				a.t.Fatalf("at the first eviction order %d is %+v, want it unchanged but for its story", i, r)

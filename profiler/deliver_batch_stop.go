@@ -27,11 +27,11 @@ func (a *attempt) addInnerEffects(n int) {
 	}
 }
 
-// awaitInnerEffects waits until no inner delivery has an effect in progress, if a planned stop has refused the inner
-// delivery p. ctx is the context of that call.
-func (a *attempt) awaitInnerEffects(ctx context.Context, p subtask) {
+// awaitInnerEffects follows an inner delivery with ctx that the cluster has refused. In a planned stop, it waits until
+// no inner delivery has an effect in progress.
+func (a *attempt) awaitInnerEffects(ctx context.Context) {
 	a.mu.Lock()
-	endangersEffects := a.inner.isRefused(p) && a.inner.hasEffects()
+	endangersEffects := a.inner.hasEffects()
 	a.mu.Unlock()
 
 	if !endangersEffects || !a.handlerCanCancel(ctx) {

@@ -1,19 +1,12 @@
 package profiler
 
-import (
-	"cmp"
-	"slices"
-	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
-)
+import "time"
 
 // innerTable has the state of an attempt's inner deliveries, which are the calls of Deliver by its handler. The
 // attempt's mutex guards it.
 type innerTable struct {
-	// refused has an entry for each inner delivery that the cluster has refused. The value is the effect in which
-	// Deliver was called, or nil if it was called outside of any effect.
-	refused map[subtask]*effect
+	// unfinished has the inner messages that still need the handler.
+	unfinished map[subtask]unfinishedInner
 	// effects counts the effects in progress of the inner deliveries, at any depth.
 	effects int
 	// waitEnd is the time until which a refused inner delivery waits for those effects.
@@ -22,44 +15,43 @@ type innerTable struct {
 	progressAt time.Time
 }
 
-// note records whether the cluster has refused the inner delivery p, which was called inside the effect around.
-func (t *innerTable) note(p subtask, around *effect, isRefused bool) {
-	switch {
-	case !isRefused:
-		delete(t.refused, p)
-	case t.refused == nil:
-		t.refused = map[subtask]*effect{p: around}
-	default:
-		t.refused[p] = around
+// unfinishedInner describes the last delivery of an inner message, which has failed.
+type unfinishedInner struct {
+	// around is the effect in which Deliver was called, or nil.
+	around *effect
+	// isRefused says that the cluster has refused the delivery.
+	isRefused bool
+}
+
+func (t *innerTable) add(p subtask, u unfinishedInner) {
+	if t.unfinished == nil {
+		t.unfinished = map[subtask]unfinishedInner{}
 	}
+	t.unfinished[p] = u
 }
 
-// isRefused reports whether the cluster has refused the inner delivery p.
-func (t *innerTable) isRefused(p subtask) bool {
-	_, ok := t.refused[p]
-	return ok
+func (t *innerTable) remove(p subtask) { delete(t.unfinished, p) }
+
+// inside returns an unfinished message that was delivered inside an effect, at any depth.
+func (t *innerTable) inside(e *effect) (_ subtask, ok bool) {
+	for p, u := range t.unfinished {
+		for around := u.around; around != nil; around = around.outer() {
+			if around == e {
+				return p, true
+			}
+		}
+	}
+	return subtask{}, false
 }
 
-// hasRefused reports whether the cluster has refused a call of Deliver inside the given effect, or any call for nil.
-func (t *innerTable) hasRefused(inside *effect) bool {
-	for _, around := range t.refused {
-		if inside == nil || around == inside {
+// hasRefused reports whether the cluster has refused the delivery of an unfinished message.
+func (t *innerTable) hasRefused() bool {
+	for _, u := range t.unfinished {
+		if u.isRefused {
 			return true
 		}
 	}
 	return false
-}
-
-// listRefused returns the inner deliveries that the cluster has refused, in a fixed order.
-func (t *innerTable) listRefused() (refused []ledger.Inner) {
-	for p := range t.refused {
-		refused = append(refused, ledger.Inner{Workflow: p.name, ID: p.id})
-	}
-
-	slices.SortFunc(refused, func(a, b ledger.Inner) int {
-		return cmp.Or(cmp.Compare(a.Workflow, b.Workflow), cmp.Compare(a.ID, b.ID))
-	})
-	return refused
 }
 
 // addEffects changes the count of the effects in progress, and returns the new count.

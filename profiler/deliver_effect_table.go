@@ -88,8 +88,8 @@ func (t *effectTable) remember(r ledger.Result) {
 // returns an error if the results would exceed ledger.MaxResults.
 func (t *effectTable) add(r ledger.Result, mayBeRead bool) error {
 	if size := t.resultBytes + len(r.Value) + len(r.Error); size > ledger.MaxResults {
-		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d",
-			size, ledger.MaxResults)
+		return fmt.Errorf("the results of its message would have %d bytes, and the limit is %d; store the data "+
+			"elsewhere and return its location, or split the message with profiler.Each", size, ledger.MaxResults)
 	}
 
 	if mayBeRead {

@@ -175,7 +175,7 @@ func TestBatchIsSetAsideWithItsInnerMessage(t *testing.T) {
 }
 
 // A handler that skips invalid rows also skips a given-up one, because both errors are permanent.
-func TestBatchOfABrokerIsSetAsideAlthoughItsHandlerSkipsTheRow(t *testing.T) {
+func TestBatchIsSetAsideAlthoughItsHandlerSkipsTheRow(t *testing.T) {
 	withFileJob(t, func(j *fileJob) {
 		// Each delivery gets a new master, and only the rows have a limit.
 		deliver := func(ctx context.Context, id string, rowErr error) error {
@@ -198,11 +198,11 @@ func TestBatchOfABrokerIsSetAsideAlthoughItsHandlerSkipsTheRow(t *testing.T) {
 			}
 		}
 
-		j.wantEnd(deliver(j.Context(), "outbox", errClosed), "done")
+		j.wantEnd(deliver(j.Context(), "outbox", errClosed), "permanent outbox-row")
 		consume("invalid", profiler.Permanent(errClosed), "done")
 
-		consume("batch", errClosed, "permanent waits for a retry")
-		consume("batch", nil, "permanent waits for a retry")
+		consume("batch", errClosed, "permanent batch-row")
+		consume("batch", nil, "permanent batch-row")
 
 		j.retry("batch-row")
 		j.retry("batch")

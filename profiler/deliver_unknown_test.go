@@ -69,14 +69,11 @@ func TestWhichEffectsHaveNoKnownOutcome(t *testing.T) {
 		"charge?; late status":                  " []",
 		"charge?; again; late status":           "charge [charge]",
 		"letter stop ok":                        " []",
-		"stop letter ok":                        "(inner delivery) []",
 		"stop letter reject":                    "(inner delivery) []",
 		"stop letter; letter":                   " []",
 		"late/letter ok":                        " []",
 		"letter/mail? ok":                       " []",
 		"letter/-recall? ok":                    " []",
-		"letter/stop/mail ok":                   "(inner delivery) []",
-		"batch/stop/letter again; batch" + many: "(inner delivery) []",
 	} {
 		c, s := new(memory.Cluster), new(saga)
 		for script := range strings.SplitSeq(scripts, ";") {

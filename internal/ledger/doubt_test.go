@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 )
@@ -43,47 +42,3 @@ func TestFieldsAboutDoubtsKeepTheirBytes(t *testing.T) {
 	}
 }
 
-func TestEndOfADeliveryCarriesItsRefusedInnerDeliveries(t *testing.T) {
-	few := []Inner{{Workflow: "mails", ID: "m"}}
-	tooLong := []Inner{{Workflow: "mails", ID: strings.Repeat("m", maxInnerBytes)}}
-
-	for _, tt := range []struct{ sent, want []Inner }{{few, few}, {tooLong, nil}} {
-		sent := Call{Op: OpEnd, Mode: Completed, Incomplete: true, RefusedInner: tt.sent}
-		got, err := ParseLine(sent.AppendLine(nil))
-		if err != nil || !got.Incomplete || !reflect.DeepEqual(got.RefusedInner, tt.want) {
-			t.Errorf("the line has %+v, %v, want the parts %v", got, err, tt.want)
-		}
-	}
-}
-
-// A later attempt skips a completed effect, and so cannot report the parts that were refused inside it.
-func TestInnerDeliveriesAreListedOnlyIfAllAreKnown(t *testing.T) {
-	a, b := Inner{"mails", "a"}, Inner{"mails", "b"}
-	batch := []Effect{{Name: "batch", State: EffectCompleted, Incomplete: true}}
-
-	for name, tt := range map[string]struct {
-		effects            []Effect
-		isOpen             bool
-		before, sent, want []Inner
-	}{
-		"the handler calls them again":     {nil, false, []Inner{a}, []Inner{b}, []Inner{b}},
-		"an effect hides one":              {batch, false, []Inner{a}, []Inner{b}, []Inner{a, b}},
-		"the last attempt was interrupted": {batch, true, []Inner{a}, []Inner{b}, nil},
-		"an earlier program named none":    {batch, false, nil, []Inner{b}, nil},
-		"this program names none":          {batch, false, []Inner{a}, nil, nil},
-	} {
-		var stored Record
-		stored.Effects = tt.effects
-		stored.Open = tt.isOpen
-		stored.RefusedInner = tt.before
-
-		r := reserve(stored, &Call{}, 1)
-		r.State = StateDone
-		r.Loose = Loose{Incomplete: true}
-
-		got := r.refusedAtEnd(&Call{Incomplete: true, RefusedInner: tt.sent})
-		if !reflect.DeepEqual(got, tt.want) {
-			t.Errorf("%s: the refused messages are %v, want %v", name, got, tt.want)
-		}
-	}
-}

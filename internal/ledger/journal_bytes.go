@@ -34,7 +34,8 @@ import (
 //	failures     with the flag 16384: number. The flag 32768 says that the message is set aside.
 //	advanced     with the flag 65536: number, ms since 1970 UTC
 //	failed inner with the flag 131072: the workflow and the id as texts
-//	overflows    with the flag 262144: number. The flag 524288 says that an HTTP handler wrote no status.
+//	overflows    with the flag 262144: number, which readers skip. The flag 524288 says that an HTTP handler wrote
+//	             no status.
 //	orderless    with the flag 1048576: number, which readers skip. The flag 2097152 says that the request
 //	             has made an inner delivery.
 //
@@ -144,8 +145,7 @@ func (j *Journal) Append(b []byte) []byte {
 	flags |= flagIf(j.OverruledCancel != 0, flagOverruled) | flagIf(len(j.RefusedInner) > 0, flagRefusedInner)
 	flags |= flagIf(j.Failures > 0, flagFailures) | flagIf(j.flags.setAside, flagSetAside)
 	flags |= flagIf(j.Advanced != 0, flagAdvanced) | flagIf(j.FailedInner != Inner{}, flagFailedInner)
-	flags |= flagIf(j.Overflows > 0, flagOverflows) | flagIf(j.Silent, flagSilent)
-	flags |= flagIf(j.HasInner, flagHasInner)
+	flags |= flagIf(j.Silent, flagSilent) | flagIf(j.HasInner, flagHasInner)
 
 	b = binary.AppendUvarint(b, flags)
 	b = binary.AppendUvarint(b, uint64(j.Crashes))
@@ -210,9 +210,6 @@ func (j *Journal) appendOptional(b []byte) []byte {
 	}
 	if j.FailedInner != (Inner{}) {
 		b = appendText(appendText(b, j.FailedInner.Workflow), j.FailedInner.ID)
-	}
-	if j.Overflows > 0 {
-		b = binary.AppendUvarint(b, uint64(j.Overflows))
 	}
 	return b
 }
@@ -324,7 +321,7 @@ func (j *Journal) parseOptional(r *reader, flags uint64) {
 		j.FailedInner = Inner{Workflow: r.string(), ID: r.string()}
 	}
 	if flags&flagOverflows != 0 {
-		j.Overflows = uint32(r.number())
+		r.number()
 	}
 	j.Silent = flags&flagSilent != 0
 	if flags&flagOrderless != 0 {

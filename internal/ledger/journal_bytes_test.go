@@ -48,15 +48,16 @@ func TestJournalKeepsItsBytes(t *testing.T) {
 
 const storedBatch = "\x80\x80\x3c\x00\x00\x00\x00\x00\x00\x00" + "\x80\x01" + "\x04rows\x017" + "\x02"
 
-func TestJournalOfABatchKeepsItsBytes(t *testing.T) {
+func TestJournalOfABatchIsReadWithoutItsOverflows(t *testing.T) {
 	want := Journal{
 		Notes: Notes{
 			InnerNotes:   InnerNotes{Advanced: 128, FailedInner: Inner{Workflow: "rows", ID: "7"}},
-			HandlerNotes: HandlerNotes{Overflows: 2, Silent: true},
+			HandlerNotes: HandlerNotes{Silent: true},
 		},
 	}
-	if b := want.Append(nil); string(b) != storedBatch {
-		t.Errorf("got %q, want %q", b, storedBatch)
+	const written = "\x80\x80\x2c\x00\x00\x00\x00\x00\x00\x00" + "\x80\x01" + "\x04rows\x017"
+	if b := want.Append(nil); string(b) != written {
+		t.Errorf("got %q, want %q", b, written)
 	}
 	if got, err := ParseJournal([]byte(storedBatch)); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
@@ -113,6 +114,9 @@ var lines = map[string]*Call{
 	},
 	"effect-end\t7\tcompleted\t\"ship\"\t\"1\"\t\"(inner delivery)\"\t\"\"\t0\t": {
 		Op: OpEffectEnd, Delivery: 7, Mode: Completed, Effect: "ship", EffectID: "1", Incomplete: true,
+	},
+	"effect-end\t7\tunknown\t\"list\"\t\"\"\t\"large\"\t\"give-up\"\t0\t": {
+		Op: OpEffectEnd, Delivery: 7, Mode: Unknown, Effect: "list", Error: "large", GivesUp: true,
 	},
 	"step\t7\tservice\t\"check\"\t\"3\"\t\"\"\t\"\"\t0\t": {
 		Op: OpStep, Delivery: 7, Mode: "service", Step: "check", Run: "3",

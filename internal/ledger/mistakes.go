@@ -6,19 +6,8 @@ import (
 	"time"
 )
 
-// This file notices three mistakes of a program that keep a message from ever being done: the message exceeds its
-// limits, its HTTP handler writes no status, or its id is invalid. They are only reported, and change no delivery.
-
-// noteMistakes updates Journal.Overflows and Journal.Silent at the end of a delivery.
-func (r *reservation) noteMistakes() {
-	r.Silent = r.IsSilent()
-
-	if !r.Stage().IsInFlight() {
-		r.Overflows = 0
-	} else if r.wasFull && r.lostResult {
-		r.Overflows++
-	}
-}
+// This file notices two mistakes of a program that keep a message from ever being done: its HTTP handler writes no
+// status, or its id is invalid. They are only reported, and change no delivery.
 
 // SilentError is the error of a request whose handler has written no status under httphook.Middleware. The
 // adapter declares that in no other way.

@@ -26,6 +26,7 @@ func (s *scene) callOf(c command) ledger.Call {
 		call.Effect, call.EffectID, _ = strings.Cut(c.word(0), "/")
 		call.Mode, call.Error, call.Result = c.mode(1), o["error"], []byte(o["result"])
 		call.NotCalled = c.word(2) == "not-called"
+		call.GivesUp = c.word(2) == "give-up"
 		call.Digest = c.number("digest")
 		call.Incomplete = c.word(2) == "incomplete"
 		if undo, ok := strings.CutPrefix(call.Effect, "mark:"); ok {
@@ -35,16 +36,13 @@ func (s *scene) callOf(c command) ledger.Call {
 	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
 		call.Step, _, _ = strings.Cut(c.word(0), "/")
 		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
-	case ledger.OpEnd: // end MODE [exhausted | counts | retained]
+	case ledger.OpEnd: // end MODE [exhausted | counts | retained | incomplete]
 		call.Mode, call.Error = c.mode(0), o["error"]
 		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"
 		call.Reply = delivery.Reply{Head: []byte(o["head"]), Body: []byte(o["body"])}
 		call.Counts = c.word(1) == "counts"
 		call.Retained = c.word(1) == "retained"
-		for id := range strings.FieldsSeq(o["refused"]) {
-			call.Incomplete = true
-			call.RefusedInner = append(call.RefusedInner, ledger.Inner{Workflow: c.workflow(), ID: id})
-		}
+		call.Incomplete = c.word(1) == "incomplete"
 	case ledger.OpEach: // each NAME [completed]
 		call.Effect, call.Mode = c.word(0), c.mode(1)
 	case ledger.OpInner: // inner MESSAGE MODE

@@ -137,8 +137,6 @@ func (s *scene) change(c command) string {
 		return describeError(l.Drop(c.message()))
 	case "done-elsewhere":
 		return describeError(l.NoteDoneElsewhere(c.message()))
-	case "settle-inner":
-		l.SettleInner()
 	case "retry-corrected":
 		return describeError(l.RetryCorrected(c.message()))
 	case "cancel":

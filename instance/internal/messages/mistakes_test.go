@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
-	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // deliverRequest delivers a message as httphook.Middleware does.
@@ -22,46 +20,15 @@ func (m *master) deliverRequest(id string, handle func(context.Context) error) {
 	_ = m.profiler.Workflow("orders").Deliver(ctx, id, handle) // the tests read the outcome from the record
 }
 
-// postRows delivers a message with an effect for each row, whose result has so many bytes.
-func (m *master) postRows(id string, rows, bytes int, result error) {
-	post := func(context.Context, string) (string, error) { return strings.Repeat("x", bytes), nil }
-	m.deliver(id, func(ctx context.Context) error {
-		errs := make([]error, rows)
-		var posts sync.WaitGroup
-		for i := range rows {
-			posts.Go(func() { _, errs[i] = profiler.Effect(ctx, "post", fmt.Sprint(i), post) })
-		}
-		posts.Wait()
-		return errors.Join(append(errs, result)...)
-	})
-}
-
-func TestSecondFailureBeyondBothLimitsIsAProblem(t *testing.T) {
+func TestMissingInnerMessageIsAProblemThatNamesBoth(t *testing.T) {
 	m := newMaster(t)
-	expectNoProblem := func(when string) {
-		t.Helper()
-		if got := m.sweep().Problems; len(got) > 0 {
-			t.Errorf("%s the problems are %v, want none", when, got)
-		}
-	}
-
-	for range 2 {
-		m.postRows("many", ledger.MaxEffects+1, 1, nil)
-		m.postRows("large", 1, ledger.MaxResults, io.EOF)
-	}
-	expectNoProblem("beyond one limit")
-
-	m.postRows("day.csv", ledger.MaxEffects+1, 64, nil)
-	expectNoProblem("after the first failure")
+	m.deliverRequest("batch-1", func(ctx context.Context) error {
+		_ = m.profiler.Workflow("rows").Deliver(ctx, "row-7", func(context.Context) error { return io.EOF })
+		return nil
+	})
 
 	m.takeOver(2)
-	m.postRows("day.csv", ledger.MaxEffects+1, 64, nil)
-	wantOrder(t, fmt.Sprint(m.sweep().Problems),
-		"in-flight", `"day.csv"`, "repeats its steps", "1000 effects", "64 KiB", "Each", "messages cancel")
-	m.expectListed(delivery.StateUnfinished)
-
-	m.postRows("day.csv", 0, 64, nil)
-	expectNoProblem("after the file was shortened")
+	wantOrder(t, fmt.Sprint(m.sweep().Problems), "in-flight", `"batch-1"`, `"row-7"`, "messages retry")
 }
 
 func TestRequestWithoutAStatusIsOfferedNoUndo(t *testing.T) {

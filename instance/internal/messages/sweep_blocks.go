@@ -190,7 +190,7 @@ func (b *block) addVerdict(m *stuck.Message, v stuck.Verdict, now time.Time) {
 	}
 	b.busy = b.busy || (m.Runs && m.Attempts > 1)
 
-	for _, t := range slices.Concat(v.Troubles, v.StatusOnly) {
+	for _, t := range v.Troubles {
 		if !t.Case.IsLooseEnd() {
 			b.stalls.Add(t)
 		}

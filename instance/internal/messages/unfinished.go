@@ -110,7 +110,6 @@ func (a *API) FindLooseEnds(ctx context.Context) {
 	if a.cfg.Cache.AwaitSlaves(ctx) == nil { // until then, the last writes of the previous master may be hidden
 		a.cfg.Ledger.FindLooseEnds(a.looseKeys)
 		a.cfg.Ledger.FindDoubts(a.doubtKeys)
-		a.cfg.Ledger.SettleInner()
 	}
 }
 

@@ -16,23 +16,28 @@ type source struct {
 	isKafka, isNATS bool
 	// stamp is empty if the program has chosen the id.
 	stamp string
-	// hidesInner says that an inner delivery has failed, perhaps inside an effect or a part that counts as done. A
-	// retry would then skip it and succeed, and a work queue would delete the only copy of its payload.
-	hidesInner bool
+	// inner is a message that the handler has delivered, and that has failed. Its id is empty if none is known.
+	inner ledger.Inner
 	// hasParts says that a part of profiler.Each has begun, so that a retry skips the parts that are done.
 	hasParts bool
 }
 
 func (m *Message) source() source {
-	s := source{
+	return source{
 		origin:   m.Origin(),
 		isKafka:  m.Source == ledger.Ordered,
 		isNATS:   m.Source == ledger.Repeats && m.Redelivery > 0,
 		stamp:    m.Stamp,
+		inner:    m.FailedInner,
 		hasParts: m.HasCheckpoint(),
 	}
-	s.hidesInner = s.mayBeNATS() && m.FailedInner.ID != ""
-	return s
+}
+
+func (s source) innerName() string {
+	if s.inner.ID == "" {
+		return "a message inside it"
+	}
+	return messageName(s.inner.ID, s.inner.Workflow)
 }
 
 func (s source) mayBeNATS() bool { return s.origin == ledger.FromBroker && !s.isKafka }

@@ -91,18 +91,13 @@ func retry(d *finding.Draft, t target) {
 		return
 	}
 
-	d.If(t.source.hidesInner).
-		Remedy("Save its payload first. With NATS, fetch it from the stream by the sequence number in the " +
-			"service's log.").
+	d.If(t.source.mayBeNATS() && t.source.inner.ID != "" && t.Case != lacksInner).
 		Remedy("It has started another message, which has failed. Retry that one first. " +
 			"The details of this message name it.")
 	d.If(t.source.isKafka && !t.isShown).
 		Remedy("Keep that output, because it has the steps for a rewind of Kafka only until the retry.")
 	d.Remedy("Once the cause is fixed, retry this message.").
-		RunFor("messages retry", t.Key, t.Workflow).
-		If(t.source.hidesInner).
-		Risk("If the service has ignored the other message's error, the retry may skip that work. " +
-			"A NATS work queue then deletes the only copy.")
+		RunFor("messages retry", t.Key, t.Workflow)
 
 	switch {
 	case t.source.isNATS:
@@ -173,10 +168,15 @@ func passToResume(d *finding.Draft, t target) {
 		RunFor("messages retry", t.Key, t.Workflow)
 }
 
-func deliverInner(d *finding.Draft, t target) {
-	if inner := t.Loose.RefusedInner; len(inner) > 0 {
-		d.Explain("The first refused one is %s.", messageName(inner[0].ID, inner[0].Workflow))
-	}
+// inspectInner comes before the retry of a message whose handler has gone on without an inner one.
+func inspectInner(d *finding.Draft, t target) {
+	d.If(t.source.inner.ID != "").
+		Remedy("Read the error of the inner message, and fix the cause. If it is given up or kept, retry it first.").
+		RunFor("messages show", t.source.inner.ID, t.source.inner.Workflow)
+	d.Remedy("Check that the service has done nothing else in its place, because a retry would then do both.")
+}
+
+func deliverInner(d *finding.Draft, _ target) {
 	d.Remedy("Look for those further messages in this list. Ask the developer to start each one that is missing.").
 		Run(finding.Master, shell.Interlok("messages ls"))
 }
@@ -217,10 +217,6 @@ func addTimeout(d *finding.Draft, _ target) {
 func makeRoom(d *finding.Draft, _ target) {
 	d.Remedy("Such a message is dropped after a day, or sooner if too many wait. To keep more of them, " +
 		"double failover.cache.max.in.flight in the settings of each machine.")
-}
-
-func split(d *finding.Draft, _ target) {
-	d.Remedy("Ask the developer to split such messages with profiler.Each.")
 }
 
 func writeStatus(d *finding.Draft, t target) {

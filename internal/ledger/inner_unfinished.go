@@ -1,0 +1,111 @@
+package ledger
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Only the outer handler can deliver an inner message again. So if that handler goes on without one, its own message
+// must not be done. Nor may it run again by itself, because the handler may have fallen back to something else. It is
+// kept for an operator, whatever its source is, and without a limit.
+
+// lacksInnerPrefix begins the error of a message that is kept for an inner one.
+const lacksInnerPrefix = "the handler has gone on without an inner message"
+
+// isUnfinished reports whether an inner message still needs its outer handler. It does not if it has ended, if another
+// delivery is processing it, or if Resume continues it.
+func (l *Ledger) isUnfinished(inner Inner) bool {
+	r, err := l.find(inner.Workflow, inner.ID)
+	if err != nil {
+		return true
+	}
+
+	l.loadFromArchive(&r, &Call{Workflow: inner.Workflow, Message: inner.ID})
+	isResumed := r.Stage().IsInFlight() && l.hasResumer(&r)
+	hasEnded := r.Stage() != StageNew && !r.Stage().IsPending()
+	return !hasEnded && !isResumed && !l.isBusy(r.Key)
+}
+
+// noteUnfinished considers an inner delivery that has failed with this mode, and reports whether its message is
+// unfinished.
+func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) bool {
+	if mode == Permanent {
+		r.failedInner = inner
+		if stored, err := l.find(inner.Workflow, inner.ID); err != nil || !stored.IsSetAside() {
+			return false
+		}
+		r.hasInnerAside = true
+	}
+
+	if !l.isUnfinished(inner) {
+		return false
+	}
+	r.unfinishedInner = append(r.unfinishedInner, inner)
+	return true
+}
+
+// noteIncompleteEffect follows the end of an effect. If that has completed without an inner message, the record gets
+// the name of such a message, because a later delivery skips the effect.
+func (r *reservation) noteIncompleteEffect(end *Call) {
+	if end.Incomplete && len(r.unfinishedInner) > 0 {
+		r.FailedInner = r.unfinishedInner[len(r.unfinishedInner)-1]
+	}
+}
+
+func (r *Record) hasIncompleteEffect() bool {
+	return slices.ContainsFunc(r.Effects, func(e Effect) bool { return e.Incomplete })
+}
+
+// missingInner returns an inner message for which the outer one has to be kept at this end. Its name is empty if only
+// release 0.13.0 knew it. A permanent error counts like a success if the message has parts, because a part that goes on
+// without an inner message is rejected.
+func (l *Ledger) missingInner(r *reservation, end *Call) (_ Inner, isMissing bool) {
+	if end.Mode == Failed || (end.Mode == Permanent && !r.HasCheckpoint()) {
+		return Inner{}, false
+	}
+
+	if i := slices.IndexFunc(r.unfinishedInner, l.isUnfinished); i >= 0 {
+		return r.unfinishedInner[i], true
+	}
+	if r.skipsIncomplete {
+		return r.FailedInner, true
+	}
+
+	// The handler has finished those messages after all.
+	if len(r.unfinishedInner) > 0 {
+		r.FailedInner = Inner{}
+		for i := range r.Effects {
+			r.Effects[i].Incomplete = false
+		}
+	}
+	return Inner{}, false
+}
+
+// keepForInner sets the message aside for a missing inner one, and adapts the end and its answer. The caller of a
+// request still gets the handler's response, because an error would make it place its order again.
+func (r *reservation) keepForInner(missing Inner, end *Call, a *Answer) {
+	r.moveTo(StageKept, onMissingInner)
+	r.failedInner = missing
+	r.Reply = storableReply(end.Reply)
+
+	text := lacksInnerPrefix
+	if missing.ID != "" {
+		text += fmt.Sprintf(", %.200q of the workflow %.64q", missing.ID, missing.Workflow)
+	}
+	const remedy = "return the error of its Deliver, or let an optional message return profiler.Permanent"
+	end.Error = text + "; " + cmp.Or(end.Error, remedy)
+
+	a.SetAside = true
+	if end.Mode == Completed && r.Origin() != FromRequest {
+		a.State = AnswerPermanent
+		a.Error = end.Error
+	}
+}
+
+// LacksInner reports whether the message is kept because its handler has gone on without an inner message.
+// Record.FailedInner names that one.
+func (r *Record) LacksInner() bool {
+	return r.Stage() == StageKept && strings.HasPrefix(r.Error, lacksInnerPrefix)
+}
