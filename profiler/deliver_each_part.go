@@ -26,14 +26,11 @@ type partTry struct {
 	ended bool
 }
 
-var (
-	errPartUnfinished = errors.New("the part returned while an effect was running; wait for its goroutine")
-	errPartIncomplete = fmt.Errorf("the cluster has refused a delivery inside the part; %w", delivery.ErrUnrecorded)
-)
+var errPartUnfinished = errors.New("the part returned while an effect was running; wait for its goroutine")
 
 // partAround returns the part of this attempt to which ctx belongs, or nil.
 func (a *attempt) partAround(ctx context.Context) *partTry {
-	if e, _ := ctx.Value(effectKey{}).(*effect); e != nil && e.attempt == a {
+	if e := a.effectIn(ctx); e != nil {
 		return e.part
 	}
 	return nil
@@ -85,8 +82,11 @@ func (e *effect) closePart(err error) error {
 		return err
 	case unfinished:
 		return errPartUnfinished
-	case a.isIncomplete(e):
-		return errPartIncomplete
+	}
+
+	// Another try could add to a fallback, so the part waits for an operator.
+	if p, ok := a.unfinishedInside(e); ok {
+		return Permanent(fmt.Errorf("the part has gone on without the message %.64q of %.64q", p.id, p.name))
 	}
 	return nil
 }

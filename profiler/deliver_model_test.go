@@ -58,6 +58,8 @@ type world struct {
 	calm     bool // whether the faults are over
 	master   *modelMaster
 	messages map[modelName]*modelMessage
+	// cancelled has the keys of the messages that a fault has tried to cancel.
+	cancelled []string
 
 	repeats, skips, acks int
 }
@@ -182,6 +184,7 @@ func (w *world) fault() {
 	case len(records) > 0:
 		w.mu.Lock()
 		key := records[w.dice.IntN(len(records))].Key
+		w.cancelled = append(w.cancelled, key)
 		w.mu.Unlock()
 		_ = m.l.Cancel(key) // the message may be done
 	}

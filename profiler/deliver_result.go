@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
 	"sync"
@@ -13,14 +12,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/storedjson"
 )
 
-// This file makes sure that JSON never changes the result of an effect without a warning or an error.
+// This file makes sure that JSON never changes the result of an effect without an error.
 
 // encodeResult returns the JSON of an effect's result. It also replaces the result by the value decoded from that JSON,
 // so that the first delivery sees the same value as later ones.
 //
 // The result stays unchanged after an error. It also stays unchanged if its MarshalJSON adds a field that the type
 // lacks, because programs rely on the original in that case. The JSON is then returned without that field.
-func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, error) {
+func encodeResult[T any](result *T) ([]byte, error) {
 	if actual := reflect.TypeOf(*result); actual != nil && actual != reflect.TypeFor[T]() { // T is an interface
 		if err := checkResultType(actual); err != nil {
 			return nil, err
@@ -29,14 +28,18 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 
 	b, err := json.Marshal(result)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; return only what later steps need", err)
 	}
+
 	stored, skipped, err := storedjson.Decode[T](b)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("its JSON cannot be read back: %w", err)
+		const remedy = "return only what later steps need"
+		return nil, fmt.Errorf("its JSON cannot be read back: %s; %s", withoutValue(err), remedy)
 	case !skipped:
-		workflow.warnOfLoss(effect, reflect.ValueOf(result).Elem())
+		if err := storedjson.CheckLoss(*result); err != nil {
+			return nil, err
+		}
 		*result = stored
 		return b, nil
 	}
@@ -47,29 +50,6 @@ func encodeResult[T any](workflow *Step, effect string, result *T) ([]byte, erro
 	return nil, errors.New("it would not come back the same from what its MarshalJSON writes, " +
 		"as happens to an unexported field, or to an int or a struct in a field of the type any; " +
 		"give the type an UnmarshalJSON, or return only what later steps need")
-}
-
-// lossyResult is the key under which a warning about a result that JSON changes is remembered. The warning is logged
-// once for each effect name and result type.
-type lossyResult struct {
-	effect     string
-	resultType reflect.Type
-}
-
-// warnOfLoss logs a field of a result that JSON drops or rounds. It never logs the value, which may be a secret.
-func (s *Step) warnOfLoss(effect string, result reflect.Value) {
-	field, found := storedjson.LostField(result)
-	if !found {
-		return
-	}
-
-	t := reflect.TypeOf(result.Interface())
-	if _, warned := s.profiler.deliveries.warnedOfLoss.LoadOrStore(lossyResult{effect, t}, true); !warned {
-		slog.Warn("profiler: the handler does not get a field of an effect's result as it was, because JSON drops "+
-			"unexported fields and rounds large integers in an any; export the field, give it a type that JSON "+
-			`keeps, or tag it with json:"-"`,
-			"workflow", s.name, "effect", effect, "type", t.String(), "field", "result"+field)
-	}
 }
 
 // decodeResult decodes a stored result. It fails if the JSON has a field that T lacks, because the program has then

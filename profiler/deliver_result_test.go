@@ -51,7 +51,13 @@ func quote[T any](t *testing.T, p *profiler.Profiler, result T) (got T, ran bool
 func wantStored[T comparable](t *testing.T, result T, stored bool) {
 	t.Helper()
 	p := inMemory()
-	for _, runs := range []bool{true, !stored} {
+	if !stored {
+		_, _, err := quote(t, p, result)
+		wantText(t, err, "is not stored")
+		return
+	}
+
+	for _, runs := range []bool{true, false} {
 		if got, ran, err := quote(t, p, result); got != result || ran != runs || err != nil {
 			t.Errorf("%T: got %v and %v, and the effect has run: %v", result, got, err, ran)
 		}

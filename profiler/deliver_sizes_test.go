@@ -48,7 +48,7 @@ func TestIDsAndNamesMayHaveExactlyTheirLimit(t *testing.T) {
 }
 
 func TestResultsOfExactly64KiBAreStored(t *testing.T) {
-	for jsonSize, wantCalls := range map[int]int{64 << 10: 1, 64<<10 + 1: 2} {
+	for jsonSize, want := range map[int]string{64 << 10: errClosed.Error(), 64<<10 + 1: "not stored"} {
 		calls := 0
 		render := func(context.Context, string) (string, error) {
 			calls++
@@ -60,11 +60,11 @@ func TestResultsOfExactly64KiBAreStored(t *testing.T) {
 		}
 
 		orders := inMemory().Workflow("orders")
-		wantText(t, orders.Deliver(t.Context(), "o-17", renderAndFail), errClosed.Error())
-		wantText(t, orders.Deliver(t.Context(), "o-17", renderAndFail), errClosed.Error())
+		wantText(t, orders.Deliver(t.Context(), "o-17", renderAndFail), want)
+		wantText(t, orders.Deliver(t.Context(), "o-17", renderAndFail), want)
 
-		if calls != wantCalls {
-			t.Errorf("calls of an effect whose result has %d bytes = %d, want %d", jsonSize, calls, wantCalls)
+		if calls != 1 {
+			t.Errorf("calls of an effect whose result has %d bytes = %d, want 1", jsonSize, calls)
 		}
 	}
 }

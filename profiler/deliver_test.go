@@ -270,7 +270,7 @@ func TestResultNeverChangesInSilence(t *testing.T) {
 		wantText(t, err, "no exported field")
 	}
 
-	if got, _, err := resultOf(t, orders, "o-1", receipt{1, "x"}); got != (receipt{Number: 1}) || err != nil {
+	if got, _, err := resultOf(t, orders, "o-1", receipt{1, ""}); got != (receipt{Number: 1}) || err != nil {
 		t.Errorf("the first call has returned %v, %v", got, err)
 	}
 	_, _, err := resultOf(t, orders, "o-1", struct{ No int }{})
@@ -278,13 +278,9 @@ func TestResultNeverChangesInSilence(t *testing.T) {
 
 	_, _, err = resultOf(t, orders, "o-1", struct{ Number string }{})
 	wantText(t, err, "Number")
-	for id, value := range map[string]any{"large": strings.Repeat("x", 64<<10), "hidden": opaque{1}} {
-		for range 2 {
-			if got, calls, err := resultOf(t, orders, id, value); got != value || calls != 1 || err != nil {
-				t.Errorf("%s: a result that cannot be stored has given %d calls and the error %v", id, calls, err)
-			}
-		}
-	}
+
+	_, _, err = resultOf[any](t, orders, "hidden", opaque{1})
+	wantText(t, err, "no exported field")
 }
 
 func TestMessageHasAThousandEffects(t *testing.T) {

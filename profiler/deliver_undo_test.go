@@ -22,8 +22,8 @@ type saga struct {
 }
 
 // do carries out one word of a script. NAME is an effect, and -NAME an undo. A final ? makes its receiver fail, and a
-// final ! makes it fail for good. OUTER/INNER nests two calls, and NAME#ID has an id. The result of huge cannot be
-// stored, and letter is an inner delivery.
+// final ! makes it fail for good. OUTER/INNER nests two calls, and NAME#ID has an id. The word letter is an inner
+// delivery.
 func (s *saga) do(ctx context.Context, word string) error {
 	word, inner, nests := strings.Cut(word, "/")
 	name, id, _ := strings.Cut(strings.Trim(word, "-?!"), "#")
@@ -59,9 +59,6 @@ func (s *saga) do(ctx context.Context, word string) error {
 	}
 
 	_, err := profiler.Effect(ctx, name, id, func(ctx context.Context, key string) (string, error) {
-		if name == "huge" {
-			return strings.Repeat("x", ledger.MaxResults), nil
-		}
 		return name, receiver(ctx, key)
 	})
 	return err

@@ -63,7 +63,7 @@ func TestLostField(t *testing.T) {
 		{list{new(list)}, ""},
 		{cycle, ""},
 	} {
-		if got, found := LostField(reflect.ValueOf(tt.value)); got != tt.want || found != (got != "") {
+		if got, found := lostField(reflect.ValueOf(tt.value)); got != tt.want || found != (got != "") {
 			t.Errorf("case %d, a %T, gives %q, %v, want %q", i, tt.value, got, found, tt.want)
 		}
 	}
@@ -147,7 +147,7 @@ func TestLostFieldIsSoughtWhereJSONGoes(t *testing.T) {
 		{shallowFirst{Deep: Deep{lossy}}, ""},
 		{shallowFirst{Other: Other{large}}, ".Other.Data"},
 	} {
-		got, _ := LostField(reflect.ValueOf(tt.value))
+		got, _ := lostField(reflect.ValueOf(tt.value))
 		if got != tt.want {
 			t.Errorf("the lost field of %#v = %q, want %q", tt.value, got, tt.want)
 		}

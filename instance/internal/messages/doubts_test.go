@@ -182,28 +182,6 @@ func TestCancelStaysInTheStoryOfAnOrderThatIsCompletedNevertheless(t *testing.T)
 	m.expectStory("o-1", "ship completed, cancelled, done>")
 }
 
-func TestAdviceNamesARefusedPartUntilThatIsDone(t *testing.T) {
-	m := newMaster(t)
-	mail := func(ctx context.Context, id string) {
-		_ = m.profiler.Workflow("mails").Deliver(ctx, id, func(context.Context) error { return nil })
-	}
-	m.deliver("o-1", func(ctx context.Context) error {
-		m.cfg.Ledger.Drain(time.Hour)
-		mail(ctx, "m-1")
-		mail(ctx, "m-2")
-		return nil
-	})
-	m.takeOver(2)
-	wantOrder(t, m.show("o-1", true).Now, `"m-1"`, `"m-2"`)
-
-	for _, id := range []string{"m-1", "m-2"} {
-		wantOrder(t, m.advice(), `"o-1"`, fmt.Sprintf(`one is the message %q of the workflow "mails"`, id))
-		mail(t.Context(), id)
-	}
-	m.expectNoAdvice("when all parts are done")
-	m.expectListed(delivery.StateUnfinished)
-}
-
 func TestSlaveSaysOnlyWhatItsCopyShows(t *testing.T) {
 	m := newMaster(t)
 	program := m.cfg.Ledger.NewSession()

@@ -12,12 +12,25 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
 // deliverRequest delivers a message as httphook.Middleware does.
 func (m *master) deliverRequest(id string, handle func(context.Context) error) {
 	ctx := delivery.WithExchange(m.t.Context(), &delivery.Exchange{Fingerprint: "fp"})
 	_ = m.profiler.Workflow("orders").Deliver(ctx, id, handle) // the tests read the outcome from the record
+}
+
+func TestUnstoredResultIsAProblem(t *testing.T) {
+	m := newMaster(t)
+	m.deliver("day.csv", func(ctx context.Context) error {
+		list := func(context.Context, string) (string, error) { return strings.Repeat("x", ledger.MaxResults), nil }
+		_, err := profiler.Effect(ctx, "list", "", list)
+		return err
+	})
+
+	m.takeOver(2)
+	wantOrder(t, fmt.Sprint(m.sweep().Problems), "in-flight", `"day.csv"`, "cannot be stored", "messages retry")
 }
 
 func TestMissingInnerMessageIsAProblemThatNamesBoth(t *testing.T) {

@@ -1,0 +1,64 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// An effect whose result cannot be stored has run, so its failure must not lead to an undo. But the handler cannot go
+// on either, because a later delivery would get another result. So nothing further begins, and the message is given up.
+
+// noteUnstored records why the outcome of the effect cannot be stored, and returns the error for its caller.
+func (e *effect) noteUnstored(why error) error {
+	a := e.attempt
+	err := fmt.Errorf("profiler: the effect %q has run, but its outcome is not stored: %s", e.name, textOf(why))
+	slog.Error("profiler: a message is given up, because the outcome of an effect cannot be stored",
+		"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", why)
+
+	a.mu.Lock()
+	a.unstoredErr = cmp.Or(a.unstoredErr, err)
+	a.refusalErr = cmp.Or(a.refusalErr, err)
+	a.mu.Unlock()
+
+	_ = a.refuseIfGivenUp(e.Context) // The effects around this one must not complete.
+	return err
+}
+
+// refuseIfGivenUp returns an error if an outcome of the attempt could not be stored. The running effects around ctx
+// then fail with it whatever they return, because a retry would otherwise skip the work that is refused.
+func (a *attempt) refuseIfGivenUp(ctx context.Context) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+
+	if a.unstoredErr != nil {
+		for e := a.effectIn(ctx); e != nil; e = e.outer() {
+			e.refusedInside = a.unstoredErr
+		}
+	}
+	return a.unstoredErr
+}
+
+// unlessRefusedInside returns the error with which the effect ends, given that of its function.
+func (e *effect) unlessRefusedInside(err error) error {
+	e.attempt.mu.Lock()
+	defer e.attempt.mu.Unlock()
+	return cmp.Or(e.refusedInside, err)
+}
+
+// endIfGivenUp replaces the outcome of a delivery in which the outcome of an effect could not be stored.
+//
+// UPGRADE(0.13.0): An instance of that release has not given the message up. Only a permanent error keeps it from
+// running the effect again with each delivery.
+func (a *attempt) endIfGivenUp(end *ledger.Call) (isGivenUp bool) {
+	err := a.refuseIfGivenUp(context.Background())
+	if err == nil {
+		return false
+	}
+
+	*end = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent, Error: failureText(err), Took: end.Took}
+	return true
+}
