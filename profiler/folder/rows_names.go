@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // This file compares the names of columns, and finds the header of a further table among the rows.
@@ -56,9 +57,11 @@ func (h *header) isSameAs(r *record) bool {
 // nameSet has the names of a header, as [foldName] returns them.
 type nameSet struct {
 	names map[string]bool
-	// lengths has a bit for the length of each name, under its first byte in both letter cases. It spares nearly all
-	// values the search in names.
-	lengths [256]uint64
+
+	// These two spare nearly all values the search in names. mayBegin has the first bytes of the names in both letter
+	// cases, and those of what trimName removes. lengths has a bit for the length of each name, under its first byte.
+	mayBegin [256]bool
+	lengths  [256]uint64
 }
 
 func newNameSet(names []string) *nameSet {
@@ -74,6 +77,10 @@ func newNameSet(names []string) *nameSet {
 		set.lengths[name[0]] |= lengths
 		set.lengths[upper[0]] |= lengths
 	}
+
+	for char, lengths := range set.lengths {
+		set.mayBegin[char] = lengths != 0 || char <= '"' || char >= utf8.RuneSelf
+	}
 	return set
 }
 
@@ -82,6 +89,10 @@ func lengthBit(name string) uint64 { return 1 << (uint(len(name)) % 64) }
 // countIn returns how many of the cells are names of the set, and whether one of those has a letter.
 func (s *nameSet) countIn(cells []string) (count int, hasWord bool) {
 	for _, cell := range cells {
+		if cell == "" || !s.mayBegin[cell[0]] {
+			continue
+		}
+
 		name := trimName(cell)
 		mayBeName := name != "" && s.lengths[name[0]]&lengthBit(name) != 0
 		if mayBeName && s.names[foldName(name)] {

@@ -67,33 +67,42 @@ func newRecordReader(text io.Reader, separator byte, firstLine int) *recordReade
 
 // next returns the next record, or io.EOF. After any other error, it is unknown where a further record would begin.
 func (r *recordReader) next() (*record, error) {
-	clear(r.current.fields) // The last fields of a wider record would keep its text in memory.
+	previous := r.current.fields
 	r.start = r.parsed()
 
 	fields, err := r.parser.Read()
 	switch {
 	case r.err != nil:
 		return nil, r.err
-	case errors.Is(err, io.EOF):
+	case err == io.EOF:
 		return nil, io.EOF
+	case len(fields) < len(previous):
+		clear(previous[len(fields):]) // The last fields of a wider record would keep its text in memory.
 	}
 
 	r.skipEmptyLines()
-	text := bytes.TrimSuffix(r.kept[r.start:r.parsed()], []byte{'\n'})
-	r.current = record{text: text, fields: fields, isTyped: err != nil}
-	if r.current.isTyped {
-		r.current.fields, err = splitTyped(string(text), r.separator)
+	text := r.kept[r.start:r.parsed()]
+	if last := len(text) - 1; text[last] == '\n' {
+		text = text[:last]
+	}
+
+	isTyped := err != nil
+	if isTyped {
+		fields, err = splitTyped(string(text), r.separator)
 	}
 
 	switch {
 	case len(text) > maxRecord:
 		return nil, lineError(r.line(), "%w", errTooLarge)
-	case len(r.current.fields) > maxFields:
+	case len(fields) > maxFields:
 		return nil, lineError(r.line(), "%w", errTooManyFields)
-	case errors.Is(err, errOpenQuote):
+	case isTyped && errors.Is(err, errOpenQuote):
 		return nil, lineError(r.line(), "%w", err)
 	}
 
+	r.current.text = text
+	r.current.fields = fields
+	r.current.isTyped = isTyped
 	r.current.quoteErr = err
 	return &r.current, nil
 }

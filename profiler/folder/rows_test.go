@@ -4,12 +4,10 @@ import (
 	"encoding/csv"
 	"errors"
 	"io"
-	"iter"
 	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
@@ -191,43 +189,4 @@ func FuzzRows(f *testing.F) {
 			}
 		}
 	})
-}
-
-// BenchmarkRows compares Rows with a plain loop over encoding/csv that makes the same maps. The two alternate, and the
-// quickest pass of each counts, so other work on the machine does not distort the ratio.
-func BenchmarkRows(b *testing.B) {
-	const row = "10472,2026-03-01,\"kettle, steel\",30.50,EUR,Zürich\r\n"
-	file := "order,day,item,price,currency,town\r\n" + strings.Repeat(row, 2000)
-
-	timeOf := func(read func(io.Reader) iter.Seq2[map[string]string, error]) time.Duration {
-		began := time.Now()
-		for _, err := range read(strings.NewReader(file)) {
-			if err != nil {
-				b.Fatal(err)
-			}
-		}
-		return time.Since(began)
-	}
-	rows := func(r io.Reader) iter.Seq2[map[string]string, error] { return Rows(r, "item", "price") }
-
-	own, plain := time.Hour, time.Hour
-	for b.Loop() {
-		own = min(own, timeOf(rows))
-		plain = min(plain, timeOf(plainRows))
-	}
-	b.ReportMetric(float64(len(file))/1e6/own.Seconds(), "MB/s")
-	b.ReportMetric(100*plain.Seconds()/own.Seconds(), "%-of-plain")
-}
-
-// plainRows reads the third and the fourth column, and checks nothing.
-func plainRows(file io.Reader) iter.Seq2[map[string]string, error] {
-	return func(yield func(map[string]string, error) bool) {
-		r := csv.NewReader(file)
-		r.ReuseRecord = true
-		for fields, err := r.Read(); err != io.EOF; fields, err = r.Read() {
-			if !yield(map[string]string{"item": fields[2], "price": fields[3]}, err) {
-				return
-			}
-		}
-	}
 }

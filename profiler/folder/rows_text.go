@@ -87,7 +87,10 @@ type lineEnds struct{ transform.NopResetter }
 
 func (lineEnds) Transform(dst, src []byte, atEOF bool) (written, read int, _ error) {
 	for {
-		plain, _, _ := bytes.Cut(src[read:], []byte{'\r'})
+		plain := src[read:]
+		if end := bytes.IndexByte(plain, '\r'); end >= 0 {
+			plain = plain[:end]
+		}
 		size := copy(dst[written:], plain)
 		written += size
 		read += size
@@ -97,7 +100,7 @@ func (lineEnds) Transform(dst, src []byte, atEOF bool) (written, read int, _ err
 			return written, read, nil
 		case written == len(dst):
 			return written, read, transform.ErrShortDst
-		case bytes.HasPrefix(rest, []byte("\r\n")):
+		case len(rest) > 1 && rest[1] == '\n':
 			read += len("\r\n")
 		case bytes.HasPrefix(rest, []byte("\r\r\n")):
 			read += len("\r\r\n")
