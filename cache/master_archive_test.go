@@ -202,7 +202,7 @@ func TestIDsWithoutAPromiseAreEvictedFirst(t *testing.T) {
 
 		mails := m.Archive().Status()[0]
 		if advice := mails.Advice(); !strings.Contains(advice, "168h0m0s, but memory ran out") {
-			t.Errorf("the advice about %s = %q, want one that says that the default was cut short", mails.Workflow, advice)
+			t.Errorf("the advice about %s = %q, want that the default was cut short", mails.Workflow, advice)
 		}
 	})
 }
