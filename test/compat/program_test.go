@@ -106,7 +106,7 @@ func settings(t *testing.T, program string) (facts []string) {
 			t.Errorf("%s %v: exit %d, %v", program, args, code, err)
 		}
 		for _, s := range list {
-			facts = append(facts, fmt.Sprintf("setting %s = %s %s", s.Key, s.Value, file))
+			facts = append(facts, strings.TrimSpace(fmt.Sprintf("setting %s = %s %s", s.Key, s.Value, file)))
 		}
 	}
 	for _, line := range []string{
