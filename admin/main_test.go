@@ -118,8 +118,8 @@ func (n *fakeNode) AcknowledgeAll(context.Context) ([]string, error) {
 	return nil, n.order("acknowledge")
 }
 
-func (n *fakeNode) AcknowledgeMessages(_ context.Context, keys []string) ([]string, error) {
-	return keys, n.order("acknowledge messages")
+func (n *fakeNode) AcknowledgeMessages(_ context.Context, keys []string) ([]string, string, error) {
+	return keys, "", n.order("acknowledge messages")
 }
 
 func (*fakeNode) Members() Members { return Members{Members: []Member{}} }

@@ -41,7 +41,7 @@ var (
 	_ interface {
 		admin.Node
 		AcknowledgeAll(context.Context) ([]string, error)
-		AcknowledgeMessages(context.Context, []string) ([]string, error)
+		AcknowledgeMessages(context.Context, []string) ([]string, string, error)
 		CancelSwitchover(context.Context) error
 		DrainBy(context.Context, bool, time.Time) error
 		admin.Forgetter

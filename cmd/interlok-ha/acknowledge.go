@@ -18,10 +18,11 @@ func (a *app) acknowledgeCmd() *cobra.Command {
 		Long: `Clear what this instance reports about past events, once you have dealt with
 their consequences. Other problems and advice end with their causes.
 
-With ids, this clears only the reports about those messages, and has to run on
-the master. Those are the advice in-doubt and cancel-overruled, the problem
-in-flight for a message that has used up MaxDeliver, and the advice unfinished
-for one that has ended, is partly done, or was refused by a planned stop.
+With ids, this clears only the reports about those messages, and a slave passes
+it to the master. Those are the advice in-doubt and cancel-overruled, the
+problem in-flight for a message that has used up MaxDeliver, and the advice
+unfinished for one that has ended, is partly done, or was refused by a planned
+stop.
 
 Without ids, the master clears those reports for all messages, also those that
 you have not seen yet, and the advice about invalid ids. Any instance clears the
@@ -37,7 +38,11 @@ start-failed, systemd-slow and unit-stopped. The output names what was cleared.`
 		}
 
 		return a.printer.Print(s, func(out *screen.Page) {
-			printOrder(out, s, text)
+			if s.ClearedBy != "" {
+				out.Line("the master " + out.Bold(s.ClearedBy) + " " + text)
+			} else {
+				printOrder(out, s, text)
+			}
 			printCleared(out, s)
 		})
 	})

@@ -63,9 +63,6 @@ func TestMessages(t *testing.T) {
 	if !strings.Contains(got, "completed: 12345678901234567890") {
 		t.Errorf("show on the slave:\n%s", got)
 	}
-	if got := c.CLI("messages", "retry", id, "--instance", "b"); !strings.Contains(got.Stderr, "master is a") {
-		t.Errorf("retry on the slave: %+v", got)
-	}
 
 	p := chrome.openUnlocked(url(t, b))
 	p.see("found", id)
