@@ -32,6 +32,8 @@ func (l *life) configure(h *host) (environ []string) {
 	}
 	if l.has("disk") && l.quorum > 0 {
 		set("cache.commit", "disk")
+	} else if !l.has("library") {
+		set("cache.commit", "memory")
 	}
 	h.write("key", h.keys)
 	h.write(settingsFile, file)

@@ -48,7 +48,12 @@ func TestMasterGoesDuringACopy(t *testing.T) {
 
 func masterGoesDuringACopy(t *testing.T, planned, async bool) {
 	w := newNetwork(t, 3)
-	c := lab.New(t, append([]string{fmt.Sprint("failover.cache.replicate.asynchronously=", async), "failover.cache.ring.bytes=1M"}, slow...)...)
+	set := []string{
+		fmt.Sprint("failover.cache.replicate.asynchronously=", async),
+		"failover.cache.commit=memory",
+		"failover.cache.ring.bytes=1M",
+	}
+	c := lab.New(t, append(set, slow...)...)
 	old := w.start(c, 1)
 	old.WaitState(admin.StateMaster, soon)
 	var full *lab.Instance

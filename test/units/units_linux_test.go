@@ -230,7 +230,10 @@ func TestSetup(t *testing.T) {
 		return m.Do("sh", "-c", "find /etc/systemd /etc/polkit-1 | sort | xargs ls -ld --time-style=full-iso")
 	}
 	m.Do("systemctl", "daemon-reload")
-	run := []string{"interlok-ha", "run", "--unit", "app.target", "--set", "failover.interface=lo", "--set", "failover.state.dir=/tmp/s"}
+	run := []string{
+		"interlok-ha", "run", "--cluster", "trial", "--unit", "app.target",
+		"--set", "failover.interface=lo", "--set", "failover.state.dir=/tmp/s",
+	}
 	if out, err := m.Run(run...); err == nil || !strings.Contains(out, "interlok-ha unit setup app.target") {
 		t.Errorf("it runs, though nothing was set up: %v %s", err, out)
 	}
@@ -275,12 +278,13 @@ func TestOddUnits(t *testing.T) {
 	m.Write("/etc/default/interlok-ha", "ARGS=\"--unit alias\"\n")
 	m.Do("sh", "-c", "cp /bin/sleep /usr/bin/payload; ln -s app.service /etc/systemd/system/alias.service; systemctl enable interlok-ha; systemctl daemon-reload")
 	for want, command := range map[string]string{
-		"the instance itself":   "interlok-ha unit setup multi-user.target",
-		"this instance runs in": "systemd-run -q --wait --pipe --slice=own.slice timeout 20 interlok-ha run --set failover.interface=lo --set failover.workload.cgroup=own.slice -- true",
-		"UNIT is empty":         "interlok-ha unit setup ''",
-		"NAME is empty":         "interlok-ha fence confirm ''",
-		`ha: "a@" is not`:       "interlok-ha unit setup a@",
-		"on two machines":       "interlok-ha unit setup containers; interlok-ha unit remove containers",
+		"the instance itself": "interlok-ha unit setup multi-user.target",
+		"this instance runs in": "systemd-run -q --wait --pipe --slice=own.slice timeout 20 interlok-ha run " +
+			"--cluster trial --set failover.interface=lo --set failover.workload.cgroup=own.slice -- true",
+		"UNIT is empty":   "interlok-ha unit setup ''",
+		"NAME is empty":   "interlok-ha fence confirm ''",
+		`ha: "a@" is not`: "interlok-ha unit setup a@",
+		"on two machines": "interlok-ha unit setup containers; interlok-ha unit remove containers",
 	} {
 		if out, _ := m.Run("sh", "-c", command); !strings.Contains(out, want) {
 			t.Errorf("%s: %s", command, out)
