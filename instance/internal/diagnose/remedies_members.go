@@ -121,6 +121,8 @@ func (f *Facts) setQuorum(d *finding.Draft) {
 	machines := len(others) + 1
 
 	d.If(machines < 3).Remedy("First add machines until there are three. A witness database can replace one.")
+	d.If(len(f.Settings.Keys) == 0 && f.Settings.Network.Interface != "lo").
+		Remedy("A quorum needs a cluster key, so follow \"Add a quorum or a key\" in docs/operating.md.")
 	d.Remedy("On each machine, set %v.", f.Install.Value("failover.quorum", max(2, machines/2+1))).With(f.restartAll)
 }
 
