@@ -11,7 +11,7 @@ import unittest
 from unittest import mock
 
 import interlok_ha as ha
-from interlok_ha import testing
+from interlok_ha import _attempt, testing
 from interlok_ha.testing._program import program
 
 DAY = 86400
@@ -110,6 +110,23 @@ class Testing(unittest.TestCase):
 
         has_ended = ha.step(lambda id: nap.state(id).state == "done", name="has_ended")
         self.assertEqual(101, testing.run(watch))
+
+    def test_the_end_of_a_test_suspends_a_run_that_begins_to_wait(self) -> None:
+        begun = threading.Event()
+
+        @ha.workflow
+        def approval() -> None:
+            begun.set()
+            instance._runner._closing.wait()
+            try:
+                ha.receive("approved")
+            finally:
+                effects.append("abandoned" if _attempt.enclosing("the test").abandoned else "suspended")
+
+        with testing.Instance() as instance:
+            approval.start("1")
+            begun.wait()
+        self.assertEqual(["suspended"], effects)
 
     def test_a_second_start_with_another_input_differs(self) -> None:
         with testing.Instance():
