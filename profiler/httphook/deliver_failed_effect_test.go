@@ -214,3 +214,19 @@ func TestOptionalEffectNeitherFloodsTheLogNorHidesAnother(t *testing.T) {
 		}
 	})
 }
+
+func TestRequestThatIsGivenUpGets503(t *testing.T) {
+	recordLog(t)
+	s := newShop(t, Options{}, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = profiler.Effect(r.Context(), "label", "", func(context.Context, string) (string, error) {
+			return strings.Repeat("x", 1<<17), nil // This result is too large to be stored.
+		})
+		created(w, r)
+	})
+
+	for range 2 {
+		if w := s.post("o-17", ""); w.Code != http.StatusServiceUnavailable || s.calls != 1 {
+			t.Errorf("the request gets %d %q after %d calls, want 503 after 1", w.Code, w.Body, s.calls)
+		}
+	}
+}
