@@ -136,9 +136,9 @@ func TestTakeOverAndOrphans(t *testing.T) {
 		t.Fatalf("put on a deposed master: %v", err)
 	}
 
-	// Each instance lists its two writes as diverged, and the successor's value stays current.
+	// The successor applies the write of the key that it has not changed. Each instance lists the other one as diverged.
 	for _, i := range []*instance{oldMaster, successor, slave} {
-		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 2 })
+		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 1 })
 	}
 	awaitSameCopy(t, successor, oldMaster, slave)
 
@@ -149,11 +149,11 @@ func TestTakeOverAndOrphans(t *testing.T) {
 			t.Errorf("orphan %+v does not say that it was a's", o)
 		}
 	}
-	if want := map[string]string{"alone": "3", "common": "a's"}; !maps.Equal(got, want) {
+	if want := map[string]string{"common": "a's"}; !maps.Equal(got, want) {
 		t.Fatalf("orphans %v, want %v", got, want)
 	}
-	if e, _ := oldMaster.named().Get("common"); string(e.Value) != "b's" {
-		t.Fatalf("common = %s, want b's", e.Value)
+	if got := oldMaster.contents(); got["common"] != "b's" || got["alone"] != "3" {
+		t.Fatalf("the entries are %v, want common=b's and alone=3", got)
 	}
 }
 

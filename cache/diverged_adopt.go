@@ -11,7 +11,8 @@ import (
 
 // A diverged entry is one that a former master wrote and its successor never received. A slave sends its diverged
 // entries to its master, each as a cache name and a log record. The master appends them to its log, so that all slaves
-// receive them. This is called adopting them.
+// receive them. This is called adopting them. A change of the user's own entries may also become current; see
+// diverged_settle.go.
 
 // divergedAdopter is the part of a Cache that brings diverged entries into the present master's log.
 type divergedAdopter struct {
@@ -21,6 +22,8 @@ type divergedAdopter struct {
 	pendingDiverged map[divergedID]*divergedEntry
 
 	adoptionEvents     [2]Event        // events to emit: one for the adopted entries, and one for the refused ones
+	appliedDiverged    int             // number of diverged changes that were applied, and are still to be reported
+	conflicts          keyList         // keys whose diverged changes could not be applied, and are still to be reported
 	completionIndex    completionIndex // finds the records that have finished or removed a key
 	revivedAllDiverged bool            // reviveAllDiverged has finished in this term
 }
@@ -108,7 +111,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			refuse("there is no cache %q here", o.table)
 			continue
 		}
-		if c.local.knowsDiverged(o) || t.hasValue(o.key, o.value, o.inFlight) {
+		if c.local.hasDiverged(t, o) || c.settleDiverged(t, o) {
 			continue
 		}
 
@@ -140,8 +143,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 			c.mergeDiverged(t, o)
 		}
 
-		rec := o.record(t.cacheIndex)
-		_ = c.local.addDiverged(t, rec, c.local.log.Append(rec)) // cannot fail, because rec was encoded above
+		c.appendDiverged(t, o)
 		if t.isArchive() {
 			c.clearDiverged(t, o.key) // The archive has merged the entry, so an operator need not see it as diverged.
 			continue
@@ -156,6 +158,21 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 	}
 }
 
+// appendDiverged appends a diverged entry to the log, and adds it to the copy. It returns the number of the record.
+func (c *divergedAdopter) appendDiverged(t *table, o *divergedEntry) uint64 {
+	rec := o.record(t.cacheIndex)
+	rec.Flags = oplog.FlagSettled
+	n := c.local.log.Append(rec)
+	_ = c.local.addDiverged(t, rec, n) // cannot fail, because rec was encoded above
+	return n
+}
+
+// hasDiverged reports whether the master need not receive a diverged entry of t, because this copy has seen it or has
+// its value. The removal of a missing key is still needed, because it keeps another slave from bringing the key back.
+func (r *replica) hasDiverged(t *table, o *divergedEntry) bool {
+	return r.knowsDiverged(o) || (!o.isRemoval && !t.differsFrom(o))
+}
+
 // prunePendingDiverged removes the diverged entries from pendingDiverged that the current master already has. The
 // callback pause may release the lock. If it returns false, prunePendingDiverged stops and returns false.
 func (c *divergedAdopter) prunePendingDiverged(pause func() bool) bool {
@@ -164,7 +181,7 @@ func (c *divergedAdopter) prunePendingDiverged(pause func() bool) bool {
 			return false
 		}
 		t := c.local.tableNamed(o.table)
-		if t != nil && (c.local.knowsDiverged(o) || t.hasValue(o.key, o.value, o.inFlight)) {
+		if t != nil && c.local.hasDiverged(t, o) {
 			delete(c.pendingDiverged, id)
 		}
 	}
@@ -210,6 +227,7 @@ func (c *divergedAdopter) adoptPendingDiverged() {
 				}
 			}
 			c.adoptionEvents = [2]Event{}
+			c.reportSettled()
 		}
 
 		c.evictToLimits(c.local.tables[0])

@@ -156,10 +156,14 @@ type completionRecord struct {
 // completionIndex finds the last record in memory that has finished or removed a key. It exists only while diverged
 // entries arrive.
 type completionIndex struct {
-	replica     *replica                    // the copy whose log is indexed
-	indexedUpTo uint64                      // number of the last record in the index
-	lastByKey   map[uint64]completionRecord // by completionKey
-	usedAt      time.Duration
+	replica     *replica // the copy whose log is indexed
+	indexedUpTo uint64   // number of the last record in the index
+	// The index has all records after completeAfter, up to lastVisited. It may have some that the log has dropped since.
+	completeAfter, lastVisited uint64
+
+	lastByKey map[uint64]completionRecord // by completionKey
+	removals  map[uint64]uint64           // number of the last record with a diverged removal, by completionKey
+	usedAt    time.Duration
 }
 
 // completionIndexLifetime is how long a completionIndex is kept after its last use.
@@ -171,12 +175,20 @@ func (c *divergedAdopter) indexCompletions() (done bool) {
 	completions := &c.completionIndex
 	if completions.replica != c.local {
 		*completions = completionIndex{replica: c.local, lastByKey: map[uint64]completionRecord{}}
+		completions.removals = map[uint64]uint64{}
 	}
 
 	completions.usedAt = c.uptime()
 	completions.indexedUpTo = c.local.log.Scan(completions.indexedUpTo, func(rec *oplog.Record, n uint64) {
+		if n != completions.lastVisited+1 {
+			completions.completeAfter = n - 1
+		}
+		completions.lastVisited = n
+
 		if rec.CompletesEntry() {
 			completions.lastByKey[completionKey(rec.Cache, rec.KeyString())] = completionRecord{n, rec.WrittenAt}
+		} else if rec.Op == oplog.OpDivergedDropped && rec.Value[divergedHeaderSize-1]&flagRemoval != 0 {
+			completions.removals[completionKey(rec.Cache, rec.KeyString())] = n
 		}
 	})
 	return completions.indexedUpTo == c.local.log.Last()
@@ -191,14 +203,14 @@ func (c *divergedAdopter) lastCompletion(t *table, key string) completionRecord 
 }
 
 // reportLostEntries warns if the snapshot that replaces this copy lacks entries that callers have relied on. missing
-// lists the entries that only this copy has. Only this instance can notice that loss, because the later masters never
-// had those entries. An entry does not count as lost if the master will make it a current entry again.
-func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry) {
+// lists the entries that only this copy has, and lost has the keys that are already known to differ. Only this instance
+// can notice that loss, because the later masters never had those entries. An entry does not count as lost if the
+// master will make it a current entry again, or will report it.
+func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry, lost keyList) {
 	if tooOldToCompare(snapshot.terms, c.local.terms) {
 		return
 	}
 
-	detail := "the cluster was founded without the entries of this instance"
 	// The master does not resume an entry in flight whose last write is uncommitted. Earlier writes of that entry may
 	// have been committed, though, so it counts as lost if this copy may have commits that the snapshot lacks.
 	lostCommits := c.stream.lastCommonRecord == 0 || c.local.knownCommitPoint > c.stream.lastCommonRecord
@@ -211,24 +223,32 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry) {
 
 	// If the two logs have no record in common, a missing entry can be lost whenever it was written. Otherwise only
 	// those count that were written after the logs diverged, and may have been committed.
-	lost := onlyListed
+	detail := "the cluster was founded without the entries of this instance"
+	isLost := onlyListed
 	if fork := c.stream.lastCommonRecord; fork > 0 {
-		if !c.synchronous && !c.reliedFile.isSet.Load() {
-			return // an asynchronous put promises nothing
-		}
+		promisesWrites := c.synchronous || c.reliedFile.isSet.Load() // an asynchronous put promises nothing
 		terms := c.committedTermsAfter(fork)
-		detail = "the cluster went on without the last entries of this instance"
-		lost = func(o *divergedEntry) bool {
-			internal := c.cfg.Maps != nil && o.table == c.cfg.Maps.Internal
+		detail = lastEntriesLost
+		isLost = func(o *divergedEntry) bool {
 			mayBeCommitted := o.originalRecord > fork && terms[o.term]
-			return onlyListed(o) && !internal && mayBeCommitted
+			return promisesWrites && onlyListed(o) && !c.isInternal(o.table) && mayBeCommitted
 		}
 	}
 
-	if slices.ContainsFunc(missing, lost) {
-		c.emit(Event{Type: EventMaybeLost, Peer: c.stream.sender, Detail: detail})
+	// If findDiverged has reached its limit, the master does not receive all entries, so it cannot settle them all.
+	isComplete := len(missing) < maxDiverged
+	for _, o := range missing {
+		switch {
+		case isComplete && !o.inFlight && !o.workCompleted && c.isSettledByMaster(snapshot.tableNamed(o.table), o):
+			o.awaitsSettling = true
+		case isLost(o):
+			lost.add(o.table, o.key)
+		}
 	}
+	c.reportLostKeys(&lost, c.stream.sender, detail)
 }
+
+const lastEntriesLost = "the cluster went on without the last entries of this instance"
 
 // committedTermsAfter returns the terms of this copy in which a record after n may have been committed. Without a
 // quorum that is true of every term, and so it is if the commit point is known to have passed n. Otherwise it is true

@@ -42,7 +42,7 @@ func TestDivergedEntriesInFlight(t *testing.T) {
 
 	// The partition ends. A star marks an entry that was restored from a diverged entry.
 	a.Follow(b.term(2), b.Addr())
-	want := []string{"again=of today*", "both=begun*", "only a=1*", "only b=1", "removed=1*"}
+	want := []string{"again=of today*", "both=sent by a*", "only a=1*", "only b=1", "removed=1*"}
 	await(t, "a's entries on b", func() bool { return slices.Equal(b.entriesInFlight(), want) })
 	awaitSameCopy(t, b, a)
 	if e, _ := b.named().Get("done by b"); e.InFlight || string(e.Value) != "done" {
@@ -311,9 +311,9 @@ func TestLostTerms(t *testing.T) {
 		want   int
 	}{
 		{"a term with commits", byQuorum, commitAlone, 1},
-		{"no quorum", synchronous, commitAlone, 1},
-		{"no quorum, within a term", synchronous, func(a *instance) { a.put("k", "v") }, 1},
-		{"no quorum, nobody relies on commits", nil, commitAlone, 0},
+		{"no quorum, a message", combined(synchronous, doneWins), commitAlone, 1},
+		{"no quorum, within a term", combined(synchronous, doneWins), func(a *instance) { a.put("k", "v") }, 1},
+		{"no quorum, nobody relies on commits", doneWins, commitAlone, 0},
 		{"nobody relies on commits", func(cfg *Config) { cfg.Quorum = true }, commitAlone, 0},
 		{"the committed end of a term", byQuorum, func(a *instance) { a.SetVoters(alone()); a.put("k", "v") }, 1},
 		{"the uncommitted end of a term", byQuorum, func(a *instance) {
@@ -480,7 +480,7 @@ func TestWorkThatMayBeCompleteCausesOneWarningForAllItsEntries(t *testing.T) {
 			m := newAdoptingMaster(t, withWorkflowPrefixes)
 			m.loseTrack()
 
-			m.adopt(storeDiverged("1", "v", inFlight), storeDiverged("2", "v", inFlight))
+			m.adopt(storeDiverged("1", "orders:v", inFlight), storeDiverged("2", "orders:v", inFlight))
 			if got := len(m.cache.emitted(EventMaybeLost)); got != want {
 				t.Errorf("two entries with in flight = %v cause %d warnings, want %d", inFlight, got, want)
 			}
@@ -638,7 +638,7 @@ func TestSnapshotWarnsOnlyOfEntriesThatCallersHaveReliedOn(t *testing.T) {
 			o.term = m.termAt(o.originalRecord)
 			o.workCompleted = tt.completed
 
-			m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o})
+			m.cache.reportLostEntries(&replica{terms: tt.snapshotTerms}, []*divergedEntry{o}, keyList{})
 			if got := len(m.cache.emitted(EventMaybeLost)); got != tt.want {
 				t.Errorf("%d warnings, want %d", got, tt.want)
 			}

@@ -22,7 +22,7 @@ const (
 // archive keeps each one whole. The master does not run, so the test evicts by itself.
 func withLargeMessages(t *testing.T) (*instance, *table) {
 	t.Helper()
-	a := openCache(t, withDefaultMemory)
+	a := openCache(t, withDefaultMemory, evicting)
 	a.cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	messages := a.local.tableNamed(DefaultName)
 	messages.workflowShares.workflowOf = a.cfg.WorkflowOf
@@ -355,7 +355,7 @@ func TestArchiveBudgetSeparatesMessagesFromOtherEntries(t *testing.T) {
 	size := entryMemory(len("k"), len("v"))
 
 	runInBubble(t, "plain cache", func(t *testing.T) {
-		m := newSteppedMaster(t)
+		m := newSteppedMaster(t, evicting)
 		m.put("k", "v")
 		if b := m.archiveBudget(); b.Records != size || b.Others != 0 || b.MapLimit != 0 {
 			t.Errorf("the budget is %+v, want %d bytes of records and no maps", b, size)

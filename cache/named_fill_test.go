@@ -24,7 +24,7 @@ func TestMessageFillCountsTheEntriesThatShareTheLimitOfMessages(t *testing.T) {
 		change func(*Config)
 		want   int
 	}{
-		{"a shared limit", nil, 3},
+		{"a shared limit", evicting, 3},
 		{"a limit of their own", ownLimit, 1},
 		{"maps", func(cfg *Config) { cfg.Maps = &Maps{MessageID: messageID} }, 1},
 	} {

@@ -6,11 +6,9 @@ import (
 )
 
 // IsInternal reports whether this is the cache that Maps.Internal names.
-func (n *Named) IsInternal() bool {
-	return n.cache.cfg.Maps != nil && n.cache.cfg.Maps.Internal == n.name
-}
+func (n *Named) IsInternal() bool { return n.cache.isInternal(n.name) }
 
-// With Maps.Reserve, 1/messageShareDivisor of the memory for entries stays free for messages.
+// The user's own entries leave 1/messageShareDivisor of the memory for messages. Maps do so only with Maps.Reserve.
 const messageShareDivisor = 8
 
 // ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
@@ -22,13 +20,16 @@ func (n *Named) ReserveForMessages() {
 	}
 }
 
-// ErrMapFull says that an entry does not fit into a map, see [Maps]. It wraps [ErrFull].
+// ErrMapFull says that one of the user's own entries does not fit into a map or a cache, and that no other may be
+// evicted for it; see [Spec]. It wraps [ErrFull].
 var ErrMapFull = detailedf(ErrFull, "the map is full")
 
-// MapStatus says how many entries the maps have lost to their limits. Refused counts the writes on this instance.
-// Evicted counts for the whole cluster if Maps.Internal is set, and otherwise while this instance was master.
+// MapStatus describes the user's own entries, in maps or in other caches. Refused counts the writes on this instance.
+// Evicted counts the entries of maps, for the whole cluster if Maps.Internal is set, and otherwise while this instance
+// was master.
 type MapStatus struct {
-	Room             int64 // memory that the entries of all maps may take
+	Room             int64 // memory that the entries may take
+	Percent          int   // how much of their limit is used by the entries that must not be evicted
 	Evicted, Refused MapLoss
 }
 

@@ -29,14 +29,14 @@ func TestMessagesNeverCostAnEntry(t *testing.T) {
 	system.MostlyWaits(t)
 	for _, noEviction := range []bool{false, true} {
 		for _, name := range []string{DefaultName, "other"} {
-			t.Run(fmt.Sprint(name, " NoEviction=", noEviction), func(t *testing.T) {
+			t.Run(fmt.Sprint(name, " noEviction=", noEviction), func(t *testing.T) {
 				master, slave := start(t, "a", asMaps(noEviction)), start(t, "b", asMaps(noEviction))
 				master.promote(1)
 				slave.Follow(master.term(1), master.Addr())
 
 				m, _ := master.Named(name)
 				if err := fillMap(master, m); errors.Is(err, ErrMapFull) != noEviction {
-					t.Fatalf("put into a full map = %v, want ErrMapFull exactly if NoEviction is set", err)
+					t.Fatalf("put into a full map = %v, want ErrMapFull exactly if Evict is not set", err)
 				}
 				entries, before := m.Map().Len(), master.Status().Maps
 				if before.Evicted.Count+before.Refused.Count != 1 || entries < 280 {
@@ -113,7 +113,7 @@ func TestMapWithMaxEntries(t *testing.T) {
 }
 
 // An instance with a map and 200 messages restarts with a quarter of its memory. It drops messages first, so a map of
-// 300 entries stays whole. With NoEviction, even a map of 800 entries does, although it exceeds the limit.
+// 300 entries stays whole. Without Evict, even a map of 800 entries does, although it exceeds the limit.
 func TestMapIsLoadedWhole(t *testing.T) {
 	for noEviction, entries := range map[bool]int{false: 300, true: 800} {
 		t.Run(fmt.Sprint("noEviction=", noEviction), func(t *testing.T) {
@@ -130,7 +130,7 @@ func TestMapIsLoadedWhole(t *testing.T) {
 
 			a.stop()
 			if got := openCache(t, func(c *Config) { *c = cfg }).named().Map().Len(); got != entries {
-				t.Errorf("NoEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
+				t.Errorf("noEviction=%v: %d of %d entries were loaded", noEviction, got, entries)
 			}
 		})
 	}

@@ -14,10 +14,13 @@ func TestNamedRejectsAnUnknownName(t *testing.T) {
 	wantCallResult(t, "Named", err, ErrUnknown)
 }
 
-func TestOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
+func TestWithAQuorumOnlyASynchronousCacheLogsTheRemovalOfAMissingKey(t *testing.T) {
 	for isSynchronous, want := range map[bool]uint64{false: 0, true: 1} {
 		t.Run(fmt.Sprint("isSynchronous=", isSynchronous), func(t *testing.T) {
-			a := openMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}))
+			a := openMaster(t, withDefaultSpec(Spec{Synchronous: isSynchronous}), func(cfg *Config) {
+				cfg.Quorum = true
+			})
+			a.SetVoters(alone())
 			before := a.Pos()
 
 			wantCallResult(t, "Remove", a.named().Remove(t.Context(), "missing"), nil)

@@ -239,7 +239,7 @@ func TestPutWaitsButWriteDoesNotWhenReplacedValuesFillTheirMemory(t *testing.T) 
 
 func TestPutEvictsAsManyBatchesAsTheLimitRequires(t *testing.T) {
 	const limit = 10
-	a := openMaster(t)
+	a := openMaster(t, evicting)
 	a.write("1", asFinished, numberedTestKeys(3*evictionBatchSize)...)
 
 	// A new master can have a lower limit than the one that has written the entries.

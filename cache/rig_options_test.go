@@ -19,6 +19,17 @@ func withID(id byte) func(*Config) { return func(cfg *Config) { cfg.Instance = I
 // withDefaultMemory gives the cache the memory that it has in production, in place of the least that is allowed.
 func withDefaultMemory(cfg *Config) { cfg.MaxBytes = DefaultMaxBytes() }
 
+// evicting permits the eviction of the user's entries from the default cache, by a limit that no test reaches.
+func evicting(cfg *Config) {
+	cfg.Caches = []Spec{{Name: DefaultName, MaxEntries: 1 << 30, Eternal: true}}
+}
+
+// evictingInLeastMemory is evicting with 6 MiB for entries.
+func evictingInLeastMemory(cfg *Config) {
+	evicting(cfg)
+	cfg.MaxBytes = lowestMaxBytes
+}
+
 // keptBy is byQuorum with a disk, on which it commits if durable is true.
 func keptBy(dir string, durable bool) func(*Config) {
 	return func(cfg *Config) {
@@ -32,6 +43,7 @@ func keptIn(dir string) func(*Config) { return func(cfg *Config) { cfg.Dir = dir
 
 // doneWins is a configuration in which the value "done" replaces all others, except for "again" and "plain".
 func doneWins(cfg *Config) {
+	cfg.WorkflowOf = func([]byte) []byte { return []byte("orders") }
 	cfg.Merge = func(current, diverged []byte) ([]byte, bool) {
 		has := func(v string) bool { return string(current) == v || string(diverged) == v }
 		if has("done") && !has("again") && !has("plain") {
@@ -65,8 +77,8 @@ func synchronous(cfg *Config) {
 func asMaps(noEviction bool) func(*Config) {
 	return func(cfg *Config) {
 		cfg.MaxBytes = lowestMaxBytes
-		cfg.Caches = []Spec{{Name: DefaultName, Eternal: true}, {Name: "other", Eternal: true}}
-		cfg.Maps = &Maps{Reserve: true, NoEviction: noEviction, MessageID: func(value []byte) []byte {
+		cfg.Caches = []Spec{{Name: DefaultName, MessagesOnly: true, Eternal: true}, {Name: "other", Eternal: true}}
+		cfg.Maps = &Maps{Reserve: true, Evict: !noEviction, MessageID: func(value []byte) []byte {
 			if rest, ok := bytes.CutPrefix(value, []byte("message ")); ok {
 				id, _, _ := bytes.Cut(rest, []byte(" "))
 				return id

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 const (
 	asInFlight, asFinished        = true, false // the state of an entry that a test writes
 	atStop, whileRunning          = true, false // the occasion of disk.save
-	refuseWhenFull, evictWhenFull = true, false // the values of Maps.NoEviction
+	refuseWhenFull, evictWhenFull = true, false // the arguments of asMaps
 )
 
 // instance is a cache under test. [openCache] returns one that does not run, and [start] one that runs on loopback.

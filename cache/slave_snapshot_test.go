@@ -76,7 +76,7 @@ func TestCompleteSnapshotReportsDivergedEntries(t *testing.T) {
 
 // The entries arrive in the order k5, k3, k4. Each is named after the record that has written it.
 func TestEntriesOfASnapshotAreEvictedInTheOrderOfTheirWrites(t *testing.T) {
-	s := openCache(t, withID(1))
+	s := openCache(t, withID(1), evicting)
 	s.openStream(modeFollow, welcomeWithSnapshotAt(scriptedMaster, 5))
 	s.mustHandle(frameOfEntries(5, 3, 4), scriptedSnapshotEnd(5))
 
@@ -172,7 +172,7 @@ func TestMemoryLimitCoversBothCopiesTogetherUnlessTheyAreMaps(t *testing.T) {
 		{"too large maps without a snapshot", true, 5, 0, true, 5},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := openCache(t, withID(1), func(cfg *Config) {
+			s := openCache(t, withID(1), evicting, func(cfg *Config) {
 				if tt.maps {
 					cfg.Maps = &Maps{MessageID: func([]byte) []byte { return nil }}
 				}
@@ -307,7 +307,7 @@ func TestWatcherOfACopyThatIsGivenUp(t *testing.T) {
 // If the old copy and a snapshot do not fit together, the slave continues the snapshot, and keeps the old entries in
 // flight.
 func TestTheOldCopyGivesWayToTheNewOne(t *testing.T) {
-	a := start(t, "a", func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes })
+	a := start(t, "a", evictingInLeastMemory)
 	a.promote(1)
 	value := string(make([]byte, 100<<10))
 	if err := a.named().PutInFlight(t.Context(), "flight", []byte("begun")); err != nil {

@@ -162,7 +162,7 @@ func TestCopyThatIsTooLargeDropsItsOldestFinishedSegmentsFirst(t *testing.T) {
 // A copy with an archive may exceed the limit when it is loaded. With an empty one, a single byte too many evicts an
 // entry.
 func TestEmptyArchiveDoesNotRaiseTheMemoryLimitAtLoad(t *testing.T) {
-	c := newStoreCopy(t)
+	c := newStoreCopy(t, evicting)
 	c.addCache(archive.Name)
 	c.finish("old", "value")
 	c.finish("new", "value")

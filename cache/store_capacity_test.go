@@ -28,7 +28,7 @@ func TestLoadDropsEntriesOnlyIfTheLimitWasLowered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := Config{MaxBytes: lowestMaxBytes, RingBytes: lowestMaxBytes / logShareDivisor}
-			combined(tt.option)(&cfg)
+			combined(evicting, tt.option)(&cfg)
 			f := loadedFile{replica: newReplica(&cfg)}
 			if err := f.declare(0, DefaultName, false); err != nil {
 				t.Fatal(err)
@@ -101,15 +101,15 @@ func TestPromotionShrinksMapsToTheirOwnLimit(t *testing.T) {
 	c := openCache(t, asMaps(false))
 	entries := c.defaultTable()
 	value := make([]byte, 100_000)
-	for n := uint64(0); c.local.totals().mapEntries <= c.mapMemoryLimit(); n++ {
+	for n := uint64(0); c.local.totals().userEntries <= c.userMemoryLimit(); n++ {
 		e := entries.set(nil, fmt.Sprint(n), value, 2*n+1, 0, false)
 		entries.set(e, fmt.Sprint(n), value[:len(value)/2], 2*n+2, 0, false)
 	}
 	want := entries.len()
 
 	c.promote(1)
-	if used := c.local.totals().mapEntries; used > c.mapMemoryLimit() || entries.len() != want {
-		t.Errorf("%d entries take %d bytes, want %d in at most %d", entries.len(), used, want, c.mapMemoryLimit())
+	if used := c.local.totals().userEntries; used > c.userMemoryLimit() || entries.len() != want {
+		t.Errorf("%d entries take %d bytes, want %d in at most %d", entries.len(), used, want, c.userMemoryLimit())
 	}
 }
 

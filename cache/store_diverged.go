@@ -18,8 +18,13 @@ type divergedHeader struct {
 	Flags uint8
 }
 
-// flagCommitted is the bit in divergedHeader.Flags that stores divergedEntry.committed.
-const flagCommitted = 2
+// These bits of divergedHeader.Flags store the fields of divergedEntry with the same names. The header also has the
+// bits oplog.FlagInFlight and oplog.FlagWasInFlight.
+const (
+	flagCommitted     = 2
+	flagWorkCompleted = 4
+	flagRemoval       = 8
+)
 
 const divergedHeaderSize = oplog.MaxValue - MaxValue // size of an encoded divergedHeader in bytes
 
@@ -49,14 +54,25 @@ type divergedEntry struct {
 	writtenAt      int64
 	inFlight       bool
 	committed      bool // its write is known to have been committed
-	workCompleted  bool // the cluster has completed this work; not sent to peers
+	wasInFlight    bool // the entry is finished, and counts as a message because it was in flight
+	workCompleted  bool // the cluster has completed this work
+	isRemoval      bool // the former master has removed the key; dropped is set too, because there is no value to list
 	dropped        bool // the entry was removed, and is only remembered so that no slave brings it back
+
+	// appliedAsRecord is the record by which this instance, as master, has made the change a current one, or 0.
+	appliedAsRecord uint64
+	// awaitsSettling says that this slave has not reported the entry as lost, because its master is to settle it.
+	//
+	// UPGRADE(0.13.0): A master of that release settles nothing.
+	awaitsSettling bool
 }
 
 // record encodes a diverged entry as a record for the log or a snapshot. A dropped one gets the operation
-// oplog.OpDivergedDropped, which only snapshots contain.
+// oplog.OpDivergedDropped.
 func (o *divergedEntry) record(cache uint8) *oplog.Record {
 	flags := boolByte(o.inFlight)*oplog.FlagInFlight | boolByte(o.committed)*flagCommitted
+	flags |= boolByte(o.wasInFlight)*oplog.FlagWasInFlight | boolByte(o.workCompleted)*flagWorkCompleted
+	flags |= boolByte(o.isRemoval) * flagRemoval
 	head := divergedHeader{o.term, o.originalRecord, flags}
 	v, _ := binary.Append(make([]byte, 0, divergedHeaderSize+len(o.value)), binary.BigEndian, head)
 
@@ -86,6 +102,9 @@ func parseDiverged(table string, rec *oplog.Record) (*divergedEntry, error) {
 		writtenAt:      rec.WrittenAt,
 		inFlight:       h.Flags&oplog.FlagInFlight != 0,
 		committed:      h.Flags&flagCommitted != 0,
+		wasInFlight:    h.Flags&oplog.FlagWasInFlight != 0,
+		workCompleted:  h.Flags&flagWorkCompleted != 0,
+		isRemoval:      h.Flags&flagRemoval != 0,
 		dropped:        rec.Op == oplog.OpDivergedDropped,
 	}, nil
 }
@@ -124,6 +143,9 @@ func (r *replica) addDiverged(t *table, rec *oplog.Record, n uint64) error {
 	}
 	if own := r.pendingDiverged[o.divergedID]; own != nil && own.originalRecord <= o.originalRecord {
 		delete(r.pendingDiverged, o.divergedID)
+		if own.awaitsSettling && rec.Flags&oplog.FlagSettled == 0 && t.differsFrom(own) {
+			r.unsettled.add(own.table, own.key)
+		}
 	}
 
 	old := r.diverged[o.divergedID]
@@ -232,6 +254,7 @@ func (r *replica) findDiverged(newer *replica, forked uint64, pause func() bool)
 						originalRecord: e.recordNumber,
 						writtenAt:      e.writtenAt,
 						inFlight:       e.inFlight,
+						wasInFlight:    !inFlight && t.wasInFlight(e),
 						committed:      e.recordNumber <= r.knownCommitPoint,
 					})
 				}
@@ -309,6 +332,14 @@ func (r *replica) markCompletedDiverged(all []*divergedEntry, newer *replica, fo
 		o.workCompleted = !w.begunSince
 	}
 	return true
+}
+
+// differsFrom reports whether applying the diverged entry o would change the table.
+func (t *table) differsFrom(o *divergedEntry) bool {
+	if o.isRemoval {
+		return t.peek(o.key) != nil
+	}
+	return !t.hasValue(o.key, o.value, o.inFlight)
 }
 
 // keyOfDiverged returns the key under which this table stores the current version of a diverged entry. That is the same

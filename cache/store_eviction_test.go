@@ -161,7 +161,7 @@ func TestShareOfAWorkflowDoesNotProtectTheEntriesOfAMap(t *testing.T) {
 		config func(*Config)
 		want   string
 	}{
-		{"a plain cache", nil, "busy0"},
+		{"a plain cache", evicting, "busy0"},
 		{"a map", asMaps(evictWhenFull), "quiet"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -360,7 +360,7 @@ func TestTotalsSeparateMapEntriesMessagesAndTheArchive(t *testing.T) {
 	want := memoryTotals{
 		entries:          4,
 		memory:           3*storeFillMemory + archived,
-		mapEntries:       2 * storeFillMemory,
+		userEntries:      2 * storeFillMemory,
 		messages:         storeFillMemory,
 		finishedMessages: storeFillMemory,
 		archive:          archived,
@@ -381,7 +381,8 @@ func TestLoadedCopyEvictsWhatItMustToFit(t *testing.T) {
 		want            string
 		wantLostFromMap uint64
 	}{
-		{"the oldest finished entry goes", nil, "f1 e1 e2", 2, "e2 f1", 0},
+		{"the oldest finished entry goes", evicting, "f1 e1 e2", 2, "e2 f1", 0},
+		{"the user's entries stay", nil, "f1 e1 e2", 2, "e1 e2 f1", 0},
 		{"a copy that fits stays whole", messagesApart, "m1 e1", 2, "e1 m1", 0},
 		{"the oldest message goes", asMaps(evictWhenFull), "e1 m1 m2", 2, "e1 m2", 0},
 		{"a message goes before an older map entry", asMaps(evictWhenFull), "e1 m1", 1, "e1", 0},
@@ -421,6 +422,7 @@ func TestFullestTableIsTheLargestThatMayBeEvictedFrom(t *testing.T) {
 			c.finish("k", strings.Repeat("v", 200))
 			partial := c.addCache("partial")
 			partial.partlyReplicated = true
+			partial.spec.MaxEntries = 1
 			c.logWrite(partial, "k", strings.Repeat("v", 100), 0, asFinished)
 
 			if got := c.fullestTable(tt.anyCache); got != c.tableNamed(tt.want) {

@@ -285,6 +285,7 @@ func (x *ehcache) readCache(e *element) {
 		e.attrs["eternal"] = "false" // Ehcache's default
 	}
 
+	limitsEntries := e.attrs["maxEntriesLocalHeap"] != "" || e.attrs["maxElementsInMemory"] != ""
 	x.setKey(keys, e, "eternal", "failover.cache.eternal")
 	x.setKey(keys, e, "maxEntriesLocalHeap", cacheEntries)
 	x.setKey(keys, e, "maxElementsInMemory", cacheEntries) // older name of maxEntriesLocalHeap
@@ -309,6 +310,7 @@ func (x *ehcache) readCache(e *element) {
 	x.collectIgnored(replicator)
 
 	spec := keys.s.Cache.spec(name)
+	spec.MessagesOnly = !limitsEntries
 	spec.LocalPuts = !puts
 	spec.LocalUpdates = !updates
 	spec.LocalRemovals = !removals

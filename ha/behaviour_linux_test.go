@@ -246,10 +246,10 @@ func TestFullMapSaysSo(t *testing.T) {
 			t.Parallel()
 			log := new(logText)
 			a := cluster(t, 1, ha.Config{
-				NoEviction: noEviction,
-				Lease:      8 * time.Second, // the large puts can stall a busy machine under the race detector
-				Log:        slog.New(slog.NewTextHandler(log, nil)),
-				Set:        []string{"failover.cache.max.bytes=16M"},
+				Evict: !noEviction,
+				Lease: 8 * time.Second, // the large puts can stall a busy machine under the race detector
+				Log:   slog.New(slog.NewTextHandler(log, nil)),
+				Set:   []string{"failover.cache.max.bytes=16M"},
 			}, nil).Master()
 			var err error
 			for n := 0; n < 16 && err == nil; n++ {

@@ -45,9 +45,9 @@ type Config struct {
 	// Maps are the names of up to 62 additional maps. They have to be the same on all instances. See
 	// [Cluster.Map].
 	Maps []string
-	// NoEviction makes a write fail with [ErrFull] when the maps are full. By default the entries that were not used
-	// for longest are evicted. Set it on all instances if the maps have the only copy of your data.
-	NoEviction bool
+	// Evict is for maps that serve as a cache: when they are full, a write evicts the entries that were not used for
+	// longest. By default it fails with [ErrFull]. Set it on all instances or on none.
+	Evict bool
 	// Work is an optional function that is called each time this instance becomes master. It has to return
 	// when its context ends, which happens when mastership ends or a handover begins. Deliver messages here, with
 	// m.Profiler(), as the package comment shows.

@@ -35,8 +35,8 @@ func (c *Cluster) Get(ctx context.Context, key string) (value []byte, ok bool) {
 // Without a quorum, Put returns when the master has the entry on disk, and all slaves in sync have received it. A
 // master without slaves accepts writes that a takeover can lose, unless failover.cache.when.alone is "block".
 //
-// If the maps are full, Put evicts the entries that the master has not read or written for longest. The log and the
-// status report that. With [Config.NoEviction] it returns [ErrFull] instead.
+// If the maps are full, Put returns [ErrFull]; the status reports a problem well before that. With [Config.Evict], or
+// if the entries expire, it evicts those that the master has not read or written for longest instead.
 func (c *Cluster) Put(ctx context.Context, key string, value []byte) error {
 	err := c.data.Put(ctx, key, value)
 	if errors.Is(err, ErrNotMaster) && !errors.Is(err, cache.ErrOutcome) {

@@ -109,7 +109,7 @@ func TestOneWorkflowServesEachTermAndNoSlave(t *testing.T) {
 func TestProfilerReservesRoomBesideAFullMap(t *testing.T) {
 	system.MostlyWaits(t)
 	// The lease is long, because the large puts can stall a busy machine.
-	cfg := ha.Config{Lease: 5 * time.Second, NoEviction: true, Set: []string{"failover.cache.max.bytes=16777216"}}
+	cfg := ha.Config{Lease: 5 * time.Second, Set: []string{"failover.cache.max.bytes=16777216"}}
 	m := hatest.New(t, 1, cfg, nil).Master()
 	orders := m.Profiler().Workflow("orders")
 	for n, size := 0, 1<<19; size > 0; n++ {

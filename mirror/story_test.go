@@ -99,12 +99,14 @@ func TestStoriesOfAnOutageLeaveRoomForItsMessages(t *testing.T) {
 // errTooMany is the error of a receiver that limits the rate. It is longer than the record of a done message.
 var errTooMany = errors.New(strings.Repeat("too many requests ", 8))
 
-// withSmallMemory runs a test on a master whose map leaves about 750 KiB for messages. No setting leaves so little.
+// withSmallMemory runs a test on a master whose map leaves 768 KiB for messages, which is the least.
 func withSmallMemory(t *testing.T, maxEntries int, test func(*tinyNode)) {
 	change := func(cfg *cache.Config) {
 		cfg.Caches[0].MaxEntries = maxEntries
+		cfg.Caches[0].MessagesOnly = true
 		cfg.MaxBytes = 16 << 20
-		cfg.Maps = &cache.Maps{MessageID: ID, NoEviction: true}
+		cfg.RingBytes = 4 << 20
+		cfg.Maps = &cache.Maps{MessageID: ID}
 	}
 	withTinyMaster(t, change, func(t *testing.T, _ *tinyCluster, a *tinyNode) {
 		for n := 0; a.mirror.cacheFill().MaxBytes > 768<<10; n++ {

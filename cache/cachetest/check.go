@@ -145,6 +145,7 @@ func (l *Lab) Final() {
 		}
 	}
 	l.checkAcked(m)
+	l.checkApplied()
 	l.checkOrders(m)
 }
 
@@ -200,7 +201,7 @@ func (l *Lab) checkOrphans(m *Instance, name string, have []cache.Entry) {
 		if now, ok := m.shadow[name][o.key]; !kept && o.inFlight && ok && bytes.Equal(now.value, o.value) {
 			kept = true // the log that was cut off had put the same entry in flight again
 		}
-		if !kept {
+		if !kept && !l.isReplaced(&o) {
 			l.failLocked("cache %s: %q = %s, record %v of %s, was cut off and is no orphan", name, o.key, brief(o.value), point{o.wrote, o.n}, o.in.Name)
 		}
 	}

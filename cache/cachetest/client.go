@@ -23,7 +23,7 @@ type operation struct {
 	holders  []holder // the slaves that were in sync when it returned
 	alone    bool     // no slave was in sync, and an event said so
 	returned bool     // it returned nil before the process was killed
-	again    []point  // where other masters wrote the entry again, because it was in flight, or a done order
+	again    []point  // where other masters wrote the entry again, after it had diverged
 }
 
 // holder is a slave that was in sync when a put returned, and its position then.
@@ -44,6 +44,10 @@ func (l *Lab) wrote(i *Instance, r *term, ch *cache.Change) {
 	case op.wrote != nil && op.wrote != r && !ch.InFlight && ch.Cache == cache.DefaultName:
 		op.again = append(op.again, point{r, ch.N})
 		l.Count["done orders merged"]++
+	case op.wrote != nil && op.wrote != r && !ch.InFlight:
+		origins := append([]point{{op.wrote, op.n}}, op.again...)
+		l.applied = append(l.applied, appliedWrite{op, point{r, ch.N}, origins})
+		op.again = append(op.again, point{r, ch.N})
 	case op.wrote != nil:
 		l.failLocked("%s wrote %q = %s twice: %v:%d and %v:%d", i.Name, ch.Key, brief(ch.Value), op.wrote, op.n, r, ch.N)
 	default:
@@ -134,10 +138,14 @@ func (i *Instance) acknowledged(op *operation, sync bool, before []*Instance) {
 // Remove removes an entry.
 func (i *Instance) Remove(ctx context.Context, name, key string) error {
 	named, err := i.Cache.Named(name)
-	if err == nil {
-		err = named.Remove(ctx, key)
-		i.lab.outcome(ctx, i, err)
+	if err != nil {
+		return err
 	}
+
+	before := i.Cache.Status()
+	err = named.Remove(ctx, key)
+	i.lab.outcome(ctx, i, err)
+	i.noteRemoval(name, key, &before, err == nil)
 	return err
 }
 

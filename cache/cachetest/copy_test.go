@@ -144,6 +144,7 @@ func TestDroppedAtOnce(t *testing.T) {
 			l.Fabric.Cut("a", "c")
 			fill(t, a, "async", 5, 100)
 			l.Elect(b)
+			fill(t, b, "async", 5, 100) // The same keys conflict, so that the diverged entries are listed.
 			l.Fabric.HealAll()
 			l.Follow(a, b)
 			for len(orphans(t, b, "async")) < 5 {

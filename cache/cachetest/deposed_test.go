@@ -40,6 +40,7 @@ func TestTwoCopiesOfOneReign(t *testing.T) {
 		l.Fabric.Cut("a", "c")
 		fill(t, a, "async", 10, 100) // longer than what c has
 		l.Elect(b)
+		fill(t, b, "async", 10, 100) // The same keys conflict, so that the diverged entries are listed.
 		time.Sleep(time.Second)
 		l.Fabric.Cut("b", "d")
 		l.Fabric.Heal("c", "b")

@@ -159,6 +159,9 @@ func TestBigValues(t *testing.T) {
 			_, _ = at[0].Put(ctx, "async", fmt.Sprint("alone", k), cache.MaxValue-k*100_000, false)
 		}
 		l.Elect(at[1])
+		for k := range 12 { // The same keys conflict, so that the diverged entries are listed.
+			_, _ = at[1].Put(ctx, "async", fmt.Sprint("alone", k), 30, false)
+		}
 		l.Calm(20 * time.Second)
 		if n := len(orphans(t, at[2], "async")); n != 12 {
 			t.Errorf("%d orphans, want 12", n)
@@ -196,10 +199,11 @@ func TestLongerLog(t *testing.T) {
 				fill(t, at[0], "sync", 10, 100)
 				l.Elect(at[1])
 				fill(t, at[1], "async", 5, 100)
+				fill(t, at[1], "sync", 2, 100)
 				l.Calm(10 * time.Second)
 				for _, i := range at {
-					if n, m := len(orphans(t, i, "async")), len(orphans(t, i, "sync")); n != 40 || m != 10 {
-						t.Errorf("%s has %d and %d orphans, want 40 and 10", i.Name, n, m)
+					if n, m := len(orphans(t, i, "async")), len(orphans(t, i, "sync")); n != 5 || m != 2 {
+						t.Errorf("%s has %d and %d orphans, want 5 and 2", i.Name, n, m)
 					}
 				}
 				if at[0].Cache.Pos().Epoch != 2 || at[0].events[cache.EventOrphans] == 0 {
@@ -212,7 +216,7 @@ func TestLongerLog(t *testing.T) {
 				}
 				l.dropped["async/async00003"] = true
 				l.Calm(10 * time.Second)
-				if n := len(orphans(t, at[0], "async")); n != 39 {
+				if n := len(orphans(t, at[0], "async")); n != 4 {
 					t.Errorf("%d orphans after one was dropped", n)
 				}
 				// Also on one that was away meanwhile, and comes back by a snapshot.
@@ -230,7 +234,7 @@ func TestLongerLog(t *testing.T) {
 					t.Error("it needed no snapshot")
 				}
 				for _, i := range at {
-					if n := len(orphans(t, i, "async")); n != 38 {
+					if n := len(orphans(t, i, "async")); n != 3 {
 						t.Errorf("%s has %d orphans after two were dropped", i.Name, n)
 					}
 				}
@@ -248,6 +252,7 @@ func TestOrphansToSealed(t *testing.T) {
 		time.Sleep(time.Second)
 		fill(t, at[0], "async", 10, 100)
 		l.Elect(at[1])
+		fill(t, at[1], "async", 10, 100) // The same keys conflict, so that the diverged entries are listed.
 		time.Sleep(time.Second)
 		l.Fabric.HealAll()
 		at[1].Cache.Seal()
@@ -274,6 +279,7 @@ func TestOrphansOutliveMaster(t *testing.T) {
 			time.Sleep(time.Second)
 			fill(t, at[0], "async", 10, 100)
 			l.Elect(at[1])
+			fill(t, at[1], "async", 10, 100) // The same keys conflict, so that the diverged entries are listed.
 			time.Sleep(time.Second)
 			l.Fabric.HealAll()
 			l.Follow(at[0], at[1])
@@ -361,8 +367,8 @@ func TestOldMasterWakes(t *testing.T) {
 			t.Error("the old master acknowledged a put")
 		}
 		l.Calm(10 * time.Second)
-		if n := len(orphans(t, at[2], "sync")); n != 1 {
-			t.Errorf("%d orphans, want the late one", n)
+		if _, ok := at[2].shadow["sync"]["late"]; !ok {
+			t.Error("the late put is missing, want it applied")
 		}
 	})
 }
@@ -565,8 +571,8 @@ func TestAutoFollow(t *testing.T) {
 		l.Fabric.HealAll()
 		l.setTerm(b, nil, false) // gossip tells it
 		complete("after a partition", c, b)
-		if n := len(orphans(t, c, "async")); n != 7 {
-			t.Errorf("%d orphans, want 7", n)
+		if n := len(orphans(t, c, "async")); n != 5 {
+			t.Errorf("%d orphans, want the 5 whose keys both masters have written", n)
 		}
 		l.Close()
 		report(t, l)

@@ -115,6 +115,9 @@ func (l *Lab) wear(host string, rng *rand.Rand) (what string) {
 			}
 		}
 	}
+	if what != "whole" {
+		delete(l.durable, host)
+	}
 	l.logf("the disk of %s is %s", host, what)
 	l.count("disks " + what)
 	return what

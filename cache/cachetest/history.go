@@ -143,7 +143,7 @@ func (c content) apply(ch *cache.Change) error {
 		}
 		fallthrough
 	case cache.OpRemove:
-		if !ok && ch.Op != cache.OpRemove { // a synchronous cache also logs the removal of a key that does not exist
+		if !ok && ch.Op != cache.OpRemove { // the log may also have the removal of a key that does not exist
 			return fmt.Errorf("%s of %q, which is not there", opName(ch.Op), ch.Key)
 		}
 		delete(table, ch.Key)

@@ -126,7 +126,7 @@ func (h *fullHistory) configOf(name string) cache.Config {
 	}
 
 	if h.seed&seedHasMaps != 0 {
-		cfg.Maps = &cache.Maps{MessageID: idOfOrder, Reserve: true}
+		cfg.Maps = &cache.Maps{MessageID: idOfOrder, Reserve: true, Evict: true}
 	}
 	if h.seed&seedHasSmallWitness != 0 {
 		cfg.Follower = name == "c"

@@ -91,6 +91,7 @@ func TestLargeDivergedEntryPassesASlowLink(t *testing.T) {
 		l.Fabric.sever("a", "b")
 		fill(t, former, "async", 1, largeEntry)
 		l.Elect(master)
+		fill(t, master, "async", 1, 100) // The same key conflicts, so that the diverged entry is listed.
 
 		l.Fabric.SetLink(slowLink)
 		l.Fabric.HealAll()

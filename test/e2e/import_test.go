@@ -56,7 +56,8 @@ func TestImportAndWatch(t *testing.T) {
 }
 
 func TestImportReportsEvictions(t *testing.T) {
-	c := lab.New(t, append([]string{"failover.cache.max.entries=1"}, lab.Fast...)...)
+	evicting := []string{"failover.cache.max.entries=1", "failover.cache.eternal=false", "failover.cache.time.to.live=1h"}
+	c := lab.New(t, append(evicting, lab.Fast...)...)
 	c.Settled(soon, c.Start("a"))
 	for _, key := range []string{"first", "second", "third"} {
 		out, err := cacheImport(c, fmt.Appendf(nil, `{"cache":"FAILOVER_CACHE","key":%q,"value":"v"}`, key))

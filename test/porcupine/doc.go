@@ -11,4 +11,8 @@
 // returned nil is seen by all that begin later. A get is of that kind once
 // Flush has returned nil after it; what a bare Get shows may be lost with its
 // master. An operation that returned an error has an unknown outcome.
+//
+// With commits on disk, the same holds if all machines die one after the other,
+// and any of them returns first, provided that the clients wait for the others.
+// So an acknowledged put is kept, and a key that was removed never returns.
 package porcupine

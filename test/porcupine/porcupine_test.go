@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -32,7 +34,15 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type variant struct {
 	async     bool // puts return before any slave holds them
 	noBarrier bool // who becomes master does not ask the others
+
+	// These variants stop all machines, and let a survivor work alone.
+	restarts bool // the cluster commits on disk, and keeps the promise
+	inMemory bool // with restarts, it commits in memory
+	noReturn bool // with restarts, the machines that were stopped last return with empty disks
 }
+
+// keepsPromise reports whether the variant's histories have to be linearizable.
+func (v variant) keepsPromise() bool { return v == variant{restarts: v.restarts} }
 
 // input is what a client asked for.
 type input struct {
@@ -119,11 +129,18 @@ func run(t *testing.T, seed uint64, v variant) (history []porcupine.Operation, d
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		l := cachetest.NewLab(cachetest.LabConfig{
+		cfg := cachetest.LabConfig{
 			Seed:   seed,
 			Caches: []cache.Spec{{Name: "store", Eternal: true, Synchronous: !v.async}},
 			Change: func(c *cache.Config) { c.WhenAlone = cache.AloneBlock },
-		})
+		}
+		longestPause := 3 * time.Millisecond
+		if v.restarts {
+			longestPause = 30 * time.Millisecond // The operations have to last for several restarts.
+			cfg.Disks = t.TempDir()
+			cfg.Change = func(c *cache.Config) { c.Durable = !v.inMemory }
+		}
+		l := cachetest.NewLab(cfg)
 		l.Fabric.SetLink(cachetest.Link{Delay: time.Duration(100+rng.IntN(900)) * time.Microsecond, Jitter: time.Millisecond})
 		for _, name := range []string{"a", "b", "c"} {
 			l.Start(name)
@@ -131,23 +148,31 @@ func run(t *testing.T, seed uint64, v variant) (history []porcupine.Operation, d
 		l.Elect(l.On("a"))
 		r := &recorder{}
 		var done atomic.Int64
+		var paused atomic.Bool
 		var clients sync.WaitGroup
 		for n := range 4 {
 			rng := rand.New(rand.NewPCG(seed, uint64(100+n)))
 			clients.Go(func() {
 				for done.Add(1) <= int64(*ops) {
-					time.Sleep(time.Duration(1 + rng.Int64N(int64(3*time.Millisecond))))
+					time.Sleep(time.Duration(1 + rng.Int64N(int64(longestPause))))
+					for paused.Load() {
+						time.Sleep(10 * time.Millisecond)
+					}
 					client(l, r, n, rng, v)
 				}
 			})
 		}
 		for done.Load() < int64(*ops) {
 			time.Sleep(time.Duration(rng.Int64N(int64(50 * time.Millisecond))))
-			died += disturb(l, rng, v)
+			if v.restarts {
+				died += restartAll(t, l, rng, v, cfg.Disks, &paused)
+			} else {
+				died += disturb(l, rng, v)
+			}
 		}
 		clients.Wait()
 		history = r.history()
-		if v == (variant{}) {
+		if v.keepsPromise() {
 			l.Calm(20 * time.Second)
 			for _, fault := range l.Faults() {
 				t.Errorf("seed %d: %s", seed, fault)
@@ -232,14 +257,57 @@ func disturb(l *cachetest.Lab, rng *rand.Rand, v variant) (died int) {
 	}
 	l.Kill(master, false)
 	if v.noBarrier {
+		// The other slave has what the successor lacks, and would hand it over. It stays away while the clients go on.
 		l.Fabric.HealAll()
+		l.Fabric.Cut(slaves[0].Name, slaves[1].Name)
 		l.Crown(heir, master.Cache.Pos().Epoch+1)
+		l.Start(master.Name)
+		l.Follow(l.On(master.Name), heir)
+		time.Sleep(100 * time.Millisecond)
+		l.Fabric.HealAll()
 		l.Resolve()
 		return 1
 	}
 	time.Sleep(time.Duration(rng.Int64N(int64(20 * time.Millisecond))))
 	l.Elect(heir)
 	return 1
+}
+
+// restartAll kills the machines one after the other, while the clients work on the survivors. Any one of them returns
+// first, and becomes master alone. The clients wait until the others have returned too.
+func restartAll(t *testing.T, l *cachetest.Lab, rng *rand.Rand, v variant, disks string, paused *atomic.Bool) (died int) {
+	t.Helper()
+	for len(l.Alive()) > 0 {
+		time.Sleep(time.Duration(rng.Int64N(int64(20 * time.Millisecond))))
+		victim := l.Alive()[rng.IntN(len(l.Alive()))]
+		wasMaster := victim == l.Master()
+		l.Kill(victim, false)
+
+		if wasMaster {
+			died++
+		}
+		if wasMaster && len(l.Alive()) > 0 {
+			l.Elect(l.Alive()[0])
+		}
+		time.Sleep(210 * time.Millisecond) // A master needs its socket timeout to go on without a dead slave.
+	}
+
+	paused.Store(true)
+	defer paused.Store(false)
+	for order, n := range rng.Perm(3) {
+		name := []string{"a", "b", "c"}[n]
+		if v.noReturn && order > 0 {
+			if err := os.RemoveAll(filepath.Join(disks, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+
+		if i := l.Start(name); order == 0 {
+			l.Elect(i)
+		}
+		l.Calm(20 * time.Second)
+	}
+	return died
 }
 
 func check(t *testing.T, history []porcupine.Operation) porcupine.CheckResult {
@@ -278,6 +346,17 @@ func TestLinearizable(t *testing.T) {
 	}
 }
 
+// TestRestartsWithoutQuorum checks that acknowledged puts and removals outlast the death of all machines, whichever
+// returns first.
+func TestRestartsWithoutQuorum(t *testing.T) {
+	for n := range uint64(max(1, *histories/40)) {
+		history, _ := run(t, *seed+n, variant{restarts: true})
+		if check(t, history) != porcupine.Ok {
+			t.Fatalf("seed %d: the history is not linearizable:\n%s", *seed+n, describe(history))
+		}
+	}
+}
+
 func describe(history []porcupine.Operation) string {
 	slices.SortFunc(history, func(a, b porcupine.Operation) int { return int(a.Call - b.Call) })
 	var lines []string
@@ -295,6 +374,8 @@ func TestCaught(t *testing.T) {
 	}{
 		{"a put returns before a slave holds it", variant{async: true}},
 		{"no barrier before a promotion", variant{noBarrier: true}},
+		{"a put returns before it is on disk", variant{restarts: true, inMemory: true}},
+		{"the last master's changes never arrive", variant{restarts: true, noReturn: true}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for n := range uint64(100) {

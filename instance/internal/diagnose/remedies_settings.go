@@ -64,13 +64,17 @@ func (f *Facts) makeRoomForCopy(d *finding.Draft) {
 func (f *Facts) enlargeCache(d *finding.Draft) {
 	for _, c := range f.Cache.Caches {
 		if limit := c.Spec.MaxEntries; limit > 0 && c.Entries >= limit-limit/20 {
-			d.Remedy("To keep twice as many, set %v on each machine.",
-				f.Install.Value("failover.cache.max.entries", 2*limit)).
-				With(f.restartAll)
+			f.doubleEntries(d, limit)
 			return
 		}
 	}
 	f.Install.DoubleCache(d)
+}
+
+// doubleEntries advises doubling the limit on the number of entries.
+func (f *Facts) doubleEntries(d *finding.Draft, limit int) {
+	d.Remedy("To keep twice as many, set %v on each machine.", f.Install.Value("failover.cache.max.entries", 2*limit)).
+		With(f.restartAll)
 }
 
 // rememberLonger has the remedies for a workflow that forgets its ids too early. other applies unless memory is short.

@@ -114,6 +114,11 @@ func TestStatementsOnRoom(t *testing.T) {
 			unless{func(f *Facts) { f.Cache.Maps.Evicted.Age = mapLossShown }},
 		},
 		{
+			"takes 75 % of its room",
+			when{func(f *Facts) { f.Cache.Maps.Percent = nearlyFullPercent }},
+			unless{func(f *Facts) { f.Cache.Maps.Refused.Count = 1 }},
+		},
+		{
 			"writes were refused",
 			when{func(f *Facts) { f.Cache.Maps.Refused.Count = 1 }},
 			unless{func(f *Facts) { f.Cache.Maps.Refused.Age = mapLossShown }},

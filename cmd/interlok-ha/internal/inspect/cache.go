@@ -201,10 +201,14 @@ func (in *Inspector) cachePutCmd() *cobra.Command {
 		Long: `Write one entry. Without VALUE, or with -, the value is read from standard
 input. Only the master writes; another instance refuses, and names the master.
 
+The entry stays until it is removed, and a full cache refuses the write. Only an
+expiry, or maxEntriesLocalHeap in ehcache.xml, lets the cache evict it.
+
 With --in-flight the entry is never evicted and never expires, and the next
-master finds it with cache in-flight. When its work is finished, put it again
-without --in-flight, or remove it. Do not use the key of a message that hooks
-report, because the entry would lose the record of its steps.
+master finds it with cache in-flight. When its work is finished, remove it, or
+put it again without --in-flight. It can then be evicted like a finished
+message. Do not use the key of a message that hooks report, because the entry
+would lose the record of its steps.
 
 This waits until the entry is committed, unless the cache is set to replicate
 asynchronously.`,

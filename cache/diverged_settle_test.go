@@ -1,0 +1,163 @@
+package cache
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/cache/internal/oplog"
+)
+
+// splitMasters returns two masters whose logs have diverged after the entry shared=0. The first one will be deposed.
+func splitMasters(t *testing.T, options ...func(*Config)) (deposed, master *instance) {
+	t.Helper()
+	deposed = start(t, "a", combined(options...))
+	master = start(t, "b", combined(options...))
+	deposed.promote(1)
+	deposed.write("0", asFinished, "shared")
+	deposed.lead(1, master)
+	awaitSameCopy(t, deposed, master)
+
+	master.promote(9)
+	return deposed, master
+}
+
+// change applies steps such as "k=1", which writes, and "k-", which removes. The step "flood" pushes all earlier
+// records out of a log of 1 MiB.
+func (i *instance) change(steps string) {
+	i.t.Helper()
+	for step := range strings.FieldsSeq(steps) {
+		if key, value, isWrite := strings.Cut(step, "="); isWrite {
+			i.write(value, asFinished, key)
+		} else if step == "flood" {
+			i.putSized("flood", MaxValue, asFinished)
+			i.putSized("flood", MaxValue, asFinished)
+			i.change("flood-")
+		} else {
+			_ = i.named().Remove(impatientContext(), strings.TrimSuffix(step, "-")) // It need not be committed.
+		}
+	}
+}
+
+// rejoin makes a former master follow the master of epoch 9, and waits until its changes are settled and reported.
+func (i *instance) rejoin(master *instance) {
+	i.t.Helper()
+	i.Follow(master.term(9), master.Addr())
+	await(i.t, "the diverged changes are settled", func() (settled bool) {
+		i.withReplica(func(r *replica) { settled = r.lastTerm().Epoch == 9 && len(i.pendingDiverged) == 0 })
+		return settled
+	})
+	awaitSameCopy(i.t, master, i)
+}
+
+// lossReports stops the instance, and returns the details of its events about lost entries.
+func (i *instance) lossReports() (details string) {
+	i.stop()
+	for _, e := range i.delivered {
+		if e.Type == EventMaybeLost {
+			details += e.Detail
+		}
+	}
+	return details
+}
+
+func TestDivergedChangeIsAppliedOrReported(t *testing.T) {
+	type entries = map[string]string
+	for name, tt := range map[string]struct {
+		deposed, master string
+		want            entries
+		wantReport      string
+	}{
+		"an update":             {"shared=1", "", entries{"shared": "1"}, ""},
+		"a key on each side":    {"a=1", "b=1", entries{"shared": "0", "a": "1", "b": "1"}, ""},
+		"a removal":             {"shared-", "", entries{}, ""},
+		"the same on each side": {"shared- k=1", "shared- k=1", entries{"k": "1"}, ""},
+		"an old entry is proof": {"shared=1", "flood", entries{"shared": "1"}, ""},
+
+		"two updates":               {"shared=1", "shared=2", entries{"shared": "2"}, `the key "shared"`},
+		"the master has removed it": {"shared=1", "shared-", entries{}, `the key "shared"`},
+		"removed while missing":     {"k=1", "k-", entries{"shared": "0"}, `the key "k"`},
+		"a removal and an update":   {"shared-", "shared=2", entries{"shared": "2"}, `the key "shared"`},
+		"the master's log is short": {"k=1", "k- flood", entries{"shared": "0"}, `the key "k"`},
+		"the slave's log is short":  {"shared- flood", "", entries{"shared": "0"}, `the key "shared"`},
+		"many":                      {"1=a 2=a 3=a 4=a 5=a 6=a", "1- 2- 3- 4- 5- 6- shared-", entries{}, "and 1 more"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			deposed, master := splitMasters(t, withLogOfOneMiB)
+			deposed.change(tt.deposed)
+			master.change(tt.master)
+			deposed.rejoin(master)
+
+			if got := master.contents(); !maps.Equal(got, tt.want) {
+				t.Errorf("the entries are %v, want %v", got, tt.want)
+			}
+			if got := deposed.lossReports() + master.lossReports(); !textMatches(got, tt.wantReport) {
+				t.Errorf("the report is %q, want one with %q", got, tt.wantReport)
+			}
+		})
+	}
+}
+
+func TestNothingIsAppliedWithAQuorum(t *testing.T) {
+	deposed, master := splitMasters(t, func(cfg *Config) { cfg.Quorum = true })
+	deposed.change("k=1 shared-")
+	deposed.rejoin(master)
+
+	if got, want := master.contents(), map[string]string{"shared": "0"}; !maps.Equal(got, want) {
+		t.Errorf("the entries are %v, want %v", got, want)
+	}
+}
+
+// Three machines are stopped in order, and the first one returns first. The other two follow in either order.
+func TestLatestChangeOfSeveralFormerMastersWins(t *testing.T) {
+	for _, lastReturnsFirst := range []bool{false, true} {
+		second, master := splitMasters(t)
+		second.change("shared=1 gone=1 back-")
+
+		last := start(t, "c", nil)
+		second.lead(1, last)
+		awaitSameCopy(t, second, last)
+		last.promote(2)
+		last.change("shared=2 gone- back=2")
+
+		if lastReturnsFirst {
+			last.rejoin(master)
+		}
+		second.rejoin(master)
+		last.rejoin(master)
+
+		got, want := master.contents(), map[string]string{"shared": "2", "back": "2"}
+		if report := master.lossReports(); !maps.Equal(got, want) || report != "" {
+			t.Errorf("if the last master returns first = %v, the entries are %v with the report %q; want %v and none",
+				lastReturnsFirst, got, report, want)
+		}
+	}
+}
+
+func TestDivergedEntryThatDoesNotFitIsReported(t *testing.T) {
+	deposed, master := splitMasters(t, func(cfg *Config) { cfg.MaxBytes = lowestMaxBytes })
+	master.fillWithOwnEntries()
+	deposed.putSized("k", 10_000, asFinished)
+	deposed.rejoin(master)
+
+	_, isApplied := master.named().Get("k")
+	if report := master.lossReports(); isApplied || !strings.Contains(report, `"k"`) {
+		t.Errorf("applied = %v with the report %q, want false and the key", isApplied, report)
+	}
+}
+
+// UPGRADE(0.13.0): A master of that release logs a diverged entry without FlagSettled.
+func TestSlaveReportsWhatItsMasterHasNotSettled(t *testing.T) {
+	for flags, want := range map[uint8]int{0: 1, oplog.FlagSettled: 0} {
+		s := openMaster(t)
+		o := storeDiverged("k", "v", asFinished)
+		o.awaitsSettling = true
+		s.pendingDiverged[o.divergedID] = o
+
+		rec := o.record(0)
+		rec.Flags = flags
+		s.must(s.local.applyRecords(rec.Append(nil), 1))
+		s.reportUnsettled()
+		s.wantEvents(EventMaybeLost, want)
+	}
+}
