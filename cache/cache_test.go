@@ -136,7 +136,7 @@ func TestTakeOverAndOrphans(t *testing.T) {
 		t.Fatalf("put on a deposed master: %v", err)
 	}
 
-	// The successor applies the write of the key that it has not changed. Each instance lists the other one as diverged.
+	// The successor applies the write of the key that it has not changed. Each instance lists the other one.
 	for _, i := range []*instance{oldMaster, successor, slave} {
 		await(t, "orphans at "+i.cfg.Name, func() bool { return len(i.named().Orphans()) == 1 })
 	}

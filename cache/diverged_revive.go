@@ -158,7 +158,7 @@ type completionRecord struct {
 type completionIndex struct {
 	replica     *replica // the copy whose log is indexed
 	indexedUpTo uint64   // number of the last record in the index
-	// The index has all records after completeAfter, up to lastVisited. It may have some that the log has dropped since.
+	// The index has all records after completeAfter, up to lastVisited, even if the log has dropped some since.
 	completeAfter, lastVisited uint64
 
 	lastByKey map[uint64]completionRecord // by completionKey

@@ -73,7 +73,10 @@ func TestCacheOfKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []CacheSpec{{Name: "FAILOVER_CACHE", MaxEntries: 5, MessagesOnly: true, TimeToIdle: time.Minute, TimeToLive: 2 * time.Minute, Synchronous: true}}
+	want := []CacheSpec{{
+		Name: "FAILOVER_CACHE", MaxEntries: 5, MessagesOnly: true,
+		TimeToIdle: time.Minute, TimeToLive: 2 * time.Minute, Synchronous: true,
+	}}
 	if !reflect.DeepEqual(s.Cache.Caches, want) || s.Cache.TTL != 7 || s.Cache.Manual || s.Cache.Peers != nil {
 		t.Errorf("got %+v", s.Cache)
 	}
@@ -353,8 +356,8 @@ func TestEhcacheConsequences(t *testing.T) {
 			"[] : [{FAILOVER_CACHE 100000 true false 0s 0s true false false false}]"},
 		{"no cache", "<ehcache/>", "[] : [{FAILOVER_CACHE 100000 true true 0s 0s true false false false}]"},
 		{"added before", "<ehcache><cache name='a'><cacheEventListenerFactory/></cache></ehcache>",
-			"[] : [{FAILOVER_CACHE 100000 true true 0s 0s true false false false} {a 100000 true false 0s 0s true false " +
-				"false false}]"},
+			"[] : [{FAILOVER_CACHE 100000 true true 0s 0s true false false false} " +
+				"{a 100000 true false 0s 0s true false false false}]"},
 		{"peers without manual", "<ehcache>" + fmt.Sprintf(provider, "rmiUrls=//a:1/x") + "</ehcache>",
 			"[] : [{FAILOVER_CACHE 100000 true true 0s 0s true false false false}]"},
 		{"two providers", "<ehcache>" + fmt.Sprintf(provider+provider, "peerDiscovery=manual,rmiUrls=//a:1/x",
@@ -386,14 +389,14 @@ func TestKeysOverEhcache(t *testing.T) {
 		"<cache name='FAILOVER_CACHE' maxEntriesLocalHeap='10' timeToIdleSeconds='60'><cacheEventListenerFactory properties='replicateAsynchronously=false,replicateRemovals=false'/></cache>\n</ehcache>"
 	for _, tt := range []struct{ sets, want string }{
 		{"",
-			"230.0.0.2:4447 32 10.0.0.1:40001 2s [{a 3 false false 0s 0s true false false false} {FAILOVER_CACHE 10 false " +
-				"false 1m0s 0s true false false true}]"},
+			"230.0.0.2:4447 32 10.0.0.1:40001 2s [{a 3 false false 0s 0s true false false false} " +
+				"{FAILOVER_CACHE 10 false false 1m0s 0s true false false true}]"},
 		{"failover.cache.group=230.0.0.3 failover.cache.port=4448 failover.ttl=1",
-			"230.0.0.3:4448 1 10.0.0.1:40001 2s [{a 3 false false 0s 0s true false false false} {FAILOVER_CACHE 10 false " +
-				"false 1m0s 0s true false false true}]"},
+			"230.0.0.3:4448 1 10.0.0.1:40001 2s [{a 3 false false 0s 0s true false false false} " +
+				"{FAILOVER_CACHE 10 false false 1m0s 0s true false false true}]"},
 		{"failover.cache.bind=10.0.0.2 failover.cache.max.entries=20 failover.cache.eternal=true failover.cache.replicate.asynchronously=true failover.cache.socket.timeout=2s failover.cache.time.to.idle=1m",
-			"230.0.0.2:4447 32 10.0.0.2:0 2s [{a 3 false false 0s 0s true false false false} {FAILOVER_CACHE 20 false " +
-				"true 1m0s 0s false false false true}]"},
+			"230.0.0.2:4447 32 10.0.0.2:0 2s [{a 3 false false 0s 0s true false false false} " +
+				"{FAILOVER_CACHE 20 false true 1m0s 0s false false false true}]"},
 	} {
 		s, err := loadEhcache(t, text, strings.Fields(tt.sets)...)
 		if err != nil {

@@ -80,7 +80,7 @@ func TestErrorsLeaveRoomForMessagesInFlight(t *testing.T) {
 func TestSuccessorReclaimsWhatItsPredecessorHasBorrowed(t *testing.T) {
 	const orders = 20
 	small := func(cfg *cache.Config) {
-		cfg.Caches[0].MaxEntries = 0
+		cfg.Caches[0].MaxEntries = 1 << 30 // The limit permits the eviction of the ballast.
 		cfg.MaxBytes = 16 << 20
 	}
 	withTinyMaster(t, small, func(t *testing.T, c *tinyCluster, a *tinyNode) {

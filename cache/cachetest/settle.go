@@ -55,7 +55,8 @@ func (l *Lab) checkApplied() {
 func (l *Lab) changedByClient(op *operation, n uint64, at point) bool {
 	for _, other := range l.ops {
 		isSameKey := other.cache == op.cache && other.key == op.key
-		if isSameKey && other.wrote != nil && other.n > n && other.n < at.n && at.contains(point{other.wrote, other.n}) {
+		isBetween := other.wrote != nil && other.n > n && other.n < at.n
+		if isSameKey && isBetween && at.contains(point{other.wrote, other.n}) {
 			return true
 		}
 	}

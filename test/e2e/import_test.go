@@ -56,7 +56,9 @@ func TestImportAndWatch(t *testing.T) {
 }
 
 func TestImportReportsEvictions(t *testing.T) {
-	evicting := []string{"failover.cache.max.entries=1", "failover.cache.eternal=false", "failover.cache.time.to.live=1h"}
+	evicting := []string{
+		"failover.cache.max.entries=1", "failover.cache.eternal=false", "failover.cache.time.to.live=1h",
+	}
 	c := lab.New(t, append(evicting, lab.Fast...)...)
 	c.Settled(soon, c.Start("a"))
 	for _, key := range []string{"first", "second", "third"} {

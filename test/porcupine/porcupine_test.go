@@ -275,7 +275,9 @@ func disturb(l *cachetest.Lab, rng *rand.Rand, v variant) (died int) {
 
 // restartAll kills the machines one after the other, while the clients work on the survivors. Any one of them returns
 // first, and becomes master alone. The clients wait until the others have returned too.
-func restartAll(t *testing.T, l *cachetest.Lab, rng *rand.Rand, v variant, disks string, paused *atomic.Bool) (died int) {
+func restartAll(
+	t *testing.T, l *cachetest.Lab, rng *rand.Rand, v variant, disks string, paused *atomic.Bool,
+) (died int) {
 	t.Helper()
 	for len(l.Alive()) > 0 {
 		time.Sleep(time.Duration(rng.Int64N(int64(20 * time.Millisecond))))
