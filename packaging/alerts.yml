@@ -111,8 +111,8 @@ groups:
             The state directory is slow, cannot be written, or would vanish with its container. Or the cache's file cannot be saved or compacted. Or that file could not be loaded, and was renamed to `cache.aside`.
             Repair a disk that is full, read-only or too slow. In a container, put the state directory on a volume. If there is a `cache.aside`, import it and then remove it.
             {{- else if eq $labels.code "memory" -}}
-            This machine or its cgroup has no memory left, or too little for a copy of the cache. Or a Go program's replicated maps (package `ha`) were full within the last ten minutes.
-            Add memory, or adjust `failover.cache.max.bytes`.
+            This machine or its cgroup has no memory left, or too little for a copy of the cache. Or your own entries take three quarters of their room in the cache, or filled it within the last ten minutes.
+            Add memory, adjust `failover.cache.max.bytes`, or remove entries.
             {{- else if eq $labels.code "fence" -}}
             The new master has not started the service, because `failover.fence.command` fails or is still running.
             Repair the fence command, or start the previous master again. Alternatively, switch that master's machine off, and run `interlok-ha fence confirm NAME`.

@@ -114,7 +114,7 @@ func TestStatementsOnRoom(t *testing.T) {
 			unless{func(f *Facts) { f.Cache.Maps.Evicted.Age = mapLossShown }},
 		},
 		{
-			"takes 75 % of its room",
+			"takes 75 percent of its room",
 			when{func(f *Facts) { f.Cache.Maps.Percent = nearlyFullPercent }},
 			unless{func(f *Facts) { f.Cache.Maps.Refused.Count = 1 }},
 		},
