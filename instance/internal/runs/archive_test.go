@@ -14,7 +14,8 @@ func TestEvictedRunIsNotStartedAgain(t *testing.T) {
 	a, b := pair(t, func(c *cache.Config) { c.Caches = []cache.Spec{{Name: cache.DefaultName, MaxEntries: 4}} })
 	a.work(flowapi.Workflow{Name: "w"})
 	end := func(id string, r flowapi.Report) {
-		a.start(id)
+		// The long input takes a page of the journal.
+		a.must(a.Start(t.Context(), flowapi.Run{Workflow: "w", ID: id, Input: []byte(text(2 * pageThreshold))}))
 		a.report(<-a.tasks, r)
 	}
 
@@ -22,6 +23,10 @@ func TestEvictedRunIsNotStartedAgain(t *testing.T) {
 	end("declined", flowapi.Report{Op: flowapi.OpFail, Permanent: true})
 	for n := range 10 {
 		end(fmt.Sprint(n), flowapi.Report{Op: flowapi.OpComplete})
+	}
+
+	if a.cfg.Cache.Status().Caches[0].Forgets {
+		t.Error("the cache says that it forgets ids, although it has archived all runs")
 	}
 
 	b.lead(2, a)
