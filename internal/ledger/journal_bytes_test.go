@@ -125,6 +125,9 @@ var lines = map[string]*Call{
 		Op: OpSource, Delivery: 2, Mode: Reading, Workflow: "orders", Brokers: "k:9092",
 		Advice: "a", Redelivery: time.Minute, Lasted: time.Millisecond,
 	},
+	"source\t2\treading\t\"feeds\"\t\"file:///f\"\t\"\"\t\"0\"\t0\teyJyZW1lZHkiOiIiLCJ3YWl0aW5nIjoxMn0=": {
+		Op: OpSource, Delivery: 2, Mode: Reading, Workflow: "feeds", Brokers: "file:///f", Count: 12,
+	},
 	"begin\t7\tordered\t\"orders\"\t\"o\\u000917\"\t\"fp\"\t\"17\"\t0\t": {
 		Op: OpBegin, Delivery: 7, Mode: Ordered, Workflow: "orders", Message: "o\t17", Fingerprint: "fp", Stamp: "17",
 	},

@@ -85,7 +85,7 @@ func isASCII(text []byte) bool {
 // program writes it in text mode.
 type lineEnds struct{ transform.NopResetter }
 
-func (lineEnds) Transform(dst, src []byte, atEOF bool) (written, read int, _ error) {
+func (l lineEnds) Transform(dst, src []byte, atEOF bool) (written, read int, _ error) {
 	for {
 		plain := src[read:]
 		if end := bytes.IndexByte(plain, '\r'); end >= 0 {
