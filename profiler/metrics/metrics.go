@@ -159,9 +159,8 @@ func (p *Plugin) WriteTo(w io.Writer) (int64, error) {
 	for i := range rows {
 		r := &rows[i]
 		for phase := profiler.Completed; phase <= profiler.Exited; phase++ {
-			if n := r.Ended[phase]; n > 0 {
-				fmt.Fprintf(&b, "%s{%s,phase=\"%v\"} %d\n", stepsTotal, r.labels(), phase, n)
-			}
+			// A zero is written too, because Prometheus sees no increase in the first sample of a series.
+			fmt.Fprintf(&b, "%s{%s,phase=\"%v\"} %d\n", stepsTotal, r.labels(), phase, r.Ended[phase])
 		}
 	}
 

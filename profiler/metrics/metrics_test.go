@@ -74,6 +74,7 @@ func TestWriteTo(t *testing.T) {
 		"# TYPE interlok_ha_steps_total counter\n",
 		`interlok_ha_steps_total{kind="producer",step="a\"\\\n` + "\ufffd" + `",instance="",phase="completed"} 1` + "\n",
 		`interlok_ha_steps_total{kind="producer",step="b",instance="",phase="failed"} 1` + "\n",
+		`interlok_ha_steps_total{kind="producer",step="b",instance="",phase="panicked"} 0` + "\n",
 		`interlok_ha_step_seconds_bucket{kind="producer",step="b",instance="",le="10"} 0` + "\n",
 		`interlok_ha_step_seconds_bucket{kind="producer",step="b",instance="",le="+Inf"} 1` + "\n",
 		`interlok_ha_step_seconds_sum{kind="producer",step="b",instance=""} 20` + "\n",
