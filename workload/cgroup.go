@@ -74,7 +74,7 @@ func (c Cgroup) end(slow func()) (killed bool) {
 
 	_ = os.Remove(c.Gate) // fails if there is none
 	c.limit("0")
-	killed = c.secondCgroup().End()
+	killed = c.secondCgroup().end(slow)
 	c.Twin = ""
 
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 50*time.Millisecond) {

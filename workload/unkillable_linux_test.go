@@ -1,6 +1,8 @@
 package workload
 
 import (
+	"os"
+	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
@@ -38,4 +40,32 @@ func TestProcessThatOutlivesItsKillIsReported(t *testing.T) {
 	if p.Unkillable() {
 		t.Error("the process counts as unkillable after its end")
 	}
+}
+
+// A plain folder imitates a cgroup whose container does not end.
+func TestContainerThatOutlivesItsKillIsReported(t *testing.T) {
+	dir := t.TempDir()
+	events := filepath.Join(dir, "cgroup.events")
+	if err := os.WriteFile(events, []byte("populated 1\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	p := &Process{cfg: Config{Cgroup: Cgroup{Dir: t.TempDir(), Twin: dir}}}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		p.endCgroup()
+	}()
+
+	for deadline := time.Now().Add(patient); !p.Unkillable() && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	if !p.Unkillable() {
+		t.Error("the container does not count as unkillable after its kill")
+	}
+
+	if err := os.WriteFile(events, []byte("populated 0\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	<-ended
 }
