@@ -16,6 +16,8 @@ type slots struct {
 	usedCount     int
 	recentlyUsed  []uint32 // slots that applyRecentUses has yet to move to the newest end of the LRU list
 	prefetchSink  uint32   // never read; it keeps the compiler from removing the first loop of applyRecentUses
+
+	names nameIndex // It finds the slots of the entries whose keys have the form NAME@HASH.
 }
 
 // slot is a node of a circular list, and stores one entry. The sentinel of a list is between its newest and its
@@ -71,11 +73,13 @@ func (s *slots) add(e *entry) {
 
 	s.at(e.slot).entry = e
 	s.usedCount++
+	s.names.add(e)
 }
 
 // remove frees the slot of an entry, which must not be in the list of finished entries.
 func (s *slots) remove(e *entry) {
 	s.noteChange(e.slot)
+	s.names.remove(e)
 
 	at := s.at(e.slot)
 	at.entry = nil

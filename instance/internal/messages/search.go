@@ -61,11 +61,15 @@ func (s *deepSearch) finds(m *mirror.Message) bool {
 // findsEffect reports whether the search text is the idempotency key of one of the effects, or a part of its permanent
 // error.
 func (s *deepSearch) findsEffect(r *ledger.Record) bool {
-	return slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
-		if e.State == ledger.EffectPermanent && s.isIn(string(e.Result)) {
-			return true
-		}
-		return s.isEffectKey && ledger.Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) == s.text
+	return s.isKeyOfEffect(r) || slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
+		return e.State == ledger.EffectPermanent && s.isIn(string(e.Result))
+	})
+}
+
+// isKeyOfEffect reports whether the search text is the idempotency key of one of the effects.
+func (s *deepSearch) isKeyOfEffect(r *ledger.Record) bool {
+	return s.isEffectKey && slices.ContainsFunc(r.Effects, func(e ledger.Effect) bool {
+		return ledger.Key(r.Workflow, r.ID(), r.Stamp, e.Name, e.ID) == s.text
 	})
 }
 

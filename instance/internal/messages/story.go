@@ -2,10 +2,12 @@ package messages
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
@@ -61,6 +63,10 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, end)
 	}
 
+	if m.Stage() == ledger.StageCancelled {
+		dropRedeliveryAdvice(all)
+	}
+
 	// An operator's retry resets m.Since to 0.
 	switch {
 	case m.Stage() == ledger.StageCancelled:
@@ -69,6 +75,13 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})
 	}
 	return all
+}
+
+// dropRedeliveryAdvice removes the request for another delivery from the errors of a message that does not run again.
+func dropRedeliveryAdvice(all []admin.MessageEvent) {
+	for i := range all {
+		all[i].Error = strings.ReplaceAll(all[i].Error, "; "+delivery.ErrUnrecorded.Error(), "")
+	}
 }
 
 // appendAttempt appends the start of a delivery's attempt, and its steps and effects. goesOn says whether the attempt

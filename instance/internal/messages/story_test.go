@@ -3,6 +3,7 @@ package messages
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/runs"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -169,5 +171,50 @@ func TestShowSaysThatTheStoryWasDropped(t *testing.T) {
 	events := storyOf(&stuck.Message{Record: record}, &admin.Message{})
 	if events[0].Type != eventMissing || events[0].Label != droppedLabel {
 		t.Errorf("the first event = %+v, want the label %q", events[0], droppedLabel)
+	}
+}
+
+func TestCancelledMessageAsksForNoDelivery(t *testing.T) {
+	m := newMaster(t)
+	orders := m.profiler.Workflow("orders")
+	cancel := func(id string) {
+		_, err := m.Cancel(t.Context(), admin.MessageRef{ID: id})
+		m.must(err)
+	}
+
+	_ = orders.Deliver(t.Context(), "refused", func(ctx context.Context) error {
+		return m.effect(ctx, "ship", fmt.Errorf("the master stops; %w", delivery.ErrUnrecorded))
+	})
+	cancel("refused")
+
+	_ = orders.Deliver(t.Context(), "running", func(ctx context.Context) error {
+		m.must(m.effect(ctx, "charge", nil))
+		cancel("running")
+		return m.effect(ctx, "ship", nil)
+	})
+
+	for _, id := range []string{"refused", "running"} {
+		shown, err := json.Marshal(m.show(id, false))
+		m.must(err)
+		if strings.Contains(strings.ToLower(string(shown)), "deliver it again") {
+			t.Errorf("the cancelled message asks for another delivery: %s", shown)
+		}
+	}
+}
+
+func TestPanicIsShownWithItsText(t *testing.T) {
+	m := newMaster(t)
+	func() {
+		defer func() {
+			if v := recover(); v != "no tariff" {
+				t.Errorf("the caller recovers %v, want the handler's panic", v)
+			}
+		}()
+		handler := func(context.Context) error { panic("no tariff") }
+		_ = m.profiler.Workflow("orders").Deliver(t.Context(), "o-1", handler)
+	}()
+
+	if got := m.show("o-1", false).Error; got != "panic: no tariff" {
+		t.Errorf("the error is %q, want the text of the panic", got)
 	}
 }
