@@ -47,6 +47,8 @@ func (s Status) public() Status {
 		Problems:       publicEach(s.Problems, Finding.publicWithSummary),
 		Causes:         s.Causes,
 		Advice:         publicEach(s.Advice, Finding.publicWithSummary),
+
+		WarningsUnknown: withheld(s.WarningsUnknown),
 	}
 
 	// Each alarm repeats the text of a finding.

@@ -5,8 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
+	"github.com/interlok-ha/interlok-ha/config"
+	"github.com/interlok-ha/interlok-ha/election"
 	"github.com/interlok-ha/interlok-ha/instance/internal/endpoint"
+	"github.com/interlok-ha/interlok-ha/internal/mcast"
 )
 
 // cacheAddresses returns the address at which the cache listens, and the address that it advertises if that differs.
@@ -53,6 +57,44 @@ func (n *Node) cacheAddresses(own netip.Addr) (bind, advertise netip.AddrPort, e
 	}
 
 	return netip.AddrPortFrom(at, cmp.Or(s.Bind.Port(), s.Advertise.Port)), advertise, nil
+}
+
+// cacheBindSetting is the setting for the cache's address. The attribute hostName in ehcache.xml sets it too.
+const cacheBindSetting = "failover.cache.bind"
+
+// isRemote reports whether an address is that of another machine.
+func isRemote(at netip.AddrPort) bool {
+	if !at.IsValid() || at.Addr().IsLoopback() {
+		return false
+	}
+	card, err := mcast.CardOf(at.Addr())
+	return card == "" && err == nil
+}
+
+// unreachableCache returns the loopback address at which the settings make the cache listen, if they also list a peer
+// on another machine. Otherwise the result is not valid. An advertised address may lead to a proxy, and so is trusted.
+func unreachableCache(s *config.Settings) netip.Addr {
+	at := s.Cache.Bind.Addr()
+	if s.Cache.Host != "" {
+		if found, err := endpoint.Lookup(context.Background(), s.Cache.Host, "ip"); err == nil {
+			at = found[0]
+		}
+	}
+
+	if at.IsLoopback() && s.Cache.Advertise.Host == "" && slices.ContainsFunc(endpoint.Peers(s), isRemote) {
+		return at
+	}
+	return netip.Addr{}
+}
+
+// loopbackSetBy returns the place of the setting that makes the cache listen on loopback, if a peer runs on another
+// machine. Otherwise it returns "".
+func (n *Node) loopbackSetBy(v election.View) string {
+	runsElsewhere := func(p election.PeerView) bool { return isRemote(p.Addr) }
+	if !n.cache.Advertised().Addr().IsLoopback() || !slices.ContainsFunc(v.Peers, runsElsewhere) {
+		return ""
+	}
+	return originOf(n.settings, cacheBindSetting)
 }
 
 // listensEverywhere reports whether the cache listens at all addresses of this machine.

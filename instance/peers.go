@@ -13,6 +13,7 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/keyring"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 )
 
@@ -25,14 +26,20 @@ func (n *Node) askPeers(ctx context.Context) iter.Seq[peerinfo.Answer] {
 }
 
 // answerPeer returns this instance's history, members and settings for a peer that requests them. A master adds its
-// profile.
+// profile, and its report for the slaves.
 func (n *Node) answerPeer() []byte {
 	a := peerinfo.Answer{
 		History: n.history.View(),
 		Members: n.members.List(),
 		Report:  new(n.ownReport(n.keyring.ReadEdits())),
 	}
-	a.Report.OtherMasters = diagnose.OtherMasters(n.view())
+
+	v := n.view()
+	a.Report.OtherMasters = diagnose.OtherMasters(v)
+	if roles.IsMaster(v.State) {
+		a.Master = n.ownMasterReport()
+	}
+
 	a.WorksForMs = new(int64)
 	if n.manager.Guard().Open() {
 		a.Profile = new(n.counter.Profile())

@@ -219,6 +219,10 @@ func CheckHere(s *config.Settings) (warnings []config.Warning) {
 			"failover.admin.listen", "on this machine run would fail: it does not have the address %v", a)
 	}
 
+	loopback := unreachableCache(s)
+	warn(loopback.IsValid(), cacheBindSetting,
+		"the cache would listen at %v, which the peers on other machines cannot reach; remove that address", loopback)
+
 	if len(s.Health.Command) > 0 {
 		_, err := exec.LookPath(s.Health.Command[0])
 		warn(err != nil, "failover.health.command", "on this machine every check would fail: %v", err)

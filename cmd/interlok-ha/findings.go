@@ -25,6 +25,11 @@ func printFindings(out *screen.Page, s admin.Status) {
 		out.Finding(out.Faint(fmt.Sprintf("%-10s", label)), f, paint)
 	}
 
+	// Without a master, the first line of the status says enough.
+	if s.WarningsUnknown != "" && s.Master != nil {
+		out.Field("messages", out.Yellow("warnings are unknown: "+s.WarningsUnknown))
+	}
+
 	alarms := alarmsOf(s)
 	if out.ForPerson() && len(s.Causes) > 0 {
 		alarms = withoutRepeatedRemedies(causesFirst(alarms, s))

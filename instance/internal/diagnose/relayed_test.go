@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/heartbeat"
 )
 
 func TestSlaveReportsStuckWork(t *testing.T) {
@@ -16,4 +17,22 @@ func TestSlaveReportsStuckWork(t *testing.T) {
 			t.Errorf("the master has the problem %s, and its slave %v", code, l)
 		}
 	}
+}
+
+func TestStatementsOnTheMastersReport(t *testing.T) {
+	reported := func(f *Facts) {
+		f.OfMaster.Advice = []admin.Finding{{Code: admin.AdviceInDoubt, Text: "o-16 is in doubt"}}
+		f.OfMaster.Problems = []admin.Finding{
+			{Code: admin.ProblemInFlight, Text: "o-17 is stuck"},
+			{Code: admin.ProblemSource, Text: "the broker is down"},
+		}
+	}
+	announced := peerService("m", heartbeat.ServiceInFlight)
+
+	checkStatements(t, []statement{
+		{"o-16 is in doubt", when{reported}, nil},
+		{"the broker is down", when{reported}, nil},
+		{"o-17 is stuck", when{reported, announced}, unless{peerService("m", 0)}},
+		{"reports that messages stay unfinished", when{announced}, unless{reported}},
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
 	"github.com/interlok-ha/interlok-ha/internal/finding"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -92,6 +93,15 @@ func (f *Facts) checkDisk(d *finding.Draft) {
 // network path that loses large packets, on which the small heartbeats still arrive. The instances cannot determine
 // whose link is at fault.
 func (f *Facts) openCachePort(d *finding.Draft) {
+	if f.isMaster() && f.LoopbackSetBy != "" {
+		d.With(f.leaveLoopback)
+		return
+	}
+	if master := roles.Followed(f.View); !f.isMaster() && listensOnLoopback(master) {
+		d.With(admitCacheOf(master, master.Cache))
+		return
+	}
+
 	port := f.Cache.Following.Addr.Port()
 	if f.isMaster() {
 		port = f.Cache.Addr.Port()

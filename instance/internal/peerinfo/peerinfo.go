@@ -26,6 +26,17 @@ type Answer struct {
 	//
 	// UPGRADE(0.13.0): The field is a pointer, because 0.13.0 does not send it.
 	WorksForMs *int64 `json:"worksForMs,omitempty"`
+	// Master is sent only by a master.
+	Master *MasterReport `json:"master,omitempty"`
+}
+
+// MasterReport has what only the master knows, so that its slaves can show it.
+type MasterReport struct {
+	// Problems and Advice are the findings about messages, runs and their sources.
+	Problems []admin.Finding `json:"problems,omitempty"`
+	Advice   []admin.Finding `json:"advice,omitempty"`
+	// Slaves describes the copies of the cache.
+	Slaves []admin.CacheSlave `json:"slaves,omitempty"`
 }
 
 // Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an

@@ -27,7 +27,7 @@ masters have no epochs, so the caches count epochs of their own.`,
 	})
 }
 
-// printCaches prints the caches of an instance and the end of its log. On the master it also lists the slaves.
+// printCaches prints the caches of an instance, the end of its log, and the slaves as the master sees them.
 func printCaches(out *screen.Page, s admin.CacheStats) {
 	text := out.Green(s.Role)
 	if s.Copy != nil {
@@ -91,6 +91,14 @@ func printCaches(out *screen.Page, s admin.CacheStats) {
 			f.Address})
 	}
 	out.ExtraTable(rows)
+
+	if s.SlavesAgeMs > 0 {
+		out.Line(out.Faint("as the master saw them " + screen.AgeText(s.SlavesAgeMs) + " ago"))
+	}
+	if s.SlavesUnknown != "" {
+		fmt.Fprintln(out)
+		out.Wrapped("", out.Yellow("the states of the copies are unknown: "+s.SlavesUnknown))
+	}
 }
 
 // printRemembered prints the workflows whose ids the archive keeps, if there are any.
