@@ -117,8 +117,8 @@ func (c *divergedAdopter) hasRoomFor(t *table, o *divergedEntry) bool {
 func (c *divergedAdopter) applyDiverged(t *table, o *divergedEntry) {
 	current := t.peek(o.key)
 	if !o.isRemoval {
-		rec := oplog.Record{Op: oplog.OpPut, Cache: t.cacheIndex, WrittenAt: o.writtenAt, Key: bytesOf(o.key)}
-		rec.Value = o.value
+		rec := oplog.Record{Op: oplog.OpPut, Cache: t.cacheIndex, Key: bytesOf(o.key), Value: o.value}
+		rec.WrittenAt = min(o.writtenAt, c.now()) // The other log's clock may be ahead, which would delay the expiry.
 		rec.Flags = boolByte(o.wasInFlight || t.wasInFlight(current)) * oplog.FlagWasInFlight
 		if current != nil {
 			rec.Op = oplog.OpUpdate

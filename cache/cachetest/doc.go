@@ -12,8 +12,7 @@
 // what happens and when. It does not determine which of several ready goroutines runs first, so a rare
 // failure may need several runs of its seed.
 //
-// Its clusters have no quorum. It checks that a durable master's disk has what that master has acknowledged, and that a
-// diverged write is never applied over a client's write or removal.
+// Its clusters have no quorum. It checks that a diverged write is never applied over a client's write or removal.
 //
 // TestModel/full plays histories on caches that are full by bytes. It checks that a copy keeps every entry when its
 // file is reopened with unchanged settings, or when it is promoted while it is in sync.
