@@ -209,6 +209,7 @@ func (t Term) public() Term {
 		OutagesMs: t.OutagesMs,
 		UnreadyMs: t.UnreadyMs,
 		GapMs:     t.GapMs,
+		UnseenMs:  t.UnseenMs,
 		Left:      Left{InFlight: t.InFlight, Done: t.Done, Failed: t.Failed, Removed: t.Removed},
 	}
 }

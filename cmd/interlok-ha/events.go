@@ -41,7 +41,8 @@ func (a *app) historyCmd() *cobra.Command {
 		Short: "Show who was master when, and why each term ended",
 		Long: `List the terms of all masters, the newest last, and why each ended. IDLE is the
 time in the term in which the service did not work, and NOBODY the time without
-a master after the term.
+a master after the term. A time that no answering instance has seen does not
+count, and is marked with "?".
 
 Below are the messages that each new master found in flight, and what became of
 them. Last come people's orders, needless restarts, and starts with another
@@ -94,12 +95,12 @@ func printTerms(out *screen.Page, terms []admin.Term) {
 		to, lasted, idle, nobody, why := "now", time.Since(t.From.Time), "", "", ""
 		if t.To != nil {
 			to, lasted, why = t.To.Local().Format(time.DateTime), t.To.Sub(t.From.Time), cmp.Or(t.Why, t.Cause, "not known")
-			if t.Cause == "" { // no instance that answers saw what followed
-				nobody = "?"
-			} else if t.GapMs >= -1000 { // an overlap of up to a second is ignored, because the clocks of two machines can differ
-				nobody = screen.AgeText(t.GapMs)
-			} else {
+			nobody = nobodyAfter(t)
+			if t.GapMs < -clockToleranceMs {
 				why += "; there were two masters for the last " + screen.AgeText(-t.GapMs)
+			}
+			if unseenMs := t.UnseenMs[1] - t.UnseenMs[0]; unseenMs > 0 {
+				why += "; it is unknown who was master for " + screen.AgeText(unseenMs)
 			}
 		}
 		if t.IdleMs > 0 {
@@ -112,6 +113,23 @@ func printTerms(out *screen.Page, terms []admin.Term) {
 			to, screen.AgeText(lasted.Milliseconds()), idle, nobody, cmp.Or(why, " ")})
 	}
 	out.Table(rows)
+}
+
+// clockToleranceMs is how much the times of two machines may differ without a meaning.
+const clockToleranceMs = 1000
+
+// nobodyAfter returns the column NOBODY of a term that has ended.
+func nobodyAfter(t admin.Term) string {
+	hasUnseen := t.UnseenMs != [2]int64{}
+	switch {
+	case hasUnseen && t.GapMs >= clockToleranceMs:
+		return screen.AgeText(t.GapMs) + " + ?"
+	case hasUnseen || t.Cause == "":
+		return "?"
+	case t.GapMs < -clockToleranceMs:
+		return ""
+	}
+	return screen.AgeText(t.GapMs)
 }
 
 // printInherited prints a table of the messages that each new master found unfinished.

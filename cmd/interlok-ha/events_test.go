@@ -23,3 +23,16 @@ func TestTermsWithoutAGap(t *testing.T) {
 		t.Errorf("nobody was master for 0 ms between them:\n%s", &out)
 	}
 }
+
+func TestTimeThatNoInstanceHasSeenIsMarked(t *testing.T) {
+	for gapMs, want := range map[int64]string{0: "  ?  crash", 20_000: "  20 s + ?  crash"} {
+		term := admin.Term{To: &admin.Time{}, Cause: "crash", GapMs: gapMs, UnseenMs: [2]int64{1000, 53_000}}
+		var out screen.Page
+		printTerms(&out, []admin.Term{term})
+
+		want += "; it is unknown who was master for 52 s"
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the table is\n%s\nwant %q in it", &out, want)
+		}
+	}
+}

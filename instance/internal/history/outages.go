@@ -29,6 +29,7 @@ func (h *History) RecordOutage(isDown bool) {
 	defer h.mu.Unlock()
 
 	now := time.Now()
+	h.noteFreeze(now)
 	if term := h.newestTerm(); term != nil && term.To == nil {
 		if isDown {
 			addOutage(term, h.unobservedSince(now), now)
@@ -64,10 +65,16 @@ func (h *History) RecordFailedCheck(began time.Time) {
 
 // downOn returns the id of this instance if it is master and its service is down, and otherwise "".
 func (h *History) downOn() string {
-	if term := h.ownOpenTerm(); h.observed.isDown && term != nil {
-		return term.ID
+	term := h.ownOpenTerm()
+	if term == nil || !h.observed.isDown {
+		return ""
 	}
-	return ""
+
+	// An observation from before the term describes the former master, or the time without one.
+	if h.observed.at.Before(term.From.Time) {
+		return ""
+	}
+	return term.ID
 }
 
 // ownOpenTerm returns the newest term if it belongs to this instance and has not ended, and otherwise nil.

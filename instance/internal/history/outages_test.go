@@ -178,7 +178,13 @@ func TestOnlyTheMasterSaysThatItsServiceIsDown(t *testing.T) {
 			}
 		}
 
+		observeFor(h, 1, true)
+		time.Sleep(time.Millisecond)
 		h.Observe(election.Event{Type: election.EventOpened, Epoch: 1})
+		if got := h.View().DownOn; got != "" {
+			t.Errorf("before the first observation in its term, the service is down on %q, want nobody", got)
+		}
+
 		check(true, h.cfg.ID.String())
 		check(false, "")
 

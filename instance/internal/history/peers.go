@@ -64,6 +64,7 @@ func (h *History) Combined(ctx context.Context) admin.History {
 		Now:      admin.Time{Time: time.Now()},
 	}
 	for i := range all.Terms {
+		mergeUnseen(&all.Terms[i], all.Terms, views)
 		mergeOutages(&all.Terms[i], views, h.cfg.Lease)
 	}
 	if !h.cfg.EpochsGrow {
