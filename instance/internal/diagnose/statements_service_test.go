@@ -118,8 +118,18 @@ func TestStatementsOnEditedFiles(t *testing.T) {
 	})
 }
 
+// crashingOnM lets the service stop on the master m and start again, often enough to raise an alarm.
+func crashingOnM(f *Facts) {
+	for range repeatedOutages {
+		together(peerWhy("m", heartbeat.ReasonCommand), lasting(lease), peerWhy("m", 0), lasting(0))(f)
+	}
+}
+
 func TestStatementsOnAnOutage(t *testing.T) {
+	workedHere := together(asMaster, lasting(time.Hour), lasting(0), withWorkingMaster)
 	checkStatements(t, []statement{
+		{"keeps stopping", when{workedHere, crashingOnM}, unless{asMaster}},
+		{"keeps stopping", when{lasting(time.Hour), crashingOnM}, nil},
 		{
 			"Find the error in the log of m",
 			when{peerWhy("m", heartbeat.ReasonHealth), lasting(time.Hour)},
