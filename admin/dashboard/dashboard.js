@@ -5,6 +5,7 @@
 const every = 1000; // ms between two looks
 const historyEvery = 15000;
 const patience = 5000; // ms for an answer
+const sureAfter = 500; // ms; an earlier second click is part of a double click
 const sureFor = 4000; // ms in which a second click counts
 const mostEvents = 50;
 const mostFlights = 20;
@@ -19,21 +20,84 @@ const visible = (value, keep = "") => String(value).replace(/[\p{Cc}\p{Cf}\p{Zl}
   (c) => keep.includes(c) ? c : "\\u" + c.codePointAt(0).toString(16).padStart(4, "0"));
 const harmless = "\n\t\u200e\u200f"; // the dates of some languages contain these marks
 const at = (id) => document.getElementById(id);
-const text = (id, value, kind) => {
-  at(id).textContent = visible(value, harmless);
-  if (kind !== undefined) at(id).className = kind;
-};
+const nodeOf = (part) => part instanceof Node ? part : new Text(visible(part, harmless));
 // make returns an element with a text or with children.
 const make = (tag, kind, ...inside) => {
   const element = document.createElement(tag);
   element.className = kind;
-  element.append(...inside.map((part) => typeof part === "string" ? visible(part, harmless) : part));
+  element.append(...inside.map(nodeOf));
   return element;
 };
+
+// keyed names the thing that an element shows, so that a redraw never reuses the element for another thing.
+const keyed = (key, element) => {
+  element.dataset.key = key;
+  return element;
+};
+const identityOf = (node) => [node.nodeName, node.dataset?.key, node.href].join(" ");
+
+// patchChildren makes the children of parent equal to the new nodes, and changes only what differs.
+function patchChildren(parent, nodes) {
+  const unused = new Map();
+  for (const old of parent.childNodes) {
+    const identity = identityOf(old);
+    if (!unused.has(identity)) unused.set(identity, []);
+    unused.get(identity).push(old);
+  }
+
+  const children = nodes.map((node) => {
+    const old = unused.get(identityOf(node))?.shift();
+    if (old && !old.isEqualNode(node)) patch(old, node);
+    return old || node;
+  });
+
+  [...unused.values()].flat().forEach((old) => old.remove());
+  let next = parent.firstChild;
+  for (const child of children) {
+    if (child === next) next = next.nextSibling;
+    else parent.insertBefore(child, next);
+  }
+}
+
+// patch makes a node of the page equal to a new one.
+function patch(old, node) {
+  if (old instanceof Text) {
+    old.data = node.data;
+    return;
+  }
+
+  old.getAttributeNames().filter((name) => !node.hasAttribute(name)).forEach((name) => old.removeAttribute(name));
+  for (const { name, value } of node.attributes) {
+    if (name === "style") old.style.cssText = value; // The page's policy forbids setting this attribute.
+    else if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+  }
+  patchChildren(old, [...node.childNodes]);
+}
+
+// draw fills an element with texts and nodes. What has not changed stays in place, and so keeps the focus, the
+// selection and its scroll position. A new node may be dropped for an equal old one, so it must have no listener.
+function draw(id, ...parts) {
+  const focused = document.activeElement;
+  patchChildren(at(id), parts.filter((part) => part).map(nodeOf));
+  if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // Its row has moved.
+}
+
+const text = (id, value, kind) => {
+  draw(id, value);
+  if (kind !== undefined) at(id).className = kind;
+};
+
+// takeTurn supersedes the earlier requests for one part of the page. It returns a function that reports whether the
+// caller's request is still the last one, so that a late answer can be dropped.
+const turns = {};
+function takeTurn(part) {
+  const turn = turns[part] = {};
+  return () => turns[part] === turn;
+}
+
 // nameOf returns a name whose line may break between its words, as in charge_card, shop.charge or chargeCard.
 const nameOf = (name) => make("span", "", ...visible(name, harmless).split(/(?<=[_./:@])(?=\p{L})|(?<=\p{Ll}{2})(?=\p{Lu})/u)
   .flatMap((word, i) => i ? [make("wbr", ""), word] : [word]));
-const list = (id, items) => at(id).replaceChildren(...items.map((item) => make("li", "", item)));
 const count = (n, one, many) => n.toLocaleString() + " " + (n === 1 ? one : many || one + "s");
 const clock = (when) => {
   const t = new Date(when), today = t.toDateString() === new Date().toDateString();
@@ -50,8 +114,11 @@ const span = (ms) => {
 const headers = () => at("token").value ? { Authorization: "Bearer " + at("token").value } : {};
 const query = (fields) => new URLSearchParams(Object.entries(fields).filter(([, value]) => value)).toString();
 
+const noAnswer = "the instance does not answer";
+
 async function ask(path, options) {
-  const response = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(patience), ...options });
+  const response = await fetch(path, { cache: "no-store", signal: AbortSignal.timeout(patience), ...options })
+    .catch((cause) => Promise.reject(new Error(noAnswer, { cause })));
   if (!response.ok) {
     const problem = await response.json().catch(() => ({}));
     const failed = new Error(problem.detail || response.statusText || "status " + response.status);
@@ -71,22 +138,38 @@ function messageLink(label, key, encoding, workflow) {
   return link;
 }
 
-// rows fills a table, and hides its empty columns. A phone shows the heading beside each cell.
+// peerLink returns a link to the present page on another instance, or only the label if that instance has no dashboard.
+function peerLink(label, peer) {
+  if (!peer?.url) return label;
+  return Object.assign(make("a", "", label), { href: peer.url + "/" + location.hash });
+}
+
+const masterLink = (label) => peerLink(label, known?.peers.find((peer) => peer.id === known.master?.id));
+const joined = (parts, separator) => parts.flatMap((part, i) => i ? [separator, part] : [part]);
+
+// rows fills a table, and hides its empty columns. A phone shows the heading beside each cell. The first cell
+// identifies its row.
 function rows(id, list) {
   const heads = at(id).parentNode.tHead.rows[0].cells;
   [...heads].forEach((head, i) => head.hidden = list.length > 0 && list.every((cells) => cells[i] === ""));
-  at(id).replaceChildren(...list.map((cells) => make("tr", "", ...cells.map((cell, i) => {
-    const td = make("td", "", typeof cell === "string" && cell ? nameOf(cell) : cell);
-    td.hidden = heads[i].hidden;
-    td.dataset.head = heads[i].textContent;
-    return td;
-  }))));
+  draw(id, ...list.map((cells) => {
+    const row = make("tr", "", ...cells.map((cell, i) => {
+      const td = make("td", "", typeof cell === "string" && cell ? nameOf(cell) : cell);
+      td.hidden = heads[i].hidden;
+      td.dataset.head = heads[i].textContent;
+      return td;
+    }));
+    return keyed(cells[0].hash || row.cells[0].textContent, row);
+  }));
 }
 
-const facts = (pairs) => pairs.filter(([, value]) => value || value === 0).flatMap(([name, value]) => [make("dt", "", name), make("dd", "", value)]);
+const facts = (pairs) => pairs.filter(([, value]) => value || value === 0)
+  .flatMap(([name, value]) => [keyed(name, make("dt", "", name)), keyed(name, make("dd", "", value))]);
 
 let downOn = ""; // The history says that the service is down on this master, which a slave's status may not know yet.
 const isDown = ({ service, master }) => service?.state === "down" || !!service?.failingSince || master?.id === downOn;
+const whyDown = ({ service }) => service.failingSince ? "its health check fails" :
+  service.state === "down" ? service.why : "it reports that its service is down";
 
 // serviceOf names the service by its units or its program, and its floating addresses.
 function serviceOf({ service, workload }) {
@@ -116,6 +199,7 @@ function show(status) {
   votes(status);
   details(status);
   choices(status);
+  drawOrders();
   if (changed || (!master || down) && !awaitsHistory && Date.now() - drawn > 1.5 * every) lookAtHistory();
 }
 
@@ -143,7 +227,7 @@ function findingOf(finding) {
     make("p", "", ...code, make("b", "", finding.summary || finding.text)),
     make("p", "", finding.detail || ""),
     make("ul", "", ...(finding.remedies || []).map(remedyOf)),
-    make("p", "", ...links.flatMap((link, i) => i ? [" · ", link] : [link])));
+    make("p", "", ...joined(links, " · ")));
 }
 
 // problemsOf returns the problems in the order in which the CLI prints them. During an outage, the problems that cause
@@ -159,13 +243,10 @@ function problemsOf({ problems = [], causes }) {
   });
 }
 
-// drawFindings lists the problems or the advice. It leaves an unchanged list alone, so that a link keeps the focus.
+// drawFindings lists the problems or the advice.
 function drawFindings(id, findings) {
-  const now = JSON.stringify(findings);
-  if (at(id).dataset.drawn === now) return;
-  at(id).dataset.drawn = now;
   at(id + "-box").hidden = !findings.length;
-  list(id, findings.map(findingOf));
+  draw(id, ...findings.map((finding) => keyed(finding.code, make("li", "", findingOf(finding)))));
 }
 
 const isWitness = (i) => i.candidate === false;
@@ -182,7 +263,7 @@ function readinessOf(i, status) {
   if (role === "master") {
     const idle = i.unready?.find((r) => ["starting", "command", "health"].includes(r.code));
     if (idle) return ["does not work: " + idle.text, "bad"];
-    if (i.id === status.master?.id && isDown(status)) return ["does not work: " + (status.service.why || "its health check fails"), "bad"];
+    if (i.id === status.master?.id && isDown(status)) return ["does not work: " + whyDown(status), "bad"];
     return why ? ["runs the service, but " + why, "busy"] : ["runs the service", "good"];
   }
 
@@ -206,7 +287,7 @@ function instances(status) {
   const places = new Map((status.promotionOrder || []).map((p) => [p.id, p.position]));
   const all = [{ ...me, here: true }, ...status.peers, ...(status.missing || []).map((name) => ({ name, role: "gone" }))];
   all.sort((a, b) => a.name.localeCompare(b.name) || (a.id || "").localeCompare(b.id || ""));
-  at("instances").replaceChildren(...all.map((i) => {
+  draw("instances", ...all.map((i) => {
     const role = roleOf(i), away = isAway(i);
     const [ready, kind] = readinessOf(i, status);
     const colour = away ? "silent" : isSuccessor(i) ? "busy" : kind === "bad" ? "bad" : role;
@@ -219,13 +300,14 @@ function instances(status) {
     } else name.append(i.name);
     const isInLine = kind === "good" || (i.startFailed && !i.unready);
     const place = i.role === "slave" && isInLine ? places.get(i.id) || i.position : 0;
-    return make("li", colour, make("div", "", name, make("span", "badge " + colour, role)), make("p", kind, ready), make("dl", "", ...facts([
+    const card = make("li", colour, make("div", "", name, make("span", "badge " + colour, role)), make("p", kind, ready), make("dl", "", ...facts([
       ["last heard", i.here ? "this instance" : i.lastContactMs === undefined ? "" : span(i.lastContactMs) + " ago"],
       ["version", i.version],
       ["next in line", place ? "place " + place : ""],
       ["cache", !cache.copy && (cache.inSync || []).includes(i.name) ? "in sync" : ""],
       ["address", i.address],
     ])));
+    return keyed(i.name, card);
   }));
 }
 
@@ -236,7 +318,7 @@ function votes(status) {
   const short = v.heard < v.needed;
   text("votes", v.heard + " of " + count(v.heard + v.missing, "vote") + " heard, " + v.needed + " needed" + (v.agreed ? "" : "; the instances have not agreed on the voters yet"), short ? "bad" : v.missing ? "busy" : "");
   const witnesses = new Set([status.instance, ...status.peers].filter(isWitness).map((i) => i.name));
-  at("voters").replaceChildren(...(v.voters || []).sort((a, b) => a.name.localeCompare(b.name)).map((voter) => make("li", voter.heard ? "good" : "bad",
+  draw("voters", ...(v.voters || []).sort((a, b) => a.name.localeCompare(b.name)).map((voter) => make("li", voter.heard ? "good" : "bad",
     (voter.heard ? "✓ " : "✗ ") + (voter.name || "one that is not heard") + (witnesses.has(voter.name) ? " (witness)" : "") +
     (voter.votes > 1 ? ", " + voter.votes + " votes" : "") + (voter.heard || !voter.name ? "" : " is silent"))),
   ...(v.spares || []).map((name) => make("li", "quiet", name + " (spare)")));
@@ -247,7 +329,7 @@ function details(status) {
   const me = status.instance, set = status.settings, cache = status.cache, work = status.workload, packets = status.packets || { dropped: {} };
   const dropped = Object.entries(packets.dropped).filter(([cause, n]) => n && cause !== "own" && cause !== "duplicate").map(([cause, n]) => n + " " + cause);
   text("flying", cache?.inFlight ? cache.inFlight.toLocaleString() + " in flight" : "");
-  at("facts").replaceChildren(...facts([
+  draw("facts", ...facts([
     ["State", me.state + " since " + new Date(me.since).toLocaleString()],
     ["Epoch", me.epoch],
     ["Design", set.design + (set.timeoutMs ? ", ping " + span(set.delayMs) + ", timeout " + span(set.timeoutMs) : ", heartbeat " + span(set.delayMs) + " × " + set.retries) + (set.authenticated ? ", signed" : "")],
@@ -257,15 +339,10 @@ function details(status) {
   ]));
 }
 
-// choices keeps what is chosen while the list is made anew.
+// choices lists the instances to which a switchover can go.
 function choices(status) {
   const names = [...new Set([...status.peers, status.instance].filter((i) => !isWitness(i)).map((i) => i.name))].sort();
-  const to = at("to");
-  if (names.join("\n") === to.dataset.names) return;
-  to.dataset.names = names.join("\n");
-  const chosen = to.value;
-  to.replaceChildren(to.options[0], ...names.map((name) => new Option(name, name)));
-  to.value = names.includes(chosen) ? chosen : "";
+  draw("to", new Option("the best one", ""), ...names.map((name) => keyed(name, new Option(visible(name), name))));
 }
 
 // outagesOf returns a mark for each outage in a term.
@@ -276,14 +353,43 @@ function outagesOf(term, key) {
     const from = term.from + begin, to = goesOn ? term.to : term.from + end;
     const words = "The service was down on " + term.instance + " for " + span(to - from) + ", from " + clock(from) +
       (goesOn ? " until now." : " to " + clock(to) + ".");
-    return { kind: "outage", key: key + " " + i, who: term.instance, from, to, words };
+    return { kind: "outage", key: key + " outage " + i, who: term.instance, from, to, words };
   });
+}
+
+// pausesAfter returns the marks for the time between a term and the next one: a gap where an instance has seen that
+// nobody was master, and another mark for the time that none has seen.
+function pausesAfter(term, key, why, now) {
+  const [unseenFrom, unseenTo] = term.unseenMs?.map((ms) => term.from + ms) || [term.to, term.to];
+  const end = term.to + Math.max(0, term.gapMs || 0) + unseenTo - unseenFrom;
+  const pauses = [["gap", term.to, unseenFrom], ["unknown", unseenFrom, unseenTo], ["gap", unseenTo, end]];
+
+  return pauses.map(([kind, from, to], i) => {
+    const when = span(to - from) + ", from " + clock(from) + (now - to < every ? " until now" : " to " + clock(to));
+    const words = kind === "gap" ?
+      "Nobody was master for " + when + ". Why the term of " + term.instance + " ended: " + why + "." :
+      "It is unknown who was master for " + when + ". No instance that answers has seen that time.";
+    return { kind, key: key + " pause " + i, from, to, words };
+  });
+}
+
+// sequelOf says what followed a term that has ended.
+function sequelOf({ cause, gapMs = 0, unseenMs }) {
+  if (unseenMs && gapMs >= 1000) return "nobody was master for at least " + span(gapMs);
+  if (unseenMs || !cause) return "no instance saw what followed";
+  return gapMs < -1000 ? "two were master for the last " + span(-gapMs) : "nobody was master for " + span(gapMs);
+}
+
+// nobodyOf returns the cell that says for how long nobody was master after a term that has ended.
+function nobodyOf({ cause, gapMs = 0, unseenMs }) {
+  if (unseenMs && gapMs >= 1000) return "at least " + span(gapMs);
+  return unseenMs || !cause ? "?" : span(gapMs);
 }
 
 const lengthAfter = (start, marks) => marks.reduce((sum, m) => sum + Math.max(0, m.to - Math.max(m.from, start)), 0);
 
 // timeline draws the chosen time, at first all that is recorded, by the clock of the instance: a bar for each term, in the lane of its
-// master, with its outages on top, and one across all lanes for each second or more without a master.
+// master, with its outages on top, and one across all lanes for each second or more without a known master.
 function timeline(history) {
   const before = downOn;
   downOn = known?.service?.state !== "down" && history.downOn || "";
@@ -294,14 +400,13 @@ function timeline(history) {
   const terms = history.terms.map((t) => ({ ...t, from: Date.parse(t.from), to: t.to ? Date.parse(t.to) : now, over: !!t.to }));
   let changes = 0, downtime = 0;
   terms.forEach((t, i) => {
-    const gap = t.gapMs || 0, next = t.to + gap;
     const left = terms[i + 1]?.inFlight, idle = Math.min(t.idleMs || 0, t.to - t.from);
     const ended = ["done", "failed", "removed"].filter((how) => terms[i + 1]?.[how]).map((how) => terms[i + 1][how] + " " + how).join(", ");
     const why = t.over ? (t.why || t.cause || "not known") + (left ? "; it left " + count(left, "message") + " in flight" + (ended && " (since then " + ended + ")") : "") : "";
-    const after = !t.over ? "" : !t.cause ? "no instance saw what followed" : gap < -1000 ? "two were master for the last " + span(-gap) : "nobody was master for " + span(gap);
     const words = t.instance + (t.epoch ? ", epoch " + t.epoch : "") + ": " + clock(t.from) + (t.over ? " to " + clock(t.to) : " until now") + ", " + span(t.to - t.from) +
-      (idle ? ". The service did not work for " + span(idle) : "") + (t.forced ? ". It began by promote --force" : "") + (t.over ? ". Why it ended: " + why + ". Then " + after : "") + ".";
-    const key = t.id + " " + (t.epoch || t.from); // the times may still change a little
+      (idle ? ". The service did not work for " + span(idle) : "") + (t.forced ? ". It began by promote --force" : "") + (t.over ? ". Why it ended: " + why + ". Then " + sequelOf(t) : "") + ".";
+    // Protocol 3.3 has no epochs, and the times of a term may still change a little.
+    const key = t.id + " " + (t.epoch || terms.slice(0, i).filter(({ id }) => id === t.id).length);
 
     // Old terms, and those that 0.11.0 and earlier have stored, have only the sum of their outages.
     const outages = outagesOf(t, key), undated = Math.max(0, idle - lengthAfter(t.from, outages));
@@ -309,22 +414,25 @@ function timeline(history) {
     marks.push(...outages.filter((m) => m.to - m.from >= Math.min(1000, range / 200)));
     downtime += lengthAfter(start, outages) + (t.from >= start ? undated : 0);
 
-    if (gap >= 1000) marks.push({ kind: "gap", key, from: t.to, to: next, words: "Nobody was master for " + span(gap) + ", from " + clock(t.to) + (terms[i + 1] ? " to " + clock(next) : " until now") + ". Why the term of " + t.instance + " ended: " + why + "." });
-    if (next > start) downtime += Math.max(0, next - Math.max(t.to, start));
+    const pauses = pausesAfter(t, key, why, now);
+    marks.push(...pauses.filter((m) => m.to - m.from >= 1000));
+    downtime += lengthAfter(start, pauses.filter((m) => m.kind === "gap"));
     if (i && t.from > start) changes++;
-    table.unshift([t.instance, clock(t.from), span(t.to - t.from), idle ? span(idle) : "", !t.over ? "" : t.cause ? span(Math.max(0, gap)) : "?", why]);
+    table.unshift([t.instance, clock(t.from), span(t.to - t.from), idle ? span(idle) : "", t.over ? nobodyOf(t) : "", why]);
   });
   rows("terms", table.slice(0, mostTerms));
   const shown = marks.filter((m) => m.to > start);
   const hasUndated = shown.some((m) => m.kind === "term partly");
   at("legend-partly").hidden = !hasUndated;
+  const unknown = lengthAfter(start, shown.filter((m) => m.kind === "unknown"));
+  at("legend-unknown").hidden = !unknown;
   // Those without a term have a lane too. In the 3.3 design an instance has another name in the history.
   const candidates = known ? [known.instance, ...known.peers].filter((i) => !isWitness(i) && !terms.some((t) => t.id === i.id && t.to > start)).map((i) => i.name) : [];
   const lanes = [...new Set([...shown.filter((m) => m.who).map((m) => m.who), ...candidates])].sort();
-  list("lanes", lanes);
+  draw("lanes", ...lanes.map((name) => make("li", "", name)));
   const part = (t) => (Math.max(t, start) - start) / range * 100;
-  const chart = at("chart"), had = chart.contains(document.activeElement);
-  chart.replaceChildren(...lanes.map((_, i) => {
+  const chart = at("chart");
+  draw("chart", ...lanes.map((_, i) => {
     const lane = make("div", "lane");
     lane.style.top = i * 1.75 + "rem";
     return lane;
@@ -333,7 +441,7 @@ function timeline(history) {
     b.type = "button";
     b.tabIndex = -1;
     b.ariaLabel = b.dataset.words = m.words;
-    b.dataset.key = m.kind + m.key;
+    b.dataset.key = m.key;
     b.style.left = "min(" + part(m.from) + "%, 100% - 4px)";
     b.style.width = part(m.to) - part(m.from) + "%";
     if (m.who) b.style.top = lanes.indexOf(m.who) * 1.75 + "rem";
@@ -343,11 +451,10 @@ function timeline(history) {
   const howLong = downtime < 1000 && !hasUndated ? "briefly" : (hasUndated ? "for at least " : "for about ") + span(downtime);
   const quiet = (changes ? count(changes, "change") + " of master" : "No change of master") + "." +
     (downtime ? " The service was down " + howLong + "." : "") +
+    (unknown ? " Nothing is known about " + span(unknown) + "." : "") +
     (terms.length && terms[0].from >= start ? " The record begins at " + clock(terms[0].from) + "." : "");
   chart.dataset.quiet = terms.length ? quiet : "No master is on record yet.";
-  const again = bars().find((b) => b.dataset.key === chart.dataset.picked);
-  pick(again);
-  if (had && again) again.focus();
+  pick(bars().find((b) => b.dataset.key === chart.dataset.picked));
   const step = labelSteps.find((ms) => ms >= range / 4) || Math.ceil(range / 4 / day) * day;
   const format = step < 60000 ? { timeStyle: "medium" } : step >= day ? { month: "short", day: "numeric" } :
     { weekday: range > day ? "short" : undefined, hour: "2-digit", minute: "2-digit" };
@@ -358,7 +465,7 @@ function timeline(history) {
     hour.style.left = part(t) + "%";
     hours.push(hour);
   }
-  at("hours").replaceChildren(...hours);
+  draw("hours", ...hours);
 }
 
 const bars = () => [...at("chart").querySelectorAll("button")];
@@ -426,9 +533,20 @@ async function look() {
   } catch (failed) {
     document.body.classList.add("stale");
     text("master", "unknown", "pill");
-    text("lost", "No answer since " + clock(reached) + ": " + failed.message);
-    at("lost").hidden = false;
+    drawLost(failed);
   }
+}
+
+// drawLost says that the instance does not answer, and links to the others.
+function drawLost(failed) {
+  const name = known?.instance.name || "The instance";
+  const why = failed.message === noAnswer ? "" : ": " + failed.message;
+  const links = (known?.peers || []).filter((peer) => peer.url).map((peer) => peerLink(peer.name, peer));
+  const others = links.length ? [" The other instances have their own pages: ", ...joined(links, ", "), "."] : [];
+
+  document.title = name + " does not answer";
+  draw("lost", name + " has not answered since " + clock(reached) + why + ". This page is out of date.", ...others);
+  at("lost").hidden = false;
 }
 
 // what is to be done, by the codes of the API
@@ -453,11 +571,12 @@ const messageKey = (e) => e.key.replace(/\x1fmessage$/, "");
 
 // flightsNote returns the sentences below the list of messages in flight, which has the given number of rows.
 function flightsNote(page, listed) {
+  const adviceIsElsewhere = page.copy && page.entries.length > 0;
   return [
-    page.next && listed && "These are " + listed + " of them.",
-    listed < page.entries.length && "Those that the search lists above are left out.",
-    page.copy && page.entries.length && "This is a copy. Only the master's page says what to do about a message.",
-  ].filter((sentence) => sentence).join(" ");
+    page.next && listed && "These are " + listed + " of them. ",
+    listed < page.entries.length && "Those that the search lists above are left out. ",
+    ...adviceIsElsewhere ? ["This is a copy. Only ", masterLink("the master's page"), " says what to do about a message."] : [],
+  ];
 }
 
 let flights = null; // This is the last page of the entries in flight.
@@ -474,7 +593,7 @@ function drawFlights(page) {
   ]));
   at("flights-table").hidden = !at("flights").rows.length;
   at("flights-box").hidden = at("flights-table").hidden;
-  text("flights-note", flightsNote(page, at("flights").rows.length));
+  draw("flights-note", ...flightsNote(page, at("flights").rows.length));
 }
 
 let flightsListed = 0; // when
@@ -531,27 +650,31 @@ function lagOf(copy) {
   return copy.inStep ? make("span", "good", "in sync, " + behind) : make("span", "busy", "out of sync, " + behind);
 }
 
-// copiesOf returns the copies that an instance knows of: its own on a slave, and those of all peers on the master.
+// copiesOf returns the copies of all slaves. A slave that lacks the master's list knows only its own.
 function copiesOf(stats) {
-  if (stats.copy) return [{ ...stats.copy, name: stats.instance }];
-  const absent = known.peers.filter((peer) => !stats.slaves.some((slave) => slave.id === peer.id));
-  return [...stats.slaves, ...absent.map(({ name }) => ({ name, connected: false }))];
+  const own = stats.copy ? [{ ...stats.copy, name: stats.instance }] : [];
+  if (stats.copy && !stats.slaves?.length) return own;
+
+  const others = stats.slaves.filter((slave) => slave.id !== known.instance.id);
+  const absent = known.peers.filter(({ id }) => id !== known.master?.id && !others.some((slave) => slave.id === id));
+  return [...own, ...others, ...absent.map(({ name }) => ({ name, connected: false }))];
 }
 
 async function lookAtCache() {
   if (!known?.cache) return;
   try {
     const stats = await ask("v1/cache", { headers: headers() });
-    at("caches").replaceChildren(...facts([
+    draw("caches", ...facts([
       ...stats.caches.map((c) => [c.name, entriesOf(c) + " · " + sizeOf(c.bytes) + " of data · " + limitOf(c)]),
       ["Memory", memoryOf(stats)],
       ...copiesOf(stats).map((copy) => ["Copy on " + copy.name, lagOf(copy)]),
     ]));
-    text("cache-note", stats.copy ? "The master's page shows all copies." : "");
+    const lacksOthers = stats.copy && !stats.slaves?.length;
+    draw("cache-note", ...lacksOthers ? ["The state of other copies is unknown here. ", masterLink("The master's page"), " shows it."] : []);
   } catch (failed) {
     // A visitor without the token sees only what the status says.
     const { cache, instance } = known;
-    at("caches").replaceChildren(...facts([
+    draw("caches", ...facts([
       [cache.name, entriesOf(cache)],
       ["Copy on " + instance.name, cache.copy && lagOf(cache.copy)],
       ...(cache.copy ? [] : cache.inSync).map((name) => ["Copy on " + name, make("span", "good", "in sync")]),
@@ -576,7 +699,7 @@ async function follow() {
       lines.filter((l) => l).forEach((l) => tell(JSON.parse(l)));
     }
   } catch (failed) {
-    text("events-note", failed.message);
+    text("events-note", failed instanceof TypeError ? "No events arrive, because " + noAnswer + "." : failed.message);
   }
   setTimeout(follow, 2 * every);
 }
@@ -590,44 +713,104 @@ function tell(event) {
   look();
 }
 
-// order asks for a second click, then gives the order. Its outcome goes to the element with the id "to".
-function order(id, path, body, what, to = "answer") {
-  const button = at(id), label = button.textContent;
-  let timer = 0;
-  const calm = () => {
-    clearTimeout(timer);
-    timer = 0;
-    button.textContent = label;
-    button.classList.remove("sure");
-  };
-  button.addEventListener("click", async () => {
-    if (!timer) {
-      button.textContent = "Really " + label.toLowerCase() + "?";
-      button.classList.add("sure");
-      timer = setTimeout(calm, sureFor);
-      return;
-    }
-    calm();
-    text(to, label + " …", "");
-    const before = known?.master?.name;
+const labels = new Map(); // Each button of an order has a function that returns its label.
+let question = null; // This order waits for its second click.
+let describeOutcome = null; // This function says what has become of the last switchover, drain or resume.
+
+// drawOrders labels the buttons, and keeps the outcome of the last order true.
+function drawOrders() {
+  for (const [id, label] of labels) {
+    const isAsked = question?.id === id;
+    text(id, isAsked ? "Really " + label().replace(/^./, (c) => c.toLowerCase()) + "?" : label(), isAsked ? "sure" : "");
+  }
+  if (describeOutcome) text("answer", ...describeOutcome(known));
+}
+
+function setQuestion(next) {
+  clearTimeout(question?.timer);
+  question = next && { ...next, timer: setTimeout(setQuestion, sureFor, null) };
+  drawOrders();
+}
+
+// confirms reports whether a click answers the question about this very target. Otherwise it puts that question.
+function confirms(click, id, target) {
+  if (question?.id !== id || question.target !== target) {
+    setQuestion({ id, target, since: click.timeStamp });
+    return false;
+  }
+
+  const isDoubleClick = click.detail > 1 || click.timeStamp - question.since < sureAfter;
+  if (!isDoubleClick) setQuestion(null);
+  return !isDoubleClick;
+}
+
+// order makes a button send an order at the second click. The element with the id line shows the progress or the
+// error. The function done receives the answer, and the status from before the order.
+function order(id, { path, label, body = () => ({}), line = "answer", timeout = 60000, done }) {
+  labels.set(id, label);
+  at(id).addEventListener("keydown", (event) => event.repeat && event.key === "Enter" && event.preventDefault());
+  at(id).addEventListener("click", async (click) => {
+    const what = label(), json = JSON.stringify(body());
+    if (!confirms(click, id, what + json)) return;
+
+    const isLast = takeTurn(line);
+    if (line === "answer") describeOutcome = null;
+    text(line, what + " …", "");
     try {
+      const before = await ask("v1/status", { headers: headers() });
       const answer = await ask(path, {
-        method: "POST", headers: { ...headers(), "Content-Type": "application/json" }, body: JSON.stringify(body()),
-        // A handover lets the work end in its own time. A drain also gives the service ten minutes for its start.
-        signal: AbortSignal.timeout(id === "drain" ? 15 * 60000 : 60000),
+        method: "POST", headers: { ...headers(), "Content-Type": "application/json" }, body: json,
+        signal: AbortSignal.timeout(timeout),
       });
-      text(to, what(answer, before), "");
+      await look();
+      if (isLast()) done(answer, before);
     } catch (failed) {
-      text(to, label + ": " + failed.message, "bad");
+      if (isLast()) text(line, what + ": " + explain(failed), "bad");
     }
-    look();
+    drawOrders();
   });
 }
 
-order("switchover", "v1/switchover", () => at("to").value ? { to: at("to").value } : {},
-  ({ master }, before) => master === before ? master + " is master, as before." : "Handed over.");
-order("drain", "v1/drain", () => ({}), () => "Drained: it stays out until Resume.");
-order("resume", "v1/resume", () => ({}), () => "Resumed.");
+// handoverOutcome says whether the service works on the successor of a switchover, and returns the colour for that.
+function handoverOutcome(name, status) {
+  const master = status.master?.name;
+  if (master === name && isDown(status)) return [name + " is master, but the service does not work there.", "busy"];
+  if (master === name) return ["Handed over. " + name + " is master.", ""];
+
+  const now = master ? " " + master + " is master." : " Nobody is master.";
+  const hasFailed = [status.instance, ...status.peers].some((i) => i.name === name && i.startFailed);
+  return hasFailed ? ["The service did not start on " + name + "." + now, "bad"] : [name + " took over, but its term has ended." + now, "busy"];
+}
+
+const ownName = () => known?.instance.name || "this instance";
+const isDrained = ({ instance }) => instance.state === "drained" || !!instance.unready?.some((r) => r.code === "drained");
+
+order("switchover", {
+  path: "v1/switchover",
+  label: () => "Switchover" + (at("to").value && " to " + at("to").value),
+  body: () => at("to").value ? { to: at("to").value } : {},
+  done({ master }, before) {
+    if (master === before.master?.name) text("answer", master + " was master already.");
+    else describeOutcome = (status) => handoverOutcome(master, status);
+  },
+});
+order("drain", {
+  path: "v1/drain",
+  label: () => "Drain " + ownName(),
+  timeout: 15 * 60000, // A handover lets the work end in its own time, and the service gets ten minutes for its start.
+  done() {
+    describeOutcome = (status) => [isDrained(status) ? ownName() + " is drained, and stays out until Resume." : "", ""];
+  },
+});
+order("resume", {
+  path: "v1/resume",
+  label: () => "Resume " + ownName(),
+  done(_, before) {
+    const words = ownName() + (isDrained(before) ? " is resumed." : " was not drained.");
+    describeOutcome = (status) => [isDrained(status) ? "" : words, ""];
+  },
+});
+at("to").addEventListener("change", () => setQuestion(null));
 at("orders").addEventListener("submit", (event) => event.preventDefault());
 at("token").addEventListener("input", () => {
   for (const id of ["switchover", "drain", "resume"]) at(id).disabled = !at("token").value;

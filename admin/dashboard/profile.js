@@ -14,11 +14,8 @@ function shareCell(row) {
   return make("div", "share", make("span", "", Math.round(row.share * 100) + " %"), make("span", "track", bar));
 }
 
-let profiled = "[]"; // the rows on the page, as JSON
 function drawProfile(steps) {
   at("profile-table").hidden = !steps.length;
-  if (profiled === JSON.stringify(steps)) return; // drawing would end a selection
-  profiled = JSON.stringify(steps);
   rows("profile", steps.map((row) => [
     row.step ? make("div", "inner", nameOf(visible(row.step))) : make("b", "", nameOf(visible(row.workflow))),
     row.runs.toLocaleString(), row.failures ? make("span", "bad", row.failures.toLocaleString()) : "",

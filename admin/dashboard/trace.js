@@ -112,7 +112,7 @@ function drawTrace(m) {
   if (!m.run) return;
   const list = byBranch(traceRows(m, Date.parse(m.updated) + (m.state === "running" ? m.ageMs : 0)));
   const axis = timeAxis(list.flatMap((row) => row.bars));
-  const draw = (b) => {
+  const barOf = (b) => {
     const i = make("i", b.kind || "cut");
     i.style.left = "min(" + axis.place(b.from) + "%, 100% - 4px)";
     if (b.to > b.from) i.style.width = axis.place(b.to) - axis.place(b.from) + "%";
@@ -125,15 +125,15 @@ function drawTrace(m) {
     tick.style.left = axis.place(t) + "%";
     return tick;
   }));
-  at("trace-rows").replaceChildren(make("li", "", make("span", ""), scale), ...list.map((row) => {
+  draw("trace-rows", make("li", "", make("span", ""), scale), ...list.map((row) => {
     const name = row.child ? messageLink(visible(row.label), row.child, "", row.child.split("/")[1]) :
       visible(row.label);
     const label = make("span", row.heading ? "quiet" : "", make("bdi", "", name)), { from, to } = extent(row.bars);
     label.style.paddingLeft = row.depth * .8 + "rem";
     label.title = visible(row.label);
     if (row.tries > 1) label.append(make("small", "bad", " " + row.tries + " tries"));
-    const track = make("div", "track", ...[...axis.cuts, ...row.bars].map(draw));
-    return make("li", "", label, track, make("span", "quiet", to > from ? span(to - from) : ""));
+    const track = make("div", "track", ...[...axis.cuts, ...row.bars].map(barOf));
+    return keyed(row.label, make("li", "", label, track, make("span", "quiet", to > from ? span(to - from) : "")));
   }));
   const omitted = m.timeline.find((e) => e.type === "omitted");
   text("trace-note", "Pale bars are waits. " + (axis.cuts.length ? "Hatched pauses are drawn shorter. " : "") +

@@ -204,7 +204,16 @@ func (p *page) text(id string) string {
 // see waits until an element shows a text.
 func (p *page) see(id, want string) {
 	p.c.t.Helper()
-	lab.Wait(p.c.t, id+" shows "+want, soon, func() bool { return strings.Contains(p.text(id), want) })
+	isShown := false
+	defer func() {
+		if !isShown {
+			p.c.t.Logf("the page shows:\n%s", p.eval("document.body.innerText"))
+		}
+	}()
+	lab.Wait(p.c.t, id+" shows "+want, soon, func() bool {
+		isShown = strings.Contains(p.text(id), want)
+		return isShown
+	})
 }
 
 // key presses a key that writes nothing.
@@ -234,10 +243,25 @@ func (p *page) write(id, value string) {
 
 func (p *page) click(id string) { p.eval("document.getElementById(" + quote(id) + ").click()") }
 
-// confirm clicks a button as often as its order needs. The second click counts only for a few seconds,
-// so both are one call.
-func (p *page) confirm(id string) {
-	p.eval("{ const b = document.getElementById(" + quote(id) + "); if (!b.classList.contains('sure')) b.click(); b.click(); }")
+// confirm clicks a button, and answers its question. The second click counts only for a few seconds, so both are one
+// call.
+func (p *page) confirm(id string) { p.eval("(async () => {" + clickTwice(id, "") + "})()") }
+
+// clickTwice returns statements that click a button twice, too slowly for a double click, and run others in between.
+func clickTwice(id, between string) string {
+	return `const button = at(` + quote(id) + `);
+		if (!button.classList.contains("sure")) button.click();
+		` + between + `;
+		await new Promise((resolve) => setTimeout(resolve, sureAfter + 20));
+		button.click();`
+}
+
+// expect reports an expression that has another value than the wanted one.
+func (p *page) expect(expression, want string) {
+	p.c.t.Helper()
+	if got := p.eval(expression); got != want {
+		p.c.t.Errorf("%s is %q, want %q", expression, got, want)
+	}
 }
 
 func quote(s string) string {

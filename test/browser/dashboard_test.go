@@ -136,7 +136,7 @@ func TestDashboardOfACluster(t *testing.T) {
 	noon := time.Now().Add(-12 * time.Hour)
 	past, err := json.Marshal(admin.History{Terms: []admin.Term{
 		{Instance: "a", ID: "1", From: admin.Time{Time: noon.Add(-20 * time.Hour)}, To: &admin.Time{Time: noon}, Cause: admin.CauseSilence},
-		{Instance: "b", ID: "2", From: admin.Time{Time: noon.Add(time.Minute)}, To: &admin.Time{Time: time.Now().Add(-time.Minute)}, Cause: "stop", IdleMs: 7000, Left: admin.Left{InFlight: 2, Done: 1}},
+		{Instance: "b", ID: "2", From: admin.Time{Time: noon.Add(time.Minute)}, To: &admin.Time{Time: time.Now()}, Cause: "stop", IdleMs: 7000, Left: admin.Left{InFlight: 2, Done: 1}},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -179,18 +179,19 @@ func TestDashboardOfACluster(t *testing.T) {
 		return p.eval("document.getElementById('problems-box').hidden && !document.getElementById('advice-box').hidden") == "true"
 	})
 
-	// The arrow keys lead from the newest term to the one before, and to the gap between.
+	// The arrow keys lead from a term to the gap before it, and on to the earlier term.
 	p.see("terms", "one side was frozen, cut off, stopped or dead; it left 2 messages in flight (since then 1 done)")
 	p.see("terms", "7.0 s")
 	gaps := func(minutes, want string) {
 		t.Helper()
 		p.eval("(e => { e.value = " + quote(minutes) + "; e.dispatchEvent(new Event('change')) })(document.getElementById('range'))")
-		lab.Wait(t, want+" gaps in the last "+minutes+" minutes", soon, func() bool { return p.eval("document.querySelectorAll('#chart .gap').length") == want })
+		const count = `document.querySelectorAll('#chart .gap[data-words*="for 60 s"]').length`
+		lab.Wait(t, want+" gaps in the last "+minutes+" minutes", soon, func() bool { return p.eval(count) == want })
 	}
-	gaps("120", "1") // the one at noon is outside
-	gaps("1440", "2")
-	p.eval("[...document.querySelectorAll('#chart .term')].pop().focus()")
-	for _, want := range []string{master.Name + ", epoch ", "Nobody was master for", "b: ", "Nobody was master for 60 s"} {
+	gaps("120", "0") // the one at noon is outside
+	gaps("1440", "1")
+	p.eval("document.querySelectorAll('#chart .term')[1].focus()")
+	for _, want := range []string{"b: ", "Nobody was master for 60 s", "a: "} {
 		p.see("moment", want)
 		p.key("ArrowLeft")
 	}

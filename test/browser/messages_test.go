@@ -77,7 +77,7 @@ func TestMessages(t *testing.T) {
 	p.see("message-title", id)
 	p.see("steps", "12345678901234567890")
 	p.see("steps", `\u202e`+hostile)
-	p.see("message-note", "on the page of the master")
+	p.see("message-note", "The master's page")
 	p.fits()
 	p.picture("message")
 	const spans = `[...document.querySelectorAll('.track i')].map((i) => i.getBoundingClientRect().right -
@@ -102,7 +102,7 @@ func TestMessages(t *testing.T) {
 		t.Errorf("the page of a run that has ended still says %q", got)
 	}
 	// A cancelled run accepts only the kind of cancel that spares compensations.
-	master.eval("at('cancel').click(); at('cancel').click()")
+	master.confirm("cancel")
 	master.see("message-answer", "It is cancelled.")
 	p.see("message-state", "cancelled")
 	// The answer to a retry that keeps the cancel outlasts the end of the run.
