@@ -136,7 +136,10 @@ func TestDashboardOfACluster(t *testing.T) {
 	noon := time.Now().Add(-12 * time.Hour)
 	past, err := json.Marshal(admin.History{Terms: []admin.Term{
 		{Instance: "a", ID: "1", From: admin.Time{Time: noon.Add(-20 * time.Hour)}, To: &admin.Time{Time: noon}, Cause: admin.CauseSilence},
-		{Instance: "b", ID: "2", From: admin.Time{Time: noon.Add(time.Minute)}, To: &admin.Time{Time: time.Now()}, Cause: "stop", IdleMs: 7000, Left: admin.Left{InFlight: 2, Done: 1}},
+		{
+			Instance: "b", ID: "2", From: admin.Time{Time: noon.Add(time.Minute)}, To: &admin.Time{Time: time.Now()},
+			Cause: "stop", IdleMs: 7000, Left: admin.Left{InFlight: 2, Done: 1},
+		},
 	}})
 	if err != nil {
 		t.Fatal(err)
