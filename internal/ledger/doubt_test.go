@@ -41,4 +41,3 @@ func TestFieldsAboutDoubtsKeepTheirBytes(t *testing.T) {
 		t.Errorf("ParseJournal() = %+v, %v, want %+v", got, err, want)
 	}
 }
-

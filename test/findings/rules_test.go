@@ -30,7 +30,7 @@ func TestEachAdvisedValueIsAccepted(t *testing.T) {
 	for _, f := range All(t) {
 		for _, match := range advised.FindAllStringSubmatch(string(f.Remedies), -1) {
 			source := config.Source{
-				Environ:  []string{
+				Environ: []string{
 					"INTERLOK_HA_FAILOVER_QUORUM=2",
 					"INTERLOK_HA_FAILOVER_KEY=none",
 					"INTERLOK_HA_FAILOVER_HEALTH_COMMAND=true",

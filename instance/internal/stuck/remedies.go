@@ -128,7 +128,7 @@ func retryFile(d *finding.Draft, t target) {
 	d.Remedy("%s Change only the failed rows, and neither add nor delete any. %s", edit, noUpload).
 		Remedy("Then retry it. Only the rows that are not done are sent.").
 		RunFor("messages retry", t.Key, t.Workflow).
-		Remedy("If you have changed a row that has completed a step or may have reached its receiver, and no " +
+		Remedy("If you have changed a row that has completed a step or may have reached its receiver, and no "+
 			"receiver has acted on it, use this retry instead.").
 		Risk("The row's steps run again. A receiver that has the old row may ignore the new one.").
 		RunFor("messages retry --corrected", t.Key, t.Workflow)
