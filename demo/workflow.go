@@ -54,7 +54,7 @@ func runRefund(ctx context.Context, n *node.Node, token, name string, say *statu
 	go func() { served <- host.Serve(ctx, ctx) }()
 
 	var results []string
-	if err = refund.Start(ctx, "r-1", token); err == nil {
+	if err = refund.Start(ctx, "r-1", token); err == nil || errors.Is(err, flow.ErrDiffers) {
 		results, err = refund.Wait(ctx, "r-1")
 	}
 	if err == nil {
