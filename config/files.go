@@ -107,10 +107,16 @@ func readableByOthers(name string, info fs.FileInfo, user int) *Fault {
 	if roots && user > 0 { // this user could no longer read the file
 		instead = fmt.Sprintf("%s and chown %d %s", instead, user, name)
 	}
-	if mounted(info, containerMarks...) {
-		instead += "; a Kubernetes Secret needs defaultMode: 0440, and its pod an fsGroup"
+	return complain(instead+modeOfVolume(info), "others can read %s (mode %04o)", name, mode)
+}
+
+// modeOfVolume returns what to add to the advice chmod if a file is mounted into a container, where that command may be
+// impossible. Otherwise it returns "".
+func modeOfVolume(info fs.FileInfo) string {
+	if !mounted(info, containerMarks...) {
+		return ""
 	}
-	return complain(instead, "others can read %s (mode %04o)", name, mode)
+	return "; a Kubernetes Secret needs defaultMode: 0440, and its pod an fsGroup"
 }
 
 // whyAbsent returns an error message if the file cannot be found, and "" otherwise. The message names only

@@ -133,6 +133,23 @@ func TestMounted(t *testing.T) {
 	}
 }
 
+// A Secret of Kubernetes is mounted read-only, so the advice chmod is not enough.
+func TestOpenSettingsInContainer(t *testing.T) {
+	in(t, map[string]string{"mark": ""})
+	before := containerMarks
+	containerMarks = []string{"mark"}
+	t.Cleanup(func() { containerMarks = before })
+
+	open, err := os.Stat("/dev/null") // All users can read it, and it is of another file system.
+	if err != nil {
+		t.Fatal(err)
+	}
+	fault := secretInOpenFile(&Key{Name: keySetting}, testKey, "b.properties", open)
+	if fault == nil || !strings.Contains(fault.Instead, "defaultMode: 0440") {
+		t.Errorf("the fault is %v, want the mode of a Secret in it", fault)
+	}
+}
+
 // Kubernetes and systemd hand over a secret as a file of root's that a group can read.
 func TestSecretOfRoot(t *testing.T) {
 	if unix.Geteuid() != 0 {

@@ -9,7 +9,7 @@ import (
 )
 
 // passwordInURL matches a URL that has a password, either behind its user or as an option.
-var passwordInURL = regexp.MustCompile(`://[^/?:]*:[^/?]+@|[?&]\w*password=[^&]`)
+var passwordInURL = regexp.MustCompile(`://[^/?:]*:[^/]+@|[?&]\w*password=[^&]`)
 
 // isSecret reports whether a value of the setting with this name would admit a stranger who reads it.
 func isSecret(name, value string) bool {
@@ -30,6 +30,6 @@ func secretInOpenFile(k *Key, value, file string, info fs.FileInfo) *Fault {
 		return nil
 	}
 
-	return complain("run chmod o-rwx "+file+", and see that the instance's user can still read it",
-		"it is a secret, and all users can read %s (mode %04o)", file, mode)
+	instead := "run chmod o-rwx " + file + ", and see that the instance's user can still read it"
+	return complain(instead+modeOfVolume(info), "it is a secret, and all users can read %s (mode %04o)", file, mode)
 }

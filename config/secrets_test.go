@@ -21,6 +21,7 @@ func TestSecretInOpenFile(t *testing.T) {
 		"failover.witness=etcd://u:pw@a:1,b:1/p":            true,
 		"failover.witness=postgres://h/db?user=u&password=": false,
 		"failover.witness=postgres://u@h/db?password=pw":    true,
+		"failover.witness=postgres://u:p?w@h/db":            true,
 		"failover.witness=postgres://u@h:5432/db":           false,
 		"failover.witness=postgres://h:5432/db?user=u@x":    false,
 	} {
