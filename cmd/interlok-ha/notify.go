@@ -30,7 +30,7 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 	began := time.Now()
 	for {
 		s := status()
-		text := "WATCHDOG=1\nSTATUS=" + roleText(asPeer(s.Instance))
+		text := "WATCHDOG=1\nSTATUS=" + publicRoleText(s.Instance)
 		switch {
 		case s.Master == nil:
 			text += "; no master is known"
@@ -52,6 +52,19 @@ func (a *app) notifySystemd(ctx context.Context, status func() admin.Status) {
 			return
 		}
 	}
+}
+
+// publicRoleText formats the role of an instance for systemd, which shows it to every local user. So it has the code of
+// the reason why the instance may not become master, and not its text, which can quote an error or a command's output.
+func publicRoleText(i admin.Instance) string {
+	peer := asPeer(i)
+	peer.Barred = ""
+	for _, reason := range i.Unready.Items() {
+		if reason.Text == i.Barred {
+			peer.Barred = "not ready: " + reason.Code
+		}
+	}
+	return roleText(peer)
 }
 
 // extendStop requests the given time to stop from systemd, in case TimeoutStopSec= of the unit allows less.

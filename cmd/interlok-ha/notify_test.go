@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"net"
 	"path/filepath"
 	"strings"
@@ -43,4 +44,30 @@ func TestReadyWithLongLease(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 	})
+}
+
+func TestSystemdGetsNoFreeText(t *testing.T) {
+	socket := filepath.Join(system.SocketDir(t), "notify")
+	l, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+
+	reason := admin.Finding{Code: "paused", Text: "it pauses: cannot reach postgres://shop:secret@db"}
+	status := admin.Status{Instance: admin.Instance{
+		Role: admin.RoleSlave, State: admin.StateSlave,
+		Barred: reason.Text, Unready: admin.ListOf([]admin.Finding{reason}),
+	}}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // The first report is sent all the same.
+	(&app{environ: []string{"NOTIFY_SOCKET=" + socket}}).notifySystemd(ctx, func() admin.Status { return status })
+
+	b := make([]byte, 4096)
+	n, err := l.Read(b)
+	want := "WATCHDOG=1\nSTATUS=slave (not ready: paused); no master is known\nREADY=1"
+	if got := string(b[:n]); err != nil || got != want {
+		t.Errorf("systemd gets %q, %v; want %q", got, err, want)
+	}
 }
