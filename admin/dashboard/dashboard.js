@@ -193,6 +193,8 @@ function show(status) {
   text("version", "interlok-ha " + (me.version || ""));
   at("locked").hidden = !status.redacted;
   text("locked-why", at("token").value ? "The instance does not accept this token." : "Without the token, this page shows only codes and counts.");
+  at("unheard").hidden = !status.warningsUnknown;
+  text("unheard", status.warningsUnknown ? "The master's warnings about messages are missing here: " + status.warningsUnknown + "." : "");
   drawFindings("problems", problemsOf(status));
   drawFindings("advice", status.advice || []);
   instances(status);
@@ -653,11 +655,17 @@ function lagOf(copy) {
 // copiesOf returns the copies of all slaves. A slave that lacks the master's list knows only its own.
 function copiesOf(stats) {
   const own = stats.copy ? [{ ...stats.copy, name: stats.instance }] : [];
-  if (stats.copy && !stats.slaves?.length) return own;
+  if (stats.slavesUnknown) return own;
 
-  const others = stats.slaves.filter((slave) => slave.id !== known.instance.id);
+  const others = (stats.slaves || []).filter((slave) => slave.id !== known.instance.id);
   const absent = known.peers.filter(({ id }) => id !== known.master?.id && !others.some((slave) => slave.id === id));
   return [...own, ...others, ...absent.map(({ name }) => ({ name, connected: false }))];
+}
+
+// copiesNote says on a slave where the state of the other copies comes from, or why it is missing.
+function copiesNote({ copy, slavesUnknown, slavesAgeMs = 0 }) {
+  if (slavesUnknown) return ["The state of other copies is unknown: " + slavesUnknown + "."];
+  return copy ? [masterLink("The master"), " reported the state of other copies " + span(slavesAgeMs) + " ago."] : [];
 }
 
 async function lookAtCache() {
@@ -669,8 +677,7 @@ async function lookAtCache() {
       ["Memory", memoryOf(stats)],
       ...copiesOf(stats).map((copy) => ["Copy on " + copy.name, lagOf(copy)]),
     ]));
-    const lacksOthers = stats.copy && !stats.slaves?.length;
-    draw("cache-note", ...lacksOthers ? ["The state of other copies is unknown here. ", masterLink("The master's page"), " shows it."] : []);
+    draw("cache-note", ...copiesNote(stats));
   } catch (failed) {
     // A visitor without the token sees only what the status says.
     const { cache, instance } = known;

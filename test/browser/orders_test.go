@@ -67,6 +67,7 @@ func TestSlaveCancelsAndDeadPageLinksToTheOthers(t *testing.T) {
 	giveUp(t, c.Socket("a"), "o-1")
 
 	p := startChromium(t).openUnlocked(url(t, b))
+	p.see("cache-note", "The master reported")
 	p.see("found", "o-1")
 	p.eval(linkTo("o-1") + ".click()")
 	p.see("message-state", "given-up")
@@ -76,6 +77,9 @@ func TestSlaveCancelsAndDeadPageLinksToTheOthers(t *testing.T) {
 	p.see("message-answer", "The master a has made the change.")
 	p.see("message-state", "cancelled")
 	p.picture("cancelled on a slave")
+
+	const unheard = `show({ ...known, warningsUnknown: "it is cut off" }), at("unheard").innerText`
+	p.expect(unheard, "The master's warnings about messages are missing here: it is cut off.")
 
 	b.KillHard()
 	p.see("lost", "b has not answered since")
