@@ -125,11 +125,21 @@ func crashingOnM(f *Facts) {
 	}
 }
 
-func TestStatementsOnAnOutage(t *testing.T) {
+func TestCrashesAreNotBlamedOnTheMasterToWhichTheServiceReturns(t *testing.T) {
 	workedHere := together(asMaster, lasting(time.Hour), lasting(0), withWorkingMaster)
+	f := factsWith(workedHere, crashingOnM)
+	if got := f.serviceDown(nil); len(got) != 1 {
+		t.Errorf("while the service crashes on m, the findings are %v, want one", got)
+	}
+
+	together(peerWhy("m", heartbeat.ReasonCommand), lasting(0), asMaster)(f)
+	if got := f.serviceDown(nil); len(got) != 0 {
+		t.Errorf("after the return of the service, the findings are %v, want none", got)
+	}
+}
+
+func TestStatementsOnAnOutage(t *testing.T) {
 	checkStatements(t, []statement{
-		{"keeps stopping", when{workedHere, crashingOnM}, unless{asMaster}},
-		{"keeps stopping", when{lasting(time.Hour), crashingOnM}, nil},
 		{
 			"Find the error in the log of m",
 			when{peerWhy("m", heartbeat.ReasonHealth), lasting(time.Hour)},
