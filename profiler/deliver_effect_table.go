@@ -100,6 +100,9 @@ func (t *effectTable) add(r ledger.Result, mayBeRead bool) error {
 	return nil
 }
 
+// room returns how many bytes further results may have.
+func (t *effectTable) room() int { return ledger.MaxResults - t.resultBytes }
+
 // exempt takes a remembered result out of the size of the message's results.
 func (t *effectTable) exempt(n effectName) { t.resultBytes -= len(t.results[n].Value) }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ThreeDotsLabs/watermill/message"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -17,6 +18,8 @@ const (
 	// maxOutput is the size up to which a handler's messages are stored. They take a third more in JSON, and share
 	// 64 KiB with the results of the handler's effects.
 	maxOutput = 32 << 10
+	// reservedRoom is the room for results that the messages leave to the rest of output, and to the publish.
+	reservedRoom = 256
 	// messageOverhead and entryOverhead are what a message and an entry of its metadata add to that size.
 	messageOverhead, entryOverhead = 36, 10
 	// correlationID is the key of the metadata that the middleware CorrelationID sets.
@@ -26,7 +29,7 @@ const (
 // output is what a handler has returned in the first try that has come so far.
 type output struct {
 	Count int `json:"count"`
-	// Messages is empty if they exceed maxOutput.
+	// Messages is empty if they exceed maxOutput, or the room for results.
 	Messages []storedMessage `json:"messages,omitempty"`
 }
 
@@ -53,7 +56,7 @@ func (t *try) publish(ctx context.Context, out []*message.Message) error {
 	}
 
 	first, err := profiler.Effect(ctx, "watermill.output", "", func(context.Context, string) (output, error) {
-		return outputOf(out), nil
+		return outputOf(out, min(maxOutput, (delivery.ResultRoom(ctx)-reservedRoom)*3/4)), nil
 	})
 	if err != nil || first.Count+len(out) == 0 {
 		return err
@@ -92,8 +95,8 @@ func (c outputContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// outputOf returns a handler's messages as they are stored.
-func outputOf(out []*message.Message) output {
+// outputOf returns a handler's messages as they are stored. It only counts them if their size exceeds limit.
+func outputOf(out []*message.Message, limit int) output {
 	o := output{Count: len(out)}
 	size := 0
 	for _, m := range out {
@@ -104,7 +107,7 @@ func outputOf(out []*message.Message) output {
 			size += entryOverhead + len(key) + len(value)
 		}
 
-		if size > maxOutput {
+		if size > limit {
 			return output{Count: len(out)}
 		}
 		o.Messages = append(o.Messages, stored)

@@ -336,6 +336,19 @@ func TestRepeatedPublishHasTheSameMessage(t *testing.T) {
 	})
 }
 
+func TestOutputIsPublishedIfLargeResultsLeaveNoRoomToStoreIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &shop{chain: "Deliver", handler: func(_ *shop, m *message.Message) ([]*message.Message, error) {
+			text, err := profiler.Effect(m.Context(), "render", "", func(context.Context, string) (string, error) {
+				return strings.Repeat("x", 30_000), nil
+			})
+			return message.Messages{message.NewMessage("i-1", []byte(text))}, err
+		}}
+		s.open(t, "bill")
+		s.send(t, "o-17", "charge:1 got:1 out:1")
+	})
+}
+
 func TestDeposedMasterNeitherAcksNorSpins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &shop{chain: "PoisonQueue Retry Timeout Deliver"}
@@ -398,7 +411,7 @@ func TestStoredOutputNeverChanges(t *testing.T) {
 	m := message.NewMessage("i-1", []byte("kettle"))
 	m.Metadata.Set("key", "\xff")
 	const stored = `{"count":1,"messages":[{"uuid":"aS0x","metadata":[["a2V5","/w=="]],"payload":"a2V0dGxl"}]}`
-	if got, err := json.Marshal(outputOf(message.Messages{m})); string(got) != stored {
+	if got, err := json.Marshal(outputOf(message.Messages{m}, maxOutput)); string(got) != stored {
 		t.Errorf("stored output = %s, %v, want %s", got, err, stored)
 	}
 
