@@ -17,16 +17,18 @@ func (r *rig) ignoring(id string, fn func(context.Context) error) func(context.C
 	}
 }
 
-func TestIgnoredInnerMessageArrivesAfterARetry(t *testing.T) {
-	type handler = func(context.Context) error
+type handler = func(context.Context) error
 
-	inPart := func(fn handler) handler {
-		return func(ctx context.Context) error {
-			oneItem := func(yield func(int, error) bool) { yield(1, nil) }
-			run := func(ctx context.Context, _ string, _ int) error { return fn(ctx) }
-			return profiler.Each(ctx, "parts", oneItem, 1, run)
-		}
+// inPart returns a handler that calls fn as the only part of Each.
+func inPart(fn handler) handler {
+	return func(ctx context.Context) error {
+		oneItem := func(yield func(int, error) bool) { yield(1, nil) }
+		run := func(ctx context.Context, _ string, _ int) error { return fn(ctx) }
+		return profiler.Each(ctx, "parts", oneItem, 1, run)
 	}
+}
+
+func TestIgnoredInnerMessageArrivesAfterARetry(t *testing.T) {
 	inNestedEffect := func(fn handler) handler {
 		return shipping(func(ctx context.Context) error { return effect(ctx, "label", "", fn) })
 	}
@@ -48,7 +50,45 @@ func TestIgnoredInnerMessageArrivesAfterARetry(t *testing.T) {
 	}
 }
 
+func TestRetryReachesAnIgnoredMessageThroughWorkThatHasFailedOnce(t *testing.T) {
+	for place, around := range map[string]func(handler) handler{"an effect": shipping, "a part": inPart} {
+		showRule(t, place, func(r *rig) {
+			rowErr, laterErr := errClosed, errClosed
+			handle := around(func(ctx context.Context) error {
+				_ = effect(ctx, "label", "", r.ignoring("row-1", returning(rowErr)))
+				err := laterErr
+				laterErr = nil
+				return err
+			})
+
+			_ = r.deliver(handle)
+			r.equal(profiler.IsPermanent(r.deliver(handle)), true)
+
+			rowErr = nil
+			r.equal(r.ledger.Retry("o-1"), nil)
+			r.equal(r.deliver(handle), nil)
+			r.equal(r.ledger.Completed("rows", "row-1"), true)
+		})
+	}
+}
+
 func TestRulesOfInnerMessages(t *testing.T) {
+	showRule(t, "the handler around a kept message sees its success, and so undoes nothing", func(r *rig) {
+		_ = r.deliver(func(ctx context.Context) error {
+			parcels := r.p.Workflow("parcels")
+			r.equal(parcels.Deliver(ctx, "p-1", r.ignoring("mail", returning(errClosed))), nil)
+			r.equal(parcels.Deliver(ctx, "p-1", r.never), nil)
+			return nil
+		})
+		r.equal(new(r.store.Load("o-1")).LacksInner(), true)
+	})
+
+	showRule(t, "it still sees a failure of that message", func(r *rig) {
+		r.contains(r.deliver(func(ctx context.Context) error {
+			return r.p.Workflow("files").Deliver(ctx, "f-1", inPart(r.ignoring("mail", returning(errClosed))))
+		}), "rejected")
+	})
+
 	showRule(t, "each message around a missing one is kept", func(r *rig) {
 		_ = r.deliver(r.ignoring("page-1", r.ignoring("row-1", returning(errClosed))))
 		r.equal(r.record().FailedInner, ledger.Inner{Workflow: "rows", ID: "page-1"})

@@ -85,10 +85,14 @@ func (e *effect) closePart(err error) error {
 	}
 
 	// Another try could add to a fallback, so the part waits for an operator.
-	if p, ok := a.unfinishedInside(e); ok {
+	p, isMissing := a.unfinishedInside(e)
+	switch {
+	case !isMissing:
+		return nil
+	case p.isMessage:
 		return Permanent(fmt.Errorf("the part has gone on without the message %.64q of %.64q", p.id, p.name))
 	}
-	return nil
+	return Permanent(fmt.Errorf("the effect %.64q of the part has gone on without an inner message", p.name))
 }
 
 // forgetTry lets the next try of a part call its effects again. If the part is done, it also forgets their outcomes.

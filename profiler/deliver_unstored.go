@@ -20,12 +20,27 @@ func (e *effect) noteUnstored(why error) error {
 		"workflow", a.workflow.name, "id", a.id, "effect", e.name, "error", why)
 
 	a.mu.Lock()
-	a.unstoredErr = cmp.Or(a.unstoredErr, err)
-	a.refusalErr = cmp.Or(a.refusalErr, err)
+	a.giveUp(err)
 	a.mu.Unlock()
 
 	_ = a.refuseIfGivenUp(e.Context) // The effects around this one must not complete.
 	return err
+}
+
+// giveUpWithInner gives the attempt up, because an inner message lacks a result. The handler might otherwise answer the
+// error of that message with a fallback or an undo. A delivery that outlives the handler gives nothing up.
+func (a *attempt) giveUpWithInner(why error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.ended {
+		a.giveUp(fmt.Errorf("an inner message is given up: %s", textOf(why)))
+	}
+}
+
+// giveUp lets nothing further begin in the attempt. The caller holds a.mu.
+func (a *attempt) giveUp(err error) {
+	a.unstoredErr = cmp.Or(a.unstoredErr, err)
+	a.refusalErr = cmp.Or(a.refusalErr, err)
 }
 
 // refuseIfGivenUp returns an error if an outcome of the attempt could not be stored. The running effects around ctx
@@ -52,13 +67,16 @@ func (e *effect) unlessRefusedInside(err error) error {
 // endIfGivenUp replaces the outcome of a delivery in which the outcome of an effect could not be stored.
 //
 // UPGRADE(0.13.0): An instance of that release has not given the message up. Only a permanent error keeps it from
-// running the effect again with each delivery.
+// running the effect again with each delivery. Nor does it tell the outer attempt to give up.
 func (a *attempt) endIfGivenUp(end *ledger.Call) (isGivenUp bool) {
 	err := a.refuseIfGivenUp(context.Background())
 	if err == nil {
 		return false
 	}
 
+	if a.outer != nil {
+		a.outer.giveUpWithInner(err)
+	}
 	*end = ledger.Call{Op: ledger.OpEnd, Mode: ledger.Permanent, Error: failureText(err), Took: end.Took}
 	return true
 }

@@ -90,6 +90,23 @@ func TestRulesOfUnstoredResults(t *testing.T) {
 		r.equal(r.record().Effects[0].State, ledger.EffectFailed)
 	})
 
+	showRule(t, "the messages around it are given up too, so that no fallback begins", func(r *rig) {
+		paying := func(bank string, fn handler) handler {
+			return func(ctx context.Context) error {
+				if r.p.Workflow(bank).Deliver(ctx, "pay-1", fn) != nil {
+					return effect(ctx, "second bank", "", r.never)
+				}
+				return nil
+			}
+		}
+
+		for range 2 { // A retry of the outermost message alone does not help.
+			r.contains(r.deliver(paying("gateway", paying("bank", lossy))), `"pay-1" of the workflow "gateway"`)
+			r.equal(new(r.store.Load("o-1")).LacksResult(), true)
+			r.equal(r.ledger.Retry("o-1"), nil)
+		}
+	})
+
 	showRule(t, "the message is given up before the handler goes on", func(r *rig) {
 		_ = r.deliver(func(ctx context.Context) error {
 			err := lossy(ctx)

@@ -11,8 +11,12 @@ import (
 // must not be done. Nor may it run again by itself, because the handler may have fallen back to something else. It is
 // kept for an operator, whatever its source is, and without a limit.
 
-// lacksInnerPrefix begins the error of a message that is kept for an inner one.
-const lacksInnerPrefix = "the handler has gone on without an inner message"
+const (
+	// lacksInnerPrefix begins the error of a message that is kept for an inner one.
+	lacksInnerPrefix = "the handler has gone on without an inner message"
+	// ignoredRemedy ends that error if the handler has succeeded.
+	ignoredRemedy = "return the error of its Deliver, or let an optional message return profiler.Permanent"
+)
 
 // isUnfinished reports whether an inner message still needs its outer handler. It does not if it has ended, if another
 // delivery is processing it, or if Resume continues it.
@@ -28,22 +32,35 @@ func (l *Ledger) isUnfinished(inner Inner) bool {
 	return !hasEnded && !isResumed && !l.isBusy(r.Key)
 }
 
-// noteUnfinished considers an inner delivery that has failed with this mode, and reports whether its message is
-// unfinished.
-func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) bool {
+// noteUnfinished considers an inner delivery that has failed with this mode, and returns the state for the answer to
+// OpInner.
+//
+// The outer handler takes a permanent error for work that has not happened, and may undo its own or use a fallback. So
+// it must not act on that of a message which is set aside although its work has happened.
+func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) AnswerState {
+	state := AnswerFailed
 	if mode == Permanent {
 		r.failedInner = inner
-		if stored, err := l.find(inner.Workflow, inner.ID); err != nil || !stored.IsSetAside() {
-			return false
+		stored, err := l.find(inner.Workflow, inner.ID)
+		if err != nil || !stored.IsSetAside() {
+			return ""
 		}
 		r.hasInnerAside = true
+
+		if stored.LacksResult() {
+			r.giveUpForResult(fmt.Sprintf("that concerns its inner message %s; retry that one first", inner.quoted()))
+			return AnswerPermanent
+		}
+		if stored.LacksInner() && strings.HasSuffix(stored.Error, ignoredRemedy) {
+			state = AnswerCompleted
+		}
 	}
 
 	if !l.isUnfinished(inner) {
-		return false
+		return ""
 	}
 	r.unfinishedInner = append(r.unfinishedInner, inner)
-	return true
+	return state
 }
 
 // noteIncompleteEffect follows the end of an effect. If that has completed without an inner message, the record gets
@@ -92,10 +109,9 @@ func (r *reservation) keepForInner(missing Inner, end *Call, a *Answer) {
 
 	text := lacksInnerPrefix
 	if missing.ID != "" {
-		text += fmt.Sprintf(", %.200q of the workflow %.64q", missing.ID, missing.Workflow)
+		text += ", " + missing.quoted()
 	}
-	const remedy = "return the error of its Deliver, or let an optional message return profiler.Permanent"
-	end.Error = text + "; " + cmp.Or(end.Error, remedy)
+	end.Error = text + "; " + cmp.Or(end.Error, ignoredRemedy)
 
 	a.SetAside = true
 	if end.Mode == Completed && r.Origin() != FromRequest {

@@ -8,11 +8,11 @@ import "strings"
 // unstoredPrefix begins the error of a message that is given up for a result.
 const unstoredPrefix = "given up, because a result cannot be stored: "
 
-// giveUpForResult follows the end of an effect, and carries out Call.GivesUp.
-func (r *reservation) giveUpForResult(end *Call) {
-	if end.GivesUp && r.Stage() == StageActive {
+// giveUpForResult gives the message up, because it or an inner message lacks a result.
+func (r *reservation) giveUpForResult(why string) {
+	if r.Stage() == StageActive {
 		r.moveTo(StageGivenUp, onUnstoredResult)
-		r.Error = Cut(unstoredPrefix+end.Error, MaxError)
+		r.Error = Cut(unstoredPrefix+why, MaxError)
 	}
 }
 
