@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import functools
 import pickle
 import re
 import tempfile
@@ -134,6 +135,25 @@ class UncommittedWrites(WithDatabase):
         self.assertEqual(self.refused(flow), "move")
         mail.assert_not_called()
 
+    def test_refused_writes_cannot_be_committed_later(self):
+        """The retry of the run repeats the step, and would write them twice."""
+        s = self.session
+
+        def flow(write):
+            try:
+                ha.step(write, name="book")()
+            finally:
+                s.commit()
+
+        for name, write in {
+            "add": lambda: s.add(Order()),
+            "sql": lambda: s.exec(insert(Order).values(city="Oslo")).close(),
+            "failure": lambda: (s.add(Order()), 1 / 0),
+        }.items():
+            with self.subTest(name):
+                self.assertEqual(self.refused(functools.partial(flow, write)), "book")
+                self.assertEqual(s.exec(select(Order.id)).all(), [1, 2])
+
     def test_manager_that_commits_nothing_hides_no_write(self):
         with mock.patch.object(_around, "_factories", [contextlib.nullcontext]):
             self.assertEqual(self.refused(ha.step(lambda: self.session.add(Order()), name="book")), "book")
@@ -187,10 +207,12 @@ class UncommittedWrites(WithDatabase):
             try:
                 await write()
             finally:
+                await session.commit()
                 await session.close()
                 await engine.dispose()
 
         self.assertEqual(self.refused(flow), "write")
+        self.assertEqual(self.session.exec(select(Order.id)).all(), [1, 2])
 
     def test_unit_of_work_commits_only_the_try_that_succeeds(self):
         @contextlib.contextmanager

@@ -63,15 +63,14 @@ def call(slot: str, body: Callable[[], Json]) -> Json:
 
 async def call_async(slot: str, body: Callable[[], Awaitable[Json]]) -> Json:
     """Await the body of an async step within all managers."""
-    with _sqlalchemy_writes.watching(slot) as watched:
-        async with contextlib.AsyncExitStack() as stack:
-            for manager in map(_make, tuple(_factories)):
-                if hasattr(manager, "__aenter__"):
-                    await stack.enter_async_context(_Unsuppressed(manager))
-                else:
-                    stack.enter_context(_Unsuppressed(manager))
-                watched.is_surrounded = True
-            return await body()
+    async with _sqlalchemy_writes.watching_async(slot) as watched, contextlib.AsyncExitStack() as stack:
+        for manager in map(_make, tuple(_factories)):
+            if hasattr(manager, "__aenter__"):
+                await stack.enter_async_context(_Unsuppressed(manager))
+            else:
+                stack.enter_context(_Unsuppressed(manager))
+            watched.is_surrounded = True
+        return await body()
 
 
 class _Unsuppressed:

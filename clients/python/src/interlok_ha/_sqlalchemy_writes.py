@@ -1,6 +1,7 @@
 """Notes what a step writes through SQLAlchemy, and gives its run up if the step leaves writes uncommitted.
 
-It only observes, through public events. The package never imports SQLAlchemy unless the program has.
+It observes through public events, and changes a session only to roll such writes back. The package never imports
+SQLAlchemy unless the program has.
 """
 
 import collections
@@ -11,7 +12,7 @@ import re
 import sys
 import threading
 import weakref
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 from ._attempt import Attempt, current, enclosing
@@ -45,15 +46,33 @@ class _Try:
         self.written = weakref.WeakSet[Any]()  # the transactions and savepoints in which it has sent a write
         self.words = collections.Counter[str]()  # its adds and writes, by each word that may name their table
         self.new = weakref.WeakKeyDictionary[Any, int]()  # the states of its new rows, each with its share of those
+        self.refused = set[Any]()  # the sessions in which it has left writes for which its run is given up
 
-    def unflushed(self) -> set[int]:
-        """Return the ids of the changed rows in the attempt's sessions, except those of a parallel or failed try."""
-        rows = set[int]()
+    def unflushed(self) -> dict[int, Any]:
+        """Map the id of each changed row to its session, except in the sessions of a parallel or failed try."""
+        rows = dict[int, Any]()
         with contextlib.suppress(Exception):  # another branch may change a shared session meanwhile
             for session, user in list(_sessions().items()):
                 if user is None or user is self or user.completed:
-                    rows.update(map(id, [*session.new, *session.deleted, *filter(session.is_modified, session.dirty)]))
+                    changed = [*session.new, *session.deleted, *filter(session.is_modified, session.dirty)]
+                    rows.update(dict.fromkeys(map(id, changed), session))
         return rows
+
+    def roll_back(self) -> None:
+        """Discard the refused writes. If other code committed them, the retry of the run would write them twice."""
+        for session in self.refused:
+            with contextlib.suppress(Exception):  # A connection that has failed commits nothing either.
+                session.rollback()
+
+    async def roll_back_async(self) -> None:
+        """Do the same as roll_back, also for the sessions of asyncio."""
+        extension = sys.modules.get("sqlalchemy.ext.asyncio")
+        for session in self.refused:
+            with contextlib.suppress(Exception):
+                if proxy := extension and extension.async_session(session):
+                    await proxy.rollback()
+                else:
+                    session.rollback()
 
 
 _try = contextvars.ContextVar[_Try | None]("interlok_ha.try", default=None)
@@ -164,24 +183,47 @@ def is_new_without(state: Any, relationship: Any) -> bool:
 
 @contextlib.contextmanager
 def watching(slot: str) -> Iterator[_Try]:
-    """Surround a try together with its managers, and give the run up if it leaves writes uncommitted.
+    """Surround a plain try together with its managers, and refuse the writes that it leaves uncommitted."""
+    it = _Try()
+    try:
+        with _checking(slot, it):
+            yield it
+    finally:
+        it.roll_back()
+
+
+@contextlib.asynccontextmanager
+async def watching_async(slot: str) -> AsyncIterator[_Try]:
+    """Do the same as watching for an async try."""
+    it = _Try()
+    try:
+        with _checking(slot, it):
+            yield it
+    finally:
+        await it.roll_back_async()
+
+
+@contextlib.contextmanager
+def _checking(slot: str, it: _Try) -> Iterator[None]:
+    """Give the run up if a try leaves writes uncommitted.
 
     A failed try counts too, because the next one would commit its rows a second time. It is exempt if it has a manager,
     which may simply drop its session.
     """
-    it = _Try()
     if not listen():
-        yield it
+        yield
         return
 
-    attempt, token, before = enclosing("a step"), _try.set(it), it.unflushed()
+    attempt, token, before = enclosing("a step"), _try.set(it), set(it.unflushed())
 
     def check(how: str) -> None:
-        if it.unflushed() - before or any(t.is_active for t in it.written.copy()):
+        it.refused = {session for row, session in it.unflushed().items() if row not in before}
+        it.refused.update(t.session for t in it.written.copy() if t.is_active)
+        if it.refused:
             attempt.give_up(f"the step {slot}{how} {_UNCOMMITTED}")
 
     try:
-        yield it
+        yield
     except BaseException as e:
         if not (it.is_surrounded or attempt.abandoned or isinstance(e, Suspended)):
             check(f", which has raised {type(e).__name__},")
