@@ -48,12 +48,18 @@ func isSameInput(a, b json.RawMessage) bool {
 	return bytes.Equal(a, b) || isSameValue(decodeInput(a), decodeInput(b))
 }
 
-// decodeInput returns an input without its empty fields.
+// decodeInput returns an input without its empty fields and arguments.
 func decodeInput(input json.RawMessage) (value any) {
 	dec := json.NewDecoder(bytes.NewReader(input))
 	dec.UseNumber()
 	_ = dec.Decode(&value) // An input is valid JSON, or is missing and then counts as null.
 	dropEmptyFields(value)
+
+	// Python sends a single argument as the input itself, and packs it once a keyword argument is added.
+	packed, _ := value.(map[string]any)
+	if args, _ := packed["args"].([]any); len(packed) == 1 && len(args) == 1 {
+		return args[0]
+	}
 	return value
 }
 
