@@ -41,6 +41,21 @@ class Secrets(unittest.TestCase):
                 self.assertRaisesRegex(ValueError, f"field {field} has a SecretStr(?!.*hush)", flow.start, "1", value)
                 self.assertRaisesRegex(ValueError, f"field {field} has", flow.send, "1", "login", value, key="k")
 
+    def test_run_may_pass_on_only_the_secret_that_its_journal_has(self) -> None:
+        child = ha.workflow(name=self.id() + "-child")(lambda it: it)
+
+        @ha.workflow(name=self.id())
+        def relay(login: Login, adds_another: bool) -> object:
+            echoed = child.call(ha.step(lambda: login, name="echo")())
+            return Login(password="other") if adds_another else echoed
+
+        with testing.Instance():
+            with _secrets.allowed():  # An earlier release has stored these runs.
+                relay.start("own", LOGIN, False)
+                relay.start("other", LOGIN, True)
+            self.assertEqual(relay.wait("own"), LOGIN)
+            self.assertRaisesRegex(ha.GivenUp, "result of the workflow.* has a SecretStr", relay.wait, "other")
+
     def test_result_or_input_of_a_child_gives_the_run_up(self) -> None:
         child = ha.workflow(name=self.id() + "-child")(lambda it: None)
         for name, body in {

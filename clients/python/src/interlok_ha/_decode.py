@@ -10,7 +10,7 @@ import json
 import types
 from typing import Any, Literal
 
-from . import _added, _hints, _records, _sqlalchemy_rows
+from . import _added, _hints, _records, _secrets, _sqlalchemy_rows
 from ._scalars import SCALARS, scalar_of
 from ._tags import find
 
@@ -137,7 +137,10 @@ def _convert(data: Any, kind: Any, args: tuple[Any, ...], exact: bool) -> Any:
         except (ValueError, TypeError, AttributeError, ArithmeticError):
             raise ValueError(f"{data!r:.64} is no {scalar.__name__}") from None
     if not _records.is_record(kind):
-        return kind(decode(data, Any))
+        content = decode(data, Any)
+        if _hints.is_secret(kind):
+            _secrets.note_stored(content)
+        return kind(content)
     if _hints.is_model(kind) and _validating.get():
         if f'"{TAG}"' in (text := json.dumps(data)) or _records.is_table(kind):
             return kind.model_validate(decode(data, Any))
@@ -298,7 +301,7 @@ def _tagged(data: dict[str, Any], hint: Any) -> Any:
     if _records.is_root(kind):  # its value may have a tag of its own
         return _convert(data["value"], kind, (), False)
     if _hints.is_secret(kind):
-        return kind(decode(data["value"], Any))
+        return _convert(data["value"], kind, (), False)
     return decode(data["value"], kind)
 
 

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 from typing import Any
 
 _allowed = contextvars.ContextVar("interlok_ha.secrets_allowed", default=False)
+# These are the contents of the secrets that the current attempt has read from a journal.
+_stored = contextvars.ContextVar[list[object] | None]("interlok_ha.secrets_stored", default=None)
 
 
 class Refused(Exception):
@@ -24,10 +26,21 @@ class Refused(Exception):
         )
 
 
+def begin_attempt() -> None:
+    """Begin to note the secrets that the calling thread or task, and its branches, read from a journal."""
+    _stored.set([])
+
+
+def note_stored(content: object) -> None:
+    """Let the current attempt pass on a secret that a journal has already, as one of release 0.13.0 may."""
+    if (stored := _stored.get()) is not None:
+        stored.append(content)
+
+
 def reveal(secret: Any) -> Any:
-    """Return the content of a secret, or raise Refused. An empty secret discloses nothing."""
+    """Return the content of a secret, or raise Refused. An empty secret discloses nothing, nor does a stored one."""
     content = secret.get_secret_value()
-    if content not in ("", b"", None) and not _allowed.get():
+    if content not in ("", b"", None, *(_stored.get() or ())) and not _allowed.get():
         raise Refused(type(secret))
     return content
 
