@@ -200,8 +200,15 @@ func (m *eligibility) expectedCompleteness() logCompleteness {
 func (m *Machine) mayStartWork() bool {
 	t := &m.term
 
-	// Only a master that commits by a quorum has to prove its log complete, and an operator can overrule that.
-	if !m.commitsByQuorum() || !m.needsVotes() || t.skipCatchUp {
+	// Only a master that commits by a quorum has to prove its log complete.
+	if !m.commitsByQuorum() {
+		return true
+	}
+
+	// An operator can overrule that. No record is in doubt then either if this instance's own copy is the proof.
+	if !m.needsVotes() || t.skipCatchUp {
+		isOwn := func(p *peer) bool { return p == &m.selfBuffer }
+		t.logKnownComplete = t.logKnownComplete || m.checkLogCompleteness(isOwn) == logProvedComplete
 		return true
 	}
 

@@ -297,6 +297,27 @@ func TestWinnerWaitsForTheVotersToReportTheirLogs(t *testing.T) {
 	}
 }
 
+// A forced winner collects no reports, so only its own copy can prove its log complete. The subcommand dev forces
+// its only instance at each start.
+func TestForcedWinnerKnowsItsLogCompleteIfItsOwnVotesAreAQuorum(t *testing.T) {
+	for _, c := range []rigCase[bool]{
+		{"its copy is intact", true, unchanged},
+		{"its copy may have lost records", false, func(r *rig) { r.copyFlags &^= heartbeat.CopyIntact }},
+		{"the quorum needs another voter", false, func(r *rig) { r.voters.Quorum = 2 }},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := logRig(t)
+			r.useCommits()
+			r.winWithAllVotes()
+			r.promote(withForce)
+			r.voters.Quorum = 1
+			c.vary(r)
+
+			c.check(t, "works with a complete log", r.mayStartWork() && r.term.logKnownComplete)
+		})
+	}
+}
+
 // The winner cannot prove that it has all commits, because b has crashed and c is absent. It works all the same, unless
 // c may yet complete the proof or the settings demand an operator.
 func TestWinnerWorksWithoutAProofOnlyIfNoneIsExpectedOrRequired(t *testing.T) {
