@@ -21,7 +21,7 @@ func TestCorrectedRetryRepeatsOnlyTheEffectsOfChangedItems(t *testing.T) {
 			if err := j.ledger.RetryCorrected("f"); err != nil {
 				j.Fatal(err)
 			}
-			j.wantEnd(j.deliver(tt.second, 1), tt.end)
+			j.wantEnd(j.deliverCorrected(tt.second), tt.end)
 			j.wantCalls(tt.calls)
 		}, profiler.Attempts(1))
 	}
@@ -47,7 +47,7 @@ func TestCorrectedRowIsRepeatedOnlyIfItHadRun(t *testing.T) {
 				j.wantEnd(j.deliver("a "+row+" c", 1), "permanent 1 part was rejected")
 				j.retry("f")
 			}
-			j.wantEnd(j.deliver("a b c", 1), "done")
+			j.wantEnd(j.deliverCorrected("a b c"), "done")
 
 			j.wantParts(fmt.Sprintf("3 done, 0 open, 0 rejected, %d repeated", want))
 			if got := j.record().Repeated; len(got) != want {

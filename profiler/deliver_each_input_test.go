@@ -42,14 +42,30 @@ func TestEachDoesNotReadAheadAtTheLimitOne(t *testing.T) {
 	})
 }
 
-func TestCorrectedItemThatIsOverwrittenWhileItWaitsDoesNotRun(t *testing.T) {
+func TestCorrectedItemRunsInItsPlaceInTheNextDelivery(t *testing.T) {
 	withFileJob(t, func(j *fileJob) {
-		j.wantEnd(j.deliverArchive("a b c", "b"), "permanent")
+		j.wantEnd(j.deliverArchive("a b c b d", "b"), "permanent")
 		j.calls = nil
 
 		j.retry("f")
-		j.wantEnd(j.deliverArchive("a x c", ""), "ordinary it shares its memory with item 2")
+		j.wantEnd(j.deliverArchive("a x c b d", ""), "ordinary the next delivery runs")
 		j.wantCalls("")
+
+		j.crash()
+		j.wantEnd(j.deliverArchive("a x c b d", ""), "done")
+		j.wantCalls("x=x b=b")
+	}, profiler.Attempts(1))
+}
+
+func TestItemThatStaysFaultyDoesNotPostponeTheOthersForEver(t *testing.T) {
+	withFileJob(t, func(j *fileJob) {
+		j.wantEnd(j.deliver("bad bad c", 1), "permanent")
+		j.calls = nil
+
+		j.retry("f")
+		j.wantEnd(j.deliver("garbled b c", 1), "ordinary the next delivery runs")
+		j.wantEnd(j.deliver("garbled b c", 1), "permanent 1 part was rejected")
+		j.wantCalls("b")
 	})
 }
 

@@ -72,6 +72,9 @@ func TestHalfSentFileSurvivesUpgradeAndGoingBack(t *testing.T) {
 
 		f.do("a", "messages", "retry", "--state", "failed")
 		f.do("a", "messages", "retry", "--state", "given-up")
+		if change.next == now { // UPGRADE(0.13.0): That release keeps no digest of a rejected item.
+			expect(direction+"-failed", "works", "", "the next delivery runs")
+		}
 		expect(direction+"-failed", "works", "3", "<nil>")
 		expect(direction+"-given-up", "works", "34", "<nil>")
 	}

@@ -50,4 +50,13 @@ func init() {
 		rejection := profiler.Permanent(errors.New("too cheap"))
 		return d.post(func(c call) (string, error) { return c.failAtFirst(rejection) })
 	})
+
+	// An earlier release keeps no digest of a rejected item, so its part may have to wait for a second delivery.
+	deliver := starters["corrections"]
+	starters["corrections"] = func(ctx context.Context, id string) error {
+		if err := deliver(ctx, id); err == nil || profiler.IsPermanent(err) {
+			return err
+		}
+		return deliver(ctx, id)
+	}
 }
