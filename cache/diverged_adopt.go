@@ -144,6 +144,7 @@ func (c *divergedAdopter) logDiverged(all []*divergedEntry) {
 		}
 
 		c.appendDiverged(t, o)
+		c.local.diverged[o.divergedID].appliedAsRecord = o.appliedAsRecord
 		if t.isArchive() {
 			c.clearDiverged(t, o.key) // The archive has merged the entry, so an operator need not see it as diverged.
 			continue

@@ -44,16 +44,20 @@ func (c *divergedAdopter) settleDiverged(t *table, o *divergedEntry) bool {
 
 	mayApply := !isMessage && c.isUnchangedSinceFork(t, o)
 	switch {
+	case c.isSuperseded(o):
+		c.appendTombstone(t, o)
+		return true
 	case o.inFlight:
-		// The entry stays listed until its work is finished. If its key is not in flight, reviveDiverged decides.
-		if mayApply && current != nil && current.inFlight {
+		// The entry stays listed until its work is finished. If it cannot be applied, reviveDiverged decides.
+		if mayApply {
 			c.writeForDiverged(t, o.key, o.value, o.writtenAt, true)
+			o.appliedAsRecord = t.peek(o.key).recordNumber
 		}
 		return false
 	case mayApply && c.hasRoomFor(t, o):
 		c.applyDiverged(t, o)
 		return true
-	case c.isSuperseded(o) || !t.differsFrom(o):
+	case !t.differsFrom(o):
 		c.appendTombstone(t, o)
 		return true
 	}

@@ -22,13 +22,15 @@ func splitMasters(t *testing.T, options ...func(*Config)) (deposed, master *inst
 	return deposed, master
 }
 
-// change applies steps such as "k=1", which writes, and "k-", which removes. The step "flood" pushes all earlier
-// records out of a log of 1 MiB.
+// change applies steps such as "k=1", which writes, "k~1", which writes in flight, and "k-", which removes. The step
+// "flood" pushes all earlier records out of a log of 1 MiB.
 func (i *instance) change(steps string) {
 	i.t.Helper()
 	for step := range strings.FieldsSeq(steps) {
 		if key, value, isWrite := strings.Cut(step, "="); isWrite {
 			i.write(value, asFinished, key)
+		} else if key, value, isWrite := strings.Cut(step, "~"); isWrite {
+			i.write(value, asInFlight, key)
 		} else if step == "flood" {
 			i.putSized("flood", MaxValue, asFinished)
 			i.putSized("flood", MaxValue, asFinished)
@@ -108,28 +110,47 @@ func TestNothingIsAppliedWithAQuorum(t *testing.T) {
 	}
 }
 
-// Three machines are stopped in order, and the first one returns first. The other two follow in either order.
+// threeMasters returns three machines that were stopped in order, of which the first one has returned as master. The
+// other two have made the given changes as masters.
+func threeMasters(t *testing.T, ofSecond, ofLast string) (master, second, last *instance) {
+	t.Helper()
+	second, master = splitMasters(t)
+	second.change(ofSecond)
+
+	last = start(t, "c", nil)
+	second.lead(1, last)
+	awaitSameCopy(t, second, last)
+	last.promote(2)
+	last.change(ofLast)
+	return master, second, last
+}
+
 func TestLatestChangeOfSeveralFormerMastersWins(t *testing.T) {
-	for _, lastReturnsFirst := range []bool{false, true} {
-		second, master := splitMasters(t)
-		second.change("shared=1 gone=1 back-")
+	type entries = map[string]string
+	for name, tt := range map[string]struct {
+		second, last string
+		want         entries
+	}{
+		"finished entries":      {"shared=1 gone=1 back-", "shared=2 gone- back=2", entries{"shared": "2", "back": "2"}},
+		"work is removed":       {"job~1", "job-", entries{"shared": "0"}},
+		"work is finished":      {"job~1", "job=2", entries{"shared": "0", "job": "2"}},
+		"work after a removal":  {"shared-", "shared~2", entries{"shared": "2"}},
+		"work after other work": {"shared=1", "shared~2", entries{"shared": "2"}},
+	} {
+		for order, lastReturnsFirst := range map[string]bool{" in order": false, " in reverse": true} {
+			t.Run(name+order, func(t *testing.T) {
+				master, second, last := threeMasters(t, tt.second, tt.last)
+				if lastReturnsFirst {
+					last.rejoin(master)
+				}
+				second.rejoin(master)
+				last.rejoin(master)
 
-		last := start(t, "c", nil)
-		second.lead(1, last)
-		awaitSameCopy(t, second, last)
-		last.promote(2)
-		last.change("shared=2 gone- back=2")
-
-		if lastReturnsFirst {
-			last.rejoin(master)
-		}
-		second.rejoin(master)
-		last.rejoin(master)
-
-		got, want := master.contents(), map[string]string{"shared": "2", "back": "2"}
-		if report := master.lossReports(); !maps.Equal(got, want) || report != "" {
-			t.Errorf("if the last master returns first = %v, the entries are %v with the report %q; want %v and none",
-				lastReturnsFirst, got, report, want)
+				got := master.contents()
+				if report := master.lossReports(); !maps.Equal(got, tt.want) || report != "" {
+					t.Errorf("the entries are %v with the report %q, want %v and none", got, report, tt.want)
+				}
+			})
 		}
 	}
 }
