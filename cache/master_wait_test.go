@@ -1016,5 +1016,17 @@ func TestDurableWriteWithoutQuorum(t *testing.T) {
 			waiting.wantResult(ErrNoReplica)
 			begin(m).wantResult(ErrNoReplica)
 		})
+
+		runInBubble(t, name+" fails if the slave's disk has failed too", func(t *testing.T) {
+			m := newSteppedMaster(t, durableWithoutQuorum)
+			slave := m.slaveInSync(1)
+			m.failDisk()
+			waiting := begin(m)
+			m.markSent(slave)
+			slave.handleAck(m.Pos().N, 1, 0)
+
+			waiting.wantResult(ErrNoReplica)
+			begin(m).wantResult(ErrNoReplica)
+		})
 	}
 }

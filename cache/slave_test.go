@@ -272,21 +272,24 @@ func TestDurableSlaveAcknowledgesTheRecordOnItsDisk(t *testing.T) {
 	}
 }
 
-// The disk has synced five records. The slave reports none of them while it awaits a snapshot or receives no entries.
+// The disk has synced five records. The slave reports none of them while it awaits a snapshot or receives no entries,
+// or while that disk has failed.
 func TestRecordsOnDiskCountOnlyWhileTheCopyFollowsTheLog(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		copy   copyState
 		stream streamState
+		fault  string
 		want   uint64
 	}{
-		{"a usable copy", copyUsable, stateCaughtUp, 5},
-		{"a copy that awaits a snapshot", copyAwaitsSnapshot, stateSnapshot, 0},
-		{"a stream without entries", copyUsable, stateNoCopy, 0},
+		{"a usable copy", copyUsable, stateCaughtUp, "", 5},
+		{"a copy that awaits a snapshot", copyAwaitsSnapshot, stateSnapshot, "", 0},
+		{"a stream without entries", copyUsable, stateNoCopy, "", 0},
+		{"a failed disk", copyUsable, stateCaughtUp, "the volume is full", 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := openCache(t).Cache
-			c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5}
+			c.disk = &disk{syncedReplica: c.local, syncedUpTo: 5, lastError: tt.fault}
 			c.copyState = tt.copy
 			c.stream.state = tt.stream
 
