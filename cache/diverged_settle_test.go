@@ -131,7 +131,8 @@ func TestLatestChangeOfSeveralFormerMastersWins(t *testing.T) {
 		second, last string
 		want         entries
 	}{
-		"finished entries":      {"shared=1 gone=1 back-", "shared=2 gone- back=2", entries{"shared": "2", "back": "2"}},
+		"finished entries": {"shared=1 gone=1 back-", "shared=2 gone- back=2", entries{"shared": "2", "back": "2"}},
+
 		"work is removed":       {"job~1", "job-", entries{"shared": "0"}},
 		"work is finished":      {"job~1", "job=2", entries{"shared": "0", "job": "2"}},
 		"work after a removal":  {"shared-", "shared~2", entries{"shared": "2"}},
