@@ -8,9 +8,6 @@ import (
 // IsInternal reports whether this is the cache that Maps.Internal names.
 func (n *Named) IsInternal() bool { return n.cache.isInternal(n.name) }
 
-// The user's own entries leave 1/messageShareDivisor of the memory for messages. Maps do so only with Maps.Reserve.
-const messageShareDivisor = 8
-
 // ReserveForMessages sets Reserve in Config.Maps while the cache is in use. Without Config.Maps it does nothing.
 func (n *Named) ReserveForMessages() {
 	n.cache.mu.Lock()
