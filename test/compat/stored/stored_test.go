@@ -138,7 +138,7 @@ func startAlone(c *cluster, prepare func(flags ...string)) string {
 	const name = "new"
 	c.settings = []string{"failover.quorum=1", "failover.delay=200", "failover.retries=10"}
 	prepare("--cluster", c.Name, "--name", name,
-		"--set", "failover.quorum=1", "--set", "failover.state.dir="+c.StateDir(name))
+		"--set", "failover.quorum=1", "--set", "failover.key=none", "--set", "failover.state.dir="+c.StateDir(name))
 	c.start(name)
 	return c.awaitSync()
 }
