@@ -3,7 +3,6 @@ package instance
 import (
 	"hash/crc32"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -29,7 +28,7 @@ func (n *Node) serviceName() string {
 	case len(n.cfg.Command) > 0:
 		return servicename.OfCommand(n.cfg.Command)
 	case n.cfg.Work != nil:
-		return filepath.Base(os.Args[0])
+		return servicename.OfCommand(os.Args[:1])
 	}
 	return ""
 }

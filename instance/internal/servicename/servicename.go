@@ -37,12 +37,19 @@ func interpreterNamed(name string) (_ interpreter, isKnown bool) {
 	return interpreter{}, false
 }
 
+// version matches the end of a file's name from its version on, as in billing-1.3.jar. A single number is no version,
+// because it may tell two services apart.
+var version = regexp.MustCompile(`[-_]v?\d+\.\d.*`)
+
+// ofFile returns the name of a program or script without its folder and its version.
+func ofFile(path string) string { return version.ReplaceAllString(filepath.Base(path), "") }
+
 // OfCommand returns the name of the command's program. For an interpreter, it adds the name of the script, module, jar
-// or main class. Folders, the interpreter's version and all other arguments may differ between the machines of one
-// service, so they are left out.
+// or main class. Folders, versions and all other arguments may differ between the machines of one service, as during a
+// rollout, so they are left out.
 func OfCommand(command []string) string {
 	command = withoutEnv(command)
-	program := filepath.Base(command[0])
+	program := ofFile(command[0])
 
 	unversioned := strings.TrimRight(program, "0123456789.")
 	in, isInterpreter := interpreterNamed(unversioned)
@@ -55,7 +62,7 @@ func OfCommand(command []string) string {
 		case in.valued.MatchString(args[0]) && len(args) > 1:
 			args = args[1:]
 		case !strings.HasPrefix(args[0], "-") && !strings.HasPrefix(args[0], "@"): // Java reads options from @FILE.
-			return unversioned + " " + filepath.Base(args[0])
+			return unversioned + " " + ofFile(args[0])
 		}
 	}
 	return unversioned

@@ -19,6 +19,11 @@ func TestNameHasOnlyTheProgramAndItsScript(t *testing.T) {
 		"sh -ec echo a":                                   "sh",
 		"java -Xmx1g @a.options -jar lib/billing.jar a":   "java billing.jar",
 		"java -cp /srv/a/lib com.example.Billing":         "java com.example.Billing",
+		"java -jar billing-1.3.jar":                       "java billing",
+		"java -jar billing-api-1.4.0-SNAPSHOT.jar":        "java billing-api",
+		"/opt/billing_v2.0-linux-amd64":                   "billing",
+		"./shard-2":                                       "shard-2",
+		"python3 shard-2.py":                              "python shard-2.py",
 		"node -r ./a.js billing.js":                       "node billing.js",
 	} {
 		if got := OfCommand(strings.Fields(command)); got != want {
