@@ -114,3 +114,26 @@ func TestRulesOfInnerMessages(t *testing.T) {
 		r.equal(r.deliver(shipping(r.ignoring("row-1", returning(errClosed)))), nil)
 	})
 }
+
+func TestPartThatIgnoresAnInnerMessageCausesNoUndo(t *testing.T) {
+	for place, around := range map[string]func(*rig, handler) handler{
+		"in the handler": func(_ *rig, fn handler) handler { return fn },
+		"in an inner message": func(r *rig, fn handler) handler {
+			return func(ctx context.Context) error { return r.p.Workflow("files").Deliver(ctx, "f-1", fn) }
+		},
+	} {
+		showRule(t, place, func(r *rig) {
+			parts := around(r, inPart(r.ignoring("mail", returning(errClosed))))
+			refunds := 0
+			refund := func(context.Context, string) error { refunds++; return nil }
+
+			_ = r.deliver(func(ctx context.Context) error {
+				err := parts(ctx)
+				_ = profiler.Undo(ctx, "refund", "", refund)
+				return err
+			})
+			r.equal(refunds, 0)
+			r.equal(new(r.store.Load("o-1")).LacksInner(), true)
+		})
+	}
+}

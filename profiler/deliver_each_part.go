@@ -7,6 +7,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/failure"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // partTry is one try of a part of Each. The part's effect and the effects inside it refer to it.
@@ -90,9 +91,23 @@ func (e *effect) closePart(err error) error {
 	case !isMissing:
 		return nil
 	case p.isMessage:
-		return Permanent(fmt.Errorf("the part has gone on without the message %.64q of %.64q", p.id, p.name))
+		return Permanent(fmt.Errorf("%s, %.64q of the workflow %.64q", ledger.IncompletePart, p.id, p.name))
 	}
-	return Permanent(fmt.Errorf("the effect %.64q of the part has gone on without an inner message", p.name))
+	return Permanent(fmt.Errorf("%s in its effect %.64q", ledger.IncompletePart, p.name))
+}
+
+// giveUpIfPartIncomplete returns the error of Each for the handler. If a part is rejected although its work has
+// happened, the error is not permanent, and nothing further begins, because the handler would undo that work.
+func (a *attempt) giveUpIfPartIncomplete(err error) error {
+	if !IsPermanent(err) || !ledger.NamesIncompletePart(textOf(err)) {
+		return err
+	}
+
+	err = errors.New(textOf(err))
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.giveUp(err)
+	return err
 }
 
 // forgetTry lets the next try of a part call its effects again. If the part is done, it also forgets their outcomes.

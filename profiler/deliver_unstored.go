@@ -27,8 +27,8 @@ func (e *effect) noteUnstored(why error) error {
 	return err
 }
 
-// giveUpWithInner gives the attempt up, because an inner message lacks a result. The handler might otherwise answer the
-// error of that message with a fallback or an undo. A delivery that outlives the handler gives nothing up.
+// giveUpWithInner gives the attempt up, because an inner message is given up although its work has happened. The
+// handler might otherwise answer with a fallback or an undo. A delivery that outlives the handler gives nothing up.
 func (a *attempt) giveUpWithInner(why error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -39,22 +39,22 @@ func (a *attempt) giveUpWithInner(why error) {
 
 // giveUp lets nothing further begin in the attempt. The caller holds a.mu.
 func (a *attempt) giveUp(err error) {
-	a.unstoredErr = cmp.Or(a.unstoredErr, err)
+	a.givenUpErr = cmp.Or(a.givenUpErr, err)
 	a.refusalErr = cmp.Or(a.refusalErr, err)
 }
 
-// refuseIfGivenUp returns an error if an outcome of the attempt could not be stored. The running effects around ctx
+// refuseIfGivenUp returns an error if the attempt is given up. The running effects around ctx
 // then fail with it whatever they return, because a retry would otherwise skip the work that is refused.
 func (a *attempt) refuseIfGivenUp(ctx context.Context) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
-	if a.unstoredErr != nil {
+	if a.givenUpErr != nil {
 		for e := a.effectIn(ctx); e != nil; e = e.outer() {
-			e.refusedInside = a.unstoredErr
+			e.refusedInside = a.givenUpErr
 		}
 	}
-	return a.unstoredErr
+	return a.givenUpErr
 }
 
 // unlessRefusedInside returns the error with which the effect ends, given that of its function.
@@ -64,7 +64,7 @@ func (e *effect) unlessRefusedInside(err error) error {
 	return cmp.Or(e.refusedInside, err)
 }
 
-// endIfGivenUp replaces the outcome of a delivery in which the outcome of an effect could not be stored.
+// endIfGivenUp replaces the outcome of an attempt that is given up.
 //
 // UPGRADE(0.13.0): An instance of that release has not given the message up. Only a permanent error keeps it from
 // running the effect again with each delivery. Nor does it tell the outer attempt to give up.

@@ -16,7 +16,14 @@ const (
 	lacksInnerPrefix = "the handler has gone on without an inner message"
 	// ignoredRemedy ends that error if the handler has succeeded.
 	ignoredRemedy = "return the error of its Deliver, or let an optional message return profiler.Permanent"
+
+	// IncompletePart begins the error of a part that is rejected although its function has succeeded.
+	IncompletePart = "the part has gone on without an inner message"
 )
+
+// NamesIncompletePart reports whether the text of an error stems from a part with the error IncompletePart. The work of
+// that part has happened, so its message and those around it must begin no undo or fallback, and are kept.
+func NamesIncompletePart(text string) bool { return strings.Contains(text, IncompletePart) }
 
 // isUnfinished reports whether an inner message still needs its outer handler. It does not if it has ended, if another
 // delivery is processing it, or if Resume continues it.
@@ -53,6 +60,8 @@ func (l *Ledger) noteUnfinished(r *reservation, inner Inner, mode Mode) AnswerSt
 		}
 		if stored.LacksInner() && strings.HasSuffix(stored.Error, ignoredRemedy) {
 			state = AnswerCompleted
+		} else if NamesIncompletePart(stored.Error) {
+			state = AnswerPermanent
 		}
 	}
 
@@ -76,17 +85,18 @@ func (r *Record) hasIncompleteEffect() bool {
 }
 
 // missingInner returns an inner message for which the outer one has to be kept at this end. Its name is empty if only
-// release 0.13.0 knew it. A permanent error counts like a success if the message has parts, because a part that goes on
-// without an inner message is rejected.
+// release 0.13.0 or an earlier attempt knew it. A permanent error counts like a success if the message has parts, or if
+// it stems from a part that has gone on without an inner message.
 func (l *Ledger) missingInner(r *reservation, end *Call) (_ Inner, isMissing bool) {
-	if end.Mode == Failed || (end.Mode == Permanent && !r.HasCheckpoint()) {
+	hasIncompletePart := NamesIncompletePart(end.Error)
+	if end.Mode == Failed || (end.Mode == Permanent && !r.HasCheckpoint() && !hasIncompletePart) {
 		return Inner{}, false
 	}
 
 	if i := slices.IndexFunc(r.unfinishedInner, l.isUnfinished); i >= 0 {
 		return r.unfinishedInner[i], true
 	}
-	if r.skipsIncomplete {
+	if r.skipsIncomplete || hasIncompletePart {
 		return r.FailedInner, true
 	}
 
