@@ -16,6 +16,7 @@ var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
 	ledger.NestedWrite:    nestedWrite,
 	ledger.ReusedID:       reusedID,
 	ledger.ChangedRequest: changedRequest,
+	ledger.EndedUnseen:    endedUnseen,
 }
 
 // AddMistakes adds advice for each mistake that a program has reported.
@@ -61,4 +62,14 @@ func reusedID(m ledger.Mistake) *finding.Draft {
 		Explain("That id came again with another payload at %s, and counted as a duplicate.", timestamp(m.At)).
 		Remedy("Find each such id in the service's log, and check with its sender whether work is missing.").
 		Remedy("Let the sender give each message its own id, or set Options.ID in the program.")
+}
+
+func endedUnseen(m ledger.Mistake) *finding.Draft {
+	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" may have skipped a message",
+		"The workflow %.64q has resumed a message, and ended it without any effect.", m.Workflow).
+		Explain("The service had not begun that message before, so it may have lacked its content.").
+		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
+		Explain("Nothing is wrong if the message needed no effect.").
+		Remedy("Find each such message in the service's log, and send those whose work is missing with a new id.").
+		Remedy("Ask the developer to store the content of a message before the program calls Deliver.")
 }
