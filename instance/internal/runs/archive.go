@@ -6,23 +6,43 @@ import (
 	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/archive"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
 
-// When the cache evicts a finished run, the archive keeps its key and its state, so that a repeated start begins
-// nothing. Package mirror decides what remains of a run. A child is not archived, because only its parent starts it.
+// When the cache evicts a finished run, the archive keeps its key, its state and the digest of its input, so that a
+// repeated start begins nothing. Package mirror decides what remains of a run. A child is not archived, because only
+// its parent starts it.
 
-// archivedState returns the state in which an evicted run has ended, or "" if the archive does not have the run.
-func (s store) archivedState(key string) string {
+// findArchived returns the archive's item for an evicted run, and the state in which that run has ended. The state is
+// "" if the archive does not have the run.
+func (s store) findArchived(key string) (_ archive.Item, state string) {
 	for _, item := range s.archive.Find(key) {
 		var h Header
 		rest, _ := mirror.Unmarshal(item.Outcome) // The outcome of anything but a run has no header.
 		if json.Unmarshal(rest.Payload, &h) == nil {
-			return h.State
+			return item, h.State
 		}
 	}
-	return ""
+	return archive.Item{}, ""
+}
+
+// archivedState returns the state in which an evicted run has ended, or "" if the archive does not have the run.
+func (s store) archivedState(key string) string {
+	_, state := s.findArchived(key)
+	return state
+}
+
+// checkSameArchivedInput returns an error if the start n asks for a comparison, and has another input than the archived
+// run. It accepts any input if that run was stored without a digest.
+func checkSameArchivedInput(item archive.Item, n flowapi.Run) error {
+	key := keyOf(n)
+	hasDigest := item.Hash != archive.HashOf(key, "")
+	if !n.Compare || !hasDigest || item.Hash == archive.HashOf(key, digestInput(n.Input)) {
+		return nil
+	}
+	return differsError(n)
 }
 
 // archivedRunError returns the API error for a run that only the archive has.

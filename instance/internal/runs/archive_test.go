@@ -37,6 +37,13 @@ func TestEvictedRunIsNotStartedAgain(t *testing.T) {
 		}
 	}
 
+	again := flowapi.Run{Workflow: "w", ID: "shipped", Input: []byte(text(2 * pageThreshold)), Compare: true}
+	b.must(b.Start(t.Context(), again))
+	again.Input = []byte(`"piano"`)
+	if err := b.Start(t.Context(), again); !isDiffers(err) {
+		t.Errorf("another input for the archived run gives the error %v, want the kind differs", err)
+	}
+
 	_, err := b.Wait(t.Context(), named("shipped"))
 	if admin.KindOf(err) != admin.KindUnknown || !strings.Contains(err.Error(), "state done") {
 		t.Errorf("the wait for the run that is done gives the error %v, want one that names its state", err)

@@ -2,50 +2,69 @@ package runs
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"maps"
-	"math/big"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
 	"github.com/interlok-ha/interlok-ha/internal/flowapi"
 )
 
-// checkSameInput returns an error if the repeated start n has another input than the stored run. It accepts any input
-// once the stored one has been evicted.
+// checkSameInput returns an error if the repeated start n has another input than the stored run.
 func (s store) checkSameInput(rec *Record, n flowapi.Run) error {
-	stored, ok := s.input(rec)
-	if !ok || isSameInput(stored, n.Input) {
+	stored := rec.InputDigest
+	if stored == "" {
+		stored = s.digestFromJournal(rec)
+	}
+
+	if stored == "" || stored == digestInput(n.Input) {
 		return nil
 	}
+	return differsError(n)
+}
+
+// differsError returns the API error for a start whose input differs from that of the run with its id.
+func differsError(n flowapi.Run) error {
 	return apierror.New(flowapi.KindDiffers,
 		fmt.Sprintf("the run %q exists with another input, so nothing was started", keyOf(n)),
 		"give other work an id of its own, or accept this error if a repeated input may vary")
 }
 
-// isDiffers reports whether an error comes from checkSameInput.
+// isDiffers reports whether an error comes from differsError.
 func isDiffers(err error) bool { return admin.KindOf(err) == flowapi.KindDiffers }
 
-// input returns the input of a run. It reads only the first event, which always fits into the first page.
-func (s store) input(rec *Record) (_ json.RawMessage, ok bool) {
+// digestFromJournal returns the digest of a run's input, or "" if the page with that input was evicted. It serves the
+// runs that release 0.13.0 or an earlier one has written, whose header has no digest.
+func (s store) digestFromJournal(rec *Record) string {
 	lines := rec.tail
-	if rec.Pages > 0 {
+	if rec.Pages > 0 { // The first event always fits into the first page.
 		page, _ := s.get(pageKey(rec.Message.ID, 1))
 		lines = bytes.TrimPrefix(page.Payload, []byte(pageMark))
 	}
 
 	var started Event
 	line, _, _ := bytes.Cut(lines, []byte("\n"))
-	err := json.Unmarshal(line, &started)
-	return started.Value, err == nil
+	if json.Unmarshal(line, &started) != nil {
+		return ""
+	}
+	return digestInput(started.Value)
 }
 
-// isSameInput reports whether two inputs mean the same. Their spelling and the order of keys do not count. Neither do
-// empty fields, because a new release of the program may have added some between a start and its repetition.
-func isSameInput(a, b json.RawMessage) bool {
-	return bytes.Equal(a, b) || isSameValue(decodeInput(a), decodeInput(b))
+// digestInput returns a short text that is equal for inputs that mean the same. Their spelling and the order of keys do
+// not count. Neither do empty fields, because a new release of the program may have added some between a start and its
+// repetition. Digests are stored, so the formula must never change.
+func digestInput(input json.RawMessage) string {
+	const size = 6 // The archive has room for no more bytes.
+	sum := sha256.Sum256(appendCanonical(make([]byte, 0, len(input)), decodeInput(input)))
+	return hex.EncodeToString(sum[:size])
 }
 
 // decodeInput returns an input without its empty fields and arguments.
@@ -94,7 +113,7 @@ func isEmpty(value any) bool {
 	case string:
 		return v == "" || v == zeroTime
 	case json.Number:
-		return isSameNumber(v, "0")
+		return canonicalNumber(v) == "0"
 	case []any:
 		return len(v) == 0
 	case map[string]any:
@@ -103,31 +122,52 @@ func isEmpty(value any) bool {
 	return true
 }
 
-// isSameValue reports whether two decoded values are equal.
-func isSameValue(a, b any) bool {
-	switch x := a.(type) {
+// appendCanonical appends a decoded value in a form that only equal values share.
+func appendCanonical(b []byte, value any) []byte {
+	switch v := value.(type) {
+	case bool:
+		return strconv.AppendBool(b, v)
+	case string:
+		b = binary.AppendUvarint(append(b, '"'), uint64(len(v)))
+		return append(b, v...)
 	case json.Number:
-		y, ok := b.(json.Number)
-		return ok && isSameNumber(x, y)
+		return append(append(b, canonicalNumber(v)...), ',')
 	case []any:
-		y, ok := b.([]any)
-		return ok && slices.EqualFunc(x, y, isSameValue)
+		b = append(b, '[')
+		for _, item := range v {
+			b = appendCanonical(b, item)
+		}
+		return append(b, ']')
 	case map[string]any:
-		y, ok := b.(map[string]any)
-		return ok && maps.EqualFunc(x, y, isSameValue)
+		b = append(b, '{')
+		for _, name := range slices.Sorted(maps.Keys(v)) {
+			b = appendCanonical(appendCanonical(b, name), v[name])
+		}
+		return append(b, '}')
 	}
-	return a == b
+	return append(b, "null"...)
 }
 
-// isSameNumber reports whether two numbers are equal, such as 5 and 5.0. A float64 would confuse large ids.
-func isSameNumber(a, b json.Number) bool {
-	// The precision, in bits, is enough to distinguish all numbers of that length.
-	const maxLength, precision = 64, 256
-	if a == b || max(len(a), len(b)) > maxLength {
-		return a == b
+// canonicalNumber returns one spelling for equal numbers, such as 5e1 for 50 and 50.0. A float64 would confuse large
+// ids.
+func canonicalNumber(n json.Number) string {
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(string(n)), "e")
+	power, err := strconv.ParseInt(cmp.Or(exponent, "0"), 10, 32)
+	if err != nil {
+		return string(n)
 	}
 
-	x, _, errX := big.ParseFloat(string(a), 10, precision, big.ToNearestEven)
-	y, _, errY := big.ParseFloat(string(b), 10, precision, big.ToNearestEven)
-	return errX == nil && errY == nil && x.Cmp(y) == 0
+	unsigned, isNegative := strings.CutPrefix(mantissa, "-")
+	whole, fraction, _ := strings.Cut(unsigned, ".")
+	padded := strings.TrimLeft(whole+fraction, "0")
+	digits := strings.TrimRight(padded, "0")
+	if digits == "" {
+		return "0"
+	}
+
+	power += int64(len(padded) - len(digits) - len(fraction))
+	if isNegative {
+		digits = "-" + digits
+	}
+	return digits + "e" + strconv.FormatInt(power, 10)
 }

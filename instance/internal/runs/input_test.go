@@ -25,10 +25,40 @@ func TestSameInput(t *testing.T) {
 		{`[1,2]`, `[2,1]`, false},
 		{`[1]`, `[1,0]`, false},
 		{`1`, `"1"`, false},
+		{`[50,0.25,0]`, `[0.5E+2,25e-2,-0.0]`, true},
+		{`5`, `50`, false},
+		{`5`, `-5`, false},
+		{`1e99999999999`, `2e99999999999`, false},
+		{`["a","b"]`, `["ab"]`, false},
+		{`[[1],2]`, `[[1,2]]`, false},
 		{`9007199254740992`, `9007199254740993`, false},
 	} {
-		if got := isSameInput([]byte(tt.a), []byte(tt.b)); got != tt.same {
+		if got := digestInput([]byte(tt.a)) == digestInput([]byte(tt.b)); got != tt.same {
 			t.Errorf("%s and %s count as the same: %t, want %t", tt.a, tt.b, got, tt.same)
+		}
+	}
+}
+
+func TestFormulaOfTheStoredDigest(t *testing.T) {
+	const want = "bfb3a203f2c5"
+	if got := digestInput([]byte(`{"b":[-1.50,null,true],"a":"é"}`)); got != want {
+		t.Errorf("the digest is %s, want %s", got, want)
+	}
+}
+
+func TestInputIsComparedWithARunThatHasNoDigest(t *testing.T) {
+	a, _ := pair(t, nil)
+	for id, input := range map[string]string{"short": `"kettle"`, "long": text(10_000)} {
+		run := flowapi.Run{Workflow: "w", ID: id, Input: []byte(input), Compare: true}
+		a.must(a.Start(t.Context(), run))
+		rec, err := a.store.load(keyOf(run))
+		a.must(err)
+		rec.InputDigest = ""
+
+		a.must(a.store.checkSameInput(rec, run))
+		run.Input = []byte(`"piano"`)
+		if err := a.store.checkSameInput(rec, run); !isDiffers(err) {
+			t.Errorf("another input for the run %s gives the error %v, want the kind differs", id, err)
 		}
 	}
 }
