@@ -4,8 +4,28 @@ import (
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/archive"
 )
+
+func TestRemoveFreesTheIDOfAnArchivedRun(t *testing.T) {
+	a := openCache(t, "a", func(c *cache.Config) { c.Dir = t.TempDir() })
+	promote(t, a)
+
+	const key = "flow/orders/o-17"
+	hashes := []archive.Hash{archive.HashOf(key, "the digest of its input")}
+	segment := archive.Segment{Keep: archive.DefaultTime.Milliseconds(), Workflow: []byte("orders")}.Encode(hashes)
+	if err := a.Put(t.Context(), archive.Name, archive.SegmentKey(segment), segment, false); err != nil {
+		t.Fatal(err)
+	}
+
+	if err := a.Remove(t.Context(), cache.DefaultName, key); err != nil {
+		t.Errorf("the removal fails: %v", err)
+	}
+	if items := a.cfg.Cache.Archive().Find(key); len(items) > 0 {
+		t.Errorf("the archive still has %+v, want nothing", items)
+	}
+}
 
 func TestPromiseThatWouldBeIgnoredIsRefused(t *testing.T) {
 	a := openCache(t, "a", nil)
