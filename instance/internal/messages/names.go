@@ -87,6 +87,12 @@ func (a *API) findByEffect(ctx context.Context, of admin.MessageRef) (f storedMe
 	return f, found && isInWorkflow(&f, of)
 }
 
+// needsIDError returns the API error for a change that does not accept the text by which the message f was found.
+func needsIDError(text string, f *storedMessage) error {
+	return apierror.New(admin.KindUnknown, fmt.Sprintf("%.200q is not the id of a message", text),
+		"it belongs to the message "+shell.Quote(f.ID)+"; pass that id")
+}
+
 // archiveHint says whether a message that was not found may be in the archive, and how to ask for it there.
 func (a *API) archiveHint(workflow string) string {
 	mayHaveIt := func(s archive.Status) bool { return s.IDs > 0 && cmp.Or(workflow, s.Workflow) == s.Workflow }

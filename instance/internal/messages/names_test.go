@@ -71,6 +71,20 @@ func TestChangeByKeyNeedsOneMatch(t *testing.T) {
 	}
 }
 
+func TestChangeThatNeedsTheIDNamesIt(t *testing.T) {
+	m := newMaster(t)
+	id := delivery.RequestID("ann", "kh5")
+	m.order(id, errors.New("closed"))
+
+	_, byEffect := m.Cancel(t.Context(), admin.MessageRef{ID: ledger.Key("orders", id, "", "ship", "")})
+	_, byName := m.AcknowledgeMessages(t.Context(), []string{"kh5"})
+	for _, err := range []error{byEffect, byName} {
+		if e, ok := errors.AsType[*admin.Error](err); !ok || !strings.Contains(e.Mend, id) {
+			t.Errorf("the error is %#v, want a hint with the id %s", err, id)
+		}
+	}
+}
+
 func BenchmarkShowByRequestKey(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
