@@ -36,3 +36,12 @@ func TestStatementsOnTheMastersReport(t *testing.T) {
 		{"reports that messages stay unfinished", when{announced}, unless{reported}},
 	})
 }
+
+// A rolling restart waits until each slave has no problem.
+func TestMastersSourceIsNoProblemOfASlave(t *testing.T) {
+	slave := well()
+	slave.OfMaster.Problems = []admin.Finding{{Code: admin.ProblemSource, Text: "the broker is down"}}
+	if got := slave.Status().Problems; len(got) > 0 {
+		t.Errorf("the slave has the problems %v, want none", got)
+	}
+}
