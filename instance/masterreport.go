@@ -15,6 +15,8 @@ import (
 	"github.com/interlok-ha/interlok-ha/instance/internal/diagnose"
 	"github.com/interlok-ha/interlok-ha/instance/internal/peerinfo"
 	"github.com/interlok-ha/interlok-ha/instance/internal/roles"
+	"github.com/interlok-ha/interlok-ha/internal/finding"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // Only the master knows what is wrong with the messages, and how far each copy is behind. A slave requests that in the
@@ -35,6 +37,14 @@ type masterReports struct {
 	latest   atomic.Pointer[fetchedReport]
 }
 
+// consumers returns the consumers in the latest report.
+func (r *masterReports) consumers() ledger.Consumers {
+	if last := r.latest.Load(); last != nil {
+		return last.Consumers
+	}
+	return ledger.Consumers{}
+}
+
 // fetchedReport is the result of one request to a master.
 type fetchedReport struct {
 	peerinfo.MasterReport
@@ -46,7 +56,11 @@ type fetchedReport struct {
 
 // ownMasterReport returns what this master reports to its slaves.
 func (n *Node) ownMasterReport() *peerinfo.MasterReport {
-	r := &peerinfo.MasterReport{Advice: n.workAdvice(), Slaves: n.caches.Stats().Slaves}
+	r := &peerinfo.MasterReport{
+		Advice:    n.workAdvice(),
+		Slaves:    n.caches.Stats().Slaves,
+		Consumers: n.ledger.Consumers(),
+	}
 	if lasting := n.lastingProblems.Load(); lasting != nil {
 		r.Problems = slices.DeleteFunc(slices.Clone(*lasting), func(p admin.Finding) bool {
 			return !diagnose.IsAboutWork(p)
@@ -107,6 +121,16 @@ func (n *Node) masterReport(v election.View) fetchedReport {
 		return fetchedReport{whyUnknown: fmt.Sprintf("the master %s has not reported them yet", master.Name)}
 	}
 	return *last
+}
+
+// adviseHere lets these findings advise their commands on this instance, if it is a slave that forwards changes. That
+// needs a cluster key, and a master that answers.
+func (n *Node) adviseHere(all []admin.Finding, master fetchedReport) []admin.Finding {
+	hasAnswered := !master.of.IsZero() && master.whyUnknown == ""
+	if !hasAnswered || !n.keyring.Snapshot().Authenticates() {
+		return all
+	}
+	return finding.ThroughSlave(all, n.settings.Name)
 }
 
 // cachesAPI adds the master's view of all copies to the statistics of a slave.

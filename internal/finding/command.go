@@ -2,6 +2,8 @@ package finding
 
 import (
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
@@ -23,6 +25,35 @@ func NameMaster(all []admin.Finding, name string) {
 	}
 }
 
+// ThroughSlave returns the findings with the name of a slave in place of [Master], in each command that works as well
+// on a slave that forwards changes.
+func ThroughSlave(all []admin.Finding, name string) []admin.Finding {
+	all = slices.Clone(all)
+	for i := range all {
+		remedies := all[i].Remedies.Items()
+		for j, r := range remedies {
+			if r.On == Master && worksOnSlave(r) {
+				remedies[j].On = name
+				SetRemedies(&all[i], remedies)
+			}
+		}
+	}
+	return all
+}
+
+// worksOnSlave reports whether a slave forwards the command of a remedy, or answers it as the master does.
+func worksOnSlave(r admin.Remedy) bool {
+	switch strings.TrimPrefix(r.Subcommand, "interlok-ha ") {
+	case "messages show", "messages retry", "messages cancel", "status":
+		return true
+	case "messages ls": // Only the master has the column BEHIND.
+		return !strings.Contains(r.Arguments, "--order-key")
+	case "acknowledge": // Without ids, each instance clears its own reports.
+		return r.Arguments != ""
+	}
+	return false
+}
+
 // Run adds a command to the last remedy, and says on which machine to run it. The command is omitted if an argument has
 // a zero byte, at which a shell would cut it off.
 func (d *Draft) Run(on string, command shell.Command) *Draft {
@@ -33,7 +64,7 @@ func (d *Draft) Run(on string, command shell.Command) *Draft {
 	return d
 }
 
-// RunFor adds a subcommand about one message, which has to run on the master. The workflow may be empty.
+// RunFor adds a subcommand about one message, whose place is the master. The workflow may be empty.
 func (d *Draft) RunFor(subcommand shell.Literal, key, workflow string) *Draft {
 	command := shell.Interlok(subcommand)
 	if workflow != "" {

@@ -110,6 +110,33 @@ func (l *Ledger) Sources() []Source {
 	})
 }
 
+// Consumers has the results of [Ledger.Redelivery] and [Ledger.ConsumesFolder] at one moment, by workflow. A master
+// sends it to its slaves, whose ledgers have no consumers.
+type Consumers struct {
+	Redeliveries map[string]time.Duration `json:"redeliveriesNs,omitempty"`
+	Folders      map[string]bool          `json:"folders,omitempty"`
+}
+
+// Redelivery is like [Ledger.Redelivery].
+func (c Consumers) Redelivery(workflow string) time.Duration { return c.Redeliveries[workflow] }
+
+// ConsumesFolder is like [Ledger.ConsumesFolder].
+func (c Consumers) ConsumesFolder(workflow string) bool { return c.Folders[workflow] }
+
+// Consumers returns a summary of the consumers that run.
+func (l *Ledger) Consumers() Consumers {
+	c := Consumers{Redeliveries: map[string]time.Duration{}, Folders: map[string]bool{}}
+	for _, source := range l.Sources() {
+		if source.Redelivery > c.Redeliveries[source.Workflow] {
+			c.Redeliveries[source.Workflow] = source.Redelivery
+		}
+		if source.IsFolder() {
+			c.Folders[source.Workflow] = true
+		}
+	}
+	return c
+}
+
 // Redelivery returns the longest Source.Redelivery among the consumers of a workflow.
 func (l *Ledger) Redelivery(workflow string) (longest time.Duration) {
 	l.store.Lock()

@@ -66,6 +66,8 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 		Ledger:       hooks.Deliveries().(ledger.Keeper).Ledger(),
 		TrustedSince: func() uint64 { return 0 },
 
+		MasterConsumers: func() ledger.Consumers { return m.cfg.Ledger.Consumers() },
+
 		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
 		Abandon: func(ctx context.Context, id string, why error) {
 			m.steps.Abandon(id, why)

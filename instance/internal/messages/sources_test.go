@@ -8,6 +8,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
@@ -181,6 +182,19 @@ func TestMessageIsNotAbandonedDuringItsBackOff(t *testing.T) {
 		if f := m.sweep(); len(f.Problems) > 0 || len(f.Advice) != c.advice {
 			t.Errorf("%+v: findings = %v, want no problem and %d pieces of advice", c, f, c.advice)
 		}
+		m.expectUnfinished(c.advice)
+	}
+}
+
+// expectUnfinished checks how many messages a filter for the unfinished ones selects, on the master and on the slave.
+func (m *master) expectUnfinished(want int) {
+	m.t.Helper()
+	m.slave.clockOffset = m.clockOffset
+	for i, a := range m.both() {
+		got := a.List(m.t.Context(), admin.MessageQuery{State: delivery.StateUnfinished, Limit: 10}).Messages
+		if len(got) != want {
+			m.t.Errorf("after %v instance %d lists %q as unfinished, want %d", m.clockOffset, i, keysOf(got), want)
+		}
 	}
 }
 
@@ -208,6 +222,9 @@ func TestRetriedFileMayWaitWhileItsFolderIsConsumed(t *testing.T) {
 		f, _ := m.get("day.csv")
 		if got := m.troubles(&f.entry, &f.Message); (len(got) > 0) != c.wantTrouble {
 			t.Errorf("while %s reads %s, troubles = %v, want any: %v", c.workflow, c.source, got, c.wantTrouble)
+		}
+		if !c.wantTrouble {
+			m.expectUnfinished(0)
 		}
 	}
 }

@@ -17,35 +17,16 @@ import (
 // premises are the facts outside a resting message on which its verdict depends.
 type premises struct {
 	epoch, trustedSince uint64
-	// redelivery and folders have the results of the methods of consumers, by workflow.
-	redelivery map[string]time.Duration
-	folders    map[string]bool
+	ledger.Consumers
 }
 
 func (a *API) readPremises() premises {
-	p := premises{
+	return premises{
 		epoch:        a.cfg.Cache.Pos().Epoch,
 		trustedSince: a.cfg.TrustedSince(),
-		redelivery:   map[string]time.Duration{},
-		folders:      map[string]bool{},
+		Consumers:    a.cfg.Ledger.Consumers(),
 	}
-
-	for _, source := range a.cfg.Ledger.Sources() {
-		if source.Redelivery > p.redelivery[source.Workflow] {
-			p.redelivery[source.Workflow] = source.Redelivery
-		}
-		if source.IsFolder() {
-			p.folders[source.Workflow] = true
-		}
-	}
-	return p
 }
-
-// Redelivery implements consumers.
-func (p *premises) Redelivery(workflow string) time.Duration { return p.redelivery[workflow] }
-
-// ConsumesFolder implements consumers.
-func (p *premises) ConsumesFolder(workflow string) bool { return p.folders[workflow] }
 
 // mayRest reports whether only a write, the time or other premises can change the verdict about a message. The death of
 // a program writes nothing to its messages, and neither does the removal of a diverged version.

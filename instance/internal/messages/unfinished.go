@@ -44,15 +44,19 @@ func (a *API) classifyWith(reports consumers, e *cache.Entry, m *mirror.Message)
 
 	if e.InFlight && a.cfg.Runs.Leads() {
 		known.Runs = a.cfg.Mirror.Runs(m.ID)
-		if known.Delivered && known.Origin() == ledger.FromBroker && !known.Runs {
-			known.Redelivery = reports.Redelivery(m.Workflow)
-		}
-
-		isReopened := known.Delivered && known.Since == 0 && !known.Runs
-		known.Queued = isReopened && reports.ConsumesFolder(m.Workflow)
 	} else if e.InFlight { // a slave knows only whether the last attempt began in the present term
 		known.OnSlave = true
 		known.Runs = known.Open && m.Epoch >= a.cfg.Cache.Pos().Epoch
+		reports = a.cfg.MasterConsumers()
+	}
+
+	if e.InFlight && known.Delivered && !known.Runs {
+		if known.Origin() == ledger.FromBroker {
+			known.Redelivery = reports.Redelivery(m.Workflow)
+		}
+
+		isReopened := known.Since == 0
+		known.Queued = isReopened && reports.ConsumesFolder(m.Workflow)
 	}
 
 	if e.InFlight && !known.Runs && !known.Delivered {

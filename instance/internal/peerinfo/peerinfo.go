@@ -8,6 +8,7 @@ import (
 	"iter"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/release"
 	"github.com/interlok-ha/interlok-ha/internal/statedir"
 )
@@ -37,6 +38,8 @@ type MasterReport struct {
 	Advice   []admin.Finding `json:"advice,omitempty"`
 	// Slaves describes the copies of the cache.
 	Slaves []admin.CacheSlave `json:"slaves,omitempty"`
+	// Consumers lets a slave count the same messages as unfinished as the master does.
+	Consumers ledger.Consumers `json:"consumers"`
 }
 
 // Levels returns the levels of the instance that has sent the answer. They are zero if the answer is not that of an
