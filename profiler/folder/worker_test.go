@@ -111,6 +111,23 @@ func TestFileThatGrowsWhileItIsReadWaitsForAnOperator(t *testing.T) {
 	})
 }
 
+func TestOnlyItsContentMakesAFileChanged(t *testing.T) {
+	for rewritten, want := range map[string]string{"price 12": "done/HASH/a", "price 34": "error/HASH/a"} {
+		withRig(t, func(r *rig) {
+			r.handle = func(ctx context.Context, f *os.File) error {
+				return errors.Join(r.postContent(ctx, f), os.WriteFile(f.Name(), []byte(rewritten), 0o666))
+			}
+			r.upload("a", "price 12", 1)
+			r.promote()
+
+			r.pass(time.Minute)
+			r.wantPosts("price 12")
+			r.wantFiles(want)
+			r.wantAdvice("")
+		})
+	}
+}
+
 func TestHandlerMayCloseAndRemoveItsFile(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.handle = func(ctx context.Context, f *os.File) error {

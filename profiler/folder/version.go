@@ -1,0 +1,35 @@
+package folder
+
+import (
+	"cmp"
+	"io/fs"
+)
+
+// version is the content that a file has had at some time. The time of modification only shows when to read a file
+// again, because it can change by itself: the write cache of rclone renews it when a new file is read.
+type version struct {
+	// FileInfo is the latest description under which the file has had this content.
+	fs.FileInfo
+	// hash is computed with first, which describes the file's first version. So only the content changes it.
+	hash  string
+	first fs.FileInfo
+}
+
+// nextVersion returns the present version of a file. earlier is the zero value if the file has not been read before.
+func (t *tree) nextVersion(p place, earlier version) (version, error) {
+	f, info, err := t.open(p)
+	if err != nil {
+		return earlier, err
+	}
+	defer f.Close()
+	if earlier.FileInfo != nil && isUnchanged(earlier, info) {
+		return earlier, nil
+	}
+
+	first := cmp.Or(earlier.first, info)
+	hash, err := hashOf(first, watchedFile{f, t.health})
+	if err != nil {
+		return earlier, err
+	}
+	return version{FileInfo: info, hash: hash, first: first}, nil
+}
