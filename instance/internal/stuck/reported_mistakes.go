@@ -19,7 +19,7 @@ var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
 	ledger.EndedUnseen:    endedUnseen,
 }
 
-// AddMistakes adds advice for each mistake that a program has reported.
+// AddMistakes adds a finding for each mistake that a program has reported.
 func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) {
 	for _, m := range mistakes {
 		describe, isKnown := mistakeFindings[m.Kind]
@@ -31,7 +31,11 @@ func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) 
 			Remedy("Then clear this report, or wait for a day.").
 			Risk("That also clears the other reports that can be acknowledged.").
 			Run(finding.Master, shell.Interlok("acknowledge"))
-		f.Advice = append(f.Advice, d.Finding(cluster))
+		if m.Kind == ledger.EndedUnseen {
+			f.Problems = append(f.Problems, d.Finding(cluster))
+		} else {
+			f.Advice = append(f.Advice, d.Finding(cluster))
+		}
 	}
 }
 
@@ -65,9 +69,9 @@ func reusedID(m ledger.Mistake) *finding.Draft {
 }
 
 func endedUnseen(m ledger.Mistake) *finding.Draft {
-	return finding.Describe(admin.AdviceUnfinished, m.Workflow+" may have skipped a message",
-		"The workflow %.64q has resumed a message, and ended it without any effect.", m.Workflow).
-		Explain("The service had not begun that message before, so it may have lacked its content.").
+	return finding.Describe(admin.ProblemInFlight, m.Workflow+" has skipped a message",
+		"The workflow %.64q has skipped a message that it had ended without any effect.", m.Workflow).
+		Explain("The service had resumed it before its source delivered it again, so it may have lacked the content.").
 		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
 		Explain("Nothing is wrong if the message needed no effect.").
 		Remedy("Find each such message in the service's log, and send those whose work is missing with a new id.").
