@@ -49,6 +49,20 @@ func TestPutsWithNoSlaveInStep(t *testing.T) {
 	}
 }
 
+// A caller that retries a refused fence until its deadline has to learn the cause from the last try too.
+func TestRefusedFenceNamesItsCauseAfterTheDeadline(t *testing.T) {
+	a := start(t, "a", synchronous)
+	a.promote(1)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+
+	for range 50 { // A select chooses at random among the cases that are ready.
+		if err := a.Flush(ctx); !errors.Is(err, ErrNoReplica) {
+			t.Fatalf("Flush = %v, want %v", err, ErrNoReplica)
+		}
+	}
+}
+
 // The removal of a missing key waits for a commit too. An earlier removal may be uncommitted, and if that were lost,
 // the entry would return.
 func TestRemoveOfTheAbsent(t *testing.T) {
