@@ -26,9 +26,6 @@ const (
 	// ChangedRequest says that an unfinished HTTP request, which has begun effects, was repeated with another
 	// fingerprint. The mistake names no particular effect.
 	ChangedRequest Mode = "changed-request"
-	// EndedUnseen says that a delivery was skipped, because Resume had ended its message unseen and without any effect.
-	// The ledger notices that by itself.
-	EndedUnseen Mode = "ended-unseen"
 )
 
 const (

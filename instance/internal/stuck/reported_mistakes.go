@@ -16,10 +16,9 @@ var mistakeFindings = map[ledger.Mode]func(ledger.Mistake) *finding.Draft{
 	ledger.NestedWrite:    nestedWrite,
 	ledger.ReusedID:       reusedID,
 	ledger.ChangedRequest: changedRequest,
-	ledger.EndedUnseen:    endedUnseen,
 }
 
-// AddMistakes adds a finding for each mistake that a program has reported.
+// AddMistakes adds advice for each mistake that a program has reported.
 func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) {
 	for _, m := range mistakes {
 		describe, isKnown := mistakeFindings[m.Kind]
@@ -31,11 +30,7 @@ func (f *Findings) AddMistakes(mistakes []ledger.Mistake, cluster shell.Target) 
 			Remedy("Then clear this report, or wait for a day.").
 			Risk("That also clears the other reports that can be acknowledged.").
 			Run(finding.Master, shell.Interlok("acknowledge"))
-		if m.Kind == ledger.EndedUnseen {
-			f.Problems = append(f.Problems, d.Finding(cluster))
-		} else {
-			f.Advice = append(f.Advice, d.Finding(cluster))
-		}
+		f.Advice = append(f.Advice, d.Finding(cluster))
 	}
 }
 
@@ -66,14 +61,4 @@ func reusedID(m ledger.Mistake) *finding.Draft {
 		Explain("That id came again with another payload at %s, and counted as a duplicate.", timestamp(m.At)).
 		Remedy("Find each such id in the service's log, and check with its sender whether work is missing.").
 		Remedy("Let the sender give each message its own id, or set Options.ID in the program.")
-}
-
-func endedUnseen(m ledger.Mistake) *finding.Draft {
-	return finding.Describe(admin.ProblemInFlight, m.Workflow+" has skipped a message",
-		"The workflow %.64q has skipped a message that it had ended without any effect.", m.Workflow).
-		Explain("The service had resumed it before its source delivered it again, so it may have lacked the content.").
-		Explain("That happened to the message %.200q at %s, and perhaps to others.", m.ID, timestamp(m.At)).
-		Explain("Nothing is wrong if the message needed no effect.").
-		Remedy("Find each such message in the service's log, and send those whose work is missing with a new id.").
-		Remedy("Ask the developer to store the content of a message before the program calls Deliver.")
 }
