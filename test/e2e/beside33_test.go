@@ -105,6 +105,14 @@ func (p *peer33) wait(what string, from int, ok func(said) bool) said {
 	return found
 }
 
+// forgetEmptyConnections drops the peer's reports of connections without a ping. An instance leaves such a connection
+// if it is killed between connecting and writing.
+func (p *peer33) forgetEmptyConnections() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.all = slices.DeleteFunc(p.all, func(s said) bool { return s.Event == "bad" && s.Why == "0 bytes" })
+}
+
 // alive fails the test if the peer found a fault, or ended.
 func (p *peer33) alive() {
 	p.t.Helper()
@@ -224,6 +232,7 @@ func withPeer33(t *testing.T, tcp, old bool) {
 	a.KillHard()
 	b.KillHard()
 	p.wait("promoted", 0, func(s said) bool { return s.Event == "promoted" })
+	p.forgetEmptyConnections()
 	d := start(2)
 	d.WaitStatus("it follows the peer, from position 1", 2*soon, func(s admin.Status) bool {
 		return s.Master != nil && uuid(s.Master.ID) == self && s.Instance.Position == 1 && s.Instance.State == admin.StateSlave

@@ -5,6 +5,7 @@ package e2e
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -17,7 +18,8 @@ import (
 // below their bound, and the cache goes on.
 func TestMemoryIsBounded(t *testing.T) {
 	const most = 500_000_000 // with failover.cache.max.bytes=200M
-	c := lab.New(t, append(lab.Fast, "failover.cache.max.bytes=200M")...)
+	permitEviction := []string{"failover.cache.eternal=false", "failover.cache.time.to.live=3600"}
+	c := lab.New(t, slices.Concat(lab.Fast, permitEviction, []string{"failover.cache.max.bytes=200M"})...)
 	all := []*lab.Instance{c.Start("a"), c.Start("b")}
 	m := c.Settled(20*time.Second, all...)
 	client := admin.NewClient(c.Socket(m.Name))
