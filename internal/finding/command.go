@@ -43,11 +43,15 @@ func ThroughSlave(all []admin.Finding, name string) []admin.Finding {
 
 // worksOnSlave reports whether a slave forwards the command of a remedy, or answers it as the master does.
 func worksOnSlave(r admin.Remedy) bool {
+	has := func(flag string) bool { return strings.Contains(r.Arguments, flag) }
+
 	switch strings.TrimPrefix(r.Subcommand, "interlok-ha ") {
-	case "messages show", "messages retry", "messages cancel", "status":
+	case "messages show", "status":
 		return true
-	case "messages ls": // Only the master has the column BEHIND.
-		return !strings.Contains(r.Arguments, "--order-key")
+	case "messages retry", "messages cancel": // A slave refuses a filter.
+		return !has("--state") && !has("--phase")
+	case "messages ls": // Only the master has the column BEHIND, and sees that a message's process has ended.
+		return !has("--order-key") && !has("--state unfinished")
 	case "acknowledge": // Without ids, each instance clears its own reports.
 		return r.Arguments != ""
 	}

@@ -23,6 +23,9 @@ func TestOnlyWhatASlaveCanDoIsAdvisedThere(t *testing.T) {
 			shell.Interlok("acknowledge"),
 			shell.Interlok("cache rm", "o-17"),
 			shell.Interlok("messages ls --order-key", "ann"),
+			shell.Interlok("messages ls --state unfinished --workflow", "orders"),
+			shell.Interlok("messages retry --state given-up --workflow", "orders"),
+			shell.Interlok("messages cancel --phase waiting --workflow", "orders"),
 		},
 	} {
 		for _, command := range commands {

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -53,6 +54,20 @@ func TestSelectionsThatWouldMisleadAreRefused(t *testing.T) {
 		_, _, err := runWith(nil, "table", strings.Fields(args)...)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s returns %v, want an error with %q", args, err, want)
+		}
+	}
+}
+
+// A slave's copy can lack the newest changes even while it counts as in sync.
+func TestSlaveChangesNothingByFilter(t *testing.T) {
+	page := admin.MessagePage{Messages: []admin.Message{{ID: "o-17", Key: "o-17", InFlight: true, Delivered: true}}}
+	page.Copy = &admin.CacheCopy{Of: "north", Connected: true, InStep: true}
+	slave := clientOf(t, func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(page) })
+
+	for _, args := range []string{"cancel --state in-flight --older-than 1h", "retry --state failed"} {
+		_, _, err := runWith(slave, "table", strings.Fields(args)...)
+		if e, ok := errors.AsType[*admin.Error](err); !ok || !strings.Contains(e.Mend, "on the master north") {
+			t.Errorf("%s returns %v, want a refusal that names the master", args, err)
 		}
 	}
 }

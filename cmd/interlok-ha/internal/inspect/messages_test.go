@@ -70,6 +70,13 @@ func runMessages(t *testing.T, p admin.MessagePage, format string, args ...strin
 }
 
 func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...string) (stdout, stderr string) {
+	stdout, stderr, err := runWith(clientOf(t, instance), format, args...)
+	must(t, err)
+	return stdout, stderr
+}
+
+// clientOf returns a client of an instance that answers until the test ends.
+func clientOf(t *testing.T, instance http.HandlerFunc) *admin.Client {
 	dir := system.SocketDir(t)
 	listener, err := net.Listen("unix", filepath.Join(dir, "s"))
 	must(t, err)
@@ -77,10 +84,8 @@ func runAgainst(t *testing.T, instance http.HandlerFunc, format string, args ...
 	must(t, s.Listener.Close())
 	s.Listener = listener
 	s.Start()
-	defer s.Close()
-	stdout, stderr, err = runWith(admin.NewClient(dir+"/s"), format, args...)
-	must(t, err)
-	return stdout, stderr
+	t.Cleanup(s.Close)
+	return admin.NewClient(dir + "/s")
 }
 
 // runWith runs a subcommand of messages with this client.
