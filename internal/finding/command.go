@@ -50,8 +50,8 @@ func worksOnSlave(r admin.Remedy) bool {
 		return true
 	case "messages retry", "messages cancel": // A slave refuses a filter.
 		return !has("--state") && !has("--phase")
-	case "messages ls": // Only the master has the column BEHIND, and sees that a message's process has ended.
-		return !has("--order-key") && !has("--state unfinished")
+	case "messages ls": // Only the master has the column BEHIND, and knows which attempts are in progress.
+		return !has("--order-key") && !has("--state unfinished") && !has("--state in-doubt")
 	case "acknowledge": // Without ids, each instance clears its own reports.
 		return r.Arguments != ""
 	}

@@ -24,6 +24,7 @@ func TestOnlyWhatASlaveCanDoIsAdvisedThere(t *testing.T) {
 			shell.Interlok("cache rm", "o-17"),
 			shell.Interlok("messages ls --order-key", "ann"),
 			shell.Interlok("messages ls --state unfinished --workflow", "orders"),
+			shell.Interlok("messages ls --state in-doubt"),
 			shell.Interlok("messages retry --state given-up --workflow", "orders"),
 			shell.Interlok("messages cancel --phase waiting --workflow", "orders"),
 		},
