@@ -231,15 +231,17 @@ func (c *Cache) reportLostEntries(snapshot *replica, missing []*divergedEntry, l
 		detail = lastEntriesLost
 		isLost = func(o *divergedEntry) bool {
 			mayBeCommitted := o.originalRecord > fork && terms[o.term]
-			return promisesWrites && onlyListed(o) && !c.isInternal(o.table) && mayBeCommitted
+			wasPromised := promisesWrites && mayBeCommitted
+			return wasPromised && onlyListed(o) && !c.isInternal(o.table)
 		}
 	}
 
 	// If findDiverged has reached its limit, the master does not receive all entries, so it cannot settle them all.
 	isComplete := len(missing) < maxDiverged
 	for _, o := range missing {
+		isPlainWrite := !o.inFlight && !o.workCompleted
 		switch {
-		case isComplete && !o.inFlight && !o.workCompleted && c.isSettledByMaster(snapshot.tableNamed(o.table), o):
+		case isComplete && isPlainWrite && c.isSettledByMaster(snapshot.tableNamed(o.table), o):
 			o.awaitsSettling = true
 		case isLost(o):
 			lost.add(o.table, o.key)

@@ -19,8 +19,12 @@ func (c *core) isSettledByMaster(t *table, o *divergedEntry) bool {
 // settlesChangesOf reports whether the master settles the diverged changes of the user's entries in t, which may be
 // nil.
 func (c *core) settlesChangesOf(t *table) bool {
-	isReplicated := t != nil && t.declaredInLog && !t.partlyReplicated
-	return !c.cfg.Quorum && isReplicated && !t.isArchive() && !c.isInternal(t.spec.Name)
+	if c.cfg.Quorum || t == nil {
+		return false
+	}
+
+	isReplicated := t.declaredInLog && !t.partlyReplicated
+	return isReplicated && !t.isArchive() && !c.isInternal(t.spec.Name)
 }
 
 // settleDiverged applies a former master's change of one of the user's entries, or notes the conflict. It returns true

@@ -31,7 +31,8 @@ func (l *loader) requireSafeguards() {
 	}
 
 	// A witness without a quorum is refused by crossCheckQuorum, because it cannot decline one.
-	if len(s.Network.Peers) > 0 && !l.has(quorumSetting) && l.valid(quorumSetting) && s.Election.Witness == "" {
+	omitsQuorum := !l.has(quorumSetting) && l.valid(quorumSetting)
+	if len(s.Network.Peers) > 0 && omitsQuorum && s.Election.Witness == "" {
 		l.requireQuorum()
 	}
 

@@ -27,4 +27,4 @@ func NameOf(key string) (name string, ok bool) {
 	return "", false
 }
 
-func isHexDigit(c byte) bool { return ('0' <= c && c <= '9') || ('a' <= c && c <= 'f') }
+func isHexDigit(c byte) bool { return strings.IndexByte("0123456789abcdef", c) >= 0 }

@@ -89,7 +89,8 @@ func (r *Record) hasIncompleteEffect() bool {
 // it stems from a part that has gone on without an inner message.
 func (l *Ledger) missingInner(r *reservation, end *Call) (_ Inner, isMissing bool) {
 	hasIncompletePart := NamesIncompletePart(end.Error)
-	if end.Mode == Failed || (end.Mode == Permanent && !r.HasCheckpoint() && !hasIncompletePart) {
+	hasParts := r.HasCheckpoint() || hasIncompletePart
+	if end.Mode == Failed || (end.Mode == Permanent && !hasParts) {
 		return Inner{}, false
 	}
 

@@ -21,7 +21,8 @@ func (r *Record) isUnseen() bool {
 // called for each end of a delivery, before the record has its outcome.
 func (l *Ledger) noteIfEndsUnseen(r *reservation, end *Call) {
 	delete(l.endedUnseen, r.Key)
-	if !r.isResumed || !r.isUnseen() || r.Advanced != 0 || end.Mode == Failed {
+	endsWithoutWork := end.Mode != Failed && r.Advanced == 0
+	if !r.isResumed || !r.isUnseen() || !endsWithoutWork {
 		return
 	}
 
@@ -35,5 +36,6 @@ func (l *Ledger) noteIfEndsUnseen(r *reservation, end *Call) {
 // does not count, because another master may have done the message's work since.
 func (l *Ledger) hasEndedUnseen(r *Record, term uint64) bool {
 	endedIn, isNoted := l.endedUnseen[r.Key]
-	return isNoted && endedIn == term && (r.Stage() == StageDone || r.Stage() == StageFinal)
+	hasEnded := r.Stage() == StageDone || r.Stage() == StageFinal
+	return isNoted && endedIn == term && hasEnded
 }

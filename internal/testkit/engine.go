@@ -50,7 +50,8 @@ func (e *Engine) Work(ctx context.Context, w flowapi.Work, send func(flowapi.Tas
 	w.Workflows = slices.Clone(w.Workflows)
 	for i := range w.Workflows {
 		f := &w.Workflows[i]
-		f.Cron, f.Zone = "", ""
+		f.Cron = ""
+		f.Zone = ""
 		f.SkipMissed = false
 	}
 
@@ -76,7 +77,8 @@ func (e *Engine) Report(ctx context.Context, r flowapi.Report) (flowapi.Answer, 
 	}
 
 	answer, err := e.Engine.Report(ctx, r)
-	if err == nil && r.Op == flowapi.OpSleep && !answer.Proceed && e.skipInPlace(r) {
+	mustSleep := err == nil && r.Op == flowapi.OpSleep && !answer.Proceed
+	if mustSleep && e.skipInPlace(r) {
 		return e.Engine.Report(ctx, r)
 	}
 	return answer, err

@@ -74,7 +74,7 @@ func (r *recordReader) next() (*record, error) {
 	switch {
 	case r.err != nil:
 		return nil, r.err
-	case err == io.EOF:
+	case errors.Is(err, io.EOF):
 		return nil, io.EOF
 	case len(fields) < len(previous):
 		clear(previous[len(fields):]) // The last fields of a wider record would keep its text in memory.
