@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"math"
 	"slices"
@@ -45,16 +46,16 @@ func (change messageChange) batches(
 	ctx context.Context, c *admin.Client, all []selected,
 ) (groups [][]admin.MessageRef, _ error) {
 	// Finding the turns costs a request for each id, and a list of all stopped runs. Most clusters need neither.
-	needsTurns, err := mayHaveTurns(ctx, c, all)
+	overview, err := overviewFor(ctx, c, all)
 	if err != nil {
 		return nil, err
 	}
-	if err := lookUpGiven(ctx, c, all, needsTurns); err != nil {
+	if err := lookUpGiven(ctx, c, all, overview); err != nil {
 		return nil, err
 	}
 
 	tree := newAncestry(c, all)
-	if needsTurns {
+	if overview.HasOrderKeys {
 		if err := tree.addTurnsOfChildren(ctx, change.childStates); err != nil {
 			return nil, err
 		}
@@ -109,25 +110,27 @@ func announceMore(groups [][]admin.MessageRef) [][]admin.MessageRef {
 	return append(groups, []admin.MessageRef{final})
 }
 
-// mayHaveTurns reports whether order keys can decide in which order the messages are changed.
-func mayHaveTurns(ctx context.Context, c *admin.Client, all []selected) (bool, error) {
+// overviewFor returns a page that says whether the cache has order keys, and whether it is a slave's copy. The page is
+// empty for a single message, which needs no order.
+func overviewFor(ctx context.Context, c *admin.Client, all []selected) (admin.MessagePage, error) {
 	if len(all) < 2 {
-		return false, nil
+		return admin.MessagePage{}, nil
 	}
-
-	page, err := c.Messages(ctx, admin.MessageQuery{Limit: 1})
-	return page.HasOrderKeys, err
+	return c.Messages(ctx, admin.MessageQuery{Limit: 1})
 }
 
-// lookUpGiven reads the parents and turns of the messages that were given by their ids. Unless needsTurns is set, it
-// reads only those that can have a parent.
-func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, needsTurns bool) error {
+// lookUpGiven reads the parents and turns of the messages that were given by their ids. On a master without order
+// keys, it reads only those that can have a parent. It fails if a slave's copy lacks a message, because the master may
+// have that message, and would change it out of order.
+func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, overview admin.MessagePage) error {
+	isSlave := overview.Copy != nil
+
 	for batch := range slices.Chunk(all, changesAtOnce) {
 		errs := make([]error, len(batch))
 		var requests sync.WaitGroup
 		for i, s := range batch {
 			mayBeChild := strings.Contains(s.ref.ID, "/") // The id of each child has a slash.
-			needsLookUp := needsTurns || mayBeChild
+			needsLookUp := isSlave || overview.HasOrderKeys || mayBeChild
 			if s.isListed || !needsLookUp {
 				continue
 			}
@@ -135,6 +138,9 @@ func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, needsTurn
 			requests.Go(func() {
 				detail, err := c.Message(ctx, s.ref, true)
 				batch[i].describe(detail.Message)
+				if isSlave && admin.KindOf(err) == admin.KindUnknown {
+					err = notInCopy(s.ref.ID, overview.Copy.Of)
+				}
 				errs[i] = err
 			})
 		}
@@ -145,6 +151,15 @@ func lookUpGiven(ctx context.Context, c *admin.Client, all []selected, needsTurn
 		}
 	}
 	return nil
+}
+
+// notInCopy returns the refusal of a slave that cannot order several changes, because it lacks the message id.
+func notInCopy(id, master string) error {
+	return &admin.Error{
+		Kind:   admin.KindNotMaster,
+		Detail: fmt.Sprintf("nothing was changed, because this slave lacks %q, and cannot order the changes", id),
+		Mend:   strings.TrimSpace("check that id, or run it on the master " + master),
+	}
 }
 
 // ancestry reads the stored parents of runs from an instance.

@@ -2,9 +2,11 @@ package inspect
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
@@ -47,6 +49,32 @@ func TestCancelReachesARunBeforeItsDescendants(t *testing.T) {
 			if !slices.Equal(got, keys) {
 				t.Errorf("cancel %q reaches %q, want %q", selection, got, keys)
 			}
+		}
+	}
+}
+
+// The master would resume runs with one order key in any order if the slave sent their retries in parallel.
+func TestSlaveChangesSeveralMessagesOnlyIfItsCopyHasThemAll(t *testing.T) {
+	for id, want := range map[string]int32{"copied": 2, "not-copied": 0} {
+		var changes atomic.Int32
+		slave := clientOf(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPost {
+				changes.Add(1)
+			}
+			if r.FormValue("id") == "not-copied" {
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(http.StatusNotFound)
+				_ = json.NewEncoder(w).Encode(admin.Problem{Kind: admin.KindUnknown, Detail: "it is not known"})
+				return
+			}
+			_ = json.NewEncoder(w).Encode(admin.MessageSource{Copy: &admin.CacheCopy{Of: "north", InStep: true}})
+		})
+
+		_, _, err := runWith(slave, "table", "retry", "o-17", id)
+		e, ok := errors.AsType[*admin.Error](err)
+		namesMaster := ok && strings.Contains(e.Mend, "on the master north")
+		if got := changes.Load(); got != want || namesMaster != (want == 0) {
+			t.Errorf("retry o-17 %s makes %d changes and returns %v, want %d changes", id, got, err, want)
 		}
 	}
 }
