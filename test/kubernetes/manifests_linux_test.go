@@ -98,7 +98,15 @@ func (m manifests) checkCluster(t *testing.T, name string) map[string]string {
 	t.Helper()
 	set := m.find(t, "StatefulSet", name)
 	variables := m.variables(t, set)
-	source := config.Source{Hostname: "pod", Sets: []string{"failover.key.file=", "failover.state.dir=" + t.TempDir()}}
+	if variables["INTERLOK_HA_FAILOVER_KEY_FILE"] == "" {
+		t.Errorf("the pods of %s have no cluster key", name)
+	}
+
+	// These files stand in for the Secret and the volume.
+	keyFile := filepath.Join(t.TempDir(), "key")
+	check(os.WriteFile(keyFile, []byte("dGhpcyBpcyB0aGUga2V5IG9mIGEgdGVzdCBvbmx5Li4=\n"), 0o600))
+	mounted := []string{"failover.key.file=" + keyFile, "failover.state.dir=" + t.TempDir()}
+	source := config.Source{Hostname: "pod", Sets: mounted}
 	for name, value := range variables {
 		source.Environ = append(source.Environ, name+"="+value)
 	}
