@@ -18,7 +18,8 @@ import (
 )
 
 // A copy on disk was written in epoch 1 of a cluster that no longer exists, and the present master has epoch 1 too.
-// The old master's id is the lowest, so its term is the one that the copy prefers.
+// The old master's id is the lowest, so its term is the one that the copy prefers. Its entry must not vanish unnoticed:
+// the master adopts it without a quorum, and with one the instance reports it as lost.
 func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 	system.Test(t)
 	t.Parallel()
@@ -26,9 +27,10 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 		name     string
 		founders []string
 		set      []string
+		adopts   bool
 	}{
-		{"without a quorum", []string{"a"}, nil},
-		{"with a quorum", []string{"a", "b"}, []string{"failover.quorum=2", "failover.voters=a;b;late"}},
+		{"without a quorum", []string{"a"}, nil, true},
+		{"with a quorum", []string{"a", "b"}, []string{"failover.quorum=2", "failover.voters=a;b;late"}, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -54,9 +56,14 @@ func TestCopyOfAnotherMasterWithTheSameEpoch(t *testing.T) {
 			c.running(late)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
-			reportsLoss := func() bool { return late.facts(election.View{}).OpenLoss != "" }
-			if !async.Poll(ctx, 10*time.Millisecond, reportsLoss) {
-				t.Errorf("the instance does not report its entry as lost; its copy is at %v", late.cache.Pos())
+
+			isSettled := func() bool { return late.facts(election.View{}).OpenLoss != "" }
+			if tt.adopts {
+				entries, _ := founder.cache.Named(cache.DefaultName)
+				isSettled = func() bool { _, found := entries.Get("k"); return found }
+			}
+			if !async.Poll(ctx, 10*time.Millisecond, isSettled) {
+				t.Errorf("the entry is not adopted or reported as it should be; its copy is at %v", late.cache.Pos())
 			}
 		})
 	}
