@@ -35,7 +35,7 @@ func (m *Machine) leavesOtherService(p *heartbeat.Packet) bool {
 	return true
 }
 
-// speaksForMaster reports whether the service of the sender of p counts as the master's.
+// speaksForMaster reports whether the service that p announces is taken to be the master's service.
 func (m *Machine) speaksForMaster(p *heartbeat.Packet) bool {
 	switch {
 	case p.Kind == heartbeat.KindLeave:

@@ -5,7 +5,8 @@ import "time"
 // innerTable has the state of an attempt's inner deliveries, which are the calls of Deliver by its handler. The
 // attempt's mutex guards it.
 type innerTable struct {
-	// unfinished has the inner messages that still need the handler, and the skipped effects that have left such ones.
+	// unfinished has the inner messages that still need the handler. It also has each skipped effect that has left an
+	// inner message unfinished.
 	unfinished map[subtask]unfinishedInner
 	// effects counts the effects in progress of the inner deliveries, at any depth.
 	effects int

@@ -139,7 +139,8 @@ func (w *workflow) covers(writtenAt int64) bool {
 	return slices.ContainsFunc(w.allPromises(), func(p promise) bool { return writtenAt <= p.lastCoveredEnd() })
 }
 
-// neededUntil is like promisedUntil, but keeps a record that no promise covers for at least otherwise ms.
+// neededUntil returns until when a record has to be kept. If no promise covers the record, the parameter otherwise is
+// the least time for which it is kept, in milliseconds.
 func (w *workflow) neededUntil(writtenAt, otherwise int64) int64 {
 	until := w.promisedUntil(writtenAt)
 	if !w.covers(writtenAt) {
