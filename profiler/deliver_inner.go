@@ -3,7 +3,6 @@ package profiler
 import (
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -15,9 +14,6 @@ import (
 // This file creates the profiler's message for a delivery, and lets the steps of Step.Do, Step.Begin, Wrap and package
 // weave run inside that delivery. Such steps have their usual events. They are reported to the ledger, which owns the
 // message's record, and not to the plugin failover.
-
-var errNoEffect = errors.New("profiler: a step made with Fence would run again with each delivery of its message; " +
-	"call it inside profiler.Effect")
 
 // openApart reports the start of a delivery to the plugins, and returns its context and its span. The new message is
 // not added to shard.open, so it is never merged with another workflow that has the same id and a record of its own.
@@ -68,18 +64,16 @@ func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 }
 
 // enter reports the start of a step inside the delivery, as [Step.enter] does outside of one. After an error the step
-// must not run. A step made with Fence may run only inside an effect.
+// must not run.
 func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, error) {
-	if s.fenced && !a.inEffect(ctx) {
-		return ctx, Span{}, errNoEffect
+	if err := a.checkProducer(ctx, s); err != nil {
+		return ctx, Span{}, err
 	}
 
 	sp, err := s.join(ctx, "", time.Since(s.profiler.base))
 	if err != nil { // the step has outlived the delivery, and is not reported
 		return ctx, Span{}, nil
 	}
-
-	a.warnOfBareProducer(ctx, s)
 
 	r := sp.run
 	if s.nest || s.fenced || s.kind == Workflow {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
@@ -20,7 +21,7 @@ func (p parentPlugin) Observe(batch []profiler.Event) {
 func TestRulesOfInnerSteps(t *testing.T) {
 	showRule(t, "the record lists them, except for effects and for workflows with another id", func(r *rig) {
 		r.inside(func(ctx context.Context) {
-			_ = r.p.Producer("send").Do(ctx, "parcel-1", succeed)
+			_ = r.p.Producer("send").Do(delivery.WithoutProducerCheck(ctx), "parcel-1", succeed)
 			_ = r.p.Workflow("same").Do(ctx, "o-1", returning(errClosed))
 			_ = r.p.Workflow("empty").Do(ctx, "", returning(errClosed))
 			_ = r.p.Workflow("other").Do(ctx, "o-2", returning(errClosed))

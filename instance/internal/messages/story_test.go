@@ -123,12 +123,13 @@ func TestListNamesTheEffectThatHasFailed(t *testing.T) {
 	m.advises("o-17", "with a new id")
 }
 
-func TestProducerInsideADeliveryStaysInDoubtAndIsRepeated(t *testing.T) {
+func TestSenderInsideADeliveryStaysInDoubtAndIsRepeated(t *testing.T) {
 	m := newMaster(t)
 	deliver := func(results ...error) admin.MessageDetail {
 		_ = m.profiler.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
 			for _, result := range results {
-				_ = m.profiler.Producer("notify").Do(ctx, "", func(context.Context) error { return m.receive(result) })
+				send := func(context.Context) error { return m.receive(result) }
+				_ = m.profiler.Producer("notify").Do(delivery.WithoutProducerCheck(ctx), "", send)
 			}
 			return io.EOF
 		})
