@@ -1,0 +1,40 @@
+package ledger
+
+import "errors"
+
+// MaxReported limits the id of a reported message or a parcel, and the name of its workflow or step, in bytes.
+const MaxReported = 1 << 10
+
+// These modes of OpBegin begin a reported message. Unlike a delivery it skips nothing, and has producers in place of
+// effects.
+const (
+	// Again begins the message whatever its earlier attempts have done. With the number of an attempt that is in
+	// progress, it replaces that attempt.
+	Again Mode = "again"
+	// Once refuses a message that the workflow has completed.
+	Once Mode = "once"
+)
+
+// These operations serve reported messages.
+const (
+	OpPublish    Op = "publish"     // commits the start of a producer
+	OpPublishEnd Op = "publish-end" // stores its outcome
+	OpCommit     Op = "commit"      // waits until all that is recorded is committed
+	OpSeen       Op = "seen"        // answers AnswerCompleted if a message or a parcel is done
+)
+
+// Begun is the mode of OpPublish for a producer that has begun without asking. The call waits for nothing.
+const Begun Mode = "begun"
+
+// Interrupted is the mode of OpEnd for a reported message that has failed through the cluster's fault. It stays in
+// flight.
+const Interrupted Mode = "interrupted"
+
+// ErrOldInstance is the error for a reported message under an instance that lacks the calls for it.
+//
+// UPGRADE(0.13.0): Only that release lacks them.
+var ErrOldInstance = errors.New("the instance runs 0.13.0, which cannot record this program's workflows; " +
+	"upgrade the instance first")
+
+// IsReport reports whether the call begins a reported message.
+func (c *Call) IsReport() bool { return c.Op == OpBegin && (c.Mode == Again || c.Mode == Once) }
