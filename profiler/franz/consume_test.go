@@ -182,14 +182,14 @@ func TestFailingRecordDelaysOnlyItsPartition(t *testing.T) {
 	}
 }
 
-func TestConsumeSkipsWhatWorkflowHasDone(t *testing.T) {
+func TestConsumeSkipsWhatOnceHasDone(t *testing.T) {
 	t.Parallel()
 	k := newTopic(t)
 	records := k.produce(0, "done", "last")
 	p, takeover := profilertest.New(t)
 	ctx, once := t.Context(), p.Workflow("orders", profiler.Once())
-	earlier := Workflow(once, nil, func(context.Context, *kgo.Record) error { return nil })
-	if err := errors.Join(earlier(ctx, records[0]), p.Flush(ctx)); err != nil {
+	earlier := once.Do(ctx, ID(records[0]), func(context.Context) error { return nil })
+	if err := errors.Join(earlier, p.Flush(ctx)); err != nil {
 		t.Fatal(err)
 	}
 	same(t, k.consume(takeover(), Options{}, succeed, inGroup()...), "last")

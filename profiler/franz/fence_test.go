@@ -258,11 +258,3 @@ func TestTransactionSurvivesTheFence(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-func TestHandlerDoesNotRunIfItsFenceIsRefused(t *testing.T) {
-	p := profilertest.Listen(t, &profilertest.Ear{Shut: profilertest.ErrShut})
-	handle := Workflow(p.Workflow("w", profiler.Fence()), nil, func(context.Context, *kgo.Record) error { return nil })
-	if err := handle(t.Context(), &kgo.Record{Topic: "in"}); !errors.Is(err, profilertest.ErrShut) {
-		t.Errorf("got %v", err)
-	}
-}

@@ -27,8 +27,8 @@ func (printer) Observe(batch []profiler.Event) {
 	}
 }
 
-// A server and its client in one program, with gRPC's own health service.
-func Example() {
+// A client calls gRPC's own health service, and its call is a producer.
+func ExampleUnaryClient() {
 	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{printer{}}})
 	if err != nil {
 		fmt.Println(err)
@@ -39,11 +39,7 @@ func Example() {
 	done := make(chan error, 1)
 	go func() { done <- p.Run(ctx) }()
 
-	orders := p.Workflow("orders")
-	srv := grpc.NewServer(
-		grpc.ChainUnaryInterceptor(grpchook.UnaryServer(orders, nil)),
-		grpc.ChainStreamInterceptor(grpchook.StreamServer(orders, nil)),
-	)
+	srv := grpc.NewServer()
 	healthpb.RegisterHealthServer(srv, health.NewServer())
 	lis := bufconn.Listen(1 << 16)
 	served := make(chan error, 1)
@@ -76,6 +72,5 @@ func Example() {
 	}
 	// Unordered output:
 	// SERVING <nil>
-	// order-1 WORKFLOW orders completed
 	// order-1 PRODUCER publish completed
 }

@@ -22,11 +22,10 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-// service answers with the id of the message it works on; asked for -1 bytes
-// it fails, for -2 it panics, for -3 it waits until the call is over.
+// service answers with the id in the metadata; asked for -1 bytes
+// it fails, and for -3 it waits until the call is over.
 type service struct {
 	testpb.UnimplementedTestServiceServer
-	inner *profiler.Step
 	mu    sync.Mutex
 	calls int
 	ids   []string // of a call that has more than one
@@ -40,19 +39,15 @@ func (s *service) work(ctx context.Context, size int32) (*testpb.Payload, error)
 		s.ids = md.Get(Key)
 	}
 	s.mu.Unlock()
-	_, span := s.inner.Begin(ctx, "")
-	span.End(nil)
 	switch size {
 	case -1:
 		return nil, status.Error(codes.ResourceExhausted, "sold out")
-	case -2:
-		panic("out of cheese")
 	case -3:
 		<-ctx.Done()
 		close(s.over)
 		return nil, ctx.Err()
 	}
-	return &testpb.Payload{Body: []byte(profiler.ID(ctx))}, nil
+	return &testpb.Payload{Body: []byte(ID(ctx, nil, ""))}, nil
 }
 
 func (s *service) UnaryCall(ctx context.Context, r *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
@@ -92,21 +87,11 @@ func (s *service) StreamingInputCall(stream testpb.TestService_StreamingInputCal
 }
 
 // dial starts a server on an in-memory connection and returns a client of it.
-// The server's events go to one profiler, the client's to another.
-func dial(t *testing.T, server, client *profiler.Profiler, opts ...profiler.StepOption) (testpb.TestServiceClient, *service) {
+func dial(t *testing.T, client *profiler.Profiler, opts ...profiler.StepOption) (testpb.TestServiceClient, *service) {
 	t.Helper()
 	lis := bufconn.Listen(1 << 20)
-	flow := server.Workflow("serve")
-	tame := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, h grpc.UnaryHandler) (resp any, err error) {
-		defer func() {
-			if v := recover(); v != nil {
-				err = status.Error(codes.Internal, fmt.Sprint(v))
-			}
-		}()
-		return h(ctx, req)
-	}
-	srv := grpc.NewServer(grpc.ChainUnaryInterceptor(tame, UnaryServer(flow, nil)), grpc.StreamInterceptor(StreamServer(flow, nil)))
-	impl := &service{inner: server.Service("inner"), over: make(chan struct{})}
+	srv := grpc.NewServer()
+	impl := &service{over: make(chan struct{})}
 	testpb.RegisterTestServiceServer(srv, impl)
 	served := make(chan error, 1)
 	go func() { served <- srv.Serve(lis) }()
@@ -134,20 +119,19 @@ func ask(size int32) *testpb.StreamingOutputCallRequest {
 
 func TestUnary(t *testing.T) {
 	for _, tt := range []struct {
-		name, set, id  string // set: in the metadata
-		size           int32
-		server, client string
+		name, set, id string // set: in the metadata
+		size          int32
+		client        string
 	}{
-		{"good", "", "m1", 0, "completed", "completed"},
-		{"own id", "mine", "mine", 0, "completed", "completed"},
-		{"fails", "", "m1", -1, "failed: rpc error: code = ResourceExhausted desc = sold out", "failed: rpc error: code = ResourceExhausted desc = sold out"},
-		{"panics", "", "m1", -2, "panicked", "failed: rpc error: code = Internal desc = out of cheese"},
+		{"good", "", "m1", 0, "completed"},
+		{"own id", "mine", "mine", 0, "completed"},
+		{"fails", "", "m1", -1, "failed: rpc error: code = ResourceExhausted desc = sold out"},
 	} {
 		for _, opts := range [][]profiler.StepOption{nil, {profiler.Fence()}} {
 			t.Run(fmt.Sprint(tt.name, len(opts)), func(t *testing.T) {
-				var se, ce profilertest.Ear
-				sp, cp := profilertest.Listen(t, &se), profilertest.Listen(t, &ce)
-				cl, impl := dial(t, sp, cp, opts...)
+				var ce profilertest.Ear
+				cp := profilertest.Listen(t, &ce)
+				cl, impl := dial(t, cp, opts...)
 				ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 				if tt.set != "" {
 					ctx = metadata.AppendToOutgoingContext(ctx, Key, tt.set)
@@ -158,7 +142,6 @@ func TestUnary(t *testing.T) {
 				}
 				span.End(nil)
 				profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call "+tt.client, "m1 w completed")
-				profilertest.Equal(t, profilertest.Heard(t, sp, &se), tt.id+" inner completed", tt.id+" serve "+tt.server)
 				if len(ce.Fenced) != len(opts) || impl.ids != nil {
 					t.Errorf("fenced %q, ids %q", ce.Fenced, impl.ids)
 				}
@@ -169,9 +152,9 @@ func TestUnary(t *testing.T) {
 
 func TestDuplex(t *testing.T) {
 	for _, opts := range [][]profiler.StepOption{nil, {profiler.Fence()}} {
-		var se, ce profilertest.Ear
-		sp, cp := profilertest.Listen(t, &se), profilertest.Listen(t, &ce)
-		cl, _ := dial(t, sp, cp, opts...)
+		var ce profilertest.Ear
+		cp := profilertest.Listen(t, &ce)
+		cl, _ := dial(t, cp, opts...)
 		ctx := metadata.AppendToOutgoingContext(t.Context(), Key, "m2") // outside of any workflow
 		stream, err := cl.FullDuplexCall(ctx)
 		if err != nil {
@@ -193,7 +176,6 @@ func TestDuplex(t *testing.T) {
 			t.Fatal(err)
 		}
 		profilertest.Equal(t, profilertest.Ends(t, cp, &ce), "m2 call completed")
-		profilertest.Equal(t, profilertest.Heard(t, sp, &se), "m2 inner completed", "m2 inner completed", "m2 serve completed")
 		if len(ce.Fenced) != len(opts) {
 			t.Errorf("fenced %q", ce.Fenced)
 		}
@@ -201,9 +183,9 @@ func TestDuplex(t *testing.T) {
 }
 
 func TestStreamFails(t *testing.T) {
-	var se, ce profilertest.Ear
-	sp, cp := profilertest.Listen(t, &se), profilertest.Listen(t, &ce)
-	cl, _ := dial(t, sp, cp)
+	var ce profilertest.Ear
+	cp := profilertest.Listen(t, &ce)
+	cl, _ := dial(t, cp)
 	ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 	stream, err := cl.FullDuplexCall(ctx)
 	if err != nil {
@@ -218,14 +200,13 @@ func TestStreamFails(t *testing.T) {
 	}
 	span.End(&err)
 	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call failed: "+err.Error(), "m1 w failed: "+err.Error())
-	profilertest.Equal(t, profilertest.Heard(t, sp, &se), "m1 inner completed", "m1 serve failed: "+err.Error())
 }
 
 // TestOneAnswer: a stream of requests ends with the one answer.
 func TestOneAnswer(t *testing.T) {
 	var ce profilertest.Ear
 	cp := profilertest.Listen(t, &ce)
-	cl, _ := dial(t, nil, cp)
+	cl, _ := dial(t, cp)
 	ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 	stream, err := cl.StreamingInputCall(ctx)
 	if err != nil {
@@ -245,9 +226,9 @@ func TestOneAnswer(t *testing.T) {
 
 // TestLeft: who cancels need not receive.
 func TestLeft(t *testing.T) {
-	var se, ce profilertest.Ear
-	sp, cp := profilertest.Listen(t, &se), profilertest.Listen(t, &ce)
-	cl, impl := dial(t, sp, cp)
+	var ce profilertest.Ear
+	cp := profilertest.Listen(t, &ce)
+	cl, impl := dial(t, cp)
 	ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 	callCtx, cancel := context.WithCancel(ctx)
 	stream, err := cl.FullDuplexCall(callCtx)
@@ -268,17 +249,13 @@ func TestLeft(t *testing.T) {
 	}
 	span.End(nil)
 	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call failed: rpc error: code = Canceled desc = context canceled", "m1 w completed")
-	got := profilertest.Heard(t, sp, &se)
-	if len(got) != 2 || got[1] != "m1 serve failed: context canceled" {
-		t.Errorf("heard %q", got)
-	}
 }
 
 // TestFenceShut: what a fence refuses is not called.
 func TestFenceShut(t *testing.T) {
 	ce := profilertest.Ear{Shut: profilertest.ErrShut}
 	cp := profilertest.Listen(t, &ce)
-	cl, impl := dial(t, nil, cp, profiler.Fence())
+	cl, impl := dial(t, cp, profiler.Fence())
 	ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 	if _, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{}); !errors.Is(err, profilertest.ErrShut) {
 		t.Errorf("unary: %v", err)
@@ -311,12 +288,7 @@ func TestNotOpened(t *testing.T) {
 }
 
 func TestDisabled(t *testing.T) {
-	unasked := UnaryServer(nil, func(context.Context, any, string) string { panic("the id is asked for") })
-	answer := func(context.Context, any) (any, error) { return 1, nil }
-	if got, err := unasked(t.Context(), nil, new(grpc.UnaryServerInfo), answer); got != 1 || err != nil {
-		t.Errorf("the interceptor returned %v and %v, want 1 and nil", got, err)
-	}
-	cl, impl := dial(t, nil, nil)
+	cl, impl := dial(t, nil)
 	if _, err := cl.UnaryCall(t.Context(), &testpb.SimpleRequest{}); err != nil {
 		t.Error(err)
 	}
@@ -340,9 +312,9 @@ func TestDisabled(t *testing.T) {
 
 // TestIDs: whatever a message is called, the call goes through and the id arrives.
 func TestIDs(t *testing.T) {
-	var se, ce profilertest.Ear
-	sp, cp := profilertest.Listen(t, &se), profilertest.Listen(t, &ce)
-	cl, _ := dial(t, sp, cp)
+	var ce profilertest.Ear
+	cp := profilertest.Listen(t, &ce)
+	cl, _ := dial(t, cp)
 	for _, id := range []string{"o-17", "Bestellung für Åse", "a\nb", "\x00\x7f", " padded ", "\xff"} {
 		ctx, span := cp.Workflow("w").Begin(t.Context(), id)
 		resp, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{})
@@ -350,25 +322,5 @@ func TestIDs(t *testing.T) {
 		if got := string(resp.GetPayload().GetBody()); err != nil || got != id {
 			t.Errorf("%q arrives as %q, %v", id, got, err)
 		}
-	}
-}
-
-// A call that comes again meanwhile, or when its message is done, is answered with a code
-// of its own.
-func TestOnce(t *testing.T) {
-	p := profilertest.Listen(t, &profilertest.Ear{Done: "done"})
-	id := func(_ context.Context, request any, _ string) string { return request.(string) }
-	serve := UnaryServer(p.Workflow("orders", profiler.Once()), id)
-	handled, again := 0, error(nil)
-	var handle grpc.UnaryHandler
-	handle = func(ctx context.Context, request any) (any, error) {
-		handled++
-		_, again = serve(t.Context(), request, &grpc.UnaryServerInfo{}, handle)
-		return nil, nil
-	}
-	_, first := serve(t.Context(), "new", &grpc.UnaryServerInfo{}, handle)
-	_, done := serve(t.Context(), "done", &grpc.UnaryServerInfo{}, handle)
-	if handled != 1 || first != nil || status.Code(again) != codes.AlreadyExists || status.Code(done) != codes.AlreadyExists {
-		t.Errorf("handled %d times: %v; again %v; done %v", handled, first, again, done)
 	}
 }

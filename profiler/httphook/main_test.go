@@ -23,10 +23,7 @@ type ear struct {
 	shut   error
 	fenced int
 	until  time.Duration
-	done   string // the id of a message that was done before
 }
-
-func (e *ear) Seen(id string) bool { return id == e.done }
 
 func (e *ear) Observe(batch []profiler.Event) {
 	e.mu.Lock()

@@ -37,7 +37,6 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 		return p.Publisher.Publish(topic)
 	}
 
-	ending := claimEnd(messages)
 	for len(messages) > 0 {
 		ctx := messages[0].Context()
 		id := profiler.ID(ctx)
@@ -50,10 +49,6 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 			return err
 		}
 		messages = messages[n:]
-	}
-
-	if ending != nil && ending.delivery.Waits() {
-		return ending.end()
 	}
 	return nil
 }
@@ -83,7 +78,7 @@ func (p *publisher) publish(ctx context.Context, id, topic string, messages []*m
 
 // fromHandler reports whether ctx belongs to a message that a handler has received or returned.
 func fromHandler(ctx context.Context) bool {
-	return ctx.Value(workflowKey{}) != nil || message.HandlerNameFromCtx(ctx) != ""
+	return message.HandlerNameFromCtx(ctx) != ""
 }
 
 // overrideCancellation gives each message the deadline and cancellation of ctx, but keeps the values of the

@@ -4,8 +4,8 @@
 //
 //	SYSTEM_TESTS=1 go test -C test/adapters
 //
-// By default the test takes the two HTTP hooks, and franz.Consume with kfake. With -all it also takes gRPC, Watermill
-// with the test itself as the broker, and NATS JetStream. With -full it takes all of them, the
+// By default the test takes httphook.Middleware, a plain workflow with a producer, and franz.Consume with kfake. With
+// -all it also takes gRPC, Watermill with the test itself as the broker, and NATS JetStream. With -full the
 // load is higher, and it starts a real Kafka and a real RabbitMQ. That needs Debian's packages default-jre-headless,
 // maven and rabbitmq-server; Maven fetches Kafka.
 //

@@ -21,7 +21,7 @@ import (
 const patience = 40 * time.Second
 
 // byDay are the services that every run of the test takes.
-var byDay = []string{"Middleware", "Kafka", "HTTP"}
+var byDay = []string{"Middleware", "Kafka", "Wrap"}
 
 var all = flag.Bool("all", false, "test all services, and not only the most used ones")
 
@@ -52,7 +52,7 @@ func TestFailures(t *testing.T) {
 		"Middleware": middlewareSource,
 		"Kafka":      kafkaSource,
 		"NATS":       natsSource,
-		"HTTP":       httpSource,
+		"Wrap":       wrapSource,
 		"gRPC":       grpcSource,
 		"Watermill":  watermillSource,
 	} {

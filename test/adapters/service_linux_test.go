@@ -1,8 +1,8 @@
 package adapters
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -19,7 +19,7 @@ import (
 	"github.com/ThreeDotsLabs/watermill/message"
 	"github.com/ThreeDotsLabs/watermill/message/router/middleware"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health/grpc_health_v1"
+	pb "google.golang.org/grpc/interop/grpc_testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 	grpchook "github.com/interlok-ha/interlok-ha/profiler/grpc"
@@ -31,12 +31,6 @@ import (
 
 // serviceWord is the first argument with which the test's own program becomes that command.
 const serviceWord = "service"
-
-type service struct {
-	grpc_health_v1.UnimplementedHealthServer
-	orders, ship *profiler.Step
-	listener     net.Listener
-}
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -58,31 +52,12 @@ func serve(adapter string) {
 		consumeBatches(ctx, must(profiler.Connect(ctx)))
 	case "RabbitMQ":
 		consumeRabbitMQ(ctx, must(profiler.Connect(ctx)))
-	default:
-		serveOnce(ctx, adapter)
-	}
-}
-
-// serveOnce runs a service whose adapter works with Once and Fence.
-func serveOnce(ctx context.Context, adapter string) {
-	p := must(profiler.New(profiler.Config{Plugins: must(profiler.Open("failover", profiler.PluginConfig{}))}))
-	go func() { _ = p.Run(context.WithoutCancel(ctx)) }()
-	s := &service{
-		orders:   p.Workflow("orders", profiler.Once()),
-		ship:     p.Producer("ship", profiler.Fence()),
-		listener: listen(ctx),
-	}
-	switch adapter {
-	case "HTTP":
-		serveUntil(ctx, s.listener, httphook.Handler(s.orders, nil, s))
 	case "gRPC":
-		server := grpc.NewServer(grpc.UnaryInterceptor(grpchook.UnaryServer(s.orders, nil)))
-		grpc_health_v1.RegisterHealthServer(server, s)
-		go func() { _ = server.Serve(s.listener) }()
-		<-ctx.Done()
-		server.GracefulStop()
+		serveGRPC(ctx, must(profiler.Connect(ctx)))
 	case "Watermill":
-		s.route(ctx)
+		route(ctx, must(profiler.Connect(ctx)))
+	case "Wrap":
+		serveWrapped(ctx, must(profiler.Connect(ctx)))
 	}
 }
 
@@ -101,7 +76,7 @@ func serveUntil(ctx context.Context, l net.Listener, h http.Handler) {
 	must(0, server.Shutdown(context.WithoutCancel(ctx)))
 }
 
-// post sends a text, and fails unless the answer is 200, or says that the message is done.
+// post sends a text, and fails unless the answer is 200.
 func post(ctx context.Context, url, id, text string) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(text))
 	if err != nil {
@@ -113,8 +88,7 @@ func post(ctx context.Context, url, id, text string) error {
 		return err
 	}
 	defer resp.Body.Close()
-	done := resp.StatusCode == http.StatusConflict && resp.Header.Get("Retry-After") == ""
-	if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode == http.StatusOK || done {
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil || resp.StatusCode == http.StatusOK {
 		return err
 	}
 	return fmt.Errorf("the answer is %s", resp.Status)
@@ -124,59 +98,77 @@ func callCarrier(ctx context.Context, order string) error {
 	return post(ctx, os.Getenv("CARRIER_URL"), profiler.ID(ctx), order)
 }
 
-// handle ships an order. Only for one kind does it stop when its caller has left.
-func (s *service) handle(ctx context.Context, order string) error {
-	if !strings.HasPrefix(order, abandoned) {
-		ctx = context.WithoutCancel(ctx)
-	}
-	return s.ship.Do(ctx, "", func(ctx context.Context) error { return callCarrier(ctx, order) })
-}
-
-func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	order, err := io.ReadAll(r.Body)
-	if err == nil {
-		err = s.handle(r.Context(), string(order))
-	}
-	switch {
-	case err == nil:
-		for range 1000 { // more than the server's own buffer holds
-			fmt.Fprintln(w, "a line of the delivery note")
+// serveWrapped ships each order with the plain hook points: a workflow with Once, and a producer without any option.
+// Only for one kind of order does it stop when its caller has left.
+func serveWrapped(ctx context.Context, p *profiler.Profiler) {
+	orders, ship := p.Workflow("orders", profiler.Once()), p.Producer("ship")
+	serveUntil(ctx, listen(ctx), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, order := r.Context(), httphook.ID(r)
+		_, _ = io.Copy(io.Discard, r.Body) // Only then does the server notice that a caller has left.
+		if !strings.HasPrefix(order, abandoned) {
+			ctx = context.WithoutCancel(ctx)
 		}
-	case r.Context().Err() == nil:
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	}
+
+		err := orders.Do(ctx, order, func(ctx context.Context) error {
+			return ship.Do(ctx, "", func(ctx context.Context) error { return callCarrier(ctx, order) })
+		})
+		if duplicate, ok := errors.AsType[*profiler.DuplicateError](err); ok && duplicate.Done {
+			return
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		}
+	}))
 }
 
-// Check takes an order. The method is borrowed from gRPC's health service, which saves generating code.
-func (s *service) Check(
-	ctx context.Context, r *grpc_health_v1.HealthCheckRequest,
-) (*grpc_health_v1.HealthCheckResponse, error) {
-	return &grpc_health_v1.HealthCheckResponse{}, s.handle(ctx, r.GetService())
+// orderService takes orders. Its method is borrowed from gRPC's test service, which saves generating code.
+type orderService struct {
+	pb.UnimplementedTestServiceServer
+}
+
+func (orderService) UnaryCall(ctx context.Context, r *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+	_, err := fulfil(ctx, string(r.GetPayload().GetBody()))
+	return new(pb.SimpleResponse), err
+}
+
+func serveGRPC(ctx context.Context, p *profiler.Profiler) {
+	options := grpchook.Options{Caller: func(context.Context) string { return "north" }}
+	server := grpc.NewServer(grpc.UnaryInterceptor(grpchook.Deliver(p.Workflow("orders"), options)))
+	pb.RegisterTestServiceServer(server, orderService{})
+
+	listener := listen(ctx)
+	go func() { _ = server.Serve(listener) }()
+	<-ctx.Done()
+	server.GracefulStop()
 }
 
 // route passes each message on to the carrier, until ctx ends.
-func (s *service) route(ctx context.Context) {
-	var in message.Subscriber = pushed{s.listener}
+func route(ctx context.Context, p *profiler.Profiler) {
+	var in message.Subscriber = pushed{listen(ctx)}
 	if url := os.Getenv("AMQP_URL"); url != "" {
 		in = must(amqp.NewSubscriber(amqp.NewDurableQueueConfig(url), wm.NopLogger{}))
 	}
+
 	router := must(message.NewRouter(message.RouterConfig{}, wm.NewStdLogger(false, false)))
-	router.AddMiddleware(watermill.Middleware(s.orders, nil), middleware.Timeout(time.Minute))
-	router.AddPublisherDecorators(watermill.Publisher(s.ship))
-	router.AddHandler("orders", "orders", in, "parcels", carrierPublisher{}, message.PassthroughHandler)
+	options := watermill.Options{Publisher: noPoison{}, PoisonTopic: "poison"}
+	router.AddMiddleware(middleware.Timeout(time.Minute), watermill.Deliver(p.Workflow("orders"), options))
+	router.AddConsumerHandler("orders", "orders", in, func(m *message.Message) error {
+		_, err := profiler.Effect(m.Context(), "ship", "", func(ctx context.Context, _ string) (any, error) {
+			return nil, callCarrier(ctx, string(m.Payload))
+		})
+		return err
+	})
 	must(0, router.Run(ctx))
 }
 
-type carrierPublisher struct{}
+// noPoison is the publisher of a poison topic that no order may reach.
+type noPoison struct{}
 
-func (carrierPublisher) Publish(_ string, messages ...*message.Message) (err error) {
-	for _, m := range messages {
-		err = cmp.Or(err, callCarrier(m.Context(), string(m.Payload)))
-	}
-	return err
+func (noPoison) Publish(string, ...*message.Message) error {
+	return errors.New("an order was poisoned")
 }
 
-func (carrierPublisher) Close() error { return nil }
+func (noPoison) Close() error { return nil }
 
 // pushed is a subscriber to which the test pushes messages over HTTP. The answer is the ack or nack.
 type pushed struct{ net.Listener }

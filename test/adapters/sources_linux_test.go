@@ -21,13 +21,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/health/grpc_health_v1"
+	pb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
-	grpchook "github.com/interlok-ha/interlok-ha/profiler/grpc"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -45,9 +42,9 @@ type source struct {
 
 func ownCommand(adapter string) []string { return []string{os.Args[0], serviceWord, adapter} }
 
-func httpSource(_ *testing.T, c *carrier) source {
+func wrapSource(_ *testing.T, c *carrier) source {
 	return source{
-		command: ownCommand("HTTP"),
+		command: ownCommand("Wrap"),
 		send:    func(ctx context.Context, order string) error { return post(ctx, "http://"+c.master(), order, order) },
 	}
 }
@@ -121,20 +118,17 @@ func grpcSource(t *testing.T, c *carrier) source {
 				fresh.Close()
 			}
 		}
-		ctx = metadata.AppendToOutgoingContext(ctx, grpchook.Key, order)
-		client := grpc_health_v1.NewHealthClient(conn.(*grpc.ClientConn))
-		_, err := client.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: order})
-		if s := status.Convert(err); s.Code() == codes.AlreadyExists && len(s.Details()) == 0 {
-			return nil
-		}
+		ctx = metadata.AppendToOutgoingContext(ctx, "idempotency-key", order)
+		client := pb.NewTestServiceClient(conn.(*grpc.ClientConn))
+		_, err := client.UnaryCall(ctx, &pb.SimpleRequest{Payload: &pb.Payload{Body: []byte(order)}})
 		return err
 	}
-	return source{command: ownCommand("gRPC"), send: send}
+	return source{command: ownCommand("gRPC"), send: send, delivers: true}
 }
 
 func watermillSource(t *testing.T, c *carrier) source {
 	if !lab.Full() {
-		return source{command: ownCommand("Watermill"), send: httpSource(t, c).send}
+		return source{command: ownCommand("Watermill"), send: wrapSource(t, c).send, delivers: true}
 	}
 	url := startRabbitMQ(t)
 	cfg := amqp.NewDurableQueueConfig(url)
@@ -147,9 +141,10 @@ func watermillSource(t *testing.T, c *carrier) source {
 	check(t, err)
 	t.Cleanup(func() { publisher.Close() })
 	return source{
-		command: ownCommand("Watermill"),
-		env:     []string{"AMQP_URL=" + url},
-		broker:  true,
+		command:  ownCommand("Watermill"),
+		env:      []string{"AMQP_URL=" + url},
+		broker:   true,
+		delivers: true,
 		send: func(_ context.Context, order string) error {
 			return publisher.Publish("orders", message.NewMessage(order, []byte(order)))
 		},

@@ -31,6 +31,10 @@ func TestAPI(t *testing.T) {
 	packages := 0
 	for _, file := range append(adapters, "go.mod") {
 		module := path.Dir(file)
+		if slices.Contains(except, "module "+module+": removed") {
+			continue
+		}
+
 		changes := lab.Do(t, root, apicheck, filepath.Join(source, module), filepath.Join(root, module))
 		for line := range strings.Lines(changes) {
 			fact := strings.TrimSpace(line)

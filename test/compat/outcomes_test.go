@@ -20,6 +20,8 @@ type userProgram struct {
 	name string
 	// woven says that it is built with `interlok-ha weave`.
 	woven bool
+	// onlyReleased says that it needs a name that only the release has, so that only its instance is upgraded.
+	onlyReleased bool
 	// modules are the folders of further modules, such as "profiler/franz". The program may import their packages,
 	// and whatever they require.
 	modules []string
@@ -31,7 +33,10 @@ func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 	// The builds take turns, because parallel ones would compile the same packages. The trials mostly wait.
 	oldInstance, newInstance := releasedProgram(t), lab.Binary()
 	oldCommand := p.command(t, releasedSource(t), oldInstance)
-	newCommand := p.command(t, must(filepath.Abs("../..")), newInstance)
+	newCommand := oldCommand
+	if !p.onlyReleased {
+		newCommand = p.command(t, must(filepath.Abs("../..")), newInstance)
+	}
 	t.Parallel()
 
 	was := play(t, oldInstance, oldCommand, scenario)
@@ -45,9 +50,12 @@ func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 		}
 		return found
 	}
-	expect("only the instance", newInstance, oldCommand)
-	expect("only the library", oldInstance, newCommand)
-	for _, line := range subtract(intended, expect("both", newInstance, newCommand)) {
+	found := expect("only the instance", newInstance, oldCommand)
+	if !p.onlyReleased {
+		expect("only the library", oldInstance, newCommand)
+		found = expect("both", newInstance, newCommand)
+	}
+	for _, line := range subtract(intended, found) {
 		t.Errorf("changed.txt names a difference that does not occur: %s", line)
 	}
 }

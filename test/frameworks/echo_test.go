@@ -34,7 +34,7 @@ func TestRefusalThatEchoWritesLateIsFinalAfterAnEffect(t *testing.T) {
 			}
 		}
 		e, calls := echo.New(), 0
-		e.Use(beforeTheError, echo.WrapMiddleware(hooks(p)["Middleware"]))
+		e.Use(beforeTheError, echo.WrapMiddleware(middlewareOf(p)))
 		e.POST("/orders", func(c echo.Context) error {
 			if calls++; calls > 1 {
 				return c.NoContent(http.StatusCreated)

@@ -10,15 +10,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/interlok-ha/interlok-ha/internal/delivery/deliverytest"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
@@ -57,46 +54,9 @@ func TestMain(m *testing.M) {
 
 func none(next http.Handler) http.Handler { return next }
 
-func hooks(p *profiler.Profiler) map[string]hook {
+func middlewareOf(p *profiler.Profiler) hook {
 	caller := func(*http.Request) string { return "north" }
-	return map[string]hook{
-		"Handler": func(next http.Handler) http.Handler {
-			return httphook.Handler(p.Workflow("orders", profiler.Once()), nil, next)
-		},
-		"Middleware": httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: caller}),
-	}
-}
-
-// lastEnds is a plugin for Once. As in an instance, the last attempt of a message decides whether it is done.
-type lastEnds struct{ phases sync.Map }
-
-func (l *lastEnds) Observe(batch []profiler.Event) {
-	for _, e := range batch {
-		l.phases.Store(e.ID, e.Phase)
-	}
-}
-
-// Fence makes Once wait until the plugin has received the last end.
-func (*lastEnds) Fence(ctx context.Context, _ string, _ profiler.Event) (context.Context, error) {
-	return ctx, nil
-}
-
-func (l *lastEnds) Seen(id string) bool {
-	phase, _ := l.phases.Load(id)
-	return phase == profiler.Completed
-}
-
-func startWithLastEnds(t *testing.T) *profiler.Profiler {
-	t.Helper()
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{new(lastEnds)}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() { _ = p.Run(t.Context()) }()
-	for errors.Is(p.Flush(t.Context()), profiler.ErrNotRunning) {
-		runtime.Gosched()
-	}
-	return p
+	return httphook.Middleware(p.Workflow("orders"), httphook.Options{Caller: caller})
 }
 
 // answer is all that a caller gets. Its status is 0 if the connection was aborted.
@@ -119,7 +79,6 @@ func serve(t *testing.T, h http.Handler) (post func(scenario string) answer) {
 		order := strings.NewReader("cheese")
 		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/"+scenario, order)
 		r.GetBody = nil // otherwise the client itself repeats a request with a key
-		r.Header.Set(httphook.Header, scenario)
 		r.Header.Set("Idempotency-Key", scenario)
 		resp, err := s.Client().Do(r)
 		if <-returned; err != nil {
@@ -134,37 +93,32 @@ func serve(t *testing.T, h http.Handler) (post func(scenario string) answer) {
 	}
 }
 
-// setup is one hook at one place in one framework.
+// setup is the hook at one place in one framework.
 type setup struct {
-	framework, hook string
-	inside          bool
+	framework string
+	inside    bool
 }
 
 // each runs a test for each setup.
 func each(t *testing.T, test func(*testing.T, setup)) {
 	t.Helper()
 	for framework := range routers {
-		for _, hook := range []string{"Handler", "Middleware"} {
-			for place, inside := range map[string]bool{"inside": true, "around": false} {
-				t.Run(hook+" "+place+" "+framework, func(t *testing.T) { test(t, setup{framework, hook, inside}) })
-			}
+		for place, inside := range map[string]bool{"inside": true, "around": false} {
+			t.Run(place+" "+framework, func(t *testing.T) { test(t, setup{framework, inside}) })
 		}
 	}
 }
 
 func (s setup) handler(p *profiler.Profiler, handled func()) http.Handler {
 	if s.inside {
-		return routers[s.framework](hooks(p)[s.hook], handled)
+		return routers[s.framework](middlewareOf(p), handled)
 	}
-	return hooks(p)[s.hook](routers[s.framework](none, handled))
+	return middlewareOf(p)(routers[s.framework](none, handled))
 }
 
 func TestCallerGetsTheSameWithAndWithoutAHook(t *testing.T) {
 	each(t, func(t *testing.T, s setup) {
 		p, _ := profilertest.New(t)
-		if s.hook == "Handler" {
-			p = startWithLastEnds(t)
-		}
 		var calls atomic.Int32
 		bare := serve(t, routers[s.framework](none, func() {}))
 		hooked := serve(t, s.handler(p, func() { calls.Add(1) }))
@@ -178,7 +132,7 @@ func TestCallerGetsTheSameWithAndWithoutAHook(t *testing.T) {
 				}
 			case scenario == "late-panic":
 				done = want.status == http.StatusCreated // the hook sees only what the recovery has left
-			case scenario == "silence" && s.hook == "Middleware":
+			case scenario == "silence":
 				done = s.framework == "Gin" && !s.inside // Gin's engine writes the status 200 itself
 			}
 			if got != want {
@@ -187,11 +141,7 @@ func TestCallerGetsTheSameWithAndWithoutAHook(t *testing.T) {
 
 			calls.Store(0)
 			again := hooked(scenario)
-			if done && s.hook == "Handler" {
-				want, again = answer{status: http.StatusConflict}, answer{status: again.status}
-			} else {
-				want.replayed = done
-			}
+			want.replayed = done
 			if again != want || (calls.Load() == 0) != done {
 				t.Errorf("%s: after %d calls, the repetition gets\n%+v, want\n%+v", scenario, calls.Load(), again, want)
 			}
@@ -203,9 +153,6 @@ func TestNoFrameworkSendsASuccessThatIsNotCommitted(t *testing.T) {
 	each(t, func(t *testing.T, s setup) {
 		for _, scenario := range []string{"success", "empty", "silence"} {
 			p, takeover := profilertest.New(t)
-			if s.hook == "Handler" {
-				p, _ = deliverytest.Listen(t, func() error { return deliverytest.ErrDeposed })
-			}
 			got := serve(t, s.handler(p, func() { takeover() }))(scenario)
 			if got.status != 0 && got.status < http.StatusInternalServerError {
 				t.Errorf("%s: got %+v", scenario, got)

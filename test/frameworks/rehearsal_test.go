@@ -46,12 +46,8 @@ func (s *till) behind(first hook) hook {
 
 func TestCallerGetsTheSameWithAndWithoutARehearsal(t *testing.T) {
 	each(t, func(t *testing.T, s setup) {
-		if s.hook != "Middleware" {
-			return
-		}
-
 		open := func(p *profiler.Profiler, shop *till) func(string) answer {
-			once := shop.behind(hooks(p)["Middleware"])
+			once := shop.behind(middlewareOf(p))
 			if s.inside {
 				return serve(t, routers[s.framework](once, func() {}))
 			}
@@ -112,7 +108,7 @@ func TestRehearsalFindsTheSubroutersOfChiAgain(t *testing.T) {
 			}
 
 			root := chi.NewRouter()
-			once := hooks(profilertest.Rehearse(t))["Middleware"]
+			once := middlewareOf(profilertest.Rehearse(t))
 			mount(root, once, func(r chi.Router) { r.Post("/orders/{id}", order) })
 
 			const want = "/{shop}/orders/{id} north 17 cheese <nil>\n"

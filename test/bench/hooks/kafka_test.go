@@ -85,21 +85,23 @@ func consumeByPartition(ctx context.Context, p *profiler.Profiler, ship func(*kg
 	}, opts...)
 }
 
-// consumeSerially is the loop of release 0.4.0's example, which handles one record at a time.
+// consumeSerially handles one record at a time.
 func consumeSerially(ctx context.Context, p *profiler.Profiler, ship func(*kgo.Record), opts ...kgo.Opt) error {
 	client, err := kgo.NewClient(append(opts, kgo.DisableAutoCommit())...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	step := p.Producer("ship", profiler.Fence())
+	step := p.Producer("ship")
 	orders := p.Workflow("orders", profiler.Once())
-	handle := franz.Workflow(orders, nil, func(ctx context.Context, r *kgo.Record) error {
-		return step.Do(ctx, "", func(context.Context) error {
-			ship(r)
-			return nil
+	handle := func(ctx context.Context, r *kgo.Record) error {
+		return orders.Do(ctx, franz.ID(r), func(ctx context.Context) error {
+			return step.Do(ctx, "", func(context.Context) error {
+				ship(r)
+				return nil
+			})
 		})
-	})
+	}
 	for err == nil && ctx.Err() == nil {
 		fetches := client.PollRecords(ctx, 100)
 		for r := range fetches.RecordsAll() {

@@ -22,7 +22,7 @@ const (
 	useMiddleware = "Middleware" // with one effect; the requests do not cross a network
 	useConsume    = "Consume"    // with one effect
 	useEach       = "Each"       // The turn is one message, and Callers is the limit of its parts.
-	useSerial     = "serial"     // the loop that the Kafka example of 0.4.0 had
+	useSerial     = "serial"     // a loop that polls Kafka, with a workflow and a producer for each record
 )
 
 // load is one turn of a contestant.

@@ -1,4 +1,4 @@
-// This program reports its steps with Begin and Do, under httphook.Handler.
+// This program reports its steps with Do.
 package main
 
 import (
@@ -14,40 +14,13 @@ import (
 	"github.com/interlok-ha/interlok-ha/test/compat/testdata/programs/world"
 )
 
-var stock, store, mail *profiler.Step
-
-func inStock(ctx context.Context) bool {
-	ctx, span := stock.Begin(ctx, "")
-	defer span.End(nil)
-	return world.WaitWhile(ctx, "no-stock") == nil
-}
-
-func book(w http.ResponseWriter, r *http.Request) {
-	fmt.Println("waiting", httphook.ID(r))
-	if inStock(r.Context()) {
-		fmt.Println("booked", httphook.ID(r))
-		w.WriteHeader(http.StatusCreated)
-	}
-}
-
-// confirm writes no status, and sends its mail even if the caller has left.
-func confirm(w http.ResponseWriter, r *http.Request) {
-	fmt.Println("waiting", httphook.ID(r))
-	inStock(r.Context())
-	err := mail.Do(context.WithoutCancel(r.Context()), "", func(context.Context) error {
-		_, err := fmt.Println("confirmed", httphook.ID(r))
-		return err
-	})
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusBadGateway)
-	}
-}
+var store, mail *profiler.Step
 
 // bill stores an invoice, and mails it.
-func bill(w http.ResponseWriter, r *http.Request) {
+func bill(ctx context.Context, r *http.Request) error {
 	invoice := "invoice-" + httphook.ID(r)
 	for _, producer := range []*profiler.Step{store, mail} {
-		err := producer.Do(r.Context(), invoice, func(context.Context) error {
+		err := producer.Do(ctx, invoice, func(context.Context) error {
 			if world.Has("no-" + producer.Name()) {
 				return errors.New("the receiver is down")
 			}
@@ -55,27 +28,37 @@ func bill(w http.ResponseWriter, r *http.Request) {
 			return nil
 		})
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadGateway)
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 // sendLetters sends as many mails at once as the query says.
-func sendLetters(w http.ResponseWriter, r *http.Request) {
+func sendLetters(ctx context.Context, r *http.Request) error {
 	errs := make([]error, world.Must(strconv.Atoi(r.FormValue("count"))))
 	var sending sync.WaitGroup
 	for i := range errs {
 		sending.Go(func() {
-			errs[i] = mail.Do(r.Context(), fmt.Sprint(httphook.ID(r), "-", i), func(context.Context) error {
+			errs[i] = mail.Do(ctx, fmt.Sprint(httphook.ID(r), "-", i), func(context.Context) error {
 				_, err := fmt.Println("mail a letter")
 				return err
 			})
 		})
 	}
 	sending.Wait()
-	if err := errors.Join(errs...); err != nil {
-		http.Error(w, err.Error(), http.StatusBadGateway)
+	return errors.Join(errs...)
+}
+
+// asWorkflow runs handle as the workflow of each request.
+func asWorkflow(workflow *profiler.Step, handle func(context.Context, *http.Request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		err := workflow.Do(r.Context(), httphook.ID(r), func(ctx context.Context) error { return handle(ctx, r) })
+		if duplicate, ok := errors.AsType[*profiler.DuplicateError](err); ok {
+			http.Error(w, fmt.Sprint("a duplicate, done: ", duplicate.Done), http.StatusConflict)
+		} else if err != nil {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+		}
 	}
 }
 
@@ -83,10 +66,9 @@ func main() {
 	plugins := world.Must(profiler.Open("failover", profiler.PluginConfig{}))
 	p := world.Must(profiler.New(profiler.Config{Plugins: plugins}))
 	go p.Run(context.Background())
-	stock, store, mail = p.Service("stock"), p.Producer("store", profiler.Fence()), p.Producer("mail", profiler.Fence())
-	http.HandleFunc("/bookings", book)
-	http.HandleFunc("/confirmations", confirm)
-	http.HandleFunc("/invoices", bill)
-	http.HandleFunc("/newsletters", sendLetters)
-	world.Serve(httphook.Handler(p.Workflow("orders", profiler.Once()), nil, http.DefaultServeMux))
+	store, mail = p.Producer("store", profiler.Fence()), p.Producer("mail", profiler.Fence())
+	orders := p.Workflow("orders", profiler.Once())
+	http.HandleFunc("/invoices", asWorkflow(orders, bill))
+	http.HandleFunc("/newsletters", asWorkflow(orders, sendLetters))
+	world.Serve(http.DefaultServeMux)
 }

@@ -1,11 +1,10 @@
-module github.com/interlok-ha/interlok-ha/profiler/cloudevents
+module github.com/interlok-ha/interlok-ha/examples/cloudevents
 
 go 1.26.0
 
 require (
 	github.com/cloudevents/sdk-go/v2 v2.16.2
-	github.com/interlok-ha/interlok-ha v0.0.0-20270105162301-affa2e3fce27
-	go.uber.org/goleak v1.3.0
+	github.com/interlok-ha/interlok-ha v0.0.0-00010101000000-000000000000
 )
 
 require (

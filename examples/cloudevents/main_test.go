@@ -1,4 +1,4 @@
-package cloudevents_test
+package main
 
 import (
 	"context"
@@ -81,7 +81,7 @@ func TestRecipeIsRehearsedWithoutAWarning(t *testing.T) {
 	}
 }
 
-// The package's documentation warns of this.
+// The program's documentation warns of this.
 func TestDeliverByHandLosesTheResponseEvent(t *testing.T) {
 	p, _ := profilertest.New(t)
 	respond := func(ctx context.Context, order event.Event) (invoice *event.Event, result protocol.Result) {

@@ -1,4 +1,9 @@
-package cloudevents_test
+// This program receives CloudEvents over HTTP, on port 8080. After a takeover it skips the effects that have completed,
+// and it answers a repeated event with the first response event. Run it as the command of an instance.
+//
+// With another protocol of CloudEvents, call Deliver in the handler, and send any output inside an effect. A repeated
+// delivery skips the function, so a response event that is built there would be lost.
+package main
 
 import (
 	"context"
@@ -13,7 +18,6 @@ import (
 	cehttp "github.com/cloudevents/sdk-go/v2/protocol/http"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/cloudevents"
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 )
 
@@ -23,10 +27,10 @@ func once(workflow *profiler.Step) cehttp.Option {
 		Caller: func(*http.Request) string { return "broker" }, // Use what your authentication has found.
 		Key: func(r *http.Request) string {
 			e, err := cehttp.NewEventFromHTTPRequest(r)
-			if err != nil {
+			if err != nil || e.ID() == "" {
 				return ""
 			}
-			return cloudevents.ID(*e)
+			return e.Source() + "|" + e.ID() // An id is unique only within its source.
 		},
 		Wait: time.Minute, // The SDK's sender does not retry the 409 for an event that is in progress.
 	}))
@@ -60,8 +64,7 @@ func bill(ctx context.Context, _ event.Event) (*event.Event, protocol.Result) {
 	return &invoice, nil
 }
 
-// This receiver skips completed effects after a takeover, and repeats its response event.
-func Example_deliver() {
+func main() {
 	ctx := context.Background()
 	p, err := profiler.Connect(ctx)
 	if err != nil {

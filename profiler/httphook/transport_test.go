@@ -6,13 +6,32 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
+
+// serve starts a server that does not log panics.
+func serve(t *testing.T, h http.Handler) *httptest.Server {
+	t.Helper()
+	s := httptest.NewUnstartedServer(h)
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
+	s.Start()
+	t.Cleanup(s.Close)
+	return s
+}
+
+func TestTransportWithoutAStepIsItsBase(t *testing.T) {
+	var p *profiler.Profiler
+	if got := Transport(p.Producer("w"), nil); got != http.DefaultTransport {
+		t.Errorf("transport = %T, want http.DefaultTransport", got)
+	}
+}
 
 // sink answers as its path says, with the id that it got.
 func sink(w http.ResponseWriter, r *http.Request) {

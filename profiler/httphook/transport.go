@@ -8,7 +8,6 @@ import (
 	"net/http"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
@@ -17,8 +16,8 @@ import (
 // not sent, and RoundTrip returns the Fencer's error. If step is nil, Transport returns base. The
 // RoundTripper is safe for concurrent use if base is.
 //
-// Transport only reports. To skip a request that has succeeded, send it inside [profiler.Effect] instead, with the
-// effect's key in a header.
+// A producer sends each time that it is called. To skip a request that has succeeded, send it inside
+// [profiler.Effect], with the effect's key in a header.
 //
 // A request is a step, usually a producer, of the message in its context. A request outside of
 // any workflow is reported under the id in its Message-Id header. The step ends when the response headers
@@ -51,16 +50,8 @@ func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 	outer := delivery.WithoutProducerCheck(r.Context())
 	refused := t.step.Do(outer, cmp.Or(profiler.ID(r.Context()), ID(r)), func(ctx context.Context) error {
 		sent = true
-		// The base transport uses the request's context until the body is closed. That use alone does not show that the
-		// handler has noticed a cancellation; only an error does.
-		own, watch := report.Unwatch(r.Context())
-		resp, err = t.send(ctx, r.Clone(own), watch) //nolint:bodyclose // the caller of RoundTrip closes the body
-		if err == nil && !isUnprocessed(resp.StatusCode) {
-			return nil
-		}
-
-		watch.Note()
-		if err == nil {
+		resp, err = t.send(ctx, r.Clone(r.Context())) //nolint:bodyclose // the caller of RoundTrip closes the body
+		if err == nil && isUnprocessed(resp.StatusCode) {
 			return fmt.Errorf("status %s", resp.Status)
 		}
 		return err
@@ -76,7 +67,7 @@ func (t *transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 }
 
 // send sends a request through the base RoundTripper. It changes the request, so r has to be a copy.
-func (t *transport) send(ctx context.Context, r *http.Request, watch *report.Watch) (*http.Response, error) {
+func (t *transport) send(ctx context.Context, r *http.Request) (*http.Response, error) {
 	// The request cannot use the step's context, ctx, which ends before the caller reads the response body.
 	own := r.Context()
 	free := func() {}
@@ -100,17 +91,16 @@ func (t *transport) send(ctx context.Context, r *http.Request, watch *report.Wat
 		return nil, err
 	}
 
-	watchesBody := watch != nil && resp.Body != nil && resp.Body != http.NoBody
-	if t.step.Fenced() || watchesBody {
-		resp.Body = wrapBody(resp.Body, watch, free)
+	if t.step.Fenced() {
+		resp.Body = wrapBody(resp.Body, free)
 	}
 	return resp, nil
 }
 
-// wrapBody wraps a response body so that its errors count for watch, and closing it also calls free. The wrapper stays
-// writable if the body is, as after 101 Switching Protocols.
-func wrapBody(b io.ReadCloser, watch *report.Watch, free func()) io.ReadCloser {
-	wrapped := body{watchedBody{b, watch}, free}
+// wrapBody wraps a response body so that closing it also calls free. The wrapper stays writable if the body is, as
+// after 101 Switching Protocols.
+func wrapBody(b io.ReadCloser, free func()) io.ReadCloser {
+	wrapped := body{b, free}
 	if w, ok := b.(io.Writer); ok {
 		return struct {
 			body
