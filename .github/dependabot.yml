@@ -3,7 +3,7 @@
 version: 2
 updates:
   - package-ecosystem: gomod
-    directories: ['/', '/packaging', '/profiler/*', '/examples/*', '/examples/woven/orchestrion', '/test/*']
+    directories: ['/', '/packaging', '/profiler/*', '/examples/*', '/test/*']
     schedule:
       interval: weekly
     groups:

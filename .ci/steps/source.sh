@@ -37,7 +37,7 @@ packages_to_lint() {
 # Go's own vet and staticcheck are among the linters.
 step_lint() {
 	local module packages failed=0
-	for module in $(modules | grep -vx -e packaging -e examples/woven/orchestrion); do
+	for module in $(modules | grep -vx packaging); do
 		packages=$(packages_to_lint "$module")
 		[ -n "$packages" ] || continue
 		echo "$module"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/cli"
 	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/screen"
-	"github.com/interlok-ha/interlok-ha/weave"
+	"github.com/interlok-ha/interlok-ha/cmd/interlok-ha/internal/weave"
 )
 
 func (a *app) weaveCmd() *cobra.Command {
@@ -21,17 +21,21 @@ func (a *app) weaveCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "weave [--fence] [--show] go build|install|run|test [ARG]...",
 		Short: "Build a Go program with hooks that track message processing",
-		Long: `Run the go command, and add hooks to what it builds, so that the program reports
-the steps of its workflows. They are added to methods that implement an
-interface called Workflow, Service or Producer, to methods called OnMessage,
-DoService or Produce, and to functions marked with
+		Long: `Run the go command, and insert calls of package profiler into what it builds, so
+that the program reports the steps of its workflows. They go into methods that
+implement an interface called Workflow, Service or Producer, into methods called
+OnMessage, DoService or Produce, and into functions marked with
 
   //profiler:step NAME [workflow|service|producer|consumer|channel] [fence]
 
-Source files and line numbers stay as they are. The program reports to the
-instance that runs it as its COMMAND; elsewhere the hooks do nothing. A fenced
-producer runs only once a slave has stored the message's state, and returns an
-error if no slave does. go test does not run vet on such code.`,
+The program's module has to require that of interlok-ha, and each workflow and
+producer has to return an error. Source files and line numbers stay as they are.
+go test does not run vet on such code.
+
+The program reports to the instance that runs it as its COMMAND, and runs as if
+it had no hooks without one. In a workflow, a producer begins only when its
+start is committed. Outside a workflow it runs at once, unless it is fenced:
+then it is a message of its own.`,
 		Example: `  interlok-ha weave go build -o my-service ./cmd/my-service
   interlok-ha weave --show go test ./...`,
 		Args: weaveArgs,

@@ -2,23 +2,21 @@ package report
 
 import (
 	"go/build"
-	"io"
-	"io/fs"
+	"path/filepath"
 	"slices"
 	"testing"
 )
 
-// The tests run on Linux. This one shows that a laptop gets the code that they have tested, also in a woven program.
+// The tests run on Linux. This one shows that a laptop gets the code that they have tested.
 func TestMacOSDialsLikeLinux(t *testing.T) {
-	names, _ := fs.Glob(Source, "dial_*.go") // the pattern is valid
+	names, _ := filepath.Glob("dial_[ou]*.go") // the pattern is valid
 	for system, want := range map[string]string{
 		"linux": "dial_unix.go", "darwin": "dial_unix.go", "freebsd": "dial_unix.go", "windows": "dial_others.go",
 	} {
 		target := build.Default
 		target.GOOS = system
-		target.OpenFile = func(name string) (io.ReadCloser, error) { return Source.Open(name) }
 		got := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-			matches, _ := target.MatchFile("", name)
+			matches, _ := target.MatchFile(".", name)
 			return !matches
 		})
 		if !slices.Equal(got, []string{want}) {

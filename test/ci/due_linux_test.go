@@ -30,7 +30,7 @@ func TestJavaIsDueIfTheClientOrItsRoutesHaveChanged(t *testing.T) {
 		"internal/ledger/ledger.go":        "ok",
 		"admin/steps_test.go":              "not due",
 		"clients/java/README.md":           "not due",
-		"weave/load.go":                    "not due",
+		"flow/items.go":                    "not due",
 	} {
 		t.Run(changed, func(t *testing.T) {
 			cmd := exec.Command("bash", "-ec", javaAfterChange, "bash", changed)

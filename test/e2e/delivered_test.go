@@ -18,7 +18,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/weave/hook"
 )
 
 // overBothTransports runs a test whose command reports over the stream, and one whose command keeps to HTTP.
@@ -101,16 +100,6 @@ func testDelivered(t *testing.T) {
 	revoked, _ := delivery.New(t.Context(), delivery.Source{Revoked: true})
 	if err := once.Do(revoked, "m", succeed); err != nil {
 		t.Errorf("the delivery after a revoked end returns %v", err)
-	}
-
-	for name, fenced := range map[string]bool{"plain": false, "woven": true} {
-		ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})
-		ctx, span := orders.Begin(ctx, name)
-		_, woven := hook.New(hook.Producer, "woven", fenced).Begin(ctx, nil)
-		woven.End(nil)
-		if span.End(nil); d.Waits() != fenced {
-			t.Errorf("after a %s producer the adapter waits: %v", name, d.Waits())
-		}
 	}
 
 	ctx, d := delivery.New(t.Context(), delivery.Source{Awaits: true})

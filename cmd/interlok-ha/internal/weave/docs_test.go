@@ -11,7 +11,7 @@ import (
 
 // TestProgramOfTheDocs: what docs/reference/hooks.md shows is woven, builds and runs.
 func TestProgramOfTheDocs(t *testing.T) {
-	page, err := os.ReadFile("../docs/reference/hooks.md")
+	page, err := os.ReadFile(root + "/docs/reference/hooks.md")
 	if err != nil {
 		t.Fatal(err)
 	}

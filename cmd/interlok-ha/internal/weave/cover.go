@@ -14,10 +14,10 @@ import (
 )
 
 // The go command passes the original files to its cover tool, whatever the overlay says. So a build with -cover runs
-// that tool through the program in internal/coverexec. The tool sees the hooks only as comments, and the copy of
-// package hook as empty files, so a profile has exactly the statements of the user's source.
+// that tool through the program coverexec. The tool sees the hooks only as comments, and package woven as an empty
+// file, so a profile has exactly the statements of the user's source.
 
-//go:embed internal/coverexec/main.go
+//go:embed coverexec/main.go
 var coverexecSource []byte
 
 // substitute says how one source file passes through the cover tool.

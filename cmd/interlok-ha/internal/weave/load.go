@@ -27,12 +27,11 @@ type listEntry struct {
 	Module                                 *module
 	Error                                  *struct{ Err string }
 
-	Path, GoVersion string // Path and GoVersion describe a listed module. They are empty for a package.
+	Path string // Path is that of a listed module, and is empty for a package.
 }
 
 type module struct {
 	Path, Dir string
-	GoVersion string
 	Main      bool
 }
 
@@ -57,11 +56,8 @@ type loader struct {
 	replace map[string]string // maps each file that the caller's own -overlay replaces to its replacement
 	fset    *token.FileSet
 	info    *types.Info
-	// canImportHook is true if the program can import package hook from the module interlok-ha, and so needs no copy of
-	// it.
-	canImportHook bool
 
-	// substitutes has an entry for the path of each changed or copied file. It is nil without -cover.
+	// substitutes has an entry for the path of each changed or added file. It is nil without -cover.
 	substitutes map[string]substitute
 }
 
@@ -73,32 +69,16 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 	}
 	args = append(args, "-json=ImportPath,Name,Dir,GoFiles,CgoFiles,Imports,Module,ForTest,Error", "--")
 	args = append(args, l.cmd.pkgs...)
-	if !slices.ContainsFunc(l.cmd.pkgs, func(p string) bool { return strings.HasSuffix(p, ".go") }) {
-		if len(l.cmd.pkgs) == 0 {
-			args = append(args, ".")
-		}
-		args = append(args, hookPath) // list package hook too, to find out whether the program can import it
-	}
 
 	all, err := l.goList(ctx, args...)
 	if err != nil {
 		return nil, err
 	}
 
-	usesProfiler := slices.ContainsFunc(all, func(p *listEntry) bool { return p.ImportPath == profilerPath })
-	if usesProfiler && !slices.Contains(args, hookPath) {
-		// The go command cannot list files and a package together. An error only means that a copy is needed.
-		hook, _ := l.goList(ctx, "-json=ImportPath,Dir,Error", "--", hookPath)
-		l.canImportHook = len(hook) == 1 && hook[0].Error == nil && hook[0].Dir != ""
-	}
-
 	var sources []*source
 	var outside []string // packages that the main module imports from other modules and the standard library
 	byPath := map[string]*source{}
 	for _, p := range all {
-		if p.ImportPath == hookPath && p.Error == nil && p.Dir != "" {
-			l.canImportHook = true
-		}
 		if p.ForTest != "" || strings.HasSuffix(p.ImportPath, ".test") || !isOwn(p) {
 			continue
 		}
@@ -135,7 +115,7 @@ func (l *loader) load(ctx context.Context) ([]*source, error) {
 }
 
 // isOwn reports whether Weave may change a package: it belongs to a main module, and is neither package
-// hook, nor package profiler, nor a package below profiler.
+// profiler nor a package below that.
 func isOwn(p *listEntry) bool {
 	if p.Module == nil && p.ImportPath != "command-line-arguments" {
 		return false
@@ -145,7 +125,7 @@ func isOwn(p *listEntry) bool {
 	}
 
 	isProfiler := p.ImportPath == profilerPath || strings.HasPrefix(p.ImportPath, profilerPath+"/")
-	return p.ImportPath != hookPath && !isProfiler
+	return !isProfiler
 }
 
 // exportFiles compiles the packages and their dependencies, and maps each import path to the file with its

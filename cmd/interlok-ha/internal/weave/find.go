@@ -1,6 +1,7 @@
 package weave
 
 import (
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/token"
@@ -15,7 +16,7 @@ type Point struct {
 	Func   string // name of the function, such as Validate.Process
 	Kind   string // kind of the step: workflow, channel, consumer, service or producer
 	Name   string // name of the step
-	Fenced bool
+	Fenced bool   // whether the step has the option profiler.Fence
 	// IDOrigin says in words where the id of the step's message comes from.
 	IDOrigin string
 
@@ -64,20 +65,38 @@ type stepInterface struct {
 	iface *types.Interface
 }
 
-// finder collects the functions that become steps, and the warnings about them.
+// finder collects the functions that become steps, and the warnings and refusals about them.
 type finder struct {
 	*loader
 	interfaces []stepInterface
 	points     []*Point
 	warnings   []Warning
+	refusals   []error // refusals names each function that would run unprotected.
 }
 
 func (f *finder) warn(pos token.Pos, format string, args ...any) {
 	f.warnings = append(f.warnings, Warning{f.fset.Position(pos), fmt.Sprintf(format, args...)})
 }
 
-// find returns the functions that become steps, in the order in which they appear in the packages.
-func (l *loader) find(pkgs []*source) ([]*Point, []Warning) {
+func (f *finder) refuse(pos token.Pos, format string, args ...any) {
+	f.refusals = append(f.refusals, fmt.Errorf("%s: %s", f.fset.Position(pos), fmt.Sprintf(format, args...)))
+}
+
+// omit says why a function cannot become a step. That fails the build if the step is more than a measurement.
+func (f *finder) omit(p *Point, why string) {
+	report := f.warn
+	if p.mayBeRefused() {
+		report = f.refuse
+	}
+	report(p.decl.Name.Pos(), "%s cannot be woven: %s", p.Func, why)
+}
+
+// mayBeRefused reports whether the cluster can refuse the step, which then has to return an error.
+func (p *Point) mayBeRefused() bool { return p.Kind == "workflow" || p.Kind == "producer" }
+
+// find returns the functions that become steps, in the order in which they appear in the packages. Its error lists the
+// functions that it refuses.
+func (l *loader) find(pkgs []*source) ([]*Point, []Warning, error) {
 	f := &finder{loader: l}
 	seen := map[*types.Package]bool{}
 	for _, s := range pkgs {
@@ -98,7 +117,7 @@ func (l *loader) find(pkgs []*source) ([]*Point, []Warning) {
 		}
 		assignNames(s.Name, f.points[from:])
 	}
-	return f.points, f.warnings
+	return f.points, f.warnings, errors.Join(f.refusals...)
 }
 
 // collectInterfaces adds the package's interfaces called Service, Producer or Workflow to f.interfaces.
@@ -156,19 +175,37 @@ func (f *finder) addIfStep(file *file, d *ast.FuncDecl) {
 		}
 	}
 
-	if imports(file.ast, "C") {
-		f.warn(d.Name.Pos(), "%s is not woven: its file uses cgo", p.Func)
+	if why := p.obstacle(); why != "" {
+		f.omit(p, why)
 		return
 	}
-
-	p.Fenced = p.Fenced || (p.Kind == "producer" && f.cfg.Fence)
-	if p.Fenced && !p.returnsError {
-		f.warn(d.Name.Pos(), "%s is not fenced: a fenced step must be able to return an error", p.Func)
-		p.Fenced = false
+	if p.id == "" && p.Kind == "workflow" {
+		f.warn(at, "%s has no message with an id: a successor cannot recognise what was done", p.Func)
 	}
+
+	// Outside a workflow, a fenced step is a message of its own. A producer without a context must not become one,
+	// because it may be sending a parcel, of which its workflow's record would then say nothing.
+	p.Fenced = p.Kind == "producer" && (p.Fenced || f.cfg.Fence) && p.ctx >= 0
 
 	p.IDOrigin = p.describeID(sig)
 	f.points = append(f.points, p)
+}
+
+// obstacle returns why the function cannot become a step, with the remedy, or "" if it can.
+func (p *Point) obstacle() string {
+	switch {
+	case imports(p.file.ast, "C"):
+		return "its file uses cgo; move it to another file"
+	case p.ctx < 0 && p.id == "" && p.Kind != "workflow":
+		return "it has neither a context nor a message with an id; pass it the context of its workflow"
+	case p.Kind == "producer" && !p.returnsError:
+		return "a producer must not run unless its start is committed, and this one cannot report that; " +
+			"add error as its last result, or mark it as a service if it only needs timing"
+	case p.Kind == "workflow" && !p.returnsError:
+		return "a workflow fails unless its end is committed, and this one cannot report that; " +
+			"add error as its last result, and acknowledge the message only if that is nil"
+	}
+	return ""
 }
 
 // describeID says where the id of the step's message comes from.
@@ -198,7 +235,7 @@ func (p *Point) describeID(sig *types.Signature) string {
 }
 
 // applyDirective sets p.Name, p.Kind and p.Fenced from the arguments of a //profiler:step directive. If the
-// directive is invalid for this function, it adds a warning and returns false.
+// directive is invalid, it refuses the function and returns false.
 func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 	p.Name = words[0]
 	p.Kind = "service"
@@ -209,7 +246,7 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 		case w == "fence":
 			p.Fenced = true
 		default:
-			f.warn(at, "%s is not woven: %q is neither a kind of step nor fence", p.Func, w)
+			f.refuse(at, "%s cannot be woven: %q is none of %s, fence", p.Func, w, strings.Join(kinds, ", "))
 			return false
 		}
 	}
@@ -218,15 +255,9 @@ func (f *finder) applyDirective(p *Point, words []string, at token.Pos) bool {
 		p.Kind = "producer"
 	}
 
-	switch {
-	case p.Fenced && p.Kind != "producer":
-		f.warn(at, "%s is not woven: only a producer can be fenced", p.Func)
+	if p.Fenced && p.Kind != "producer" {
+		f.refuse(at, "%s cannot be woven: only a producer can be fenced; delete the word fence", p.Func)
 		return false
-	case p.ctx < 0 && p.id == "" && p.Kind != "workflow":
-		f.warn(at, "%s is not woven: it has neither a context nor a message with an id", p.Func)
-		return false
-	case p.id == "" && p.Kind == "workflow":
-		f.warn(at, "%s has no message with an id: a successor cannot recognise what was done", p.Func)
 	}
 	return true
 }
@@ -360,7 +391,7 @@ func stringConversion(t types.Type, expr string) string {
 	}
 	if b, ok := t.Underlying().(*types.Basic); ok && b.Kind() == types.String {
 		// The inserted code avoids string(...), because a parameter of the function may be called string.
-		return prefix + "hook.String(" + expr + ")"
+		return wovenName + ".String(" + expr + ")"
 	}
 
 	obj, _, _ := types.LookupFieldOrMethod(t, false, nil, "String")
@@ -369,7 +400,7 @@ func stringConversion(t types.Type, expr string) string {
 	}
 
 	if b, ok := t.Underlying().(*types.Basic); ok && b.Info()&types.IsInteger != 0 {
-		return prefix + "hook.Number(" + expr + ")"
+		return wovenName + ".Number(" + expr + ")"
 	}
 	return ""
 }

@@ -62,11 +62,12 @@ func a(ctx context.Context, m M) (int, string) { return 1, "a" }
 func b(m *M) (n int, _ error) { n = 2; return n, bad }
 
 //profiler:step c workflow
-func c() int { return 3 }
+func c() (int, error) { return 3, nil }
 
 func main() { fmt.Println(a(context.Background(), M{})); fmt.Println(b(nil)); fmt.Println(c()) }
 `)
-	if out := mustRun(t, dir, environ(), "go", weaveFor(t, dir, false, "run", "main.go").Args...); out != "1 a\n2 bad\n3\n" {
+	out = mustRun(t, dir, environ(), "go", weaveFor(t, dir, false, "run", "main.go").Args...)
+	if out != "1 a\n2 bad\n3 <nil>\n" {
 		t.Errorf("printed %q", out)
 	}
 }
@@ -162,22 +163,5 @@ func TestNothingWritten(t *testing.T) {
 	b, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	if err != nil || "-- go.mod --\n"+string(b) != goMod {
 		t.Errorf("go.mod is %q, %v", b, err)
-	}
-}
-
-// The folder for the woven files may hold others, and files of an earlier call.
-func TestCopyKeepsOthers(t *testing.T) {
-	l := &loader{cfg: Config{Temp: program(t, "-- hook/mine.go --\npackage mine\n")}}
-	for range 2 {
-		overlay := map[string]string{}
-		if err := l.copyHook("d", "m/d", overlay); err != nil {
-			t.Fatal(err)
-		}
-		if b, err := os.ReadFile(overlay[filepath.Join("d", "step.go")]); err != nil || len(b) == 0 {
-			t.Errorf("the copy has %d bytes, %v", len(b), err)
-		}
-	}
-	if _, err := os.Stat(filepath.Join(l.cfg.Temp, "hook", "mine.go")); err != nil {
-		t.Error(err)
 	}
 }

@@ -14,6 +14,9 @@ import (
 // the compiler tracks columns only up to 255.
 const prefix = "ilha_"
 
+// wovenName is the name under which a changed file imports package woven.
+const wovenName = prefix + "w"
+
 // insertion is one edit of a source file. It inserts text at an offset, and may delete old text there.
 type insertion struct {
 	at, cut    int // offset in the file, and how many bytes of old text are replaced
@@ -31,17 +34,15 @@ type rewriter struct {
 }
 
 // rewrite returns the text of the source file f, with calls inserted that report the start and end of each
-// function in points. It also adds a deferred hook.Flush to the main function, unless mainDecl is nil.
-func rewrite(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) []byte {
-	return newRewriter(fset, f, hook, points, mainDecl).text()
+// function in points. wovenPath is the import path of package woven.
+func rewrite(fset *token.FileSet, f *file, wovenPath string, points []*Point) []byte {
+	return newRewriter(fset, f, wovenPath, points).text()
 }
 
 // rewriteForCover is like rewrite, but the text has comments in place of the inserted statements. The list has each
 // comment, followed by its statements.
-func rewriteForCover(
-	fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl,
-) (text []byte, replace []string) {
-	r := newRewriter(fset, f, hook, points, mainDecl)
+func rewriteForCover(fset *token.FileSet, f *file, wovenPath string, points []*Point) (text []byte, replace []string) {
+	r := newRewriter(fset, f, wovenPath, points)
 	for i := range r.insertions {
 		if in := &r.insertions[i]; in.statements {
 			comment := fmt.Sprintf("/*%s%d*/", prefix, i)
@@ -52,21 +53,17 @@ func rewriteForCover(
 	return r.text(), replace
 }
 
-// newRewriter collects the insertions for a file: the import of package hook, a variable and the calls for each step,
-// and the Flush in main.
-func newRewriter(fset *token.FileSet, f *file, hook string, points []*Point, mainDecl *ast.FuncDecl) *rewriter {
+// newRewriter collects the insertions for a file: the import of package woven, and a variable and the calls for each
+// step.
+func newRewriter(fset *token.FileSet, f *file, wovenPath string, points []*Point) *rewriter {
 	r := &rewriter{fset: fset, file: f}
-	r.insert(f.ast.Name.End(), fmt.Sprintf("; import %shook %q", prefix, hook))
+	r.insert(f.ast.Name.End(), fmt.Sprintf("; import %s %q", wovenName, wovenPath))
 
 	mark := crc32.ChecksumIEEE([]byte(f.name)) // makes the inserted names different in each file of a package
 	for i, p := range points {
 		step := fmt.Sprintf("%s%d_%08x", prefix, i, mark)
-		fmt.Fprintf(&r.tail, "\nvar %s = %shook.New(%q, %q, %t)\n", step, prefix, p.Kind, p.Name, p.Fenced)
+		fmt.Fprintf(&r.tail, "\nvar %s = %s.New(%q, %q, %t)\n", step, wovenName, p.Kind, p.Name, p.Fenced)
 		r.weave(p, step)
-	}
-
-	if mainDecl != nil {
-		r.prepend(mainDecl, " defer "+prefix+"hook.Flush();")
 	}
 	return r
 }
@@ -82,36 +79,37 @@ func (r *rewriter) prepend(d *ast.FuncDecl, statements string) {
 	r.insertions = append(r.insertions, insertion{at: r.offset(d.Body.Lbrace + 1), text: statements, statements: true})
 }
 
-// weave inserts the statements that report a function's start and end, and that return early if its fence is refused.
-// step is the name of the variable with its hook.Step.
+// weave inserts the statements that report a function's start and end, and that return early if it is refused. step is
+// the name of the variable with its woven.Step.
 func (r *rewriter) weave(p *Point, step string) {
 	d := p.decl
 	params := r.ensureNames(d.Type.Params, "p", p.ctx, p.message)
 
-	result := ""
-	end := "nil"
+	id := "nil"
+	if p.id != "" {
+		id = "func() " + wovenName + ".String { return " + fmt.Sprintf(p.id, params[p.message]) + " }"
+	}
+	outer, inner := "nil", "_"
+	if p.ctx >= 0 {
+		outer, inner = params[p.ctx], params[p.ctx]
+	}
+	begin := fmt.Sprintf("%s.Begin(%s, %s)", step, outer, id)
+
+	result, end := "", "nil"
 	if p.returnsError {
 		last := d.Type.Results.NumFields() - 1
 		result = r.ensureNames(d.Type.Results, "r", last)[last]
 		end = "&" + result
 	}
 
-	id := "nil"
-	ctx := "nil"
-	before := "_, " + prefix + "s := "
-	if p.id != "" {
-		id = "func() " + prefix + "hook.String { return " + fmt.Sprintf(p.id, params[p.message]) + " }"
-	}
-	if p.ctx >= 0 {
-		ctx = params[p.ctx]
-		before = ctx + ", " + prefix + "s := "
+	refusal, check := "_", ""
+	if p.mayBeRefused() {
+		refusal, check = result, " if "+result+" != nil { return };"
 	}
 
-	line := fmt.Sprintf(" %s%s.Begin(%s, %s); defer %ss.End(%s);", before, step, ctx, id, prefix, end)
-	if p.Fenced {
-		line += fmt.Sprintf(" if %s = %ss.Refused(); %s != nil { return };", result, prefix, result)
-	}
-	r.prepend(d, line)
+	// Parameters and results are declared in the function's block, so := assigns to them.
+	const span = prefix + "s"
+	r.prepend(d, fmt.Sprintf(" %s, %s, %s := %s;%s defer %s.End(%s);", inner, span, refusal, begin, check, span, end))
 }
 
 // ensureNames returns the names of a function's parameters or results. The last arguments are the indexes of

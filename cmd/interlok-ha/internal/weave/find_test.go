@@ -27,8 +27,6 @@ func foundIn(t *testing.T, archive string, fence bool, args ...string) (points, 
 	return points, warnings
 }
 
-const goMod = "-- go.mod --\nmodule m\n\ngo 1.26\n"
-
 func TestFind(t *testing.T) {
 	system.Test(t)
 	for _, tt := range []struct {
@@ -95,25 +93,19 @@ func Three(a int, c context.Context) error { return nil }
 //profiler:step
 func Four(ctx context.Context, _ ...Msg) error { return nil }
 //profiler:step five workflow
-func Five() {}
+func Five() error { return nil }
+//profiler:step seven fence
+func Seven(m Msg) error { return nil }
 //profiler:stepson
 func Six(ctx context.Context) {}`,
-			want: []string{"One is service one", "Two is consumer two", "Three is producer three, fenced", "Four is service p.Four", "Five is workflow five"},
+			want: []string{"One is service one", "Two is consumer two", "Three is producer three, fenced",
+				"Four is service p.Four", "Five is workflow five", "Seven is producer seven"},
 			warn: []string{"Five has no message with an id: a successor cannot recognise what was done"}},
 		{name: "marked in vain", source: `
 //profiler:step one
-func One(n int) error { return nil }
-//profiler:step two servise
-func Two(ctx context.Context) error { return nil }
-//profiler:step three workflow fence
-func Three(ctx context.Context) error { return nil }
-//profiler:step four fence
-func Four(ctx context.Context) {}`,
-			want: []string{"Four is producer four"},
-			warn: []string{"One is not woven: it has neither a context nor a message with an id",
-				`Two is not woven: "servise" is neither a kind of step nor fence`,
-				"Three is not woven: only a producer can be fenced",
-				"Four is not fenced: a fenced step must be able to return an error"}},
+func One(n int) error { return nil }`,
+			warn: []string{"One cannot be woven: it has neither a context nor a message with an id; " +
+				"pass it the context of its workflow"}},
 		{name: "a fault of the program", source: `
 type A struct{ x Missing }
 func (A) DoService(ctx context.Context, m Msg) error { return nil }
@@ -135,6 +127,43 @@ var y int = "no"`,
 				t.Errorf("warned %q\nwant %q", warnings, tt.warn)
 			}
 		})
+	}
+}
+
+func TestUnprotectedStepsAreRefused(t *testing.T) {
+	cases := []struct{ words, function, place, remedy string }{
+		{"producer", "Send(context.Context) {}", "6:6", "add error as its last result, or mark it as a service"},
+		{"fence", "Fenced(context.Context) int { return 0 }", "8:6", "add error as its last result"},
+		{"workflow", "Handle(context.Context) {}", "10:6", "acknowledge the message only if that is nil"},
+		{"producer", "Lost(int) error { return nil }", "12:6", "pass it the context of its workflow"},
+		{"produser", "Typo(context.Context) error { return nil }", "13:1", `"produser" is none of workflow,`},
+		{"workflow fence", "Both(context.Context) error { return nil }", "15:1", "delete the word fence"},
+	}
+	source := "package p\n\nimport \"context\"\n\n"
+	for _, c := range cases {
+		source += "//profiler:step x " + c.words + "\nfunc " + c.function + "\n"
+	}
+
+	_, err := tryWeave(t, program(t, goMod+"-- p.go --\n"+source), false, "build")
+	lines := strings.Split(fmt.Sprint(err), "\n")
+	if len(lines) != len(cases) {
+		t.Fatalf("the error is %v, want a line for each of %d functions", err, len(cases))
+	}
+	for i, c := range cases {
+		if !strings.Contains(lines[i], "p.go:"+c.place+": ") || !strings.Contains(lines[i], c.remedy) {
+			t.Errorf("got %q, want the place %s and the remedy %q", lines[i], c.place, c.remedy)
+		}
+	}
+}
+
+func TestEachStepNamesItsID(t *testing.T) {
+	var got []string
+	for _, p := range weaveFor(t, program(t, goMod+shipping), false, "build").Points {
+		got = append(got, p.IDOrigin)
+	}
+	want := []string{"its id is o.ID", "its id is that of the calling workflow, or else p.ID"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 

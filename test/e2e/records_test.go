@@ -14,33 +14,37 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/lab"
-	"github.com/interlok-ha/interlok-ha/weave/hook"
 )
 
-// story runs steps in one style, wrapped or woven. Its ids get a prefix, so that all stories can share an instance.
+// story runs the steps of one case. Its ids get a prefix, so that all stories can share an instance.
 type story struct {
-	t      *testing.T
-	prefix string
-	step   func(ctx context.Context, kind, name, id string) (_ context.Context, end func(error), refused error)
+	t        *testing.T
+	prefix   string
+	profiler *profiler.Profiler
 }
 
-func (s story) begin(ctx context.Context, kind, name, id string) (context.Context, func(error)) {
+func (s story) begin(ctx context.Context, kind profiler.Kind, name, id string) (context.Context, func(error)) {
 	s.t.Helper()
-	ctx, end, refused := s.step(ctx, kind, name, s.prefix+id)
-	if refused != nil {
+	var options []profiler.StepOption
+	if name == "ship" {
+		options = append(options, profiler.Fence())
+	}
+
+	ctx, span := s.profiler.Step(kind, name, options...).Begin(ctx, s.prefix+id)
+	if refused := context.Cause(ctx); refused != nil {
 		s.t.Fatal(refused)
 	}
-	return ctx, end
+	return ctx, func(err error) { span.End(&err) }
 }
 
 func (s story) workflow(ctx context.Context, name string) (context.Context, func(error)) {
-	return s.begin(ctx, hook.Workflow, name, "order")
+	return s.begin(ctx, profiler.Workflow, name, "order")
 }
 
 // ship begins the fenced producer.
 func (s story) ship(ctx context.Context, id string) func(error) {
 	s.t.Helper()
-	_, end := s.begin(ctx, hook.Producer, "ship", id)
+	_, end := s.begin(ctx, profiler.Producer, "ship", id)
 	return end
 }
 
@@ -149,19 +153,19 @@ var stories = map[string]func(ctx context.Context, s story){
 	},
 	"a parcel without a fence": func(ctx context.Context, s story) {
 		ctx, _ = s.workflow(ctx, "orders")
-		_, end := s.begin(ctx, hook.Producer, "mail", "letter")
+		_, end := s.begin(ctx, profiler.Producer, "mail", "letter")
 		end(nil)
 		s.want("order", "in-flight orders 1 published=mail parcels=letter")
 	},
 }
 
-func TestWrappedAndWovenStepsLeaveTheSameRecords(t *testing.T) {
+func TestRecordsOfWrappedSteps(t *testing.T) {
 	overBothTransports(t, func(t *testing.T) {
 		if !isCommand() {
 			c := lab.New(t, "failover.delay=250", "failover.retries=10")
 			a, passed := startAsCommand(t, c, "a")
 			a.WaitStatus("a is master", soon, func(s admin.Status) bool { return s.Workload != nil && s.Master != nil })
-			c.Start("b", "sleep", "600") // a woven fence needs a slave
+			c.Start("b", "sleep", "600") // a fence needs a slave
 			passed()
 			return
 		}
@@ -171,33 +175,11 @@ func TestWrappedAndWovenStepsLeaveTheSameRecords(t *testing.T) {
 			return err == nil && len(s.Cache.InSync) == 1
 		})
 		for name, tell := range stories {
-			styles := []story{{prefix: "wrapped ", step: wrappedSteps(t)}, {prefix: "woven ", step: wovenStep}}
-			for _, s := range styles {
-				t.Run(s.prefix+name, func(t *testing.T) {
-					s.t, s.prefix = t, s.prefix+name+" "
-					ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-					defer cancel()
-					tell(ctx, s)
-				})
-			}
+			t.Run(name, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				tell(ctx, story{t: t, prefix: name + " ", profiler: openProfiler(t)})
+			})
 		}
 	})
-}
-
-func wrappedSteps(t *testing.T) func(context.Context, string, string, string) (context.Context, func(error), error) {
-	p := openProfiler(t)
-	return func(ctx context.Context, kind, name, id string) (context.Context, func(error), error) {
-		var options []profiler.StepOption
-		if name == "ship" {
-			options = append(options, profiler.Fence())
-		}
-		ctx, span := p.Step(profiler.ParseKind(kind), name, options...).Begin(ctx, id)
-		return ctx, func(err error) { span.End(&err) }, context.Cause(ctx)
-	}
-}
-
-// wovenStep makes the calls that weave inserts.
-func wovenStep(ctx context.Context, kind, name, id string) (context.Context, func(error), error) {
-	ctx, span := hook.New(kind, name, name == "ship").Begin(ctx, func() string { return id })
-	return ctx, func(err error) { span.End(&err) }, span.Refused()
 }

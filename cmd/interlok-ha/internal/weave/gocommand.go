@@ -105,8 +105,7 @@ func takesValue(flag string) bool {
 }
 
 // argsWithOverlay returns the go command's arguments with -overlay set to the given file. It turns off vet
-// for `go test`, because vet needs each package's directory on disk, and the copy of package hook exists only
-// in the overlay.
+// for `go test`, because vet needs each package's directory on disk, and package woven exists only in the overlay.
 func (c command) argsWithOverlay(overlay string) []string {
 	args := []string{c.subcommand}
 	if c.dir != "" {
