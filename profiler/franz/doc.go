@@ -26,11 +26,9 @@
 //
 // # Fence
 //
-// If its step was made with profiler.Fence, Produce first waits until the plugins have agreed. It
-// returns an error, and produces nothing, if a plugin refuses or if the context contains no message: a
-// record has no id of its own before it is produced. The records are produced with the context that the
-// plugins return, which lasts as long as this instance is certain to be master. A hook cannot refuse a
-// record, so NewHook does not accept a fenced step.
+// Inside a workflow, a producer begins only when its start is committed. If its step was made with profiler.Fence,
+// Produce also limits the records to the time for which this instance is certain to be master. It then returns an
+// error, and produces nothing, if the context contains no message: a record has no id of its own before it is produced.
 //
 // Produce flushes the client, so that a fenced record does not linger. If the fence's context ends before
 // the broker has answered, Produce aborts the records and returns the context's error; they may have

@@ -30,9 +30,9 @@
 // metadata. Repeated calls are harmless if the server accepts each id only once. So if one message needs
 // several calls, set a different id for each.
 //
-// # Fence
+// # Refusals
 //
-// If the step was made with profiler.Fence, a call is made only after the profiler's plugins permit it. If a
-// plugin refuses, a client interceptor returns its error unchanged, without a gRPC status. The call or stream is
-// cancelled when this instance can no longer be sure that it is master.
+// Inside a workflow, a producer's call is made only when its start is committed. If the cluster refuses it, the
+// interceptor returns that error unchanged, without a gRPC status. If the step was made with [profiler.Fence], the call
+// or stream is cancelled when this instance can no longer be sure that it is master.
 package grpc

@@ -11,10 +11,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// Transport returns a RoundTripper that reports each request sent through base as the step, usually a
-// Producer. A nil base means http.DefaultTransport. If a profiler.Fencer refuses the step, the request is
-// not sent, and RoundTrip returns the Fencer's error. If step is nil, Transport returns base. The
-// RoundTripper is safe for concurrent use if base is.
+// Transport returns a RoundTripper that runs each request sent through base as the step, usually a Producer. A nil base
+// means http.DefaultTransport. If step is nil, Transport returns base. The RoundTripper is safe for concurrent use if
+// base is.
 //
 // A producer sends each time that it is called. To skip a request that has succeeded, send it inside
 // [profiler.Effect], with the effect's key in a header.
@@ -27,10 +26,9 @@ import (
 // Transport sets the header Message-Id to the id in the request's context, unless it is set already. If the server
 // accepts each id only once, and one message needs several requests, set a different id for each.
 //
-// If the step was made with profiler.Fence, the request is sent only after the profiler's plugins permit it.
-// If a plugin refuses, or if the request has no message id, nothing is sent and RoundTrip returns an error
-// (inside the client's *url.Error). While it waits for the response headers, the request is cancelled if this
-// instance can no longer be sure that it is master.
+// If the cluster refuses the producer, nothing is sent, and RoundTrip returns the reason. If the step was made with
+// [profiler.Fence], a request that waits for its response headers is cancelled when this instance can no longer be sure
+// that it is master.
 func Transport(step *profiler.Step, base http.RoundTripper) http.RoundTripper {
 	base = cmp.Or(base, http.DefaultTransport)
 	if step == nil {

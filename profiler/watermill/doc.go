@@ -16,11 +16,10 @@
 // publishes. If those contexts contain different ids, there is a step for each group of consecutive messages with the
 // same id. Outside of any workflow, the message's UUID is the id. The step ends when Publish has returned.
 //
-// # Fence
+// Inside a workflow, a producer publishes only when its start is committed. If the cluster refuses it, Publish returns
+// the reason.
 //
-// If the step was made with profiler.Fence, Publisher publishes only after the plugins have agreed.
-// If a plugin refuses, Publish returns its error, and the router nacks. While the messages are published, they
-// have the context that the plugins return, which ends with the step. So do not fence a publisher that
-// passes contexts on to consumers, as gochannel with PreserveContext does. A handler's message is published even if
-// its own context has ended, as it has after Timeout.
+// If the step was made with profiler.Fence, the messages are published with a context that ends with the step or the
+// master's lease. So do not fence a publisher that passes contexts on to consumers, as gochannel with PreserveContext
+// does. A handler's message is published even if its own context has ended, as it has after Timeout.
 package watermill

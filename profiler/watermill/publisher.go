@@ -12,8 +12,8 @@ import (
 )
 
 // Publisher returns a decorator that makes a publisher run each publish as the given step, usually a
-// Producer. Pass the decorator to a router's AddPublisherDecorators, or call it with a publisher. If a
-// profiler.Fencer refuses the step, the messages are not published, and Publish returns the Fencer's error.
+// Producer. Pass the decorator to a router's AddPublisherDecorators, or call it with a publisher. If the cluster
+// refuses the step, the messages are not published, and Publish returns the reason.
 // If step is nil, the decorator does nothing. The decorated publisher is safe for concurrent use if the
 // original is.
 func Publisher(step *profiler.Step) message.PublisherDecorator {
@@ -57,7 +57,7 @@ func (p *publisher) Publish(topic string, messages ...*message.Message) error {
 func (p *publisher) publish(ctx context.Context, id, topic string, messages []*message.Message) error {
 	if ctx.Err() != nil && fromHandler(ctx) {
 		// Watermill's Timeout middleware leaves a cancelled context on the message. The router still publishes that
-		// message, so the fence must not refuse it.
+		// message, so its step must not be refused.
 		ctx = context.WithoutCancel(ctx)
 	}
 

@@ -2,8 +2,6 @@ package watermill
 
 import (
 	"context"
-	"log"
-	"strings"
 	"testing"
 
 	"github.com/ThreeDotsLabs/watermill/message"
@@ -12,12 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-func TestRehearsalDoesNotWarnOfThePublisher(t *testing.T) {
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-
-	p := profilertest.Rehearse(t)
+// A sender cannot tell a read from a write, so it needs no effect around it.
+func TestNoEffectIsNeededAroundThePublisher(t *testing.T) {
+	p, _ := profilertest.New(t)
 	broker := gochannel.NewGoChannel(gochannel.Config{}, nil)
 	defer func() { _ = broker.Close() }()
 
@@ -31,7 +26,7 @@ func TestRehearsalDoesNotWarnOfThePublisher(t *testing.T) {
 		entry.SetContext(ctx)
 		return decorated.Publish("audit", entry)
 	})
-	if err != nil || strings.Contains(logged.String(), "WARN") {
-		t.Errorf("got the error %v and the log %q, want neither an error nor a warning", err, &logged)
+	if err != nil {
+		t.Error(err)
 	}
 }

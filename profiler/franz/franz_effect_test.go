@@ -2,8 +2,6 @@ package franz
 
 import (
 	"context"
-	"log"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,12 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-func TestRehearsalDoesNotWarnOfProduceOrTheHook(t *testing.T) {
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-
-	p := profilertest.Rehearse(t)
+// A sender cannot tell a read from a write, so it needs no effect around it.
+func TestNoEffectIsNeededAroundProduceOrTheHook(t *testing.T) {
+	p, _ := profilertest.New(t)
 	hook, err := NewHook(p.Producer("records"))
 	if err != nil {
 		t.Fatal(err)
@@ -34,7 +29,7 @@ func TestRehearsalDoesNotWarnOfProduceOrTheHook(t *testing.T) {
 		_ = Produce(ctx, p.Producer("audit"), client, new(kgo.Record))
 		return nil
 	})
-	if err != nil || strings.Contains(logged.String(), "WARN") {
-		t.Errorf("got the error %v and the log %q, want neither an error nor a warning", err, &logged)
+	if err != nil {
+		t.Error(err)
 	}
 }

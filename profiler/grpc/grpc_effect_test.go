@@ -2,8 +2,6 @@ package grpc
 
 import (
 	"context"
-	"log"
-	"strings"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -11,12 +9,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-func TestRehearsalDoesNotWarnOfTheClientInterceptors(t *testing.T) {
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-
-	p := profilertest.Rehearse(t)
+// A sender cannot tell a read from a write, so it needs no effect around it.
+func TestNoEffectIsNeededAroundTheClientInterceptors(t *testing.T) {
+	p, _ := profilertest.New(t)
 	invoke := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return nil }
 	open := func(context.Context, *grpc.StreamDesc, *grpc.ClientConn, string, ...grpc.CallOption) (
 		grpc.ClientStream, error,
@@ -28,7 +23,7 @@ func TestRehearsalDoesNotWarnOfTheClientInterceptors(t *testing.T) {
 		_, _ = StreamClient(p.Producer("quotes"))(ctx, nil, nil, "/shop/Quotes", open)
 		return UnaryClient(p.Producer("prices"))(ctx, "/shop/Price", nil, nil, nil, invoke)
 	})
-	if err != nil || strings.Contains(logged.String(), "WARN") {
-		t.Errorf("got the error %v and the log %q, want neither an error nor a warning", err, &logged)
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -2,24 +2,19 @@ package httphook_test
 
 import (
 	"context"
-	"log"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/profiler/httphook"
 	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
-func TestRehearsalDoesNotWarnOfTheTransport(t *testing.T) {
-	var logged strings.Builder
-	defer log.SetOutput(log.Writer())
-	log.SetOutput(&logged)
-
+// A sender cannot tell a read from a write, so it needs no effect around it.
+func TestNoEffectIsNeededAroundTheTransport(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
-	p := profilertest.Rehearse(t)
+	p, _ := profilertest.New(t)
 	client := http.Client{Transport: httphook.Transport(p.Producer("prices"), nil)}
 
 	err := p.Workflow("orders").Deliver(t.Context(), "o-17", func(ctx context.Context) error {
@@ -33,7 +28,7 @@ func TestRehearsalDoesNotWarnOfTheTransport(t *testing.T) {
 		}
 		return response.Body.Close()
 	})
-	if err != nil || strings.Contains(logged.String(), "WARN") {
-		t.Errorf("got the error %v and the log %q, want neither an error nor a warning", err, &logged)
+	if err != nil {
+		t.Error(err)
 	}
 }
