@@ -27,13 +27,13 @@ const (
 	wovenDir = "testdata/interlok-ha/woven"
 )
 
-// errNoLibrary expects the clone of interlok-ha in the folder that the manual uses.
-var errNoLibrary = errors.New(`a woven program needs package profiler, which this module cannot import.
-Run this in the module, with the path of your clone of interlok-ha:
+// errNoLibrary expects the clone of interlok-ha in the folder that the manual uses. It does not advise go get, whose
+// requirement the next go mod tidy would remove.
+var errNoLibrary = errors.New(`a woven program needs package profiler. Add this line to one of its files:
+  import _ "` + profilerPath + `"
+Then run this in its module, with the path of your clone of interlok-ha:
   go mod edit -replace ` + modulePath + `="$HOME/interlok-ha"
-  go get ` + profilerPath + `
-go mod tidy and go mod vendor keep the package only if a file of the program has the line:
-  import _ "` + profilerPath + `"`)
+  go mod tidy`)
 
 //go:embed woven/woven.go
 var wovenSource []byte
@@ -58,7 +58,7 @@ func (l *loader) checkLibrary(ctx context.Context) error {
 
 	if level < release.Level {
 		return fmt.Errorf("the program requires an earlier release of %s than this command; "+
-			"update the clone that its go.mod names, or run: go get %s@latest", modulePath, profilerPath)
+			"update the clone that its go.mod names, and run: go mod tidy", modulePath)
 	}
 	return nil
 }

@@ -23,18 +23,22 @@ func wantRefusal(t *testing.T, out string) {
 	}
 }
 
-func TestErrorHasTheCommandsThatAddTheModule(t *testing.T) {
+func TestRemedyAddsTheModule(t *testing.T) {
 	dir := program(t, "-- go.mod --\nmodule m\n\ngo 1.20\n"+shipping)
 	_, err := tryWeave(t, dir, false, "run", ".")
 	if err == nil {
 		t.Fatal("a module without package profiler is woven")
 	}
 
-	for line := range strings.Lines(err.Error()) {
-		if strings.HasPrefix(line, "  go ") {
-			mustRun(t, dir, environ(), "sh", "-c", strings.ReplaceAll(line, "$HOME/interlok-ha", root))
+	script := "set -e\n"
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		if strings.HasPrefix(line, "  import ") {
+			script += "echo 'package main;" + line + "' >require.go\n"
+		} else if strings.HasPrefix(line, "  go ") {
+			script += strings.ReplaceAll(line, "$HOME/interlok-ha", root) + "\n"
 		}
 	}
+	mustRun(t, dir, environ("GOSUMDB=off"), "sh", "-c", script)
 
 	run := weaveFor(t, dir, false, "run", ".").Args
 	if out := mustRun(t, dir, environ(), "go", run...); out != "shipped p-1\n" {
