@@ -5,13 +5,10 @@ step_bench() {
 	make bench-cache
 }
 step_hooks() {
-	need_postgresql
-	need make ip:iproute2 ping:iputils-ping wirefilter:vde-wirefilter
+	need make
 	make bench-hooks
 }
 step_workflows() {
-	need_postgresql
-	need_venv
 	need make
 	make bench-workflows
 }

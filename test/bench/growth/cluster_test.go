@@ -7,11 +7,11 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
@@ -37,15 +37,7 @@ func startCluster(t *testing.T) *cluster {
 		instance, service = buildRelease(t)
 	}
 
-	// The lease is the advised one. The other settings are those of init, except for the room for messages in flight.
-	c := &cluster{t: t, Cluster: lab.New(t,
-		"failover.delay=200",
-		"failover.retries=15",
-		"failover.quorum=2",
-		"failover.cache.commit=disk",
-		"failover.key="+strings.Repeat("bench", 9)[:42]+"A=",
-		"failover.cache.max.in.flight=1000000",
-	)}
+	c := &cluster{t: t, Cluster: lab.New(t, rig.Settings("failover.cache.max.in.flight=1000000")...)}
 
 	var err error
 	c.control, err = net.ListenUnix("unix", &net.UnixAddr{Name: filepath.Join(c.Dir, "orders")})

@@ -5,6 +5,7 @@ package hooks
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,10 +13,20 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/bench/internal/rig"
 	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
-var switchovers = flag.Int("switchovers", 0, "how many switchovers TestSwitchovers makes under each load; 0 skips it")
+var (
+	switchovers = flag.Int("switchovers", 0, "how many switchovers TestSwitchovers makes under each load; 0 skips it")
+	release     = flag.String("release", "", "a folder with the source of a release to take turns with")
+	settings    = flag.String("set", "", "further settings of the instances, with spaces between them")
+)
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	os.Exit(lab.Main(m, *measure && *switchovers > 0))
+}
 
 // switchoversInTurn is how many switchovers one cluster makes. The contestants take turns, because the speed of a
 // shared machine drifts.
@@ -51,7 +62,7 @@ func TestSwitchovers(t *testing.T) {
 	if !*measure || *switchovers == 0 {
 		t.Skip("needs -measure and -switchovers")
 	}
-	needDisk(t)
+	rig.NeedDisk(t)
 
 	builds := []switcher{{name: "this source", program: buildLoaded(t, "../../..")}}
 	if *release != "" {
@@ -94,8 +105,8 @@ func buildLoaded(t *testing.T, library string) string {
 
 // playTurn starts a cluster of two candidates and a witness, and moves its service so many times.
 func (s *switcher) playTurn(t *testing.T, load heavyLoad, count int) {
-	common := []string{"failover.retries=15", "failover.cache.max.entries=200000"}
-	c := lab.New(t, slices.Concat(settingsOfInit, common, load.settings, strings.Fields(*settings))...)
+	common := rig.Settings("failover.cache.max.entries=200000")
+	c := lab.New(t, slices.Concat(common, load.settings, strings.Fields(*settings))...)
 	program := append([]string{s.program}, load.flags...)
 	master := c.Run(lab.Run{Name: "a", Program: program})
 	slave := c.Run(lab.Run{Name: "b", Program: program})

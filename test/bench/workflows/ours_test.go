@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/metrics"
 	"runtime/pprof"
 	"syscall"
 	"testing"
@@ -32,22 +31,23 @@ const (
 	lease  = 3 * time.Second
 )
 
-var counts = flow.Define("counts", func(ctx context.Context, steps int) (int, error) {
-	return count(steps, func(name string, fn func(context.Context) (int, error)) (int, error) {
-		return flow.Step(ctx, name, fn)
-	})
-})
+// load is an order for an instance. Without sleepers, the instance idles for the time For.
+type load struct {
+	Callers  int
+	For      time.Duration
+	Profile  string // file for a CPU profile
+	Sleepers int    // how many runs that sleep the callers start
+	StepFile string // the input of one more such run; see sleeps
+}
 
-func runOurs(ctx context.Context, id string, steps int) (int, error) {
-	if err := counts.Start(ctx, id, steps); err != nil {
-		return 0, err
-	}
-	return counts.Wait(ctx, id)
+// result is the answer to a load.
+type result struct {
+	CPU time.Duration
 }
 
 // serve joins the cluster, and answers each load on standard input with its result.
 func serve(settings []string) error {
-	workflows := []flow.Definition{counts, sleeps}
+	workflows := []flow.Definition{sleeps}
 	cfg := ha.Config{Quorum: 2, Lease: lease, Workflows: workflows, Set: settings, Log: errorLog}
 	if _, err := ha.Join(context.Background(), cfg); err != nil {
 		return err
@@ -73,24 +73,14 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-func allocations() uint64 {
-	sample := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
-	metrics.Read(sample)
-	return sample[0].Value.Uint64()
-}
-
-func answer(l load) (r result, _ error) {
-	cpu, allocs := cpuTime(), allocations()
-	switch {
-	case l.Sleepers > 0:
+func answer(l load) (result, error) {
+	if l.Sleepers > 0 {
 		return result{}, l.startSleepers()
-	case l.Callers == 0:
-		time.Sleep(l.For)
-	default:
-		r = l.apply(runOurs)
 	}
-	r.CPU, r.Allocs = cpuTime()-cpu, allocations()-allocs
-	return r, nil
+
+	before := cpuTime()
+	time.Sleep(l.For)
+	return result{CPU: cpuTime() - before}, nil
 }
 
 func profiled(l load) (result, error) {
@@ -116,9 +106,9 @@ type process struct {
 	results *json.Decoder
 }
 
-func (p *process) turn(l load) (r result) {
+func (p *process) play(t *testing.T, l load) (r result) {
 	if err := errors.Join(p.loads.Encode(l), p.results.Decode(&r)); err != nil {
-		r.Err = "the process does not answer: " + err.Error()
+		t.Fatalf("the process does not answer: %v", err)
 	}
 	return r
 }
@@ -126,8 +116,7 @@ func (p *process) turn(l load) (r result) {
 // instance is a process that runs serve.
 type instance struct {
 	*process
-	socket string
-	api    *admin.Client
+	api *admin.Client
 }
 
 type cluster []*instance
@@ -158,13 +147,9 @@ func startCluster(t *testing.T, settings ...string) (all cluster) {
 		)
 		cmd.Args = append(cmd.Args, settings...)
 		socket := filepath.Join(dir, "interlok-ha", clusterName, name+".sock")
-		all = append(all, &instance{spawn(t, cmd, "XDG_RUNTIME_DIR="+dir), socket, admin.NewClient(socket)})
+		all = append(all, &instance{spawn(t, cmd, "XDG_RUNTIME_DIR="+dir), admin.NewClient(socket)})
 	}
 	return all
-}
-
-func (c cluster) contestant(t *testing.T) *contestant {
-	return &contestant{name: "interlok-ha", turn: func(l load) result { return c.master(t).turn(l) }}
 }
 
 // master waits until an instance commits on disk and has all others in sync.

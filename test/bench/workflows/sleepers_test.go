@@ -66,7 +66,7 @@ func (i *instance) idleShare(t *testing.T) string {
 	if *profile != "" {
 		l.Profile = filepath.Join(*profile, fmt.Sprintf("idle-%d.pprof", i.Pid))
 	}
-	r := (&contestant{name: "idle master", turn: i.turn}).play(t, l)
+	r := i.play(t, l)
 	return fmt.Sprintf("%.1f", 100*r.CPU.Seconds()/watch.Seconds())
 }
 
@@ -74,7 +74,7 @@ func (i *instance) idleShare(t *testing.T) string {
 func measureSleepers(t *testing.T) {
 	l := load{Callers: 64, Sleepers: 100_000, StepFile: filepath.Join(t.TempDir(), "step")}
 	c := startCluster(t, fmt.Sprint("failover.cache.max.in.flight=", 2*l.Sleepers))
-	c.contestant(t).play(t, l)
+	c.master(t).play(t, l)
 	awaitStep(t, l.StepFile)
 	old := c.master(t)
 	before := old.idleShare(t)

@@ -1,6 +1,6 @@
 //go:build linux
 
-package hooks
+package table
 
 import (
 	"fmt"
@@ -44,15 +44,6 @@ func (m machine) do(t *testing.T, format string, args ...any) string {
 	return string(out)
 }
 
-// withAddress adds an address to a namespace, and returns the machine under that address. The zero value stays.
-func (m machine) withAddress(t *testing.T, addr string) machine {
-	if m.namespace != "" {
-		m.addr = addr
-		m.do(t, "ip addr add %s/24 dev %s", addr, m.card)
-	}
-	return m
-}
-
 // network places the master or primary and its caller on near, and the other copies on far. Those exchange nothing
 // for which a commit waits. In the zero value everything runs on one machine.
 type network struct{ near, far machine }
@@ -75,7 +66,7 @@ func newNetwork(t *testing.T, roundTrip time.Duration) network {
 	}
 	n.near.do(t, "ping -c 1 -w 10 %s", n.far.addr) // The first packet also waits for ARP.
 	_, times, _ := strings.Cut(n.near.do(t, "ping -q -A -c 100 %s", n.far.addr), "rtt ")
-	fmt.Printf("\nWith %s, the round trip is %s", tool, times)
+	fmt.Printf("With %s, the round trip is %s", tool, times)
 	return n
 }
 

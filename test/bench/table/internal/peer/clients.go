@@ -1,0 +1,81 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/interlok-ha/interlok-ha/test/bench/table/internal/turn"
+)
+
+const (
+	list   = "SELECT *, (SELECT count(*) FROM messages) FROM messages ORDER BY changed DESC LIMIT 100"
+	show   = "SELECT * FROM messages WHERE id = $1"
+	totals = "SELECT workflow, state, count(*) FROM messages GROUP BY 1, 2"
+	status = "SELECT * FROM pg_stat_replication"
+	search = `SELECT *, count(*) OVER () FROM messages WHERE concat_ws(' ', id, workflow, error) ILIKE '%' || $1 || '%'
+		ORDER BY changed DESC LIMIT 100`
+)
+
+// clientWorks has psql in place of curl and our command line, and a query in place of a route of the dashboard.
+func (in inbox) clientWorks() map[string]turn.Work {
+	store := turn.Store{
+		Put: func(key, value string) error { return in.psql("INSERT 0 1", put, key, value) },
+		Get: func(key, want string) error { return in.psql(want, get, key) },
+	}
+
+	backup := filepath.Join(os.TempDir(), "backup")
+	return map[string]turn.Work{
+		"shell/steps": turn.Repeated(in.steps),
+		"shell/put":   store.Puts,
+		"shell/get":   store.Gets,
+		"cli/put":     store.Puts,
+		"cli/get":     store.Gets,
+
+		"cli/ls":     turn.Query(func(id string) error { return in.psql(id, list) }),
+		"cli/search": turn.Query(func(string) error { return in.psql(turn.Declined, search, turn.Declined) }),
+		"cli/show":   turn.Query(func(id string) error { return in.psql(id, show, id) }),
+		"cli/status": turn.Query(func(string) error { return in.psql("quorum", status) }),
+		"cli/export": turn.Query(func(id string) error {
+			return in.psql(id, "COPY (SELECT to_json(messages) FROM messages) TO STDOUT")
+		}),
+		"cli/backup": turn.Query(func(string) error {
+			return turn.Command("", "", "pg_dump", "--table=messages", "--file="+backup, in.url)
+		}),
+
+		"dashboard/ls":     turn.Query(func(id string) error { return in.query(id, list) }),
+		"dashboard/search": turn.Query(func(string) error { return in.query(turn.Declined, search, turn.Declined) }),
+		"dashboard/show":   turn.Query(func(id string) error { return in.query(id, show, id) }),
+		"dashboard/counts": turn.Query(func(string) error { return in.query("orders", totals) }),
+		"dashboard/status": turn.Query(func(string) error { return in.query("quorum", status) }),
+	}
+}
+
+// psql runs a statement whose arguments have no quotes.
+func (in inbox) psql(want, statement string, args ...any) error {
+	for i, arg := range args {
+		statement = strings.ReplaceAll(statement, fmt.Sprint("$", i+1), fmt.Sprint("'", arg, "'"))
+	}
+	return turn.Command(statement, want, "psql", "-AXt", "-v", "ON_ERROR_STOP=1", in.url)
+}
+
+func (in inbox) steps(id string, producers int) error {
+	err := in.psql("INSERT 0 1", begin, id)
+	for n := 1; n <= producers && err == nil; n++ {
+		err = in.psql("UPDATE 1", endEffect, id, n, turn.Receipt, n == producers)
+	}
+	return err
+}
+
+// query fails unless the rows of a query, as JSON, contain want.
+func (in inbox) query(want, query string, args ...any) error {
+	var rows []byte
+	err := in.db.QueryRow(context.Background(), "SELECT json_agg(q) FROM ("+query+") q", args...).Scan(&rows)
+
+	found := &turn.Finder{Want: want}
+	_, _ = found.Write(rows) // It never fails.
+	return cmp.Or(err, found.Err())
+}

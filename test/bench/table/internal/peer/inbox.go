@@ -1,0 +1,150 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/interlok-ha/interlok-ha/test/bench/table/internal/turn"
+)
+
+const schema = `
+CREATE TABLE inbox (id text PRIMARY KEY, effects int, result text, done boolean NOT NULL DEFAULT false);
+CREATE TABLE entries (key text PRIMARY KEY, value text);
+CREATE TABLE messages (id text PRIMARY KEY, workflow text, state text, result text, error text, changed timestamptz);
+CREATE INDEX ON messages (changed)`
+
+// These statements are used through the driver and through psql.
+const (
+	begin     = "INSERT INTO inbox (id) VALUES ($1) ON CONFLICT DO NOTHING"
+	endEffect = "UPDATE inbox SET effects = $2, result = $3, done = $4 WHERE id = $1"
+	put       = "INSERT INTO entries VALUES ($1, $2) ON CONFLICT (key) DO UPDATE SET value = excluded.value"
+	get       = "SELECT value FROM entries WHERE key = $1"
+)
+
+// inbox does our works with tables in PostgreSQL. Each caller has a connection of its own.
+type inbox struct {
+	db  *pgxpool.Pool
+	url string
+}
+
+func inboxWorks(url string) (map[string]turn.Work, error) {
+	db, err := pgxpool.New(context.Background(), url+"&pool_max_conns=64")
+	if err != nil {
+		return nil, err
+	}
+	in := inbox{db, url}
+
+	deliver := turn.Repeated(func(id string, effects int) error { return in.deliver(id, effects, turn.Receipt) })
+	deliverOne := turn.Repeated(func(id string, _ int) error { return in.deliver(id, 1, turn.Receipt) })
+	result := turn.WithText(func(id, text string) error { return in.deliver(id, 1, text) })
+	store := turn.Store{Put: func(key, value string) error { return in.write(put, key, value) }, Get: in.get}
+	works := map[string]turn.Work{
+		"deliver":        deliver,
+		"wrap":           deliver,
+		"deliver-beside": deliverOne,
+		"kafka":          deliverOne,
+		"payload":        deliverOne,
+		"result":         result,
+		"middleware":     result,
+		"each":           turn.Repeated(in.each),
+		"file":           turn.Consumer(in.consume).Files,
+		"backlog":        turn.Consumer(in.consume).Backlog,
+		"produce":        turn.WithText(in.produce),
+		"put":            store.Puts,
+		"get":            store.Gets,
+		"fill":           turn.Repeated(in.fill),
+	}
+	maps.Copy(works, in.clientWorks())
+
+	_, err = db.Exec(context.Background(), schema)
+	return works, err
+}
+
+// write commits a statement, and fails unless it has changed one row.
+func (in inbox) write(statement string, args ...any) error {
+	tag, err := in.db.Exec(context.Background(), statement, args...)
+	return turn.Want("changed rows", tag.RowsAffected(), 1, err)
+}
+
+func (in inbox) get(key, want string) error {
+	var value string
+	err := in.db.QueryRow(context.Background(), get, key).Scan(&value)
+	return turn.Want("the value", value, want, err)
+}
+
+// deliver inserts a row before the first effect. Like Deliver, it then commits the end of each effect. The last of
+// these commits marks the row as done.
+func (in inbox) deliver(id string, effects int, result string) error {
+	err := in.write(begin, id)
+	for effect := 1; effect <= effects && err == nil; effect++ {
+		err = in.write(endEffect, id, effect, result, effect == effects)
+	}
+	return err
+}
+
+// each has one commit for each part, as Each has.
+func (in inbox) each(id string, parts int) error {
+	return turn.Parallel(parts, turn.PartsAtOnce, func(n int) error { return in.write(begin, fmt.Sprint(id, "/", n)) })
+}
+
+// consume recognises a file by its name and its content, as Consume does. It does not sync the folders.
+func (in inbox) consume(dir string, _ int, read func(io.Reader) error) error {
+	files, err := os.ReadDir(filepath.Join(dir, "in"))
+	if err = cmp.Or(err, os.Mkdir(filepath.Join(dir, "done"), 0o700)); err != nil {
+		return err
+	}
+
+	for _, entry := range files {
+		file, err := os.Open(filepath.Join(dir, "in", entry.Name()))
+		if err != nil {
+			return err
+		}
+
+		hash := sha256.New()
+		err = cmp.Or(
+			read(io.TeeReader(file, hash)),
+			file.Close(),
+			in.deliver(fmt.Sprintf("%s@%x", entry.Name(), hash.Sum(nil)), 1, turn.Receipt),
+			os.Rename(file.Name(), filepath.Join(dir, "done", entry.Name())),
+		)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (in inbox) produce(id, content string) error {
+	path := filepath.Join(os.TempDir(), id)
+	return cmp.Or(
+		in.write(begin, id),
+		turn.WriteSynced(path+".tmp", []byte(content)),
+		os.Rename(path+".tmp", path),
+		in.write(endEffect, id, 1, path, true),
+		turn.Collect(path, len(content)),
+	)
+}
+
+// fill adds messages until there are so many. Without its last statements, they would run during a later turn.
+func (in inbox) fill(_ string, total int) error {
+	ctx := context.Background()
+	_, err := in.db.Exec(ctx, `WITH added AS (
+			INSERT INTO messages
+			SELECT $2 || n, 'orders', CASE n % $3 WHEN 0 THEN 'failed' ELSE 'done' END, $4,
+				CASE n % $3 WHEN 0 THEN $5 ELSE '' END, clock_timestamp()
+			FROM generate_series((SELECT count(*) + 1 FROM messages), $1) n RETURNING id)
+		INSERT INTO inbox SELECT id, 1, $4, true FROM added`,
+		total, turn.StoredPrefix, turn.DeclineEvery, turn.Receipt, turn.Declined)
+
+	_, vacuumErr := in.db.Exec(ctx, "VACUUM ANALYZE inbox, messages")
+	_, checkpointErr := in.db.Exec(ctx, "CHECKPOINT")
+	return cmp.Or(err, vacuumErr, checkpointErr)
+}
