@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
@@ -253,24 +252,6 @@ func (f *flight) settleParcels(done bool) {
 
 	f.endParcels(f.Parcels, "")
 	f.Parcels = nil
-}
-
-// settleDelivered handles a message that an attempt without the ledger has begun, and that the delivery r now
-// continues. The earlier attempt may have left unfinished publishes under ids of their own (msg.Parcels). They end when
-// r ends the message, and with the same outcome. If another workflow has left a publish in doubt, they fail at once,
-// because r cannot know its outcome. The caller holds m.mu.
-func (m *Mirror) settleDelivered(r *ledger.Record, msg *Message) {
-	if len(msg.Parcels) == 0 {
-		return
-	}
-
-	switch {
-	case r.Stage() == ledger.StageDone:
-		m.endParcels(r.ID(), msg.Parcels, "")
-		msg.Parcels = nil
-	case !r.Stage().IsInFlight(), msg.doubtOf != "":
-		m.endParcels(r.ID(), msg.Parcels, parcelAbandoned)
-	}
 }
 
 // writeParcel stores the record of a publish that has its own id. It ignores errors, because the message that has

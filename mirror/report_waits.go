@@ -58,4 +58,6 @@ func (w *fenceWaits) waitTime(now time.Time) time.Duration {
 
 // FenceWait returns for how long producers have called [Mirror.Fence] without one of them being allowed to run. It
 // returns 0 if none does so now.
-func (m *Mirror) FenceWait() time.Duration { return m.fenceWaits.waitTime(time.Now()) }
+func (m *Mirror) FenceWait() time.Duration {
+	return max(m.ledger.ProducerWait(), m.fenceWaits.waitTime(time.Now()))
+}

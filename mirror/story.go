@@ -137,18 +137,22 @@ func (m *Mirror) put(msg *Message) (cache.Pos, error) {
 	return m.put(msg)
 }
 
-// encode encodes a message into m.buf. If a delivery's message is too large for the cache, encode drops the fields that
-// a delivery does not need.
+// encode encodes a message into m.buf. If it is too large for the cache, encode drops the fields that it can do
+// without.
 func (m *Mirror) encode(msg *Message) (err error) {
 	m.buf, err = msg.AppendBinary(m.buf[:0])
-	if err != nil || len(m.buf) <= cache.MaxValue || !msg.Delivered() {
+	if err != nil || len(m.buf) <= cache.MaxValue {
 		return err
 	}
 
-	// A hook outside the ledger has stored the payload and Parcels, so the delivery can do without them.
+	if msg.Payload != nil {
+		m.stats.Payloads++
+	}
 	msg.Payload = nil
-	msg.Parcels = nil
 	msg.dropStory()
+	if msg.Delivered() { // Only a reported attempt relies on the list.
+		msg.Parcels = nil
+	}
 
 	m.buf, err = msg.AppendBinary(m.buf[:0])
 	return err
@@ -159,7 +163,7 @@ func (m *Mirror) encodedMemory(msg *Message) int64 {
 	return int64(entryOverhead + len(msg.ID) + len(m.buf))
 }
 
-// putEncoded writes the message in m.buf.
+// putEncoded writes the message in m.buf. The record of a parcel never counts as in flight.
 func (m *Mirror) putEncoded(msg *Message) (cache.Pos, error) {
-	return m.named.Write(context.Background(), msg.ID, m.buf, msg.State == InFlight)
+	return m.named.Write(context.Background(), msg.ID, m.buf, msg.State == InFlight && msg.PartOf == "")
 }

@@ -26,7 +26,7 @@ func stripSpareStory(value []byte, predates func(key string) bool) []byte {
 		return nil
 	}
 	msg, err := Unmarshal(value)
-	if err != nil || !msg.Delivered() {
+	if err != nil || (!msg.Delivered() && !msg.hasStory()) {
 		return nil
 	}
 	if !ledger.IsSpareStory(msg.story) {

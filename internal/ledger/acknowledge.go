@@ -64,8 +64,16 @@ func (l *Ledger) AcknowledgeOne(key string) error {
 	return err
 }
 
-// saveAcknowledged stores in a record that an operator has checked its message. After an error r is unchanged.
+// saveAcknowledged stores in a record that an operator has checked its message. After an error the journal of r
+// is unchanged.
 func (l *Ledger) saveAcknowledged(r *Record) error {
+	if r.IsStranded() {
+		r.Report.Stranded = false
+		r.AsReport = true
+		r.Tidied = true
+		return l.store.Save(r)
+	}
+
 	isLoose := r.HasLooseEnd()
 	hasDoubt := r.NeedsCheck() || r.HasOverruledCancel()
 	if !isLoose && !hasDoubt && !r.IsPartlyDone() {

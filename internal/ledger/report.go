@@ -1,0 +1,365 @@
+package ledger
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// This file begins and ends the attempts of reported messages. Such a message is stored under its id, whatever its
+// workflow is, so the workflows that use an id share one record.
+
+var (
+	errIDOfRun   = errors.New("the id belongs to a run of a durable workflow; give the message another id")
+	errBadReport = fmt.Errorf("an id and a name need between 1 and %d bytes", MaxReported)
+)
+
+// Limited is a [Store] that can tell in advance whether a record fits.
+type Limited interface {
+	// Room returns the error with which Save would refuse a record in flight whose payload has this size, once the
+	// given number of other new records is saved. The ledger holds the store's lock.
+	Room(key string, size, others int) error
+}
+
+// reporting is the part of a reservation that only a reported message has.
+type reporting struct {
+	Report
+	// past has the calls of producers that have ended, and those that earlier attempts have left.
+	past    []Step
+	running []run
+	// sent has the last parcels of the calls in past.
+	sent []parcel
+	// repeated names the producers that were repeated by the calls in past.
+	repeated []string
+	// doubtOf is the other workflow that has left a publish in doubt before this attempt.
+	doubtOf string
+
+	// isInherited says that the message was in flight, and that nobody was processing it.
+	isInherited bool
+	// wasRefused says that the last producer was not permitted to run.
+	wasRefused bool
+	// isUnwritten says that the store has no record of the message yet.
+	isUnwritten bool
+}
+
+// SetStopCheck sets the function that reports whether the instance is stopping its workload. A reported message that
+// fails meanwhile stays in flight. It has to be called before the first session begins.
+func (l *Ledger) SetStopCheck(isStopping func() bool) { l.stopsWorkload = isStopping }
+
+// beginReport reserves a reported message, or returns why its workflow must not run.
+func (s *Session) beginReport(c *Call) (Answer, error) {
+	l := s.ledger
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	term := l.term.Load()
+	a := Answer{Left: l.leaseLeft(term), isReport: true}
+	own := s.open[c.Delivery]
+	switch {
+	case a.Left == 0:
+		return Answer{}, ErrNotMaster
+	case !isValidName(c.Message) || !isValidName(c.Workflow):
+		return Answer{}, errBadReport
+	case own != nil && (own.report == nil || own.Key != c.Message):
+		return Answer{}, fmt.Errorf("the delivery %d is in progress already", c.Delivery)
+	}
+
+	held := l.reservations[c.Message]
+	replaces := held != nil && held == own && c.Mode == Again
+	switch {
+	case replaces && held.Stage() == StageCancelled:
+		return Answer{State: Cancelled}, nil
+	case !replaces && l.isTaken(c):
+		return Answer{State: Busy}, nil
+	}
+
+	if c.Mode == Once {
+		a.WhyNotRemembered = l.promiseToRemember(c.Workflow, c.Remember, 0)
+		if l.hasCompleted(c) {
+			return Answer{State: AnswerCompleted, term: term, isReport: true}, nil
+		}
+	}
+
+	last, isNew, err := l.claimID(c)
+	if err != nil {
+		return Answer{}, err
+	}
+
+	r := reserveReport(&last, c, term)
+	if replaces {
+		r.report.isInherited = held.report.isInherited
+		r.remember = held.remember
+	}
+	if err := l.saveStart(r, isNew); err != nil {
+		return Answer{}, err
+	}
+	if replaces {
+		l.countAsWritten(held)
+	}
+
+	l.reservations[r.Key] = r
+	s.open[c.Delivery] = r
+	if r.Attempts > 1 { // The answer to a first attempt needs no JSON.
+		a.Attempt = r.Attempts
+	}
+	a.Until = func() time.Time { return time.Now().Add(l.leaseLeft(term)) }
+
+	// The attempt has to count even if it kills an embedded program.
+	if r.report.isInherited && c.Interrupt != nil {
+		a.term = term
+	}
+	return a, nil
+}
+
+func isValidName(name string) bool { return name != "" && len(name) <= MaxReported }
+
+// isTaken reports whether a reported workflow is processing the id of an OpBegin, or a delivery of the same workflow.
+func (l *Ledger) isTaken(c *Call) bool {
+	if held := l.reservations[c.Message]; held != nil && (held.report != nil || held.Workflow == c.Workflow) {
+		return true
+	}
+	return len(l.reservations) > 0 && l.Holds(SecondKey(c.Workflow, c.Message))
+}
+
+// hasCompleted reports whether the workflow of an OpBegin has completed its message, by the store or by the archive.
+func (l *Ledger) hasCompleted(c *Call) bool {
+	r, err := l.find(c.Workflow, c.Message)
+	if err != nil || delivery.Differ(c.Stamp, r.Stamp) {
+		return false
+	}
+	l.loadFromArchive(&r, c)
+	return r.Stage() == StageDone
+}
+
+// claimID returns the record that the attempt of an OpBegin continues. isNew says that the store has nothing under the
+// id. The record of another workflow's delivery moves to its [SecondKey].
+func (l *Ledger) claimID(c *Call) (last Record, isNew bool, _ error) {
+	last = l.load(c.Message)
+	switch {
+	case last.Stage() == StageNew:
+		return last, true, nil
+	case last.Workflow == RunEntry:
+		return Record{}, false, errIDOfRun
+	case last.Delivered && last.Workflow != c.Workflow:
+		if !l.Yield(c.Message, c.Workflow, new(last)) {
+			return Record{}, false, errKeysTaken
+		}
+		return Record{DoneBy: last.completedBy()}, false, nil
+	case last.isParcel():
+		return Record{DoneBy: last.completedBy()}, false, nil
+	case last.Workflow == UsersEntry, delivery.Differ(c.Stamp, last.Stamp):
+		return Record{}, false, nil
+	}
+
+	if last.Delivered { // The record ceases to be that of a delivery, and so does the advice about it.
+		l.loose.remove(&last)
+		l.doubts.update(&Record{Key: last.Key}, 0)
+	}
+	return last, false, nil
+}
+
+// reserveReport begins the attempt that follows the record last, and returns its reservation.
+func reserveReport(last *Record, c *Call, term uint64) *reservation {
+	p := &reporting{repeated: last.AllRepeated(), isInherited: last.Stage().IsInFlight()}
+	r := &reservation{report: p, term: term, onInterrupt: c.Interrupt}
+	r.Record = Record{Key: c.Message, Workflow: c.Workflow, Step: c.Workflow, Report: &p.Report, AsReport: true}
+	r.Attempts = last.Attempts + 1
+	r.Error = last.Error
+	r.Stamp = cmp.Or(c.Stamp, last.Stamp)
+	r.Diverged = last.Diverged
+	r.BeganAt = time.Now()
+	r.markAttempt(attemptBegun)
+	r.moveTo(StageActive, onDelivery)
+
+	if c.Redelivers || (p.isInherited && last.Source != "") {
+		r.Source = Repeats
+	}
+	if last.Stage() != StageNew {
+		p.inherit(last, c.Workflow)
+		r.story = new(last.Story())
+		r.story.beginAttempt(r.Attempts)
+		r.storeStory()
+	}
+
+	doneBy := last.completedBy()
+	r.DoneBy = withoutName(doneBy, c.Workflow)
+	p.Redone = p.Redone || len(r.DoneBy) < len(doneBy)
+	if c.Mode == Once {
+		p.Once = true
+		r.remember = c.Remember
+	}
+	if len(c.Payload) > 0 {
+		p.Payload = bytes.Clone(c.Payload)
+	}
+	return r
+}
+
+// inherit takes over what the earlier attempts of a message have left in its record, for an attempt of this workflow.
+func (p *reporting) inherit(last *Record, workflow string) {
+	if last.Report != nil {
+		p.Report = *last.Report
+		p.Steps = nil
+		p.Once = p.Once && last.Workflow == workflow
+	}
+	for _, id := range p.Parcels {
+		p.sent = append(p.sent, parcel{id: id})
+	}
+
+	p.past = trimCalls(trimCalls(last.calls(), true), false)
+	if other := cmp.Or(p.DoubtOf, last.Workflow); other != workflow && IsUnsettled(p.past) {
+		p.doubtOf = other
+	}
+}
+
+// saveStart saves the start of an attempt. That of a new message shares a write with what follows, if the store is sure
+// to have room for it.
+func (l *Ledger) saveStart(r *reservation, isNew bool) error {
+	store, isLimited := l.store.(Limited)
+	if !isNew || !isLimited {
+		return l.save(r)
+	}
+
+	if err := store.Room(r.Key, len(r.report.Payload), l.unwrittenReports); err != nil {
+		return err
+	}
+	r.report.isUnwritten = true
+	l.unwrittenReports++
+	l.saveSoon(r)
+	return nil
+}
+
+// countAsWritten ends the room that saveStart has set aside for a message, if it has.
+func (l *Ledger) countAsWritten(r *reservation) {
+	if r.report != nil && r.report.isUnwritten {
+		r.report.isUnwritten = false
+		l.unwrittenReports--
+	}
+}
+
+// applyInReport carries out a call of a reported message that is in progress. The caller holds the store's lock.
+func (s *Session) applyInReport(r *reservation, c *Call) (Answer, error) {
+	l := s.ledger
+	switch c.Op {
+	case OpRenew:
+		return s.permit(r, c)
+	case OpPublish:
+		return s.publish(r, c)
+	case OpStep:
+		r.beginRun(run{Step: Step{Name: Cut(c.Step, MaxReported), Kind: string(c.Mode), run: c.Run}})
+	case OpStepEnd, OpPublishEnd:
+		l.endRun(r, c)
+	case OpEnd:
+		return l.endReport(r, c)
+	default:
+		return Answer{}, fmt.Errorf("the operation %.64q does not apply to a reported message", c.Op)
+	}
+
+	l.saveSoon(r)
+	return Answer{}, nil
+}
+
+// endReport carries out OpEnd for a reported message. The answer waits for the commit if the message may have been
+// published, because its source may forget the message then.
+func (l *Ledger) endReport(r *reservation, c *Call) (a Answer, _ error) {
+	p := r.report
+	mayBePublished := len(p.past) > 0 || p.Redone || slices.ContainsFunc(p.running, run.isProducer)
+	if p.isUnwritten && c.Took > 0 { // The program may have reported only the end.
+		r.BeganAt = time.Now().Add(-c.Took)
+	}
+
+	if c.Mode == Completed {
+		l.completeReport(r)
+	} else {
+		l.failReport(r, c)
+	}
+	if r.Stage() == StageCancelled {
+		a.State = Cancelled
+	}
+
+	err := l.save(r)
+	if !mayBePublished || c.Mode == Interrupted {
+		return a, nil // Without the write, the message is at worst processed again.
+	}
+
+	a.term = r.term
+	a.isReport = true
+	if err != nil {
+		return Answer{}, err
+	}
+	return a, nil
+}
+
+// completeReport marks a message as done. Of its producers it keeps only those that another workflow has left in doubt,
+// and that have not succeeded since.
+func (l *Ledger) completeReport(r *reservation) {
+	p := r.report
+	r.current()
+	for _, open := range p.running {
+		l.endParcel(r.Key, open.parcel, parcelAbandoned)
+	}
+
+	var doubts []Step
+	if p.doubtOf != "" && !slices.Contains(r.DoneBy, p.doubtOf) {
+		doubts = slices.DeleteFunc(slices.Clone(p.past), func(s Step) bool {
+			retry := Step{Name: s.Name, Kind: producer, Outcome: Completed, Attempt: r.Attempts}
+			return s.Attempt == r.Attempts || s.Outcome == Completed || slices.Contains(p.past, retry)
+		})
+	}
+	l.EndParcels(r.Key, p.Parcels, len(doubts) == 0)
+
+	p.repeated = r.Repeated
+	p.past = doubts
+	p.running = nil
+	p.sent = nil
+	p.Redone = false
+	p.Stranded = false
+	r.Error = ""
+	r.moveTo(StageDone, onSuccess)
+	l.promiseAtEnd(r)
+}
+
+// failReport notes the error of an attempt, and takes the message out of flight. If the cluster has caused the failure,
+// the message stays in flight, because no source may be left to deliver it again.
+func (l *Ledger) failReport(r *reservation, end *Call) {
+	p := r.report
+	r.current()
+	r.Error = failureOf(end)
+	r.setFailedStep()
+	r.noteAttemptFailed()
+
+	isStopping := l.stopsWorkload != nil && l.stopsWorkload()
+	isInterrupted := end.Mode == Interrupted || isStopping || (p.isInherited && p.wasRefused)
+	if r.Stage() == StageActive {
+		if isInterrupted {
+			return
+		}
+		r.moveTo(StageFailed, onBareError)
+		p.Stranded = (p.Stranded || p.isInherited) && r.Source == ""
+	}
+
+	p.running = slices.DeleteFunc(p.running, func(open run) bool { return !open.isProducer() })
+	l.EndParcels(r.Key, p.Parcels, false)
+}
+
+// failureOf returns the text to store for a call that reports a failure.
+func failureOf(end *Call) string {
+	return cmp.Or(Cut(end.Error, maxReportedError), "failed, without a reason given")
+}
+
+// commitAll carries out OpCommit.
+func (l *Ledger) commitAll() (Answer, error) {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	term := l.term.Load()
+	if term%2 == 0 {
+		return Answer{}, ErrNotMaster
+	}
+	l.saveAll()
+	return Answer{term: term, isReport: true}, nil
+}

@@ -1,0 +1,179 @@
+package ledger
+
+import "slices"
+
+// A parcel is something that a producer publishes under an id of its own. Its message lists that id, and the id gets a
+// record, by which a later attempt can skip the parcel. The store does not count that record as in flight, because a
+// program takes each record in flight for the input of a workflow. An error in writing it is ignored, because the
+// message still lists the id.
+
+// These are the errors of a parcel that has failed without an error of its own.
+const (
+	parcelRefused   = "its fence was refused"
+	parcelAbandoned = "the message to which it belongs has ended before it"
+)
+
+// parcel names a parcel and the producer that has begun to send it. That is empty for an earlier attempt.
+type parcel struct{ id, producer string }
+
+// parcelKey returns the key of a parcel whose id is the key of a message or of a user's entry.
+func parcelKey(id string) string { return SecondKey("parcel", id) }
+
+// noteSent adds a parcel whose producer has ended to the last ones.
+func (p *reporting) noteSent(sent parcel) {
+	p.sent = slices.DeleteFunc(p.sent, func(other parcel) bool { return other == sent })
+	p.sent = append(p.sent[max(0, len(p.sent)+1-MaxListed):], sent)
+}
+
+// listParcels sets p.Parcels to the last ids that producers have begun to send.
+func (p *reporting) listParcels() {
+	p.Parcels = nil
+	var isListed map[string]bool
+	add := func(id string) {
+		if id == "" || len(p.Parcels) == MaxListed || isListed[id] {
+			return
+		}
+		if isListed == nil {
+			isListed = make(map[string]bool, len(p.sent)+1)
+		}
+		isListed[id] = true
+		p.Parcels = append(p.Parcels, id)
+	}
+
+	for i := range slices.Backward(p.running) {
+		add(p.running[i].parcel)
+	}
+	for _, sent := range slices.Backward(p.sent) {
+		add(sent.id)
+	}
+	slices.Reverse(p.Parcels)
+}
+
+// findParcel returns the record of a parcel, which has StageNew if there is none. It may also return a message with
+// this id that is done, or whatever else has taken both keys.
+func (l *Ledger) findParcel(id string) Record {
+	r := l.load(id)
+	if r.Stage() == StageNew || r.Stage() == StageDone || r.isParcel() {
+		return r
+	}
+	return l.load(parcelKey(id))
+}
+
+// beginParcel writes the record of the parcel that a call of the message "of" begins to send, unless it is done. It
+// returns the record that it has replaced, or nil if it has written none.
+func (l *Ledger) beginParcel(of string, call *run) (before *Record) {
+	if call.parcel == "" {
+		return nil
+	}
+	last := l.findParcel(call.parcel)
+	if last.Stage() == StageDone || (last.Stage() != StageNew && !last.isParcel()) {
+		return nil
+	}
+
+	r := NewRecord(last.Key, "", StageActive)
+	r.Step = call.Name
+	r.Attempts = last.Attempts + 1
+	r.Report = &Report{PartOf: of, Steps: []Step{{Name: call.Name, Kind: producer, Attempt: r.Attempts}}}
+	l.saveParcel(&r)
+	return &last
+}
+
+// withdrawParcel restores the record of a parcel whose producer has not run. A parcel that had none fails.
+func (l *Ledger) withdrawParcel(of string, call *run) {
+	if call.parcelBefore == nil {
+		return
+	}
+
+	r := l.findParcel(call.parcel)
+	switch {
+	case !r.isOpenParcelOf(of):
+	case call.parcelBefore.Stage() != StageNew:
+		l.saveParcel(call.parcelBefore)
+	default:
+		r.Report = &Report{PartOf: of}
+		l.finishParcel(&r, parcelRefused)
+	}
+}
+
+func (r *Record) isOpenParcelOf(message string) bool {
+	return r.isParcel() && r.Report.PartOf == message && r.Stage() == StageActive
+}
+
+// settleParcel gives a parcel the outcome of its producer, even if the parcel's message has ended meanwhile.
+func (l *Ledger) settleParcel(id string, end *Call) {
+	r := l.findParcel(id)
+	switch {
+	case !r.isParcel() || r.Stage() == StageDone:
+	case end.Mode == Completed:
+		l.finishParcel(&r, "")
+	case end.Mode == Failed:
+		l.finishParcel(&r, failureOf(end))
+	}
+}
+
+// EndParcels ends those parcels of the message "of" that have no outcome yet, as done or as failed. The caller holds
+// the store's lock.
+func (l *Ledger) EndParcels(of string, ids []string, isDone bool) {
+	failure := parcelAbandoned
+	if isDone {
+		failure = ""
+	}
+	for _, id := range ids {
+		l.endParcel(of, id, failure)
+	}
+}
+
+// endParcel is like EndParcels for one id, which may be empty. The parcel is done if failure is empty.
+func (l *Ledger) endParcel(of, id, failure string) {
+	if id == "" {
+		return
+	}
+	if r := l.findParcel(id); r.isOpenParcelOf(of) {
+		l.finishParcel(&r, failure)
+	}
+}
+
+// endInheritedParcels ends the parcels that reported attempts have left, if their message is no longer in flight. They
+// fail if another workflow has left a publish in doubt, because no later one can know its outcome.
+func (l *Ledger) endInheritedParcels(r *Record) {
+	if r.Report == nil || (r.Stage().IsInFlight() && r.Report.DoubtOf == "") {
+		return
+	}
+
+	l.EndParcels(r.ID(), r.Report.Parcels, r.Stage() == StageDone && r.Report.DoubtOf == "")
+	if r.Stage() == StageDone {
+		r.Report.Parcels = nil
+	}
+}
+
+// finishParcel saves a parcel as failed with this error, or as done if that is empty.
+func (l *Ledger) finishParcel(r *Record, failure string) {
+	r.Error = failure
+	r.encodeStage(StageFailed)
+	if failure == "" {
+		r.encodeStage(StageDone)
+		r.Report = &Report{PartOf: r.Report.PartOf}
+		// A done record without a workflow counts as done for all, so Once would refuse the parcel at its receiver.
+		r.Workflow = r.Step
+	}
+	l.saveParcel(r)
+}
+
+func (l *Ledger) saveParcel(r *Record) {
+	r.AsReport = true
+	_ = l.store.Save(r) // The message still lists the parcel.
+}
+
+// Seen reports whether the store has a message or a parcel with this id that is done. A message in flight takes
+// precedence over a parcel.
+func (l *Ledger) Seen(id string) bool {
+	l.store.Lock()
+	defer l.store.Unlock()
+
+	r := l.load(id)
+	if r.Workflow == UsersEntry || (r.Stage() != StageDone && !r.Stage().IsInFlight()) {
+		r = l.load(parcelKey(id))
+		return r.isParcel() && r.Stage() == StageDone
+	}
+	return r.Stage() == StageDone
+}

@@ -1,0 +1,228 @@
+package ledger
+
+import (
+	"slices"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+)
+
+// This file records the steps of a reported message. What a running producer adds to the record is derived at each
+// write, so a start that is withdrawn leaves no trace.
+
+// run is a step of a reported message that is in progress.
+type run struct {
+	Step
+	digest, parcel string
+	// isRepeat says that the step is a producer that may publish something a second time.
+	isRepeat bool
+	// parcelBefore is the record of the parcel before the step has written it, or nil if it has written none.
+	parcelBefore *Record
+}
+
+func (s run) isProducer() bool { return s.Kind == producer }
+
+// publish carries out OpPublish. The caller holds the store's lock.
+func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
+	l := s.ledger
+	p := r.report
+	if !isValidName(c.Step) || len(c.Parcel) > MaxReported {
+		return Answer{}, errBadReport
+	}
+
+	if c.Mode != Begun {
+		p.wasRefused = true
+		if a, err := s.permit(r, &Call{Op: OpRenew}); err != nil || a.State != "" {
+			return a, err
+		}
+	}
+	if !p.hasRoomFor(c.Step) {
+		return Answer{State: Full}, nil
+	}
+
+	call := run{Step: Step{Name: c.Step, Kind: producer, run: c.Run}, digest: Cut(c.Fingerprint, delivery.MaxStamp)}
+	if c.Parcel != r.Key {
+		call.parcel = c.Parcel
+	}
+	if c.Mode == Begun {
+		r.beginRun(call)
+		l.saveSoon(r)
+		return Answer{}, nil
+	}
+
+	isParallel := slices.ContainsFunc(p.running, run.isProducer)
+	call.parcelBefore = l.beginParcel(r.Key, &call)
+	r.beginRun(call)
+
+	// Each write contains the whole record, so parallel producers share one write just before their commit.
+	a := Answer{term: r.term, isReport: true, publisher: r}
+	if isParallel {
+		l.saveSoon(r)
+		a.unsaved = r
+	} else if err := l.save(r); err != nil {
+		l.endRun(r, &Call{Run: c.Run, Mode: Withdrawn})
+		return Answer{}, err
+	}
+
+	p.wasRefused = false
+	return a, nil
+}
+
+// withdrawPublish takes back the start of a producer that could not be committed, if its attempt is still in progress.
+func (l *Ledger) withdrawPublish(r *reservation, run string) {
+	l.store.Lock()
+	defer l.store.Unlock()
+	if l.reservations[r.Key] != r {
+		return
+	}
+
+	r.report.wasRefused = true
+	l.endRun(r, &Call{Run: run, Mode: Withdrawn})
+	_ = l.save(r) // The program gets the error of the commit.
+}
+
+// hasRoomFor reports whether the record can list a call of this producer. Overlapping calls can share one entry.
+func (p *reporting) hasRoomFor(name string) bool {
+	if len(p.past)+len(p.running) < maxCalls {
+		return true
+	}
+
+	names := map[string]bool{}
+	for _, open := range p.running {
+		if !open.isProducer() {
+			continue
+		}
+		if open.Name == name {
+			return true
+		}
+		names[open.Name] = true
+	}
+	return len(p.past)+len(names) < maxCalls
+}
+
+// beginRun records the start of a step.
+func (r *reservation) beginRun(s run) {
+	s.Attempt = r.Attempts
+	s.isRepeat = s.isProducer() && r.isRepeat(&s)
+	r.report.running = append(r.report.running, s)
+	r.Step = s.Name
+	r.noteBegin(Act{Name: s.Name, IsStep: true, Repeated: s.isRepeat})
+}
+
+// isRepeat reports whether a call that begins may publish something a second time. The calls of one attempt publish
+// different things, unless one has failed. A call with a parcel repeats only the same parcel, unless the message lists
+// none, because it is then unknown what earlier calls have published.
+func (r *reservation) isRepeat(call *run) bool {
+	p := r.report
+	if r.Diverged || p.Redone {
+		return true
+	}
+
+	ranBefore := func(s Step) bool { return s.Name == call.Name && s.Attempt < call.Attempt }
+	hasFailed := func(s Step) bool { return s.Name == call.Name && s.Outcome == Failed }
+	hasParcel := func(open run) bool { return open.parcel != "" }
+	if call.parcel == "" || (len(p.sent) == 0 && !slices.ContainsFunc(p.running, hasParcel)) {
+		return slices.ContainsFunc(p.past, ranBefore) || slices.ContainsFunc(p.past, hasFailed)
+	}
+
+	// The record does not say which producer has sent which parcel, so each earlier one may have sent all.
+	if slices.Contains(p.sent, parcel{id: call.parcel}) && slices.ContainsFunc(p.past, ranBefore) {
+		return true
+	}
+	sendsIt := func(open run) bool { return open.parcel == call.parcel && open.Name == call.Name }
+	return slices.Contains(p.sent, parcel{call.parcel, call.Name}) || slices.ContainsFunc(p.running, sendsIt)
+}
+
+// endRun records the end of a step. A producer stays listed with its outcome, unless it is withdrawn.
+func (l *Ledger) endRun(r *reservation, c *Call) {
+	p := r.report
+	i := slices.IndexFunc(p.running, func(open run) bool { return open.run == c.Run })
+	if i < 0 {
+		return
+	}
+
+	ended := p.running[i]
+	r.noteRunEnd(&ended, c)
+	p.running = slices.Delete(p.running, i, i+1)
+
+	switch {
+	case !ended.isProducer():
+		return
+	case c.Mode == Withdrawn:
+		l.withdrawParcel(r.Key, &ended)
+		return
+	case c.Mode == Completed && ended.digest != "":
+		p.Digests = WithName(p.Digests, ended.digest, MaxListed)
+	}
+
+	p.past = append(p.past, Step{Name: ended.Name, Kind: producer, Outcome: c.Mode, Attempt: ended.Attempt})
+	p.past = trimCalls(p.past, false)
+	p.repeated = ended.addIfRepeat(p.repeated)
+	if ended.parcel != "" {
+		p.noteSent(parcel{ended.parcel, ended.Name})
+	}
+	if ended.parcelBefore != nil {
+		l.settleParcel(ended.parcel, c)
+	}
+}
+
+// noteRunEnd stores the outcome of a step in the message's history, while the step is still listed as running. Only a
+// producer or a failure stays there.
+func (r *reservation) noteRunEnd(s *run, end *Call) {
+	outcome := end.Mode
+	if outcome == Completed && !s.isProducer() {
+		outcome = Withdrawn
+	}
+
+	if outcome == Failed {
+		r.current() // A first attempt has no history so far, and infers it from the record.
+		r.Error = failureOf(end)
+		r.noteFailure(s.Name, r.Error)
+	}
+	r.noteEnd(Act{Name: s.Name, IsStep: true}, outcome, end.Error)
+}
+
+// addIfRepeat returns names with the step's producer, if the step is a repeat.
+func (s *run) addIfRepeat(names []string) []string {
+	if !s.isRepeat || slices.Contains(names, s.Name) {
+		return names
+	}
+	return WithName(names, s.Name, maxRepeated)
+}
+
+// update derives the lists of the record r from the steps that have ended and those that are running.
+func (p *reporting) update(r *Record) {
+	p.listSteps()
+	p.listParcels()
+
+	r.Repeated = p.repeated
+	for i := range p.running {
+		r.Repeated = p.running[i].addIfRepeat(r.Repeated)
+	}
+
+	p.DoubtOf = ""
+	if p.doubtOf != "" && IsUnsettled(p.Steps) {
+		p.DoubtOf = p.doubtOf
+	}
+}
+
+// listSteps fills p.Steps. If there are too many, overlapping runs of one step share an entry, and the entries that
+// leave nothing in doubt make room.
+func (p *reporting) listSteps() {
+	p.Steps = append(p.Steps[:0], p.past...)
+	isCrowded := len(p.past)+len(p.running) > maxCalls
+	for i := range p.running {
+		s := p.running[i].Step
+		s.run = ""
+		if !isCrowded || !slices.Contains(p.Steps[len(p.past):], s) {
+			p.Steps = append(p.Steps, s)
+		}
+	}
+
+	for len(p.Steps) > MaxListed {
+		i := slices.IndexFunc(p.Steps, func(s Step) bool { return s.Kind != producer })
+		if i < 0 {
+			i = max(0, slices.IndexFunc(p.Steps, func(s Step) bool { return s.Outcome == Completed }))
+		}
+		p.Steps = slices.Delete(p.Steps, i, i+1)
+	}
+}
