@@ -252,7 +252,7 @@ func (s *Session) applyInReport(r *reservation, c *Call) (Answer, error) {
 	case OpStep:
 		r.beginRun(run{Step: Step{Name: Cut(c.Step, MaxReported), Kind: string(c.Mode), run: c.Run}})
 	case OpStepEnd, OpPublishEnd:
-		l.endRun(r, c)
+		l.endRuns(r, c)
 	case OpEnd:
 		return l.endReport(r, c)
 	default:

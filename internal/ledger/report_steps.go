@@ -15,6 +15,8 @@ type run struct {
 	digest, parcel string
 	// isRepeat says that the step is a producer that may publish something a second time.
 	isRepeat bool
+	// furtherStarts counts the repetitions of a producer's start, apart from those that could not be committed.
+	furtherStarts int
 	// parcelBefore is the record of the parcel before the step has written it, or nil if it has written none.
 	parcelBefore *Record
 }
@@ -35,6 +37,18 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 			return a, err
 		}
 	}
+
+	a := Answer{term: r.term, isReport: true, publisher: r}
+	if c.Mode == Begun {
+		a = Answer{}
+	}
+
+	if i := r.indexOfStart(c); i >= 0 {
+		p.running[i].furtherStarts++
+		p.wasRefused = false
+		a.unsaved = a.publisher
+		return a, nil
+	}
 	if !p.hasRoomFor(c.Step) {
 		return Answer{State: Full}, nil
 	}
@@ -46,7 +60,7 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 	if c.Mode == Begun {
 		r.beginRun(call)
 		l.saveSoon(r)
-		return Answer{}, nil
+		return a, nil
 	}
 
 	isParallel := slices.ContainsFunc(p.running, run.isProducer)
@@ -54,12 +68,11 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 	r.beginRun(call)
 
 	// Each write contains the whole record, so parallel producers share one write just before their commit.
-	a := Answer{term: r.term, isReport: true, publisher: r}
 	if isParallel {
 		l.saveSoon(r)
 		a.unsaved = r
 	} else if err := l.save(r); err != nil {
-		l.endRun(r, &Call{Run: c.Run, Mode: Withdrawn})
+		l.endRun(r, len(p.running)-1, &Call{Mode: Withdrawn})
 		return Answer{}, err
 	}
 
@@ -67,16 +80,29 @@ func (s *Session) publish(r *reservation, c *Call) (Answer, error) {
 	return a, nil
 }
 
+// indexOfStart returns the index of the running producer that an OpPublish has begun or repeats, or -1.
+func (r *reservation) indexOfStart(c *Call) int {
+	anyParcel := c.Parcel == "" || c.Parcel == r.Key
+	return slices.IndexFunc(r.report.running, func(open run) bool {
+		return open.run == c.Run && open.isProducer() && (anyParcel || open.parcel == c.Parcel)
+	})
+}
+
 // withdrawPublish takes back the start of a producer that could not be committed, if its attempt is still in progress.
-func (l *Ledger) withdrawPublish(r *reservation, run string) {
+func (l *Ledger) withdrawPublish(r *reservation, start *Call) {
 	l.store.Lock()
 	defer l.store.Unlock()
-	if l.reservations[r.Key] != r {
+
+	i := r.indexOfStart(start)
+	if l.reservations[r.Key] != r || i < 0 {
 		return
 	}
 
-	r.report.wasRefused = true
-	l.endRun(r, &Call{Run: run, Mode: Withdrawn})
+	if open := &r.report.running[i]; open.furtherStarts > 0 { // Another start may still let the producer run.
+		open.furtherStarts--
+		return
+	}
+	l.endRun(r, i, &Call{Mode: Withdrawn})
 	_ = l.save(r) // The program gets the error of the commit.
 }
 
@@ -132,14 +158,21 @@ func (r *reservation) isRepeat(call *run) bool {
 	return slices.Contains(p.sent, parcel{call.parcel, call.Name}) || slices.ContainsFunc(p.running, sendsIt)
 }
 
-// endRun records the end of a step. A producer stays listed with its outcome, unless it is withdrawn.
-func (l *Ledger) endRun(r *reservation, c *Call) {
-	p := r.report
-	i := slices.IndexFunc(p.running, func(open run) bool { return open.run == c.Run })
-	if i < 0 {
-		return
+// endRuns carries out OpStepEnd or OpPublishEnd. A producer may have begun several parcels under one Call.Run.
+func (l *Ledger) endRuns(r *reservation, c *Call) {
+	for i := 0; i < len(r.report.running); {
+		if r.report.running[i].run == c.Run {
+			l.endRun(r, i, c)
+		} else {
+			i++
+		}
 	}
+}
 
+// endRun records the end of the running step with the index i. A producer stays listed with its outcome, unless it is
+// withdrawn.
+func (l *Ledger) endRun(r *reservation, i int, c *Call) {
+	p := r.report
 	ended := p.running[i]
 	r.noteRunEnd(&ended, c)
 	p.running = slices.Delete(p.running, i, i+1)
@@ -148,6 +181,7 @@ func (l *Ledger) endRun(r *reservation, c *Call) {
 	case !ended.isProducer():
 		return
 	case c.Mode == Withdrawn:
+		p.wasRefused = true
 		l.withdrawParcel(r.Key, &ended)
 		return
 	case c.Mode == Completed && ended.digest != "":
