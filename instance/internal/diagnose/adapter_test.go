@@ -32,3 +32,25 @@ func TestDisconnectedAdapterIsAdvisedToMove(t *testing.T) {
 		}
 	}
 }
+
+func withUnrecognisedMessages(f *Facts) {
+	asMaster(f)
+	declaring(admin.DeclaredStarted, "interlok.ha.id names no metadata of a message in orders@web")(f)
+	f.Work.State = "running"
+}
+
+func TestUnrecognisedMessagesAreAdvice(t *testing.T) {
+	checkStatements(t, []statement{{
+		"delivered again: interlok.ha.id names no metadata of a message in orders@web.",
+		when{withUnrecognisedMessages},
+		unless{
+			func(f *Facts) { f.Work.Declared.State = admin.DeclaredStopping },
+			func(f *Facts) { f.Work.Declared = nil },
+		},
+	}})
+
+	f := factsWith(asMaster, declaring(admin.DeclaredStarted, "the database is open"))
+	if advice := f.Status().Advice; hasKey(advice, admin.Finding{Code: adviceUnrecognised}) {
+		t.Errorf("advice for another reason = %v, want none about the adapter", advice)
+	}
+}

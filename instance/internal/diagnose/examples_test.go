@@ -25,7 +25,7 @@ var furtherExamples = []func(*Facts){
 	withRecoveringSlave, withFailedStart,
 	func(f *Facts) { f.StandbyFails = true },
 	withWaitingHandover, withCopyingSuccessor, withUnkillableService, withUnsyncedPreferred,
-	withUnsupportedPeers, withOwnLoopback, withMasterOnLoopback,
+	withUnsupportedPeers, withOwnLoopback, withMasterOnLoopback, withUnrecognisedMessages,
 	func(f *Facts) {
 		asMaster(f)
 		f.View.Removed = true
