@@ -60,6 +60,12 @@ func TestAdvice(t *testing.T) {
 	b := c.Start("b")
 	b.WaitState(admin.StateSlave, soon)
 	lab.Wait(t, "b has the last message", soon, func() bool { return inFlight(t, c, "b")["pure"].Step == "waits" })
+	a.WaitStatus("it names the workflow of the message without a name", soon, func(s admin.Status) bool {
+		return slices.ContainsFunc(s.Advice, func(f admin.Finding) bool {
+			return f.Code == "unrecognised" && strings.Contains(f.Summary, "effects")
+		})
+	})
+
 	a.KillHard()
 	b.WaitState(admin.StateMaster, 2*soon)
 	known := inFlight(t, c, "b")
@@ -74,6 +80,23 @@ func TestAdvice(t *testing.T) {
 			t.Errorf("%s: %+v, want %q", name, e, want)
 		}
 	}
+
+	for name, want := range map[string]string{
+		"fixed-name":        "",
+		"default-name":      "out*",
+		"timed-name":        "out*",
+		"unnamed":           "out*",
+		"one-file/split:1":  "",
+		"two-files/split:1": "data*,marker*",
+		"stored-id/split:1": "data*",
+	} {
+		e := known[name]
+		slices.Sort(e.Doubt)
+		if strings.Join(e.Doubt, ",") != want || len(e.Published) == 0 {
+			t.Errorf("%s: %+v, want a publish, and the doubts %q", name, e, want)
+		}
+	}
+
 	got := c.Do("cache", "get", "--payload", known["pure"].Key, "--cluster", c.Name, "--instance", "b")
 	if got != "pure" {
 		t.Errorf("the payload is %q", got)

@@ -183,6 +183,8 @@ func TestProof(t *testing.T) {
 		"in-flight":      1,
 		"just-done":      1,
 		"same-jms-id":    1,
+		"same-file":      1,
+		"later-file":     2, // It has the name and the content of the first one.
 		"pooled":         2, // parts
 		"appends-by-id":  2,
 		"data-by-id":     4, // the two files of a part must have the same id

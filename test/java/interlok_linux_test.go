@@ -209,4 +209,10 @@ func checkKill(t *testing.T, f *feed, left []admin.CacheEntry, allowed string) {
 	if n := listed(f, left); n < halfDone {
 		t.Errorf("%d messages stay in flight, want the %d that have begun and are unfinished", n, halfDone)
 	}
+
+	// The jar recognises these messages without interlok.ha.id, so their second delivery ends them.
+	isRecognised := f.Workflow == "standard" && (f.Consumer == "folder" || f.Consumer == "jms")
+	if n := listed(f, left); isRecognised && n > 0 {
+		t.Errorf("%d messages stay in flight, want none", n)
+	}
 }

@@ -53,7 +53,7 @@ func adapter(t *testing.T, class string, args ...string) []string {
 		lab.Do(t, "../..", "clients/java/build.sh", built)
 		lab.Do(t, "adapter", "javac", "--release", "8", "-nowarn", "-sourcepath", ".:../../../clients/java/stubs",
 			"-d", built, "Main.java", "Cases.java", "Inherited.java", "Limits.java", "RandomAdapter.java",
-			"FileStop.java", "MessageStop.java", "Outages.java", "Launcher.java", "Times.java",
+			"FileStop.java", "MessageStop.java", "Outages.java", "Launcher.java", "Times.java", "Commits.java",
 			"com/adaptris/core/fs/FsHelper.java") // the jar finds the last one by its name
 	}
 	jar := built + "/interlok-ha-profiler.jar"
@@ -107,8 +107,12 @@ func entries(t *testing.T, c *lab.Cluster, name, subcommand string) []admin.Cach
 // inFlight returns the messages in flight by their names.
 func inFlight(t *testing.T, c *lab.Cluster, name string) map[string]admin.CacheEntry {
 	t.Helper()
+	return byName(entries(t, c, name, "in-flight"))
+}
+
+func byName(list []admin.CacheEntry) map[string]admin.CacheEntry {
 	all := map[string]admin.CacheEntry{}
-	for _, e := range entries(t, c, name, "in-flight") {
+	for _, e := range list {
 		_, key, _ := strings.Cut(e.Key, "/") // behind the workflow
 		key = delivery.ReplaceAllString(key, "")
 		key, _, _ = strings.Cut(key, " ") // those that are held have long ids with odd characters
@@ -192,8 +196,10 @@ func TestTakeover(t *testing.T) {
 				maybe[key+" "+producer] = true
 			}
 		}
+		// The end of a message is committed before its confirmation, so the kill can come between the two.
+		finished := byName(entries(t, c, name, "ls"))
 		for _, l := range all {
-			done := confirmed[l.message]
+			done := confirmed[l.message] || finished[l.message].State == "done"
 			e, listed := known[l.message]
 			if l.what == "published" && !done && !strings.ContainsAny(l.message, "?/") && !(listed && (slices.Contains(e.Published, l.where) || slices.Contains(e.Doubt, l.where))) {
 				t.Errorf("%s was published by %s, and nothing is known of it: %+v", l.message, l.where, e)

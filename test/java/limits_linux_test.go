@@ -35,48 +35,22 @@ func mockInstance(t *testing.T, dir, which string, handle func(*http.Request, st
 	return cmd
 }
 
-// TestProducerGoesOn has instances at whose limits a producer must not wait.
-func TestProducerGoesOn(t *testing.T) {
-	const granted = `{"fence":{"token":"t","forMs":1000}}`
-	for _, tt := range []struct {
-		name, which string
-		handle      func(r *http.Request, body string) (int, string)
-	}{
-		{"the reports of a flood are never taken", "flood", func(r *http.Request, body string) (int, string) {
-			if r.Method == http.MethodPost && !strings.Contains(body, `"fence"`) {
-				return http.StatusTooManyRequests, `{"kind":"busy"}`
-			}
-			if strings.Contains(body, "big/") || strings.Contains(body, "many/") {
-				return http.StatusConflict, `{"kind":"not-master"}` // the fence must not depend on other messages
-			}
-			return http.StatusOK, granted
-		}},
-		{"unconnected services", "services", func(_ *http.Request, body string) (int, string) {
-			if strings.Contains(body, `"fence"`) && !strings.Contains(body, `"producer","step":"small`) {
-				return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
-			}
-			return http.StatusOK, granted
-		}},
-		{"the cache is full", "publish", func(r *http.Request, _ string) (int, string) {
-			if r.Method == http.MethodPost {
-				return http.StatusServiceUnavailable, `{"kind":"full"}`
-			}
-			return http.StatusOK, "{}"
-		}},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			dir := t.TempDir()
-			cmd := mockInstance(t, dir, tt.which, tt.handle)
-			cmd.Stderr = t.Output()
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
-			lab.Wait(t, "the producer has published", 2*soon, func() bool {
-				return count(journal(t, dir), "published") == 1
-			})
-		})
+func TestServiceWithoutAConnectionIsNotFenced(t *testing.T) {
+	dir := t.TempDir()
+	cmd := mockInstance(t, dir, "services", func(_ *http.Request, body string) (int, string) {
+		if strings.Contains(body, `"fence"`) && !strings.Contains(body, `"producer","step":"small`) {
+			return http.StatusServiceUnavailable, `{"kind":"no-replica"}`
+		}
+		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	})
+
+	cmd.Stderr = t.Output()
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
 	}
+	defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+
+	lab.Wait(t, "the producer has published", 2*soon, func() bool { return count(journal(t, dir), "published") == 1 })
 }
 
 // The jar of 0.1.0 has stored a message under its name alone, without a hash and a number.

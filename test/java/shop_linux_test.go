@@ -201,7 +201,6 @@ func (s *shop) install(jmx string) []string {
 	command := append([]string{"env", "-C", dir}, adapter(s.t, "")...)
 	return append(command[:slices.Index(command, "-Dinterlok.ha.id=name")],
 		"-Dorg.aspectj.weaver.loadtime.configuration=META-INF/profiler-aop.xml;core.xml",
-		"-Dinterlok.ha.id=originalname",
 		"--add-exports=java.xml/com.sun.xml.internal.stream=ALL-UNNAMED",
 		"--add-opens=java.base/java.lang=ALL-UNNAMED",
 		"--add-opens=java.base/java.util=ALL-UNNAMED",

@@ -29,6 +29,8 @@ public class Inherited {
     deliver("just-done", Cases.message("m"));
     deliver("met-twice", Cases.message("m"));
     if (second) deliver("met-twice", Cases.message("m"));
+    deliver("same-file", fromFolder("1000"));
+    deliver("later-file", fromFolder(second ? "2000" : "1000"));
     deliver("other-content", named(new DefaultAdaptrisMessageImp("run-" + second)));
     deliver("other-publish", Cases.message("m"), new Query());
     Cases.workflow("unknown", new Main.Producing(new Main.Sender("unknown"))).onAdaptrisMessage(Cases.message("m"));
@@ -117,6 +119,14 @@ public class Inherited {
       }
     };
     Cases.workflow(workflow, new RandomAdapter.Splitter("split", each, true)).onAdaptrisMessage(Cases.message("m"));
+  }
+
+  /** Returns a message with the metadata of a file, and without any that interlok.ha.id names. */
+  static AdaptrisMessage fromFolder(String lastModified) {
+    AdaptrisMessage m = new DefaultAdaptrisMessageImp("rows");
+    m.addMetadata("originalname", "orders.csv");
+    m.addMetadata("lastmodified", lastModified);
+    return m;
   }
 
   static AdaptrisMessage inFolder(String folder) {

@@ -4,9 +4,9 @@ import com.adaptris.core.Channel;
 import com.adaptris.core.DefaultAdaptrisMessageImp;
 import com.adaptris.core.Service;
 import com.adaptris.core.WorkflowImp;
+import com.adaptris.core.fs.FsProducer;
 import com.adaptris.core.jdbc.JdbcService;
 import com.adaptris.core.management.UnifiedBootstrap;
-import com.adaptris.core.services.splitter.MessageSplitterImp;
 import java.nio.file.Paths;
 
 /** Limits FOLDER CASE: an adapter that meets a limit, or that does not work. It writes the journal of {@link Main}. */
@@ -21,11 +21,6 @@ public class Limits {
     }
     Adapter adapter = UnifiedBootstrap.adapter;
     switch (args[1]) {
-      case "flood":
-        Cases.workflow("big", new Flood()).onAdaptrisMessage(Cases.message("big"));
-        for (int i = 0; i < 100_000; i++) Cases.workflow("many").onAdaptrisMessage(Cases.message("m" + i));
-        Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
-        break;
       case "publish":
         Cases.workflow("small", Cases.to("small")).onAdaptrisMessage(Cases.message("small"));
         break;
@@ -36,6 +31,7 @@ public class Limits {
         AdaptrisMessage large = new DefaultAdaptrisMessageImp(new String(new char[300_000]));
         large.addMetadata("name", "large");
         holdAfter(new Main.Step("look"), large);
+        holdAfterFiles();
         holdAfter(new JdbcService(null), Cases.message("pure"));
         break;
       case "channel":
@@ -89,16 +85,33 @@ public class Limits {
     Cases.untilReached(Cases.workflow("effects", service, new Cases.Stuck("waits")), m);
   }
 
-  /** Makes very many parts that publish nothing. */
-  static class Flood extends Main.Step {
-    Flood() {
-      super("split");
-    }
+  /** Holds messages that have written files, of which the next delivery would write most again. */
+  static void holdAfterFiles() {
+    holdAfter(toFile("out", "orders.csv"), Cases.message("fixed-name"));
+    holdAfter(toFile("out", "%1$s"), Cases.message("default-name"));
+    holdAfter(toFile("out", "orders-%2$tH%2$tM"), Cases.message("timed-name"));
+    holdAfter(toFile("out", "orders.csv"), new DefaultAdaptrisMessageImp("unnamed", "unnamed"));
 
-    @Override
-    public void doService(AdaptrisMessage m) throws Exception {
-      Main.Step step = new Main.Step("look");
-      for (int i = 0; i < 200_000; i++) step.doService(new MessageSplitterImp().part(m, i));
-    }
+    holdPartAfter("one-file", toFile("data", "%1$s"));
+    holdPartAfter("two-files", toFile("data", "%1$s"), toFile("marker", "%1$s.ok"));
+    holdPartAfter("stored-id", new Foreign(), toFile("data", "%1$s"));
+  }
+
+  static void holdPartAfter(String name, Service... services) {
+    Service each = new Main.Sequence("each", new Main.Sequence("before", services), new Cases.Stuck("waits"));
+    AdaptrisMessage m = Cases.message(name);
+    Cases.untilReached(Cases.workflow("effects", new Main.Splitter(new Main.Step("pass") {
+      @Override
+      public void doService(AdaptrisMessage part) throws Exception {
+        part.getObjectHeaders().putAll(m.getObjectHeaders());
+        each.doService(part);
+      }
+    })), m);
+  }
+
+  static Service toFile(String producer, String format) {
+    FsProducer files = Main.files(producer);
+    files.format = format;
+    return new Main.Producing(files);
   }
 }

@@ -60,7 +60,7 @@ public class Main {
   }
 
   /** Returns a producer whose publishes can be left out. */
-  static AdaptrisMessageProducer files(String id) {
+  static FsProducer files(String id) {
     Sender sender = new Sender(id);
     return new FsProducer(id, folder.resolve("out"), m -> sender.send(m, "there"));
   }

@@ -15,10 +15,14 @@ public class RetryMessageErrorHandlerImp {
   }
 
   public void handleProcessingException(AdaptrisMessage msg) {
+    if (shouldFail(msg)) failMessage(msg);
+    else scheduleNextRun(msg);
+  }
+
+  private boolean shouldFail(AdaptrisMessage msg) {
     int count = (Integer) msg.getObjectHeaders().getOrDefault("autoRetryCount", 0);
     msg.getObjectHeaders().put("autoRetryCount", count + 1);
-    if (count < limit) scheduleNextRun(msg);
-    else failMessage(msg);
+    return count >= limit;
   }
 
   protected void scheduleNextRun(AdaptrisMessage msg) {

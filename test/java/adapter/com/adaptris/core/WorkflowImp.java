@@ -41,6 +41,7 @@ public class WorkflowImp extends Component implements Workflow {
       wip = (AdaptrisMessage) msg.clone();
       services.doService(wip);
       doProduce(wip);
+      ListenerCallbackHelper.handleSuccessCallback(wip);
     } catch (Exception e) {
       msg.getObjectHeaders().put("java.lang.Exception", e);
       handleBadMessage(msg);
@@ -97,5 +98,9 @@ public class WorkflowImp extends Component implements Workflow {
 
   protected void workflowStart(AdaptrisMessage msg) {}
 
-  protected void workflowEnd(AdaptrisMessage input, AdaptrisMessage output) {}
+  protected void workflowEnd(AdaptrisMessage input, AdaptrisMessage output) {
+    for (Object interceptor : interceptors) {
+      if (interceptor instanceof Runnable) ((Runnable) interceptor).run();
+    }
+  }
 }

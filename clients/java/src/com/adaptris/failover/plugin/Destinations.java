@@ -7,6 +7,7 @@ import java.lang.reflect.Method;
 import java.net.URL;
 import java.util.Arrays;
 import java.util.List;
+import java.util.regex.Pattern;
 
 /** Finds the file that a producer will write. Only such a publish is known to be final, and can be left out. */
 final class Destinations {
@@ -14,6 +15,9 @@ final class Destinations {
   /** These write a file as a whole. One that appends changes the file even if it has the payload already. */
   private static final List<String> WHOLE_FILE_WORKERS = Arrays.asList(
       "com.adaptris.fs.NioWorker", "com.adaptris.fs.StandardWorker", "com.adaptris.fs.OverwriteIfExistsWorker");
+
+  /** Matches the time in the format of a file's name. It is the second argument, after the message's id. */
+  private static final Pattern TIME = Pattern.compile("%2\\$|%<?[tT][a-zA-Z]");
 
   private Destinations() {}
 
@@ -46,6 +50,18 @@ final class Destinations {
   static boolean isNamedAfter(File file, AdaptrisMessage m) {
     String id = file == null ? null : m.getUniqueId();
     return id != null && file.getName().contains(id) && Names.GENERATED.matcher(id).matches();
+  }
+
+  /**
+   * Reports whether the producer is expected to write another file at the next delivery. That is so if the path
+   * contains the time, or an id that Interlok has made up for the message or its root.
+   */
+  static boolean changes(File file, Object producer, AdaptrisMessage m, Run r) {
+    for (String id : new String[] {m.getUniqueId(), r.root.firstId}) {
+      if (id != null && file.getPath().contains(id) && Names.GENERATED.matcher(id).matches()) return true;
+    }
+    String format = Getters.text(Getters.value(producer, "getFilenameCreator"), "getFilenameFormat");
+    return format != null && TIME.matcher(format).find();
   }
 
   /** Returns the file that the message would be written to if it had the given id. */

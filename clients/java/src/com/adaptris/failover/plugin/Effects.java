@@ -2,7 +2,7 @@ package com.adaptris.failover.plugin;
 
 /**
  * Recognises services that may change something outside the adapter. Any service may, so no advice depends on this
- * class. Only a service with a connection is fenced.
+ * class. Only a splitter and a service with a connection are fenced.
  */
 final class Effects {
   private static final String CORE = "com.adaptris.core.";
@@ -19,6 +19,8 @@ final class Effects {
     CORE + "services.path.XPathService",
     CORE + "services.system.",
   };
+
+  private static final long CANCEL_CHECK_NANOS = 1_000_000_000L;
 
   private Effects() {}
 
@@ -42,17 +44,27 @@ final class Effects {
    * Waits until the next master would list a service as in doubt. One fence of the root message serves all its parts,
    * except those that outlive it.
    */
-  static void fence(Run r, String step) {
-    Run listed = r.root.ended ? r : r.root;
-    synchronized (listed.fenced) { // parts on other threads have to wait for this fence too
-      if (listed.ended || !listed.fenced.add(step)) return;
-      Reports.fence(listed, new Run.Publish(step + "?", null));
-      Reports.marked(listed, step + "?");
-    }
+  static void fenceService(Run r, String step) {
+    fence(r.root.ended ? r : r.root, step, Long.MAX_VALUE);
   }
 
-  /** Lists a step as in doubt, once. It goes to the root message, because a finished part is not listed. */
-  static void report(Run r, String step) {
-    if (!r.root.ended && r.root.doubted.add(step)) Reports.marked(r.root, step + "?");
+  /**
+   * Waits until the next master would list the splitter of a part as in doubt. It goes to the root message, because a
+   * finished part is not listed. The fence is repeated, because only its answer shows that the message is cancelled.
+   */
+  static void fenceSplitter(Run part) {
+    fence(part.root, part.splitter, CANCEL_CHECK_NANOS);
+  }
+
+  private static void fence(Run listed, String step, long validNanos) {
+    synchronized (listed.fenced) { // parts on other threads have to wait for this fence too
+      Long last = listed.fenced.get(step);
+      boolean isValid = last != null && System.nanoTime() - last < validNanos;
+      if (listed.ended || isValid) return;
+
+      Reports.fence(listed, new Run.Publish(step + "?", null));
+      if (!listed.isCancelled()) Reports.marked(listed, step + "?");
+      listed.fenced.put(step, System.nanoTime());
+    }
   }
 }

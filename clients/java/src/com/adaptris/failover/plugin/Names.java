@@ -4,14 +4,18 @@ import com.adaptris.core.AdaptrisMessage;
 import java.nio.charset.StandardCharsets;
 import java.util.Set;
 import java.util.UUID;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.regex.Pattern;
 
 /** Finds names for messages and steps that are the same in the adapter of the next master. */
 final class Names {
   private static final Attachments<String> JMS_IDS = new Attachments<>();
   static final Pattern GENERATED = Pattern.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}");
-  private static final Set<String> WARNED = ConcurrentHashMap.newKeySet(); // workflows that lacked a lasting id
+  private static final String PROPERTY = "interlok.ha.id";
+  /** Interlok's consumers of folders set this metadata. A later file of the same name has another time. */
+  private static final String FILE_KEYS = "originalname,lastmodified";
+  /** These workflows have had a message without a lasting name. */
+  private static final Set<String> UNNAMED = new ConcurrentSkipListSet<>();
 
   private Names() {}
 
@@ -26,22 +30,38 @@ final class Names {
   }
 
   /**
-   * Returns a name that is the same when the message is delivered again. Interlok's own id is the last resort, because
-   * it is usually new at each delivery.
+   * Returns a name that is the same when the message is delivered again, or null if the message has none.
    *
    * <p>The id of a JMS message comes before metadata, because JMS carries metadata along: all parts of a file have the
    * name of that file. The name begins with the workflow, because what one has published can come in at another.
    */
-  static String message(String workflow, AdaptrisMessage m) {
+  static String lasting(String workflow, AdaptrisMessage m) {
     String id = JMS_IDS.get(m);
-    for (String keys : System.getProperty("interlok.ha.id", "").split(";")) {
+    for (String keys : System.getProperty(PROPERTY, "").split(";")) {
       if (id == null) id = join(m, keys.split(","));
     }
-    if (id == null && WARNED.add(workflow)) {
-      Log.line("a message of " + workflow + " lacks the metadata that interlok.ha.id names, "
-          + "so it is published again if it is delivered again");
-    }
-    return fit(workflow + "/" + (id == null ? m.getUniqueId() : id));
+    if (id == null) id = join(m, FILE_KEYS.split(","));
+    return id == null ? null : fit(workflow + "/" + id);
+  }
+
+  /** Returns the name of a message without a lasting one. It has Interlok's id, which is usually new each time. */
+  static String ofDelivery(String workflow, AdaptrisMessage m) {
+    return fit(workflow + "/" + m.getUniqueId());
+  }
+
+  /** Notes that a workflow has received a message without a lasting name. */
+  static void noteUnnamed(String workflow) {
+    if (!UNNAMED.add(workflow)) return;
+    Log.line("a message of " + workflow + " lacks the metadata that " + PROPERTY + " names, "
+        + "so it is published again if it is delivered again");
+  }
+
+  /**
+   * Returns the reason that a started adapter declares, which is empty if all its messages had lasting names. The
+   * instance looks for the property's name in it, and then shows the advice unrecognised.
+   */
+  static String lack() {
+    return UNNAMED.isEmpty() ? "" : PROPERTY + " names no metadata of a message in " + String.join(", ", UNNAMED);
   }
 
   /** Joins the values of metadata. It returns null if one is missing, because many messages may share the others. */

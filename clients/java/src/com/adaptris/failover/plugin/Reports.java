@@ -3,44 +3,54 @@ package com.adaptris.failover.plugin;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashSet;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /**
  * Sends the steps of messages to the instance.
  *
- * <p>Reports wait in one queue, from which a thread sends many in one request. A fence does not wait for that thread:
- * it takes the reports of its own message along. Only one request at a time has reports of a message, so they arrive
- * in order.
+ * <p>Reports wait in one queue, from which a thread sends many in one request. Two reports have to be committed before
+ * their thread continues: the start of a producer, which is called a fence, and the end of a message that has
+ * published. They bypass the queue, and take the queued reports of their own message along. Only one request at a time
+ * has reports of a message, so they arrive in order.
  *
- * <p>A long queue accepts no more starts, first of services and parts, then of messages. It accepts the end of whatever
- * it has accepted the start of. A fence reports the start of its message if that was left out.
+ * <p>A long queue leaves out only what no successor needs: services, and new parts that do not publish. A message is
+ * never left out. If the queue is full, the message waits at its start.
  */
 final class Reports {
   private static final long UNTIMED = -1;
-  private static final int SHED_SERVICES = 1000; // from this length of the queue on
-  private static final int SHED_MESSAGES = 10_000;
+  private static final int LONG_QUEUE = 1000; // reports
+  private static final int FULL_QUEUE = 10_000; // reports
   private static final int MAX_STEPS = 300; // in one request
   private static final int MAX_CHARS = 300_000; // of one request, which then has less than 1 MiB
   private static final int MAX_PAYLOAD_CHARS = 16 << 20; // of all queued reports
   private static final String IDLE = "[{\"id\":\"interlok-ha-profiler/idle\",\"kind\":\"workflow\","
       + "\"step\":\"interlok-ha-profiler\",\"phase\":\"completed\"}]";
 
-  private static final Object LOCK = new Object(); // guards the queue and all outboxes
+  /** UPGRADE(0.13.0): An instance of that release commits the start of a producer only with these fields. */
+  private static final String FENCE = ",\"fence\":true,\"alone\":true";
+
+  private static final Object LOCK = new Object(); // It guards the fields below and all outboxes.
   private static final Set<Report> QUEUE = new LinkedHashSet<>(); // a report stays until the instance has answered
   private static int payloadChars; // in the queue
+  private static int waitingEnds; // So many messages wait for the commit of their end.
+  private static Long idleAt; // This is the System.nanoTime at which IDLE is due. It is null once IDLE was sent.
 
   private Reports() {}
 
   /** What this class knows of one run. */
   static final class Outbox {
     private final Deque<Report> queued = new ArrayDeque<>(4);
+    private final Set<Run> unsentParts = new HashSet<>(); // These parts have published, and have queued reports.
     private Thread sender; // whose request has reports of this run now
-    private boolean started; // whether the start of the run was queued
-    private volatile boolean known; // whether the instance has answered that report
-    volatile boolean publishes; // whether the run has come to a fence
+    private boolean started; // The start of the run was queued, and the instance has not refused it for lack of room.
+    private volatile boolean committed; // A fence of the run has been granted.
+    volatile boolean publishes; // The run has come to a fence, or has left out a publish of an earlier delivery.
+    volatile boolean cancelled; // The instance has answered that an operator has cancelled the run.
   }
 
   /** The start or the end of a step. */
@@ -61,6 +71,10 @@ final class Reports {
       this.error = error == null ? null : error.substring(0, Math.min(error.length(), 500));
     }
 
+    boolean startsRun() {
+      return kind.equals("workflow") && phase.equals("started");
+    }
+
     /** Returns the JSON object without its closing brace. */
     String fields() {
       return "{\"id\":" + Json.quote(run.id) + ",\"kind\":\"" + kind + "\",\"step\":" + Json.quote(step)
@@ -77,10 +91,14 @@ final class Reports {
     sender.start();
   }
 
-  /** Reports the start of a message or a part, unless the queue is too long. The payload may be empty. */
+  /** Reports the start of a message or a part. The payload may be empty. */
   static void runStarted(Run r, String payload) {
     synchronized (LOCK) {
-      if (!hasRoom(r.whole == null ? SHED_MESSAGES : SHED_SERVICES)) return;
+      // An inherited part may be in flight, and would stay so without a report of its end.
+      boolean isOptional = r.whole != null && !r.inherited;
+      if (isOptional && isLong()) return;
+      awaitWhile(() -> QUEUE.size() >= FULL_QUEUE);
+
       boolean fits = payloadChars + payload.length() <= MAX_PAYLOAD_CHARS;
       Report start = addStart(r);
       start.payload = fits ? payload : Payloads.leaveOut(r, "payloads come faster than the instance records them");
@@ -91,7 +109,7 @@ final class Reports {
   /** Reports the start of a service. It returns false if it does not; the caller then leaves out the end too. */
   static boolean serviceStarted(Run r, String step) {
     synchronized (LOCK) {
-      if (!r.outbox.started || !hasRoom(SHED_SERVICES)) return false;
+      if (!r.outbox.started || isLong()) return false;
       add(new Report(r, "service", step, "started", null));
       return true;
     }
@@ -99,62 +117,124 @@ final class Reports {
 
   /** Reports a producer that marks a doubt, and has no time. */
   static void marked(Run r, String step) {
-    end(new Report(r, "producer", step, "completed", null));
+    queueEnd(new Report(r, "producer", step, "completed", null));
   }
 
-  /** Reports the end of a step or workflow that began at a System.nanoTime. The error is null if it has completed. */
-  static void ended(Run r, String kind, String step, long began, String error) {
+  /** Notes that a publish was left out, because an earlier delivery has made it. */
+  static void skipped(Run r) {
+    r.outbox.publishes = true;
+    r.root.outbox.publishes = true;
+  }
+
+  /** Reports the end of a step that began at a System.nanoTime. The error is null if the step has completed. */
+  static void stepEnded(Run r, String kind, String step, long began, String error) {
+    queueEnd(timedEnd(r, kind, step, began, error));
+  }
+
+  /**
+   * Reports the end of a message or a part. If a message has published, this returns only when its end is committed,
+   * because Interlok acknowledges the message to its source next. An instance that is no longer master ends this
+   * process.
+   */
+  static void runEnded(Run r, String error) {
+    Report end = timedEnd(r, "workflow", r.workflow, r.began, error);
+    if (r.whole != null || !r.outbox.publishes) {
+      queueEnd(end);
+      return;
+    }
+
+    synchronized (LOCK) {
+      waitingEnds++;
+    }
+    try {
+      commit(end);
+    } finally {
+      synchronized (LOCK) {
+        waitingEnds--;
+      }
+    }
+  }
+
+  private static Report timedEnd(Run r, String kind, String step, long began, String error) {
     Report report = new Report(r, kind, step, error == null ? "completed" : "failed", error);
     report.tookUs = TimeUnit.NANOSECONDS.toMicros(System.nanoTime() - began);
-    end(report);
+    return report;
   }
 
-  private static void end(Report report) {
+  private static void queueEnd(Report report) {
     Run r = report.run;
     boolean full;
     synchronized (LOCK) {
-      if (!r.outbox.started) return;
+      if (r.whole != null && !r.outbox.started) return;
       add(report);
-      full = QUEUE.size() > SHED_MESSAGES;
+      full = QUEUE.size() > FULL_QUEUE;
     }
     if (full && r.outbox.publishes) sendOwn(r, null); // fences bypass the limit, so they must not fill the queue
   }
 
+  /** Waits until the end of a message is committed, together with what its parts have published. */
+  private static void commit(Report end) {
+    Run r = end.run;
+    Retries retries = new Retries("the end of " + r.id + " waits");
+    for (; ; ) {
+      Run part = unsentPart(r);
+      Instance.Answer a = part != null ? sendOwn(part, null) : sendOwn(r, end.fields() + ",\"commit\":true}");
+      if (a != null && a.status != 200 && !a.refused()) {
+        retries.pause(a);
+      } else if (part == null) {
+        if (a.refused()) Log.rarely("end " + a.kind(), "the end of " + r.id + " is not recorded: " + a);
+        return;
+      }
+    }
+  }
+
+  private static Run unsentPart(Run r) {
+    synchronized (LOCK) {
+      return r.outbox.unsentParts.isEmpty() ? null : r.outbox.unsentParts.iterator().next();
+    }
+  }
+
   /**
-   * Waits until a producer may publish. It never throws: Interlok would treat the message as bad, and confirm it to its
-   * sender. An instance that is no longer master ends this process.
-   *
-   * <p>If the instance is master but has no room to record the publish, the producer goes on without a fence. That can
-   * cause a duplicate after a crash, whereas waiting would stop the adapter.
+   * Waits until a producer may publish, or its run is cancelled. It never throws: Interlok would treat the message as
+   * bad, and confirm it to its sender. An instance that is no longer master ends this process.
    */
   static void fence(Run r, Run.Publish p) {
-    String fence = new Report(r, "producer", p.step, "started", null).fields() + ",\"fence\":true,\"alone\":true";
+    String fence = new Report(r, "producer", p.step, "started", null).fields() + FENCE;
     if (p.digest != null) fence += ",\"digest\":" + Json.quote(p.digest);
     r.outbox.publishes = true;
-    boolean restarted = false;
-    String logged = "";
-    for (long pause = 10; ; pause = Math.min(2 * pause, 500)) {
-      synchronized (LOCK) {
-        if (!r.root.outbox.started && !r.root.ended) addStart(r.root);
-        if (!r.outbox.started) addStart(r);
-      }
-      if (r.root != r && !r.root.outbox.known) sendOwn(r.root, null);
+
+    Retries retries = new Retries(p.step + " waits with " + r.id);
+    for (boolean restarted = false; !r.isCancelled(); ) {
       Instance.Answer a = sendOwn(r, fence + '}');
-      if (a.status == 200 && a.body.containsKey("fence")) return;
-      if (a.kind().equals("refused") && !restarted) { // the instance may have forgotten the message
+      if (a.status == 200 && a.body.containsKey("fence")) {
+        r.outbox.committed = true;
+        return;
+      } else if (a.cancelled()) {
+        r.outbox.cancelled = true;
+      } else if (a.kind().equals("refused") && r.ended) { // Another thread has ended the message meanwhile.
+        return;
+      } else if (a.kind().equals("refused") && !restarted) { // The instance may have forgotten the message.
         restarted = true;
         synchronized (LOCK) {
-          addStart(r);
+          r.outbox.started = false;
         }
-      } else if (a.refused()) {
+      } else if (isFinal(a, r)) {
         Log.rarely("fence " + a.kind(), p.step + " publishes " + r.id + " without a fence, and others may too: " + a);
         return;
       } else {
-        if (!a.toString().equals(logged)) Log.line(p.step + " waits with " + r.id + ": " + a);
-        logged = a.toString();
-        Lifecycle.fenceRefused();
-        Instance.pause(pause);
+        retries.pause(a);
       }
+    }
+  }
+
+  /**
+   * Reports whether it is useless to repeat a refused fence. That is so if the instance is set to store no messages, or
+   * if a message that the successor would list anyway has no room for another step. A full cache has room again later.
+   */
+  private static boolean isFinal(Instance.Answer a, Run r) {
+    if (!a.full()) return a.refused();
+    synchronized (LOCK) {
+      return r.outbox.started && (r.outbox.committed || r.inherited);
     }
   }
 
@@ -170,10 +250,10 @@ final class Reports {
     }
   }
 
-  private static boolean hasRoom(int limit) {
-    if (QUEUE.size() < limit) return true;
-    Log.rarely("shed", "some steps are not reported, because they come faster than the instance records them");
-    return false;
+  private static boolean isLong() {
+    if (QUEUE.size() < LONG_QUEUE) return false;
+    Log.rarely("shed", "some services are not reported, because they come faster than the instance records them");
+    return true;
   }
 
   private static Report addStart(Run r) {
@@ -184,50 +264,52 @@ final class Reports {
   }
 
   private static void add(Report report) {
+    Run r = report.run;
     QUEUE.add(report);
-    report.run.outbox.queued.add(report);
-    if (report.run.outbox.queued.size() == 1) LOCK.notifyAll();
+    r.outbox.queued.add(report);
+    if (r.whole != null && r.outbox.publishes) r.root.outbox.unsentParts.add(r);
+    if (r.outbox.queued.size() == 1) LOCK.notifyAll();
   }
 
   /**
-   * Sends the queued reports of one run, followed by a fence unless that is null. It returns the answer to the fence,
-   * or the error that kept it from being sent. It returns null if there was nothing to send.
+   * Sends the queued reports of one run, followed by a last report unless that is null. It returns the answer to the
+   * last report, or the error that kept it from being sent. It returns null if there was nothing to send. A last report
+   * is preceded by the start of its run, if that was left out or refused.
    */
-  private static Instance.Answer sendOwn(Run r, String fence) {
+  private static Instance.Answer sendOwn(Run r, String last) {
     for (; ; ) {
       Request request = new Request();
       synchronized (LOCK) {
-        boolean interrupted = false;
-        while (r.outbox.sender != null) interrupted |= await(1000);
-        if (interrupted) Thread.currentThread().interrupt();
+        awaitWhile(() -> r.outbox.sender != null);
+        if (last != null && !r.outbox.started) addStart(r);
         for (Report report : r.outbox.queued) {
           if (!request.add(report)) break;
         }
-        if (request.reports.size() == r.outbox.queued.size()) request.fence = fence;
+        if (request.reports.size() == r.outbox.queued.size()) request.last = last;
       }
-      if (request.reports.isEmpty() && fence == null) return null;
+      if (request.reports.isEmpty() && last == null) return null;
+
       Instance.Answer a = request.send();
-      boolean continues = request.dropped || a.status == 200 && request.fence == null && fence != null;
-      if (!continues) return a;
+      boolean skipsRefused = request.refused != null && !request.lacksRoom;
+      boolean hasMore = a.status == 200 && request.last == null && last != null;
+      if (!skipsRefused && !hasMore) return a;
     }
   }
 
   private static void sendQueue() {
-    for (boolean active = false; ; ) {
-      Request request = nextRequest(active);
-      active = !request.reports.isEmpty();
-      if (active) {
-        if (request.send().status != 200 && !request.dropped) Instance.pause(100);
-      } else {
+    for (; ; ) {
+      Request request = nextRequest();
+      if (request.reports.isEmpty()) {
         // A successor inherits what was finished just before the last report. This one shows that nothing was.
         Instance.post(IDLE);
+      } else if (request.send().status != 200 && request.refused == null) {
+        Instance.pause(100);
       }
     }
   }
 
-  /** Waits for reports that no fence is sending. After activity it returns an empty request if none come in time. */
-  private static Request nextRequest(boolean active) {
-    long idleAt = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Inheritance.CONFIRMED_MS + 100);
+  /** Waits for reports that no other thread is sending. It returns an empty request when IDLE is due. */
+  private static Request nextRequest() {
     Request request = new Request();
     synchronized (LOCK) {
       for (; ; ) {
@@ -236,11 +318,23 @@ final class Reports {
           boolean free = sender == null || sender == Thread.currentThread();
           if (free && !request.add(report)) break;
         }
-        long left = TimeUnit.NANOSECONDS.toMillis(idleAt - System.nanoTime());
-        if (!request.reports.isEmpty() || active && left <= 0) return request;
-        await(active ? left : 0);
+        if (!request.reports.isEmpty()) return request;
+
+        // A message whose end waits is not acknowledged yet, so the successor has to find it among the last ones.
+        if (idleAt != null && idleAt - System.nanoTime() <= 0 && waitingEnds == 0) {
+          idleAt = null;
+          return request;
+        }
+        await(idleAt == null ? 0 : 100);
       }
     }
+  }
+
+  /** Waits for changes of the queue while a condition is true, and keeps an interrupt. The caller holds the lock. */
+  private static void awaitWhile(BooleanSupplier condition) {
+    boolean interrupted = false;
+    while (condition.getAsBoolean()) interrupted |= await(1000);
+    if (interrupted) Thread.currentThread().interrupt();
   }
 
   /** Waits for a change of the queue, and reports whether the thread was interrupted. The caller holds the lock. */
@@ -253,11 +347,32 @@ final class Reports {
     }
   }
 
+  /** Paces the repetitions of a report whose commit has failed, and logs each new reason. */
+  private static final class Retries {
+    private final String what;
+    private String logged = "";
+    private long pauseMs = 10;
+
+    Retries(String what) {
+      this.what = what;
+    }
+
+    void pause(Instance.Answer a) {
+      if (!a.toString().equals(logged)) Log.line(what + ": " + a);
+      logged = a.toString();
+
+      Lifecycle.fenceRefused();
+      Instance.pause(pauseMs);
+      pauseMs = Math.min(2 * pauseMs, 500);
+    }
+  }
+
   /** One request with reports from the queue. */
   private static final class Request {
     final List<Report> reports = new ArrayList<>();
-    String fence; // follows the reports; may be null
-    boolean dropped; // whether the instance has refused one of the reports for good
+    String last; // It follows the reports, and may be null.
+    Report refused; // The instance has refused this one of the reports, which is not sent again. It may be null.
+    boolean lacksRoom; // The refused report is the start of a run for which the cache has no room.
     private int chars; // an upper bound for the length of the reports
 
     /** Adds a report and reserves its run, or returns false if the request is full. The caller holds the lock. */
@@ -275,19 +390,23 @@ final class Reports {
       try {
         StringBuilder body = new StringBuilder("[");
         for (Report r : reports) body.append(r.fields()).append("},");
-        if (fence == null) body.setLength(body.length() - 1);
-        else body.append(fence);
+        if (last == null) body.setLength(body.length() - 1);
+        else body.append(last);
         Instance.Answer a = Instance.post(body.append(']').toString());
+
         handled = a.status == 200 ? reports.size() : Math.min(a.taken(), reports.size());
-        dropped = handled < reports.size() && a.refused();
-        if (dropped) {
-          handled++;
-          Log.rarely("report " + a.kind(), "a step is not reported, and others may not be: " + a);
-        }
+        if (handled < reports.size() && a.refused()) noteRefusal(reports.get(handled++), a);
         return a;
       } finally {
         release(handled);
       }
+    }
+
+    private void noteRefusal(Report report, Instance.Answer a) {
+      refused = report;
+      lacksRoom = a.full() && report.startsRun();
+      if (a.cancelled()) report.run.outbox.cancelled = true;
+      else Log.rarely("report " + a.kind(), "a step is not reported, and others may not be: " + a);
     }
 
     private void release(int handled) {
@@ -296,8 +415,11 @@ final class Reports {
           QUEUE.remove(r);
           payloadChars -= r.payload.length();
           r.run.outbox.queued.remove();
-          r.run.outbox.known = true;
+          if (r.run.outbox.queued.isEmpty()) r.run.root.outbox.unsentParts.remove(r.run);
         }
+        if (lacksRoom) refused.run.outbox.started = false; // The run's next fence reports the start again.
+
+        idleAt = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(Inheritance.CONFIRMED_MS + 100);
         for (Report r : reports) r.run.outbox.sender = null;
         LOCK.notifyAll();
       }

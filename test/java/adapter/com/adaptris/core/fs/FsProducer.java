@@ -2,6 +2,7 @@ package com.adaptris.core.fs;
 
 import com.adaptris.core.AdaptrisMessage;
 import com.adaptris.core.AdaptrisMessageProducer;
+import com.adaptris.core.FormattedFilenameCreator;
 import com.adaptris.core.MetadataFileNameCreator;
 import com.adaptris.fs.AppendingFsWorker;
 import com.adaptris.fs.NioWorker;
@@ -16,6 +17,7 @@ public class FsProducer implements AdaptrisMessageProducer {
     void write(AdaptrisMessage m) throws Exception;
   }
 
+  public String format; // This is the format of the file's name. If it is null, metadata names the file.
   private final String id;
   private final Path folder;
   private final Writer writer;
@@ -30,8 +32,13 @@ public class FsProducer implements AdaptrisMessageProducer {
     return id;
   }
 
-  public MetadataFileNameCreator getFilenameCreator() {
-    return new MetadataFileNameCreator();
+  public Object getFilenameCreator() {
+    return format != null ? new FormattedFilenameCreator(format) : new MetadataFileNameCreator();
+  }
+
+  private String nameOf(AdaptrisMessage m) {
+    if (format != null) return new FormattedFilenameCreator(format).createName(m);
+    return new MetadataFileNameCreator().createName(m);
   }
 
   public NioWorker getFsWorker() {
@@ -49,8 +56,8 @@ public class FsProducer implements AdaptrisMessageProducer {
   }
 
   public void produce(AdaptrisMessage m) throws Exception {
-    m.addMetadata("producedname", getFilenameCreator().createName(m));
-    Path file = Files.createDirectories(folderOf(m)).resolve(getFilenameCreator().createName(m));
+    m.addMetadata("producedname", nameOf(m));
+    Path file = Files.createDirectories(folderOf(m)).resolve(nameOf(m));
     Files.write(file, m.getContent().getBytes(StandardCharsets.UTF_8));
     writer.write(m);
   }

@@ -1,0 +1,132 @@
+package java
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+)
+
+// runCommits runs a case of Commits.java to its end. The function accept plays the instance, and gets one report at a
+// time. It returns the kind of the error with which to refuse the report, or "".
+func runCommits(t *testing.T, dir, which string, accept func(admin.Step) string) {
+	t.Helper()
+	var mu sync.Mutex
+	cmd := mockInstance(t, dir, which, func(r *http.Request, body string) (int, string) {
+		if r.URL.Path != "/v1/steps" {
+			return http.StatusOK, "{}"
+		}
+		var steps []admin.Step
+		if err := json.Unmarshal([]byte(body), &steps); err != nil {
+			t.Errorf("decode the reports %s: %v", body, err)
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		for taken, step := range steps {
+			if kind := accept(step); kind != "" {
+				return http.StatusServiceUnavailable, fmt.Sprintf(`{"kind":%q,"taken":%d}`, kind, taken)
+			}
+		}
+		return http.StatusOK, `{"fence":{"token":"t","forMs":1000}}`
+	})
+
+	cmd.Args[slices.Index(cmd.Args, "Limits")] = "Commits"
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("the adapter has ended with %v\n%s", err, out)
+	}
+
+	// A handler may still be running, if the adapter has not awaited its answer.
+	mu.Lock()
+	defer mu.Unlock()
+	accept = func(admin.Step) string { return "not-master" }
+}
+
+func endsWorkflow(s admin.Step) bool {
+	return s.Kind == admin.StepWorkflow && s.Phase != admin.StepStarted
+}
+
+func TestSourceIsAcknowledgedOnlyAfterTheCommit(t *testing.T) {
+	dir := t.TempDir()
+	commits := map[string]int{}
+	var endedParts int
+	runCommits(t, dir, "acknowledge", func(s admin.Step) string {
+		if endsWorkflow(s) && strings.Contains(s.ID, "/split:") {
+			endedParts++
+		}
+		if !s.Commit {
+			return ""
+		}
+
+		if confirmedIn(journal(t, dir))[s.Step] {
+			t.Errorf("%s: the message was acknowledged before its end was committed", s.Step)
+		}
+		if endedParts != 3 {
+			t.Errorf("%s: the commit covers the ends of %d parts, want 3", s.Step, endedParts)
+		}
+
+		commits[s.Step]++
+		if commits[s.Step] == 1 {
+			return "no-replica"
+		}
+		return ""
+	})
+
+	want := map[string]int{"on-return": 2, "by-callback": 2, "by-interceptor": 2, "failed": 2}
+	if !maps.Equal(commits, want) {
+		t.Errorf("requested commits = %v, want %v", commits, want)
+	}
+}
+
+// A full cache has room again later, whereas a message with too many steps would wait for ever.
+func TestProducerWaitsForRoomInTheCache(t *testing.T) {
+	dir := t.TempDir()
+	var starts, fences int
+	runCommits(t, dir, "full", func(s admin.Step) string {
+		switch {
+		case s.Kind == admin.StepWorkflow && s.Phase == admin.StepStarted:
+			starts++
+			if starts <= 3 {
+				return "full"
+			}
+		case s.Fence && starts <= 3:
+			return "refused"
+		case s.Fence && s.Step == "excess":
+			return "full"
+		case s.Fence:
+			fences++
+		}
+		return ""
+	})
+
+	if published := count(journal(t, dir), "published"); fences != 1 || published != 2 {
+		t.Errorf("%d fences were granted for %d publishes, want 1 for 2", fences, published)
+	}
+}
+
+// The instance takes only the reports of one message, until the adapter stalls. That message must not wait for others.
+func TestFloodLeavesOutNoMessage(t *testing.T) {
+	dir := t.TempDir()
+	var hasStalled bool
+	ended := map[string]int{}
+	runCommits(t, dir, "flood", func(s admin.Step) string {
+		hasStalled = hasStalled || count(journal(t, dir), "stalled") > 0
+		if !hasStalled && !strings.HasPrefix(s.ID, "small/") {
+			return "busy"
+		}
+		if endsWorkflow(s) {
+			ended[s.Step]++
+		}
+		return ""
+	})
+
+	if ended["small"] != 1 || ended["many"] != 6000 {
+		t.Errorf("reported ends = %v, want 1 of small and 6000 of many", ended)
+	}
+}
