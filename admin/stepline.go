@@ -2,46 +2,119 @@ package admin
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"strconv"
+	"time"
 	"unicode/utf8"
 
-	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// A line of the stream of steps has these fields, which tabs separate. PROTOCOL.md §12 describes them.
+// UPGRADE(0.13.0): This file serves the Go programs of that release, which send reports on the stream.
+
+// A report has these fields, which tabs separate. PROTOCOL.md §12 describes them.
 //
 //	TAG FLAGS "kind" "phase" "id" "step" "instance" "error" "stamp" PAYLOAD-IN-BASE64
 const lineFields = 10
 
-// streamItem is a step that was received as a line of the stream, or a batch of requests about deliveries.
-type streamItem struct {
+// phaseRunning is the phase of a report that records nothing, and only waits for a commit.
+const phaseRunning = "running"
+
+// busyPause is how long a report waits before it is tried again, where a request would be answered with 429.
+const busyPause = 2 * time.Millisecond
+
+// reportRecorder is a [Steps] that separates recording a step from the wait for its commit.
+type reportRecorder interface {
+	// Record records a step without waiting. If wait is not nil, the caller has to call it, and a is final only
+	// afterwards. isAwaited says that the program goes on only after the answer.
+	Record(st *Step, isAwaited bool, a *StepsAnswer) (wait func(context.Context) error, _ error)
+	// AllowRepeat lets the workflows of these messages begin again, even with [Step].Once.
+	AllowRepeat(ids ...string)
+}
+
+// reportLine is a step that was received as a line of the stream.
+type reportLine struct {
 	Step
 	tag     uint64
 	awaited bool // whether the program waits for the answer
-	size    int  // how much it counts toward maxStreamBacklog
-
-	// group is set if an earlier, fenced start of the same producer also stores the id that this step publishes under.
-	group *parcelGroup
-
-	calls []ledger.Pending // calls that wait for a commit; if there are any, Step is not set
 }
 
-// tagOf returns the tag that a line begins with, or 0.
-func tagOf(line []byte) uint64 {
-	number, _, _ := bytes.Cut(line, []byte{'\t'})
-	tag, err := strconv.ParseUint(string(number), 10, 63)
+// handleReport records the step in a line. It answers at once, unless the answer has to wait for a commit.
+func (s *stepStream) handleReport(line []byte) {
+	st, err := parseLine(line)
 	if err != nil {
-		return 0
+		s.answer(st.tag, 0, err)
+		return
 	}
-	return tag
+
+	var a StepsAnswer
+	wait, err := s.record(&st, &a)
+	for KindOf(err) == KindBusy && s.ctx.Err() == nil {
+		s.flush()
+		time.Sleep(busyPause)
+		wait, err = s.record(&st, &a)
+	}
+
+	switch {
+	case KindOf(err) == KindBusy: // The stream ends, and the program sends each unanswered report again.
+	case wait == nil:
+		s.answerReport(&st, &a, err)
+	default:
+		finish := func() { s.answerReport(&st, &a, s.awaitCommit(wait)) }
+		s.handOver(streamItem{size: len(line) + stepOverhead, finish: finish})
+	}
+}
+
+// record passes a step to [reportRecorder.Record], and turns a panic into an error.
+func (s *stepStream) record(st *reportLine, a *StepsAnswer) (wait func(context.Context) error, err error) {
+	defer func() {
+		if v := recover(); v != nil {
+			s.api.Log.Error().Interface("panic", v).Str("path", "/v1/steps").Msg("admin request failed")
+			err = errors.New("an internal error of interlok-ha; its log has the details")
+		}
+	}()
+
+	recorder, ok := s.api.Steps.(reportRecorder)
+	if !ok {
+		return nil, usage("this instance accepts no reports on the stream", "send them as requests")
+	}
+	return recorder.Record(&st.Step, st.awaited, a)
+}
+
+// awaitCommit calls the function that [reportRecorder.Record] has returned.
+func (s *stepStream) awaitCommit(wait func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(s.ctx, putTimeout)
+	defer cancel()
+
+	err := wait(ctx)
+	if errors.Is(err, context.Canceled) && s.ctx.Err() != nil {
+		return &Error{Kind: KindUnavailable, Detail: "the instance is stopping", Err: err}
+	}
+	return err
+}
+
+// answerReport queues the answer to a report.
+func (s *stepStream) answerReport(st *reportLine, a *StepsAnswer, err error) {
+	var forMs int64
+	if a.Fence != nil {
+		forMs = a.Fence.ForMs
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.answers.add(st.tag, forMs, err)
+
+	beginsWorkflow := st.Kind == StepWorkflow && st.Phase == StepStarted
+	if err == nil && st.awaited && beginsWorkflow {
+		s.answers.begun = append(s.answers.begun, st.ID)
+	}
 }
 
 // parseLine decodes and validates a step. After an error the tag is set if it could be read.
-func parseLine(line []byte) (st streamItem, err error) {
+func parseLine(line []byte) (st reportLine, err error) {
 	st.tag = tagOf(line)
-	st.size = len(line) + stepOverhead
 	if st.tag == 0 || bytes.Count(line, []byte{'\t'}) != lineFields-1 || !utf8.Valid(line) {
 		return st, usage("the line is not a step",
 			fmt.Sprintf("send %d fields in UTF-8 with tabs between them, and begin with a positive tag", lineFields))

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 // stepLines has lines in which "|" stands for a tab, with a part of their error.
@@ -84,7 +82,7 @@ func FuzzParseLine(f *testing.F) {
 		if steps, err := parseSteps(body); err != nil || !reflect.DeepEqual(steps[0], st.Step) {
 			t.Errorf("the line is %+v, and the request %+v, %v", st.Step, steps, err)
 		}
-		if st.Phase == report.Running && !st.Commit {
+		if st.Phase == phaseRunning && !st.Commit {
 			t.Error("the line has no effect")
 		}
 	})

@@ -18,21 +18,21 @@ const (
 
 // Steps records the steps that a workload reports over the API.
 type Steps interface {
-	// Report records steps in order. After a step with [Step].Fence set, it waits until the slaves have
-	// stored that step. A nil error therefore means that the producers of all such steps may publish.
-	// Report is safe for concurrent use, but the steps of one message must be reported in order.
+	// Report records steps in order. It waits for the commit of each producer's start, and of the end of each workflow
+	// that has published. A nil error therefore means that those producers may publish, and that those messages may be
+	// acknowledged. Report is safe for concurrent use, but the steps of one message must be reported in order.
 	//
-	// If it fails, the first StepsAnswer.Taken steps are recorded, and the others are not. The error
+	// If it fails, the first StepsAnswer.Taken steps are recorded, and the others have to be sent again. The error
 	// has one of these kinds:
 	//
 	//   - KindNotMaster: this instance is not master.
 	//   - KindBusy: the buffer for events is full; try again.
 	//   - KindFull: too many messages are in flight, or one message has too many open steps.
-	//   - KindRefused: the state of the message does not allow the step.
-	//   - KindDuplicate: the message of a step with Once is already in flight or done.
+	//   - KindRefused: the state of the message does not allow the step, for example because it is cancelled.
+	//   - KindDuplicate: the message of a step with Once is already in flight or done, or a Go program has it.
 	//   - KindTooLarge: the payload is too large to be kept.
-	//   - KindNoReplica: no slave is in sync, so none can record a step with Fence.
-	//   - KindTimeout: the slaves had not recorded a step with Fence when ctx ended.
+	//   - KindNoReplica: too few slaves are in sync for a commit.
+	//   - KindTimeout: the commit had not succeeded when ctx ended.
 	Report(ctx context.Context, steps []Step) (StepsAnswer, error)
 }
 
@@ -69,21 +69,18 @@ type Step struct {
 	// TookUs is the duration of the step in microseconds, up to a year. Set it only when you report the step's end. By
 	// default, the instance measures the time between the reports of the start and the end.
 	TookUs *int64 `json:"tookUs,omitempty"`
-	// Fence makes the request wait until the step is committed. Set it only at the start of a producer step,
-	// which publishes the message, and publish only after a successful response. After a failover, the new
-	// master then knows that the message may have been published. The request fails if too few slaves are in
-	// sync, or if this instance is no longer master.
+	// Fence makes the start of a producer fail if no workflow is open for its message. Without it, such a start is
+	// ignored, and counted as late. Inside a workflow, each start of a producer waits for its commit.
 	Fence bool `json:"fence,omitempty"`
-	// Alone lets a step with Fence succeed when no slave is in sync. The request then waits only until the step is on
-	// the master's own disk. Alone has no effect if the cluster is configured with a quorum, or with
-	// failover.cache.when.alone=block.
+	// Alone has no effect, and is accepted for the clients of 0.13.0.
 	Alone bool `json:"alone,omitempty"`
-	// Digest identifies the content that a producer publishes, for example by a hash. It needs Fence, and has at most
-	// 64 bytes. Once the step has completed, the message's cache entry lists the digest in its field "digests".
+	// Digest identifies the content that a producer publishes, for example by a hash of at most 64 bytes. Set it when
+	// you report the producer's start. Once the step has completed, the message's cache entry lists the digest in its
+	// field "digests".
 	Digest string `json:"digest,omitempty"`
 	// Parcel is for a producer that sends a message with an id of its own, such as one shipment of an order. Set it to
 	// the shipment's id when you report the producer's start. The order's cache entry then lists that id in its field
-	// "parcels". If Fence is set, the shipment also gets its own cache entry.
+	// "parcels", and the shipment gets its own cache entry.
 	Parcel string `json:"parcel,omitempty"`
 	// Once rejects duplicate messages. If it is set, starting a workflow fails with an error of the kind "duplicate"
 	// when this instance is still processing the message, or when the message has already been processed.
@@ -97,12 +94,10 @@ type Step struct {
 	// acknowledge it. Set it when you report the start of a workflow.
 	Repeats bool `json:"repeats,omitempty"`
 	// Stamp distinguishes messages that have the same id, and has at most 64 bytes. Set it when you report the start of
-	// a workflow. The hooks' streaming protocol has no field for Parcel, so a stamp sent with a producer's start is
-	// read as Parcel.
+	// a workflow. With the start of a producer, it is read as Parcel.
 	Stamp string `json:"stamp,omitempty"`
-	// Commit makes the request wait until all reports so far are committed. Set it when you report the end of a
-	// workflow. If you set it at a workflow's start, the request waits only when the message is rejected as already
-	// done.
+	// Commit makes the end of a workflow wait until all reports so far are committed, even if the workflow has not
+	// published.
 	Commit bool `json:"commit,omitempty"`
 }
 
@@ -121,13 +116,13 @@ type StepsAnswer struct {
 	// Late counts the accepted steps that had no effect, because their message had already ended or was never
 	// started on this instance.
 	Late int `json:"late"`
-	// Fence is the permission to publish. It is nil unless a step requested it with [Step].Fence.
+	// Fence is the permission to publish. It is nil unless a producer has started inside a workflow.
 	Fence *StepsFence `json:"fence,omitempty"`
 	// Warning says what the instance has ignored in the steps that it accepted, such as a payload.
 	Warning string `json:"warning,omitempty"`
 }
 
-// StepsFence is the time-limited permission to publish a message, which [Step].Fence requests.
+// StepsFence is the time-limited permission to publish a message, which the start of a producer requests.
 type StepsFence struct {
 	// Token is the fencing token, which grows with each term. A receiver that compares tokens can reject what
 	// an older master sends.
@@ -171,7 +166,7 @@ func (s *Step) SetPayload(b []byte) {
 
 // Report sends steps to the instance, which records them in order; see [Steps]. After an error, the answer's
 // Taken field counts the recorded steps, and the rest may be sent again. timeout limits the wait for
-// replication that [Step].Fence requests. Zero selects the instance's default.
+// commits. Zero selects the instance's default.
 func (c *Client) Report(ctx context.Context, timeout time.Duration, steps ...Step) (StepsAnswer, error) {
 	for i, s := range steps {
 		// Reject invalid UTF-8 here, because encoding/json would replace it without an error.

@@ -129,7 +129,7 @@ func TestStepsRefused(t *testing.T) {
 		{"long id", second(`{"id":"` + strings.Repeat("x", 1025) + `","kind":"service","step":"s","phase":"started"}`), 413, "steps[1]: id, step or instance has more than 1024 bytes", ""},
 		{"error without failure", with(`"error":"x"`), 400, `the field \"error\" is set although the step did not fail`, ""},
 		{"fence of a service", with(`"fence":true`), 400, `the field \"fence\" can be set only at the start of a producer`, ""},
-		{"digest without a fence", with(`"digest":"ab"`), 400, `can be set only beside \"fence\"`, ""},
+		{"digest of a service", with(`"digest":"ab"`), 400, `can be set only at the start of a producer`, ""},
 		{
 			"long digest", `{"id":"m","kind":"producer","step":"p","phase":"started","fence":true,"digest":"` +
 				strings.Repeat("a", 65) + `"}`, 400, "digest has more than 64 bytes", "",

@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 	"github.com/interlok-ha/interlok-ha/mirror"
 )
+
+// maxTook is the longest duration of a step that a report can state.
+const maxTook = 365 * 24 * time.Hour
 
 // parseSteps decodes one step or a JSON array of steps. It rejects unknown, duplicate and wrongly capitalized
 // field names, because such a mistake would otherwise go unnoticed until a master crashes.
@@ -96,7 +99,7 @@ func (s *Step) check() error {
 	switch {
 	case !slices.Contains(stepKinds, s.Kind):
 		return usage(fmt.Sprintf("kind is %.64q", s.Kind), "write one of: "+strings.Join(stepKinds, ", "))
-	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != report.Running || !s.Commit):
+	case !slices.Contains(stepPhases, s.Phase) && (s.Phase != phaseRunning || !s.Commit):
 		return usage(fmt.Sprintf("phase is %.64q", s.Phase), "write one of: "+strings.Join(stepPhases, ", "))
 	case s.ID == "" || s.Step == "":
 		return usage("id or step is missing or empty", "")
@@ -108,10 +111,10 @@ func (s *Step) check() error {
 			`write "phase":"failed", or leave it out`)
 	case s.Fence && (s.Kind != StepProducer || !begins):
 		return usage(`the field "fence" can be set only at the start of a producer`, "leave it out elsewhere")
-	case s.Alone && !s.Fence:
+	case s.Alone && !s.Fence: // UPGRADE(0.13.0): Its jar and libraries send the field.
 		return usage(`the field "alone" can be set only beside "fence"`, "leave it out elsewhere")
-	case s.Digest != "" && !s.Fence:
-		return usage(`the field "digest" can be set only beside "fence"`, "leave it out elsewhere")
+	case s.Digest != "" && (s.Kind != StepProducer || !begins):
+		return usage(`the field "digest" can be set only at the start of a producer`, "leave it out elsewhere")
 	case len(s.Digest) > mirror.MaxDigest:
 		return usage(fmt.Sprintf("digest has more than %d bytes", mirror.MaxDigest), "send a hash of the content")
 	case s.Once && (s.Kind != StepWorkflow || !begins):
@@ -137,7 +140,7 @@ func (s *Step) checkTook() error {
 	switch {
 	case s.Phase != StepCompleted && s.Phase != StepFailed:
 		return usage(`the field "tookUs" can be set only at the end of a step`, "leave it out elsewhere")
-	case *s.TookUs < 0 || *s.TookUs > report.MaxTook.Microseconds():
+	case *s.TookUs < 0 || *s.TookUs > maxTook.Microseconds():
 		return usage(fmt.Sprintf("tookUs is %d", *s.TookUs), "send the step's time in microseconds, from 0 to a year")
 	}
 	return nil

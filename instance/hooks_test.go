@@ -10,10 +10,9 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/config"
 	"github.com/interlok-ha/interlok-ha/election"
-	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
 	"github.com/interlok-ha/interlok-ha/instance/internal/work"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/mirror"
-	"github.com/interlok-ha/interlok-ha/profiler"
 	"github.com/interlok-ha/interlok-ha/test/system"
 )
 
@@ -118,7 +117,7 @@ func TestExpiredKeepsInFlight(t *testing.T) {
 
 var errNoStock = errors.New("no stock")
 
-// A reign forgets what ran here in an earlier one: others may have done it since.
+// A term forgets what ran here in an earlier one, because another master may have done it since.
 func TestOpenResetsMirror(t *testing.T) {
 	c := newCluster(t)
 	n := c.node("a", idle)
@@ -126,17 +125,26 @@ func TestOpenResetsMirror(t *testing.T) {
 	none, _ := work.New(work.Config{})
 	r := &replicatedWork{Work: none, node: n}
 	r.Open(1)
-	n.mirror.Observe([]profiler.Event{{ID: "o-17", Step: n.profiler.Workflow("orders"), Order: 1, Attempt: 1, Phase: profiler.Started}})
-	if runs := n.mirror.Stats().InFlight; runs != 1 {
-		t.Fatalf("%d messages run, want 1", runs)
+
+	// The instance does not run, so the test gives its ledger a lease.
+	var err error
+	n.mirror, err = mirror.New(mirror.Config{Cache: n.cache})
+	if err != nil {
+		t.Fatal(err)
 	}
-	r.Epoch(2) // the reign goes on
-	if runs := n.mirror.Stats().InFlight; runs != 1 {
-		t.Errorf("%d messages run under a greater epoch, want 1", runs)
+	session := n.mirror.Deliveries().(ledger.Keeper).Ledger().NewSession()
+	_, err = session.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "o-17"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r.Epoch(2) // the term goes on
+	if !n.mirror.Runs("o-17") {
+		t.Error("the message has ended with a greater epoch")
 	}
 	r.Open(3)
-	if runs := n.mirror.Stats().InFlight; runs != 0 {
-		t.Errorf("%d messages run at the start of a reign, want none", runs)
+	if n.mirror.Runs("o-17") {
+		t.Error("the message still runs at the start of a term")
 	}
 }
 
@@ -153,28 +161,23 @@ func TestStoppedForgetsSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := c.start("b", idle)
-	for { // until b is in sync
-		_, err := n.steps.Report(t.Context(), started(admin.StepProducer, "publish"))
-		if err == nil {
-			break
-		}
-		if admin.KindOf(err) != admin.KindNoReplica {
-			t.Fatal(err)
-		}
+	for len(n.Status().Cache.InSync) == 0 {
 		time.Sleep(10 * time.Millisecond)
+	}
+	if _, err := n.steps.Report(t.Context(), started(admin.StepProducer, "publish")); err != nil {
+		t.Fatal(err)
 	}
 	stop()
 	if open := n.profiler.Stats().Open; open != 0 {
 		t.Errorf("%d messages are open; want none", open)
 	}
 	left := expect(t, "b's mastership", b.masters).InFlight()
-	if len(left) != 1 || left[0].ID != "o-17" || left[0].Error != steps.ErrForgotten.Error() {
-		t.Errorf("in flight: %+v; want o-17, which was forgotten", left)
+	if len(left) != 1 || left[0].ID != "o-17" || !left[0].Doubt("publish") {
+		t.Errorf("in flight: %+v; want o-17 with its publish in doubt", left)
 	}
 }
 
-// started returns a report that a step of the message o-17 has begun. A producer is fenced.
+// started returns a report that a step of the message o-17 has begun.
 func started(kind, name string) []admin.Step {
-	fence := kind == admin.StepProducer
-	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted, Fence: fence}}
+	return []admin.Step{{ID: "o-17", Kind: kind, Step: name, Phase: admin.StepStarted}}
 }

@@ -58,17 +58,9 @@ func (m *Master) InFlight() []mirror.Message {
 	return slices.Concat(m.inFlight, came)
 }
 
-// Seen reports whether this instance or an earlier master has finished the message with this id successfully.
-// It first flushes the profiler, so a message that has only just finished counts too. It can return false for
-// an old message that the cache no longer has.
-//
-// A new program uses [profiler.Step.Deliver] instead, which skips a done message by itself.
-func (m *Master) Seen(id string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), flushTime)
-	defer cancel()
-	_ = m.node.profiler.Flush(ctx) // fails if a plugin is slow; then the last events may be missing
-	return m.node.mirror.Seen(id)
-}
+// Seen reports whether this instance or an earlier master has finished the message with this id successfully. It can
+// return false for an old message that the cache no longer has.
+func (m *Master) Seen(id string) bool { return m.node.mirror.Seen(id) }
 
 // Settle closes a message from InFlight without processing it again. Pass mirror.Done if the message turns
 // out to be done already, or mirror.Failed to give it up.

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/steps"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // pauseProof has the settings of an instance that neither restarts its election nor loses its lease when its process is
@@ -78,7 +78,9 @@ func TestTakenIsKept(t *testing.T) {
 		t.Errorf("%+v, %v; want 3 of 10", a, err)
 	}
 	report("", "", start("left-1")) // it has its place
-	n.flushHooks(time.Now().Add(patience))
+	if _, err := n.ledger.NewSession().Call(ledger.Call{Op: ledger.OpCommit}); err != nil {
+		t.Fatal(err)
+	}
 	for i := range 3 {
 		if m, ok := n.mirror.Get(fmt.Sprint("new-", i)); !ok {
 			t.Errorf("new-%d was taken and is not kept: %+v", i, m)

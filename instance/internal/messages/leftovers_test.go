@@ -13,7 +13,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/instance/internal/stuck"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 	"github.com/interlok-ha/interlok-ha/internal/shell"
 	"github.com/interlok-ha/interlok-ha/mirror"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -21,14 +20,10 @@ import (
 
 // leave begins a message with a producer in the given phase, or with none for 0.
 func (m *master) leave(id string, repeats bool, producer profiler.Phase) {
-	ctx, _ := delivery.New(m.t.Context(), delivery.Source{Repeats: repeats})
-	ctx, _ = m.profiler.Workflow("orders").Begin(ctx, id)
+	m.reportStep(admin.Step{ID: id, Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Repeats: repeats})
 	if producer != 0 {
-		if _, span := m.profiler.Producer("ship").Begin(ctx, ""); producer == profiler.Completed {
-			span.End(nil)
-		}
+		m.report(id, admin.StepProducer, "ship", producer.String())
 	}
-	m.must(m.profiler.Flush(ctx))
 }
 
 func (m *master) listed(state string) (ids []string) {
@@ -45,7 +40,7 @@ func TestOnlyLeftoversNeedNoOperator(t *testing.T) {
 	m.leave("published", true, profiler.Completed)
 	m.leave("doubt", true, profiler.Started)
 	m.leave("undeclared", false, 0)
-	m.cfg.Mirror.Ended()
+	m.steps.Release()
 	problems := func() []string {
 		ids, _ := m.idleMessages()
 		return slices.Sorted(maps.Keys(ids))
@@ -86,7 +81,7 @@ func TestLeftoversTakeHalfOfTheRoomAtMost(t *testing.T) {
 	for _, id := range []string{"1", "2", "3"} {
 		m.leave(id, true, 0)
 	}
-	m.cfg.Mirror.Ended()
+	m.steps.Release()
 	m.leave("running", true, 0)
 	for _, tt := range []struct{ room, failed int }{{6, 0}, {4, 1}, {0, 3}} {
 		(&Sweeper{Room: tt.room}).Sweep(t.Context(), m.API)
@@ -139,7 +134,7 @@ func TestOldLeftoversFail(t *testing.T) {
 	m.leave("old", true, 0)
 	m.leave("doubt", true, profiler.Started)
 	m.leave("undeclared", false, 0)
-	m.cfg.Mirror.Ended()
+	m.steps.Release()
 	m.leave("running", true, 0)
 	(&Sweeper{Room: 100}).Sweep(t.Context(), m.API)
 	if got := m.listed(admin.MessageFailed); len(got) > 0 {
@@ -157,11 +152,12 @@ func TestLeftoversWithPayloadsMakeRoomInMemory(t *testing.T) {
 	m := newMaster(t, func(cfg *cache.Config) { cfg.MaxBytes = 16 << 20 })
 	m.leave("without a payload", true, 0)
 	for i := range large {
-		ctx, _ := delivery.New(t.Context(), delivery.Source{Repeats: true})
-		m.profiler.Workflow("orders").BeginPayload(ctx, fmt.Sprint(i), make([]byte, 250<<10))
-		m.must(m.profiler.Flush(ctx))
+		m.reportStep(admin.Step{
+			ID: fmt.Sprint(i), Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted,
+			Repeats: true, Payload: strings.Repeat("x", 250<<10),
+		})
 	}
-	m.cfg.Mirror.Ended()
+	m.steps.Release()
 	if m.entries.CanDouble() {
 		t.Fatal("memory is not short")
 	}

@@ -1,7 +1,6 @@
 package messages
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -61,18 +60,21 @@ func newMaster(t testing.TB, options ...func(*cache.Config)) *master {
 		Cache: c, Get: hooks.Get, Instance: "a", Master: yes, Other: func() string { return "" },
 	})
 	m.must(err)
-	m.steps = steps.New(steps.Config{Profiler: m.profiler, MaxOpen: 100, Master: yes, Exited: hooks.LastEnd})
+	records := hooks.Deliveries().(ledger.Keeper).Ledger()
+	m.steps = steps.New(steps.Config{
+		Profiler:   m.profiler,
+		Ledger:     records,
+		MaxPayload: 256 << 10,
+		Lease:      func() time.Duration { return time.Hour },
+		Token:      func() string { return "" },
+	})
 	m.API, err = New(Config{
-		Ledger:       hooks.Deliveries().(ledger.Keeper).Ledger(),
+		Ledger:       records,
 		TrustedSince: func() uint64 { return 0 },
 
 		MasterConsumers: func() ledger.Consumers { return m.cfg.Ledger.Consumers() },
 
 		Cache: c, Mirror: hooks, Runs: engine, Status: func() admin.Status { return admin.Status{} },
-		Abandon: func(ctx context.Context, id string, why error) {
-			m.steps.Abandon(id, why)
-			m.must(m.profiler.Flush(ctx))
-		},
 	})
 	m.must(err)
 	onSlave := m.cfg
@@ -113,9 +115,17 @@ func (m *master) must(err error) {
 // report sends one step of a message of the hooks.
 func (m *master) report(id, kind, step, phase string) {
 	m.t.Helper()
-	_, err := m.steps.Report(m.t.Context(), []admin.Step{{ID: id, Kind: kind, Step: step, Phase: phase}})
+	m.reportStep(admin.Step{ID: id, Kind: kind, Step: step, Phase: phase})
+}
+
+// reportStep sends a step, and waits until the cache has it.
+func (m *master) reportStep(st admin.Step) {
+	m.t.Helper()
+	_, err := m.steps.Report(m.t.Context(), []admin.Step{st})
 	m.must(err)
-	m.must(m.profiler.Flush(m.t.Context()))
+
+	_, err = m.cfg.Ledger.NewSession().Call(ledger.Call{Op: ledger.OpCommit})
+	m.must(err)
 }
 
 func (m *master) start(workflow, id string) {
@@ -347,42 +357,109 @@ func (m *master) idleMessages() (ids map[string]bool, busy bool) {
 	return search.ids, search.busy
 }
 
-func TestCancelledMessageOfTheHooksStaysCancelled(t *testing.T) {
+func TestReportedMessageThatNobodyProcessesCanBeCancelled(t *testing.T) {
 	m, of := newMaster(t), admin.MessageRef{ID: "1"}
 	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
 	m.report("1", admin.StepProducer, "charge", admin.StepStarted)
 	m.start("w", "a run")
 	m.must(m.entries.PutInFlight(t.Context(), "entry", []byte("no message")))
 	m.expect("1", "in-flight wait| 1 attempt| 1 in-progress charge")
-	_, err := m.Cancel(t.Context(), of)
-	m.refuses(err, admin.KindRefused, "is processing")
-	_, err = m.Retry(t.Context(), of)
+	_, err := m.Retry(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "no run of a workflow")
 	if idle, _ := m.idleMessages(); len(idle) > 0 {
 		t.Errorf("nobody works on %v", idle)
 	}
 
-	m.cfg.Mirror.Ended() // the command has exited
+	m.steps.Release() // the command has exited
 	m.expect("1", "in-flight check| 1 attempt| 1 in-doubt charge")
 	if idle, _ := m.idleMessages(); !maps.Equal(idle, map[string]bool{"1": true}) {
 		t.Errorf("nobody works on %v", idle)
 	}
+
 	_, err = m.Cancel(t.Context(), of)
 	m.must(err)
-	m.steps.Forget() // mastership ends
-	m.must(m.profiler.Flush(t.Context()))
 	if d := m.show("1", false); d.State != admin.MessageCancelled || d.Attempts != 1 {
-		t.Errorf("after the term it is %+v", d.Message)
+		t.Errorf("after the cancel it is %+v", d.Message)
 	}
 	_, err = m.Cancel(t.Context(), of)
 	m.refuses(err, admin.KindRefused, "ended already")
+}
+
+func TestCancelStopsTheNextProducerOfAReportedMessage(t *testing.T) {
+	m := newMaster(t)
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "1"})
+	m.must(err)
+
+	ship := admin.Step{ID: "1", Kind: admin.StepProducer, Step: "ship", Phase: admin.StepStarted}
+	_, err = m.steps.Report(t.Context(), []admin.Step{ship})
+	m.refuses(err, admin.KindRefused, "has cancelled")
+
+	m.report("1", admin.StepWorkflow, "orders", admin.StepFailed)
+	if got := m.show("1", false).State; got != admin.MessageCancelled {
+		t.Errorf("after the end of its workflow the message is %s, want cancelled", got)
+	}
+}
+
+func TestReportedMessageShowsEachAttempt(t *testing.T) {
+	m := newMaster(t)
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.reportStep(admin.Step{ID: "1", Kind: admin.StepService, Step: "check", Phase: admin.StepFailed, Error: "empty"})
+	m.reportStep(admin.Step{ID: "1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepFailed, Error: "empty"})
+	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+	m.report("1", admin.StepProducer, "ship", admin.StepStarted)
+	m.steps.Release()
+	m.reportStep(admin.Step{ID: "1", Kind: admin.StepWorkflow, Step: "orders", Phase: admin.StepStarted, Payload: "x"})
+	m.report("1", admin.StepProducer, "ship", admin.StepStarted)
+
+	d := m.show("1", false)
+	d.Timeline = d.Story
+	m.expectTimeline(&d, "| 1 attempt| 1 error check empty| 1 failed  empty"+
+		"| 2 attempt| 2 in-doubt ship| 2 interrupted"+
+		`| 3 attempt  "x"| 3 in-progress ship`)
+}
+
+func TestInheritedMessageThatFailsIsReportedUntilItIsDealtWith(t *testing.T) {
+	for name, dealWith := range map[string]func(m *master){
+		"completed":        func(m *master) { m.report("1", admin.StepWorkflow, "orders", admin.StepCompleted) },
+		"all acknowledged": func(m *master) { m.Acknowledge() },
+		"acknowledged": func(m *master) {
+			_, err := m.AcknowledgeMessages(t.Context(), []string{"1"})
+			m.must(err)
+		},
+		"cancelled": func(m *master) {
+			_, err := m.Cancel(t.Context(), admin.MessageRef{ID: "1"})
+			m.must(err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMaster(t)
+			m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
+			m.steps.Release()
+			m.report("1", admin.StepWorkflow, "orders", admin.StepFailed)
+
+			m.advises("1", "no master continues it")
+			if got := m.cfg.Mirror.Deliveries().Dropped(); !slices.Equal(got, m.listed(admin.MessageFailed)) {
+				t.Errorf("the status names %q, want the failed message", got)
+			}
+			m.clockOffset = time.Hour
+			if got := append(m.listed(admin.MessageInFlight), m.listed("unfinished")...); len(got) > 0 {
+				t.Errorf("the filters in-flight and unfinished select %q, want nothing", got)
+			}
+
+			dealWith(m)
+			if got := m.cfg.Mirror.Deliveries().Dropped(); len(got) > 0 {
+				t.Errorf("afterwards the status names %q, want nothing", got)
+			}
+		})
+	}
 }
 
 func TestServiceIsBusyWithAMessageThatWasLeft(t *testing.T) {
 	m := newMaster(t)
 	m.report("1", admin.StepWorkflow, "orders", admin.StepStarted)
 	m.report("2", admin.StepWorkflow, "orders", admin.StepStarted)
-	m.cfg.Mirror.Ended() // the command has exited
+	m.steps.Release() // the command has exited
 	for _, id := range []string{"new", "1"} {
 		m.report(id, admin.StepWorkflow, "orders", admin.StepStarted)
 		if idle, busy := m.idleMessages(); !idle["2"] || busy != (id == "1") {

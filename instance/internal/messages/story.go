@@ -27,7 +27,7 @@ var actTypes = map[ledger.Mode]string{
 	ledger.Skipped:   "skipped",
 }
 
-// storyOf returns the attempts of a delivery with their effects, and how it has ended.
+// storyOf returns the attempts of a message with their effects and steps, and how it has ended.
 func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	story := m.Story()
 	if story.Dropped {
@@ -71,7 +71,7 @@ func storyOf(m *stuck.Message, d *admin.Message) (all []admin.MessageEvent) {
 	switch {
 	case m.Stage() == ledger.StageCancelled:
 		all = append(all, admin.MessageEvent{Type: admin.MessageCancelled, Time: changed})
-	case m.InFlight && m.Since == 0:
+	case m.Delivered && m.InFlight && m.Since == 0:
 		all = append(all, admin.MessageEvent{Type: runs.EventRetried, Time: changed})
 	}
 	return all

@@ -132,7 +132,7 @@ func TestSweeperReadsNoRestingMessageAgain(t *testing.T) {
 func TestSweeperNoticesThatFencesMayBeLost(t *testing.T) {
 	m := newMaster(t)
 	m.leave("unpublished", true, 0)
-	m.cfg.Mirror.Ended()
+	m.steps.Release()
 
 	const idle = "idle unpublished"
 	s := &Sweeper{Room: 100}

@@ -1,50 +1,131 @@
 package steps
 
 import (
+	"cmp"
 	"context"
-	"errors"
 
 	"github.com/interlok-ha/interlok-ha/admin"
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
 )
 
-// deliveryOf returns the context with which to begin the workflow that st reports, and the Delivery through which a
-// commit can be awaited. Only a later report says whether the program waits for a commit, so the Delivery is always
-// prepared for that.
-func deliveryOf(st *admin.Step) (context.Context, *delivery.Delivery) {
-	source := delivery.Source{Repeats: st.Repeats, Stamp: st.Stamp, Awaits: true, Reported: true}
-	return delivery.New(context.Background(), source)
+// commit is a report that is recorded, and that may be answered only after a commit.
+type commit struct {
+	report  *admin.Step
+	session *session
+	pending ledger.Pending
+	// refusal is the answer after a successful commit. It may be nil.
+	refusal error
+	// settle is called under Tracker.mu when the wait is over. It may be nil.
+	settle func(isCommitted bool) error
 }
 
-// commitIfRequested waits until all step reports so far are committed, if the report st asks for that.
-func (s *Tracker) commitIfRequested(ctx context.Context, st *admin.Step, from *delivery.Delivery) error {
-	if !st.Commit {
+// commitOf returns the commit for a call that the ledger has applied. The caller holds t.mu.
+func (t *Tracker) commitOf(st *admin.Step, call *ledger.Call, answer *ledger.Answer) *commit {
+	return &commit{report: st, session: t.session, pending: ledger.Pending{Call: *call, Answer: *answer}}
+}
+
+// commitAll returns the commit of all reports so far, or nil if nothing is stored. The caller holds t.mu.
+func (t *Tracker) commitAll(st *admin.Step) (*commit, error) {
+	call := ledger.Call{Op: ledger.OpCommit}
+	answer, err := t.session.Apply(&call)
+	if err != nil || !answer.NeedsCommit() {
+		delete(t.uncommitted, st.ID)
+		return nil, err
+	}
+	return t.commitOf(st, &call, &answer), nil
+}
+
+// awaitEnds waits for the commit of the ends of workflows, until ctx ends.
+func (t *Tracker) awaitEnds(ctx context.Context, ends []*commit) error {
+	if len(ends) == 0 {
 		return nil
 	}
-	return s.commit(ctx, from)
-}
 
-// commitAll commits what has been reported so far, for a message whose end is not reported yet.
-func (s *Tracker) commitAll(ctx context.Context) error {
-	s.mu.Lock()
-	from := s.latest
-	s.mu.Unlock()
-	return s.commit(ctx, from)
-}
-
-// commit waits until all reports so far are committed. If that takes too long or too few slaves are in sync, it waits
-// for the renewal of the lease instead, like [delivery.Delivery.Wait]. It then returns nil, because the program has
-// done the work already. It fails if the term ends, or the instance stops.
-func (s *Tracker) commit(ctx context.Context, from *delivery.Delivery) error {
-	from.Guard()
-	if err := from.Wait(ctx); err != nil {
-		return s.notMasterError(err)
+	err := t.await(ctx, ends...)
+	for mayWaitLonger(ctx, err) {
+		t.mu.Lock()
+		again, refusal := t.commitAll(ends[0].report)
+		t.mu.Unlock()
+		if again == nil {
+			return refusal
+		}
+		err = t.await(ctx, again)
 	}
 
-	// Wait outlasts a deadline until the lease is renewed, so its nil still shows that this instance is master. A
-	// cancellation ends Wait without that proof, and must not be reported as a commit.
-	if err := ctx.Err(); errors.Is(err, context.Canceled) {
-		return err
+	if err != nil {
+		return t.afterRenewal(ends, err)
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range ends {
+		if !isOnlyCommit(c.report) {
+			delete(t.uncommitted, c.report.ID)
+		}
 	}
 	return nil
+}
+
+// mayWaitLonger reports whether the ledger has given up on a commit before the request's own time is over.
+func mayWaitLonger(ctx context.Context, err error) bool {
+	_, isLimited := ctx.Deadline()
+	return admin.KindOf(err) == admin.KindTimeout && isLimited && ctx.Err() == nil
+}
+
+// await waits until the reports are committed or ctx ends, and returns the answer to the first that fails.
+func (t *Tracker) await(ctx context.Context, all ...*commit) (first error) {
+	pending := make([]ledger.Pending, len(all))
+	for i, c := range all {
+		pending[i] = c.pending
+	}
+
+	// The ledger's wait takes no context, so it needs a goroutine.
+	finished := make(chan struct{})
+	go func() {
+		defer close(finished)
+		all[0].session.Commit(pending)
+	}()
+
+	errs := make([]error, len(all))
+	select {
+	case <-finished:
+		for i := range errs {
+			errs[i] = pending[i].Err
+		}
+	case <-ctx.Done():
+		for i := range errs {
+			errs[i] = ctx.Err()
+		}
+	}
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i, c := range all {
+		if c.settle != nil {
+			first = cmp.Or(first, c.settle(errs[i] == nil))
+		}
+		first = cmp.Or(first, t.explain(c.report, errs[i]), c.refusal)
+	}
+	return first
+}
+
+// explain adds to the error of a commit what the program has to do. err may be nil.
+func (t *Tracker) explain(st *admin.Step, err error) error {
+	consequence := "do not acknowledge the message"
+	if st.Kind == admin.StepProducer {
+		consequence = "do not publish"
+	}
+
+	switch admin.KindOf(err) {
+	case admin.KindNoReplica:
+		return apierror.New(admin.KindNoReplica,
+			"too few slaves are in sync, so the next master would not know of the step; "+consequence,
+			t.cfg.Target.Sprintf("start a slave, or look at: %s", shell.Interlok("cache stats")), err)
+	case admin.KindTimeout:
+		return apierror.New(admin.KindTimeout, "the slaves did not confirm the step in time; "+consequence,
+			"try again, or allow more time with timeoutMs", err)
+	}
+	return err
 }

@@ -5,14 +5,20 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
-// noteRehearsal passes a call to the summary, and warns of a program that ignores the request to rehearse. The caller
-// holds s.mu.
+// noteRehearsal passes a call to the summary. It warns of a workflow whose hooks only report, and of a program that
+// ignores the request to rehearse. The caller holds s.mu.
 func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
+	warn := s.tracker.cfg.NotRehearsed
+	if warn != nil && c.IsReport() {
+		warn(c.Workflow, ledger.OnlyReports)
+	}
+	if c.IsReport() || (d != nil && d.isReport) {
+		return
+	}
+
 	if summary := s.tracker.cfg.Rehearsal; summary != nil {
 		summary.Observe(&s.rehearsed, c)
 	}
-
-	warn := s.tracker.cfg.NotRehearsed
 	if warn == nil || d == nil {
 		return
 	}
@@ -23,12 +29,5 @@ func (s *session) noteRehearsal(c *ledger.Call, d *deliverySpans) {
 		s.knowsRehearsal = true
 	} else if !s.knowsRehearsal {
 		warn(d.workflow, report.OldProgram("").Error())
-	}
-}
-
-// noteReportedWorkflow warns that a rehearsal leaves out a workflow whose hooks only report.
-func (s *Tracker) noteReportedWorkflow(name string) {
-	if warn := s.cfg.NotRehearsed; warn != nil {
-		warn(name, ledger.OnlyReports)
 	}
 }

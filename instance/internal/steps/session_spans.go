@@ -12,11 +12,17 @@ import (
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// deliverySpans holds the profiler's spans for a delivery in progress.
+// unknownTime is the ledger.Call.Took of a step that was reported only by its end, and without a duration.
+const unknownTime = -1
+
+var errRedelivered = errors.New("the message was delivered again")
+
+// deliverySpans holds the profiler's spans for a delivery or a reported message in progress.
 type deliverySpans struct {
 	ctx      context.Context
 	span     profiler.Span
 	workflow string
+	isReport bool
 
 	// Most deliveries run one step at a time. So first holds an open span, or none, and only further ones need the map.
 	first     profiler.Span
@@ -33,7 +39,7 @@ type spanName struct{ effect, id, run string }
 
 // namedStep is a step of the profiler, and the name by which a call has asked for it.
 type namedStep struct {
-	name string
+	name stepName
 	step *profiler.Step
 }
 
@@ -48,42 +54,54 @@ func (s *session) updateSpan(c *ledger.Call) {
 	name := spanName{c.Effect, c.EffectID, c.Run}
 	switch {
 	case c.Op == ledger.OpBegin:
-		d = endedDeliveries.Get().(*deliverySpans)
-		d.ctx, d.span = s.repeatedStep(&s.lastWorkflow, admin.StepWorkflow, c.Workflow).Begin(ledger.Apart, c.Message)
-		d.workflow = c.Workflow
-		s.open[c.Delivery] = d
+		s.beginSpans(c, d)
 	case d == nil, c.Op == ledger.OpEffect && ledger.IsMark(c.Effect, c.EffectID):
 		// The delivery has no span, or the effect is only the ledger's internal record of an undo.
 	case c.Op == ledger.OpEffect:
-		d.begin(name, s.repeatedStep(&s.lastEffect, admin.StepProducer, c.Effect))
-	// A workflow inside another workflow counts as a service.
-	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow:
-		d.begin(name, s.step(admin.StepService, c.Step))
+		d.begin(name, s.repeatedStep(&s.lastProducer, stepName{kind: admin.StepProducer, name: c.Effect}))
+	case c.Op == ledger.OpPublish && !d.has(name): // A program may repeat the start of a producer.
+		d.begin(name, s.repeatedStep(&s.lastProducer, stepName{admin.StepProducer, c.Step, c.Instance}))
+	case c.Op == ledger.OpStep && c.Mode == admin.StepWorkflow: // A workflow inside another one counts as a service.
+		d.begin(name, s.tracker.names.step(stepName{admin.StepService, c.Step, c.Instance}))
 	case c.Op == ledger.OpStep:
-		d.begin(name, s.step(string(c.Mode), c.Step))
-	case c.Op == ledger.OpEffectEnd, c.Op == ledger.OpStepEnd:
-		d.take(name).EndAfter(max(c.Took, time.Nanosecond), failureOf(c))
+		d.begin(name, s.tracker.names.step(stepName{string(c.Mode), c.Step, c.Instance}))
 	case c.Op == ledger.OpEnd:
-		d.end(max(c.Took, time.Nanosecond), failureOf(c))
+		d.end(tookOf(c), failureOf(c))
 		delete(s.open, c.Delivery)
 		*d = deliverySpans{}
 		endedDeliveries.Put(d)
+	case isEnd(c.Op):
+		d.take(name).EndAfter(tookOf(c), failureOf(c))
 	}
 }
 
-// step returns the profiler's step for a call. The result is nil for a new workflow if there are maxStepNames workflows
-// already. A nil step reports nothing.
-func (s *session) step(kind, name string) *profiler.Step {
-	step, _ := s.tracker.step(stepName{kind: kind, name: name, stored: true})
-	return step
+// beginSpans begins the span of a workflow. replaced is the attempt that a second start replaces, or nil. The caller
+// holds s.mu.
+func (s *session) beginSpans(c *ledger.Call, replaced *deliverySpans) {
+	if replaced != nil {
+		replaced.end(0, errRedelivered)
+	}
+
+	d := endedDeliveries.Get().(*deliverySpans)
+	step := s.repeatedStep(&s.lastWorkflow, stepName{admin.StepWorkflow, c.Workflow, c.Instance})
+	d.ctx, d.span = step.BeginPayload(ledger.Apart, c.Message, c.Payload)
+	d.workflow = c.Workflow
+	d.isReport = c.IsReport()
+	s.open[c.Delivery] = d
 }
 
-// repeatedStep is like step, but needs no lookup if last has the same name. It updates last.
-func (s *session) repeatedStep(last *namedStep, kind, name string) *profiler.Step {
+// repeatedStep returns the profiler's step with this name, and needs no lookup if last has it. It updates last.
+func (s *session) repeatedStep(last *namedStep, name stepName) *profiler.Step {
 	if last.step == nil || last.name != name {
-		*last = namedStep{name, s.step(kind, name)}
+		*last = namedStep{name, s.tracker.names.step(name)}
 	}
 	return last.step
+}
+
+// has reports whether a span with this name is open.
+func (d *deliverySpans) has(name spanName) bool {
+	_, isFurther := d.further[name]
+	return isFurther || (d.first != (profiler.Span{}) && d.firstName == name)
 }
 
 // begin begins the span of a step. It replaces an open span that has the same name.
@@ -121,6 +139,14 @@ func (d *deliverySpans) end(took time.Duration, err error) {
 		span.EndAfter(0, cmp.Or(err, profiler.ErrEnded))
 	}
 	d.span.EndAfter(took, err)
+}
+
+// tookOf returns the duration that a call reports, for the plugins. To them 0 means that it is unknown.
+func tookOf(c *ledger.Call) time.Duration {
+	if c.Took == unknownTime {
+		return 0
+	}
+	return max(c.Took, time.Nanosecond)
 }
 
 // failureOf returns the error that a call reports at the end of a delivery, effect or step, or nil.

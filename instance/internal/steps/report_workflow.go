@@ -1,0 +1,178 @@
+package steps
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/cache"
+	"github.com/interlok-ha/interlok-ha/instance/internal/apierror"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/shell"
+	"github.com/interlok-ha/interlok-ha/profiler"
+)
+
+// This file translates the start and the end of a workflow. The callers of its unexported methods hold Tracker.mu.
+
+// openMessage is a message whose workflow has begun and not ended.
+type openMessage struct {
+	number   uint64 // its ledger.Call.Delivery
+	workflow stepName
+	began    time.Time
+	steps    map[stepName][]*run
+	// repeatable says that the program may report the start of the workflow again, without that counting as a
+	// duplicate. It is set if the request that began the workflow has failed, and no step has been recorded since.
+	repeatable bool
+}
+
+// workflowEnd identifies the report of a workflow's end, so that its repetition is not taken for another attempt.
+type workflowEnd struct {
+	workflow stepName
+	phase    string
+}
+
+// AllowRepeat lets the workflows of these messages begin again, even with [admin.Step].Once. It is for those that a
+// failed request has begun, because the repeated request would otherwise be a duplicate of itself.
+func (t *Tracker) AllowRepeat(ids ...string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range ids {
+		if m := t.open[id]; m != nil {
+			m.repeatable = true
+		}
+	}
+}
+
+// beginWorkflow begins an attempt. A message that is refused as done needs a commit, because its source may forget it.
+func (t *Tracker) beginWorkflow(st *admin.Step) (*commit, error) {
+	call, err := t.beginOf(st)
+	if err != nil {
+		return nil, err
+	}
+
+	answer, err := t.session.Apply(&call)
+	switch {
+	case errors.Is(err, cache.ErrFull):
+		return nil, apierror.New(admin.KindFull, "too many messages are in flight",
+			t.cfg.Target.Sprintf("report the end of each workflow, finish those in %s, or raise "+
+				"failover.cache.max.in.flight or failover.cache.max.bytes", shell.Interlok("cache in-flight")), err)
+	case err != nil:
+		return nil, err
+	case answer.State == ledger.Busy:
+		return nil, inFlightError(st)
+	case answer.State == ledger.Cancelled:
+		return nil, cancelledError(st.ID)
+	case answer.State == ledger.AnswerCompleted:
+		c := t.commitOf(st, &call, &answer)
+		c.refusal = doneError(st.ID)
+		return c, nil
+	}
+
+	delete(t.uncommitted, st.ID)
+	t.open[st.ID] = &openMessage{number: call.Delivery, workflow: nameOf(st), began: time.Now()}
+	return nil, nil
+}
+
+// beginOf returns the call that begins the workflow of st. If the message is open, the call replaces its attempt.
+func (t *Tracker) beginOf(st *admin.Step) (ledger.Call, error) {
+	payload, err := st.RawPayload()
+	if err != nil {
+		return ledger.Call{}, err
+	}
+	if t.cfg.MaxPayload > 0 && len(payload) > t.cfg.MaxPayload {
+		return ledger.Call{}, apierror.New(admin.KindTooLarge,
+			fmt.Sprintf("the payload has %d bytes, and at most %d are kept", len(payload), t.cfg.MaxPayload),
+			"send a reference to the message, or no payload")
+	}
+
+	call := ledger.Call{
+		Op:         ledger.OpBegin,
+		Mode:       ledger.Again,
+		Workflow:   st.Step,
+		Instance:   st.Instance,
+		Message:    st.ID,
+		Stamp:      st.Stamp,
+		Redelivers: st.Repeats,
+		Payload:    payload,
+	}
+
+	m := t.open[st.ID]
+	switch {
+	case m == nil:
+		call.Delivery = t.nextNumber()
+		if st.Once {
+			call.Mode = ledger.Once
+		}
+	case st.Once && !m.repeatable:
+		return call, inFlightError(st)
+	default:
+		call.Delivery = m.number
+	}
+	return call, nil
+}
+
+// endWorkflow ends an attempt, which it begins first if the program has reported only the end.
+func (t *Tracker) endWorkflow(st *admin.Step) (*commit, error) {
+	end := workflowEnd{nameOf(st), st.Phase}
+	if t.uncommitted[st.ID] == end {
+		return t.commitAll(st)
+	}
+
+	m := t.open[st.ID]
+	if m == nil {
+		if _, err := t.beginWorkflow(st); err != nil {
+			return nil, err
+		}
+		m = t.open[st.ID]
+		m.began = time.Time{}
+	}
+	if m.workflow != end.workflow {
+		return nil, apierror.New(admin.KindRefused,
+			fmt.Sprintf("the message %.64q is open in the workflow %.64q, not in %.64q", st.ID, m.workflow.name, st.Step),
+			"report the end with the workflow's name and instance as at its start")
+	}
+
+	call := endOf(st, m.number, m.began)
+	call.Op = ledger.OpEnd
+	if hasOutlastedItsPermit(st) {
+		call.Mode = ledger.Interrupted
+	}
+
+	delete(t.open, st.ID)
+	answer, err := t.session.Apply(&call)
+	if err != nil || (!answer.NeedsCommit() && !st.Commit) {
+		return nil, err
+	}
+
+	t.uncommitted[st.ID] = end
+	if !answer.NeedsCommit() {
+		return t.commitAll(st)
+	}
+	return t.commitOf(st, &call, &answer), nil
+}
+
+func inFlightError(st *admin.Step) error {
+	hint := "do not process it now; if the worker that had it has died, report the start again without once"
+	if !st.Once {
+		hint = "a Go program has it; wait for its end, or use another id"
+	}
+
+	err := &profiler.DuplicateError{ID: st.ID}
+	return &admin.Error{Kind: admin.KindDuplicate, State: admin.MessageInFlight, Detail: err.Error(), Mend: hint, Err: err}
+}
+
+func doneError(id string) error {
+	const hint = "it need not be delivered again"
+	err := &profiler.DuplicateError{ID: id, Done: true}
+	return &admin.Error{Kind: admin.KindDuplicate, State: admin.MessageDone, Detail: err.Error(), Mend: hint, Err: err}
+}
+
+func cancelledError(id string) error {
+	return &admin.Error{
+		Kind:   admin.KindRefused,
+		State:  admin.MessageCancelled,
+		Detail: fmt.Sprintf("an operator has cancelled the message %.64q; do not publish", id),
+		Mend:   "report that its workflow has failed; after that it can begin again",
+	}
+}
