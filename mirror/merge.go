@@ -5,13 +5,14 @@ import (
 
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
 // Merge is the [cache.Config].Merge for messages. current is the master's record of an id, or nil, and diverged is the
 // record of the other side of a split. A workflow that has completed the message on either side has completed it in the
 // result. The result is nil if neither side has completed anything that matters to the other, or if the values are not
-// records of the same message. A record with [Message].PartOf that only the other side has is kept, because its fenced
-// step was allowed to run.
+// records of the same message. A record with [Message].PartOf that only the other side has is kept, because its
+// producer was allowed to run.
 //
 // Runs of package flow are not merged, because each consists of several records.
 func Merge(current, diverged []byte) (merged []byte, inFlight bool) {
@@ -58,7 +59,7 @@ func (m *Message) supersedes(other *Message) bool {
 		return false
 	case m.State == Done && m.Workflow == "": // Settle has ended it; a further attempt may have known that
 		return other.Attempts <= max(1, m.Attempts)
-	case other.Workflow == "": // only the start of a fenced step was stored so far
+	case other.Workflow == "": // 0.13.0 may have stored only the start of a producer so far
 		return m.State == Done && len(other.DoneBy) == 0
 	}
 	return slices.Contains(m.doneBy(), other.Workflow)
@@ -70,6 +71,14 @@ func (m *Message) supersedes(other *Message) bool {
 func (m *Message) mayHaveRecovered(other *Message) bool {
 	incomplete := func(m *Message) int { return int(m.Attempts) - len(m.doneBy()) }
 	return m.State == Done && incomplete(m) >= max(1, incomplete(other))
+}
+
+// doneBy returns all workflows that have completed the message.
+func (m *Message) doneBy() []string {
+	if m.State == Done && m.Workflow != "" {
+		return ledger.WithName(m.DoneBy, m.Workflow, ledger.MaxDoneBy)
+	}
+	return m.DoneBy
 }
 
 // wasBegunAgain reports whether the last attempt began although the record said that its workflow was done.
@@ -91,7 +100,7 @@ func (m *Message) missingCompletions(other *Message) []string {
 func (m *Message) withCompletionsOf(other *Message, encoded []byte) (value []byte, inFlight bool) {
 	if missing := m.missingCompletions(other); len(missing) > 0 {
 		for _, name := range missing {
-			m.DoneBy = withName(m.DoneBy, name)
+			m.DoneBy = ledger.WithName(m.DoneBy, name, ledger.MaxDoneBy)
 		}
 		if b, err := m.AppendBinary(nil); err == nil && len(b) <= cache.MaxValue {
 			encoded = b

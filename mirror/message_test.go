@@ -253,3 +253,49 @@ func TestUnsettled(t *testing.T) {
 		t.Error("some publishes are not kept, and a doubt among them is called settled")
 	}
 }
+
+func TestDigestBytes(t *testing.T) {
+	for _, instance := range []string{"", "a"} {
+		m := Message{State: Done, Instance: instance, Digests: []string{"abc"}}
+		b, err := m.MarshalBinary()
+		if want := "\x01\x01\x03abc"; err != nil || string(b[len(b)-len(want):]) != want {
+			t.Fatalf("got %x, %v, want the end %x", b, err, want)
+		}
+		if back, err := Unmarshal(append(b, "later"...)); err != nil || !reflect.DeepEqual(back, m) {
+			t.Errorf("got %+v, %v, want %+v", back, err, m)
+		}
+	}
+}
+
+// Release 0.3.0 stops reading at the first tag that it does not know, so the notes follow all that it has.
+func TestNotesFollowTheFieldsOfEarlierReleases(t *testing.T) {
+	m := Message{ID: "m", State: Done, Instance: "a", Digests: []string{"d"}, DoneBy: []string{"w"}}
+	old, err := m.MarshalBinary()
+	must(t, err)
+	if got, err := Unmarshal(old); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("without notes: %+v, %v", got, err)
+	}
+	m.Stamp, m.Repeats, m.Redone, m.Repeated = "17", true, true, []string{"ship"}
+	b, err := m.MarshalBinary()
+	if want := append(old, "\x03\x01\x04ship\x04\x03\x0217"...); err != nil || !bytes.Equal(b, want) {
+		t.Fatalf("got %q, %v, want %q", b, err, want)
+	}
+	if got, err := Unmarshal(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("with notes: %+v, %v", got, err)
+	}
+}
+
+// Release 0.4.0 stops reading at the first tag that it does not know, and ignores unknown flags.
+func TestParcelsAndDoubtFollowTheFieldsOf040(t *testing.T) {
+	m := Message{ID: "m", State: Failed, Instance: "a", Repeated: []string{"ship"}}
+	old, err := m.MarshalBinary()
+	must(t, err)
+	m.stranded, m.Parcels, m.PartOf, m.doubtOf = true, []string{"p"}, "o", "w"
+	b, err := m.MarshalBinary()
+	if want := string(old) + "\x04\x04\x00\x06\x01\x01p\x08\x01o\x09\x01w"; err != nil || string(b) != want {
+		t.Fatalf("got %q, %v, want %q", b, err, want)
+	}
+	if got, err := Unmarshal(b); err != nil || !reflect.DeepEqual(got, m) {
+		t.Errorf("it is decoded as %+v, %v", got, err)
+	}
+}

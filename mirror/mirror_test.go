@@ -17,7 +17,6 @@ import (
 	"github.com/interlok-ha/interlok-ha/cache"
 	"github.com/interlok-ha/interlok-ha/internal/boottime"
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/test/effort"
 	"github.com/interlok-ha/interlok-ha/test/leaks"
 )
 
@@ -110,9 +109,7 @@ func (s *side) settled(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := s.profiler.Flush(ctx); err != nil {
-		t.Fatal(err)
-	}
+	s.ledger.NewSession().Close() // This saves the records that wait for their timer.
 	if err := s.cache.Flush(ctx); err != nil && !errors.Is(err, cache.ErrNoReplica) {
 		t.Fatal(err)
 	}
@@ -132,7 +129,7 @@ func TestHandOver(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish", profiler.Fence())
+			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish")
 			ctx := t.Context()
 			broken := errors.New("no stock")
 
@@ -211,75 +208,6 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
-// settledHere waits until the mirror has heard all.
-func (s *side) settledHere(t *testing.T) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	if err := s.profiler.Flush(ctx); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// What the cache has no room for is not told of, and no fence lets it through.
-func TestFull(t *testing.T) {
-	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 2 })
-	b := start(t, "b", nil)
-	a.promote(t, 1)
-	b.follow(t, a, 1)
-	orders, publish := a.profiler.Workflow("orders"), a.profiler.Producer("publish", profiler.Fence())
-	_, one := orders.Begin(t.Context(), "1")
-	_, _ = orders.Begin(t.Context(), "2")
-	a.settled(t)
-
-	third, _ := orders.Begin(t.Context(), "3")
-	err := publish.Do(third, "", func(context.Context) error { t.Error("the step runs"); return nil })
-	if !errors.Is(err, cache.ErrFull) {
-		t.Errorf("fence: %v", err)
-	}
-
-	fourth, span := orders.Begin(t.Context(), "4")
-	_, v := a.profiler.Service("validate").Begin(fourth, "")
-	a.settled(t)
-	v.End(nil)
-	a.settled(t)
-	if st := a.Stats(); st.Full < 2 || st.InFlight != 2 {
-		t.Errorf("stats %+v", st)
-	}
-
-	span.End(nil) // that it was done is known all the same
-	one.End(nil)
-	a.settled(t)
-	if !a.Seen("4") || !a.Seen("1") {
-		t.Error("what was done is not seen")
-	}
-
-	_, _ = orders.Begin(t.Context(), "5")
-	a.settled(t)
-	if left := a.InFlight(); len(left) != 2 || left[0].ID != "2" || left[1].ID != "5" {
-		t.Errorf("in flight %+v, want 2 and 5", left)
-	}
-}
-
-// A payload that does not fit is left out, not cut.
-func TestPayload(t *testing.T) {
-	a := start(t, "a", nil)
-	a.promote(t, 1)
-	orders := a.profiler.Workflow("orders")
-	_, _ = orders.BeginPayload(t.Context(), "big", make([]byte, cache.MaxValue))
-	_, _ = orders.BeginPayload(t.Context(), "fits", make([]byte, cache.MaxValue-1000))
-	_, _ = orders.BeginPayload(t.Context(), strings.Repeat("k", cache.MaxKey+1), nil)
-	a.settled(t)
-	big, ok := a.Get("big")
-	fits, fit := a.Get("fits")
-	if !ok || !fit || big.Payload != nil || len(fits.Payload) != cache.MaxValue-1000 {
-		t.Errorf("kept %v %v, payloads of %d and %d bytes", ok, fit, len(big.Payload), len(fits.Payload))
-	}
-	if st := a.Stats(); st.Payloads != 1 || st.Failed != 1 || st.InFlight != 2 {
-		t.Errorf("stats %+v", st)
-	}
-}
-
 // What an earlier reign began is not written over what came since.
 func TestReset(t *testing.T) {
 	a := start(t, "a", nil)
@@ -332,7 +260,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// Many messages at once, with fences: each ends as it should, and none is left.
+// Many messages at once, with producers: each ends as it should, and none is left.
 func TestMany(t *testing.T) {
 	for name, mode := range modes {
 		t.Run(name, func(t *testing.T) {
@@ -340,7 +268,7 @@ func TestMany(t *testing.T) {
 			a.promote(t, 1)
 			b.follow(t, a, 1)
 			p := a.profiler
-			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish", profiler.Fence())
+			orders, validate, publish := p.Workflow("orders"), p.Service("validate"), p.Producer("publish")
 			const workers, each = 8, 200
 			var wg sync.WaitGroup
 
@@ -384,43 +312,19 @@ func TestMany(t *testing.T) {
 	}
 }
 
-// Of a message that work had begun which died, nobody says the end: it is in flight,
-// and no one is at work on it until it is begun again.
-func TestEnded(t *testing.T) {
-	s := start(t, "a", nil)
-	s.promote(t, 1)
-	orders := s.profiler.Workflow("orders")
-	begin := func() {
-		orders.Begin(t.Context(), "m")
-		s.settled(t)
-	}
-	begin()
-	if !s.Runs("m") {
-		t.Error("a message that has begun does not run")
-	}
-	s.Ended()
-	if s.Runs("m") || len(s.InFlight()) != 1 {
-		t.Errorf("after the end of the work it runs: %v, in flight: %v", s.Runs("m"), s.InFlight())
-	}
-	if begin(); !s.Runs("m") {
-		t.Error("a message that was begun again does not run")
+// pair returns a master and its slave.
+func pair(t *testing.T) (a, b *side) {
+	a, b = start(t, "a", nil), start(t, "b", nil)
+	a.promote(t, 1)
+	b.follow(t, a, 1)
+	return a, b
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
-// A message takes one place, whether it is in the profiler's queue, being written, or in the cache.
-func TestFullCountsAMessageOnceOnItsWayToTheCache(t *testing.T) {
-	a := start(t, "a", func(cfg *cache.Config) { cfg.MaxInFlight = 2 })
-	a.promote(t, 1)
-	orders := a.profiler.Workflow("orders")
-	for i := range effort.Count(30, 300) {
-		id := fmt.Sprint(i)
-		_, span := orders.Begin(t.Context(), id)
-		for ; !a.Left(id); runtime.Gosched() {
-			if second, third := a.Full("next", 0, 1), a.Full("next", 0, 2); second != nil || third == nil {
-				t.Fatalf("beside message %s, a second one gets %v, and a third one %v", id, second, third)
-			}
-		}
-		span.End(nil)
-		a.settledHere(t)
-	}
-}
+func succeed(context.Context) error { return nil }

@@ -22,7 +22,7 @@ func (m *Mirror) Settle(id string, s State) error {
 // settle carries out Settle. The caller holds m.mu.
 func (m *Mirror) settle(id string, s State) error {
 	now := time.Now().UnixMilli()
-	if m.tracker.flights[id] != nil || m.ledger.Holds(id) {
+	if m.ledger.Holds(id) {
 		return fmt.Errorf("mirror: cannot mark message %.64q as finished: "+
 			"a workflow on this instance is still processing it", id)
 	}
@@ -35,18 +35,16 @@ func (m *Mirror) settle(id string, s State) error {
 		return ErrFlow
 	}
 
-	m.inherited.Delete(id)
+	m.ledger.EndParcels(id, msg.Parcels, s == Done)
 	msg.State = s
 	msg.Updated = now
 	if s == Done {
-		m.endParcels(id, msg.Parcels, "")
 		msg.Error = ""
 		msg.Steps = nil
 		msg.Parcels = nil
 		msg.doubtOf = ""
 	}
 
-	m.endParcels(id, msg.Parcels, parcelAbandoned)
 	msg.stranded = false
 	_, err := m.put(&msg)
 	if err != nil {

@@ -2,12 +2,9 @@ package mirror
 
 import "github.com/interlok-ha/interlok-ha/internal/delivery"
 
-// Deliveries returns the store through which the adapters of package profiler and the instance reach the messages.
+// Deliveries returns the store through which package profiler and the instance reach the messages.
 // Programs have no use for it.
 func (m *Mirror) Deliveries() delivery.Store { return deliveryStore{m} }
 
 // deliveryStore implements [delivery.Store] for the profiler.
 type deliveryStore struct{ mirror *Mirror }
-
-// Term returns a number that changes each time this instance becomes master.
-func (s deliveryStore) Term() uint64 { return s.mirror.termCount.Load() }

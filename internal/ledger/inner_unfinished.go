@@ -36,7 +36,7 @@ func (l *Ledger) isUnfinished(inner Inner) bool {
 	l.loadFromArchive(&r, &Call{Workflow: inner.Workflow, Message: inner.ID})
 	isResumed := r.Stage().IsInFlight() && l.hasResumer(&r)
 	hasEnded := r.Stage() != StageNew && !r.Stage().IsPending()
-	return !hasEnded && !isResumed && !l.isBusy(r.Key)
+	return !hasEnded && !isResumed && !l.Holds(r.Key)
 }
 
 // noteUnfinished considers an inner delivery that has failed with this mode, and returns the state for the answer to

@@ -5,8 +5,7 @@ import (
 	"errors"
 )
 
-// This file ends the messages in flight that their source will not deliver again. It also serves the messages of the
-// hooks that only report their steps.
+// This file ends the messages in flight that their source will not deliver again. It also serves reported messages.
 
 // droppedText is the only sign in a record that its message was dropped, so it must never change.
 const droppedText = "it was left in flight, and its source did not deliver it again"
@@ -28,7 +27,7 @@ func MayBeDropped(stored []byte) bool { return bytes.Contains(stored, []byte(dro
 func (l *Ledger) Drop(key string) error {
 	l.store.Lock()
 	defer l.store.Unlock()
-	if l.isBusy(key) {
+	if l.Holds(key) {
 		return ErrBusy
 	}
 
@@ -49,7 +48,7 @@ func (l *Ledger) Drop(key string) error {
 func (l *Ledger) NoteDoneElsewhere(key string) error {
 	l.store.Lock()
 	defer l.store.Unlock()
-	if l.isBusy(key) {
+	if l.Holds(key) {
 		return ErrBusy
 	}
 

@@ -146,10 +146,7 @@ func (l *Ledger) claimID(c *Call) (last Record, isNew bool, _ error) {
 	case last.Workflow == RunEntry:
 		return Record{}, false, errIDOfRun
 	case last.Delivered && last.Workflow != c.Workflow:
-		if !l.Yield(c.Message, c.Workflow, new(last)) {
-			return Record{}, false, errKeysTaken
-		}
-		return Record{DoneBy: last.completedBy()}, false, nil
+		return Record{DoneBy: last.completedBy()}, false, l.moveToSecondKey(new(last))
 	case last.isParcel():
 		return Record{DoneBy: last.completedBy()}, false, nil
 	case last.Workflow == UsersEntry, delivery.Differ(c.Stamp, last.Stamp):
@@ -161,6 +158,33 @@ func (l *Ledger) claimID(c *Call) (last Record, isNew bool, _ error) {
 		l.doubts.update(&Record{Key: last.Key}, 0)
 	}
 	return last, false, nil
+}
+
+// moveToSecondKey frees the key of a delivery's record for a reported message of another workflow.
+func (l *Ledger) moveToSecondKey(r *Record) error {
+	key := r.Key
+	second := SecondKey(r.Workflow, key)
+	if r.ID() != key || new(l.load(second)).Stage() != StageNew {
+		return errKeysTaken
+	}
+
+	held := l.reservations[key]
+	if held != nil {
+		r = held.current()
+	}
+
+	r.Key = second
+	r.Tidied = r.Stage() == StageDone
+	if err := l.store.Save(r); err != nil {
+		r.Key = key
+		return err
+	}
+
+	if held != nil {
+		delete(l.reservations, key)
+		l.reservations[second] = held
+	}
+	return nil
 }
 
 // reserveReport begins the attempt that follows the record last, and returns its reservation.

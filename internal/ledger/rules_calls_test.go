@@ -15,11 +15,19 @@ import (
 func (s *scene) callOf(c command) ledger.Call {
 	o := c.options
 	call := ledger.Call{Op: ledger.Op(c.verb), Delivery: must(strconv.ParseUint(cmp.Or(o["d"], "1"), 10, 64))}
+	if c.verb == "again" || c.verb == "once" { // These begin a reported message of a program that is not embedded.
+		call = s.callOf(command{"begin", c.words, o})
+		call.Mode = ledger.Mode(c.verb)
+		call.Interrupt = nil
+		return call
+	}
+
 	switch call.Op {
 	case ledger.OpBegin: // begin [MESSAGE]
 		call.Workflow, call.Message, call.Mode = c.workflow(), c.message(), ledger.Mode(o["mode"])
 		call.Fingerprint, call.Stamp = o["fingerprint"], o["stamp"]
 		call.Grace, call.Remember = duration(o["grace"]), duration(o["remember"])
+		call.Payload, call.Redelivers = []byte(o["payload"]), o["repeats"] != ""
 		call.Attempts = uint32(c.number("attempts"))
 		call.Interrupt = func(why error) { s.interrupts <- describeError(why) }
 	case ledger.OpEffect, ledger.OpEffectEnd: // effect NAME[/ID] [MODE], and effect-end NAME[/ID] MODE [FLAG]
@@ -36,6 +44,12 @@ func (s *scene) callOf(c command) ledger.Call {
 	case ledger.OpStep, ledger.OpStepEnd: // step NAME[/RUN] KIND, and step-end NAME[/RUN] MODE
 		call.Step, _, _ = strings.Cut(c.word(0), "/")
 		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
+	case ledger.OpPublish, ledger.OpPublishEnd: // publish NAME[/RUN] [MODE], and publish-end NAME[/RUN] MODE
+		call.Step, _, _ = strings.Cut(c.word(0), "/")
+		call.Run, call.Mode, call.Error = c.word(0), c.mode(1), o["error"]
+		call.Parcel, call.Fingerprint = o["parcel"], o["digest"]
+	case ledger.OpSeen: // seen [MESSAGE]
+		call.Message = c.message()
 	case ledger.OpEnd: // end MODE [exhausted | counts | retained | incomplete]
 		call.Mode, call.Error = c.mode(0), o["error"]
 		call.Unread, call.Owed, call.Exhausted = o["unread"], o["owed"], c.word(1) == "exhausted"

@@ -23,13 +23,14 @@ type scene struct {
 	interrupts chan string
 	// unfinished is the result of the last WatchEffects.
 	unfinished func() bool
+	// stopsWorkload says that the instance is stopping its workload.
+	stopsWorkload bool
 }
 
 func newScene() *scene {
 	s := &scene{interrupts: make(chan string, 100)}
 	s.store = &tableStore{
 		records:    map[string]storedRecord{},
-		processing: map[string]string{},
 		limits:     ledger.Limits{Bodies: 1 << 30},
 	}
 	s.takeOver(s.store)
@@ -41,6 +42,7 @@ func (s *scene) takeOver(store ledger.Store) {
 		s.ledger.End()
 	}
 	s.ledger, s.sessions = ledger.New(store), map[string]*ledger.Session{}
+	s.ledger.SetStopCheck(func() bool { return s.stopsWorkload })
 	s.useSession("a")
 }
 
@@ -68,6 +70,13 @@ func (s *scene) act(c command) string {
 			return "not begun: " + answer
 		}
 		return s.call(command{"effect-end", append(c.words, "completed"), c.options})
+	case "send": // send PRODUCER[/RUN] [MODE] begins a producer and ends it.
+		if answer := s.call(command{"publish", c.words[:1], c.options}); answer != "ok, committed" {
+			return "not begun: " + answer
+		}
+		return s.call(command{"publish-end", append(c.words, "completed"), c.options})
+	case "stop-workload":
+		s.stopsWorkload = true
 	case "session":
 		s.useSession(c.word(0))
 	case "crash": // The program dies and starts again.
@@ -217,8 +226,6 @@ func (s *scene) useStore(c command) string {
 		store.limits.Bodies = int64(must(strconv.Atoi(cmp.Or(o["bodies"], "1000000"))))
 	case "evict":
 		store.evict(c.message())
-	case "hook-begins":
-		store.processing[c.message()] = c.workflow()
 	case "hook-stores": // hook-stores KEY STATE [diverged] writes the record of another hook.
 		store.put(ledger.Record{
 			Key:      c.word(0),
@@ -228,8 +235,6 @@ func (s *scene) useStore(c command) string {
 			DoneBy:   strings.Fields(o["doneBy"]),
 			Journal:  ledger.Journal{Earlier: strings.Fields(o["published"])},
 		})
-	case "yield":
-		return fmt.Sprint(s.ledger.Yield(c.message(), c.workflow(), new(store.Load(c.message()))))
 	case "record": // record NAME... describes these fields and methods of a stored record.
 		return describeRecord(store.Load(cmp.Or(o["of"], "o-1")), c.words)
 	case "stage":
@@ -276,6 +281,22 @@ func describeRecord(r ledger.Record, names []string) string {
 		case "Steps":
 			for _, step := range r.Steps {
 				list = append(list, step.Name+" "+cmp.Or(string(step.Outcome), "runs"))
+			}
+		case "Calls": // A step of a reported message has the form NAME@ATTEMPT OUTCOME.
+			for _, step := range r.Report.Steps {
+				list = append(list, fmt.Sprint(step.Name, "@", step.Attempt, " ", cmp.Or(step.Outcome, "runs")))
+			}
+		case "CallCount":
+			list = append(list, fmt.Sprint(len(r.Report.Steps)))
+		case "Payload":
+			list = append(list, cmp.Or(string(r.Report.Payload), "none"))
+		case "Digests", "Parcels", "PartOf", "DoubtOf", "Once":
+			list = append(list, cmp.Or(fmt.Sprint(reflect.ValueOf(*r.Report).FieldByName(name)), "none"))
+		case "Acts":
+			for _, a := range r.Story().Attempts {
+				for _, act := range a.Acts {
+					list = append(list, strings.TrimSpace(fmt.Sprint(act.Name, "@", a.Number, " ", act.Outcome, " ", act.Error)))
+				}
 			}
 		case "Effects":
 			for _, e := range r.Effects {

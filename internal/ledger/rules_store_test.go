@@ -12,16 +12,14 @@ import (
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// tableStore is the store of the tables. Unlike that of package memory, it has an archive, pages and other hooks.
+// tableStore is the store of the tables. Unlike that of package memory, it has an archive and pages.
 type tableStore struct {
 	// Mutex guards the records, the state and the count of writes, because the ledger's timers use them.
 	sync.Mutex
 	records map[string]storedRecord
-	// state is "sound", "full", "full-in-flight", "without-lease", "without-quorum" or "warning".
+	// state is "sound", "full", "full-in-flight", "small", "without-lease", "without-quorum" or "warning".
 	state  string
 	limits ledger.Limits
-	// processing has the workflows of the other hooks, by the keys of their messages.
-	processing map[string]string
 	archived   []ledger.Record
 	promises   []string
 
@@ -42,6 +40,7 @@ func (s *tableStore) Load(key string) ledger.Record {
 		return ledger.Record{Key: key}
 	}
 	r.Journal, r.Age = must(ledger.ParseJournal(r.journal)), time.Since(r.at)
+	r.Report = cloneReport(r.Report)
 	return r.Record
 }
 
@@ -51,8 +50,34 @@ func (s *tableStore) Save(r *ledger.Record) error {
 	}
 	s.writes++
 	saved := *r
-	saved.Delivered, saved.Steps = true, slices.Clone(r.Steps)
+	saved.Delivered, saved.Steps, saved.Report = !r.AsReport, slices.Clone(r.Steps), cloneReport(r.Report)
+	if r.AsReport { // Like the real store, this one keeps of the journal only what follows from the report.
+		saved.AsReport = false
+		saved.Journal = ledger.Journal{Earlier: r.Report.Producers()}
+		saved.Source, saved.Open = r.Source, r.State == ledger.StateInFlight
+	}
 	s.put(saved)
+	return nil
+}
+
+func cloneReport(p *ledger.Report) *ledger.Report {
+	if p != nil {
+		p = new(*p)
+		p.Steps = slices.Clone(p.Steps)
+	}
+	return p
+}
+
+// Room refuses a third reported message in flight if the store is small.
+func (s *tableStore) Room(_ string, _, others int) error {
+	for _, r := range s.records {
+		if r.State == ledger.StateInFlight {
+			others++
+		}
+	}
+	if s.state == "small" && others >= 2 {
+		return errFull
+	}
 	return nil
 }
 
@@ -61,11 +86,6 @@ func (s *tableStore) put(r ledger.Record) {
 }
 
 func (s *tableStore) Remove(key string) { delete(s.records, key) }
-
-func (s *tableStore) Processing(key string) (workflow string, ok bool) {
-	workflow, ok = s.processing[key]
-	return workflow, ok
-}
 
 func (s *tableStore) Commit() error {
 	if s.state == "without-quorum" {

@@ -74,7 +74,12 @@ func applyBeside(t *testing.T, others int, c ledger.Call) (reads, searches int) 
 			must(program.Call(ledger.Call{Op: ledger.OpEnd, Mode: mode}))
 		}
 	}
-	if c.Op != ledger.OpBegin {
+	switch c.Op {
+	case ledger.OpBegin:
+	case ledger.OpPublish, ledger.OpPublishEnd:
+		must(program.Call(ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Workflow: "orders", Message: "reported"}))
+		c.Step = "ship"
+	default:
 		begin("in progress")
 	}
 

@@ -74,12 +74,6 @@ func NewRecord(key, workflow string, s Stage) Record {
 	return r
 }
 
-// anticipateHook completes a loaded record whose message a reporting hook is processing, and may not have stored yet.
-func (r *Record) anticipateHook(workflow string) {
-	r.Workflow = workflow
-	r.State = StateInFlight
-}
-
 // Summary returns what the archive keeps of each journal: the stage of an ended message, and what identifies its
 // sender.
 func (j *Journal) Summary() Journal {

@@ -1,12 +1,12 @@
-package mirror
+package ledger
 
 import (
 	"testing"
 	"time"
 )
 
-func TestFenceWaits(t *testing.T) {
-	var w fenceWaits
+func TestProducerWaits(t *testing.T) {
+	var w producerWaits
 	at := func(seconds int) time.Time { return time.Unix(int64(1000+seconds), 0) }
 	expect := func(what string, now, want int) {
 		t.Helper()
@@ -15,9 +15,9 @@ func TestFenceWaits(t *testing.T) {
 		}
 	}
 
-	expect("no fence yet", 0, 0)
+	expect("no producer yet", 0, 0)
 	w.begin(at(0))
-	expect("a fence that has not returned", 2, 2)
+	expect("a producer without an answer", 2, 2)
 	w.end(at(2), false)
 	expect("a producer that may have given up", 4, 2)
 
@@ -30,8 +30,8 @@ func TestFenceWaits(t *testing.T) {
 	w.begin(at(9))
 	expect("a new wait", 10, 1)
 	w.end(at(11), true)
-	expect("another producer got its fence", 12, 1)
+	expect("another producer may run", 12, 1)
 
 	w.end(at(12), true)
-	expect("all got their fences", 12, 0)
+	expect("all may run", 12, 0)
 }

@@ -1,0 +1,74 @@
+package mirror
+
+import (
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+)
+
+// strand lets an inherited message fail.
+func (s *side) strand(t *testing.T, id string) {
+	t.Helper()
+	s.report(t, id, beginAgain)
+	s.report(t, id, beginAgain, endFailed)
+}
+
+// wantStranded compares the stranded messages, once the evicted ones are restored.
+func (s *side) wantStranded(t *testing.T, want ...string) {
+	t.Helper()
+	s.awaitRestored()
+	if got := s.Deliveries().Dropped(); !slices.Equal(got, want) {
+		t.Errorf("stranded are %q, want %q", got, want)
+	}
+}
+
+func (s *side) awaitRestored() {
+	for isRestoring := true; isRestoring; runtime.Gosched() {
+		s.stranded.mu.Lock()
+		isRestoring = s.stranded.leaving != nil
+		s.stranded.mu.Unlock()
+	}
+}
+
+func TestStrandedMessageIsListedByEachMasterUntilItIsCleared(t *testing.T) {
+	a, b := pair(t)
+	for _, id := range []string{"acknowledged", "cancelled", "completed"} {
+		a.strand(t, id)
+	}
+	a.report(t, "rejected", beginAgain, endFailed)
+	a.wantStranded(t, "acknowledged", "cancelled", "completed")
+
+	a.settled(t)
+	a.stop()
+	b.promote(t, 2)
+	b.Reset()
+	b.wantStranded(t, "acknowledged", "cancelled", "completed")
+	if left := b.InFlight(); len(left) > 0 {
+		t.Errorf("the next master inherits %+v", left)
+	}
+
+	before, _ := b.Get("acknowledged")
+	must(t, b.ledger.AcknowledgeOne("acknowledged"))
+	must(t, b.ledger.Cancel("cancelled"))
+	b.report(t, "completed", beginAgain, endCompleted)
+	b.wantStranded(t)
+	if after, _ := b.Get("acknowledged"); after.Updated != before.Updated || after.Epoch != 1 || after.Delivered() {
+		t.Errorf("the acknowledgement has changed %+v to %+v", before, after)
+	}
+}
+
+func TestStrandedMessagesOutlastEvictionWithinTheirShare(t *testing.T) {
+	a := startSmall(t)
+	a.strand(t, "first")
+	a.strand(t, "second")
+	for i := range 50 {
+		a.report(t, fmt.Sprint(i), beginAgain, endCompleted)
+		a.awaitRestored()
+	}
+
+	a.wantStranded(t, "second")
+	if m, _ := a.Get("second"); m.Error != "no stock" || m.Attempts != 2 {
+		t.Errorf("the message is restored as %+v", m)
+	}
+}
