@@ -1,49 +1,20 @@
 package profiler
 
 import (
-	"cmp"
 	"context"
-	"math"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/internal/ledger"
 )
 
-// This file creates the profiler's message for a delivery, and lets the steps of Step.Do, Step.Begin, Wrap and package
-// weave run inside that delivery. Such steps have their usual events. They are reported to the ledger, which owns the
-// message's record, and not to the plugin failover.
+// This file creates the profiler's message for a delivery, and lets the steps of Step.Do, Step.Begin and Wrap run
+// inside that delivery.
 
-// openApart reports the start of a delivery to the plugins, and returns its context and its span. The new message is
-// not added to shard.open, so it is never merged with another workflow that has the same id and a record of its own.
-//
-// An instance also calls openApart for a delivery that runs in its command, only to pass the events to its own plugins.
-// The attempt is then nil.
-func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Context, Span) {
-	p := s.profiler
-	sh := p.shard(id)
-	at := time.Since(p.base)
-
-	sh.lock()
-	sh.flight++
-	m := &message{shard: sh, id: id, workflow: s, flight: sh.flight, began: at, runs: 1, delivered: a}
-	m.attempt = saturatingInc(sh.failed[id])
-	if a != nil && a.ordinal > 0 {
-		m.attempt = uint16(min(a.ordinal, math.MaxUint16))
-	}
-	m.scope = scope{Context: ctx, message: m, order: 1}
-	p.open.Add(1)
-
-	r := sh.acquire(s, m, id, at, false)
-	r.event.Attempt = m.attempt
-	sp := Span{run: r, seq: r.seq}
-	n := r.start(nil)
-	m.mute = n == 0
-	sh.mu.Unlock()
-
-	p.wakeRun(n, sh.limit)
-	return &m.scope, sp
+// openMessage reports the start of a delivery to the plugins, and returns its context and its span.
+func (a *attempt) openMessage() (context.Context, Span) {
+	s := a.workflow
+	step := s.profiler.pluginStep(pluginStepKey{Workflow, s.name, s.instance})
+	return step.openApart(a, &message{id: a.id, delivered: a})
 }
 
 // attemptAround returns the delivery to which this run of s belongs, or nil. Normally that is the delivery in ctx,
@@ -51,7 +22,7 @@ func (s *Step) openApart(ctx context.Context, id string, a *attempt) (context.Co
 // the step is a workflow, which begins a message of its own, and if the delivery has ended.
 func (s *Step) attemptAround(ctx context.Context, id string) *attempt {
 	c := s.enclosingScope(ctx, "")
-	if c == nil || c.message.delivered == nil || s.stored {
+	if c == nil || c.message.delivered == nil {
 		return nil
 	}
 
@@ -70,60 +41,26 @@ func (a *attempt) enter(ctx context.Context, s *Step) (context.Context, Span, er
 		return ctx, Span{}, err
 	}
 
-	sp, err := s.join(ctx, "", time.Since(s.profiler.base))
-	if err != nil { // the step has outlived the delivery, and is not reported
-		return ctx, Span{}, nil
+	around := scopeOf(ctx)
+	ctx, sp := s.join(ctx, around.message, around.order, "")
+	if sp.run == nil { // The step has outlived the delivery.
+		return ctx, sp, nil
 	}
 
-	r := sp.run
-	if s.nest || s.fenced || s.kind == Workflow {
-		ctx = &scope{Context: ctx, message: r.message, order: r.event.Order}
-	}
-	if s.fenced {
-		fenced, err := sp.fence(ctx)
-		if err != nil {
-			sp.finish(Failed, textOf(err), outcomeKnown)
+	e := &sp.run.entry
+	if s.fenced { // The context has the lease of the surrounding effect.
+		var cancel context.CancelCauseFunc
+		ctx, cancel = s.fence(ctx, time.Now())
+		e.release = func(bool) { cancel(nil) }
+		if ctx.Err() != nil {
+			err := context.Cause(ctx)
+			sp.fail(Failed, textOf(err))
 			return ctx, Span{}, err
 		}
-		ctx = fenced
 	}
 
-	r.reportedTo = a
-
-	// The ledger accepts only the known kinds, so a step of any other kind is reported as a service.
-	kind := s.kind
-	if kind < Channel || kind > Producer {
-		kind = Service
-	}
-
-	name := cmp.Or(ledger.Cut(s.name, ledger.MaxName), "unnamed")
-	mode := ledger.Mode(strings.ToLower(kind.String()))
-	a.post(ledger.Call{Op: ledger.OpStep, Mode: mode, Step: name, Run: runOf(r.event.Order)})
+	e.delivered = a
+	e.run = around.message.nextRun()
+	a.post(ledger.Call{Op: ledger.OpStep, Mode: s.storedKind(), Step: s.storedName(ledger.MaxName), Run: e.run})
 	return ctx, sp, nil
-}
-
-// noteEnd reports the end of a step inside the delivery. It has completed if failure is empty.
-func (a *attempt) noteEnd(order uint32, failure string, took time.Duration) {
-	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: runOf(order), Took: took}
-	if failure != "" {
-		c.Mode = ledger.Failed
-		c.Error = ledger.Cut(failure, ledger.MaxError)
-	}
-	a.post(c)
-}
-
-// runOf returns the value of ledger.Call.Run for the step with this Event.Order.
-func runOf(order uint32) string { return strconv.FormatUint(uint64(order), 10) }
-
-// coveredByEffect reports whether a fenced step can run without requesting the permission of f. Inside a delivery, a
-// fenced step runs only within an Effect. If f is the plugin that stores the delivery, it has already permitted that
-// effect, and a second permission is not needed.
-func coveredByEffect(ctx context.Context, f Fencer) bool {
-	if c := scopeOf(ctx); c == nil || c.message.delivered == nil {
-		return false
-	}
-
-	_, remote := f.(*failover)
-	pl, _ := f.(Plugin)
-	return remote || ledgerOf(pl) != nil
 }

@@ -40,12 +40,7 @@ func TestRulesOfInnerSteps(t *testing.T) {
 		r.inside(func(ctx context.Context) { late = context.WithoutCancel(ctx) })
 		r.equal(r.p.Service("log").Do(late, "", succeed), nil)
 		r.equal(r.p.Producer("send", profiler.Fence()).Do(late, "o-2", succeed), nil)
-	}, new(profilertest.Ear))
-	showRule(t, "another plugin can refuse one that is fenced", func(r *rig) {
-		r.contains(r.deliver(shipping(func(ctx context.Context) error {
-			return r.p.Producer("send", profiler.Fence()).Do(ctx, "", r.never)
-		})), "closed")
-	}, &profilertest.Ear{Shut: errClosed})
+	})
 
 	parents, ear := parentPlugin{}, new(profilertest.Ear)
 	showRule(t, "a workflow and a step with Nest or Fence are the parents of the steps inside them", func(r *rig) {
@@ -68,12 +63,4 @@ func TestRulesOfInnerSteps(t *testing.T) {
 			r.equal(parents["in "+s.Name()] != parents[s.Name()], i > 0)
 		}
 	}, parents, ear)
-}
-
-func TestFenceOutsideADeliveryAsksThePluginWithTheLedger(t *testing.T) {
-	p, takeover := profilertest.New(t)
-	takeover()
-	wantText(t, p.Workflow("orders").Do(t.Context(), "o-1", func(ctx context.Context) error {
-		return p.Producer("send", profiler.Fence()).Do(ctx, "", succeed)
-	}), "not the master")
 }

@@ -349,7 +349,6 @@ func TestStepsInsideADeliveryKeepTheirEventsAndOptions(t *testing.T) {
 		const late = " failed: context deadline exceeded"
 		profilertest.Equal(t, profilertest.Ends(t, p, ear),
 			"o-17 check completed", "o-17 send"+late, "o-17 ship"+late, "o-17 orders"+late)
-		profilertest.Equal(t, ear.Fenced, "o-17")
 	})
 }
 

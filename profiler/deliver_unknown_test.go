@@ -167,7 +167,7 @@ func TestOnceRefusesAMessageThatOwesAnUndo(t *testing.T) {
 	c, s := new(memory.Cluster), new(saga)
 	check := func(workflow string, want bool) {
 		t.Helper()
-		err := s.program.Workflow(workflow, profiler.Once()).Do(t.Context(), "o-17", succeed)
+		err := s.program.Workflow(workflow, profiler.Once()).Do(t.Context(), "o-17", returning(errClosed))
 		if e, refused := errors.AsType[*profiler.DuplicateError](err); refused != want || want && e.Done {
 			t.Errorf("Do returns %v", err)
 		}

@@ -35,19 +35,22 @@
 // call Deliver for HTTP, gRPC, Kafka, NATS, other brokers and files. Package profilertest plays a takeover in a test.
 // Choose package flow instead if the cluster is to store the input of the work, and to run its timers.
 //
-// # Hooks that only report
+// # Workflows, services and producers
 //
-// [Step.Do], [Step.Begin] and [Wrap] report that a step has begun, and how it has ended. Inside a delivery, use them
-// with a [Profiler.Service] to time a piece of code for `interlok-ha profile`. A [Plugin] receives these reports too.
-// A step from [Profiler.Producer] only reports as well, and so runs again after a takeover.
+// [Step.Do], [Step.Begin] and [Wrap] run a function as one of the hook points. A [Profiler.Workflow] keeps its message
+// in flight. A [Profiler.Producer] begins only when its start is committed, so the next master knows what may have been
+// published. A [Profiler.Service] only times a piece of code for `interlok-ha profile`, also inside a delivery.
 //
-// With [Once], [Dedupe], [Fence] and [Inherited], they can also track whole messages, as [Step] describes. They then
-// skip at most a message that is done, and the program has to work out what is left of the others. A new program uses
-// Deliver and Effect instead.
+// These hooks skip no step. A new master gets the unfinished messages from [Inherited], and the program decides what is
+// left to do for each. [Once] and [Dedupe] skip a message that is done.
+//
+// Both kinds of messages are stored by the same ledger. A [Plugin] receives the events of their steps, for metrics, logs
+// and traces.
 //
 // The files are:
 //   - deliver*.go: Deliver, Effect, Undo, Each and Resume
-//   - report_*.go: the hooks that only report, which are frozen
+//   - hook*.go: Do, Begin, Wrap, their options, and their calls of the ledger
+//   - span*.go: the events of a step, and their buffers
 //   - plugin_*.go: events, and the plugins that receive them
 //   - profiler.go, connect*.go, step.go, scope.go, lease.go, duplicate.go, error_text.go: what all hooks use
 //   - example_*_test.go, examples_test.go, small_test.go: examples, and tests of several parts

@@ -2,7 +2,8 @@ package profiler
 
 import "fmt"
 
-// DuplicateError is the error of a workflow made with [Once] that refused a message.
+// DuplicateError is the error of a workflow that has refused a message which is being processed, or which [Once]
+// has found done.
 type DuplicateError struct {
 	ID   string
 	Done bool // whether the message is done; if not, it is being processed

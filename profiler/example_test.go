@@ -53,7 +53,7 @@ func (o *Order) Payload() []byte { return o.Body }
 func validate(context.Context, *Order) error { return nil }
 func publish(context.Context, *Order) error  { return errors.New("queue is gone") }
 
-func Example_onlyReporting() {
+func Example_hookPoints() {
 	p, stop := listen(printer{})
 
 	check := profiler.Wrap(p.Service("validate"), validate)
@@ -234,49 +234,18 @@ func ExampleParseKind() {
 	// Output: PRODUCER UNKNOWN
 }
 
-// guard agrees to steps while it is open.
-type guard struct{ open bool }
-
-func (*guard) Observe([]profiler.Event) {}
-
-func (g *guard) Fence(ctx context.Context, id string, ev profiler.Event) (context.Context, error) {
-	if !g.open {
-		return nil, fmt.Errorf("%v of %s: not master", ev.Step, id)
-	}
-	return ctx, nil
-}
-
 func ExampleFence() {
-	g := &guard{open: true}
-	p, stop := listen(g)
-	flow, out := p.Workflow("orders"), p.Producer("publish", profiler.Fence())
-	publish := func(context.Context) error { fmt.Println("published"); return nil }
-	_ = flow.Do(context.Background(), "4711", func(ctx context.Context) error {
-		fmt.Println(out.Do(ctx, "", publish))
-		g.open = false
-		fmt.Println(out.Do(ctx, "", publish))
-		return nil
-	})
-	stop()
+	p := inMemory()
+	send := p.Producer("send", profiler.Fence())
+
+	// Outside of any workflow, the step is recorded as a message of its own.
+	publish := func(ctx context.Context) error { fmt.Println("published", profiler.ID(ctx)); return nil }
+	fmt.Println(send.Do(context.Background(), "4711", publish))
+	fmt.Println(send.Do(context.Background(), "", publish))
 	// Output:
-	// published
+	// published 4711
 	// <nil>
-	// PRODUCER publish of 4711: not master
-}
-
-func ExampleAlone() {
-	p, stop := listen(&guard{open: true})
-	out := p.Producer("publish", profiler.Fence(), profiler.Alone())
-	fmt.Println(out.Do(context.Background(), "4711", func(context.Context) error { return nil }))
-	stop()
-	// Output: <nil>
-}
-
-func ExampleStep_Alone() {
-	p, stop := listen()
-	fmt.Println(p.Producer("a", profiler.Fence(), profiler.Alone()).Alone(), p.Producer("b", profiler.Fence()).Alone())
-	stop()
-	// Output: true false
+	// profiler: a fenced step was refused: its message has no id
 }
 
 func ExampleStored() {
@@ -291,28 +260,6 @@ func ExampleStep_Stored() {
 	fmt.Println(p.Workflow("orders").Stored())
 	stop()
 	// Output: false
-}
-
-func ExampleFencer() {
-	p, stop := listen(&guard{})
-	err := p.Producer("publish", profiler.Fence()).Do(context.Background(), "4711", func(context.Context) error {
-		panic("does not run")
-	})
-	fmt.Println(err)
-	stop()
-	// Output: PRODUCER publish of 4711: not master
-}
-
-func ExampleSpan_Fence() {
-	g := &guard{open: true}
-	p, stop := listen(g)
-	_, span := p.Producer("publish", profiler.Fence()).Begin(context.Background(), "4711")
-	g.open = false
-	_, err := span.Fence(context.Background()) // before the second part
-	fmt.Println(err)
-	span.End(&err)
-	stop()
-	// Output: PRODUCER publish of 4711: not master
 }
 
 func ExampleInstance() {
@@ -581,13 +528,13 @@ func ExampleEvent_Time() {
 }
 
 func ExampleOnce() {
-	p, stop := listen()
-	flow := p.Workflow("orders", profiler.Once())
-	fmt.Println(flow.Do(context.Background(), "4711", func(ctx context.Context) error {
-		return flow.Do(context.Background(), "4711", func(context.Context) error { panic("does not run") })
-	}))
-	stop()
-	// Output: the message "4711" is under way
+	orders := inMemory().Workflow("orders", profiler.Once())
+	for range 2 {
+		fmt.Println(orders.Do(context.Background(), "4711", func(context.Context) error { return nil }))
+	}
+	// Output:
+	// <nil>
+	// the message "4711" is done
 }
 
 func ExampleDuplicate() {
@@ -629,14 +576,12 @@ func ExampleInherited() {
 }
 
 func ExampleTimeout() {
-	p, stop := listen(&guard{open: true})
-	out := p.Producer("publish", profiler.Fence(), profiler.Timeout(10*time.Millisecond))
+	out := inMemory().Producer("publish", profiler.Fence(), profiler.Timeout(10*time.Millisecond))
 	err := out.Do(context.Background(), "4711", func(ctx context.Context) error {
 		<-ctx.Done() // the broker does not answer
 		return ctx.Err()
 	})
 	fmt.Println(errors.Is(err, context.DeadlineExceeded))
-	stop()
 	// Output: true
 }
 

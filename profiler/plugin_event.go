@@ -1,7 +1,6 @@
 package profiler
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -62,17 +61,6 @@ func (p Phase) String() string {
 //
 // A short step may have only an end event. Its start time is then At minus Took.
 //
-// The field Message is the state of the message as a whole. It is Started while the message is in flight, and
-// then the message's outcome. The outcome is Completed if any workflow of the message completed.
-//
-// Usually a message ends together with its workflow. Phase then describes both, and Message is 0. Message is
-// set only in these cases:
-//
-//   - A workflow ends, but the message stays in flight, for example in a second workflow.
-//   - The last workflow of a message ends, and its outcome differs from the message's.
-//   - A [Fencer] refuses a step.
-//   - A step made with [Fence] ends outside of any workflow. Such a step counts as a message of its own.
-//
 // The events of one message arrive in their order, but those of different messages may not. Steps that run at the same
 // time are numbered in the order of their starts. A step has no start event if it ends before the plugins have received
 // its start, and before another step of its message begins.
@@ -87,7 +75,7 @@ type Event struct {
 	Flight  uint32        // distinguishes messages with the same ID: a later message has a greater number
 	Attempt uint16        // 1 plus the number of times that this step failed before with this message
 	Phase   Phase
-	Message Phase // state of the message, where Phase does not say it; see the comment of Event
+	Message Phase // equals Phase at the end of a fenced step that is a message of its own, and is otherwise 0
 }
 
 // Time returns when the event happened, as a wall clock time.
@@ -100,7 +88,8 @@ type Detail struct {
 	Payload []byte // bytes of the message, at the start of a workflow, if Config.Payload is set
 }
 
-// Plugin receives the events of a profiler.
+// Plugin receives the events of a profiler, for example to count or log them. Events can be dropped, and no state of a
+// message depends on them.
 //
 // Observe receives events in batches, on a goroutine that serves only this plugin. The events of one
 // message arrive in their order. The plugin must not use the batch after Observe has returned.
@@ -111,24 +100,6 @@ type Detail struct {
 // While its queue is full, the plugin loses all events except the ends of workflows. It loses those too once the queue
 // has grown to twice its limit. A [Loser] receives the number of lost events.
 type Plugin interface{ Observe(batch []Event) }
-
-// Fencer is a plugin whose permission is required before a step made with [Fence] runs.
-//
-// The method Fence receives the step's start event, and has to store it where the next master will find it.
-// Fence then permits the step by returning a nil error. The step runs with the returned context, which is
-// cancelled when the step ends.
-//
-// If a Fencer blocks, the step waits until its context ends. If a Fencer panics, the step is refused. A Fencer loses no
-// start or end of a workflow: while its queue is full, new messages are not reported.
-type Fencer interface {
-	Fence(ctx context.Context, id string, ev Event) (context.Context, error)
-}
-
-// Resumer is a plugin that receives the start of each workflow before the workflow runs, so that it can count the
-// attempt even if the process does not survive it. Resume should return at once for a new message.
-type Resumer interface {
-	Resume(ctx context.Context, ev Event)
-}
 
 // Loser is an optional interface for a plugin that needs to know when it has missed events. If the plugin's
 // queue overflows, Lost is called with the number of dropped events. The call happens on the plugin's

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
 	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
@@ -15,26 +16,17 @@ const needsInstance = "failover needs an instance; start this program with: inte
 	"or while you develop it: interlok-ha dev -- PROGRAM " +
 	"(in a program with package node or ha, use the methods of Master instead)"
 
-// maxConnections limits the HTTP connections that a program opens to an instance which has no room for its stream.
-// The request of a fenced step occupies its connection until the step's start is committed. So up to this many
-// messages are processed without waiting for each other.
-const maxConnections = 64
-
-// failover is the plugin of that name in a command of `interlok-ha run`. It reports steps to the instance, whose own
-// plugin stores them.
-//
-// The hooks call it directly, and not through Observe. The instance must receive the start of a workflow before a
-// fence, and the end before the program exits, even if Run has not begun or the buffer is full.
+// failover is the plugin of that name in a command of `interlok-ha run`. It receives no events. It only names the
+// instance whose ledger the hooks call.
 type failover struct {
 	instance remoteInstance
 	standby  *standby
 	log      func(string)
 	warned   atomic.Bool
 	attached atomic.Bool // whether New has found the plugin in Config.Plugins
-	tracker  report.Tracker
 }
 
-// openFailover fails if the instance does not work with this program. If the instance does not answer, the reports fail
+// openFailover fails if the instance does not work with this program. If the instance does not answer, the hooks fail
 // instead.
 func openFailover(cfg PluginConfig) (Plugin, error) {
 	instance := instanceOfCommand()
@@ -52,25 +44,38 @@ func newFailover(instance remoteInstance, cfg PluginConfig) *failover {
 	if f.log == nil {
 		f.log = func(text string) { fmt.Fprintln(os.Stderr, text) }
 	}
-
-	for range maxConnections {
-		f.tracker.Reporters = append(f.tracker.Reporters, report.New(instance.socket))
-	}
 	return f
 }
 
 var errWrapped = errors.New("the plugin failover must be in Config.Plugins itself, and not inside another plugin")
 
-// Observe sends nothing, because the hooks have reported these events already.
+// Observe is called only by a plugin that wraps this one, which keeps the hooks from finding the instance.
 func (f *failover) Observe([]Event) {
 	if !f.attached.Load() {
 		f.warn(errWrapped)
 	}
 }
 
-// warn logs a failed report whose error no caller receives. Only the first such failure is logged.
+// Seen reports whether the message with this id is done, for [Dedupe]. It is false if the instance does not answer.
+func (f *failover) Seen(id string) bool {
+	if !isReportable(id) {
+		return false
+	}
+
+	var answer ledger.Answer
+	remote, err := ledger.Dial(f.instance.socket)
+	if err == nil {
+		answer, err = remote.Call(ledger.Call{Op: ledger.OpSeen, Message: id})
+	}
+	if err != nil {
+		f.warn(fmt.Errorf("find out whether %.64q is done: %w", id, err))
+	}
+	return answer.State == ledger.AnswerCompleted
+}
+
+// warn logs an error that no caller receives. Only the first one is logged.
 func (f *failover) warn(err error) {
-	if err != nil && !f.warned.Swap(true) {
-		f.log("profiler: a message was not reported; further failures are not logged: " + err.Error())
+	if !f.warned.Swap(true) {
+		f.log("profiler: " + err.Error() + "; further failures are not logged")
 	}
 }

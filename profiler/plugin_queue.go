@@ -9,13 +9,13 @@ import (
 // pluginQueue passes events to one plugin, on a goroutine of its own, so that a slow
 // plugin does not delay the others.
 type pluginQueue struct {
-	profiler *Profiler
-	plugin   Plugin
-	wake     chan struct{} // receives a value when there are events; closed when Run ends
-	limit    int           // how many events the queue may hold; more than the buffers of all shards together
-	isFencer bool          // whether the plugin implements Fencer; then it loses no start or end of a workflow
-	room     chan struct{} // receives a value when the queue was emptied
-	gone     chan struct{} // closed when the plugin's goroutine has ended
+	profiler  *Profiler
+	plugin    Plugin
+	wake      chan struct{} // receives a value when there are events; closed when Run ends
+	limit     int           // how many events the queue may hold; more than the buffers of all shards together
+	hasLedger bool          // whether the plugin has the ledger of this process
+	room      chan struct{} // receives a value when the queue was emptied
+	gone      chan struct{} // closed when the plugin's goroutine has ended
 
 	mu    sync.Mutex // guards the fields below
 	queue []Event
@@ -29,26 +29,20 @@ type pluginQueue struct {
 	busy       bool          // whether the plugin is processing a batch
 	batchBegan time.Duration // when the plugin received its current batch
 	stuck      bool          // whether that batch has taken longer than Config.Patience
-	behind     bool          // whether Profiler.fencersBehind counts this queue, which is still full
-
-	// The calls of Profiler.drain, which fill this queue, are numbered. processed is the number of the last call whose
-	// events the plugin has processed. taken is what that number will be after the plugin's current batch.
-	processed, taken uint64
 
 	// These are the queue's shares of Stats.Dropped, Stats.Panics and Stats.Stuck.
 	dropped, panics, timesStuck uint64
 }
 
 func newPluginQueue(p *Profiler, pl Plugin) *pluginQueue {
-	_, isFencer := pl.(Fencer)
 	return &pluginQueue{
-		profiler: p,
-		plugin:   pl,
-		isFencer: isFencer,
-		limit:    4 * max(p.cfg.Buffer, minBuffer*len(p.shards)),
-		wake:     make(chan struct{}, 1),
-		room:     make(chan struct{}, 1),
-		gone:     make(chan struct{}),
+		profiler:  p,
+		plugin:    pl,
+		hasLedger: ledgerOf(pl) != nil,
+		limit:     4 * max(p.cfg.Buffer, minBuffer*len(p.shards)),
+		wake:      make(chan struct{}, 1),
+		room:      make(chan struct{}, 1),
+		gone:      make(chan struct{}),
 	}
 }
 
@@ -80,23 +74,14 @@ func (q *pluginQueue) put(events []Event) {
 }
 
 // dropExcess handles events for which the queue has no room. It drops most of them, and counts them as lost.
-// Only events that mark the start or end of a message may be queued beyond the limit.
+// Only the ends of messages are queued beyond the limit, up to twice that limit, so that the plugin does not consider a
+// message in flight for ever.
 func (q *pluginQueue) dropExcess(events []Event) {
-	if q.isFencer && !q.behind {
-		q.behind = true
-		q.profiler.fencersBehind.Add(1)
-	}
-
 	var lost uint64
 	for i := range events {
 		e := &events[i]
-		concernsMessage := e.Step.kind == Workflow || e.Message != 0
-		isEndWithRoom := e.Phase != Started && len(q.queue) < 2*q.limit
-
-		// A Fencer gets every start and end. Its queue stays bounded, because the profiler reports no new
-		// messages until it has caught up. Other plugins get only the ends, up to twice the limit, so that
-		// they do not consider a message in flight for ever.
-		if concernsMessage && (q.isFencer || isEndWithRoom) {
+		endsMessage := e.Phase != Started && (e.Step.kind == Workflow || e.Message != 0)
+		if endsMessage && len(q.queue) < 2*q.limit {
 			q.queue = append(q.queue, *e)
 		} else {
 			lost++
@@ -206,12 +191,6 @@ func (q *pluginQueue) nextBatch() (batch []Event, lost uint64) {
 	q.spareDone = q.queueDone
 	q.queueDone = nil
 
-	if q.behind {
-		q.behind = false
-		q.profiler.fencersBehind.Add(-1)
-	}
-
-	q.taken = q.profiler.drainsDone.Load()
 	q.busy = true
 	q.batchBegan = time.Since(q.profiler.base)
 	poke(q.room)
@@ -254,7 +233,6 @@ func (q *pluginQueue) finishBatch(failure string) {
 
 	q.busy = false
 	q.stuck = false
-	q.processed = q.taken
 
 	// The buffer is reused for later events, unless a burst has made it very large.
 	clear(q.spare)

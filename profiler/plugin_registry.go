@@ -125,7 +125,7 @@ func split(names string) []string {
 // unknown name it returns an [*UnknownError].
 //
 // In a command of `interlok-ha run`, the name "failover" is known without being registered or given. That plugin
-// reports to the instance, and logs its first failure with cfg.Log, or else to standard error.
+// connects the hooks with the instance, and logs its first failure with cfg.Log, or else to standard error.
 func Open(names string, cfg PluginConfig) ([]Plugin, error) {
 	var plugins []Plugin
 	for _, name := range split(names) {

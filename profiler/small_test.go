@@ -110,10 +110,7 @@ func TestStep(t *testing.T) {
 
 // Code without a context may pass none.
 func TestNoContext(t *testing.T) {
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{agrees{}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	p := inMemory()
 	var none context.Context
 	for _, s := range []*profiler.Step{p.Workflow("a"), p.Service("a"), p.Service("a", profiler.Nest()), p.Producer("a", profiler.Fence())} {
 		for _, way := range ways {

@@ -32,7 +32,7 @@ func main() {
 	p := must(profiler.New(profiler.Config{Plugins: plugins}))
 	go func() { _ = p.Run(ctx) }()
 
-	ship := profiler.Wrap(p.Producer("ship", profiler.Fence(), profiler.Alone()), callCarrier)
+	ship := profiler.Wrap(p.Producer("ship"), callCarrier)
 	orders := p.Workflow("orders", profiler.Once())
 	handle := profiler.Wrap(orders, ship)
 	finish := profiler.Wrap(orders, func(context.Context, order) error { return nil }) // what follows the shipment

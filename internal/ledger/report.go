@@ -74,7 +74,7 @@ func (s *Session) beginReport(c *Call) (Answer, error) {
 	switch {
 	case replaces && held.Stage() == StageCancelled:
 		return Answer{State: Cancelled}, nil
-	case !replaces && l.isTaken(c):
+	case !replaces && l.isTaken(c), c.Mode == Once && l.owesUndo(c.Workflow, c.Message):
 		return Answer{State: Busy}, nil
 	}
 

@@ -11,7 +11,7 @@ import (
 func TestRenewalOvertakesPacedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &stream{
-			open:       map[int64]*sentEvent{},
+			open:       map[int64]chan verdict{},
 			pacedSlots: make(chan struct{}, maxUnread),
 			gone:       make(chan struct{}),
 		}
@@ -43,8 +43,8 @@ func TestRenewalOvertakesPacedCalls(t *testing.T) {
 		wantLines(2*maxUnread+1, "after its answer")
 
 		close(s.gone)
-		for _, e := range s.open {
-			e.answer <- verdict{err: errHungUp}
+		for _, answer := range s.open {
+			answer <- verdict{err: errHungUp}
 		}
 		for range calls {
 			if err := <-errs; !errors.Is(err, errHungUp) {

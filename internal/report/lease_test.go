@@ -3,8 +3,6 @@ package report
 import (
 	"bufio"
 	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -16,18 +14,18 @@ import (
 // leaseScene is a stream whose instance has the least that is ever left of the advised lease.
 type leaseScene struct {
 	Calls
-	// leaseAnswer and fenceAnswer are what follows the tag in the instance's answers.
-	leaseAnswer, fenceAnswer string
-	leaseCalls               int
+	// leaseAnswer is what follows the tag in the instance's answers.
+	leaseAnswer string
+	leaseCalls  int
 }
 
 const leastLeft = 2200 * time.Millisecond
 
 func newLeaseScene() *leaseScene {
-	s := &stream{open: map[int64]*sentEvent{}}
+	s := &stream{open: map[int64]chan verdict{}}
 	s.writing = true // so the lines stay in s.lines
 	left := fmt.Sprint(leastLeft.Milliseconds())
-	return &leaseScene{Calls: Calls{s}, leaseAnswer: left, fenceAnswer: left}
+	return &leaseScene{Calls: Calls{s}, leaseAnswer: left}
 }
 
 // serve plays the instance for the duration d.
@@ -42,13 +40,9 @@ func (s *leaseScene) serve(d time.Duration) {
 		mu.Unlock()
 
 		for lines.Scan() {
-			tag, fields, _ := strings.Cut(lines.Text(), "\t")
-			answer := s.fenceAnswer
-			if strings.HasSuffix(fields, leaseCall) {
-				answer = s.leaseAnswer
-				s.leaseCalls++
-			}
-			s.s.dispatchAnswers([]byte(tag + "\t" + answer + "\n"))
+			tag, _, _ := strings.Cut(lines.Text(), "\t")
+			s.leaseCalls++
+			s.s.dispatchAnswers([]byte(tag + "\t" + s.leaseAnswer + "\n"))
 		}
 	}
 }
@@ -141,43 +135,15 @@ func TestExcludedDeliveryIsNotRenewed(t *testing.T) {
 	}
 }
 
-// fence returns the permit of a step whose renewals have begun.
-func (s *leaseScene) fence(t *testing.T) *Permit {
-	r := new(Reporter)
-	r.client.socket = t.Name()
-	mu.Lock()
-	streams[t.Name()] = s.s
-	mu.Unlock()
-	t.Cleanup(func() {
-		mu.Lock()
-		defer mu.Unlock()
-		delete(streams, t.Name())
-	})
-
-	permits := make(chan *Permit, 1)
-	go func() {
-		p, _, _ := r.Fence(t.Context(), Event{ID: "m", Phase: Started})
-		permits <- p
-	}()
-	s.serve(leaseInterval * 3)
-	return <-permits
-}
-
-func TestFencedStepEndsWithALeaseThatHasShrunk(t *testing.T) {
+func TestPermissionShrinksWithTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newLeaseScene()
-		p := s.fence(t)
-		defer p.Stop()
-
+		tenant := s.join(1)
 		s.leaseAnswer = "300"
-		s.fenceAnswer = "300"
-		s.serve(leastLeft / 2)
-
-		time.Sleep(301 * time.Millisecond)
-		if why := context.Cause(p.Context); !errors.Is(why, ErrNoTime) {
-			t.Errorf("after the lease the context has the cause %v, want ErrNoTime", why)
+		s.serve(2 * leaseInterval)
+		if left := time.Until(tenant.Until()); left > 300*time.Millisecond {
+			t.Errorf("the permission lasts for %v, want at most 300ms", left)
 		}
-		s.serve(time.Second)
 	})
 }
 
@@ -192,21 +158,6 @@ func TestAnswerAfterAPauseDoesNotShortenThePermission(t *testing.T) {
 		s.serve(time.Millisecond)
 		if got := tenant.Until(); !got.Equal(want) {
 			t.Errorf("the permission ends at %v, want %v", got, want)
-		}
-	})
-}
-
-func TestFencedStepSharesTheLeaseUntilItIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := newLeaseScene()
-		p := s.fence(t)
-		defer p.Stop()
-		s.expectToOutlastPauses(t, p.Until)
-
-		s.fenceAnswer = `{"kind":"refused"}`
-		s.serve(2 * leastLeft)
-		if why := context.Cause(p.Context); !errors.Is(why, ErrNoTime) {
-			t.Errorf("after a refusal the step's context has the cause %v, want ErrNoTime", why)
 		}
 	})
 }

@@ -128,7 +128,7 @@ func Greet(ctx context.Context, socket string) error {
 
 		_ = conn.SetDeadline(time.Now().Add(answerTimeout)) // only a closed file causes an error
 		c := client{conn: conn, read: bufio.NewReader(conn)}
-		answer, err := c.exchange("GET "+path, nil)
+		answer, err := c.get(path)
 		if err != nil {
 			return Response{}, cmp.Or(ctx.Err(), err)
 		}

@@ -2,10 +2,26 @@ package report
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/interlok-ha/interlok-ha/test/system"
 )
+
+// serveAll returns the socket of a server that lasts as long as the test.
+func serveAll(t *testing.T, h http.HandlerFunc) string {
+	l, err := net.Listen("unix", filepath.Join(system.SocketDir(t), "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: h}
+	go func() { _ = server.Serve(l) }() // ends with ErrServerClosed
+	t.Cleanup(func() { server.Close() })
+	return l.Addr().String()
+}
 
 func TestNothingIsSentToAnInstanceThatDoesNotWorkWithTheProgram(t *testing.T) {
 	for _, tt := range []struct {
@@ -29,8 +45,7 @@ func TestNothingIsSentToAnInstanceThatDoesNotWorkWithTheProgram(t *testing.T) {
 
 		_, ofCalls := OpenCalls(socket)
 		_, ofGet := Get(t.Context(), socket, "/v1/wait")
-		ofReport := New(socket).Send(Event{ID: "m", Phase: Started})()
-		for _, err := range []error{ofCalls, ofGet, ofReport} {
+		for _, err := range []error{ofCalls, ofGet} {
 			if !strings.Contains(fmt.Sprint(err), tt.want) {
 				t.Errorf("the error is %v, want one with %q", err, tt.want)
 			}

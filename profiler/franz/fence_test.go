@@ -14,30 +14,26 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
-	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
 // patience is how long a test waits for something that has to happen.
 const patience = 20 * time.Second
 
-// lease is a fence that agrees until it is ended.
-type lease struct {
-	profilertest.Ear
-	end chan context.CancelFunc
-}
+// keeper is a plugin that gives a profiler its ledger.
+type keeper struct{ ledger *ledger.Ledger }
 
-func (l *lease) Fence(ctx context.Context, _ string, _ profiler.Event) (context.Context, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	l.end <- cancel
-	return ctx, nil
-}
+func (keeper) Observe([]profiler.Event) {}
+
+func (k keeper) Ledger() *ledger.Ledger { return k.ledger }
 
 // outage is a client and a broker. While cut is true, each produce request breaks its connection and is
 // lost.
 type outage struct {
 	t      *testing.T
-	lease  *lease
+	ledger *ledger.Ledger
 	p      *profiler.Profiler
 	broker *kfake.Cluster
 	cl     *kgo.Client
@@ -47,9 +43,9 @@ type outage struct {
 
 func newOutage(t *testing.T, opts ...kgo.Opt) *outage {
 	t.Helper()
-	o := &outage{t: t, lease: &lease{end: make(chan context.CancelFunc, 1)}, broker: cluster(t)}
+	o := &outage{t: t, ledger: ledger.New(new(memory.Cluster).Promote(false)), broker: cluster(t)}
 	var err error
-	if o.p, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{o.lease}}); err != nil {
+	if o.p, err = profiler.New(profiler.Config{Plugins: []profiler.Plugin{keeper{o.ledger}}}); err != nil {
 		t.Fatal(err)
 	}
 	o.cut.Store(true)
@@ -92,12 +88,13 @@ func record(value string) *kgo.Record { return &kgo.Record{Topic: "out", Value: 
 
 func (o *outage) produce(ctx context.Context, records ...*kgo.Record) call {
 	done := make(chan error, 1)
+	id := string(records[0].Value)
 	go func() {
-		ctx, span := o.p.Workflow("w").Begin(ctx, string(records[0].Value))
+		ctx, span := o.p.Workflow("w").Begin(ctx, id)
 		defer span.End(nil)
 		done <- Produce(ctx, o.p.Producer("publish", profiler.Fence()), o.cl, records...)
 	}()
-	return call{<-o.lease.end, done}
+	return call{func() { _ = o.ledger.Cancel(id) }, done}
 }
 
 // other produces a record without a fence.
@@ -222,8 +219,8 @@ func TestOtherRecordsSurviveTheFence(t *testing.T) {
 	}
 }
 
-// A caller that cancels, as at a planned stop, still gets the broker's answer until the deadline.
-func TestCancelledCallerWaitsUntilTheDeadline(t *testing.T) {
+// A caller that cancels, as at a planned stop, still gets the broker's answer until the lease ends.
+func TestCancelledCallerWaitsUntilTheLeaseEnds(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -236,9 +233,12 @@ func TestCancelledCallerWaitsUntilTheDeadline(t *testing.T) {
 	o.returns(fenced, nil)
 
 	o.cut.Store(true)
-	ctx, cancel = context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	o.returns(o.produce(ctx, record("late")), context.DeadlineExceeded)
+	ctx, cancel = context.WithCancel(t.Context())
+	late := o.produce(ctx, record("late"))
+	o.retried(1)
+	cancel()
+	o.ledger.End()
+	o.returns(late, context.Canceled)
 }
 
 // A record in a transaction is not aborted, because the client would use its sequence number again.

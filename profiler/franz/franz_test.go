@@ -120,7 +120,8 @@ func TestProduce(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 	span.End(nil)
-	profilertest.Equal(t, profilertest.Heard(t, p, &e), "m1 publish failed: not master", "m1 publish completed",
+	const refused = `m1 publish failed: profiler: the producer "publish" does not run: not master`
+	profilertest.Equal(t, profilertest.Heard(t, p, &e), refused, "m1 publish completed",
 		"m1 publish failed: "+err.Error(), "m1 w completed")
 }
 

@@ -142,8 +142,8 @@ func TestUnary(t *testing.T) {
 				}
 				span.End(nil)
 				profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call "+tt.client, "m1 w completed")
-				if len(ce.Fenced) != len(opts) || impl.ids != nil {
-					t.Errorf("fenced %q, ids %q", ce.Fenced, impl.ids)
+				if impl.ids != nil {
+					t.Errorf("ids = %q, want none", impl.ids)
 				}
 			})
 		}
@@ -176,9 +176,6 @@ func TestDuplex(t *testing.T) {
 			t.Fatal(err)
 		}
 		profilertest.Equal(t, profilertest.Ends(t, cp, &ce), "m2 call completed")
-		if len(ce.Fenced) != len(opts) {
-			t.Errorf("fenced %q", ce.Fenced)
-		}
 	}
 }
 
@@ -251,11 +248,10 @@ func TestLeft(t *testing.T) {
 	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call failed: rpc error: code = Canceled desc = context canceled", "m1 w completed")
 }
 
-// TestFenceShut: what a fence refuses is not called.
-func TestFenceShut(t *testing.T) {
+func TestRefusedCallIsNotMade(t *testing.T) {
 	ce := profilertest.Ear{Shut: profilertest.ErrShut}
 	cp := profilertest.Listen(t, &ce)
-	cl, impl := dial(t, cp, profiler.Fence())
+	cl, impl := dial(t, cp)
 	ctx, span := cp.Workflow("w").Begin(t.Context(), "m1")
 	if _, err := cl.UnaryCall(ctx, &testpb.SimpleRequest{}); !errors.Is(err, profilertest.ErrShut) {
 		t.Errorf("unary: %v", err)
@@ -264,7 +260,8 @@ func TestFenceShut(t *testing.T) {
 		t.Errorf("stream: %v", err)
 	}
 	span.End(nil)
-	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), "m1 call failed: not master", "m1 call failed: not master", "m1 w completed")
+	const refused = `m1 call failed: profiler: the producer "call" does not run: not master`
+	profilertest.Equal(t, profilertest.Heard(t, cp, &ce), refused, refused, "m1 w completed")
 	if impl.calls != 0 {
 		t.Errorf("called %d times", impl.calls)
 	}
@@ -312,8 +309,7 @@ func TestDisabled(t *testing.T) {
 
 // TestIDs: whatever a message is called, the call goes through and the id arrives.
 func TestIDs(t *testing.T) {
-	var ce profilertest.Ear
-	cp := profilertest.Listen(t, &ce)
+	cp, _ := profiler.New(profiler.Config{}) // A ledger would refuse the id that is not UTF-8.
 	cl, _ := dial(t, cp)
 	for _, id := range []string{"o-17", "Bestellung für Åse", "a\nb", "\x00\x7f", " padded ", "\xff"} {
 		ctx, span := cp.Workflow("w").Begin(t.Context(), id)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/interlok-ha/interlok-ha/profiler"
+	"github.com/interlok-ha/interlok-ha/profiler/profilertest"
 )
 
 // serve starts a server that does not log panics.
@@ -79,8 +80,8 @@ func TestTransport(t *testing.T) {
 	} {
 		for _, opts := range [][]profiler.StepOption{nil, {profiler.Fence()}} {
 			t.Run(fmt.Sprint(tt.path, tt.header, len(opts)), func(t *testing.T) {
-				var e ear
-				p := listen(t, &e)
+				var e profilertest.Ear
+				p := profilertest.Listen(t, &e)
 				s := serve(t, http.HandlerFunc(sink))
 				base := &http.Transport{}
 				defer base.CloseIdleConnections()
@@ -113,10 +114,7 @@ func TestTransport(t *testing.T) {
 					t.Error("the caller's request was changed")
 				}
 				span.End(nil)
-				equal(t, heard(t, p, &e), append(tt.want, "m1 w completed")...)
-				if e.fenced != len(opts)*len(tt.want) {
-					t.Errorf("fenced %d times", e.fenced)
-				}
+				equal(t, profilertest.Ends(t, p, &e), append(tt.want, "m1 w completed")...)
 			})
 		}
 	}
@@ -129,10 +127,9 @@ type closed struct {
 
 func (c *closed) Close() error { c.n++; return nil }
 
-// TestFenceShut: what a fence refuses is not sent, and the body is closed.
-func TestFenceShut(t *testing.T) {
-	e := ear{shut: errShut}
-	p := listen(t, &e)
+func TestRefusedRequestIsNotSentAndItsBodyIsClosed(t *testing.T) {
+	e := profilertest.Ear{Shut: profilertest.ErrShut}
+	p := profilertest.Listen(t, &e)
 	hits := 0
 	s := serve(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { hits++ }))
 	b := &closed{Reader: strings.NewReader("x")}
@@ -142,8 +139,8 @@ func TestFenceShut(t *testing.T) {
 	}
 	ctx, span := p.Workflow("w").Begin(r.Context(), "m1")
 	defer span.End(nil)
-	_, err = Transport(p.Producer("publish", profiler.Fence()), nil).RoundTrip(r.WithContext(ctx))
-	if !errors.Is(err, errShut) {
+	_, err = Transport(p.Producer("publish"), nil).RoundTrip(r.WithContext(ctx))
+	if !errors.Is(err, profilertest.ErrShut) {
 		t.Errorf("got %v", err)
 	}
 	s.Close()
@@ -152,10 +149,9 @@ func TestFenceShut(t *testing.T) {
 	}
 }
 
-// TestFenceDeadline: a request does not wait longer than the guard is open.
-func TestFenceDeadline(t *testing.T) {
-	e := ear{until: 50 * time.Millisecond}
-	p := listen(t, &e)
+func TestFencedRequestEndsWithItsStep(t *testing.T) {
+	var e profilertest.Ear
+	p := profilertest.Listen(t, &e)
 	s := serve(t, http.HandlerFunc(sink))
 	base := &http.Transport{}
 	defer base.CloseIdleConnections()
@@ -165,15 +161,16 @@ func TestFenceDeadline(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = Transport(p.Producer("publish", profiler.Fence()), base).RoundTrip(r)
-	if !errors.Is(err, errGuard) && !errors.Is(err, context.Canceled) {
+	step := p.Producer("publish", profiler.Fence(), profiler.Timeout(50*time.Millisecond))
+	_, err = Transport(step, base).RoundTrip(r)
+	if !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
 
 // TestSwitch: the body of a switched protocol can still be written to.
 func TestSwitch(t *testing.T) {
-	p := listen(t, &ear{})
+	p := profilertest.Listen(t, new(profilertest.Ear))
 	s := serve(t, http.HandlerFunc(sink))
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL+"/switch", nil)
 	if err != nil {
@@ -197,8 +194,7 @@ func TestSwitch(t *testing.T) {
 
 // TestIDs: whatever a message is called, the call goes through and the id arrives.
 func TestIDs(t *testing.T) {
-	var e ear
-	p := listen(t, &e)
+	p, _ := profiler.New(profiler.Config{}) // A ledger would refuse the id that is not UTF-8.
 	s := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, ID(r)) }))
 	base := &http.Transport{}
 	defer base.CloseIdleConnections()

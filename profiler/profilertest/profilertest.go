@@ -12,19 +12,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+	"github.com/interlok-ha/interlok-ha/internal/ledger/memory"
 	"github.com/interlok-ha/interlok-ha/profiler"
 )
 
-// ErrShut is an error with which a test can make Ear refuse steps.
+// ErrShut is an error with which a test can make Ear refuse producers.
 var ErrShut = errors.New("not master")
 
-// Ear is a plugin that records events, and a Fencer that can refuse steps. Tests may set its fields
+// Ear is a plugin that records events. With [Listen] it can also refuse producers. Tests may set its fields
 // before the first event, and read them after [Heard] or [Ends] has returned.
 type Ear struct {
 	Payloads []string
-	Shut     error    // error with which Fence refuses steps; nil: Fence agrees
-	Fenced   []string // ids of the messages for which Fence has agreed
-	Done     string   // id of a message for which Seen returns true
+	Shut     error  // error with which each commit fails; nil: commits succeed
+	Done     string // id of a message for which Seen returns true
 
 	mu     sync.Mutex // guards the fields above and below
 	events []string
@@ -46,34 +47,29 @@ func (e *Ear) Observe(batch []profiler.Event) {
 	}
 }
 
-// Answer sets the error with which Fence refuses steps from now on. With nil, Fence agrees.
+// Answer sets the error with which each commit fails from now on, so that producers are refused. It may be nil.
 func (e *Ear) Answer(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.Shut = err
 }
 
-// Fence refuses a step with the error e.Shut if that is set. Otherwise it agrees, and returns a new
-// context with a deadline, as the failover plugin does.
-func (e *Ear) Fence(ctx context.Context, id string, _ profiler.Event) (context.Context, error) {
+// commit returns the outcome of a commit.
+func (e *Ear) commit() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.Shut != nil {
-		return nil, e.Shut
-	}
-	e.Fenced = append(e.Fenced, id)
-	ctx, cancel := context.WithTimeout(ctx, time.Hour)
-	context.AfterFunc(ctx, cancel)
-	return ctx, nil
+	return e.Shut
 }
 
 // Seen reports whether id is e.Done. Steps made with profiler.Once call it.
 func (e *Ear) Seen(id string) bool { return id == e.Done }
 
-// Listen creates a profiler with the plugin e, and runs it until the test ends.
+// Listen creates a profiler with the plugin e and a cluster in memory, and runs it until the test ends.
 func Listen(t testing.TB, e *Ear) *profiler.Profiler {
 	t.Helper()
-	p, err := profiler.New(profiler.Config{Plugins: []profiler.Plugin{e}, Payload: true})
+	cluster := &memory.Cluster{BeforeCommit: e.commit}
+	plugins := []profiler.Plugin{e, &master{ledger: ledger.New(cluster.Promote(false))}}
+	p, err := profiler.New(profiler.Config{Plugins: plugins, Payload: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,8 @@ func TestPublishHasTheDeadlineOfItsFenceAndItsOwnValues(t *testing.T) {
 	e := profilertest.Ear{Shut: profilertest.ErrShut}
 	p := profilertest.Listen(t, &e)
 	published := 0
-	pub, _ := Publisher(p.Producer("publish", profiler.Fence()))(publishFunc(func(messages []*message.Message) error {
+	step := p.Producer("publish", profiler.Fence(), profiler.Timeout(time.Hour))
+	pub, _ := Publisher(step)(publishFunc(func(messages []*message.Message) error {
 		published++
 		ctx := messages[0].Context()
 		if _, ok := ctx.Deadline(); !ok || ctx.Value(ownKey{}) != true {

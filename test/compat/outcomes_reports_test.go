@@ -3,8 +3,13 @@
 package compat
 
 import (
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // abandonAndRepeat sends a request whose caller leaves while the handler waits for the stock, and then repeats it.
@@ -19,7 +24,7 @@ func abandonAndRepeat(r *trial, path, id string) {
 }
 
 func TestOutcomesOfWovenSteps(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "woven", woven: true}, func(r *trial) {
+	compareOutcomes(t, userProgram{name: "woven", woven: true, needsNewInstance: true}, func(r *trial) {
 		r.do("cache", "put", "customer-7", "credit=100")
 		r.post("/orders/o-1/customer-7", "")
 		r.awaitEnd("o-1")
@@ -27,7 +32,20 @@ func TestOutcomesOfWovenSteps(t *testing.T) {
 }
 
 func TestOutcomesOfWrappedSteps(t *testing.T) {
-	compareOutcomes(t, userProgram{name: "wrapped"}, sendInvoices)
+	compareOutcomes(t, userProgram{name: "wrapped", needsNewInstance: true}, sendInvoices)
+}
+
+// UPGRADE(0.13.0): An instance of that release lacks the calls for Do and Wrap.
+func TestWrappedStepsDoNotRunUnderTheReleasesInstance(t *testing.T) {
+	command := userProgram{name: "wrapped"}.command(t, must(filepath.Abs("../..")), lab.Binary())
+	r := newTrial(t, releasedProgram(t), command)
+	r.start()
+
+	r.post("/invoices", "", "Message-Id: o-1")
+	r.instance.WaitLog("upgrade the instance first", 1, time.Minute)
+	if r.count("store") > 0 || strings.Contains(r.notes[0], ": 200 ") {
+		t.Errorf("the program has printed %q and answered %q, want a refusal", r.printed(), r.notes)
+	}
 }
 
 // UPGRADE(0.13.0): A program that was built with httphook.Handler runs under today's instance.

@@ -22,6 +22,8 @@ type userProgram struct {
 	woven bool
 	// onlyReleased says that it needs a name that only the release has, so that only its instance is upgraded.
 	onlyReleased bool
+	// needsNewInstance says that today's library refuses its workflows under the release's instance.
+	needsNewInstance bool
 	// modules are the folders of further modules, such as "profiler/franz". The program may import their packages,
 	// and whatever they require.
 	modules []string
@@ -51,8 +53,10 @@ func compareOutcomes(t *testing.T, p userProgram, scenario func(*trial)) {
 		return found
 	}
 	found := expect("only the instance", newInstance, oldCommand)
-	if !p.onlyReleased {
+	if !p.onlyReleased && !p.needsNewInstance {
 		expect("only the library", oldInstance, newCommand)
+	}
+	if !p.onlyReleased {
 		found = expect("both", newInstance, newCommand)
 	}
 	for _, line := range subtract(intended, found) {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/interlok-ha/interlok-ha/admin"
 	"github.com/interlok-ha/interlok-ha/profiler"
@@ -25,12 +24,7 @@ type story struct {
 
 func (s story) begin(ctx context.Context, kind profiler.Kind, name, id string) (context.Context, func(error)) {
 	s.t.Helper()
-	var options []profiler.StepOption
-	if name == "ship" {
-		options = append(options, profiler.Fence())
-	}
-
-	ctx, span := s.profiler.Step(kind, name, options...).Begin(ctx, s.prefix+id)
+	ctx, span := s.profiler.Step(kind, name).Begin(ctx, s.prefix+id)
 	if refused := context.Cause(ctx); refused != nil {
 		s.t.Fatal(refused)
 	}
@@ -41,7 +35,7 @@ func (s story) workflow(ctx context.Context, name string) (context.Context, func
 	return s.begin(ctx, profiler.Workflow, name, "order")
 }
 
-// ship begins the fenced producer.
+// ship begins the producer.
 func (s story) ship(ctx context.Context, id string) func(error) {
 	s.t.Helper()
 	_, end := s.begin(ctx, profiler.Producer, "ship", id)
@@ -110,24 +104,6 @@ var stories = map[string]func(ctx context.Context, s story){
 		end(nil)
 		s.want("order", "done orders 2")
 	},
-	"overlapping workflows": func(ctx context.Context, s story) {
-		_, first := s.workflow(ctx, "orders")
-		ctx, second := s.workflow(ctx, "orders")
-		first(nil)
-		s.ship(ctx, "order")(nil)
-		s.want("order", "in-flight orders 2 published=ship")
-		second(errClosed)
-		s.want("order", "done orders 2")
-	},
-	"overlapping workflows with two names": func(ctx context.Context, s story) {
-		orders, first := s.workflow(ctx, "orders")
-		_, second := s.workflow(ctx, "notes")
-		second(nil)
-		s.ship(orders, "order")(nil)
-		s.want("order", "in-flight notes 2 published=ship")
-		first(nil)
-		s.want("order", "done orders 3")
-	},
 	"overlapping publishes": func(ctx context.Context, s story) {
 		ctx, _ = s.workflow(ctx, "orders")
 		first, second := s.ship(ctx, "order"), s.ship(ctx, "order")
@@ -139,7 +115,7 @@ var stories = map[string]func(ctx context.Context, s story){
 	"parcels": func(ctx context.Context, s story) {
 		ctx, end := s.workflow(ctx, "orders")
 		s.ship(ctx, "p1")(nil)
-		s.want("p1", "done ship 1")
+		s.want("p1", "done ship 1 of=order")
 		s.want("order", "in-flight orders 1 published=ship parcels=p1")
 		second, third := s.ship(ctx, "p2"), s.ship(ctx, "p3")
 		s.want("p3", "in-flight  1 doubt=ship of=order")
@@ -149,37 +125,21 @@ var stories = map[string]func(ctx context.Context, s story){
 		end(nil)
 		s.want("order", "done orders 1")
 		s.want("p2", "failed  1 doubt=ship of=order")
-		s.want("p3", "done ship 1")
-	},
-	"a parcel without a fence": func(ctx context.Context, s story) {
-		ctx, _ = s.workflow(ctx, "orders")
-		_, end := s.begin(ctx, profiler.Producer, "mail", "letter")
-		end(nil)
-		s.want("order", "in-flight orders 1 published=mail parcels=letter")
+		s.want("p3", "done ship 1 of=order")
 	},
 }
 
 func TestRecordsOfWrappedSteps(t *testing.T) {
-	overBothTransports(t, func(t *testing.T) {
-		if !isCommand() {
-			c := lab.New(t, "failover.delay=250", "failover.retries=10")
-			a, passed := startAsCommand(t, c, "a")
-			a.WaitStatus("a is master", soon, func(s admin.Status) bool { return s.Workload != nil && s.Master != nil })
-			c.Start("b", "sleep", "600") // a fence needs a slave
-			passed()
-			return
-		}
-		client := admin.NewClient(os.Getenv("INTERLOK_HA_SOCKET"))
-		lab.Wait(t, "b is in sync", soon, func() bool {
-			s, err := client.Status(t.Context())
-			return err == nil && len(s.Cache.InSync) == 1
+	t.Parallel()
+	if !isCommand() {
+		_, passed := startAsCommand(t, lab.New(t, "failover.delay=250", "failover.retries=10"), "a")
+		passed()
+		return
+	}
+
+	for name, tell := range stories {
+		t.Run(name, func(t *testing.T) {
+			tell(t.Context(), story{t: t, prefix: name + " ", profiler: openProfiler(t)})
 		})
-		for name, tell := range stories {
-			t.Run(name, func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				tell(ctx, story{t: t, prefix: name + " ", profiler: openProfiler(t)})
-			})
-		}
-	})
+	}
 }

@@ -28,19 +28,19 @@ type Unfinished struct {
 	// Unsure is true if the receiver must be asked before the message is repeated, which the API calls "check".
 	// Doubt can be empty then, for example because this instance was away when the last master died.
 	Unsure bool
-	// Parcels lists the ids under which producers and fenced steps of the message have published, where those differ
+	// Parcels lists the ids under which producers of the message have published, where those differ
 	// from ID, such as the parcels of an order. It has the last 256. The workflow may have been about to send more, so
-	// a message with parcels is Unsure even if it is published. [Dedupe] skips the fenced parcels that are done.
+	// a message with parcels is Unsure even if it is published. [Dedupe] skips the parcels that are done.
 	Parcels []string
 }
 
 // Inherited returns the messages that are in flight although nobody processes them, the oldest first. Pass each one
 // to its workflow again before you accept new messages. Runs of package flow are left out, because they resume by
-// themselves. In warm standby, Inherited first waits until the instance is master.
+// themselves. So is a message that has failed, even if it was inherited. In warm standby, Inherited first waits until
+// the instance is master.
 //
 // It is for a command of `interlok-ha run`. A program with package node or ha calls Master.InFlight instead.
-//
-// A new program uses [Step.Resume] instead, which delivers these messages until they have ended.
+// For the messages of [Step.Deliver], use [Step.Resume].
 func Inherited(ctx context.Context) ([]Unfinished, error) {
 	list, err := inherited(ctx)
 	if err != nil {

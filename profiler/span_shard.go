@@ -3,10 +3,6 @@ package profiler
 import (
 	"runtime"
 	"sync"
-	"sync/atomic"
-	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
 )
 
 // maxFailed is how many failed messages a shard remembers, with the number of their last attempt.
@@ -25,15 +21,10 @@ type shard struct {
 	gen    uint32 // how often buf and spare were swapped; shows whether an event is still in buf
 	closed bool   // whether Run has ended, so that no more events are accepted
 
-	open            map[string]*message
-	mayHaveUnstored bool              // false only if all messages in open are of workflows made with Stored
-	failed          map[string]uint16 // number of the last attempt for each failed message, by the message's id
-	fenced          map[string]int    // how many fenced steps are running, by the id of their message
-	// reserved has the ids of the messages that workflows made with Once are about to begin. The value is true if
-	// another workflow has begun the message first.
-	reserved map[string]bool
+	open            map[string]*message // the messages that steps can find by their ids
+	mayHaveUnstored bool                // false only if all messages in open are of workflows made with Stored
+	failed          map[string]uint16   // number of the last attempt for each failed message, by the message's id
 
-	ends   recentEnds    // when the plugins receive the latest ends of messages, for the duplicate check of Once
 	flight uint32        // value of Event.Flight for the newest message
 	free   *run          // linked list of run structs that can be used again
 	room   chan struct{} // closed when buf is emptied; nil: no goroutine waits for that
@@ -52,6 +43,16 @@ func (sh *shard) addStats(s *Stats) {
 	s.Late += sh.late
 	s.Repeated += sh.repeated
 	s.Untold += sh.unreported
+}
+
+// countIgnored counts a step that is not reported, because its message has ended or is beyond Config.Open. The caller
+// holds sh.mu.
+func (sh *shard) countIgnored(m *message) {
+	if m.mute {
+		sh.dropped++
+	} else {
+		sh.late++
+	}
 }
 
 // lock locks sh.mu. If the buffer is full and Config.Overflow is Block, it also waits for free space.
@@ -139,40 +140,6 @@ func (p *Profiler) wakeRun(n, limit int) {
 	}
 }
 
-// message is the profiler's state for one message. Contexts may still refer to it after the
-// message has ended.
-type message struct {
-	shard    *shard
-	id       string
-	workflow *Step         // step that began the message, normally a workflow
-	flight   uint32        // number of the message; see Event.Flight
-	began    time.Duration // when the message began, counted from Profiler.Base
-	detail   *Detail       // contains the payload; nil if there is none
-	attempt  uint16        // number of the attempt of the workflow that began the message
-	scope    scope         // context of the message's first workflow; a field, to save an allocation
-
-	delivery  *delivery.Delivery // nil unless an adapter has begun the message
-	delivered *attempt           // nil unless Deliver or Resume has begun it
-
-	// published says that a producer of the message has completed. httphook.Handler needs that to decide whether a
-	// request without a response has failed, and finds the flag in the context under report.PublishedKey.
-	published atomic.Bool
-
-	// The mutex of the message's shard guards the fields below.
-	guests map[*guest]struct{} // the running steps that have an id of their own
-
-	order      uint32 // value of Event.Order for the step that began last
-	runs       int    // how many workflows are processing the message
-	fenceWaits int    // how many steps wait for a Fencer; the message stays open until all have an answer
-	mute       bool   // whether the start of the message was not reported; then its steps are not reported either
-	// mustReportEnd says that the end of the message is reported even if the buffer is full. That is needed if a
-	// former master left the message in flight, or its workflow was made with Once.
-	mustReportEnd bool
-	ended         bool
-	state         Phase            // Completed if one of its workflows completed, otherwise how the last one ended
-	stepFailures  map[*Step]uint16 // how often each step failed with this message; nil: no step has failed
-}
-
 // saturatingInc returns n+1, but stops at the largest uint16 instead of wrapping around.
 func saturatingInc(n uint16) uint16 { return max(n, n+1) }
 
@@ -199,6 +166,5 @@ func (p *Profiler) Room(id string) bool {
 	sh := p.shard(id)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	hasRoom := len(sh.buf) < sh.limit && p.fencersBehind.Load() == 0
-	return hasRoom || sh.closed || p.state.Load() != running
+	return len(sh.buf) < sh.limit || sh.closed || p.state.Load() != running
 }

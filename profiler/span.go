@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"runtime"
 	"time"
-
-	"github.com/interlok-ha/interlok-ha/internal/delivery"
-	"github.com/interlok-ha/interlok-ha/internal/report"
 )
 
 const (
@@ -28,19 +25,12 @@ type run struct {
 	shard *shard // the shard to which the run belongs; never changes
 
 	// These fields describe the current Span, and are overwritten when the struct is reused.
-	event   Event              // event for the start of the step, without Detail
-	message *message           // the message that the step processes; nil: outside of any workflow
-	cancel  context.CancelFunc // ends the context of a step made with Fence; nil for others
-	remote  *remoteSpan        // nil unless the step is reported to an instance in another process
-	from    *delivery.Delivery // nil unless an adapter has begun this run
-	watch   *report.Watch      // nil unless an adapter watches the context of the step
-	index   int32              // index of the start event in the shard's buffer; -1: the start is not reported
+	event   Event    // event for the start of the step, without Detail
+	message *message // the message that the step processes; nil: outside of any workflow
+	entry   entry    // what the end of the step has to report to the ledger
+	index   int32    // index of the start event in the shard's buffer; -1: the start is not reported
 	// gen is the value of shard.gen when the start event was added. If that has changed, the event has left the buffer.
-	gen         uint32
-	guest       *guest   // nil unless this is a fenced step with an id of its own, which belongs to the message
-	fenced      bool     // whether the run is counted in shard.fenced
-	reportedTo  *attempt // the delivery to which the step has reported its start, or nil
-	awaitsFence bool     // whether a Fencer has not answered yet
+	gen uint32
 
 	took            time.Duration // the step's time, if hasDeclaredTime is true
 	hasDeclaredTime bool          // whether EndAfter has been called
@@ -51,7 +41,7 @@ type run struct {
 
 // acquire returns a run struct for a new Span, from the shard's free list if possible. The argument m is nil
 // if the step processes no message. The caller holds sh.mu.
-func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, awaitFence bool) *run {
+func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration) *run {
 	r := sh.free
 	if r == nil {
 		r = &run{shard: sh}
@@ -77,14 +67,6 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 		if m.stepFailures != nil {
 			e.Attempt = saturatingInc(m.stepFailures[s])
 		}
-		if awaitFence { // m stays open until every Fencer has answered
-			r.awaitsFence = true
-			r.fenced = true
-			m.fenceWaits++
-			sh.countFenced(m, 1)
-			m.delivery.Guard()
-			m.mute = false // the Fencers receive the start of the message, so its end must be reported too
-		}
 	}
 	return r
 }
@@ -92,22 +74,11 @@ func (sh *shard) acquire(s *Step, m *message, id string, at time.Duration, await
 // release puts r on the shard's free list, for reuse by another Span. The caller holds sh.mu.
 func (sh *shard) release(r *run) {
 	r.seq++
-	if r.fenced {
-		sh.countFenced(r.message, -1)
-	}
-
 	r.event.ID = ""
 	r.event.Step = nil
 	r.message = nil
-	r.cancel = nil
-	r.awaitsFence = false
-	r.fenced = false
-	r.remote = nil
-	r.from = nil
-	r.guest = nil
-	r.watch = nil
+	r.entry = entry{}
 	r.hasDeclaredTime = false
-	r.reportedTo = nil
 	r.next = sh.free
 	sh.free = r
 }
@@ -138,7 +109,7 @@ func (r *run) start(d *Detail) int {
 }
 
 // End reports that the step has ended: as failed if *err is not nil, and otherwise as completed. err itself
-// may be nil.
+// may be nil. If the end of a workflow cannot be committed, End sets *err to the error that [Step.Do] would return.
 //
 // Use it as `defer span.End(&err)`. If the step panics, End then reports the panic with its text, waits up to
 // 100 ms for the plugins to process the event, and panics again with the same value.
@@ -160,11 +131,13 @@ func (sp Span) End(err *error) {
 
 	switch {
 	case err == nil:
-		sp.finish(Completed, "", noErrorResult)
+		sp.logLost(sp.finish(Completed, "", noError))
 	case *err == nil:
-		sp.finish(Completed, "", errorWasNil)
+		if uncommitted := sp.finish(Completed, "", noError); uncommitted != nil {
+			*err = uncommitted
+		}
 	default:
-		sp.finish(Failed, textOf(*err), outcomeKnown)
+		sp.fail(Failed, textOf(*err))
 	}
 }
 
@@ -184,9 +157,49 @@ func (sp Span) EndAfter(took time.Duration, err error) {
 	r.shard.mu.Unlock()
 
 	if err != nil {
-		sp.finish(Failed, textOf(err), outcomeKnown)
+		sp.fail(Failed, textOf(err))
 	} else {
-		sp.finish(Completed, "", outcomeKnown)
+		sp.logLost(sp.finish(Completed, "", outcomeKnown))
+	}
+}
+
+// Run calls fn within the span and returns its error. If fn fails, panics or calls runtime.Goexit, Run ends
+// the span with that outcome. Otherwise the span stays open until the caller calls End.
+func (sp Span) Run(fn func() error) (err error) {
+	if sp.run == nil {
+		return fn()
+	}
+
+	returned := false
+	defer func() {
+		if returned && err == nil {
+			return
+		}
+		r := recover()
+		switch {
+		case r != nil:
+			sp.panicked(r)
+			panic(r)
+		case !returned:
+			sp.fail(Exited, "")
+		case err != nil:
+			sp.fail(Failed, textOf(err))
+		}
+	}()
+
+	err = fn()
+	returned = true
+	return err
+}
+
+// fail ends a step that has not completed. An error of the ledger does not matter, because the source of the message
+// gets a failure in any case.
+func (sp Span) fail(phase Phase, text string) { _ = sp.finish(phase, text, outcomeKnown) }
+
+// logLost logs an error at the end of a workflow whose caller has no way to receive it. err may be nil.
+func (sp Span) logLost(err error) {
+	if err != nil {
+		sp.run.shard.profiler.warn(err.Error())
 	}
 }
 
@@ -208,7 +221,7 @@ func unwinding() Phase {
 
 // panicked reports a panic with the value r, and waits until the plugins have processed the event.
 func (sp Span) panicked(r any) {
-	sp.finish(Panicked, cut(fmt.Sprint("panic: ", r)), outcomeKnown)
+	sp.fail(Panicked, cut(fmt.Sprint("panic: ", r)))
 	ctx, cancel := context.WithTimeout(context.Background(), panicFlushTimeout)
 	defer cancel()
 	_ = sp.run.shard.profiler.Flush(ctx) // an error does not matter, because the panic goes on anyway
@@ -220,17 +233,15 @@ type evidence uint8
 const (
 	// outcomeKnown means that the step has returned or panicked.
 	outcomeKnown evidence = iota
-	// errorWasNil means that End was passed a nil error. That suggests success, but the error is also nil during a
-	// panic or runtime.Goexit.
-	errorWasNil
-	// noErrorResult means that End was passed no pointer to an error. The step cannot report a failure, so it may have
-	// returned early because its context had ended.
-	noErrorResult
+	// noError means that End was passed no error. That suggests success, but there is none either during a panic or
+	// runtime.Goexit.
+	noError
 )
 
 // finish reports the end of the step, unless it was already reported. Unless the outcome is known, finish may
-// inspect the stack, and report a panic or runtime.Goexit in place of the given phase.
-func (sp Span) finish(phase Phase, text string, seen evidence) {
+// inspect the stack, and report a panic or runtime.Goexit in place of the given phase. It returns an error if the step
+// ends a message, and the cluster has not recorded that.
+func (sp Span) finish(phase Phase, text string, seen evidence) error {
 	var d *Detail
 	if text != "" {
 		d = &Detail{Err: text}
@@ -242,7 +253,6 @@ func (sp Span) finish(phase Phase, text string, seen evidence) {
 	now := time.Since(p.base)
 
 	sh.mu.Lock()
-	sp.dismissGuests()
 	isUnreported := r.seq == sp.seq && r.index < 0
 	if isUnreported && len(sh.buf) >= sh.limit && p.cfg.Overflow == Block {
 		sh.waitForRoom() // the start was not added to the buffer, so wait until there is room for the end
@@ -250,7 +260,7 @@ func (sp Span) finish(phase Phase, text string, seen evidence) {
 
 	if r.seq != sp.seq { // the Span has already ended, perhaps while this goroutine waited
 		sh.mu.Unlock()
-		return
+		return nil
 	}
 
 	if seen != outcomeKnown && r.meritsInspection(now) {
@@ -264,59 +274,17 @@ func (sp Span) finish(phase Phase, text string, seen evidence) {
 	if m := r.message; m != nil && m.ended {
 		sh.late++
 	} else {
-		var message Phase
-		// A completed step changes the message only if it is a workflow or was made with Fence.
-		if phase != Completed || r.event.Step.kind == Workflow || r.event.Step.fenced {
-			message = r.settle(phase)
-		}
-		n = r.recordEnd(phase, message, now, d)
+		r.settle(phase)
+		n = r.recordEnd(phase, now, d)
 	}
 
-	var reported func()
-	if r.remote != nil { // under the lock, so that the end is sent before the start of the next delivery
-		reported = r.remote.end(failureOf(phase, d))
-	}
-
-	cancel := r.cancel
-	guest := r.guest
-	watch := r.watch
-	if published := phase == Completed && r.event.Step.kind == Producer; published && watch == nil && r.message != nil {
-		r.message.published.Store(true)
-	}
-	if guest != nil {
-		delete(r.message.guests, guest)
-	}
-
-	noted := r.reportedTo
-	order := r.event.Order
+	entry := r.entry
 	took := now - r.event.At
 	sh.release(r)
 	sh.mu.Unlock()
+
 	p.wakeRun(n, sh.limit)
-
-	if noted != nil {
-		noted.noteEnd(order, failureOf(phase, d), took)
-	}
-	if cancel != nil {
-		cancel()
-	}
-
-	// An adapter may count the uses of its handler's context, to learn whether the handler has noticed a cancellation.
-	// The uses by a completed step are subtracted. That has to follow the call of cancel, which is a use too.
-	if phase == Completed {
-		if seen == noErrorResult {
-			watch.CompleteUnchecked()
-		} else {
-			watch.Complete()
-		}
-	}
-
-	if guest != nil {
-		guest.end(phase, failureOf(phase, d))
-	}
-	if reported != nil {
-		reported()
-	}
+	return entry.end(failureOf(phase, d), took)
 }
 
 // meritsInspection reports whether the step is important or slow enough for the cost of inspecting the stack.
@@ -337,8 +305,7 @@ func failureOf(phase Phase, d *Detail) string {
 
 // recordEnd writes the step's end event to the shard's buffer, if possible in place of its start event. It
 // returns the buffer's new length if the buffer grew, and otherwise 0. The caller holds sh.mu.
-func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int {
-	m := r.message
+func (r *run) recordEnd(phase Phase, now time.Duration, d *Detail) int {
 	sh := r.shard
 	n := 0
 	if sh.isUnread() {
@@ -364,12 +331,6 @@ func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int 
 		}
 	} else if sh.closed || (r.index < 0 && !r.shouldKeepEnd()) {
 		sh.dropped++
-
-		// The store keeps the declared source until it receives the message's end. That end is dropped, so remove the
-		// source here.
-		if m != nil && m.ended {
-			m.declare(delivery.Source{})
-		}
 		return 0
 	} else {
 		n = len(sh.buf) + 1
@@ -378,7 +339,9 @@ func (r *run) recordEnd(phase, message Phase, now time.Duration, d *Detail) int 
 	}
 
 	e.Phase = phase
-	e.Message = message
+	if e.Order == 1 && e.Step.kind != Workflow {
+		e.Message = phase
+	}
 	e.At = now
 	e.Took = took
 	if d != nil {
@@ -405,7 +368,7 @@ func (r *run) shouldKeepEnd() bool {
 	m := r.message
 	sh := r.shard
 	ends := m != nil && m.ended
-	if ends && (!m.mute || m.mustReportEnd) {
+	if ends && !m.mute {
 		return true
 	}
 
@@ -413,58 +376,33 @@ func (r *run) shouldKeepEnd() bool {
 		return false
 	}
 	isMuted := m != nil && m.mute
-	return !isMuted || (ends && sh.profiler.fencersBehind.Load() == 0)
+	return !isMuted || ends
 }
 
-// settle records a step's outcome in its message. It ends the message if no workflow still processes it and
-// no step still waits for a [Fencer] plugin. The result is the message's state, or 0 if the step's end event
-// need not include it (see [Event]). The caller holds sh.mu.
-func (r *run) settle(phase Phase) Phase {
+// settle counts a step's failure in its message, and ends the message if the step has begun it. The caller holds sh.mu.
+func (r *run) settle(phase Phase) {
 	m := r.message
 	sh := r.shard
 	if m == nil {
-		return 0
+		return
 	}
 
-	if phase != Completed {
-		if m.stepFailures == nil {
-			m.stepFailures = map[*Step]uint16{}
+	if r.event.Order > 1 {
+		if phase != Completed {
+			m.countFailure(r.event.Step)
 		}
-		m.stepFailures[r.event.Step] = saturatingInc(m.stepFailures[r.event.Step])
+		return
 	}
 
-	if r.awaitsFence { // a Fencer has refused the step
-		m.fenceWaits--
-	} else if r.event.Parent > 0 {
-		return 0
-	}
-
-	if r.event.Parent == 0 {
-		m.runs--
-		if m.state != Completed {
-			m.state = phase
-		}
-		if phase == Completed {
-			delete(sh.failed, m.id)
-		} else {
-			sh.rememberFailure(m.id, r.event.Attempt)
-		}
-	}
-
-	if m.runs+m.fenceWaits > 0 {
-		return Started
+	if phase == Completed {
+		delete(sh.failed, m.id)
+	} else {
+		sh.rememberFailure(m.id, r.event.Attempt)
 	}
 
 	m.ended = true
-	if sh.open[m.id] == m { // the message of a delivery is not listed there
+	if sh.open[m.id] == m {
 		delete(sh.open, m.id)
 	}
-	sh.noteEnd(m.id)
 	sh.profiler.open.Add(-1)
-
-	// Usually the workflow's own phase says how the message has ended, and the event need not repeat that.
-	if phase == m.state && r.event.Parent == 0 && r.event.Step.kind == Workflow {
-		return 0
-	}
-	return m.state
 }

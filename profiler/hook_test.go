@@ -115,7 +115,7 @@ func TestUncaughtPanic(t *testing.T) {
 		t.Fatalf("the program ended with %v, want exit status 2", err)
 	}
 
-	for _, want := range []string{"panic: boom", "profiler_test.breaks(", "misuse_test.go:"} {
+	for _, want := range []string{"panic: boom", "profiler_test.breaks(", "hook_test.go:"} {
 		if !bytes.Contains(out, []byte(want)) {
 			t.Errorf("the trace does not show %q:\n%s", want, out)
 		}
@@ -306,73 +306,49 @@ func TestEmptyID(t *testing.T) {
 	})
 }
 
-// The same id twice at once is one message, which ends with the last of the
-// two.
+// Without a ledger, two workflows may overlap under one id. The plugins see them as two messages.
 func TestSameIDTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tp := new(tape)
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}})
 		synctest.Wait()
-		flow, check := p.Workflow("orders"), p.Service("check")
-		ctx1, one := flow.Begin(t.Context(), "m1")
-		ctx2, two := flow.Begin(t.Context(), "m1")
-		_ = check.Do(ctx1, "", work(nil))
-		one.End(nil)
+
+		flow := p.Workflow("orders")
+		_, one := flow.Begin(t.Context(), "m1")
+		_, two := flow.Begin(t.Context(), "m1")
+		two.End(nil)
 		if !p.Running("m1") {
-			t.Error("the message has ended with the first of its two workflows")
+			t.Error("the first workflow has ended with the second")
 		}
 
-		_ = check.Do(ctx2, "", work(nil))
-		two.End(nil)
+		one.End(nil)
 		flush(t, p)
-		wantLines(t, tp,
-			"m1 1/0 1 orders started", "m1 2/0 2 orders started", "m1 3/1 1 check completed", "m1 1/0 1 orders completed",
-			"m1 4/2 1 check completed", "m1 2/0 2 orders completed")
+		wantLines(t, tp, "m1 1/0 1 orders completed", "m1 1/0 1 orders completed")
 		if s := p.Stats(); s.Repeated != 1 || s.Open != 0 || p.Running("m1") {
 			t.Errorf("%d repeated, %d in flight; want 1, 0", s.Repeated, s.Open)
 		}
 	})
 }
 
-// A workflow that never ends stays in flight. Only so many may: the next one
-// runs as with hooks switched off, but a fenced step of it does not.
+// Without a ledger, Config.Open limits the workflows that never end. A further one runs, but has no events.
 func TestNeverEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tp := new(tape)
-		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp, agrees{}}, Open: 2})
+		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}, Open: 1})
 		synctest.Wait()
-		flow, publish := p.Workflow("orders"), p.Producer("publish", profiler.Fence())
+
+		flow := p.Workflow("orders")
 		_, first := flow.Begin(t.Context(), "m1")
-		flow.Begin(t.Context(), "m2")
-		ran := false
-
-		err := flow.Do(t.Context(), "m3", func(ctx context.Context) error {
-			ran = true
-			if got := profiler.ID(ctx); got != "m3" {
-				t.Errorf("the context is that of %q", got)
-			}
-			if ctx.Err() != nil || ctx.Done() != t.Context().Done() {
-				t.Error("the context is not the one around it")
-			}
-			return publish.Do(ctx, "", work(nil))
+		err := flow.Do(t.Context(), "m2", func(ctx context.Context) error {
+			return p.Producer("publish").Do(ctx, "", forbidden)
 		})
-
-		if !ran || !errors.Is(err, profiler.ErrUntold) {
-			t.Errorf("ran: %v, error %v; want ErrUntold from the fenced step", ran, err)
-		}
-		if s := p.Stats(); s.Open != 2 || s.Untold != 1 {
-			t.Errorf("%d in flight, %d untold; want 2 and 1", s.Open, s.Untold)
+		if s := p.Stats(); !errors.Is(err, errRan) || s.Open != 1 || s.Untold != 1 {
+			t.Errorf("error %v, %d in flight, %d untold; want the producer's error, 1 and 1", err, s.Open, s.Untold)
 		}
 
 		first.End(nil)
-		if err := flow.Do(t.Context(), "m3", func(ctx context.Context) error { return publish.Do(ctx, "", work(nil)) }); err != nil {
-			t.Errorf("with room again: %v", err)
-		}
-
 		flush(t, p)
-		if got := len(perMessage(tp.lines())["m2"]); got != 1 || !p.Running("m2") {
-			t.Errorf("heard %d events of the message that never ends; in flight: %v", got, p.Running("m2"))
-		}
+		wantLines(t, tp, "m1 1/0 1 orders completed")
 	})
 }
 
@@ -382,26 +358,19 @@ func TestEndTwice(t *testing.T) {
 		tp := new(tape)
 		p := start(t, profiler.Config{Plugins: []profiler.Plugin{tp}})
 		synctest.Wait()
-		flow, check := p.Workflow("orders"), p.Service("check")
-		ctx, one := flow.Begin(t.Context(), "m1")
-		_, two := flow.Begin(t.Context(), "m1")
-		_, a := check.Begin(ctx, "")
-		again := a
-		a.End(nil)
 
-		_, b := check.Begin(ctx, "")
-		again.End(nil) // not b's end
-		one.End(nil)
-		one.End(nil) // not two's end
-		if !p.Running("m1") {
-			t.Error("the second end of one span ended another")
-		}
+		ctx, workflow := p.Workflow("orders").Begin(t.Context(), "m1")
+		_, first := p.Service("check").Begin(ctx, "")
+		first.End(nil)
 
-		b.End(nil)
-		two.End(nil)
+		_, second := p.Service("pack").Begin(ctx, "")
+		first.End(nil)
+		second.End(new(errClosed))
+		workflow.End(nil)
+
 		flush(t, p)
-		wantLines(t, tp, "m1 1/0 1 orders started", "m1 2/0 2 orders started", "m1 3/1 1 check completed",
-			"m1 4/1 1 check completed", "m1 1/0 1 orders completed", "m1 2/0 2 orders completed")
+		wantLines(t, tp, "m1 1/0 1 orders started", "m1 2/1 1 check completed",
+			"m1 3/1 1 pack failed the carrier is closed", "m1 1/0 1 orders completed")
 	})
 }
 
@@ -477,8 +446,7 @@ func TestAfterRun(t *testing.T) {
 func TestOnceOnAProducerWarnsOnce(t *testing.T) {
 	var lines []string
 	p, err := profiler.New(profiler.Config{
-		Plugins: []profiler.Plugin{new(gatedStore)},
-		Log:     func(line string) { lines = append(lines, line) },
+		Log: func(line string) { lines = append(lines, line) },
 	})
 	if err != nil {
 		t.Fatal(err)

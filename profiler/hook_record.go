@@ -1,0 +1,256 @@
+package profiler
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/interlok-ha/interlok-ha/internal/delivery"
+	"github.com/interlok-ha/interlok-ha/internal/ledger"
+)
+
+// This file translates the starts and ends of steps into calls of the ledger, which decides all that concerns the state
+// of a message. The calls are the same whether the ledger is in this process or in an instance.
+
+// maxStoredPayload is the largest payload that the ledger receives, in bytes.
+const maxStoredPayload = 256 << 10
+
+var errTooManySteps = errors.New("too many steps of its message are running; wait for some, or make several messages")
+
+// record is the connection of one attempt of a workflow with its message in the ledger.
+type record struct {
+	profiler *Profiler
+	id       string
+	number   uint64 // identifies the attempt in the calls
+	caller   ledger.Caller
+	until    func() time.Time // returns until when this instance is sure to be master
+	// err is why the ledger has not recorded the start. The workflow runs all the same, but its producers do not.
+	err error
+
+	// starting counts the producers that wait for their commit. The end of the workflow must not overtake them.
+	starting sync.WaitGroup
+	// hasProducer says that a producer was called. Even a refused one may have published, if it has used Step.Begin.
+	hasProducer atomic.Bool
+
+	mu sync.Mutex // guards the fields below
+	// isInterrupted says that the fenced step which ended last has failed after its lease had expired.
+	isInterrupted bool
+	// fenced has the functions that cancel the running fenced steps, by their entry.run.
+	fenced map[string]context.CancelCauseFunc
+	// delayedEnd is the end of a failed workflow that waits for those steps, or nil.
+	delayedEnd *ledger.Call
+}
+
+// beginRecord asks the ledger to begin a message whose first step is s. After an error the step must not run.
+func (s *Step) beginRecord(ctx context.Context, id string, payload []byte) (*record, error) {
+	p := s.profiler
+	if err := p.awaitMastership(ctx); err != nil {
+		return nil, s.beginError(id, err)
+	}
+
+	r := &record{profiler: p, id: id, number: lastDelivery.Add(1)}
+	answer, err := r.begin(ctx, s, payload)
+	if err != nil {
+		p.warnOfLostRecord(id, err)
+	}
+
+	switch {
+	case err != nil && (s.refusesDuplicates() || s.fenced || errors.Is(err, ledger.ErrOldInstance)):
+		return nil, s.beginError(id, err)
+	case err != nil:
+		r.err = fmt.Errorf("its message was not recorded: %w", err)
+	case answer.State == ledger.AnswerCompleted:
+		return nil, &DuplicateError{ID: id, Done: true}
+	case answer.State != "" && s.refusesDuplicates():
+		return nil, &DuplicateError{ID: id}
+	case answer.State != "":
+		return nil, fmt.Errorf("profiler: %.64q does not run, because %w; pass on the context of the workflow that "+
+			"has it, wait for that workflow, or use another id", s.name, &DuplicateError{ID: id})
+	}
+
+	if answer.WhyNotRemembered != "" {
+		s.warnOfRemember(answer.WhyNotRemembered)
+	}
+	r.until = answer.Until
+	return r, nil
+}
+
+// begin sends the start of the workflow s.
+func (r *record) begin(ctx context.Context, s *Step, payload []byte) (_ ledger.Answer, err error) {
+	if !isReportable(r.id) {
+		return ledger.Answer{}, fmt.Errorf("the id %.64q must be UTF-8 of at most %d bytes; encode or hash it",
+			r.id, ledger.MaxReported)
+	}
+	if r.caller, err = s.profiler.dial(ctx); err != nil {
+		return ledger.Answer{}, err
+	}
+
+	c := ledger.Call{Op: ledger.OpBegin, Mode: ledger.Again, Message: r.id, Interrupt: r.interrupt}
+	c.Workflow = s.storedName(ledger.MaxReported)
+	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	if len(payload) <= maxStoredPayload {
+		c.Payload = payload
+	}
+	if s.refusesDuplicates() {
+		c.Mode = ledger.Once
+		c.Remember = s.remember
+	}
+	return r.call(c)
+}
+
+// beginError returns the error for a message whose start has failed. With Once, the message may be done or in progress
+// elsewhere. The error then wraps a DuplicateError, so that a caller of Begin who only asks Duplicate refuses it too.
+func (s *Step) beginError(id string, cause error) error {
+	if s.refusesDuplicates() {
+		return fmt.Errorf("the check for duplicates did not finish, so the profiler assumes that %w: %w",
+			&DuplicateError{ID: id}, cause)
+	}
+	return fmt.Errorf("profiler: %.64q does not run for the message %.64q: %w", s.name, id, cause)
+}
+
+// isReportable reports whether the ledger can store id as that of a message or a parcel.
+func isReportable(id string) bool { return len(id) <= ledger.MaxReported && utf8.ValidString(id) }
+
+// storedName returns the name of the step as the ledger accepts it.
+func (s *Step) storedName(limit int) string { return cmp.Or(ledger.Cut(s.name, limit), "unnamed") }
+
+// storedKinds has the mode of ledger.OpStep for each kind.
+var storedKinds = map[Kind]ledger.Mode{
+	Channel: "channel", Workflow: "workflow", Consumer: "consumer", Service: "service", Producer: "producer",
+}
+
+// storedKind returns the kind of the step as the ledger accepts it. An unknown kind counts as a service.
+func (s *Step) storedKind() ledger.Mode { return cmp.Or(storedKinds[s.kind], storedKinds[Service]) }
+
+// call sends a call of this attempt, and waits for the answer.
+func (r *record) call(c ledger.Call) (ledger.Answer, error) {
+	c.Delivery = r.number
+	return r.caller.Call(c)
+}
+
+// post sends a call of this attempt whose answer nobody needs.
+func (r *record) post(c ledger.Call) {
+	if r.err == nil {
+		c.Delivery = r.number
+		r.caller.Post(c)
+	}
+}
+
+// beginStep sends the start of a step that publishes nothing.
+func (r *record) beginStep(s *Step, run string) {
+	c := ledger.Call{Op: ledger.OpStep, Mode: s.storedKind(), Step: s.storedName(ledger.MaxReported), Run: run}
+	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	r.post(c)
+}
+
+// beginProducer waits until the start of a producer is committed. After an error, the ledger expects no end of it.
+func (r *record) beginProducer(s *Step, run, parcel string) error {
+	if r.err != nil {
+		return r.err
+	}
+	r.hasProducer.Store(true)
+
+	c := ledger.Call{Op: ledger.OpPublish, Step: s.storedName(ledger.MaxReported), Run: run, Parcel: parcel}
+	c.Instance = ledger.Cut(s.instance, ledger.MaxReported)
+	answer, err := r.call(c)
+	switch {
+	case err != nil:
+		return err
+	case answer.State == ledger.Cancelled:
+		return delivery.ErrCancelled
+	case answer.State == ledger.Full:
+		return errTooManySteps
+	case answer.State != "":
+		return fmt.Errorf("the instance has answered %.64q", answer.State)
+	}
+	return nil
+}
+
+// end sends the end of the workflow. It returns an error if the workflow has published, and its end is not committed.
+//
+// A failed message stays reserved until its fenced steps have ended, because its next attempt would repeat them.
+func (r *record) end(c ledger.Call) error {
+	r.starting.Wait()
+	if r.err != nil {
+		return nil
+	}
+
+	r.mu.Lock()
+	if c.Mode == ledger.Failed && len(r.fenced) > 0 {
+		r.delayedEnd = new(c)
+		r.mu.Unlock()
+		return nil
+	}
+	if c.Mode == ledger.Failed && r.isInterrupted {
+		c.Mode = ledger.Interrupted
+	}
+	r.mu.Unlock()
+
+	_, err := r.call(c)
+	switch {
+	case err == nil:
+		return nil
+	case r.hasProducer.Load():
+		return unrecorded(r.id, err)
+	}
+	r.profiler.warnOfLostRecord(r.id, err)
+	return nil
+}
+
+// warnOfLostRecord logs a failed start or end of a workflow, whose caller may not see the error. Only the first
+// such failure is logged.
+func (p *Profiler) warnOfLostRecord(id string, err error) {
+	if !p.warnedOfLostRecord.Swap(true) {
+		p.warn(fmt.Sprintf("profiler: the message %.64q was not recorded; further failures are not logged: %v", id, err))
+	}
+}
+
+// entry is what the ledger has received of a running step. The zero value stands for a step that it does not know.
+type entry struct {
+	// The step belongs either to a delivery or to a record.
+	delivered *attempt
+	record    *record
+
+	run    string // its ledger.Call.Run; empty for a workflow that is not also a producer
+	parcel string
+	// isProducer says that the step has begun with ledger.OpPublish, and endsMessage that it has begun its message.
+	isProducer, endsMessage bool
+	// release is nil unless the step is fenced. It is called after the ledger has received the step's outcome.
+	release func(hasFailed bool)
+}
+
+// end sends the end of the step, which has completed if failure is empty. It returns the error of record.end.
+func (e *entry) end(failure string, took time.Duration) error {
+	if e.delivered == nil && e.record == nil && e.release == nil {
+		return nil
+	}
+
+	c := ledger.Call{Op: ledger.OpStepEnd, Mode: ledger.Completed, Run: e.run, Took: took}
+	if failure != "" {
+		c.Mode = ledger.Failed
+		c.Error = ledger.Cut(failure, ledger.MaxError)
+	}
+	if e.isProducer {
+		c.Op = ledger.OpPublishEnd
+		c.Parcel = e.parcel
+	}
+
+	if e.delivered != nil {
+		e.delivered.post(c)
+	} else if e.run != "" {
+		e.record.post(c)
+	}
+	if e.release != nil {
+		e.release(failure != "")
+	}
+
+	if !e.endsMessage {
+		return nil
+	}
+	return e.record.end(ledger.Call{Op: ledger.OpEnd, Mode: c.Mode, Error: c.Error, Took: took})
+}
