@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"io"

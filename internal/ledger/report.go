@@ -109,9 +109,10 @@ func (s *Session) beginReport(c *Call) (Answer, error) {
 	}
 	a.Until = func() time.Time { return time.Now().Add(l.leaseLeft(term)) }
 
-	// The attempt has to count even if it kills an embedded program.
+	// The attempt should count even if it kills an embedded program. But only a producer needs a commit to run.
 	if r.report.isInherited && c.Interrupt != nil {
 		a.term = term
+		a.mayStayUncommitted = true
 	}
 	return a, nil
 }

@@ -95,6 +95,8 @@ func (s *tableStore) Commit() error {
 	return nil
 }
 
+func (s *tableStore) TryCommit() { _ = s.Commit() } // The caller goes on in any case.
+
 func (s *tableStore) Lease() time.Duration {
 	if s.state == "without-lease" {
 		return 0
