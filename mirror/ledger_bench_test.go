@@ -26,21 +26,37 @@ func BenchmarkDeliver(b *testing.B) {
 }
 
 func deliverResults[T any](b *testing.B, result T) {
-	c := newTinyCluster(b, nil)
-	c.start("b")
-	orders := c.elect(c.start("a")).program.Workflow("orders")
+	orders := programBesideASlave(b).Workflow("orders")
 	handle := func(ctx context.Context) error {
 		_, err := profiler.Effect(ctx, "charge", "", func(context.Context, string) (T, error) { return result, nil })
 		return err
 	}
-	succeeds(b, orders.Deliver(b.Context(), "waits for the slave", handle))
+	processMessages(b, func(id string) error { return orders.Deliver(b.Context(), id, handle) })
+}
+
+// BenchmarkDo is like BenchmarkDeliver for reported messages with one producer.
+func BenchmarkDo(b *testing.B) {
+	p := programBesideASlave(b)
+	orders, charge := p.Workflow("orders"), p.Producer("charge")
+	handle := func(ctx context.Context) error { return charge.Do(ctx, "", succeed) }
+	processMessages(b, func(id string) error { return orders.Do(b.Context(), id, handle) })
+}
+
+func programBesideASlave(b *testing.B) *profiler.Profiler {
+	c := newTinyCluster(b, nil)
+	c.start("b")
+	return c.elect(c.start("a")).program
+}
+
+func processMessages(b *testing.B, process func(id string) error) {
+	succeeds(b, process("waits for the slave"))
 	b.ReportAllocs()
 	b.SetParallelism(128) // A single caller would mostly wait for the timers of the simulated network.
 	b.ResetTimer()
 	var ids atomic.Int64
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
-			if err := orders.Deliver(b.Context(), strconv.FormatInt(ids.Add(1), 10), handle); err != nil {
+			if err := process(strconv.FormatInt(ids.Add(1), 10)); err != nil {
 				b.Error(err)
 			}
 		}

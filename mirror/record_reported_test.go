@@ -159,6 +159,7 @@ func startSmall(t *testing.T) *side {
 
 func TestOnlyMessagesUnderOnceAreArchived(t *testing.T) {
 	a := startSmall(t)
+	start(t, "b", nil).follow(t, a, 1)
 	a.report(t, "once", beginOnce, endCompleted)
 	a.report(t, "failed", beginOnce, endFailed)
 	a.report(t, "plain", beginAgain, endCompleted)

@@ -30,8 +30,8 @@ type scene struct {
 func newScene() *scene {
 	s := &scene{interrupts: make(chan string, 100)}
 	s.store = &tableStore{
-		records:    map[string]storedRecord{},
-		limits:     ledger.Limits{Bodies: 1 << 30},
+		records: map[string]storedRecord{},
+		limits:  ledger.Limits{Bodies: 1 << 30},
 	}
 	s.takeOver(s.store)
 	return s
@@ -295,7 +295,8 @@ func describeRecord(r ledger.Record, names []string) string {
 		case "Acts":
 			for _, a := range r.Story().Attempts {
 				for _, act := range a.Acts {
-					list = append(list, strings.TrimSpace(fmt.Sprint(act.Name, "@", a.Number, " ", act.Outcome, " ", act.Error)))
+					text := fmt.Sprint(act.Name, "@", a.Number, " ", act.Outcome, " ", act.Error)
+					list = append(list, strings.TrimSpace(text))
 				}
 			}
 		case "Effects":

@@ -18,10 +18,10 @@ type tableStore struct {
 	sync.Mutex
 	records map[string]storedRecord
 	// state is "sound", "full", "full-in-flight", "small", "without-lease", "without-quorum" or "warning".
-	state  string
-	limits ledger.Limits
-	archived   []ledger.Record
-	promises   []string
+	state    string
+	limits   ledger.Limits
+	archived []ledger.Record
+	promises []string
 
 	writes, commits, pages int
 }

@@ -77,8 +77,8 @@ var guards = []mutant{
 		"three volatile: switchover; kill-all", "one",
 	},
 	{
-		"a fence does not wait for the slaves", "mirror/report_fence.go",
-		"err := held(ctx, at)", "_, err := held, error(nil)",
+		"a producer does not wait for the slaves", "mirror/ledger.go",
+		"err := c.HeldOrAlone(ctx, at)", "_, err := at, error(nil)",
 		"no-quorum async busy: power-cut; kill-instance", "kept",
 	},
 	{
