@@ -305,17 +305,21 @@ func (l *Ledger) endReport(r *reservation, c *Call) (a Answer, _ error) {
 	if r.Stage() == StageCancelled {
 		a.State = Cancelled
 	}
+	if !r.Stage().IsInFlight() {
+		r.markAttempt(attemptEnded)
+	}
 
 	err := l.save(r)
 	if !mayBePublished || c.Mode == Interrupted {
 		return a, nil // Without the write, the message is at worst processed again.
 	}
 
-	a.term = r.term
-	a.isReport = true
 	if err != nil {
 		return Answer{}, err
 	}
+
+	a.term = r.term
+	a.isReport = true
 	return a, nil
 }
 
@@ -354,7 +358,6 @@ func (l *Ledger) failReport(r *reservation, end *Call) {
 	p := r.report
 	r.current()
 	r.Error = failureOf(end)
-	r.setFailedStep()
 	r.noteAttemptFailed()
 
 	isStopping := l.stopsWorkload != nil && l.stopsWorkload()
@@ -366,6 +369,11 @@ func (l *Ledger) failReport(r *reservation, end *Call) {
 		r.moveTo(StageFailed, onBareError)
 		p.Stranded = (p.Stranded || p.isInherited) && r.Source == ""
 	}
+
+	if len(r.failures) > 0 { // A workflow often reports an error of its own in place of its step's.
+		r.Step = r.failures[len(r.failures)-1].step
+	}
+	r.setFailedStep()
 
 	p.running = slices.DeleteFunc(p.running, func(open run) bool { return !open.isProducer() })
 	l.EndParcels(r.Key, p.Parcels, false)

@@ -103,7 +103,7 @@ func (r *Record) isOpenParcelOf(message string) bool {
 func (l *Ledger) settleParcel(id string, end *Call) {
 	r := l.findParcel(id)
 	switch {
-	case !r.isParcel() || r.Stage() == StageDone:
+	case !r.isParcel() || !r.Stage().IsPending():
 	case end.Mode == Completed:
 		l.finishParcel(&r, "")
 	case end.Mode == Failed:
@@ -149,9 +149,11 @@ func (l *Ledger) endInheritedParcels(r *Record) {
 // finishParcel saves a parcel as failed with this error, or as done if that is empty.
 func (l *Ledger) finishParcel(r *Record, failure string) {
 	r.Error = failure
-	r.encodeStage(StageFailed)
-	if failure == "" {
-		r.encodeStage(StageDone)
+	r.moveTo(StageActive, onDelivery) // The outcome of a producer may follow the failure of its message.
+	if failure != "" {
+		r.moveTo(StageFailed, onBareError)
+	} else {
+		r.moveTo(StageDone, onSuccess)
 		r.Report = &Report{PartOf: r.Report.PartOf}
 		// A done record without a workflow counts as done for all, so Once would refuse the parcel at its receiver.
 		r.Workflow = r.Step

@@ -203,6 +203,9 @@ func (l *Ledger) endRun(r *reservation, i int, c *Call) {
 // producer or a failure stays there.
 func (r *reservation) noteRunEnd(s *run, end *Call) {
 	outcome := end.Mode
+	if outcome == Completed { // Its earlier failures are not the cause of a later one.
+		r.failures = slices.DeleteFunc(r.failures, func(f stepFailure) bool { return f.step == s.Name })
+	}
 	if outcome == Completed && !s.isProducer() {
 		outcome = Withdrawn
 	}

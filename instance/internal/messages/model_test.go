@@ -120,7 +120,7 @@ func (m *master) playHistory(seed uint64) {
 	for n := range 1 + dice.IntN(5) {
 		ctx := m.t.Context()
 		if seed%3 == 0 {
-			ctx, _ = delivery.New(ctx, delivery.Source{Repeats: true})
+			ctx = delivery.WithExchange(ctx, new(delivery.Exchange))
 		}
 		_ = m.profiler.Workflow(id).Deliver(ctx, id, saga)
 		if f, _ := m.get(id); n == 0 && f.entry.InFlight && seed%2 == 0 {
