@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/interlok-ha/interlok-ha/admin"
+	"github.com/interlok-ha/interlok-ha/test/lab"
 )
 
 // runCommits runs a case of Commits.java to its end. The function accept plays the instance, and gets one report at a
@@ -128,5 +130,32 @@ func TestFloodLeavesOutNoMessage(t *testing.T) {
 
 	if ended["small"] != 1 || ended["many"] != 6000 {
 		t.Errorf("reported ends = %v, want 1 of small and 6000 of many", ended)
+	}
+}
+
+func TestCancelledMessageGoesToTheErrorHandler(t *testing.T) {
+	dir := t.TempDir()
+	command := adapter(t, "Commits", dir, "cancel")
+	c := lab.New(t, "failover.delay=100", "failover.retries=20")
+	c.Start("a", command...).WaitState(admin.StateMaster, soon)
+
+	names := []string{"held!look", "split", "retried"}
+	for _, name := range names {
+		lab.Wait(t, name+" is in flight", soon, func() bool { return inFlight(t, c, "a")[name].InFlight })
+		c.Do("messages", "cancel", inFlight(t, c, "a")[name].Key, "--cluster", c.Name, "--instance", "a")
+	}
+	touch(t, filepath.Join(dir, "release"))
+
+	lab.Wait(t, "the error handler has all", soon, func() bool {
+		return count(journal(t, dir), "stored") == len(names)
+	})
+	lab.Wait(t, "all are listed as cancelled", soon, func() bool {
+		known := byName(entries(t, c, "a", "ls"))
+		return !slices.ContainsFunc(names, func(name string) bool {
+			return !known[name].Cancelled || known[name].InFlight
+		})
+	})
+	if slices.ContainsFunc(journal(t, dir), func(l line) bool { return l.where == "unwanted" }) {
+		t.Error("a cancelled message has reached its producer")
 	}
 }

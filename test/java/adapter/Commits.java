@@ -20,6 +20,9 @@ public class Commits {
       case "flood":
         flood();
         break;
+      case "cancel":
+        awaitCancels();
+        break;
       default:
         throw new IllegalArgumentException(args[1]);
     }
@@ -46,6 +49,43 @@ public class Commits {
     failing.handler.limit = 0;
     failing.onAdaptrisMessage(Cases.message("m"));
     Main.write("confirmed", "failed", "-");
+  }
+
+  /** Runs messages that end only when they are cancelled, and writes "stored" when the error handler has one. */
+  static void awaitCancels() throws InterruptedException {
+    Service endless = new Main.Step("split") {
+      @Override
+      public void doService(AdaptrisMessage m) throws Exception {
+        for (int i = 0; ; i++) {
+          Cases.to("part").doService(new MessageSplitterImp().part(m, i));
+          Main.sleep(50);
+        }
+      }
+    };
+    Service failsSlowly = new Cases.Failing() {
+      @Override
+      public void doService(AdaptrisMessage m) throws Exception {
+        Main.sleep(50);
+        super.doService(m);
+      }
+    };
+
+    retryForEver("held!look", new Main.Step("look"), Cases.to("unwanted"));
+    retryForEver("split", endless);
+    retryForEver("retried", failsSlowly);
+    Thread.currentThread().join();
+  }
+
+  static void retryForEver(String name, Service... services) {
+    WorkflowImp w = Cases.workflow("orders", services);
+    w.handler.limit = Integer.MAX_VALUE;
+    w.handler.service = new Main.Step("store") {
+      @Override
+      public void doService(AdaptrisMessage m) {
+        Main.write("stored", name, "-");
+      }
+    };
+    new Thread(() -> w.onAdaptrisMessage(Cases.message(name))).start();
   }
 
   /** Reports more than the jar can queue, and writes "stalled" once no further message begins. */
