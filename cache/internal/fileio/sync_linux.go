@@ -11,7 +11,11 @@ import (
 // SyncData syncs the content and the size of a file, but not its timestamps.
 func SyncData(f *os.File) error {
 	for {
-		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
+		err := syscall.Fdatasync(int(f.Fd()))
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, syscall.EINTR) {
 			return os.NewSyscallError("fdatasync "+f.Name(), err)
 		}
 	}
